@@ -12,7 +12,7 @@ const config = {
     'src/cli/code-cache/{agent-script,warm-up}.ts',
     'src/features/*/cli/index.ts',
     'src/features/locks/cli/watcher.ts',
-    'simulations/laboratory/{swarm,runner}/worker.ts',
+    'simulations/command/{swarm,runner}/worker.ts',
     'src/features/dashboard/page/main.tsx',
     'scripts/*.mjs',
     'scripts/jest/{environment,framework,reporter,runner,sequencer,stalls}.mjs',

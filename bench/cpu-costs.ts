@@ -4,7 +4,7 @@
  *     node --import tsx bench/cpu-costs.ts measure [AGENTS]
  *     node --import tsx bench/cpu-costs.ts simulate [SEED]
  *
- * `measure` prints the values for `simulations/cpu-costs.ts`. bench/README.md describes the method.
+ * `measure` prints the values for `simulations/engine/cpu-costs.ts`. bench/README.md describes the method.
  */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { buildSync } from 'esbuild'
-import type { WorkKind } from '../simulations/cpu-costs.js'
+import type { WorkKind } from '../simulations/engine/cpu-costs.js'
 import { at } from '../src/base/assert.js'
 import { closePeers, startPeer } from '../test/agent/net/peers.js'
 import { freePort } from '../test/harness/ports.js'

@@ -8,7 +8,11 @@
  */
 import { createHash } from 'node:crypto'
 import { parseArgs } from 'node:util'
-import { findHighest, findIdealShares, measureImbalances } from '../simulations/checks/imbalance.js'
+import {
+  findHighest,
+  findIdealShares,
+  measureImbalances,
+} from '../simulations/swarm/ring/checkers/imbalance.js'
 import { at } from '../src/base/assert.js'
 import { Random } from '../src/base/random.js'
 import type { JoiningNode, RingChange } from '../src/cluster/change-request.js'

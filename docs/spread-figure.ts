@@ -2,16 +2,16 @@
  * Draws the README's animation: the frames of a report's player, timed by SMIL, because a README
  * cannot run scripts.
  */
-import { findVariant } from '../simulations/configurations.js'
-import { resolveScenario } from '../simulations/laboratory/library/resolve.js'
-import { getProtocolStyle } from '../simulations/laboratory/report/protocol-style.js'
-import { layOutSpread } from '../simulations/laboratory/report/spread-layout.js'
+import { findVariant } from '../simulations/protocols/configurations.js'
+import { resolveScenario } from '../simulations/command/library/resolve.js'
+import { getProtocolStyle } from '../simulations/command/report/protocol-style.js'
+import { layOutSpread } from '../simulations/command/report/spread-layout.js'
 import {
   listFrameTimes,
   renderSpreads,
   type Spread,
-} from '../simulations/laboratory/report/spread-player.js'
-import { createRunTask, executeRun, RunControl } from '../simulations/laboratory/runner/task.js'
+} from '../simulations/command/report/spread-player.js'
+import { createRunTask, executeRun, RunControl } from '../simulations/command/runner/task.js'
 import { assertDefined } from '../src/base/assert.js'
 import { themeVariablesCss } from '../src/features/common/core/markup/theme.js'
 

@@ -69,8 +69,8 @@ async function buildBundle() {
   const threads = {
     // The locks feature may have been deleted.
     ...(existsSync(join(root, LOCK_WATCHER)) && { 'lock-watcher': LOCK_WATCHER }),
-    'swarm-worker': 'simulations/laboratory/swarm/worker.ts',
-    'simulation-worker': 'simulations/laboratory/runner/worker.ts',
+    'swarm-worker': 'simulations/command/swarm/worker.ts',
+    'simulation-worker': 'simulations/command/runner/worker.ts',
   }
   const bundles = [
     launcherOptions(),

@@ -24,7 +24,7 @@ const GOSSIP_ENTRY = 'src/entry/gossip.ts'
 const AGENT_CHUNK_ROOTS = {
   'chunks/gossip': 'src/gossip/gossip.ts',
   'chunks/ring-consensus': 'src/cluster/changes/ring-consensus.ts',
-  'chunks/node': 'src/cluster/node.ts',
+  'chunks/node': 'src/node/node.ts',
   'chunks/winston': 'winston',
 }
 const SHEBANG = '#!/usr/bin/env node'

@@ -67,6 +67,6 @@ export type { ChannelErrorCode } from './features/channels/agent/channel-error.j
 // Service discovery.
 export type { ServedService } from './features/services/agent/served-service.js'
 export type { ServiceDefinition } from './client/request-schemas.js'
-export type { ServiceInstance } from './cluster/reports/service-metadata.js'
+export type { ServiceInstance } from './reports/service-metadata.js'
 
 export * from './deprecated.js'

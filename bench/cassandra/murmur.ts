@@ -1,7 +1,7 @@
 /** Runs agents with the built-in store and default settings, and controls them through the API. */
 import { join } from 'node:path'
 import { callAgent } from '../../src/cli/client/api.js'
-import type { NodeStatus } from '../../src/cluster/reports/status.js'
+import type { NodeStatus } from '../../src/reports/status.js'
 import { describeServers, type Servers } from '../requests/comparison.js'
 import { createBenchKeyspace } from '../requests/keyspace.js'
 import {

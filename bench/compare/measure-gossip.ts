@@ -2,8 +2,8 @@
  * Runs a gossip situation, and computes its measures from the nodes' events. The simulator's own
  * measures and checks are not used, because their definitions differ between builds.
  */
-import { parseGossipScenario } from '../../simulations/laboratory/gossip-file.js'
-import { GossipRun } from '../../simulations/run.js'
+import { parseGossipScenario } from '../../simulations/command/gossip-file.js'
+import { GossipRun } from '../../simulations/scenarios/run.js'
 import type { Millis } from '../../src/base/machine.js'
 import type { Expectation, GossipSituation, Measures } from './situation.js'
 

@@ -2,12 +2,15 @@
  * Runs a ring situation under a fixed load at QUORUM, and measures what the client, the operator
  * and the network see. No operator helps, so a change that needs help does not finish.
  */
-import { isDataFrame } from '../../simulations/data/frames.js'
-import { RingCluster } from '../../simulations/data/ring-cluster.js'
-import { performAction, type RingAction } from '../../simulations/data/ring-scenario.js'
-import { setUpRing } from '../../simulations/data/ring-setup.js'
-import { applyRowFault, isRowFault } from '../../simulations/data/row-faults.js'
-import { parseRingScenario } from '../../simulations/laboratory/ring-file.js'
+import { isDataFrame } from '../../simulations/swarm/ring/simulated-parts/frames.js'
+import { RingCluster } from '../../simulations/swarm/ring/ring-cluster.js'
+import { performAction, type RingAction } from '../../simulations/swarm/ring/ring-scenario.js'
+import { setUpRing } from '../../simulations/swarm/ring/ring-setup.js'
+import {
+  applyRowFault,
+  isRowFault,
+} from '../../simulations/swarm/ring/simulated-parts/row-faults.js'
+import { parseRingScenario } from '../../simulations/command/ring-file.js'
 import type { Millis } from '../../src/base/machine.js'
 import type { Measures, RingSituation } from './situation.js'
 

@@ -15,9 +15,9 @@
  */
 import { createHash } from 'node:crypto'
 import { parseArgs } from 'node:util'
-import { createWorldWithRing, rackForIndex } from '../../simulations/preloaded-ring.js'
-import { runTimedStreams } from '../../simulations/timed-streams.js'
-import type { World } from '../../simulations/world.js'
+import { createWorldWithRing, rackForIndex } from '../../simulations/engine/preloaded-ring.js'
+import { runTimedStreams } from '../../simulations/engine/timed-streams.js'
+import type { World } from '../../simulations/engine/world.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { decodeRingMessage, isRingMessage } from '../../src/cluster/changes/wire/message.js'
 import { setSha256Implementation } from '../../src/cluster/record/digest.js'

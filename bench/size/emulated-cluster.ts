@@ -15,7 +15,7 @@ import {
   SERVICES_METADATA_KEY,
   TOKENS_METADATA_KEY,
 } from '../../src/base/metadata-keys.js'
-import { createInitialRecord } from '../../simulations/preloaded-ring.js'
+import { createInitialRecord } from '../../simulations/engine/preloaded-ring.js'
 import { FrameReader, encodeFrameHeader } from '../../src/agent/net/frames.js'
 import { at, assertDefined } from '../../src/base/assert.js'
 import type { Writer } from '../../src/base/bytes.js'
@@ -29,7 +29,7 @@ import {
 import { hashTokens, generateInitialTokens } from '../../src/cluster/initial-tokens.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { encodeServices } from '../../src/cluster/reports/service-metadata.js'
+import { encodeServices } from '../../src/reports/service-metadata.js'
 import { hashRequestIds, encodeRingState } from '../../src/cluster/changes/wire/ring-metadata.js'
 import { encodeBootstrapOffer } from '../../src/cluster/changes/wire/ring-metadata.js'
 import { Counters } from '../../src/gossip/counters.js'

@@ -2,8 +2,8 @@
  * Simulates a whole cluster to measure the mean traffic per node and the time until all nodes
  * detect a crash.
  */
-import type { VirtualHost } from '../../simulations/host.js'
-import { World } from '../../simulations/world.js'
+import type { VirtualHost } from '../../simulations/engine/host.js'
+import { World } from '../../simulations/engine/world.js'
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { formatMedianAndRange } from '../statistics.js'

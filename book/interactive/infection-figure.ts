@@ -2,15 +2,15 @@
  * An interactive epidemic: simulates two of the protocols of chapter 3, and shows who told whom in
  * the player of the simulator's reports.
  */
-import { layOutSpread } from '../../simulations/laboratory/report/spread-layout.js'
-import { createSpreadPlayer } from '../../simulations/laboratory/report/spread-player.js'
+import { layOutSpread } from '../../simulations/command/report/spread-layout.js'
+import { createSpreadPlayer } from '../../simulations/command/report/spread-player.js'
 import {
   createRumorCluster,
   ROUND_MS,
   startRumor,
   type RumorOptions,
 } from '../../simulations/lessons/toys/rumor-cluster.js'
-import { PropagationTracker } from '../../simulations/measures/propagation.js'
+import { PropagationTracker } from '../../simulations/scenarios/measures/propagation.js'
 import { EPIDEMIC_MODES } from '../../simulations/protocols/epidemic.js'
 import { button, menu, placesFor, row, said, slider } from './controls.js'
 

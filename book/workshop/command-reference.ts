@@ -1,6 +1,6 @@
 /** Generates the reference of all commands and flags: docs/cli.md and the book's appendix. */
 import type { Command, Option } from 'commander'
-import { addSimulations } from '../../simulations/laboratory/commands.js'
+import { addSimulations } from '../../simulations/command/commands.js'
 import { agentSettings } from '../../src/agent/configuration/settings.js'
 import { AGENT_EXIT_CODES } from '../../src/agent/process/exit-codes.js'
 import { findKey } from '../../src/base/settings.js'

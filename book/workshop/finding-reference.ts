@@ -2,14 +2,14 @@
 import { createAdvice, describeStep, type AdvisedStep } from '../../src/base/advice.js'
 import { renderMessage, StructuredMessage, type MessageText } from '../../src/base/message.js'
 import { toSentence } from '../../src/base/sentence.js'
-import { DATA_FINDINGS } from '../../src/cluster/reports/findings/data-findings.js'
-import type { FindingDefinition } from '../../src/cluster/reports/findings/definition.js'
-import { LOCK_FINDINGS } from '../../src/cluster/reports/findings/lock-findings.js'
-import { NETWORK_FINDINGS } from '../../src/cluster/reports/findings/network-findings.js'
-import { NODE_FINDINGS } from '../../src/cluster/reports/findings/node-findings.js'
-import { RING_FINDINGS } from '../../src/cluster/reports/findings/ring-findings.js'
-import { SECURITY_FINDINGS } from '../../src/cluster/reports/findings/security-findings.js'
-import { STORE_FINDINGS } from '../../src/cluster/reports/findings/store-findings.js'
+import { DATA_FINDINGS } from '../../src/reports/findings/data-findings.js'
+import type { FindingDefinition } from '../../src/reports/findings/definition.js'
+import { LOCK_FINDINGS } from '../../src/reports/findings/lock-findings.js'
+import { NETWORK_FINDINGS } from '../../src/reports/findings/network-findings.js'
+import { NODE_FINDINGS } from '../../src/reports/findings/node-findings.js'
+import { RING_FINDINGS } from '../../src/reports/findings/ring-findings.js'
+import { SECURITY_FINDINGS } from '../../src/reports/findings/security-findings.js'
+import { STORE_FINDINGS } from '../../src/reports/findings/store-findings.js'
 
 /** Returns the blocks of Markdown: a heading for each group, and a section for each finding. */
 export function renderFindings(): string[] {

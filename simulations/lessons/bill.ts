@@ -4,8 +4,8 @@
  */
 import { at } from '../../src/base/assert.js'
 import type { Machine, Millis } from '../../src/base/machine.js'
-import type { Kernel } from '../kernel.js'
-import type { MachineEvent } from '../process-driver.js'
+import type { Kernel } from '../engine/kernel.js'
+import type { MachineEvent } from '../engine/process-driver.js'
 import { formatFixed, defineLesson, seed, formatTextTable, wrapLessonText } from './lesson.js'
 import { renderLessonPlot } from './plot.js'
 import { Digester } from './toys/digester.js'

@@ -4,7 +4,7 @@
  */
 import { at } from '../../src/base/assert.js'
 import type { Address, Millis } from '../../src/base/machine.js'
-import type { KernelEvent } from '../kernel.js'
+import type { KernelEvent } from '../engine/kernel.js'
 import {
   formatFixed,
   defineLesson,

@@ -3,7 +3,7 @@
  * retransmission.
  */
 import { at } from '../../src/base/assert.js'
-import { computeExpectedRounds } from '../measures/synchronous-gossip.js'
+import { computeExpectedRounds } from '../scenarios/measures/synchronous-gossip.js'
 import { EPIDEMIC_MODES, type EpidemicMode } from '../protocols/epidemic.js'
 import { formatFixed, defineLesson, listSeeds, meanOf, seed, formatLessonText } from './lesson.js'
 import { renderLessonPlot } from './plot.js'

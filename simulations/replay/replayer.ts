@@ -3,7 +3,7 @@
  * at the end, at a time, at an event, or at the first step that differs from the recording.
  */
 import type { Effect, Millis } from '../../src/base/machine.js'
-import type { Node, NodeEvent } from '../../src/cluster/node.js'
+import type { Node, NodeEvent } from '../../src/node/node.js'
 import type { SegmentEnd, Recording } from '../../src/features/recording/agent/recording.js'
 import { formatTraceHash, TraceHash } from '../../src/features/recording/agent/segment.js'
 import {

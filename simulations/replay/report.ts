@@ -2,7 +2,7 @@
 import { createExplanation } from '../../src/agent/api/explain.js'
 import type { Recording } from '../../src/features/recording/agent/recording.js'
 import type { ReplayResult, Replayer } from './replayer.js'
-import type { ClusterStatus } from '../../src/cluster/reports/status.js'
+import type { ClusterStatus } from '../../src/reports/status.js'
 import {
   formatChecksum,
   formatEffects,

@@ -3,8 +3,8 @@
  * as long as it still fails (delta debugging; Zeller and Hildebrandt, 2002).
  */
 import type { Millis } from '../../src/base/machine.js'
-import type { Fault, FaultStep } from '../fault.js'
-import { getFaultPhaseEnd, getFaultDuration, type Scenario } from '../scenario.js'
+import type { Fault, FaultStep } from '../engine/fault.js'
+import { getFaultPhaseEnd, getFaultDuration, type Scenario } from '../engine/scenario.js'
 
 /** Whether a scenario still fails in the same way. */
 export type Fails<S = Scenario> = (scenario: S) => Promise<boolean>

@@ -2,7 +2,7 @@
 import type { Address } from '../base/machine.js'
 import type { OpenEngine } from '../base/storage.js'
 import type { CustomSettings } from '../cluster/cluster-settings.js'
-import type { Node, NodeCommand } from '../cluster/node.js'
+import type { Node, NodeCommand } from '../node/node.js'
 import type { HostId } from '../gossip/identity.js'
 import type { Ring } from '../ring/ring.js'
 import type { StopMode } from './api/sources.js'

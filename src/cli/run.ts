@@ -23,7 +23,7 @@ export function runCli(
     const [word] = args[0] === 'help' ? args.slice(1) : args
     const isUnknown = word !== undefined && !word.startsWith('-') && !hasSubcommand(program, word)
     if (completing || isUnknown || args.slice(0, 2).includes('simulate')) {
-      const { addSimulations } = await import('../../simulations/laboratory/commands.js')
+      const { addSimulations } = await import('../../simulations/command/commands.js')
       addSimulations(program, context)
     }
     if (completing) {

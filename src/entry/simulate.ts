@@ -3,7 +3,7 @@
  *
  * @module murmuration-cluster/simulate
  */
-export { simulate, sweep } from '../../simulations/laboratory/library/simulate.js'
+export { simulate, sweep } from '../../simulations/command/library/simulate.js'
 export type {
   ExperimentOptions,
   ParameterSweepOptions,
@@ -15,11 +15,11 @@ export type {
   SimulationOptions,
   SimulationResult,
   SweepGroup,
-} from '../../simulations/laboratory/library/types.js'
-export type { Distribution } from '../../simulations/laboratory/sweep/tally.js'
-export type { Violation } from '../../simulations/checks/check.js'
-export type { InformedSample } from '../../simulations/measures/informed.js'
-export type { MeasureName } from '../../simulations/measures/labels.js'
+} from '../../simulations/command/library/types.js'
+export type { Distribution } from '../../simulations/command/sweep/tally.js'
+export type { Violation } from '../../simulations/checkers/check.js'
+export type { InformedSample } from '../../simulations/scenarios/measures/informed.js'
+export type { MeasureName } from '../../simulations/scenarios/measures/labels.js'
 
 export type {
   SimulatedEffect,

@@ -4,9 +4,9 @@
 import { Journal } from '../../src/agent/events/journal.js'
 import type { AgentSources } from '../../src/agent/feature.js'
 import { assertDefined } from '../../src/base/assert.js'
-import type { Node } from '../../src/cluster/node.js'
-import type { VirtualHost } from '../../simulations/host.js'
-import type { World } from '../../simulations/world.js'
+import type { Node } from '../../src/node/node.js'
+import type { VirtualHost } from '../../simulations/engine/host.js'
+import type { World } from '../../simulations/engine/world.js'
 import { withFeatures } from './fake-sources.js'
 import { createApiSources } from './large-ring.js'
 

@@ -8,8 +8,8 @@ import { summarizeObservations, type Observation } from '../../bench/compare/mea
 import { listRingSituations } from '../../bench/compare/ring-situations.js'
 import type { MeasureName, RunResult } from '../../bench/compare/situation.js'
 import { chooseExitCode, compareRuns } from '../../bench/compare/verdicts.js'
-import { parseGossipScenario } from '../../simulations/laboratory/gossip-file.js'
-import { parseRingScenario } from '../../simulations/laboratory/ring-file.js'
+import { parseGossipScenario } from '../../simulations/command/gossip-file.js'
+import { parseRingScenario } from '../../simulations/command/ring-file.js'
 import { at } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 

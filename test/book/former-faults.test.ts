@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { clusterOf } from '../../book/course/given/cluster.js'
 import { Part } from '../../book/course/given/node.js'
-import type { Disturbance } from '../../simulations/disturbance.js'
+import type { Disturbance } from '../../simulations/engine/disturbance.js'
 
 /** Returns the times of its own clock at which a node's timer fires under a fault. */
 function listTicks(fault: object): number[] {

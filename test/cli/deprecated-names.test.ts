@@ -3,9 +3,9 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import type { Command } from 'commander'
-import { selectVariants, applySettingOptions } from '../../simulations/laboratory/plan.js'
-import type { Scenario } from '../../simulations/scenario.js'
-import { parseGossipScenario } from '../../simulations/laboratory/gossip-file.js'
+import { selectVariants, applySettingOptions } from '../../simulations/command/plan.js'
+import type { Scenario } from '../../simulations/engine/scenario.js'
+import { parseGossipScenario } from '../../simulations/command/gossip-file.js'
 import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
 import { agentSettings } from '../../src/agent/configuration/settings.js'
 import {

@@ -4,7 +4,7 @@
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
-import type { ClusterStatus, NodeStatus } from '../../src/cluster/reports/status.js'
+import type { ClusterStatus, NodeStatus } from '../../src/reports/status.js'
 import type { Output, CommandContext } from '../../src/cli/command-context.js'
 
 export class FakeOutput implements Output {

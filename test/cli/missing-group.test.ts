@@ -1,7 +1,7 @@
 /** A subcommand that is typed without its group is answered with the full command. */
 import { expect, test } from '@jest/globals'
 import type { Command } from 'commander'
-import { addSimulations } from '../../simulations/laboratory/commands.js'
+import { addSimulations } from '../../simulations/command/commands.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { runCli } from '../../src/cli/run.js'
 import { FakeContext } from './fake-context.js'

@@ -10,7 +10,7 @@ import { runAgent, type Agent } from '../../src/compose/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { runCli } from '../../src/cli/run.js'
-import type { RingStatus } from '../../src/cluster/reports/ring-status.js'
+import type { RingStatus } from '../../src/reports/ring-status.js'
 import { until } from '../harness/until.js'
 import { FakeContext } from './fake-context.js'
 

@@ -5,8 +5,8 @@ import {
   findHighest,
   findIdealShares,
   measureImbalances,
-} from '../../simulations/checks/imbalance.js'
-import { judgeBalance } from '../../simulations/data/ring-balance.js'
+} from '../../simulations/swarm/ring/checkers/imbalance.js'
+import { judgeBalance } from '../../simulations/swarm/ring/checkers/ring-balance.js'
 import { at } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import { isWorthRebalancing } from '../../src/cluster/changes/rules/auto-rebalance.js'

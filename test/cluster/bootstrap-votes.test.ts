@@ -12,8 +12,8 @@ import {
 } from '../../src/cluster/changes/wire/message.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import type { VirtualHost } from '../../simulations/host.js'
-import { World } from '../../simulations/world.js'
+import type { VirtualHost } from '../../simulations/engine/host.js'
+import { World } from '../../simulations/engine/world.js'
 import { createJoiningNode } from './fixture.js'
 
 /**

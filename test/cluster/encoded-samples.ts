@@ -26,9 +26,9 @@ import {
   encodeRepairRequest,
   encodeRepairResponse,
 } from '../../src/features/kv/core/repair/repair-messages.js'
-import { encodeRepairMetadata } from '../../src/cluster/reports/repair-metadata.js'
-import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
-import { encodeMissedWrites } from '../../src/cluster/reports/missed-writes-metadata.js'
+import { encodeRepairMetadata } from '../../src/reports/repair-metadata.js'
+import { encodeFindings } from '../../src/reports/findings-metadata.js'
+import { encodeMissedWrites } from '../../src/reports/missed-writes-metadata.js'
 import * as facts from '../../src/cluster/changes/wire/ring-metadata.js'
 
 const hostA = '11111111-2222-4333-8444-555555555555'

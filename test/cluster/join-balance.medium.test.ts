@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto'
 import { expect, test } from '@jest/globals'
-import { findHighest, measureImbalances } from '../../simulations/checks/imbalance.js'
+import { findHighest, measureImbalances } from '../../simulations/swarm/ring/checkers/imbalance.js'
 import { at } from '../../src/base/assert.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'

@@ -9,7 +9,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { at } from '../../src/base/assert.js'
-import { hasDatacenterMajority } from '../../src/cluster/changes/paxos/datacenter-check.js'
+import { hasDatacenterMajority } from '../../src/cluster/changes/stale-disks/datacenter-check.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 
 const S = 0

@@ -1,7 +1,7 @@
 /** Counts an agent's work in rings of two sizes, in which its own share is the same. */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { createInitialRecord } from '../../simulations/preloaded-ring.js'
-import { World } from '../../simulations/world.js'
+import { createInitialRecord } from '../../simulations/engine/preloaded-ring.js'
+import { World } from '../../simulations/engine/world.js'
 import { toEventPayload } from '../../src/agent/events/events.js'
 import { at, assertDefined } from '../../src/base/assert.js'
 import { findObsoleteRanges } from '../../src/cluster/changes/streaming/range-cleanup.js'

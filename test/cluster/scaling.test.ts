@@ -1,9 +1,9 @@
 /** Tests that handling a membership event does not scan all members. */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { MemberLifetime } from '../../src/base/member-lifetime.js'
-import type { VirtualHost } from '../../simulations/host.js'
-import { createInitialRecord } from '../../simulations/preloaded-ring.js'
-import { World } from '../../simulations/world.js'
+import type { VirtualHost } from '../../simulations/engine/host.js'
+import { createInitialRecord } from '../../simulations/engine/preloaded-ring.js'
+import { World } from '../../simulations/engine/world.js'
 import { at, assertDefined } from '../../src/base/assert.js'
 import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
 import { Peers } from '../../src/cluster/changes/state/peers.js'

@@ -11,12 +11,12 @@ import * as channels from '../../src/features/channels/agent/channel-codec.js'
 import { encodeRingMessage, decodeRingMessage } from '../../src/cluster/changes/wire/message.js'
 import * as durable from '../../src/cluster/changes/wire/durable-ring.js'
 import { encodeChangeRequests, decodeChangeRequests } from '../../src/cluster/change-request.js'
-import { encodeLockMessage, decodeLockMessage } from '../../src/cluster/locks/lock-message.js'
+import { encodeLockMessage, decodeLockMessage } from '../../src/locks/lock-message.js'
 import {
   decodeGroupMemberships,
   encodeGroupMemberships,
 } from '../../src/features/sharding/agent/shard-assignment.js'
-import { createRegisterWrite, restoreLocks } from '../../src/cluster/locks/stored-locks.js'
+import { createRegisterWrite, restoreLocks } from '../../src/locks/stored-locks.js'
 import {
   encodeStreamProgress,
   decodeStreamProgress,
@@ -26,16 +26,10 @@ import {
   encodeProgressSummary,
 } from '../../src/cluster/changes/wire/progress-summary.js'
 import { decodeRecord, encodeRecord } from '../../src/cluster/record/record-codec.js'
-import { encodeFindings, decodeFindings } from '../../src/cluster/reports/findings-metadata.js'
-import {
-  encodeMissedWrites,
-  decodeMissedWrites,
-} from '../../src/cluster/reports/missed-writes-metadata.js'
-import {
-  decodeRepairMetadata,
-  encodeRepairMetadata,
-} from '../../src/cluster/reports/repair-metadata.js'
-import * as services from '../../src/cluster/reports/service-metadata.js'
+import { encodeFindings, decodeFindings } from '../../src/reports/findings-metadata.js'
+import { encodeMissedWrites, decodeMissedWrites } from '../../src/reports/missed-writes-metadata.js'
+import { decodeRepairMetadata, encodeRepairMetadata } from '../../src/reports/repair-metadata.js'
+import * as services from '../../src/reports/service-metadata.js'
 import * as ringMetadata from '../../src/cluster/changes/wire/ring-metadata.js'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 import { createIdentity } from '../../src/gossip/identity.js'
@@ -49,7 +43,7 @@ import * as repairMessages from '../../src/features/kv/core/repair/repair-messag
 import * as requests from '../../src/features/kv/core/requests/request-codec.js'
 import { decodeRowVersion, encodeRowVersion } from '../../src/features/kv/core/version.js'
 import * as ringArbitrary from '../cluster/arbitrary.js'
-import { lockMessage, value as lockValue } from '../cluster/locks/arbitrary.js'
+import { lockMessage, value as lockValue } from '../locks/arbitrary.js'
 import * as gossip from '../gossip/arbitrary.js'
 import { checkSizeLimit, type CodecUnderTest } from './size-limits.js'
 

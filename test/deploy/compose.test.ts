@@ -11,7 +11,7 @@ import * as v from 'valibot'
 import { parse } from 'yaml'
 import { runAgent, type Agent } from '../../src/compose/agent.js'
 import { loadConfiguration } from '../../src/agent/configuration/configuration.js'
-import { findEncryptionState } from '../../src/cluster/reports/encryption-metadata.js'
+import { findEncryptionState } from '../../src/reports/encryption-metadata.js'
 import { until } from '../harness/until.js'
 import { ensureBuilt, freeBasePort } from '../harness/live-cluster.js'
 

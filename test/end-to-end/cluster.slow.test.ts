@@ -9,7 +9,7 @@ import { createServer } from 'node:net'
 import * as v from 'valibot'
 import { responseSchemas } from '../../src/client/response-schemas.js'
 import { findSuspicionReports } from '../../src/cli/layout/explanation.js'
-import type { NodeStatus } from '../../src/cluster/reports/status.js'
+import type { NodeStatus } from '../../src/reports/status.js'
 import { awaitWithTimeout, until } from '../harness/until.js'
 import {
   ensureBuilt,

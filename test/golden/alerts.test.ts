@@ -1,7 +1,7 @@
 /** deploy/prometheus/rules.yaml is generated from the findings of `murmur doctor`. */
 import { test } from '@jest/globals'
 import { ROW_FAILURE_CODES } from '../../src/agent/api/throughput.js'
-import { FINDINGS, type FindingCode } from '../../src/cluster/reports/finding.js'
+import { FINDINGS, type FindingCode } from '../../src/reports/finding.js'
 import { expectGeneratedFile } from './generated.js'
 
 const HEADER = `# Prometheus alerts: one for each finding of \`murmur doctor\`, named after its code. Adjust \`for\`

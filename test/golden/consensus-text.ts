@@ -2,9 +2,9 @@
 import { NO_AUTHOR } from '../../src/cluster/change-request.js'
 import { expandPaxosMessage } from '../../src/cluster/changes/paxos/delta-messages.js'
 import type { Ballot, RingMessage } from '../../src/cluster/changes/wire/message.js'
-import type { LockBody, LockReply, LockRequest } from '../../src/cluster/locks/lock-message.js'
-import type { LockValue } from '../../src/cluster/locks/lock.js'
-import type { NodeEvent } from '../../src/cluster/node.js'
+import type { LockBody, LockReply, LockRequest } from '../../src/locks/lock-message.js'
+import type { LockValue } from '../../src/locks/lock.js'
+import type { NodeEvent } from '../../src/node/node.js'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { describeReasons } from '../../src/cluster/record/record-reasons.js'
 

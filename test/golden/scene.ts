@@ -5,20 +5,20 @@
 import { toEventPayload } from '../../src/agent/events/events.js'
 import { formatEventSummary } from '../../src/cli/layout/event-text.js'
 import { decodeRingMessage } from '../../src/cluster/changes/wire/message.js'
-import { isLockEvent } from '../../src/cluster/locks/lock-event.js'
-import { decodeLockMessage } from '../../src/cluster/locks/lock-message.js'
-import { Node, type NodeEvent } from '../../src/cluster/node.js'
+import { isLockEvent } from '../../src/locks/lock-event.js'
+import { decodeLockMessage } from '../../src/locks/lock-message.js'
+import { Node, type NodeEvent } from '../../src/node/node.js'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 import { MAX_RECEIVED_FRAME_BYTES } from '../../src/gossip/dissemination/message-sender.js'
 import type { GossipSettings } from '../../src/gossip/settings.js'
-import type { VirtualHost } from '../../simulations/host.js'
-import type { SentMessage } from '../../simulations/network.js'
+import type { VirtualHost } from '../../simulations/engine/host.js'
+import type { SentMessage } from '../../simulations/engine/network.js'
 import {
   formatTranscriptTime,
   HostLegend,
   formatMessageLine,
-} from '../../simulations/transcript.js'
-import { World } from '../../simulations/world.js'
+} from '../../simulations/swarm/transcript.js'
+import { World } from '../../simulations/engine/world.js'
 import {
   describeConsensusEvent,
   describeLockMessage,

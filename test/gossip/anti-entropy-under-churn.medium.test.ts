@@ -3,7 +3,7 @@
  * clusters and lossy networks, in which that may never happen.
  */
 import { expect, jest, test } from '@jest/globals'
-import { World } from '../../simulations/world.js'
+import { World } from '../../simulations/engine/world.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { AntiEntropy } from '../../src/gossip/dissemination/anti-entropy.js'
 

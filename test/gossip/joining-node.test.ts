@@ -3,8 +3,8 @@
  * See docs/benchmarks.md for the cost.
  */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../simulations/host.js'
-import { World } from '../../simulations/world.js'
+import type { VirtualHost } from '../../simulations/engine/host.js'
+import { World } from '../../simulations/engine/world.js'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 
 const NODES = 200

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { plainSwim } from '../../simulations/variants.js'
+import { plainSwim } from '../../simulations/protocols/variants.js'
 import { NEVER } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
 import { ClusterIdentity } from '../../src/gossip/wire/cluster-identity.js'

@@ -13,7 +13,7 @@ import { parseDisplayEvent, type DisplayEvent } from '../../src/cli/layout/event
 import { listRunningAgents, stopAgents } from '../../src/features/local-cluster/cli/cluster.js'
 import { listLocalAgents } from '../../src/cli/client/local-agents.js'
 import { runCli } from '../../src/cli/run.js'
-import type { ClusterStatus } from '../../src/cluster/reports/status.js'
+import type { ClusterStatus } from '../../src/reports/status.js'
 import { awaitWithTimeout, TEST_TIMEOUT_MS, until } from './until.js'
 import { FakeContext } from '../cli/fake-context.js'
 

@@ -1,9 +1,9 @@
 /** Tests members that come and go, with the state machine of `createMembership` in virtual time. */
 import { describe, expect, test } from '@jest/globals'
-import { injectFault } from '../../simulations/fault.js'
-import type { VirtualHost } from '../../simulations/host.js'
-import { LibraryNode } from '../../simulations/library-node.js'
-import { World, type WorldOptions } from '../../simulations/world.js'
+import { injectFault } from '../../simulations/engine/fault.js'
+import type { VirtualHost } from '../../simulations/engine/host.js'
+import { LibraryNode } from '../../simulations/engine/library-node.js'
+import { World, type WorldOptions } from '../../simulations/engine/world.js'
 import { assert } from '../../src/base/assert.js'
 import { NO_MEMBER, SELF } from '../../src/gossip/table/members.js'
 import type { MemberMetadata } from '../../src/membership/metadata.js'

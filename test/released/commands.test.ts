@@ -1,7 +1,7 @@
 /** Every command and flag of a released build still exists. */
 import { expect, test } from '@jest/globals'
 import type { Command } from 'commander'
-import { addSimulations } from '../../simulations/laboratory/commands.js'
+import { addSimulations } from '../../simulations/command/commands.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { FakeContext } from '../cli/fake-context.js'
 import { readFixture, RELEASED_BUILDS } from './fixtures.js'

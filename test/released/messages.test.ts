@@ -2,12 +2,12 @@
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { decodeRingMessage } from '../../src/cluster/changes/wire/message.js'
-import { decodeLockMessage } from '../../src/cluster/locks/lock-message.js'
+import { decodeLockMessage } from '../../src/locks/lock-message.js'
 import {
   applyReleasedLabels,
   LOCK_MESSAGE_LABELS,
   RING_MESSAGE_LABELS,
-} from '../../src/cluster/reports/released-labels.js'
+} from '../../src/reports/released-labels.js'
 import { formats } from '../decoders/formats.js'
 import { fromHex, readJsonLines, toHex, toPlainJson, type MessageSample } from './fixtures.js'
 

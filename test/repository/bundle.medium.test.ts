@@ -57,7 +57,7 @@ describe('the bundle', () => {
     )
     // An upgrade replaces the files of a running agent, and then asks it whether it may stop.
     expect(inputs).toEqual(
-      expect.arrayContaining(['src/agent/api/router.ts', 'src/cluster/reports/stop-safety.ts']),
+      expect.arrayContaining(['src/agent/api/router.ts', 'src/reports/stop-safety.ts']),
     )
     // An import of node:http, for example, would load fetch.
     expect([...staticImports].filter((path) => path.startsWith('node:'))).toEqual([])

@@ -9,7 +9,7 @@ import ts from 'typescript'
 import { assertDefined } from '../../src/base/assert.js'
 
 const REPORT_FOLDERS = [
-  'src/cluster/reports',
+  'src/reports',
   'src/agent/api',
   'src/features/doctor',
   'src/features/monitoring',

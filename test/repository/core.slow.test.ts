@@ -23,7 +23,10 @@ const VIOLATIONS: Record<string, string> = {
 const pureCode = 'export const sum = (a: number, b: number): number => Math.max(a, b)'
 
 const COMPILER = 'node_modules/typescript-native/bin/tsc'
-const CORE_LAYERS = ['base', 'gossip', 'ring', 'cluster', 'features/kv/core']
+const CORE_LAYERS = [
+  ...['base', 'gossip', 'ring', 'cluster', 'locks', 'reports', 'stops', 'node'],
+  'features/kv/core',
+]
 const CACHE = 'node_modules/.cache/murmuration'
 
 /**

@@ -6,11 +6,11 @@ import { describe, expect, test } from '@jest/globals'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { addSimulations } from '../../simulations/laboratory/commands.js'
+import { addSimulations } from '../../simulations/command/commands.js'
 import { FOREIGN_COMMANDS } from '../../src/cli/foreign-equivalents.js'
 import { runCli } from '../../src/cli/run.js'
 import { buildProgram } from '../../src/cli/program.js'
-import { FINDINGS } from '../../src/cluster/reports/finding.js'
+import { FINDINGS } from '../../src/reports/finding.js'
 import { getStepCommand } from '../../src/base/advice.js'
 import { listRecoverySteps } from '../../src/cluster/recovery-advice.js'
 import type { Command } from 'commander'
@@ -32,7 +32,7 @@ const PAGES = [
     'src/store/README.md',
     'simulations/README.md',
     'simulations/swarm/README.md',
-    'simulations/data/README.md',
+    'simulations/swarm/ring/README.md',
   ],
   ...[
     'test/simulations/swarm/README.md',
@@ -135,7 +135,7 @@ describe('src/README.md', () => {
         /readonly kind: '(?!decode-failure)([\w-]+)'/g,
       ),
       ...[
-        ...['cluster/changes/wire/message', 'cluster/locks/lock-message'],
+        ...['cluster/changes/wire/message', 'locks/lock-message'],
         'features/kv/core/requests/request-codec',
       ].flatMap((path) => [...read(`src/${path}.ts`).matchAll(/\b(\w+): \{/g)]),
       ...readSources(join(root, 'src/features/kv/core')).flatMap(({ text }) => [

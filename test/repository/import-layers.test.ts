@@ -39,12 +39,8 @@ const planted: readonly (readonly [file: string, line: string, rules: readonly s
     ['sublayer src/cluster/changes/paxos'],
   ],
   ['simulations/aside.ts', "import '../src/agent/leaf.js'", ['layer simulations']],
-  ['simulations/up.ts', "import './laboratory/leaf.js'", ['layer simulations']],
-  [
-    'simulations/laboratory/up.ts',
-    "import '../../src/cli/leaf.js'",
-    ['layer simulations/laboratory'],
-  ],
+  ['simulations/up.ts', "import './command/leaf.js'", ['layer simulations']],
+  ['simulations/command/up.ts', "import '../../src/cli/leaf.js'", ['layer simulations/command']],
   ['src/cli/out.ts', "import '../../test/leaf.js'", ['layer src/cli']],
   ['src/base/one.ts', "import type { X } from './two.js'", ['import cycle']],
   ['src/base/two.ts', "import type { X } from './one.js'", []], // the same cycle, reported once
@@ -75,10 +71,7 @@ const validImports: readonly (readonly [file: string, line: string])[] = [
   ],
   ['src/features/kv/core/down.ts', "import '../../../cluster/record/leaf.js'"],
   ['src/features/kv/cli/down.ts', "import '../../../cli/leaf.js'\nimport '../core/leaf.js'"],
-  [
-    'simulations/laboratory/inside.ts',
-    "import '../leaf.js'\nimport '../../src/cli/layout/leaf.js'",
-  ],
+  ['simulations/command/inside.ts', "import '../leaf.js'\nimport '../../src/cli/layout/leaf.js'"],
   ['simulations/inside.ts', "import '../src/features/kv/core/leaf.js'"],
   ['examples/valid.ts', "import '../src/index.js'"],
 ]
@@ -98,7 +91,7 @@ const leaves = [
   .concat('src/gossip/detector/leaf.ts', 'src/cluster/record/leaf.ts')
   .concat('src/cluster/changes/rules/leaf.ts')
   .concat('src/index.ts', 'src/cli/layout/leaf.ts', 'test/leaf.ts')
-  .concat('simulations/leaf.ts', 'simulations/laboratory/leaf.ts')
+  .concat('simulations/leaf.ts', 'simulations/command/leaf.ts')
   .map((file) => [file, 'export type X = number'] as const)
 
 const packages: readonly (readonly [file: string, text: string])[] = [

@@ -7,7 +7,10 @@ import { isBuiltin } from 'node:module'
 import { join, posix } from 'node:path'
 import * as v from 'valibot'
 
-const CORE_LAYERS = ['src/base', 'src/gossip', 'src/ring', 'src/cluster']
+const CORE_LAYERS = [
+  ...['src/base', 'src/gossip', 'src/ring', 'src/cluster'],
+  ...['src/locks', 'src/reports', 'src/stops', 'src/node'],
+]
 const AGENT_LAYERS = [...CORE_LAYERS, 'src/client', 'src/agent']
 
 /**
@@ -19,7 +22,7 @@ const clusterModulesForStore: readonly string[] = [
   ...['affected-ranges', 'layout', 'replica-plan', 'refill'].map(
     (file) => `src/cluster/plan/${file}.ts`,
   ),
-  ...['node', 'ring-event', 'locks/lock'].map((file) => `src/cluster/${file}.ts`),
+  ...['node/node', 'cluster/ring-event', 'locks/lock'].map((file) => `src/${file}.ts`),
   ...['caught-up', 'streaming'].map((kind) => `src/cluster/changes/wire/${kind}-metadata.ts`),
   ...[
     'finding',
@@ -27,7 +30,7 @@ const clusterModulesForStore: readonly string[] = [
     'repair-progress',
     'repair-metadata',
     'replica-state',
-  ].map((file) => `src/cluster/reports/${file}.ts`),
+  ].map((file) => `src/reports/${file}.ts`),
 ]
 
 /**
@@ -49,7 +52,11 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
   'src/base': [],
   'src/gossip': ['src/base'],
   'src/ring': ['src/base'],
-  'src/cluster': ['src/base', 'src/gossip', 'src/ring'],
+  'src/cluster': ['src/base', 'src/gossip', 'src/ring', 'src/locks'],
+  'src/locks': ['src/base', 'src/gossip', 'src/cluster'],
+  'src/reports': ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/locks'],
+  'src/stops': ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/reports'],
+  'src/node': ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/locks', 'src/reports'],
   'src/client': ['src/base'],
   'src/store': ['src/base', 'src/ring', 'src/client'],
   'src/agent': [...CORE_LAYERS, 'src/client'],
@@ -77,11 +84,16 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/compose': [...AGENT_LAYERS, 'src/features'],
   simulations: [
-    ...[...CORE_LAYERS, 'simulations/data', 'src/features/kv/core', 'src/features/common/core'],
+    ...[
+      ...CORE_LAYERS,
+      'simulations/swarm/ring',
+      'src/features/kv/core',
+      'src/features/common/core',
+    ],
     ...['member-machine', 'member-list'].map((file) => `src/membership/${file}.ts`),
   ],
   // The ring swarm loads the key-value store, and follows the doctor's advice.
-  'simulations/data': [
+  'simulations/swarm/ring': [
     ...CORE_LAYERS,
     'simulations',
     'src/features/kv/core',
@@ -89,7 +101,7 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
     'src/features/doctor/core',
     'src/features/common/core',
   ],
-  'simulations/laboratory': [
+  'simulations/command': [
     ...[...CORE_LAYERS, 'src/features/kv/core', 'src/features/common/core', 'src/client'],
     ...['system/entropy', 'system/release', 'configuration/bounded-yaml'].map(
       (file) => `src/agent/${file}.ts`,
@@ -102,7 +114,7 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
 /** The sublayers of each layer, lowest first. Each may import only those listed before it. */
 const sublayers: Readonly<Record<string, readonly string[]>> = {
   'src/gossip': ['wire', 'table', 'dissemination', 'probes', 'membership', 'detector', 'dispatch'],
-  'src/cluster': ['record', 'plan', 'locks', 'changes', 'reports', 'stops'],
+  'src/cluster': ['record', 'plan', 'changes'],
   'src/cluster/changes': [
     ...['wire', 'state', 'streaming', 'paxos', 'preview'],
     ...['requests', 'rules', 'proposals', 'recovery'],

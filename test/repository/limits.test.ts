@@ -43,7 +43,7 @@ import { MAX_GROUP_COMMIT_BYTES } from '../../src/features/kv/core/store/commit-
 import { MAX_CONFIGURATION_BYTES } from '../../src/agent/configuration/configuration-file.js'
 import { MAX_NESTING_DEPTH } from '../../src/base/json.js'
 import { MAX_TOPOLOGY_BYTES } from '../../src/features/planner/cli/topology-source.js'
-import { MAX_SCENARIO_BYTES } from '../../simulations/laboratory/scenario-file.js'
+import { MAX_SCENARIO_BYTES } from '../../simulations/command/scenario-file.js'
 import { HELD_STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.js'
 import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES } from '../../src/features/kv/core/row.js'
 import { MAX_HOSTS_PER_REQUEST, MAX_REQUESTS_PER_NODE } from '../../src/cluster/change-request.js'
@@ -57,7 +57,7 @@ import {
   MAX_SHARED_GROUPS,
   MAX_SHARDS,
 } from '../../src/features/sharding/agent/shard-assignment.js'
-import { MAX_SERVICES } from '../../src/cluster/reports/service-metadata.js'
+import { MAX_SERVICES } from '../../src/reports/service-metadata.js'
 import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
 import { MAX_HINT_BYTES_PER_REPLICA } from '../../src/features/kv/core/repair/hints.js'
 import { MAX_NAME_BYTES } from '../../src/gossip/identity.js'

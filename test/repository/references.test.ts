@@ -5,10 +5,10 @@ import { readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { GENERATED_PAGES } from '../../book/workshop/generated-pages.js'
 import { renderRunbook } from '../../scripts/page.mjs'
-import { addSimulations } from '../../simulations/laboratory/commands.js'
+import { addSimulations } from '../../simulations/command/commands.js'
 import { FOREIGN_COMMANDS } from '../../src/cli/foreign-equivalents.js'
 import { buildProgram } from '../../src/cli/program.js'
-import { FINDINGS } from '../../src/cluster/reports/finding.js'
+import { FINDINGS } from '../../src/reports/finding.js'
 import { FakeContext } from '../cli/fake-context.js'
 
 const read = (path: string): string =>

@@ -1,9 +1,9 @@
 /** The final agreement check compares tables with the first one, and must miss no error. */
 import { describe, expect, test } from '@jest/globals'
-import { AgreementCheck } from '../../simulations/checks/agreement.js'
-import { Inspector } from '../../simulations/checks/inspector.js'
-import { createNodes, createScenario } from '../../simulations/scenarios/cluster.js'
-import { World } from '../../simulations/world.js'
+import { AgreementCheck } from '../../simulations/checkers/agreement.js'
+import { Inspector } from '../../simulations/checkers/inspector.js'
+import { createNodes, createScenario } from '../../simulations/scenarios/built-in/cluster.js'
+import { World } from '../../simulations/engine/world.js'
 import { MemberTable } from '../../src/gossip/table/members.js'
 
 type Damage = (table: MemberTable, index: number) => void

@@ -5,13 +5,17 @@
 import { expect, test } from '@jest/globals'
 import type { BaselineSwitches } from '../../src/gossip/baseline.js'
 import { createProtocolSettings } from '../../src/gossip/settings.js'
-import { applyVariant, protocolVariants } from '../../simulations/configurations.js'
-import type { Fault } from '../../simulations/fault.js'
-import type { MeasureName } from '../../simulations/measures/labels.js'
-import { MeasuredRun, type RunMeasurements } from '../../simulations/measures/measured.js'
-import type { Scenario } from '../../simulations/scenario.js'
-import { createNodes, createScenario, listNodeNames } from '../../simulations/scenarios/cluster.js'
-import { plainSwim, swimSwitches } from '../../simulations/variants.js'
+import { applyVariant, protocolVariants } from '../../simulations/protocols/configurations.js'
+import type { Fault } from '../../simulations/engine/fault.js'
+import type { MeasureName } from '../../simulations/scenarios/measures/labels.js'
+import { MeasuredRun, type RunMeasurements } from '../../simulations/scenarios/measures/measured.js'
+import type { Scenario } from '../../simulations/engine/scenario.js'
+import {
+  createNodes,
+  createScenario,
+  listNodeNames,
+} from '../../simulations/scenarios/built-in/cluster.js'
+import { plainSwim, swimSwitches } from '../../simulations/protocols/variants.js'
 
 function withFaults(nodes: number, recoveryPhase: number, ...faults: Fault[]): Scenario {
   const steps = faults.map((fault) => ({ at: 2000, fault }))

@@ -1,7 +1,7 @@
 /** Tests how the ring swarm judges what its clients read, at each consistency level. */
 import { expect, test } from '@jest/globals'
-import { ClientHistory } from '../../simulations/data/history.js'
-import { OperationHistory } from '../../simulations/data/operation-history.js'
+import { ClientHistory } from '../../simulations/swarm/ring/checkers/history.js'
+import { OperationHistory } from '../../simulations/swarm/ring/checkers/operation-history.js'
 import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { encodeRowEntry } from '../../src/features/kv/core/row.js'

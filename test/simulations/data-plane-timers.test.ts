@@ -1,8 +1,8 @@
 /** Tests the timers that the async code of a simulated data plane sets between its node's steps. */
 import { expect, test } from '@jest/globals'
-import { DataNode } from '../../simulations/data/data-node.js'
-import { RingCluster } from '../../simulations/data/ring-cluster.js'
-import { setUpRing } from '../../simulations/data/ring-setup.js'
+import { DataNode } from '../../simulations/swarm/ring/simulated-parts/data-node.js'
+import { RingCluster } from '../../simulations/swarm/ring/ring-cluster.js'
+import { setUpRing } from '../../simulations/swarm/ring/ring-setup.js'
 
 test('a timer fires on time although the code that set it sent nothing', async () => {
   const cluster = new RingCluster(

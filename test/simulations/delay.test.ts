@@ -2,7 +2,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { exp } from '../../src/base/math.js'
 import { Random } from '../../src/base/random.js'
-import { drawDelay, drawNormal, type Delay } from '../../simulations/delay.js'
+import { drawDelay, drawNormal, type Delay } from '../../simulations/engine/delay.js'
 
 const DRAWS = 40_000
 

@@ -1,7 +1,12 @@
 /** Tests the simulator's fault injection: each fault has the specified effect and duration. */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { injectFault, scheduleFaults, type Fault, type FaultStep } from '../../simulations/fault.js'
+import {
+  injectFault,
+  scheduleFaults,
+  type Fault,
+  type FaultStep,
+} from '../../simulations/engine/fault.js'
 import {
   formCluster,
   nth,

@@ -3,8 +3,8 @@
  * rows.
  */
 import { expect, test } from '@jest/globals'
-import { findRowsAtFormerReplicas } from '../../simulations/data/replica-convergence.js'
-import { RowStore } from '../../simulations/data/row-store.js'
+import { findRowsAtFormerReplicas } from '../../simulations/swarm/ring/checkers/replica-convergence.js'
+import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'

@@ -1,11 +1,11 @@
 /** Tests how simulated processes queue for a limited number of cores, at an agent's costs. */
 import { expect, test } from '@jest/globals'
-import { AGENT_CPU_COSTS_US as COSTS } from '../../simulations/cpu-costs.js'
-import { injectDisturbance, type Disturbance } from '../../simulations/disturbance.js'
-import { Kernel } from '../../simulations/kernel.js'
-import { parseGossipScenario } from '../../simulations/laboratory/gossip-file.js'
-import { TIME_SLICE_US } from '../../simulations/processor.js'
-import { runScenario } from '../../simulations/run.js'
+import { AGENT_CPU_COSTS_US as COSTS } from '../../simulations/engine/cpu-costs.js'
+import { injectDisturbance, type Disturbance } from '../../simulations/engine/disturbance.js'
+import { Kernel } from '../../simulations/engine/kernel.js'
+import { parseGossipScenario } from '../../simulations/command/gossip-file.js'
+import { TIME_SLICE_US } from '../../simulations/engine/processor.js'
+import { runScenario } from '../../simulations/scenarios/run.js'
 import { NEVER, STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.js'
 import type { Channel, Effect, Machine, Millis } from '../../src/base/machine.js'
 

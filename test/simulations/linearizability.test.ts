@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import {
   findLinearizabilityViolation,
   type RegisterOperation,
-} from '../../simulations/checks/linearizability.js'
+} from '../../simulations/checkers/linearizability.js'
 import { Random } from '../../src/base/random.js'
 
 const HISTORIES = 12_000

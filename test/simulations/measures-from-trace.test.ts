@@ -3,14 +3,14 @@
  * and without any code of the recorder.
  */
 import { expect, test } from '@jest/globals'
-import type { FaultStep } from '../../simulations/fault.js'
-import { measureLabels } from '../../simulations/measures/labels.js'
-import { MeasuredRun } from '../../simulations/measures/measured.js'
-import { GossipRun } from '../../simulations/run.js'
-import type { Scenario } from '../../simulations/scenario.js'
-import { createNodes, createScenario } from '../../simulations/scenarios/cluster.js'
+import type { FaultStep } from '../../simulations/engine/fault.js'
+import { measureLabels } from '../../simulations/scenarios/measures/labels.js'
+import { MeasuredRun } from '../../simulations/scenarios/measures/measured.js'
+import { GossipRun } from '../../simulations/scenarios/run.js'
+import type { Scenario } from '../../simulations/engine/scenario.js'
+import { createNodes, createScenario } from '../../simulations/scenarios/built-in/cluster.js'
 import { Random } from '../../src/base/random.js'
-import type { NodeEvent } from '../../src/cluster/node.js'
+import type { NodeEvent } from '../../src/node/node.js'
 
 const NAMES = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6']
 const GOSSIP_PERIOD_MS = 200

@@ -1,9 +1,9 @@
 /** Tests the simulated operators that repair rings in the swarm. */
 import { expect, test } from '@jest/globals'
-import { AdviceFollower } from '../../simulations/data/advice-follower.js'
-import { SimulatedOperator } from '../../simulations/data/advised-operator.js'
-import { isSalvageable } from '../../simulations/data/operator-cleanup.js'
-import { World } from '../../simulations/world.js'
+import { AdviceFollower } from '../../simulations/swarm/ring/simulated-parts/advice-follower.js'
+import { SimulatedOperator } from '../../simulations/swarm/ring/simulated-parts/advised-operator.js'
+import { isSalvageable } from '../../simulations/swarm/ring/simulated-parts/operator-cleanup.js'
+import { World } from '../../simulations/engine/world.js'
 import { assertDefined } from '../../src/base/assert.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import {

@@ -1,5 +1,9 @@
 import { expect, test } from '@jest/globals'
-import { drawOutage, findMissingOutagePairs, OUTAGES_PER_ROUND } from '../../simulations/outage.js'
+import {
+  drawOutage,
+  findMissingOutagePairs,
+  OUTAGES_PER_ROUND,
+} from '../../simulations/swarm/outage.js'
 import { sample } from '../harness/soak.js'
 
 const drawRound = (round: number) =>

@@ -3,9 +3,9 @@
  * published shape.
  */
 import { expect, test } from '@jest/globals'
-import { papers } from '../../simulations/papers/catalogue.js'
-import { MeasuredRun } from '../../simulations/measures/measured.js'
-import type { Summary } from '../../simulations/measures/summary.js'
+import { papers } from '../../simulations/scenarios/papers/catalogue.js'
+import { MeasuredRun } from '../../simulations/scenarios/measures/measured.js'
+import type { Summary } from '../../simulations/scenarios/measures/summary.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { runCli as command } from '../../src/cli/run.js'
 import { FakeContext } from '../cli/fake-context.js'

@@ -3,10 +3,10 @@ import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
-import { MeasuredRun } from '../../simulations/measures/measured.js'
-import { detectionScenario } from '../../simulations/scenarios/detection.js'
-import type { NamedScenario } from '../../simulations/scenarios/named.js'
-import { noiseScenario } from '../../simulations/scenarios/noise.js'
+import { MeasuredRun } from '../../simulations/scenarios/measures/measured.js'
+import { detectionScenario } from '../../simulations/scenarios/built-in/detection.js'
+import type { NamedScenario } from '../../simulations/scenarios/built-in/named.js'
+import { noiseScenario } from '../../simulations/scenarios/built-in/noise.js'
 
 const SEEDS = [1, 2, 3, 4, 5, 6]
 /** False alarms are rare at high thresholds, so their order needs more runs. */

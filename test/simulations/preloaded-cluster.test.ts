@@ -1,6 +1,6 @@
 /** Tests that a cluster preloaded in the converged state behaves like one that formed by gossip. */
 import { expect, test } from '@jest/globals'
-import { World } from '../../simulations/world.js'
+import { World } from '../../simulations/engine/world.js'
 import {
   listMarkedDown,
   listDistinctDigests,

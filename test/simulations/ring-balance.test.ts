@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals'
-import { judgeBalance } from '../../simulations/data/ring-balance.js'
+import { judgeBalance } from '../../simulations/swarm/ring/checkers/ring-balance.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { applyChanges, bootstrapRing } from '../cluster/fixture.js'

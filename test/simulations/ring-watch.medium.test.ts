@@ -1,7 +1,7 @@
 /** Tests which moves the ring invariant checker expects to stay blocked by a dead node. */
 import { expect, test } from '@jest/globals'
-import { runRing } from '../../simulations/data/ring-run.js'
-import type { RingScenario } from '../../simulations/data/ring-scenario.js'
+import { runRing } from '../../simulations/swarm/ring/ring-run.js'
+import type { RingScenario } from '../../simulations/swarm/ring/ring-scenario.js'
 import { toBareScenario } from './swarm/bare-scenario.js'
 
 const racks = [1, 3, 3, 2, 3, 3, 1, 1, 1]

@@ -5,10 +5,10 @@
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
-import { applyVariant, findVariant } from '../../simulations/configurations.js'
-import { MeasuredRun } from '../../simulations/measures/measured.js'
-import { namedScenarios } from '../../simulations/scenarios/catalogue.js'
-import type { Scenario } from '../../simulations/scenario.js'
+import { applyVariant, findVariant } from '../../simulations/protocols/configurations.js'
+import { MeasuredRun } from '../../simulations/scenarios/measures/measured.js'
+import { namedScenarios } from '../../simulations/scenarios/built-in/catalogue.js'
+import type { Scenario } from '../../simulations/engine/scenario.js'
 import { sample } from '../harness/soak.js'
 
 type ScenarioOptions = Readonly<Record<string, number | string>>

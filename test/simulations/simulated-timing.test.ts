@@ -3,9 +3,9 @@
  * drift.
  */
 import { describe, expect, test } from '@jest/globals'
-import { injectFault } from '../../simulations/fault.js'
-import { FAULT_FREE_LINK, Links } from '../../simulations/links.js'
-import { Kernel } from '../../simulations/kernel.js'
+import { injectFault } from '../../simulations/engine/fault.js'
+import { FAULT_FREE_LINK, Links } from '../../simulations/engine/links.js'
+import { Kernel } from '../../simulations/engine/kernel.js'
 import { NEVER, type Effect, type Machine, type Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
 import {

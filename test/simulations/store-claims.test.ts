@@ -1,7 +1,7 @@
 /** Tests how the swarm verifies an agent's claim that the replicas in external stores are equal. */
 import { expect, test } from '@jest/globals'
-import { RowStore } from '../../simulations/data/row-store.js'
-import { StoreClaimChecks } from '../../simulations/data/store-claims.js'
+import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.js'
+import { StoreClaimChecks } from '../../simulations/swarm/ring/checkers/store-claims.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { encodeRowEntry } from '../../src/features/kv/core/row.js'
 import { MIN_TOKEN } from '../../src/ring/token.js'

@@ -1,9 +1,9 @@
 /** Tests the reference protocols push, pull and push-pull, and the theory that is plotted with them. */
 import { describe, expect, test } from '@jest/globals'
-import { sweep } from '../../simulations/laboratory/library/simulate.js'
-import { resolveScenario } from '../../simulations/laboratory/library/resolve.js'
-import { computeExpectedRounds } from '../../simulations/measures/synchronous-gossip.js'
-import { findTheory } from '../../simulations/measures/theory.js'
+import { sweep } from '../../simulations/command/library/simulate.js'
+import { resolveScenario } from '../../simulations/command/library/resolve.js'
+import { computeExpectedRounds } from '../../simulations/scenarios/measures/synchronous-gossip.js'
+import { findTheory } from '../../simulations/scenarios/measures/theory.js'
 import { EPIDEMIC_MODES } from '../../simulations/protocols/epidemic.js'
 
 describe('the expected rounds', () => {

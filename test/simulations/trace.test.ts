@@ -2,9 +2,9 @@
 import { describe, expect, test } from '@jest/globals'
 import type { Channel, Effect, Machine } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
-import { injectFault } from '../../simulations/fault.js'
-import { Kernel } from '../../simulations/kernel.js'
-import { World } from '../../simulations/world.js'
+import { injectFault } from '../../simulations/engine/fault.js'
+import { Kernel } from '../../simulations/engine/kernel.js'
+import { World } from '../../simulations/engine/world.js'
 import { keepSeeds } from '../harness/seed-shift.js'
 
 /**

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals'
-import { encodeStoreFrame } from '../../simulations/data/frames.js'
-import { VirtualRpc } from '../../simulations/data/virtual-rpc.js'
-import { HostLegend, formatMessageLine } from '../../simulations/transcript.js'
+import { encodeStoreFrame } from '../../simulations/swarm/ring/simulated-parts/frames.js'
+import { VirtualRpc } from '../../simulations/swarm/ring/simulated-parts/virtual-rpc.js'
+import { HostLegend, formatMessageLine } from '../../simulations/swarm/transcript.js'
 
 test('the transcript shows an RPC between stores with its method name', () => {
   const sent: Uint8Array[] = []

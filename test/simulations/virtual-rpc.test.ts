@@ -1,8 +1,11 @@
 /** Tests that a simulated stream stays open only while it has a reader, like a TCP connection. */
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from '@jest/globals'
-import { TimerQueue } from '../../simulations/data/timer-queue.js'
-import { STREAM_KEEPALIVE_MS, VirtualRpc } from '../../simulations/data/virtual-rpc.js'
+import { TimerQueue } from '../../simulations/swarm/ring/simulated-parts/timer-queue.js'
+import {
+  STREAM_KEEPALIVE_MS,
+  VirtualRpc,
+} from '../../simulations/swarm/ring/simulated-parts/virtual-rpc.js'
 import type { Millis } from '../../src/base/machine.js'
 import type { ServiceClock } from '../../src/base/timers.js'
 

@@ -1,7 +1,7 @@
 /** Tests the simulated store with corrupt rows. */
 import { expect, test } from '@jest/globals'
-import { RowStore } from '../../simulations/data/row-store.js'
-import { VirtualStorage } from '../../simulations/data/virtual-storage.js'
+import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.js'
+import { VirtualStorage } from '../../simulations/swarm/ring/simulated-parts/virtual-storage.js'
 import { compareBytes } from '../../src/base/byte-order.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { encodeRowEntry } from '../../src/features/kv/core/row.js'

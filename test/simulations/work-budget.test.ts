@@ -3,8 +3,8 @@
  * is not.
  */
 import { expect, test } from '@jest/globals'
-import { WorkBudget } from '../../simulations/data/work-budget.js'
-import { World } from '../../simulations/world.js'
+import { WorkBudget } from '../../simulations/swarm/ring/checkers/work-budget.js'
+import { World } from '../../simulations/engine/world.js'
 
 /**
  * @returns the reports for a node that starts `count` ballots, one every `intervalMs` milliseconds

@@ -1,5 +1,5 @@
 /*
- * One lock of src/cluster/locks/, for the model checker Spin: CASPaxos with leases, reconfiguration
+ * One lock of src/locks/, for the model checker Spin: CASPaxos with leases, reconfiguration
  * and recovery. Each step is atomic, and has a guard CAN_X and an effect x. search.pml explores the
  * steps in every order, and trace.pml replays those of the implementation. `handleAccepted` asserts
  * the two properties: a lock has at most one holder, and its fencing tokens rise.

@@ -7,20 +7,23 @@
  */
 /* oxlint-disable typescript/dot-notation -- index notation reaches private members, with types */
 import { assertDefined } from '../../src/base/assert.js'
-import { LockProposer } from '../../src/cluster/locks/proposer.js'
-import { Lease } from '../../src/cluster/locks/lease.js'
-import type { LockBodyByKind } from '../../src/cluster/locks/lock-message.js'
-import type { LockValue, SessionId } from '../../src/cluster/locks/lock.js'
-import { LockAcceptor } from '../../src/cluster/locks/acceptor.js'
+import { LockProposer } from '../../src/locks/proposer.js'
+import { Lease } from '../../src/locks/lease.js'
+import type { LockBodyByKind } from '../../src/locks/lock-message.js'
+import type { LockValue, SessionId } from '../../src/locks/lock.js'
+import { LockAcceptor } from '../../src/locks/acceptor.js'
 import { majority, type LockVoters } from '../../src/cluster/record/record.js'
 import type { HostId } from '../../src/gossip/identity.js'
-import type { Violation } from '../../simulations/checks/check.js'
-import { toMicros } from '../../simulations/clock.js'
-import { VoterConfigurations } from '../../simulations/locks/voter-configurations.js'
-import { generateLockScenario } from '../../simulations/locks/generate-lock-scenario.js'
-import { runLockScenario } from '../../simulations/locks/lock-run.js'
-import { hasAccurateClocks, hasNoStaleDisks } from '../../simulations/locks/lock-scenario.js'
-import { LockWorld, type VirtualLockHost } from '../../simulations/locks/lock-world.js'
+import type { Violation } from '../../simulations/checkers/check.js'
+import { toMicros } from '../../simulations/engine/clock.js'
+import { VoterConfigurations } from '../../simulations/swarm/locks/simulated-parts/voter-configurations.js'
+import { generateLockScenario } from '../../simulations/swarm/locks/generators/generate-lock-scenario.js'
+import { runLockScenario } from '../../simulations/swarm/locks/lock-run.js'
+import { hasAccurateClocks, hasNoStaleDisks } from '../../simulations/swarm/locks/lock-scenario.js'
+import {
+  LockWorld,
+  type VirtualLockHost,
+} from '../../simulations/swarm/locks/simulated-parts/lock-world.js'
 import { REQUEST_SLOTS, TRANSFER_SLOTS, type Operation, type Step } from './steps.js'
 
 const LOCK = 'lock 1'

@@ -76,7 +76,7 @@ testWithSpin(
 const BUGS: readonly (PlantedBug & { readonly seed: number; readonly rejects: Operation })[] = [
   {
     bug: 'state is transferred from one acceptor instead of a quorum',
-    file: 'cluster/locks/state-transfer.ts',
+    file: 'locks/state-transfer.ts',
     right: 'previousVoterCount + localCount >= majority(previousVoters.length)',
     wrong: 'previousVoterCount > 0',
     rejects: 'startVoting',
@@ -84,7 +84,7 @@ const BUGS: readonly (PlantedBug & { readonly seed: number; readonly rejects: Op
   },
   {
     bug: 'promises do not survive a restart',
-    file: 'cluster/locks/acceptor.ts',
+    file: 'locks/acceptor.ts',
     right: 'new LockRegisters(restored.status.ceiling)',
     wrong: 'new LockRegisters(0)',
     rejects: 'promise',
@@ -92,7 +92,7 @@ const BUGS: readonly (PlantedBug & { readonly seed: number; readonly rejects: Op
   },
   {
     bug: 'a nack counts as a promise',
-    file: 'cluster/locks/proposer.ts',
+    file: 'locks/proposer.ts',
     right: 'countReplies(attempt, (reply) => reply.promised)',
     wrong: 'attempt.prepareReplies.size',
     rejects: 'acquire',
@@ -100,7 +100,7 @@ const BUGS: readonly (PlantedBug & { readonly seed: number; readonly rejects: Op
   },
   {
     bug: 'a new ephemeral ring has no grace period',
-    file: 'cluster/locks/acceptor.ts',
+    file: 'locks/acceptor.ts',
     right: 'this.startLeaseGrace(this.lostRingLeaseMs, now)',
     wrong: 'this.startLeaseGrace(0, now)',
     rejects: 'endGracePeriod',

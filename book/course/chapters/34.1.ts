@@ -1,6 +1,6 @@
 /** Checks for chapter 34.1: alert rules, applied to per-minute measurements of a cluster. */
 import type { Millis } from '../../../src/base/machine.js'
-import type { Disturbance } from '../../../simulations/disturbance.js'
+import type { Disturbance } from '../../../simulations/engine/disturbance.js'
 import { chapterOf, type Check } from '../chapter.js'
 import type { Cluster, MakeCluster } from '../given/cluster.js'
 import type { Minute } from '../given/minute.js'

@@ -1,7 +1,7 @@
 /** Checks for chapter 34: the reader's function diagnoses injected faults from counters alone. */
 import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
-import type { Disturbance } from '../../../simulations/disturbance.js'
+import type { Disturbance } from '../../../simulations/engine/disturbance.js'
 import type * as solution from '../solution/doctor.js'
 import { chapterOf, type Check } from '../chapter.js'
 import type { Cluster } from '../given/cluster.js'

@@ -1,6 +1,6 @@
 /** Collects the counters of a simulated cluster, as a monitoring system would. */
 import type { Address, Millis } from '../../../src/base/machine.js'
-import type { VirtualHost } from '../../../simulations/host.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { Counters, type Report } from './counters.js'
 import type { Node } from './node.js'
 

@@ -1,8 +1,8 @@
 /** Adapts the reference implementation to `Cluster`, so that the same checks run against it. */
-import { injectDisturbance } from '../../../simulations/disturbance.js'
-import type { KernelEvent } from '../../../simulations/kernel.js'
-import { World } from '../../../simulations/world.js'
-import type { NodeEvent as ReferenceEvent } from '../../../src/cluster/node.js'
+import { injectDisturbance } from '../../../simulations/engine/disturbance.js'
+import type { KernelEvent } from '../../../simulations/engine/kernel.js'
+import { World } from '../../../simulations/engine/world.js'
+import type { NodeEvent as ReferenceEvent } from '../../../src/node/node.js'
 import type { MakeCluster } from './cluster.js'
 import type { NodeEvent } from './node.js'
 

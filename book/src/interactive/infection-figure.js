@@ -52,7 +52,7 @@
     return sum;
   }
 
-  // simulations/laboratory/report/spread-layout.ts
+  // simulations/command/report/spread-layout.ts
   function layOutSpread(title, colour, propagation) {
     const tree = buildTree(propagation);
     for (const node of tree.toReversed())
@@ -95,7 +95,7 @@
     return Math.round(value * 1e3) / 1e3;
   }
 
-  // simulations/laboratory/report/spread-player.ts
+  // simulations/command/report/spread-player.ts
   function createSpreadPlayer({ picture, button: button2, slider: slider2 }) {
     let spreads = [];
     let times = [0];
@@ -214,7 +214,7 @@
     return text2.replaceAll(/[&<>]/g, (character) => `&#${character.charCodeAt(0)};`);
   }
 
-  // simulations/custom/custom-node.ts
+  // simulations/protocols/custom/custom-node.ts
   var EVENT_KINDS = /* @__PURE__ */ new Set(["up", "down", "suspect", "refuted", "fact"]);
   var ProtocolError = class extends Error {
     name = "ProtocolError";
@@ -397,7 +397,7 @@
     return (h ^ h >>> 16) >>> 0;
   }
 
-  // simulations/custom/reported-members.ts
+  // simulations/protocols/custom/reported-members.ts
   var ReportedMembers = class _ReportedMembers {
     /** Equal digests mean equal views. */
     digest = 0;
@@ -462,7 +462,7 @@
   var NEVER = Number.POSITIVE_INFINITY;
   var STREAM_IDLE_TIMEOUT_MS = 5e3;
 
-  // simulations/clock.ts
+  // simulations/engine/clock.ts
   function toMicros(millis) {
     return Math.round(millis * 1e3);
   }
@@ -500,7 +500,7 @@
     }
   };
 
-  // simulations/cpu-costs.ts
+  // simulations/engine/cpu-costs.ts
   var AGENT_CPU_COSTS_US = {
     /** Starting the process without a code cache, until it opens its sockets. */
     start: 33e4,
@@ -568,7 +568,7 @@
     }
   };
 
-  // simulations/host.ts
+  // simulations/engine/host.ts
   var MAX_BACKLOG = 200;
   var MAX_RELIABLE_BACKLOG = 1e5;
   var VirtualHost = class {
@@ -736,7 +736,7 @@
     return input.kind === "message" && input.via === "datagram";
   }
 
-  // simulations/delay.ts
+  // simulations/engine/delay.ts
   function drawDelay(delay, random) {
     switch (delay.kind) {
       case "constant":
@@ -762,7 +762,7 @@
     }
   }
 
-  // simulations/link-selection.ts
+  // simulations/engine/link-selection.ts
   function createLinkMatcher({ between, from, to }) {
     const senders = from && new Set(from);
     const receivers = to && new Set(to);
@@ -772,7 +772,7 @@
     return one === from && other === to || one === to && other === from;
   }
 
-  // simulations/link-table.ts
+  // simulations/engine/link-table.ts
   var LinkTable = class {
     base;
     /** Bounded by the scenario. */
@@ -806,7 +806,7 @@
     }
   };
 
-  // simulations/links.ts
+  // simulations/engine/links.ts
   var FAULT_FREE_LINK = {
     delay: { kind: "uniform", from: 0.2, to: 0.8 },
     loss: 0,
@@ -932,7 +932,7 @@
     }
   };
 
-  // simulations/network-faults.ts
+  // simulations/engine/network-faults.ts
   var NetworkFaults = class {
     /** Bounded by the scenario. */
     active = [];
@@ -996,7 +996,7 @@
     }
   }
 
-  // simulations/idle-connections.ts
+  // simulations/engine/idle-connections.ts
   var IdleConnections = class {
     /** The connected peers of each host; bounded by the monitored peers. */
     peers = /* @__PURE__ */ new Map();
@@ -1027,7 +1027,7 @@
     }
   };
 
-  // simulations/network.ts
+  // simulations/engine/network.ts
   var DATAGRAM_OVERHEAD_BYTES = 42;
   var STREAM_OVERHEAD_BYTES = 400;
   var STREAM_PACKETS = 5;
@@ -1166,7 +1166,7 @@
     }
   };
 
-  // simulations/processor.ts
+  // simulations/engine/processor.ts
   var TIME_SLICE_US = 3e3;
   var Processor = class {
     /** If set, every step costs this much and is a turn of its own. Otherwise see `CpuMeter`. */
@@ -1206,7 +1206,7 @@
     }
   };
 
-  // simulations/process-driver.ts
+  // simulations/engine/process-driver.ts
   var BASE_WRITE_LATENCY_US = 1e3;
   var MAX_INPUTS_BEFORE_TIMER = 32;
   var MAX_TICKS_BEFORE_TIMER = 64;
@@ -1432,7 +1432,7 @@
     }
   };
 
-  // simulations/heap.ts
+  // simulations/engine/heap.ts
   var ARITY_BITS = 2;
   var ARITY = 1 << ARITY_BITS;
   var INITIAL_CAPACITY = 64;
@@ -1528,7 +1528,7 @@
     return into;
   }
 
-  // simulations/scheduler.ts
+  // simulations/engine/scheduler.ts
   var VirtualScheduler = class {
     nowMicros = 0;
     tasks = new EventHeap();
@@ -1554,7 +1554,7 @@
     }
   };
 
-  // simulations/trace.ts
+  // simulations/engine/trace.ts
   var FNV_PRIME = 16777619;
   var HIGH_LANE_MULTIPLIER = 2246822507;
   var RunTrace = class {
@@ -1592,7 +1592,7 @@
     }
   };
 
-  // simulations/kernel.ts
+  // simulations/engine/kernel.ts
   var DEFAULT_LOCATION = { dc: "dc1", rack: "rack1" };
   var POLL_INTERVAL_MS = 50;
   var Kernel = class {
@@ -2500,7 +2500,7 @@
     });
   }
 
-  // simulations/measures/propagation.ts
+  // simulations/scenarios/measures/propagation.ts
   var PropagationTracker = class {
     kind;
     about;

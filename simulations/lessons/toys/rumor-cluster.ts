@@ -2,9 +2,9 @@
 import { at } from '../../../src/base/assert.js'
 import type { Millis } from '../../../src/base/machine.js'
 import type { SimulatedMemberEvent } from '../../../src/base/simulated-protocol.js'
-import { CustomProtocolNode, type ScenarioCommand } from '../../custom/custom-node.js'
-import { ReportedMembers } from '../../custom/reported-members.js'
-import { Kernel } from '../../kernel.js'
+import { CustomProtocolNode, type ScenarioCommand } from '../../protocols/custom/custom-node.js'
+import { ReportedMembers } from '../../protocols/custom/reported-members.js'
+import { Kernel } from '../../engine/kernel.js'
 import { createEpidemicProtocol, type EpidemicMode } from '../../protocols/epidemic.js'
 
 export const ROUND_MS: Millis = 1000

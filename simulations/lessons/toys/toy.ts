@@ -6,10 +6,10 @@ import { NEVER } from '../../../src/base/machine.js'
 import type { Address, Channel, Effect, Machine, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { encodeUtf8, readUtf8 } from '../../../src/base/utf8.js'
-import { injectDisturbance, type Disturbance } from '../../disturbance.js'
-import { Kernel } from '../../kernel.js'
-import type { MachineEvent } from '../../process-driver.js'
-import type { Link } from '../../links.js'
+import { injectDisturbance, type Disturbance } from '../../engine/disturbance.js'
+import { Kernel } from '../../engine/kernel.js'
+import type { MachineEvent } from '../../engine/process-driver.js'
+import type { Link } from '../../engine/links.js'
 
 /** A message or a command: its name, followed by its arguments. */
 export type Words = readonly string[]

@@ -12,15 +12,12 @@ import {
 } from '../../cluster/changes/preview/change-risks.js'
 import { listNewMoves } from '../../cluster/changes/preview/dry-run.js'
 import { findRemovalCycle } from '../../cluster/changes/preview/removal-cycles.js'
-import {
-  explainBlockedRemoval,
-  findBlockedRemovals,
-} from '../../cluster/reports/blocked-removals.js'
+import { explainBlockedRemoval, findBlockedRemovals } from '../../reports/blocked-removals.js'
 import { previewChange, type PreviewResult } from '../../cluster/changes/preview/preview.js'
 import { describeChange, type RingChange } from '../../cluster/change-request.js'
-import { adviseOnBlockedChange, assessOutage } from '../../cluster/reports/outage.js'
-import { findNonVotingMembers } from '../../cluster/reports/quorum-loss.js'
-import { addClusterFlags } from '../../cluster/reports/start-flags.js'
+import { adviseOnBlockedChange, assessOutage } from '../../reports/outage.js'
+import { findNonVotingMembers } from '../../reports/quorum-loss.js'
+import { addClusterFlags } from '../../reports/start-flags.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
 import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
 import { getCommandLineName } from '../../cluster/recovery-advice.js'

@@ -12,7 +12,7 @@ import {
 import { createReplaceStep } from '../../cluster/recovery-advice.js'
 import type { JoiningNode, RingChange } from '../../cluster/change-request.js'
 import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'
-import { addClusterFlags } from '../../cluster/reports/start-flags.js'
+import { addClusterFlags } from '../../reports/start-flags.js'
 import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
 import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import type { HostId } from '../../gossip/identity.js'

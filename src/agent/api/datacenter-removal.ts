@@ -20,7 +20,7 @@ import { listSurvivors } from '../../cluster/changes/recovery/online-recovery.js
 import { buildRecovery } from '../../cluster/changes/recovery/recovery.js'
 import { createCommandStep } from '../../cluster/plan/step.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
-import { findNonVotingMembers } from '../../cluster/reports/quorum-loss.js'
+import { findNonVotingMembers } from '../../reports/quorum-loss.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import { rejectChange } from './change-input.js'
 import { forecastChange, type ChangeForecast } from './change-forecast.js'

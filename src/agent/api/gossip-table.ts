@@ -1,8 +1,8 @@
 /** `GET /v1/gossip`: the gossip state and metadata of every member. */
 import { RING_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
 import { decodeRingState } from '../../cluster/changes/wire/ring-metadata.js'
-import { describeCluster } from '../../cluster/reports/cluster-description.js'
-import type { PeerView, RingView } from '../../cluster/reports/ring-view.js'
+import { describeCluster } from '../../reports/cluster-description.js'
+import type { PeerView, RingView } from '../../reports/ring-view.js'
 import { readUtf8 } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Evidence, MetadataEntryView, GossipView, MemberView } from '../../gossip/view.js'

@@ -17,9 +17,9 @@ import {
   REQUEST_STATE_TEXTS,
   type RequestState,
 } from '../../cluster/changes/requests/request-texts.js'
-import { adviseOnBlockedChange } from '../../cluster/reports/outage.js'
-import type { RingView } from '../../cluster/reports/ring-view.js'
-import { collectVotes } from '../../cluster/reports/vote-metadata.js'
+import { adviseOnBlockedChange } from '../../reports/outage.js'
+import type { RingView } from '../../reports/ring-view.js'
+import { collectVotes } from '../../reports/vote-metadata.js'
 import { formatMoveLabel } from '../../cluster/plan/stages.js'
 import type { BlockedChange } from '../../cluster/plan/planner-result.js'
 import { getAffectedReplicas } from '../../cluster/plan/affected-ranges.js'
@@ -31,7 +31,7 @@ import type { GossipView } from '../../gossip/view.js'
 import { toStreamingResponse, toCleanupResponse } from './streaming-responses.js'
 import { monotonic, toWallTime } from '../system/clock.js'
 import type { ApiSources } from './sources.js'
-import { listBlockedChanges } from '../../cluster/reports/blocked-changes.js'
+import { listBlockedChanges } from '../../reports/blocked-changes.js'
 
 /** How long a change request that ended without a decision stays in the report. */
 const ENDED_REQUEST_RETENTION_MS: Millis = 3_600_000

@@ -1,6 +1,6 @@
 /** `GET /v1/drain`, which asks whether this node can stop, and the routes that stop it. */
 import { command, msg } from '../../base/message.js'
-import { findStopObjections } from '../../cluster/reports/stop-safety.js'
+import { findStopObjections } from '../../reports/stop-safety.js'
 import { errorResponse } from './error-response.js'
 import { HttpResponse } from './http-response.js'
 import { rejectUnknownField } from './request-validation.js'

@@ -8,7 +8,7 @@ import type { HostId } from '../../gossip/identity.js'
 import type { Range } from '../../ring/range.js'
 import { formatToken } from '../../ring/token.js'
 import type { ApiSources } from './sources.js'
-import { findMemberStore } from '../../cluster/reports/store-metadata.js'
+import { findMemberStore } from '../../reports/store-metadata.js'
 
 export function toStreamingResponse({ move, epoch, tasks }: PendingStream, sources: ApiSources) {
   const peer = createPeerLookup(sources)

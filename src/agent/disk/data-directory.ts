@@ -15,7 +15,7 @@ import {
   restoreRing,
   type RestoredRing,
 } from '../../cluster/changes/wire/durable-ring.js'
-import { describeFinding } from '../../cluster/reports/finding.js'
+import { describeFinding } from '../../reports/finding.js'
 import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'
 import {
   GOSSIP_STORAGE_KEYS,

@@ -1,7 +1,7 @@
 /** Keeps the node manifest (witness.json) up to date while the agent runs. */
 import { errorMessage } from '../../base/error-details.js'
 import type { Millis } from '../../base/machine.js'
-import type { Node } from '../../cluster/node.js'
+import type { Node } from '../../node/node.js'
 import type { Identity } from '../../gossip/identity.js'
 import type { Configuration } from '../configuration/configuration.js'
 import type { Log } from '../events/log.js'

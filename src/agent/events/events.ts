@@ -4,8 +4,8 @@
  * event-descriptions.ts says what each event means.
  */
 import { formatRejection, toApiStep, type AdvisedRejection } from '../../base/advice.js'
-import type { LockEvent } from '../../cluster/locks/lock-event.js'
-import type { NodeEvent } from '../../cluster/node.js'
+import type { LockEvent } from '../../locks/lock-event.js'
+import type { NodeEvent } from '../../node/node.js'
 import { mergeIntoArcs, type ObsoleteRange } from '../../cluster/ring-event.js'
 import type { Accuser } from '../../gossip/event.js'
 import type { Identity } from '../../gossip/identity.js'

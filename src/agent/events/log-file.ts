@@ -20,7 +20,7 @@ import {
 } from 'node:fs'
 import { msg, setting } from '../../base/message.js'
 import { errorCodes, errorMessage } from '../../base/error-details.js'
-import type { LogFileProblem } from '../../cluster/reports/findings/node-findings.js'
+import type { LogFileProblem } from '../../reports/findings/node-findings.js'
 import { OperatorError } from '../failure.js'
 import { wallTime } from '../system/clock.js'
 import type { LogOutput } from './line-sink.js'

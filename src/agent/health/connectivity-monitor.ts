@@ -8,9 +8,9 @@ import {
   describeFinding,
   type Finding,
   type FindingCode,
-} from '../../cluster/reports/finding.js'
-import { describeUnresponsiveSeed } from '../../cluster/reports/findings/ring-findings.js'
-import { adviseOnUnresponsiveSeed } from '../../cluster/reports/no-ring.js'
+} from '../../reports/finding.js'
+import { describeUnresponsiveSeed } from '../../reports/findings/ring-findings.js'
+import { adviseOnUnresponsiveSeed } from '../../reports/no-ring.js'
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
 import {
@@ -18,7 +18,7 @@ import {
   checkFlappingMember,
   type MemberObservations,
   type ConnectTestResult,
-} from '../../cluster/reports/suspected.js'
+} from '../../reports/suspected.js'
 import type { HostId, Identity } from '../../gossip/identity.js'
 import type { Evidence, GossipView, SeedView } from '../../gossip/view.js'
 import { createSystemRandom } from '../system/entropy.js'

@@ -1,7 +1,7 @@
 /** Reports a restarted node that serves no rows, because too few peers can confirm its disk. */
 import type { Millis } from '../../base/machine.js'
-import { createFinding } from '../../cluster/reports/finding.js'
-import type { ReplicaState } from '../../cluster/reports/replica-state.js'
+import { createFinding } from '../../reports/finding.js'
+import type { ReplicaState } from '../../reports/replica-state.js'
 import type { Scope } from '../system/scope.js'
 import type { FindingReporter } from './local-findings.js'
 

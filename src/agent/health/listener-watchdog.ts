@@ -3,7 +3,7 @@
  * The operating system can close a socket, and a Unix socket's file can be deleted, without any
  * event in the process.
  */
-import { createFinding } from '../../cluster/reports/finding.js'
+import { createFinding } from '../../reports/finding.js'
 import type { Millis } from '../../base/machine.js'
 import { errorMessage } from '../../base/error-details.js'
 import type { ListeningAddress } from '../net/listening-address.js'

@@ -1,12 +1,12 @@
 /**
  * The problems that this agent has detected in itself. Components report and clear them here. They
  * are gossiped as metadata, so that the doctor on every agent lists them
- * (`src/cluster/reports/findings-metadata.ts`).
+ * (`src/reports/findings-metadata.ts`).
  */
 import { FINDINGS_METADATA_KEY } from '../../base/metadata-keys.js'
-import type { Finding, FindingCode } from '../../cluster/reports/finding.js'
-import { encodeFindings } from '../../cluster/reports/findings-metadata.js'
-import type { NodeCommand } from '../../cluster/node.js'
+import type { Finding, FindingCode } from '../../reports/finding.js'
+import { encodeFindings } from '../../reports/findings-metadata.js'
+import type { NodeCommand } from '../../node/node.js'
 import type { Millis } from '../../base/machine.js'
 import type { Scope, Timer } from '../system/scope.js'
 

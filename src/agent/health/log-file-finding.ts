@@ -1,5 +1,5 @@
 /** Reports a failing log file to the doctor, because the log itself cannot show the problem. */
-import { createFinding } from '../../cluster/reports/finding.js'
+import { createFinding } from '../../reports/finding.js'
 import type { Log } from '../events/log.js'
 import type { FindingReporter } from './local-findings.js'
 

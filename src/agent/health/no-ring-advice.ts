@@ -4,7 +4,7 @@
  */
 import type { Millis } from '../../base/machine.js'
 import { joinMessages, msg, setting, type MessageText } from '../../base/message.js'
-import { describeFinding, type Finding } from '../../cluster/reports/finding.js'
+import { describeFinding, type Finding } from '../../reports/finding.js'
 import type { Scope } from '../system/scope.js'
 
 /** Longer than a bootstrap takes once all nodes are running. */

@@ -2,7 +2,7 @@
  * Reports frequent process pauses, as caused by an overloaded host, garbage collection or swapping.
  * Peers suspect a paused node without knowing why, so it publishes a finding about itself.
  */
-import { createFinding } from '../../cluster/reports/finding.js'
+import { createFinding } from '../../reports/finding.js'
 import type { Millis } from '../../base/machine.js'
 import type { FindingReporter } from './local-findings.js'
 import type { Scope } from '../system/scope.js'

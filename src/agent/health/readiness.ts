@@ -4,8 +4,8 @@
  */
 import type { Millis } from '../../base/machine.js'
 import { isLiveMember } from '../../gossip/member-status.js'
-import { describeUnresponsiveSeed } from '../../cluster/reports/findings/ring-findings.js'
-import type { ReplicaState } from '../../cluster/reports/replica-state.js'
+import { describeUnresponsiveSeed } from '../../reports/findings/ring-findings.js'
+import type { ReplicaState } from '../../reports/replica-state.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import type { SeedState } from '../net/seeds.js'
 

@@ -6,10 +6,10 @@
  * only its own outgoing connections, so a firewall that blocks one direction is found too.
  */
 import type { Address, Millis } from '../../base/machine.js'
-import type { Node } from '../../cluster/node.js'
-import { createFinding, describeFinding } from '../../cluster/reports/finding.js'
-import type { BlockedTcpLink } from '../../cluster/reports/findings/network-findings.js'
-import type { ConnectTestResult } from '../../cluster/reports/suspected.js'
+import type { Node } from '../../node/node.js'
+import { createFinding, describeFinding } from '../../reports/finding.js'
+import type { BlockedTcpLink } from '../../reports/findings/network-findings.js'
+import type { ConnectTestResult } from '../../reports/suspected.js'
 import { isGossipOnly, type Identity, type InstanceId } from '../../gossip/identity.js'
 import { SELF } from '../../gossip/table/members.js'
 import type { FindingReporter } from './local-findings.js'

@@ -5,7 +5,7 @@
  */
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
-import { SECURE_API_ADVICE } from '../../cluster/reports/findings/security-findings.js'
+import { SECURE_API_ADVICE } from '../../reports/findings/security-findings.js'
 import type { Configuration } from '../configuration/configuration.js'
 import type { OpenedDataDirectory } from '../disk/data-directory.js'
 import { OperatorError } from '../failure.js'

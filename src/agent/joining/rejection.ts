@@ -2,9 +2,9 @@
  * A node whose join request was rejected or withdrawn does not retry by itself. Only that node
  * knows the reason, so it publishes a finding for the doctor on every agent.
  */
-import { createFinding } from '../../cluster/reports/finding.js'
+import { createFinding } from '../../reports/finding.js'
 import { command, msg, setting } from '../../base/message.js'
-import type { NodeEvent } from '../../cluster/node.js'
+import type { NodeEvent } from '../../node/node.js'
 import { findBannedNode, findRingMember, type RingRecord } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { FindingReporter } from '../health/local-findings.js'

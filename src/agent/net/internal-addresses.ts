@@ -7,7 +7,7 @@
  */
 import type { Address } from '../../base/machine.js'
 import { INTERNAL_ADDRESS_METADATA_KEY } from '../../base/metadata-keys.js'
-import type { NodeEvent } from '../../cluster/node.js'
+import type { NodeEvent } from '../../node/node.js'
 import type { HostId, Identity } from '../../gossip/identity.js'
 import { readInternalAddress } from '../../gossip/internal-address.js'
 import { isPresent } from '../../gossip/precedence.js'

@@ -4,7 +4,7 @@
  * would restart such a connection's idle timer, and Linux retransmits for about 15 minutes.
  */
 import { INTERNAL_ADDRESS_METADATA_KEY } from '../../base/metadata-keys.js'
-import type { NodeEvent } from '../../cluster/node.js'
+import type { NodeEvent } from '../../node/node.js'
 import type { StreamTransport } from './streams.js'
 
 export function retireStaleConnections(event: NodeEvent, streams: StreamTransport): void {

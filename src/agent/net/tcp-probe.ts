@@ -2,7 +2,7 @@
 import { connect } from 'node:net'
 import { splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
-import type { ConnectTestResult } from '../../cluster/reports/suspected.js'
+import type { ConnectTestResult } from '../../reports/suspected.js'
 
 /** Long enough for one SYN retransmission. */
 const CONNECT_TIMEOUT_MS: Millis = 2000

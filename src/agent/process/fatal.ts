@@ -1,6 +1,6 @@
 /** Builds the operator errors for the few conditions under which an agent must stop. */
 import { command, msg } from '../../base/message.js'
-import type { NodeEvent } from '../../cluster/node.js'
+import type { NodeEvent } from '../../node/node.js'
 import type { Identity } from '../../gossip/identity.js'
 import { adviseFreshStart, type PreviousMembership } from '../configuration/rejoin-advice.js'
 import type { Configuration } from '../configuration/configuration.js'

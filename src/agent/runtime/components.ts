@@ -1,7 +1,7 @@
 /** The open components that `start.ts` hands to a running agent. */
 import type { Address } from '../../base/machine.js'
-import type { Node } from '../../cluster/node.js'
-import type { Finding } from '../../cluster/reports/finding.js'
+import type { Node } from '../../node/node.js'
+import type { Finding } from '../../reports/finding.js'
 import type { AgentOptions } from '../agent-interface.js'
 import type { AccessControl } from '../api/api-security.js'
 import type { Api } from '../api/server.js'

@@ -1,6 +1,6 @@
 /** Connects the protocol of safe stops to a running agent. */
 import { RpcError } from '../../base/rpc.js'
-import { SafeStop } from '../../cluster/stops/safe-stop.js'
+import { SafeStop } from '../../stops/safe-stop.js'
 import { getRecentActivity } from '../api/ring-reports.js'
 import type { Host, PeerRpc } from '../feature.js'
 

@@ -5,22 +5,22 @@
 import type { Millis } from '../../base/machine.js'
 import { RING_METADATA_KEY } from '../../base/metadata-keys.js'
 import { toSentence } from '../../base/sentence.js'
-import type { Node } from '../../cluster/node.js'
+import type { Node } from '../../node/node.js'
 import {
   findBannedNode,
   findRingMember,
   isTieBreaker,
   type BannedNode,
 } from '../../cluster/record/record.js'
-import type { Finding } from '../../cluster/reports/finding.js'
+import type { Finding } from '../../reports/finding.js'
 import {
   checkForeignSeeds,
   checkMissingRing,
   checkNotJoined,
   explainMissingRing,
-} from '../../cluster/reports/no-ring.js'
-import type { ReplicaState } from '../../cluster/reports/replica-state.js'
-import { describeBannedNode } from '../../cluster/reports/start-flags.js'
+} from '../../reports/no-ring.js'
+import type { ReplicaState } from '../../reports/replica-state.js'
+import { describeBannedNode } from '../../reports/start-flags.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { ConnectivityMonitor } from '../health/connectivity-monitor.js'
 import type { LocalFindings } from '../health/local-findings.js'

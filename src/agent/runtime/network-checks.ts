@@ -1,5 +1,5 @@
 /** The checks with which an agent diagnoses its own network, and the events that trigger them. */
-import type { Node, NodeEvent } from '../../cluster/node.js'
+import type { Node, NodeEvent } from '../../node/node.js'
 import { AddressFamilyCheck } from '../health/address-family.js'
 import { ConnectivityMonitor } from '../health/connectivity-monitor.js'
 import type { LocalFindings } from '../health/local-findings.js'

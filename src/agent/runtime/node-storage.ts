@@ -1,6 +1,6 @@
 /** Stores the node's state, and reports a disk that fails or stalls. */
 import type { Ticket } from '../../base/machine.js'
-import { createFinding, type FindingEvidence } from '../../cluster/reports/finding.js'
+import { createFinding, type FindingEvidence } from '../../reports/finding.js'
 import { describeDiskError, describeDiskRemedy } from '../disk/disk-fault.js'
 import { STATE_LOST } from '../disk/lost-state.js'
 import { StateLostError } from '../disk/state-database.js'

@@ -1,6 +1,6 @@
 /** Keeps the node's seeds resolved, and starts gossip once it is safe to contact them. */
 import type { Address, Millis } from '../../base/machine.js'
-import type { NodeCommand } from '../../cluster/node.js'
+import type { NodeCommand } from '../../node/node.js'
 import type { Host, TransportEncryption } from '../feature.js'
 import { SeedLookup } from '../net/seeds.js'
 import { within } from '../system/deferred.js'

@@ -5,7 +5,7 @@
 import type { AdvisedRejection } from '../../base/advice.js'
 import { describeValue } from '../../base/describe-value.js'
 import type { Millis } from '../../base/machine.js'
-import type { NodeCommand, NodeEvent } from '../../cluster/node.js'
+import type { NodeCommand, NodeEvent } from '../../node/node.js'
 import { toProtocolSettings } from '../../gossip/settings.js'
 import type { StopMode } from '../api/sources.js'
 import { getPreviousMembership } from '../configuration/rejoin-advice.js'

@@ -1,12 +1,12 @@
 /** Publishes this node's part in the latest epochs, so that any agent can show who decided them. */
 import { VOTES_METADATA_KEY, type ReservedKey } from '../../base/metadata-keys.js'
-import type { Node } from '../../cluster/node.js'
+import type { Node } from '../../node/node.js'
 import {
   addVote,
   encodeVotes,
   shouldGossipVotes,
   type ReportedVote,
-} from '../../cluster/reports/vote-metadata.js'
+} from '../../reports/vote-metadata.js'
 
 type Publish = (key: ReservedKey, value: Uint8Array | null) => unknown
 

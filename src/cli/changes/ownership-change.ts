@@ -1,5 +1,5 @@
 /** In a terminal, `--wait` ends with a table of what each node owned before the change and owns now. */
-import type { ClusterStatus } from '../../cluster/reports/status.js'
+import type { ClusterStatus } from '../../reports/status.js'
 import { callAgent } from '../client/api.js'
 import { printLine, type CommandContext } from '../command-context.js'
 import { CommandFailure } from '../failure.js'

@@ -5,7 +5,7 @@
  */
 import { errorMessage } from '../../base/error-details.js'
 import { escapeDeep } from '../../base/escape-text.js'
-import type { ClusterStatus } from '../../cluster/reports/status.js'
+import type { ClusterStatus } from '../../reports/status.js'
 import { callAgent, isAgentUnavailable, shortUrl } from '../client/api.js'
 import { followAgent, type FollowAgentOptions } from '../client/follow.js'
 import { anySignal } from '../../client/any-signal.js'

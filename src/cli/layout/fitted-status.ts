@@ -3,7 +3,7 @@
  * are dropped first, so dead nodes and the summary line remain. Piped output is not fitted: scripts
  * get nodetool's columns first.
  */
-import type { ClusterStatus, NodeStatus } from '../../cluster/reports/status.js'
+import type { ClusterStatus, NodeStatus } from '../../reports/status.js'
 import type { Output } from '../command-context.js'
 import { clip, visibleLength, wrap } from '../terminal/clip.js'
 import {

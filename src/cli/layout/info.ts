@@ -2,7 +2,7 @@
  * Formats `info` as nodetool does, without the fields that do not apply and with murmur's own
  * fields at the end.
  */
-import { formatBuild } from '../../cluster/reports/build-info.js'
+import { formatBuild } from '../../reports/build-info.js'
 import type { InfoResponse } from '../../client/response-schemas.js'
 import { formatLoad } from './status.js'
 

@@ -5,7 +5,7 @@
 import { groupBy } from '../../base/group-by.js'
 import { findAwaited } from '../../base/legacy-text.js'
 import { compareNatural } from '../../base/natural-order.js'
-import type { ClusterStatus } from '../../cluster/reports/status.js'
+import type { ClusterStatus } from '../../reports/status.js'
 
 const MAX_NAMES_SHOWN = 6
 

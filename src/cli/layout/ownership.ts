@@ -10,7 +10,7 @@ import { compareNatural } from '../../base/natural-order.js'
 import { formatCount } from '../../base/quantity.js'
 import type { PreviewResponse } from '../../client/change-schemas.js'
 import type { OwnershipBasis } from '../../cluster/plan/balanced-ownership.js'
-import type { ClusterStatus, NodeStatus } from '../../cluster/reports/status.js'
+import type { ClusterStatus, NodeStatus } from '../../reports/status.js'
 
 type NodeShares = Pick<NodeStatus, 'owns' | 'ownsEffective' | 'ownership'>
 

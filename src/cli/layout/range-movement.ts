@@ -3,7 +3,7 @@ import { escapeText } from '../../base/escape-text.js'
 import { compareNatural } from '../../base/natural-order.js'
 import { formatBytes } from '../../base/quantity.js'
 import type { MovesResponse } from '../../client/change-schemas.js'
-import type { ClusterStatus } from '../../cluster/reports/status.js'
+import type { ClusterStatus } from '../../reports/status.js'
 import { formatShare, getShownShare } from './ownership.js'
 
 type OwnerStatus = Pick<ClusterStatus, 'nodes'>

@@ -5,7 +5,7 @@
 import { splitAddress } from '../../base/address.js'
 import { command, msg, renderMessage, type MessageStyle } from '../../base/message.js'
 import { countNodes, type NodeState } from '../../base/node-counts.js'
-import type { ClusterStatus, NodeStatus } from '../../cluster/reports/status.js'
+import type { ClusterStatus, NodeStatus } from '../../reports/status.js'
 import type { Colours } from '../command-context.js'
 import { NO_COLOURS } from '../command-context.js'
 import { compareNatural } from '../../base/natural-order.js'

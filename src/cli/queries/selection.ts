@@ -1,6 +1,6 @@
 /** The node filters of `murmur status`, as in `--tag role=db --state down`. */
 import { InvalidArgumentError, Option } from 'commander'
-import type { NodeStatus } from '../../cluster/reports/status.js'
+import type { NodeStatus } from '../../reports/status.js'
 import { CommandFailure } from '../failure.js'
 
 export interface NodeSelection {

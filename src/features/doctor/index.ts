@@ -1,7 +1,7 @@
 /** Diagnoses the cluster, and serves the findings of all features. */
 import type { Feature, FeatureState } from '../../agent/feature.js'
 import { monotonic, wallTime } from '../../agent/system/clock.js'
-import { checkUnstableMembers } from '../../cluster/reports/suspected.js'
+import { checkUnstableMembers } from '../../reports/suspected.js'
 import { createDoctorReport } from './agent/doctor-report.js'
 import { checkUnevenSettings } from './agent/uneven-settings.js'
 import { diagnose } from './core/doctor.js'

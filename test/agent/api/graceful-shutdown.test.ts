@@ -11,7 +11,7 @@ import { withFeatures, type FakeSources } from '../fake-sources.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { silentLog } from '../../../src/agent/events/log.js'
 import { splitAddress } from '../../../src/base/address.js'
-import type { NodeCommand } from '../../../src/cluster/node.js'
+import type { NodeCommand } from '../../../src/node/node.js'
 import { withFakeTimers } from '../../harness/fake-timers.js'
 import { waitForRequest } from './received-request.js'
 

@@ -11,7 +11,7 @@ import { getLastKnownAddress } from '../../../src/cluster/record/member-address.
 import { weightToTokenCount } from '../../../src/cluster/record/record.js'
 import { ClusterView } from '../../../src/features/kv/core/cluster-view.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import type { ClusterStatus } from '../../../src/cluster/reports/status.js'
+import type { ClusterStatus } from '../../../src/reports/status.js'
 import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
 import { until } from '../../harness/until.js'
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { loadConfiguration } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
-import { collectSelfReportedFindings } from '../../../src/cluster/reports/findings-metadata.js'
+import { collectSelfReportedFindings } from '../../../src/reports/findings-metadata.js'
 import { runAgent } from '../../../src/compose/agent.js'
 import { until } from '../../harness/until.js'
 

@@ -14,7 +14,7 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { silentLog } from '../../../src/agent/events/log.js'
 import type { OperatorError } from '../../../src/agent/failure.js'
 import { getExitCode } from '../../../src/agent/process/exit-codes.js'
-import { collectSelfReportedFindings } from '../../../src/cluster/reports/findings-metadata.js'
+import { collectSelfReportedFindings } from '../../../src/reports/findings-metadata.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
 import { until } from '../../harness/until.js'

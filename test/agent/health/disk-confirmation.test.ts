@@ -2,8 +2,8 @@
 import { expect, jest, test } from '@jest/globals'
 import { watchDiskConfirmation } from '../../../src/agent/health/disk-confirmation.js'
 import { Scope } from '../../../src/agent/system/scope.js'
-import type { Finding } from '../../../src/cluster/reports/finding.js'
-import type { ReplicaState } from '../../../src/cluster/reports/replica-state.js'
+import type { Finding } from '../../../src/reports/finding.js'
+import type { ReplicaState } from '../../../src/reports/replica-state.js'
 
 test('rows.unconfirmed is reported only after a delay, and cleared once the disk is confirmed', async () => {
   jest.useFakeTimers()

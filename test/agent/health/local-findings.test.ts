@@ -7,13 +7,13 @@ import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { reportRejection } from '../../../src/agent/joining/rejection.js'
 import { LocalFindings } from '../../../src/agent/health/local-findings.js'
-import { createFinding, type Finding } from '../../../src/cluster/reports/finding.js'
+import { createFinding, type Finding } from '../../../src/reports/finding.js'
 import {
   encodeFindings,
   collectSelfReportedFindings,
   getMismatchedAddresses,
-} from '../../../src/cluster/reports/findings-metadata.js'
-import type { NodeCommand } from '../../../src/cluster/node.js'
+} from '../../../src/reports/findings-metadata.js'
+import type { NodeCommand } from '../../../src/node/node.js'
 import type { MemberView } from '../../../src/gossip/view.js'
 import { createTestScope } from '../test-scope.js'
 

@@ -1,7 +1,7 @@
 /** Tests the node.stalled finding for repeated process pauses. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { createPauseReporter } from '../../../src/agent/health/process-pauses.js'
-import type { Finding, FindingCode } from '../../../src/cluster/reports/finding.js'
+import type { Finding, FindingCode } from '../../../src/reports/finding.js'
 import { createTestScope } from '../test-scope.js'
 
 const MINUTE = 60_000

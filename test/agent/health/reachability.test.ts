@@ -8,9 +8,9 @@ import {
   ConnectivityMonitor,
   type KeyringOwner,
 } from '../../../src/agent/health/connectivity-monitor.js'
-import type { Finding, FindingCode } from '../../../src/cluster/reports/finding.js'
-import { encodeFindings } from '../../../src/cluster/reports/findings-metadata.js'
-import { checkUnstableMembers } from '../../../src/cluster/reports/suspected.js'
+import type { Finding, FindingCode } from '../../../src/reports/finding.js'
+import { encodeFindings } from '../../../src/reports/findings-metadata.js'
+import { checkUnstableMembers } from '../../../src/reports/suspected.js'
 import type { Identity } from '../../../src/gossip/identity.js'
 import type { Evidence, GossipView, MemberView } from '../../../src/gossip/view.js'
 

@@ -5,7 +5,7 @@ import {
   PEER_SEARCH_MS,
   type ReadinessInputs,
 } from '../../../src/agent/health/readiness.js'
-import { REPLICA_STATES } from '../../../src/cluster/reports/replica-state.js'
+import { REPLICA_STATES } from '../../../src/reports/replica-state.js'
 
 const VALUES: { readonly [Name in keyof ReadinessInputs]: readonly ReadinessInputs[Name][] } = {
   isStopping: [false, true],

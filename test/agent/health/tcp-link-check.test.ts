@@ -1,7 +1,7 @@
 /** Links that pass UDP but block TCP. */
 import { expect, test } from '@jest/globals'
 import { TcpLinkCheck } from '../../../src/agent/health/tcp-link-check.js'
-import type { Finding } from '../../../src/cluster/reports/finding.js'
+import type { Finding } from '../../../src/reports/finding.js'
 import { createTestIdentity } from '../../gossip/fixture.js'
 
 function createCheck(memberCount: number) {

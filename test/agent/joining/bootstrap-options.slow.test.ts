@@ -3,7 +3,7 @@
  * instances of the same application.
  */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { createFinding } from '../../../src/cluster/reports/finding.js'
+import { createFinding } from '../../../src/reports/finding.js'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs'
 import { realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

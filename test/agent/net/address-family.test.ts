@@ -5,7 +5,7 @@ import type { FindingReporter } from '../../../src/agent/health/local-findings.j
 import { AddressFamilyCheck } from '../../../src/agent/health/address-family.js'
 import { EndpointParser } from '../../../src/agent/net/endpoints.js'
 import { chooseAdvertisedAddress } from '../../../src/agent/net/advertised-address.js'
-import type { Finding } from '../../../src/cluster/reports/finding.js'
+import type { Finding } from '../../../src/reports/finding.js'
 import type { Identity } from '../../../src/gossip/identity.js'
 import { createTestIdentity } from '../../gossip/fixture.js'
 

@@ -1,16 +1,13 @@
 /** Tests which address an agent uses for a member, as simulated nodes publish, move and leave. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { resolveInternalAddress } from '../../../src/agent/net/advertised-address.js'
 import { EndpointParser } from '../../../src/agent/net/endpoints.js'
 import { InternalAddresses } from '../../../src/agent/net/internal-addresses.js'
 import { INTERNAL_ADDRESS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import {
-  checkUnstableMembers,
-  type MemberObservations,
-} from '../../../src/cluster/reports/suspected.js'
+import { checkUnstableMembers, type MemberObservations } from '../../../src/reports/suspected.js'
 import {
   findEvents,
   getGossipView,

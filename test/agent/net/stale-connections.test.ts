@@ -9,7 +9,7 @@ import { AgentTransport } from '../../../src/agent/net/transport.js'
 import { TcpRpc } from '../../../src/features/common/agent/rpc/tcp-rpc.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { INTERNAL_ADDRESS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import type { NodeEvent } from '../../../src/cluster/node.js'
+import type { NodeEvent } from '../../../src/node/node.js'
 import { createTestIdentity } from '../../gossip/fixture.js'
 import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
 

@@ -4,9 +4,9 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World, WorldOptions } from '../../../simulations/world.js'
-import { Node } from '../../../src/cluster/node.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World, WorldOptions } from '../../../simulations/engine/world.js'
+import { Node } from '../../../src/node/node.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import {
   bootstrapCluster,

@@ -3,10 +3,10 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { withDefaults } from '../../../src/base/settings.js'
-import { Node } from '../../../src/cluster/node.js'
+import { Node } from '../../../src/node/node.js'
 import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import {
   bootstrapCluster,
   healPartition,

@@ -1,9 +1,9 @@
 /** Tests batches in a simulated cluster. The test itself finishes each stream. */
 import { expect, test } from '@jest/globals'
 import { withDefaults } from '../../../src/base/settings.js'
-import { Node } from '../../../src/cluster/node.js'
+import { Node } from '../../../src/node/node.js'
 import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
-import type { VirtualHost } from '../../../simulations/host.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
 import {
   bootstrapCluster,

@@ -12,8 +12,8 @@ import {
   getRingView,
 } from './ring-helpers.js'
 import { FINDINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { createFinding } from '../../../src/cluster/reports/finding.js'
-import { encodeFindings } from '../../../src/cluster/reports/findings-metadata.js'
+import { createFinding } from '../../../src/reports/finding.js'
+import { encodeFindings } from '../../../src/reports/findings-metadata.js'
 import { diagnoseAt } from './doctor-helpers.js'
 import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
 

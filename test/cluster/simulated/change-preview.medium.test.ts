@@ -1,7 +1,7 @@
 /** Every change passes the same checks of racks, dead nodes and disk space. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import { serveChange } from '../../../src/agent/api/changes.js'
 import { serveDatacenterRemoval } from '../../../src/agent/api/datacenter-removal.js'
 import {
@@ -10,7 +10,7 @@ import {
   STORE_KIND_METADATA_KEY,
 } from '../../../src/base/metadata-keys.js'
 import { encodeLoad } from '../../../src/cluster/changes/wire/load-metadata.js'
-import { encodeReplicaState } from '../../../src/cluster/reports/replica-state.js'
+import { encodeReplicaState } from '../../../src/reports/replica-state.js'
 import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
 import { nth } from '../../gossip/simulated/cluster-helpers.js'

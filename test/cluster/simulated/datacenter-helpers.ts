@@ -1,6 +1,6 @@
 /** Bootstraps a simulated ring that spans several datacenters. */
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World, type WorldOptions } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World, type WorldOptions } from '../../../simulations/engine/world.js'
 import { getRingEpoch } from './ring-helpers.js'
 
 export interface DatacenterCluster {

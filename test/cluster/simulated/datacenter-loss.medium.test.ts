@@ -1,6 +1,6 @@
 /** Locks and ring changes keep working, without an operator, after one of three datacenters fails. */
 import { expect, test } from '@jest/globals'
-import type { World } from '../../../simulations/world.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { nth } from '../../gossip/simulated/cluster-helpers.js'
 import { LockClients } from './lock-clients.js'

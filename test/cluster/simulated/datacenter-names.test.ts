@@ -1,6 +1,6 @@
 /** Tests misspelled and retired datacenter names on each path that takes one. */
 import { expect, test } from '@jest/globals'
-import { World } from '../../../simulations/world.js'
+import { World } from '../../../simulations/engine/world.js'
 import { normalizeReplication, parseKeyspace } from '../../../src/cluster/keyspace.js'
 import { getTokenRing } from '../../../src/cluster/plan/layout.js'
 import { getPlacement } from '../../../src/ring/placement.js'

@@ -1,8 +1,8 @@
 /** Runs the ring swarm's datacenter removal on rings without rows, where a seed is cheap. */
 import { expect, test } from '@jest/globals'
-import { runRemovalEpisode } from '../../../simulations/data/removal-episode.js'
+import { runRemovalEpisode } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.js'
 import { Random } from '../../../src/base/random.js'
-import { Node } from '../../../src/cluster/node.js'
+import { Node } from '../../../src/node/node.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { seeds } from '../../harness/soak.js'

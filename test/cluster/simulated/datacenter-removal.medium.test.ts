@@ -1,8 +1,8 @@
 /** The removal of a permanently lost datacenter, with and without a surviving ring quorum. */
 import { expect, test } from '@jest/globals'
 import { restoreRing } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { removeDatacenter } from '../../../simulations/data/removal-episode.js'
-import type { VirtualHost } from '../../../simulations/host.js'
+import { removeDatacenter } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { serveChange } from '../../../src/agent/api/changes.js'
 import { serveDatacenterRemoval } from '../../../src/agent/api/datacenter-removal.js'
 import { assertDefined } from '../../../src/base/assert.js'

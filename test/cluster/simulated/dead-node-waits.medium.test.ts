@@ -1,7 +1,7 @@
 /** Ring changes and voters while dead nodes stay dead. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import { findRingMember } from '../../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'

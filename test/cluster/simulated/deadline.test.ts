@@ -3,8 +3,8 @@
  * file checks the cached value against a full recomputation, and what a node that misses it defers.
  */
 import { expect, jest, test } from '@jest/globals'
-import type { SentMessage } from '../../../simulations/network.js'
-import { World } from '../../../simulations/world.js'
+import type { SentMessage } from '../../../simulations/engine/network.js'
+import { World } from '../../../simulations/engine/world.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { RingConsensus } from '../../../src/cluster/changes/ring-consensus.js'
 import { isRingMessage } from '../../../src/cluster/changes/wire/message.js'

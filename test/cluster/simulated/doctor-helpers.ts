@@ -1,8 +1,8 @@
 /** Runs the doctor in the simulated cluster. */
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import type { Finding } from '../../../src/cluster/reports/finding.js'
+import type { Finding } from '../../../src/reports/finding.js'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 
 /** Returns what `murmur doctor` finds on this host. */

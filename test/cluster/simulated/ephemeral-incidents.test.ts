@@ -3,10 +3,10 @@
  * end up in one ring.
  */
 import { expect, test } from '@jest/globals'
-import { Node } from '../../../src/cluster/node.js'
+import { Node } from '../../../src/node/node.js'
 import type { RingRecord } from '../../../src/cluster/record/record.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import { waitForRingRecord } from './ring-helpers.js'
 import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
 

@@ -9,14 +9,14 @@ import { HASH_BYTES, encodeSegmentHeader } from '../../../src/features/recording
 import { getVersion } from '../../../src/agent/system/release.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import type { Millis } from '../../../src/base/machine.js'
-import { WORK_STOP_MS } from '../../../src/cluster/locks/timing.js'
-import { Node } from '../../../src/cluster/node.js'
+import { WORK_STOP_MS } from '../../../src/locks/timing.js'
+import { Node } from '../../../src/node/node.js'
 import { serializeNode } from '../../../src/features/recording/core/node-snapshot.js'
 import type { RingRecord } from '../../../src/cluster/record/record.js'
-import type { VirtualHost } from '../../../simulations/host.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { Replayer } from '../../../simulations/replay/replayer.js'
 import { createReplayReport } from '../../../simulations/replay/report.js'
-import { World } from '../../../simulations/world.js'
+import { World } from '../../../simulations/engine/world.js'
 import { seeds } from '../../harness/soak.js'
 import {
   getRingEpoch,

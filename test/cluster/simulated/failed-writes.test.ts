@@ -1,7 +1,7 @@
 /** Tests that temporary disk write failures block ring changes only until the disks recover. */
 import { expect, test } from '@jest/globals'
 import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { World } from '../../../simulations/world.js'
+import { World } from '../../../simulations/engine/world.js'
 import {
   getRingEpoch,
   bootstrapCluster,

@@ -3,8 +3,8 @@
  * restart.
  */
 import { expect, test } from '@jest/globals'
-import type { World } from '../../../simulations/world.js'
-import type { VirtualHost } from '../../../simulations/host.js'
+import type { World } from '../../../simulations/engine/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { nth } from '../../gossip/simulated/cluster-helpers.js'
 import {
   bootstrapCluster,

@@ -1,8 +1,8 @@
 /** Tests the upgrade to level 6 and the online recovery of rings that use relays or chunks. */
 import { createHash } from 'node:crypto'
 import { expect, test } from '@jest/globals'
-import { createWorldWithRing } from '../../../simulations/preloaded-ring.js'
-import type { World } from '../../../simulations/world.js'
+import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
 import { isVoter } from '../../../src/cluster/record/record.js'
 import { nth } from '../../gossip/simulated/cluster-helpers.js'

@@ -3,7 +3,7 @@
  * See docs/benchmarks.md for 1,000 nodes.
  */
 import { expect, test } from '@jest/globals'
-import { createWorldWithRing } from '../../../simulations/preloaded-ring.js'
+import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
 import { sample } from '../../harness/soak.js'
 import { nth } from '../../gossip/simulated/cluster-helpers.js'
 import { getRingRecord, waitForRingRecord, listRecordedReasons } from './ring-helpers.js'

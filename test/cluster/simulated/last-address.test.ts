@@ -1,8 +1,8 @@
 /** A member that has moved and is absent is shown at its last address, whatever gossip has forgotten. */
 import { expect, test } from '@jest/globals'
-import { injectDisturbance } from '../../../simulations/disturbance.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import { injectDisturbance } from '../../../simulations/engine/disturbance.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import { listKnownNodes } from '../../../src/agent/api/resolve-node.js'
 import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
 import { waitForRingRecord } from './ring-helpers.js'

@@ -1,9 +1,9 @@
 /** Tests how lock voters are chosen at bootstrap and reconfigured as members join and leave. */
 import { expect, test } from '@jest/globals'
-import { Node } from '../../../src/cluster/node.js'
+import { Node } from '../../../src/node/node.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import type { RingRecord } from '../../../src/cluster/record/record.js'
-import { World } from '../../../simulations/world.js'
+import { World } from '../../../simulations/engine/world.js'
 import {
   bootstrapCluster,
   submitChange,

@@ -5,10 +5,10 @@ import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
 import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.js'
 import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { encodeLockMessage } from '../../../src/cluster/locks/lock-message.js'
+import { encodeLockMessage } from '../../../src/locks/lock-message.js'
 import { getClusterId, type RingRecord } from '../../../src/cluster/record/record.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 import {
   bootstrapCluster,
   submitChange,

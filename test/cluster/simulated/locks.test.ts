@@ -1,7 +1,7 @@
 /** Tests locks on complete nodes in the simulated network. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
-import { injectFault } from '../../../simulations/fault.js'
+import { injectFault } from '../../../simulations/engine/fault.js'
 import { bootstrapCluster, healPartition, partitionHosts } from './ring-helpers.js'
 import { LockClients } from './lock-clients.js'
 import { nth } from '../../gossip/simulated/cluster-helpers.js'

@@ -1,7 +1,7 @@
 /** Tests what autoReplace does during the outage of several members, and how each of its holds ends. */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { diagnoseAt } from './doctor-helpers.js'

@@ -1,7 +1,7 @@
 /** Tests the automatic policies in the cluster configuration: autoReplace and autoRebalance. */
 import { describe, expect, test } from '@jest/globals'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { World } from '../../../simulations/world.js'
+import { World } from '../../../simulations/engine/world.js'
 import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
 import {
   getRingEpoch,

@@ -3,9 +3,9 @@
  * fails, no node may overestimate a peer, and every node must eventually know the truth.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { createInitialRecord, rackForIndex } from '../../../simulations/preloaded-ring.js'
-import { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { createInitialRecord, rackForIndex } from '../../../simulations/engine/preloaded-ring.js'
+import { World } from '../../../simulations/engine/world.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { CLEANED_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { Random } from '../../../src/base/random.js'

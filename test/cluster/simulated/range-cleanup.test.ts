@@ -8,7 +8,7 @@ import type { ObsoleteRange } from '../../../src/cluster/ring-event.js'
 import { Placement } from '../../../src/ring/placement.js'
 import { rangeContains } from '../../../src/ring/range.js'
 import { tokenOf } from '../../../src/ring/token.js'
-import type { World } from '../../../simulations/world.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import {

@@ -1,8 +1,8 @@
 /** Tests how ring records travel between nodes: as deltas, whole, or in chunks. */
 import { createHash } from 'node:crypto'
 import { expect, test } from '@jest/globals'
-import { createWorldWithRing } from '../../../simulations/preloaded-ring.js'
-import type { World } from '../../../simulations/world.js'
+import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import {
   decodeRingMessage,

@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
-import type { Node } from '../../../src/cluster/node.js'
+import type { Node } from '../../../src/node/node.js'
 import { sample } from '../../harness/soak.js'
 import {
   bootstrapCluster,

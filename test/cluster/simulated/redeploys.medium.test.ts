@@ -5,9 +5,9 @@
  */
 import { expect, test } from '@jest/globals'
 import { Random } from '../../../src/base/random.js'
-import { Node } from '../../../src/cluster/node.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import { Node } from '../../../src/node/node.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import { sample } from '../../harness/soak.js'
 
 const STEPS = 12

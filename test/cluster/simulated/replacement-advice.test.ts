@@ -1,8 +1,8 @@
 /** Tests what an operator is told about a replacement that is queued, or no longer possible. */
 import { expect, test } from '@jest/globals'
-import type { World } from '../../../simulations/world.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import { adviseOnDownMembers } from '../../../src/cluster/reports/outage.js'
+import { adviseOnDownMembers } from '../../../src/reports/outage.js'
 import { findEvents } from '../../gossip/simulated/cluster-helpers.js'
 import {
   bootstrapCluster,

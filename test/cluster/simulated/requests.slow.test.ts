@@ -8,8 +8,8 @@ import { restoreRing } from '../../../src/cluster/changes/wire/durable-ring.js'
 import { MAX_REQUESTS_PER_NODE } from '../../../src/cluster/change-request.js'
 import type { RingChange } from '../../../src/cluster/change-request.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 import {
   bootstrapCluster,
   submitChange,

@@ -4,11 +4,11 @@
  */
 import { assertDefined } from '../../../src/base/assert.js'
 import type { RingChange } from '../../../src/cluster/change-request.js'
-import type { RingView } from '../../../src/cluster/reports/ring-view.js'
+import type { RingView } from '../../../src/reports/ring-view.js'
 import type { RecordMember, RingRecord } from '../../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World, type WorldOptions } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World, type WorldOptions } from '../../../simulations/engine/world.js'
 import type { PlanReason } from '../../../src/cluster/record/reason.js'
 import { findEvents } from '../../gossip/simulated/cluster-helpers.js'
 

@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../../src/base/random.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { sample } from '../../harness/soak.js'
 import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
 import { describeReason } from '../../../src/cluster/record/reason-text.js'

@@ -1,11 +1,11 @@
 /** Tests when a member is unstable, with the evidence that real gossip collects. */
 import { expect, test } from '@jest/globals'
-import { getRecentObservations } from '../../../simulations/data/data-node.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import { getRecentObservations } from '../../../simulations/swarm/ring/simulated-parts/data-node.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import { findStopObjections } from '../../../src/cluster/reports/stop-safety.js'
-import { checkUnstableMembers } from '../../../src/cluster/reports/suspected.js'
+import { findStopObjections } from '../../../src/reports/stop-safety.js'
+import { checkUnstableMembers } from '../../../src/reports/suspected.js'
 import { waitForRingRecord } from './ring-helpers.js'
 
 const STABLE = { findings: [], objections: [] }

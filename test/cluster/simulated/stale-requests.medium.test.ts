@@ -6,9 +6,9 @@ import { describe, expect, test } from '@jest/globals'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import type { RingChange } from '../../../src/cluster/change-request.js'
-import { Node } from '../../../src/cluster/node.js'
+import { Node } from '../../../src/node/node.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import type { VirtualHost } from '../../../simulations/host.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
 import {
   bootstrapCluster,
   healPartition,

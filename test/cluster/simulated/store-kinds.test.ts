@@ -6,10 +6,10 @@ import { expect, test } from '@jest/globals'
 import { STORE_KIND_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { withDefaults } from '../../../src/base/settings.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { Node } from '../../../src/cluster/node.js'
+import { Node } from '../../../src/node/node.js'
 import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
 import {
   bootstrapCluster,

@@ -3,13 +3,13 @@
  * and whatever fails, no node may count a member as having streamed what it has not.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/host.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
 import {
   createWorldWithRing,
   type PreloadedRingOptions,
-} from '../../../simulations/preloaded-ring.js'
-import { runTimedStreams } from '../../../simulations/timed-streams.js'
-import type { World } from '../../../simulations/world.js'
+} from '../../../simulations/engine/preloaded-ring.js'
+import { runTimedStreams } from '../../../simulations/engine/timed-streams.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { createMovesReport } from '../../../src/agent/api/moves-report.js'
 import type { ApiSources } from '../../../src/agent/api/sources.js'
 import { assertDefined } from '../../../src/base/assert.js'

@@ -1,7 +1,7 @@
 /** A tie-breaker is a node without tokens. It votes on the ring and on locks, and stores no data. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import { getTokenRing } from '../../../src/cluster/plan/layout.js'
 import { getRingVoters } from '../../../src/cluster/record/record.js'
 import { getPlacement } from '../../../src/ring/placement.js'

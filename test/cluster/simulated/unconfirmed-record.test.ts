@@ -8,7 +8,7 @@ import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
 import { getClusterId, type RingRecord } from '../../../src/cluster/record/record.js'
 import { encodeRecord, type EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import type { VirtualHost } from '../../../simulations/host.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { seeds } from '../../harness/soak.js'
 import { nth, findEvents, getGossipView } from '../../gossip/simulated/cluster-helpers.js'
 import {

@@ -1,7 +1,7 @@
 /** Tests when a node with `uniqueName` and an empty disk replaces the member that has its name. */
 import { describe, expect, test } from '@jest/globals'
-import { Node } from '../../../src/cluster/node.js'
-import type { VirtualHost } from '../../../simulations/host.js'
+import { Node } from '../../../src/node/node.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { nth } from '../../gossip/simulated/cluster-helpers.js'
 import {
   bootstrapCluster,

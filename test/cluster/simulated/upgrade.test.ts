@@ -4,8 +4,8 @@
  */
 import { expect, test } from '@jest/globals'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import { Node } from '../../../src/cluster/node.js'
-import type { VirtualHost } from '../../../simulations/host.js'
+import { Node } from '../../../src/node/node.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
 import {
   getRingEpoch,
   bootstrapCluster,

@@ -6,7 +6,7 @@ import {
   analyzeFailures,
   toClusterLayout,
 } from '../../../src/features/common/core/diagnosis/single-failures.js'
-import { describeQuorums } from '../../../src/cluster/reports/cluster-description.js'
+import { describeQuorums } from '../../../src/reports/cluster-description.js'
 import { createFailurePlan } from '../../../src/features/planner/cli/plan-failures.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { applyChanges, createJoiningNode } from '../../cluster/fixture.js'

@@ -10,11 +10,14 @@ import type { ValueResponse, QueryFailure } from '../../../src/features/locks/ag
 import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import type { ServiceClock } from '../../../src/base/timers.js'
-import type { ValueCommand } from '../../../src/cluster/locks/lock-event.js'
+import type { ValueCommand } from '../../../src/locks/lock-event.js'
 import { noServices } from '../services/no-services.js'
-import { VirtualPromises } from '../../../simulations/data/virtual-promises.js'
-import { injectDisturbance, type Disturbance } from '../../../simulations/disturbance.js'
-import { LockWorld, type VirtualLockHost } from '../../../simulations/locks/lock-world.js'
+import { VirtualPromises } from '../../../simulations/swarm/ring/simulated-parts/virtual-promises.js'
+import { injectDisturbance, type Disturbance } from '../../../simulations/engine/disturbance.js'
+import {
+  LockWorld,
+  type VirtualLockHost,
+} from '../../../simulations/swarm/locks/simulated-parts/lock-world.js'
 import { createTestScope } from '../../agent/test-scope.js'
 
 /** The TTL that Patroni requests. As in Consul, a session lasts twice as long after a renewal. */

@@ -12,7 +12,7 @@ import {
   renewSession,
   serializeDocument,
 } from '../../../src/features/consul/agent/document.js'
-import { MAX_REGISTER_VALUE_BYTES } from '../../../src/cluster/locks/lock.js'
+import { MAX_REGISTER_VALUE_BYTES } from '../../../src/locks/lock.js'
 import { machineClock } from '../../../src/agent/system/clock.js'
 import { ConsulStore } from '../../../src/features/consul/agent/consul-store.js'
 import { UNRESERVED_BYTES } from '../../../src/features/consul/agent/capacity.js'

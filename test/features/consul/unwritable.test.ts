@@ -9,7 +9,7 @@ import {
   type ConsulDocument,
 } from '../../../src/features/consul/agent/document.js'
 import { findUnwritableDatabases } from '../../../src/features/consul/agent/unwritable.js'
-import { createFinding } from '../../../src/cluster/reports/finding.js'
+import { createFinding } from '../../../src/reports/finding.js'
 
 const NO_QUORUM_FINDING = createFinding(
   'locks.frozen',

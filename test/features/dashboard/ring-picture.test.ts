@@ -7,7 +7,7 @@ import { responseSchemas } from '../../../src/client/response-schemas.js'
 import type { RingChange } from '../../../src/cluster/change-request.js'
 import { findKeyspace } from '../../../src/cluster/keyspace.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import { createRangesReport } from '../../../src/cluster/reports/ranges.js'
+import { createRangesReport } from '../../../src/reports/ranges.js'
 import {
   groupByRack,
   LABEL_HEIGHT_PX,

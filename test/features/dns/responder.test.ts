@@ -2,7 +2,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { decode, encode, type OptAnswer, type Packet, type RecordType } from 'dns-packet'
 import { Random } from '../../../src/base/random.js'
-import type { DetailedServiceInstance } from '../../../src/cluster/reports/service-metadata.js'
+import type { DetailedServiceInstance } from '../../../src/reports/service-metadata.js'
 import type { DnsZoneData } from '../../../src/features/dns/agent/names.js'
 import { buildDnsResponse, type DnsTransport } from '../../../src/features/dns/agent/responder.js'
 

@@ -7,12 +7,9 @@ import { expect, test } from '@jest/globals'
 import { createAdvice } from '../../../src/base/advice.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import type { FindingCode } from '../../../src/cluster/reports/finding.js'
-import { checkNotJoined } from '../../../src/cluster/reports/no-ring.js'
-import {
-  encodeReplicaState,
-  type ReplicaState,
-} from '../../../src/cluster/reports/replica-state.js'
+import type { FindingCode } from '../../../src/reports/finding.js'
+import { checkNotJoined } from '../../../src/reports/no-ring.js'
+import { encodeReplicaState, type ReplicaState } from '../../../src/reports/replica-state.js'
 import {
   applyChanges,
   bootstrapRing,

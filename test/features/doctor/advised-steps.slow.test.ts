@@ -10,13 +10,13 @@ import '../../../src/agent/api/changes.js'
 import { openApi } from '../../../src/agent/api/server.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { runCli } from '../../../src/cli/run.js'
-import { Node } from '../../../src/cluster/node.js'
+import { Node } from '../../../src/node/node.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import { FINDINGS, type Finding, type FindingCode } from '../../../src/cluster/reports/finding.js'
+import { FINDINGS, type Finding, type FindingCode } from '../../../src/reports/finding.js'
 import { simpleStrategy } from '../../../src/ring/replication.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import { FakeContext } from '../../cli/fake-context.js'
 import { readSources } from '../../harness/sources.js'
 import {
@@ -655,12 +655,14 @@ test('every command that the doctor, the planner or the API suggests is covered 
     RESET,
     'murmur cluster recover',
   ].join('\n')
-  const suggestedCommands = readSources('src/cluster', 'src/agent/api').flatMap(({ text }) =>
-    [
-      ...text.matchAll(
-        /(?<=[$][{](?:remoteC|c)ommand\(')((?:cluster|config|keyspace) [a-z-]+|[a-z]+)/g,
-      ),
-    ].map(([, command = '']) => command),
+  const folders = ['cluster', 'locks', 'reports', 'stops', 'node', 'agent/api']
+  const suggestedCommands = readSources(...folders.map((name) => `src/${name}`)).flatMap(
+    ({ text }) =>
+      [
+        ...text.matchAll(
+          /(?<=[$][{](?:remoteC|c)ommand\(')((?:cluster|config|keyspace) [a-z-]+|[a-z]+)/g,
+        ),
+      ].map(([, command = '']) => command),
   )
   expect(suggestedCommands.length).toBeGreaterThan(10)
   const untested = suggestedCommands.filter(

@@ -1,8 +1,8 @@
 /** Extracts and abbreviates the doctor's advice. */
 import type { AdvisedStep } from '../../../src/base/advice.js'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import type { FindingCode } from '../../../src/cluster/reports/finding.js'
-import type { RingView } from '../../../src/cluster/reports/ring-view.js'
+import type { FindingCode } from '../../../src/reports/finding.js'
+import type { RingView } from '../../../src/reports/ring-view.js'
 import type { GossipView } from '../../../src/gossip/view.js'
 import { NOW } from '../../cluster/views.js'
 

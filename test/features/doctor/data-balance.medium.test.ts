@@ -1,6 +1,6 @@
 /** Tests the balance of a ring whose data is in a keyspace with fewer replicas than another. */
 import { describe, expect, test } from '@jest/globals'
-import { countOwnership } from '../../../simulations/checks/imbalance.js'
+import { countOwnership } from '../../../simulations/swarm/ring/checkers/imbalance.js'
 import { at } from '../../../src/base/assert.js'
 import { getOrCompute } from '../../../src/base/cache.js'
 import { formatBalanceNote } from '../../../src/cli/layout/ownership.js'
@@ -10,8 +10,8 @@ import { hashKeyspace, type MemberLoad } from '../../../src/cluster/changes/wire
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
 import { getAllocationReplication, getTokenRing } from '../../../src/cluster/plan/layout.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import { describeBalance } from '../../../src/cluster/reports/balance.js'
-import { createClusterStatus } from '../../../src/cluster/reports/status.js'
+import { describeBalance } from '../../../src/reports/balance.js'
+import { createClusterStatus } from '../../../src/reports/status.js'
 import { checkRingBalance } from '../../../src/features/doctor/core/ring-balance.js'
 import { Placement } from '../../../src/ring/placement.js'
 import { networkTopologyStrategy, simpleStrategy } from '../../../src/ring/replication.js'

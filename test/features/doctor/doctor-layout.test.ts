@@ -7,7 +7,7 @@ import { formatDoctorReport } from '../../../src/features/common/cli/findings-la
 import { formatExplanation } from '../../../src/cli/layout/explanation.js'
 import { buildProgram } from '../../../src/cli/program.js'
 import { wrapParagraph } from '../../../src/cli/terminal/clip.js'
-import { createFinding, type Finding } from '../../../src/cluster/reports/finding.js'
+import { createFinding, type Finding } from '../../../src/reports/finding.js'
 import { PHI_CRASH_PROOF } from '../../../src/gossip/accusation.js'
 import { FakeContext } from '../../cli/fake-context.js'
 

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import type { AdvisedStep } from '../../../src/base/advice.js'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import type { RingView } from '../../../src/cluster/reports/ring-view.js'
+import type { RingView } from '../../../src/reports/ring-view.js'
 import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.js'
 import {
   NOW,

@@ -1,6 +1,6 @@
 /** Tests when the doctor reports a lasting overload, and when it stops. */
 import { expect, test } from '@jest/globals'
-import type { Delay } from '../../../simulations/delay.js'
+import type { Delay } from '../../../simulations/engine/delay.js'
 import {
   OVERLOAD_SAMPLE_INTERVAL_MS,
   OverloadTracker,

@@ -1,7 +1,7 @@
 /** The doctor reports a ring change only when it stops making progress. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { STREAMING_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { encodeStreamProgress } from '../../../src/cluster/changes/wire/streaming-metadata.js'

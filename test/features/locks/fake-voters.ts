@@ -1,12 +1,8 @@
 /**
  * A fake node that grants locks immediately, in request order, for testing the agent's lock layer.
  */
-import type {
-  LockCommand,
-  LockEvent,
-  AcquireWaitReason,
-} from '../../../src/cluster/locks/lock-event.js'
-import type { Holder } from '../../../src/cluster/locks/lock.js'
+import type { LockCommand, LockEvent, AcquireWaitReason } from '../../../src/locks/lock-event.js'
+import type { Holder } from '../../../src/locks/lock.js'
 import type { LockHost } from '../../../src/features/locks/agent/locks.js'
 import { createTestScope } from '../../agent/test-scope.js'
 

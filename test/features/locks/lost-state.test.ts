@@ -9,7 +9,7 @@ import { stopVotingAfterLoss, writeStateLossMarker } from '../../../src/agent/di
 import type { Database, StateEntry } from '../../../src/agent/disk/state-store.js'
 import type { NodeManifest } from '../../../src/agent/disk/node-manifest.js'
 import { NOTHING_RESTORED } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { LockCluster } from '../../cluster/locks/lock-cluster.js'
+import { LockCluster } from '../../locks/lock-cluster.js'
 
 /** Returns what an agent stores after a loss, if no record on its disk makes it a lock voter. */
 async function storeLoss(hostId: string): Promise<Map<string, Uint8Array>> {

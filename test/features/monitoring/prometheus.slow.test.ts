@@ -13,7 +13,7 @@ import { findOnPath } from '../../../scripts/mdbook.mjs'
 import { runAgent, type Agent } from '../../../src/compose/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import { FINDINGS } from '../../../src/cluster/reports/finding.js'
+import { FINDINGS } from '../../../src/reports/finding.js'
 import { until } from '../../harness/until.js'
 import { freePort } from '../../harness/ports.js'
 

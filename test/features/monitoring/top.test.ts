@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { NodeStatus } from '../../../src/cluster/reports/status.js'
+import type { NodeStatus } from '../../../src/reports/status.js'
 import { NO_COLOURS } from '../../../src/cli/command-context.js'
 import {
   renderTop,

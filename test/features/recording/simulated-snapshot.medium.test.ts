@@ -11,8 +11,8 @@ import {
   deserializeNode,
   serializeNode,
 } from '../../../src/features/recording/core/node-snapshot.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import { sample } from '../../harness/soak.js'
 import { readSources } from '../../harness/sources.js'
 import { bootstrapCluster } from '../../cluster/simulated/ring-helpers.js'
@@ -132,11 +132,12 @@ describe('a node', () => {
   })
 })
 
-test('every class in src/gossip and src/cluster is registered for snapshots', () => {
+test('every class of a node is registered for snapshots', () => {
   // Planner objects live only for the duration of a call. The decode cache and the record of what
   // listeners were sent belong to the process, not to a node.
   const excludedPaths = ['src/cluster/plan/', 'src/gossip/wire/decode-cache.ts']
-  const sources = readSources('src/gossip', 'src/cluster').filter(
+  const folders = ['gossip', 'cluster', 'locks', 'reports', 'stops', 'node']
+  const sources = readSources(...folders.map((name) => `src/${name}`)).filter(
     ({ path }) => !excludedPaths.some((each) => path.startsWith(each)),
   )
   const classes = /^ *(?:export )?(?:abstract )?class (\w+)/gm

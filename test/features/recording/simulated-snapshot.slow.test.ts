@@ -8,7 +8,7 @@ import { assertDefined } from '../../../src/base/assert.js'
 import { TYPED_ARRAY_CLASSES } from '../../../src/features/recording/core/snapshot-writer.js'
 import { nodeClasses } from '../../../src/features/recording/core/node-snapshot.js'
 
-const FILE = 'src/cluster/node.ts'
+const FILE = 'src/node/node.ts'
 const COLLECTION = /^(Readonly)?(Array|Map|Set)$/
 
 const program = ts.createProgram([FILE], { strict: true, types: [], lib: ['lib.es2023.d.ts'] })

@@ -11,7 +11,7 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { flattenEvent } from '../../../src/agent/events/event-types.js'
 import { runAgent, type Agent } from '../../../src/compose/agent.js'
 import { Client } from '../../../src/client/client.js'
-import { MAX_SERVICES } from '../../../src/cluster/reports/service-metadata.js'
+import { MAX_SERVICES } from '../../../src/reports/service-metadata.js'
 import { until } from '../../harness/until.js'
 import { freePort, freeAddress } from '../../harness/ports.js'
 

@@ -8,17 +8,14 @@ import {
   SERVICES_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
 } from '../../../src/base/metadata-keys.js'
-import { World } from '../../../simulations/world.js'
+import { World } from '../../../simulations/engine/world.js'
 import { toEventPayload } from '../../../src/agent/events/events.js'
 import { Catalogue } from '../../../src/features/services/agent/catalogue.js'
 import { handleDiscoveryCall } from '../../../src/features/consul/agent/discovery.js'
 import { noServices } from './no-services.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import { isLockEvent } from '../../../src/cluster/locks/lock-event.js'
-import {
-  encodeServices,
-  encodeServiceHealth,
-} from '../../../src/cluster/reports/service-metadata.js'
+import { isLockEvent } from '../../../src/locks/lock-event.js'
+import { encodeServices, encodeServiceHealth } from '../../../src/reports/service-metadata.js'
 import { createTestScope } from '../../agent/test-scope.js'
 
 const WEB = { id: 'web', name: 'web', host: '', port: 80, tags: [], texts: [] }

@@ -10,7 +10,7 @@ import {
   encodeServices,
   type AgentHealth,
   type PublishedService,
-} from '../../../src/cluster/reports/service-metadata.js'
+} from '../../../src/reports/service-metadata.js'
 
 // The formats of the released agents, which allow trailing bytes. Do not change them.
 const releasedServices = list(

@@ -10,13 +10,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { CheckTargets } from '../../../src/features/services/agent/check-targets.js'
 import { PersistedServices } from '../../../src/features/services/agent/persisted-services.js'
-import {
-  decodeServices,
-  decodeServiceHealth,
-} from '../../../src/cluster/reports/service-metadata.js'
+import { decodeServices, decodeServiceHealth } from '../../../src/reports/service-metadata.js'
 import { DEFAULT_CHECK_POLICY } from '../../../src/features/services/agent/registration.js'
 import { LocalServices } from '../../../src/features/services/agent/services.js'
-import type { Finding } from '../../../src/cluster/reports/finding.js'
+import type { Finding } from '../../../src/reports/finding.js'
 import { until } from '../../harness/until.js'
 import { createHostNetwork } from './host-network.js'
 import { createTestScope } from '../../agent/test-scope.js'

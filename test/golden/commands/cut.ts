@@ -1,5 +1,5 @@
 /** Drops traffic in one direction for some seconds. Example: `cut a -> b for 3`. */
-import { injectFault } from '../../../simulations/fault.js'
+import { injectFault } from '../../../simulations/engine/fault.js'
 import { parseSecondsAsMillis, splitArguments, type Command } from '../command.js'
 
 export const cut: Command = {

@@ -1,5 +1,5 @@
 /** Partitions the network for some seconds. Example: `partition a b / c d for 20`. */
-import { injectFault } from '../../../simulations/fault.js'
+import { injectFault } from '../../../simulations/engine/fault.js'
 import { parseSecondsAsMillis, splitArguments, type Command } from '../command.js'
 
 export const partition: Command = {

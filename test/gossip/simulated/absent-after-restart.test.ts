@@ -1,7 +1,7 @@
 /** Tests what a restarted node reports about the members that it remembers as alive. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 import {
   findEvents,
   formCluster,

@@ -1,7 +1,7 @@
 /** Tests that no silence shorter than `phiAcceptablePause` marks a running member down. */
 import { describe, expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/fault.js'
-import type { VirtualHost } from '../../../simulations/host.js'
+import { injectFault } from '../../../simulations/engine/fault.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import type { InstanceId } from '../../../src/gossip/identity.js'
 import { SELF } from '../../../src/gossip/table/members.js'

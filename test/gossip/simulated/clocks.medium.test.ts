@@ -6,8 +6,8 @@ import { describe, expect, test } from '@jest/globals'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { CLOCK_SAMPLE_TTL_MS } from '../../../src/gossip/table/cluster-clock.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import {
   formCluster,
   findMemberView,

@@ -3,10 +3,10 @@
  * counters.
  */
 import { assertDefined } from '../../../src/base/assert.js'
-import type { NodeEvent } from '../../../src/cluster/node.js'
+import type { NodeEvent } from '../../../src/node/node.js'
 import type { GossipView, MemberView } from '../../../src/gossip/view.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World, type WorldOptions } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World, type WorldOptions } from '../../../simulations/engine/world.js'
 
 export type NodeEventKind = NodeEvent['kind']
 export type NodeEventByKind<K extends NodeEventKind> = Extract<NodeEvent, { kind: K }>

@@ -1,7 +1,7 @@
 /** Tests which conditions lengthen the detection of a dead host, and that the threshold scales it. */
 import { expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/fault.js'
-import { World } from '../../../simulations/world.js'
+import { injectFault } from '../../../simulations/engine/fault.js'
+import { World } from '../../../simulations/engine/world.js'
 import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
 import { findEvents, listHostNames, measureDetectionTime, nth } from './cluster-helpers.js'
 

@@ -3,7 +3,7 @@
  * direct evidence against the member. It must not worsen the prober's local health.
  */
 import { describe, expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/fault.js'
+import { injectFault } from '../../../simulations/engine/fault.js'
 import { sumCounter, formCluster, nth, listObservedStates, findEvents } from './cluster-helpers.js'
 
 describe('hosts that restart with empty disks (seed 1)', () => {

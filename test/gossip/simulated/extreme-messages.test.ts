@@ -9,8 +9,8 @@ import {
   type MemberIntroduction,
 } from '../../../src/gossip/wire/member-update.js'
 import { hostIdFromWords, createIdentity, type Identity } from '../../../src/gossip/identity.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { encodeCraftedMessage, type CraftedMessage } from './crafted-messages.js'
 import {
   listDistinctDigests,

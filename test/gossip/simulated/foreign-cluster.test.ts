@@ -9,9 +9,9 @@ import type { RingConsensus } from '../../../src/cluster/changes/ring-consensus.
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import { computeInstanceId } from '../../../src/gossip/identity.js'
 import { isLiveMember } from '../../../src/gossip/member-status.js'
-import { toMicros } from '../../../simulations/clock.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import { toMicros } from '../../../simulations/engine/clock.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import { sample, seeds } from '../../harness/soak.js'
 import { encodeCraftedMessage } from './crafted-messages.js'
 import {

@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { scramble } from '../../../src/base/random.js'
-import { World, type WorldOptions } from '../../../simulations/world.js'
-import { Node } from '../../../src/cluster/node.js'
+import { World, type WorldOptions } from '../../../simulations/engine/world.js'
+import { Node } from '../../../src/node/node.js'
 import {
   listDistinctDigests,
   findEvents,

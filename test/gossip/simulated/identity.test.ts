@@ -10,8 +10,8 @@ import {
   getGossipView,
   hasGossipConverged,
 } from './cluster-helpers.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 
 test('two nodes with the same name both stay members, and every node reports the conflict once (seed 1)', () => {
   const { world, hosts } = formCluster(4, { seed: 1 })

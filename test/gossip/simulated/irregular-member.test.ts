@@ -1,8 +1,8 @@
 /** Tests that phi tolerates a member for longer while it is irregular, and only that member. */
 import { expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/fault.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import { injectFault } from '../../../simulations/engine/fault.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { createGossipTable } from '../../../src/agent/api/gossip-table.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import {

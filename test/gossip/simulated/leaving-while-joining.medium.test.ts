@@ -3,8 +3,8 @@
  * These tests make a node leave or drain at each of many moments after such a first contact.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { seeds } from '../../harness/soak.js'
 import { findEvents, formCluster, listObservedStates, nth } from './cluster-helpers.js'
 

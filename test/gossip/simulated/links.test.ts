@@ -3,7 +3,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../../src/base/random.js'
-import type { World } from '../../../simulations/world.js'
+import type { World } from '../../../simulations/engine/world.js'
 import {
   listMarkedDown,
   sumCounter,

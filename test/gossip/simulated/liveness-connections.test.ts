@@ -3,8 +3,8 @@
  * connection failures cause no false positives.
  */
 import { describe, expect, test } from '@jest/globals'
-import { injectFault, type Fault } from '../../../simulations/fault.js'
-import { World } from '../../../simulations/world.js'
+import { injectFault, type Fault } from '../../../simulations/engine/fault.js'
+import { World } from '../../../simulations/engine/world.js'
 import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
 import { MAX_RECEIVED_FRAME_BYTES } from '../../../src/gossip/dissemination/message-sender.js'
 import { sample } from '../../harness/soak.js'

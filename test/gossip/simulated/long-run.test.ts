@@ -8,8 +8,8 @@ import {
   GOSSIP_STORAGE_KEYS,
   encodeStoredMember,
 } from '../../../src/gossip/table/persisted-state.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import { createTestIdentity } from '../fixture.js'
 import {
   formCluster,

@@ -2,9 +2,9 @@
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../../src/base/random.js'
 import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
-import type { SentMessage } from '../../../simulations/network.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import type { SentMessage } from '../../../simulations/engine/network.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { seeds } from '../../harness/soak.js'
 import {
   listMarkedDown,

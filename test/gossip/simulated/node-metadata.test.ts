@@ -5,9 +5,9 @@
 import { describe, expect, test } from '@jest/globals'
 import { createGossipSettings } from '../../../src/gossip/settings.js'
 import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World, type WorldOptions } from '../../../simulations/world.js'
-import { Node } from '../../../src/cluster/node.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World, type WorldOptions } from '../../../simulations/engine/world.js'
+import { Node } from '../../../src/node/node.js'
 import { seeds } from '../../harness/soak.js'
 import {
   bootstrapCluster,

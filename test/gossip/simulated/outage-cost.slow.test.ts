@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
-import type { World } from '../../../simulations/world.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { TrafficMeter } from '../../harness/traffic.js'
 import { areViewsRight, createZonedCluster, OUTAGE_EVENTS, type OutageEvent } from './outages.js'
 

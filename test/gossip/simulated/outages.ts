@@ -6,8 +6,8 @@ import {
 import { assertDefined } from '../../../src/base/assert.js'
 import type { Millis } from '../../../src/base/machine.js'
 import { SELF } from '../../../src/gossip/table/members.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 
 const ZONES = 3
 /** Too large for a rumor, like the findings that overloaded agents publish. */

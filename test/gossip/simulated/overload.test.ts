@@ -1,8 +1,8 @@
 /** Tests that a cluster stabilizes by itself when its agents overload a shared CPU. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { LinkOverride } from '../../../simulations/links.js'
-import { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { LinkOverride } from '../../../simulations/engine/links.js'
+import { World } from '../../../simulations/engine/world.js'
 import {
   findEvents,
   findMemberView,

@@ -1,8 +1,8 @@
 /** Tests partial partitions, in which two members reach each other only through a third. */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { FAULT_FREE_LINK } from '../../../simulations/links.js'
-import type { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { FAULT_FREE_LINK } from '../../../simulations/engine/links.js'
+import type { World } from '../../../simulations/engine/world.js'
 import {
   BROKEN_LINKS_METADATA_KEY,
   STORE_KIND_METADATA_KEY,
@@ -10,7 +10,7 @@ import {
 import { assertDefined } from '../../../src/base/assert.js'
 import { Random } from '../../../src/base/random.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { findStopObjections } from '../../../src/cluster/reports/stop-safety.js'
+import { findStopObjections } from '../../../src/reports/stop-safety.js'
 import { ClusterView } from '../../../src/features/kv/core/cluster-view.js'
 import { seeds } from '../../harness/soak.js'
 import {

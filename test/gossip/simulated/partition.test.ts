@@ -3,8 +3,8 @@
  * resurrecting members.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { seeds } from '../../harness/soak.js'
 import {
   listMarkedDown,

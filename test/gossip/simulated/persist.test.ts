@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { GOSSIP_STORAGE_KEYS } from '../../../src/gossip/table/persisted-state.js'
-import { World } from '../../../simulations/world.js'
+import { World } from '../../../simulations/engine/world.js'
 import {
   formCluster,
   findMemberView,

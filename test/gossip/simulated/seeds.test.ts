@@ -3,8 +3,8 @@
  * each other.
  */
 import { describe, expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/fault.js'
-import { World } from '../../../simulations/world.js'
+import { injectFault } from '../../../simulations/engine/fault.js'
+import { World } from '../../../simulations/engine/world.js'
 import { seeds } from '../../harness/soak.js'
 import {
   formCluster,

@@ -3,7 +3,7 @@
  * different outcome, in the documented direction, when only that setting changes.
  */
 import { expect, test } from '@jest/globals'
-import type { Fault } from '../../../simulations/fault.js'
+import type { Fault } from '../../../simulations/engine/fault.js'
 import { protocolSettings, type ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
 import {
   countEvents,

@@ -2,9 +2,9 @@
  * Small simulated experiments, each of which returns one outcome that an operator could observe.
  * `setting-effects.slow.test.ts` uses them to show that every gossip setting has an effect.
  */
-import { injectFault, type Fault } from '../../../simulations/fault.js'
-import type { SentMessage } from '../../../simulations/network.js'
-import { World } from '../../../simulations/world.js'
+import { injectFault, type Fault } from '../../../simulations/engine/fault.js'
+import type { SentMessage } from '../../../simulations/engine/network.js'
+import { World } from '../../../simulations/engine/world.js'
 import { MAX_RECEIVED_FRAME_BYTES } from '../../../src/gossip/dissemination/message-sender.js'
 import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
 import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'

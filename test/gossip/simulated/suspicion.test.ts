@@ -3,8 +3,8 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { computeInstanceId, type InstanceId } from '../../../src/gossip/identity.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { seeds } from '../../harness/soak.js'
 import { encodeCraftedMessage } from './crafted-messages.js'
 import { isKind } from './setting-effects.js'

@@ -8,8 +8,8 @@ import {
   GOSSIP_STORAGE_KEYS,
   encodeStoredNumber,
 } from '../../../src/gossip/table/persisted-state.js'
-import { injectFault } from '../../../simulations/fault.js'
-import type { World } from '../../../simulations/world.js'
+import { injectFault } from '../../../simulations/engine/fault.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { seeds } from '../../harness/soak.js'
 import {
   sumCounter,

@@ -7,8 +7,8 @@ import {
   type InstanceId,
 } from '../../../src/gossip/identity.js'
 import type { MemberState } from '../../../src/gossip/precedence.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import type { World } from '../../../simulations/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { World } from '../../../simulations/engine/world.js'
 import { encodeCraftedMessage } from './crafted-messages.js'
 import {
   listDistinctDigests,

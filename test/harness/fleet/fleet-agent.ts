@@ -2,9 +2,12 @@
  * A simulated agent as users run it: a node with the built-in store, and the agent's own reporters,
  * which publish its load, findings, votes, and the progress of streaming and repair.
  */
-import { DataNode, type DataNodeOptions } from '../../../simulations/data/data-node.js'
-import { RowStore } from '../../../simulations/data/row-store.js'
-import type { OpenStore } from '../../../simulations/data/simulated-row-services.js'
+import {
+  DataNode,
+  type DataNodeOptions,
+} from '../../../simulations/swarm/ring/simulated-parts/data-node.js'
+import { RowStore } from '../../../simulations/swarm/ring/simulated-parts/row-store.js'
+import type { OpenStore } from '../../../simulations/swarm/ring/simulated-parts/simulated-row-services.js'
 import { encodeApiAddress } from '../../../src/agent/api/api-metadata.js'
 import { silentLog } from '../../../src/agent/events/log.js'
 import { LocalFindings } from '../../../src/agent/health/local-findings.js'
@@ -16,9 +19,9 @@ import type { Millis } from '../../../src/base/machine.js'
 import { API_METADATA_KEY, BUILD_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import type { Entry, Span } from '../../../src/base/storage.js'
 import { getStreamingGossipInterval } from '../../../src/cluster/changes/streaming/streaming-throttle.js'
-import type { NodeOptions } from '../../../src/cluster/node-components.js'
-import type { NodeCommand, NodeEvent } from '../../../src/cluster/node.js'
-import { encodeBuild } from '../../../src/cluster/reports/build-info.js'
+import type { NodeOptions } from '../../../src/node/node-components.js'
+import type { NodeCommand, NodeEvent } from '../../../src/node/node.js'
+import { encodeBuild } from '../../../src/reports/build-info.js'
 import {
   LoadReporter,
   publishStoreKind,

@@ -1,6 +1,6 @@
 /** The steps of `bench/operations.py`, an operator's routine, for a simulated fleet. */
-import { KEYSPACE } from '../../../simulations/data/keyspace.js'
-import type { VirtualHost } from '../../../simulations/host.js'
+import { KEYSPACE } from '../../../simulations/swarm/ring/keyspace.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { at } from '../../../src/base/assert.js'
 import type { Millis } from '../../../src/base/machine.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'

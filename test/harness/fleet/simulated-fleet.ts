@@ -2,14 +2,14 @@
  * A ring of simulated agents with rows, in three zones. It measures what an event costs the agents,
  * in the same way as the benchmarks of real fleets.
  */
-import { VirtualPromises } from '../../../simulations/data/virtual-promises.js'
-import { injectFault } from '../../../simulations/fault.js'
-import type { VirtualHost } from '../../../simulations/host.js'
-import { World } from '../../../simulations/world.js'
+import { VirtualPromises } from '../../../simulations/swarm/ring/simulated-parts/virtual-promises.js'
+import { injectFault } from '../../../simulations/engine/fault.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { World } from '../../../simulations/engine/world.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import type { Millis } from '../../../src/base/machine.js'
-import type { NodeOptions } from '../../../src/cluster/node-components.js'
-import type { NodeEvent } from '../../../src/cluster/node.js'
+import type { NodeOptions } from '../../../src/node/node-components.js'
+import type { NodeEvent } from '../../../src/node/node.js'
 import { FleetAgent, FleetDisk } from './fleet-agent.js'
 
 export const ZONES = ['z1', 'z2', 'z3']

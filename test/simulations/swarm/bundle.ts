@@ -13,7 +13,7 @@ import type { SourceChange, PlantedBug } from './planted.js'
  * coverage.
  */
 export async function bundleCoveredWorker(folder: string): Promise<{ worker: URL; thread: URL }> {
-  const entry = 'simulations/laboratory/swarm/worker.ts'
+  const entry = 'simulations/command/swarm/worker.ts'
   return {
     worker: await bundleEntry(entry, join(folder, 'worker.mjs'), [], false),
     thread: await bundleEntry(

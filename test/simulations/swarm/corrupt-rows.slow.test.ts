@@ -3,8 +3,8 @@
  * covers one fixed scenario in the quick tier.
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { tryRingSeed } from '../../../simulations/data/ring-trial.js'
-import { RowStore } from '../../../simulations/data/row-store.js'
+import { tryRingSeed } from '../../../simulations/swarm/ring/ring-trial.js'
+import { RowStore } from '../../../simulations/swarm/ring/simulated-parts/row-store.js'
 
 /** Few seeds expose the bug, and which ones do changes with the timing of requests. */
 const MAX_SEEDS = 400

@@ -2,7 +2,10 @@
 import type { FileCoverage } from './coverage.js'
 import type { DirectedTest } from './directed-tests.js'
 
-export const PROTOCOL_FOLDERS = ['src/gossip', 'src/cluster', 'src/features/kv/core']
+export const PROTOCOL_FOLDERS = [
+  ...['src/gossip', 'src/cluster', 'src/locks', 'src/reports', 'src/stops', 'src/node'],
+  'src/features/kv/core',
+]
 
 const KV = 'features/kv/core'
 
@@ -10,19 +13,19 @@ const KV = 'features/kv/core'
 const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
   'They format messages for people': [
     'gossip/wire/format-message.ts',
-    'cluster/reports/message-format.ts',
-    'cluster/reports/released-labels.ts',
+    'reports/message-format.ts',
+    'reports/released-labels.ts',
   ],
   'They report to operators through the API, and decide nothing': [
     'cluster/changes/preview/dry-run.ts',
     'cluster/changes/preview/keyspace-sizes.ts',
-    'cluster/reports/findings/lock-findings.ts',
-    'cluster/reports/findings/network-findings.ts',
-    'cluster/reports/findings/security-findings.ts',
-    'cluster/reports/repair-metadata.ts',
-    'cluster/reports/suspected.ts',
-    'cluster/reports/vote-metadata.ts',
-    'cluster/reports/waiting.ts',
+    'reports/findings/lock-findings.ts',
+    'reports/findings/network-findings.ts',
+    'reports/findings/security-findings.ts',
+    'reports/repair-metadata.ts',
+    'reports/suspected.ts',
+    'reports/vote-metadata.ts',
+    'reports/waiting.ts',
     'gossip/setting-conflicts.ts',
   ],
   'They are for users of the library, and an agent does not run them': [
@@ -33,7 +36,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
   ],
   'No ring scenario makes an ephemeral node start over': [
     'cluster/changes/rules/lost-ring.ts',
-    'cluster/new-identity.ts',
+    'node/new-identity.ts',
   ],
   'Only simulated baselines run it': ['gossip/dissemination/periodic-sync.ts'],
   'The swarm forms its clusters by gossip': ['gossip/membership/preset-members.ts'],
@@ -47,22 +50,17 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
 /** The files that decide votes, quorums, timestamps or deletions. All their functions count. */
 const DECIDING_FILES: readonly string[] = [
   // Votes.
-  ...inFolder('cluster/changes/paxos', 'bootstrap candidate-records datacenter-check learner'),
+  ...inFolder('cluster/changes/paxos', 'bootstrap candidate-records learner'),
+  ...inFolder('cluster/changes/stale-disks', 'datacenter-check'),
   ...inFolder('cluster/changes/paxos', 'ring-acceptor ring-proposer'),
   ...inFolder('cluster/changes/proposals', 'proposals proposal-validator'),
   ...inFolder('cluster/changes/proposals', 'request-selector voter-agreement'),
   ...inFolder('cluster/changes/recovery', 'online-recovery recovery'),
-  'cluster/locks/value-operations.ts',
-  ...inFolder(
-    'cluster/locks',
-    'acceptor configuration-probe lock-subsystem proposer value-registers',
-  ),
-  ...inFolder('cluster/locks', 'acceptor-reports acceptor-storage lock-registers session-table'),
-  ...inFolder('cluster/locks', 'stale-disk state-transfer stored-locks value-reads wait-queues'),
-  ...inFolder(
-    'cluster/locks',
-    'attempt caller-queues lease lease-watcher lock-queries writer-queues',
-  ),
+  'locks/value-operations.ts',
+  ...inFolder('locks', 'acceptor configuration-probe lock-subsystem proposer value-registers'),
+  ...inFolder('locks', 'acceptor-reports acceptor-storage lock-registers session-table'),
+  ...inFolder('locks', 'stale-disk state-transfer stored-locks value-reads wait-queues'),
+  ...inFolder('locks', 'attempt caller-queues lease lease-watcher lock-queries writer-queues'),
   ...inFolder('cluster/plan', 'committee lock-voters voter-placement'),
   // Quorums.
   ...inFolder('cluster/plan', 'affected-ranges local-replacement replica-plan stages'),
@@ -85,10 +83,10 @@ const DECIDING_FILES: readonly string[] = [
 const NON_DECIDING_FUNCTIONS: Readonly<Record<string, readonly string[]>> = {
   'cluster/changes/paxos/learner.ts': ['reportUnreadable', 'reportUnsupportedLevel'],
   'cluster/changes/proposals/proposals.ts': ['blockOversizedMove'],
-  'cluster/locks/acceptor-reports.ts': ['inspectLock'],
-  'cluster/locks/session-table.ts': ['timeSinceRenewal'],
-  'cluster/locks/configuration-probe.ts': ['get isPending'],
-  'cluster/locks/lock-queries.ts': ['resolveLockValue', 'showsLiveHolder'],
+  'locks/acceptor-reports.ts': ['inspectLock'],
+  'locks/session-table.ts': ['timeSinceRenewal'],
+  'locks/configuration-probe.ts': ['get isPending'],
+  'locks/lock-queries.ts': ['resolveLockValue', 'showsLiveHolder'],
   [`${KV}/requests/data-plane.ts`]: ['close', 'getLatencies'],
 }
 
@@ -156,9 +154,9 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
     isMadeByRecovery: ADOPTION,
   },
   // No agent with locks rejoins under a new host ID.
-  'cluster/locks/caller-queues.ts': { listRequests: REJOIN },
-  'cluster/locks/lock-subsystem.ts': { resign: REJOIN },
-  'cluster/locks/proposer.ts': { resign: REJOIN },
+  'locks/caller-queues.ts': { listRequests: REJOIN },
+  'locks/lock-subsystem.ts': { resign: REJOIN },
+  'locks/proposer.ts': { resign: REJOIN },
   'cluster/plan/affected-ranges.ts': {
     // No scenario changes the replication strategy.
     canQuorumMissWrite: ['cluster/affected-ranges.test.ts', 'match a range-by-range comparison'],
@@ -193,9 +191,9 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
     merge: [`${KV}/versioned-store.test.ts`, 'concurrent merges share one disk write'],
   },
   // These need a rare order of events.
-  'cluster/locks/value-reads.ts': {
+  'locks/value-reads.ts': {
     handleWriteFailed: [
-      'cluster/locks/value-registers.medium.test.ts',
+      'locks/value-registers.medium.test.ts',
       'whose disk writes failed is written again',
     ],
   },

@@ -3,8 +3,11 @@
  * pending.
  */
 import { expect, test } from '@jest/globals'
-import { drawRequestScenario, REQUEST_SCENARIOS } from '../../../simulations/data/draw-requests.js'
-import { runRing } from '../../../simulations/data/ring-run.js'
+import {
+  drawRequestScenario,
+  REQUEST_SCENARIOS,
+} from '../../../simulations/swarm/ring/generators/draw-requests.js'
+import { runRing } from '../../../simulations/swarm/ring/ring-run.js'
 import { sample } from '../../harness/soak.js'
 
 const SEEDS = Array.from({ length: sample(20, 1) }, (_, i) => i + 1)

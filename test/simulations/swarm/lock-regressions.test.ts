@@ -3,8 +3,8 @@
  * were checks that demanded too much.
  */
 import { expect, test } from '@jest/globals'
-import { runLockScenario } from '../../../simulations/locks/lock-run.js'
-import type { LockScenario, LockStep } from '../../../simulations/locks/lock-scenario.js'
+import { runLockScenario } from '../../../simulations/swarm/locks/lock-run.js'
+import type { LockScenario, LockStep } from '../../../simulations/swarm/locks/lock-scenario.js'
 import { keepSeeds } from '../../harness/seed-shift.js'
 
 keepSeeds('each test replays a recorded failure')

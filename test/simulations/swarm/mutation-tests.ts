@@ -11,9 +11,9 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { assertDefined } from '../../../src/base/assert.js'
-import type { Violation } from '../../../simulations/checks/check.js'
-import { WorkerPool as Pool } from '../../../simulations/laboratory/worker-pool.js'
-import type { SwarmKind } from '../../../simulations/laboratory/swarm/task.js'
+import type { Violation } from '../../../simulations/checkers/check.js'
+import { WorkerPool as Pool } from '../../../simulations/command/worker-pool.js'
+import type { SwarmKind } from '../../../simulations/command/swarm/task.js'
 import { sample, soaking } from '../../harness/soak.js'
 import {
   bundleThread,

@@ -1,8 +1,11 @@
 /** Runs the first outages of the ring swarm, which begin after the seeds of `seeds.slow.test.ts`. */
 import { expect, test } from '@jest/globals'
-import { findOutageOfSeed, getOutageSeed } from '../../../simulations/data/draw-outage.js'
-import { tryRingSeed } from '../../../simulations/data/ring-trial.js'
-import { findMissingOutagePairs, OUTAGES_PER_ROUND } from '../../../simulations/outage.js'
+import {
+  findOutageOfSeed,
+  getOutageSeed,
+} from '../../../simulations/swarm/ring/generators/draw-outage.js'
+import { tryRingSeed } from '../../../simulations/swarm/ring/ring-trial.js'
+import { findMissingOutagePairs, OUTAGES_PER_ROUND } from '../../../simulations/swarm/outage.js'
 
 const SEEDS = Array.from({ length: OUTAGES_PER_ROUND }, (_, index) => getOutageSeed(index))
 const TIMEOUT_MS = 600_000

@@ -31,7 +31,7 @@ export const externalStoreBugs: readonly PlantedBug[] = [
     bug: 'coordinators learn only the old replicas while a range moves',
     seed: 3054,
     scenarioFilter: movesExternalStore,
-    file: 'cluster/reports/served-ranges.ts',
+    file: 'reports/served-ranges.ts',
     right: `return {
     writes: writes.map(getIds),
     reads: getIds(reads),
@@ -50,7 +50,7 @@ export const externalStoreBugs: readonly PlantedBug[] = [
   {
     bug: 'an external store serves requests from any earlier epoch',
     seed: 17,
-    file: 'cluster/reports/served-ranges.ts',
+    file: 'reports/served-ranges.ts',
     right: `return {
     writes: writes.map(getIds),
     reads: getIds(reads),

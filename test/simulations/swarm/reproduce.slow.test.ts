@@ -8,7 +8,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { assertDefined } from '../../../src/base/assert.js'
-import { parseRingScenario } from '../../../simulations/laboratory/ring-file.js'
+import { parseRingScenario } from '../../../simulations/command/ring-file.js'
 import { bundleOptions } from '../../../scripts/bundle.mjs'
 import { createBugPlugin } from './bundle.js'
 import { ringBugs } from './planted-ring.js'
@@ -39,7 +39,7 @@ test('a planted bug is found, shrunk, and reproduced by the printed command', as
     ...options,
     entryPoints: {
       murmur: 'src/cli/main.ts',
-      'swarm-worker': 'simulations/laboratory/swarm/worker.ts',
+      'swarm-worker': 'simulations/command/swarm/worker.ts',
     },
     plugins: [createBugPlugin(bug), ...plugins],
     outdir: folder,

@@ -1,7 +1,10 @@
 /** A request never overrides a later one, whichever agents received the two. */
 import { expect, test } from '@jest/globals'
-import { drawRevisions, REVISION_SCENARIOS } from '../../../simulations/data/draw-revisions.js'
-import { runRing } from '../../../simulations/data/ring-run.js'
+import {
+  drawRevisions,
+  REVISION_SCENARIOS,
+} from '../../../simulations/swarm/ring/generators/draw-revisions.js'
+import { runRing } from '../../../simulations/swarm/ring/ring-run.js'
 import { sample } from '../../harness/soak.js'
 
 const SEEDS = Array.from({ length: sample(20, 1) }, (_, i) => i + 1)

@@ -3,12 +3,12 @@
  * were checks that demanded too much.
  */
 import { expect, test } from '@jest/globals'
-import { checkDatacenterRemoval } from '../../../simulations/data/final-removal-check.js'
-import { RingCluster } from '../../../simulations/data/ring-cluster.js'
-import { RingRun, runRing } from '../../../simulations/data/ring-run.js'
-import { performAction, type RingScenario } from '../../../simulations/data/ring-scenario.js'
-import { setUpRing } from '../../../simulations/data/ring-setup.js'
-import { injectFault } from '../../../simulations/fault.js'
+import { checkDatacenterRemoval } from '../../../simulations/swarm/ring/checkers/final-removal-check.js'
+import { RingCluster } from '../../../simulations/swarm/ring/ring-cluster.js'
+import { RingRun, runRing } from '../../../simulations/swarm/ring/ring-run.js'
+import { performAction, type RingScenario } from '../../../simulations/swarm/ring/ring-scenario.js'
+import { setUpRing } from '../../../simulations/swarm/ring/ring-setup.js'
+import { injectFault } from '../../../simulations/engine/fault.js'
 import { seeds } from '../../harness/soak.js'
 import { toBareScenario } from './bare-scenario.js'
 

@@ -4,7 +4,7 @@
  * detects its bug.
  */
 import { existsSync, writeFileSync } from 'node:fs'
-import { readScenarioFile } from '../../../simulations/laboratory/scenario-file.js'
+import { readScenarioFile } from '../../../simulations/command/scenario-file.js'
 import type { SwarmRun } from './planted-task.js'
 import type { PlantedBug } from './planted.js'
 

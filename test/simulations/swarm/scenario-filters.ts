@@ -3,11 +3,11 @@
  * scenario takes under a millisecond and running it a second, so the search runs only the matching
  * ones.
  */
-import type { ReplicaFault } from '../../../simulations/data/drills/combinations.js'
-import type { DrillEpisode } from '../../../simulations/data/drills/drill-plan.js'
+import type { ReplicaFault } from '../../../simulations/swarm/ring/drills/combinations.js'
+import type { DrillEpisode } from '../../../simulations/swarm/ring/drills/drill-plan.js'
 import type { Millis } from '../../../src/base/machine.js'
-import type { RingAction, RingScenario } from '../../../simulations/data/ring-scenario.js'
-import type { RevisionScenarioName } from '../../../simulations/data/draw-revisions.js'
+import type { RingAction, RingScenario } from '../../../simulations/swarm/ring/ring-scenario.js'
+import type { RevisionScenarioName } from '../../../simulations/swarm/ring/generators/draw-revisions.js'
 
 export type ScenarioFilter = (scenario: RingScenario) => boolean
 type ActionFilter = (action: RingAction, scenario: RingScenario) => boolean

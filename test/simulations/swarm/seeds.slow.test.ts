@@ -16,14 +16,14 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { getOrCompute } from '../../../src/base/cache.js'
-import { WorkerPool } from '../../../simulations/laboratory/worker-pool.js'
+import { WorkerPool } from '../../../simulations/command/worker-pool.js'
 import type {
   SwarmKind,
   SwarmResponse,
   SwarmTask,
-} from '../../../simulations/laboratory/swarm/task.js'
-import { surveySeeds, type SwarmSurvey } from '../../../simulations/laboratory/swarm/survey.js'
-import { findCombinationGaps } from '../../../simulations/data/drills/combinations.js'
+} from '../../../simulations/command/swarm/task.js'
+import { surveySeeds, type SwarmSurvey } from '../../../simulations/command/swarm/survey.js'
+import { findCombinationGaps } from '../../../simulations/swarm/ring/drills/combinations.js'
 import { sample, soaking } from '../../harness/soak.js'
 import { bundleCoveredWorker } from './bundle.js'
 import { formatCoverage, mapCoverageToFiles, requestCoverage } from './coverage.js'

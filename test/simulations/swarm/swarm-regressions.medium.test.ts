@@ -3,8 +3,8 @@
  * Each comment describes the original failure.
  */
 import { expect, test } from '@jest/globals'
-import { runScenario } from '../../../simulations/run.js'
-import type { Scenario } from '../../../simulations/scenario.js'
+import { runScenario } from '../../../simulations/scenarios/run.js'
+import type { Scenario } from '../../../simulations/engine/scenario.js'
 import { keepSeeds } from '../../harness/seed-shift.js'
 
 keepSeeds('each test replays a recorded failure')

@@ -3,10 +3,10 @@
  * test/simulations/swarm/seeds.slow.test.ts checks that the generated scenarios pass.
  */
 import { expect, test } from '@jest/globals'
-import { findMissingOutagePairs } from '../../../simulations/outage.js'
-import { runScenario } from '../../../simulations/run.js'
-import type { Scenario } from '../../../simulations/scenario.js'
-import { drawScenario, findOutage } from '../../../simulations/swarm/draw.js'
+import { findMissingOutagePairs } from '../../../simulations/swarm/outage.js'
+import { runScenario } from '../../../simulations/scenarios/run.js'
+import type { Scenario } from '../../../simulations/engine/scenario.js'
+import { drawScenario, findOutage } from '../../../simulations/swarm/gossip/generators/draw.js'
 import { shrink } from '../../../simulations/swarm/shrink.js'
 import { SEEDS_PER_SWARM } from './seed-counts.js'
 

@@ -36,7 +36,7 @@ import {
   getRingVoters,
 } from '../../record/record.js'
 import type { RingOutbox } from '../state/ring-outbox.js'
-import { hasDatacenterMajority, listDatacenterPeers } from './datacenter-check.js'
+import { hasDatacenterMajority, listDatacenterPeers } from '../stale-disks/datacenter-check.js'
 import { usesMemberGroups } from '../state/member-groups.js'
 import type { Ballot, RingMessageBody } from '../wire/message.js'
 

@@ -16,7 +16,7 @@ import {
   hostId,
   name,
 } from '../../record/fields.js'
-import { EMPTY_LOCK_STATE, restoreLocks, type RestoredLocks } from '../../locks/stored-locks.js'
+import { EMPTY_LOCK_STATE, restoreLocks, type RestoredLocks } from '../../../locks/stored-locks.js'
 import { MAX_RECORD_MEMBERS } from '../../record/record.js'
 import { decodeRecord, type EncodedRecord } from '../../record/record-codec.js'
 import { decodeStreamedMoves, decodeEpoch } from './ring-metadata.js'

@@ -11,7 +11,7 @@ import {
   type MessageText,
 } from '../../../base/message.js'
 import type { DoctorResponse, MovesResponse } from '../../../client/change-schemas.js'
-import { withVerb } from '../../../cluster/reports/findings/definition.js'
+import { withVerb } from '../../../reports/findings/definition.js'
 import { summarizeImpact } from '../core/diagnosis/impact.js'
 import { getStepMessages } from '../../../client/received-advice.js'
 

@@ -1,7 +1,7 @@
 /** Consul's read-only `agent` and `status` routes, which describe the local agent. */
 import { createHash } from 'node:crypto'
 import { HttpResponse } from '../../../agent/api/http-response.js'
-import type { DetailedServiceInstance } from '../../../cluster/reports/service-metadata.js'
+import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
 import type { CatalogueNode } from '../../services/agent/catalogue.js'
 import { ConsulError, formatJson, MIN_SESSION_TTL_MS, textResponse } from './call.js'
 import { NANOS_PER_MS } from './duration.js'

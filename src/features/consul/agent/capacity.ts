@@ -2,10 +2,10 @@
  * The size limit of the Consul-compatible store, and the doctor's finding when it is nearly
  * reached.
  */
-import { MAX_REGISTER_VALUE_BYTES } from '../../../cluster/locks/lock.js'
+import { MAX_REGISTER_VALUE_BYTES } from '../../../locks/lock.js'
 import type { Address } from '../../../base/machine.js'
 import { utf8Length } from '../../../base/utf8.js'
-import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
+import { createFinding, type Finding } from '../../../reports/finding.js'
 import { serializeDocument, type ConsulDocument, type Term } from './document.js'
 import { formatPatronictlCommand } from './patronictl.js'
 

@@ -2,7 +2,7 @@
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import { groupBy } from '../../../base/group-by.js'
 import type { Millis } from '../../../base/machine.js'
-import type { DetailedServiceInstance } from '../../../cluster/reports/service-metadata.js'
+import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
 import type { IndexScope } from '../../services/agent/catalogue-indexes.js'
 import type { CatalogueNode } from '../../services/agent/catalogue.js'
 import { blockingQueryHeaders, ConsulError, formatJson } from './call.js'

@@ -7,7 +7,7 @@
 import type { Millis } from '../../../base/machine.js'
 import { utf8Length } from '../../../base/utf8.js'
 import type { HostId } from '../../../gossip/identity.js'
-import { VALUE_REGISTER_PREFIX } from '../../../cluster/locks/lock.js'
+import { VALUE_REGISTER_PREFIX } from '../../../locks/lock.js'
 import { deferred, type Deferred } from '../../../agent/system/deferred.js'
 import { createNoResponseError } from '../../locks/agent/lock-error.js'
 import type { AgentLocks, ValueResponse, QueryFailure } from '../../locks/agent/locks.js'

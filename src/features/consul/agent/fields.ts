@@ -7,7 +7,7 @@ import * as v from 'valibot'
 import type { Millis } from '../../../base/machine.js'
 import { dictionary } from '../../../client/common-schemas.js'
 import { requestSchemas } from '../../../client/request-schemas.js'
-import { MAX_SERVICE_TEXT_BYTES } from '../../../cluster/reports/service-metadata.js'
+import { MAX_SERVICE_TEXT_BYTES } from '../../../reports/service-metadata.js'
 import { NANOS_PER_MS, tryParseGoDuration } from './duration.js'
 
 export interface SupportedField<T> {

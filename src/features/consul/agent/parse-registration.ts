@@ -1,7 +1,7 @@
 /** Converts Consul's service and check definitions to the agent's own. */
 import { splitAddress } from '../../../base/address.js'
 import type { Millis } from '../../../base/machine.js'
-import type { ServiceOptions } from '../../../cluster/reports/service-metadata.js'
+import type { ServiceOptions } from '../../../reports/service-metadata.js'
 import {
   DEFAULT_CHECK_POLICY,
   type HttpProbe,

@@ -4,7 +4,7 @@ import type {
   CheckStatus,
   DetailedServiceInstance,
   ServiceOptions,
-} from '../../../cluster/reports/service-metadata.js'
+} from '../../../reports/service-metadata.js'
 import type { CatalogueNode } from '../../services/agent/catalogue.js'
 
 export const DEFAULT_SERVICE_OPTIONS: ServiceOptions = {

@@ -8,7 +8,7 @@
  */
 import type { Millis } from '../../../base/machine.js'
 import type { ServiceClock } from '../../../base/timers.js'
-import { MAX_CLOCK_DRIFT } from '../../../cluster/locks/timing.js'
+import { MAX_CLOCK_DRIFT } from '../../../locks/timing.js'
 import type { ConsulDocument } from './document.js'
 import type { Scope } from '../../../agent/system/scope.js'
 

@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import { tryParseJson } from '../../../base/json.js'
 import { command, msg } from '../../../base/message.js'
-import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
+import { createFinding, type Finding } from '../../../reports/finding.js'
 import { selectKeys } from './document.js'
 import { formatPatronictlCommand } from './patronictl.js'
 import type { ConsulStore } from './consul-store.js'

@@ -1,7 +1,7 @@
 /** Consul's `agent` routes that register services and checks, and change their state. */
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import { OperatorError } from '../../../agent/failure.js'
-import type { CheckStatus } from '../../../cluster/reports/service-metadata.js'
+import type { CheckStatus } from '../../../reports/service-metadata.js'
 import type { CheckResult } from '../../services/agent/check-state.js'
 import type { NamedCheck, ServiceRegistration } from '../../services/agent/registration.js'
 import { unknownServiceError } from './agent-routes.js'

@@ -10,7 +10,7 @@
  * `[.service][.DATACENTER].consul`, and means the local datacenter unless it names another.
  */
 import { isIP, isIPv4 } from 'node:net'
-import type { DetailedServiceInstance } from '../../../cluster/reports/service-metadata.js'
+import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
 
 /** The data that the DNS server serves. All names that it is asked for are in lower case. */
 export interface DnsZoneData {

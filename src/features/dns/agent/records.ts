@@ -2,7 +2,7 @@
 import { isIP } from 'node:net'
 import type { Answer, Question, RecordType } from 'dns-packet'
 import { Random } from '../../../base/random.js'
-import type { DetailedServiceInstance } from '../../../cluster/reports/service-metadata.js'
+import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
 import { findApex, formatAddressName, type DnsZoneData, type NameMatch } from './names.js'
 
 export interface RecordSource {

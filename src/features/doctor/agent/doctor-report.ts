@@ -8,13 +8,13 @@ import { collectFindings, getRecentActivity } from '../../../agent/api/ring-repo
 import type { AgentSources } from '../../../agent/feature.js'
 import { createAdvice, toApiStep } from '../../../base/advice.js'
 import { summarizeImpact } from '../../common/core/diagnosis/impact.js'
-import { describeQuorums } from '../../../cluster/reports/cluster-description.js'
-import type { Finding } from '../../../cluster/reports/finding.js'
-import { isStartAgentStep } from '../../../cluster/reports/start-flags.js'
-import { assessOutage } from '../../../cluster/reports/outage.js'
+import { describeQuorums } from '../../../reports/cluster-description.js'
+import type { Finding } from '../../../reports/finding.js'
+import { isStartAgentStep } from '../../../reports/start-flags.js'
+import { assessOutage } from '../../../reports/outage.js'
 import { countAllRanges } from '../core/range-counts.js'
 import { analyzeFailures, toClusterLayout } from '../../common/core/diagnosis/single-failures.js'
-import { computeFailureTolerance } from '../../../cluster/reports/stop-safety.js'
+import { computeFailureTolerance } from '../../../reports/stop-safety.js'
 
 /** Reports the current findings, and how many further node failures the ring can tolerate. */
 export function createDoctorReport(sources: AgentSources) {

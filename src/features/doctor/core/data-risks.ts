@@ -12,13 +12,13 @@ import { getRackOwnership } from '../../../ring/ownership.js'
 import { getPlacement } from '../../../ring/placement.js'
 import { formatReplicationOption } from '../../../ring/replication.js'
 import { omitDatacenters } from '../../../cluster/plan/omitted-datacenters.js'
-import type { Outage } from '../../../cluster/reports/outage.js'
-import { createFinding, type Finding, type HostFinding } from '../../../cluster/reports/finding.js'
+import type { Outage } from '../../../reports/outage.js'
+import { createFinding, type Finding, type HostFinding } from '../../../reports/finding.js'
 import { checkAutoReplace } from './auto-replace.js'
 import { assessDatacenters, countKeyspaceRanges } from './range-counts.js'
 import { checkRingBalance } from './ring-balance.js'
 import { adviseQuorumRecovery } from '../../common/core/diagnosis/member-advice.js'
-import { collectMissedWrites } from '../../../cluster/reports/missed-writes-metadata.js'
+import { collectMissedWrites } from '../../../reports/missed-writes-metadata.js'
 import { listReplicaCounts, getTokenRing } from '../../../cluster/plan/layout.js'
 import { getMemberLoads } from '../../../cluster/changes/wire/load-metadata.js'
 import {
@@ -27,8 +27,8 @@ import {
   type RecordKeyspace,
   type RingRecord,
 } from '../../../cluster/record/record.js'
-import type { RingView } from '../../../cluster/reports/ring-view.js'
-import { adviseStoreStart } from '../../../cluster/reports/findings/store-findings.js'
+import type { RingView } from '../../../reports/ring-view.js'
+import { adviseStoreStart } from '../../../reports/findings/store-findings.js'
 
 export function checkDataRisks(
   record: RingRecord,

@@ -13,13 +13,10 @@ import {
   findEncryptionState,
   MAX_KEY_ID,
   type EncryptionState,
-} from '../../../cluster/reports/encryption-metadata.js'
-import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
-import { withVerb } from '../../../cluster/reports/findings/definition.js'
-import type {
-  AwaitedNodes,
-  RotationStage,
-} from '../../../cluster/reports/findings/security-findings.js'
+} from '../../../reports/encryption-metadata.js'
+import { createFinding, type Finding } from '../../../reports/finding.js'
+import { withVerb } from '../../../reports/findings/definition.js'
+import type { AwaitedNodes, RotationStage } from '../../../reports/findings/security-findings.js'
 
 interface NodeEncryption extends EncryptionState {
   readonly hostId: HostId

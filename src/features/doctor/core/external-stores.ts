@@ -1,15 +1,15 @@
 /** Findings about external stores that are disconnected, rejected, at an old epoch, or stale. */
 import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.js'
 import { findRingMember, type RingRecord } from '../../../cluster/record/record.js'
-import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
+import { createFinding, type Finding } from '../../../reports/finding.js'
 import { adviseOnChangedStore } from '../../common/core/diagnosis/member-advice.js'
-import type { Outage } from '../../../cluster/reports/outage.js'
-import { createRepairStatus } from '../../../cluster/reports/repair-status.js'
-import type { RingView } from '../../../cluster/reports/ring-view.js'
-import { findDownStores, findMemberStore } from '../../../cluster/reports/store-metadata.js'
+import type { Outage } from '../../../reports/outage.js'
+import { createRepairStatus } from '../../../reports/repair-status.js'
+import type { RingView } from '../../../reports/ring-view.js'
+import { findDownStores, findMemberStore } from '../../../reports/store-metadata.js'
 import { isLiveMember } from '../../../gossip/member-status.js'
 import type { GossipView } from '../../../gossip/view.js'
-import { adviseStoreStart } from '../../../cluster/reports/findings/store-findings.js'
+import { adviseStoreStart } from '../../../reports/findings/store-findings.js'
 
 export function checkExternalStores(
   record: RingRecord,

@@ -13,11 +13,11 @@ import {
   type RingRecord,
 } from '../../../cluster/record/record.js'
 import { listRejoinAsNewNodeSteps } from '../../../cluster/recovery-advice.js'
-import { adviseRemoteDoctor } from '../../../cluster/reports/outage.js'
-import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
-import { getMismatchedAddresses } from '../../../cluster/reports/findings-metadata.js'
-import { findActivePeersInOtherRings } from '../../../cluster/reports/no-ring.js'
-import type { RingView } from '../../../cluster/reports/ring-view.js'
+import { adviseRemoteDoctor } from '../../../reports/outage.js'
+import { createFinding, type Finding } from '../../../reports/finding.js'
+import { getMismatchedAddresses } from '../../../reports/findings-metadata.js'
+import { findActivePeersInOtherRings } from '../../../reports/no-ring.js'
+import type { RingView } from '../../../reports/ring-view.js'
 
 export function checkForeignRings(
   { members, self }: GossipView,

@@ -18,15 +18,12 @@ import {
   matchesTokenSetting,
   weightToTokenCount,
 } from '../../../cluster/record/record.js'
-import { createFinding, type Finding, type HostFinding } from '../../../cluster/reports/finding.js'
-import type { SettingMismatch } from '../../../cluster/reports/findings/node-findings.js'
-import {
-  adviseOnDownDatacenters,
-  findDownDatacenters,
-} from '../../../cluster/reports/lost-datacenters.js'
+import { createFinding, type Finding, type HostFinding } from '../../../reports/finding.js'
+import type { SettingMismatch } from '../../../reports/findings/node-findings.js'
+import { adviseOnDownDatacenters, findDownDatacenters } from '../../../reports/lost-datacenters.js'
 import { getCommandLineName } from '../../../cluster/recovery-advice.js'
 import { adviseRestart } from '../../common/core/diagnosis/member-advice.js'
-import { FLAG_BY_STORE_KIND } from '../../../cluster/reports/start-flags.js'
+import { FLAG_BY_STORE_KIND } from '../../../reports/start-flags.js'
 import type { RingAssessment } from './ring-assessment.js'
 
 export function checkDownNodes({ view, record, outage }: RingAssessment): Finding[] {

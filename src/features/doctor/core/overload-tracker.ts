@@ -3,7 +3,7 @@
  * an overload would add to it.
  */
 import type { Millis } from '../../../base/machine.js'
-import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
+import { createFinding, type Finding } from '../../../reports/finding.js'
 
 export const OVERLOAD_SAMPLE_INTERVAL_MS: Millis = 10_000
 const SAMPLES_PER_MINUTE = 60_000 / OVERLOAD_SAMPLE_INTERVAL_MS

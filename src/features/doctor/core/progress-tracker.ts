@@ -10,7 +10,7 @@ import {
 import { getStreamingGossipInterval } from '../../../cluster/changes/streaming/streaming-throttle.js'
 import { toMoveId } from '../../../cluster/record/batch.js'
 import { findBannedNode } from '../../../cluster/record/record.js'
-import type { RingView } from '../../../cluster/reports/ring-view.js'
+import type { RingView } from '../../../reports/ring-view.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { GossipView } from '../../../gossip/view.js'
 

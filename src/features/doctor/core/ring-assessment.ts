@@ -2,8 +2,8 @@
 import type { WallMillis } from '../../../base/machine.js'
 import type { GossipView } from '../../../gossip/view.js'
 import type { RingRecord } from '../../../cluster/record/record.js'
-import type { Outage } from '../../../cluster/reports/outage.js'
-import type { RingView } from '../../../cluster/reports/ring-view.js'
+import type { Outage } from '../../../reports/outage.js'
+import type { RingView } from '../../../reports/ring-view.js'
 import type { RingProgress } from './progress-tracker.js'
 
 /** What the checks of a ring look at. */

@@ -11,15 +11,12 @@ import { formatMoveLabel } from '../../../cluster/plan/stages.js'
 import { selectPartsOf, toMoveId } from '../../../cluster/record/batch.js'
 import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
 import type { Move, RingRecord } from '../../../cluster/record/record.js'
-import { createFinding, type Finding } from '../../../cluster/reports/finding.js'
-import { hasReported } from '../../../cluster/reports/findings-metadata.js'
+import { createFinding, type Finding } from '../../../reports/finding.js'
+import { hasReported } from '../../../reports/findings-metadata.js'
 import { getCommandLineName, listStaleJoinerSteps } from '../../../cluster/recovery-advice.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { BlockedChange } from '../../../cluster/plan/planner-result.js'
-import {
-  listBlockedChanges,
-  type ExplainedChange,
-} from '../../../cluster/reports/blocked-changes.js'
+import { listBlockedChanges, type ExplainedChange } from '../../../reports/blocked-changes.js'
 import type { RingAssessment } from './ring-assessment.js'
 
 const CONTINUES_AUTOMATICALLY: AdvisedStep = {

@@ -8,7 +8,7 @@ import {
   getNodeName,
   getRingVoters,
 } from '../../../cluster/record/record.js'
-import { createFinding, type Finding, type HostFinding } from '../../../cluster/reports/finding.js'
+import { createFinding, type Finding, type HostFinding } from '../../../reports/finding.js'
 import { getDisplayName } from '../../../cluster/recovery-advice.js'
 import {
   adviseQuorumRecovery,

@@ -28,8 +28,8 @@ import type { StoreRepairOrder } from '../core/repair/store-replica.js'
 import type { KvSources } from './kv-sources.js'
 import type { StoreReport } from './store-connection.js'
 import { adviseOnChangedStore } from '../../common/core/diagnosis/member-advice.js'
-import { assessOutage } from '../../../cluster/reports/outage.js'
-import { addClusterFlags } from '../../../cluster/reports/start-flags.js'
+import { assessOutage } from '../../../reports/outage.js'
+import { addClusterFlags } from '../../../reports/start-flags.js'
 import { errorMessage } from '../../../base/error-details.js'
 
 /** How long to wait for the epoch that a store reports to reach the agent's disk. */

@@ -6,7 +6,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { createFinding, describeFinding, type Finding } from '../../../cluster/reports/finding.js'
+import { createFinding, describeFinding, type Finding } from '../../../reports/finding.js'
 import { replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.js'
 import type { Log } from '../../../agent/events/log.js'
 import type { FindingReporter, LocalFindings } from '../../../agent/health/local-findings.js'

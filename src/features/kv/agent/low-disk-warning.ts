@@ -2,7 +2,7 @@
 import { DiskReserve, getFreeBytes } from '../../../agent/disk/free-space.js'
 import type { FindingReporter } from '../../../agent/health/local-findings.js'
 import { getStreamingReserve } from '../../../cluster/changes/streaming/streaming-space.js'
-import { createFinding } from '../../../cluster/reports/finding.js'
+import { createFinding } from '../../../reports/finding.js'
 
 export const LOW_DISK_CHECK_INTERVAL_MS = 10_000
 

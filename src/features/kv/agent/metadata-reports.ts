@@ -24,10 +24,7 @@ import {
   type KeyspaceSizes,
 } from '../../../cluster/changes/wire/load-metadata.js'
 import { getKeyspaceLabel, type RecordKeyspace } from '../../../cluster/record/record.js'
-import {
-  encodeRepairMetadata,
-  type RepairMetadata,
-} from '../../../cluster/reports/repair-metadata.js'
+import { encodeRepairMetadata, type RepairMetadata } from '../../../reports/repair-metadata.js'
 import type { Host } from '../../../agent/feature.js'
 import type { Scope } from '../../../agent/system/scope.js'
 import { getKeyspaceSpan } from '../core/row.js'

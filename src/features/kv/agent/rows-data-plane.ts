@@ -3,7 +3,7 @@
  * and log on disk, the RPC transport on the agent's port, and `RowServices`. This module is loaded
  * only with `--kv`.
  */
-import { createFinding } from '../../../cluster/reports/finding.js'
+import { createFinding } from '../../../reports/finding.js'
 import { getFreeBytes } from '../../../agent/disk/free-space.js'
 import { getStreamingReserve } from '../../../cluster/changes/streaming/streaming-space.js'
 import { getStreamingGossipInterval } from '../../../cluster/changes/streaming/streaming-throttle.js'
@@ -15,7 +15,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { VersionedStore } from '../core/store/versioned-store.js'
 import { StorageError, type Span } from '../../../base/storage.js'
 import { Hints } from '../core/repair/hints.js'
-import { isLockEvent } from '../../../cluster/locks/lock-event.js'
+import { isLockEvent } from '../../../locks/lock-event.js'
 import {
   getPreviousMembership,
   adviseStopAndFreshStart,
@@ -45,7 +45,7 @@ import {
   startRepairReports,
 } from './metadata-reports.js'
 import { hasFeature } from '../../../cluster/record/features.js'
-import type { ReplicaState } from '../../../cluster/reports/replica-state.js'
+import type { ReplicaState } from '../../../reports/replica-state.js'
 import { mustAwaitRepair } from '../core/local-state.js'
 import { createLowDiskCheck, LOW_DISK_CHECK_INTERVAL_MS } from './low-disk-warning.js'
 import { LostRowsTracker } from './lost-rows.js'
@@ -56,7 +56,7 @@ import { StorageHealth } from './storage-health.js'
 import type { Traffic } from '../../common/agent/rpc/rpc-socket.js'
 import type { DataPlaneHooks, Host } from '../../../agent/feature.js'
 import type { Service } from '../../../base/rpc.js'
-import type { NodeEvent } from '../../../cluster/node.js'
+import type { NodeEvent } from '../../../node/node.js'
 
 const MIB = 1024 * 1024
 

@@ -2,7 +2,7 @@
  * Reports when the store starts to reject all writes (for example on a full disk, or without free
  * file descriptors) and when it recovers. Periodic probes detect both even if no client is writing.
  */
-import { createFinding, describeFinding, type Finding } from '../../../cluster/reports/finding.js'
+import { createFinding, describeFinding, type Finding } from '../../../reports/finding.js'
 import { STALL_TIMEOUT_MS, type WriteDelay } from '../core/store/stall-detector.js'
 import type { AdvisedStep } from '../../../base/advice.js'
 import { DEFAULT_ROW_TIMEOUT_MS } from '../../../base/row-timeout.js'

@@ -6,7 +6,7 @@
 import { MemberLifetime } from '../../../base/member-lifetime.js'
 import type { Address, Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
-import type { Node } from '../../../cluster/node.js'
+import type { Node } from '../../../node/node.js'
 import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
 import {
   findKeyspaceByLabel,
@@ -21,7 +21,7 @@ import {
   decodeReplicaState,
   REPLICA_RULES,
   type ReplicaState,
-} from '../../../cluster/reports/replica-state.js'
+} from '../../../reports/replica-state.js'
 import {
   findTargetRejection,
   getLocalState,

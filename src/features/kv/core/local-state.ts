@@ -1,14 +1,14 @@
 /** Determines the `ReplicaState` of this node, and gossips it. */
 import type { Millis } from '../../../base/machine.js'
 import { REPLICA_STATE_METADATA_KEY } from '../../../base/metadata-keys.js'
-import type { NodeCommand, NodeEvent } from '../../../cluster/node.js'
+import type { NodeCommand, NodeEvent } from '../../../node/node.js'
 import { hasFeature } from '../../../cluster/record/features.js'
 import type { RingRecord } from '../../../cluster/record/record.js'
 import {
   encodeReplicaState,
   REPLICA_RULES,
   type ReplicaState,
-} from '../../../cluster/reports/replica-state.js'
+} from '../../../reports/replica-state.js'
 import type { HostId } from '../../../gossip/identity.js'
 
 export type WriteFault = Extract<ReplicaState, 'stalled' | 'rejecting-writes' | 'slow'>

@@ -10,7 +10,7 @@ import { compareBytes } from '../../../base/byte-order.js'
 import { Reader, Writer } from '../../../base/bytes.js'
 import { flag, struct, text, type Codec, type Infer } from '../../../base/codec.js'
 import type { HostId } from '../../../gossip/identity.js'
-import { MAX_LOCK_NAME_BYTES } from '../../../cluster/locks/lock.js'
+import { MAX_LOCK_NAME_BYTES } from '../../../locks/lock.js'
 import { hostId as hostIdCodec } from '../../../cluster/record/fields.js'
 
 /** Encodes a number of up to 53 bits in 7 bytes that sort numerically. */

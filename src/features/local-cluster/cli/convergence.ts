@@ -1,7 +1,7 @@
 /** Waits for a local cluster to converge (every agent sees all others up) and to become stable. */
 import { resolve } from 'node:path'
 import { command, msg } from '../../../base/message.js'
-import type { ClusterStatus } from '../../../cluster/reports/status.js'
+import type { ClusterStatus } from '../../../reports/status.js'
 import { parseApiUrl, callAgent } from '../../../cli/client/api.js'
 import { createTransport } from '../../../client/socket.js'
 import { CommandFailure, ReservedPortFailure } from '../../../cli/failure.js'

@@ -2,7 +2,7 @@
 import { splitAddress } from '../../../base/address.js'
 import { compareNatural } from '../../../base/natural-order.js'
 import { readLocalState } from '../../../cli/client/local-cluster-state.js'
-import type { ClusterStatus } from '../../../cluster/reports/status.js'
+import type { ClusterStatus } from '../../../reports/status.js'
 import { formatApiFlag, listActiveAgents, listRunningAgents } from './cluster.js'
 import { layOutHints, type Hint } from './hint-layout.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'

@@ -6,7 +6,7 @@ import {
   OWNERSHIP_HEADINGS,
 } from '../../../cli/layout/range-movement.js'
 import { formatTable } from '../../../cli/layout/table.js'
-import type { ClusterStatus } from '../../../cluster/reports/status.js'
+import type { ClusterStatus } from '../../../reports/status.js'
 
 /** The bytes of rows that the new node has received from one node. */
 export interface ReceivedBytes {

@@ -6,7 +6,7 @@
  * Heartbeats are therefore sent only while this agent's lease has at least one second left.
  */
 import type { Millis } from '../../../base/machine.js'
-import { CLIENT_STOP_MS, CLIENT_HEARTBEAT_TIMEOUT_MS } from '../../../cluster/locks/timing.js'
+import { CLIENT_STOP_MS, CLIENT_HEARTBEAT_TIMEOUT_MS } from '../../../locks/timing.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import { LockError } from './lock-error.js'
 import type { LockOptions, AgentLocks } from './locks.js'

@@ -3,11 +3,11 @@
  * next. They occur in normal operation; an operator's mistake is an `OperatorError` instead.
  */
 import { command, msg, setting, type MessageText } from '../../../base/message.js'
-import type { LockEvent } from '../../../cluster/locks/lock-event.js'
-import type { Holder } from '../../../cluster/locks/lock.js'
+import type { LockEvent } from '../../../locks/lock-event.js'
+import type { Holder } from '../../../locks/lock.js'
 import { hasFeature } from '../../../cluster/record/features.js'
 import { getNodeName, type RingRecord } from '../../../cluster/record/record.js'
-import type { Finding } from '../../../cluster/reports/finding.js'
+import type { Finding } from '../../../reports/finding.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { AdvisedError, type AdviceByCode } from '../../../agent/advised-error.js'
 

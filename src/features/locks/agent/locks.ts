@@ -1,14 +1,14 @@
 /**
  * The promise and signal API for the locks of one agent, used by the embedding application and by
- * API clients. The node's proposer (`cluster/locks/proposer.ts`) decides who holds a lock. Each
+ * API clients. The node's proposer (`locks/proposer.ts`) decides who holds a lock. Each
  * call of `lock` corresponds to one request there, until the lock is released or lost.
  */
 import type { Millis } from '../../../base/machine.js'
 import { describeValue } from '../../../base/describe-value.js'
 import { utf8Length } from '../../../base/utf8.js'
-import type { AcquireRequest, LockCommand, LockEvent } from '../../../cluster/locks/lock-event.js'
-import { MAX_LOCK_NOTE_BYTES, findLockNameProblem } from '../../../cluster/locks/lock.js'
-import { WORK_STOP_MS } from '../../../cluster/locks/timing.js'
+import type { AcquireRequest, LockCommand, LockEvent } from '../../../locks/lock-event.js'
+import { MAX_LOCK_NOTE_BYTES, findLockNameProblem } from '../../../locks/lock.js'
+import { WORK_STOP_MS } from '../../../locks/timing.js'
 import { onAbort } from '../../../client/when-aborted.js'
 import { callListenerSafely } from '../../../agent/events/journal.js'
 import { deferred, within, type Deferred } from '../../../agent/system/deferred.js'

@@ -7,7 +7,7 @@
  * Argument: the command's PID, or its negated process group ID.
  */
 import { Socket } from 'node:net'
-import { CLIENT_HEARTBEAT_TIMEOUT_MS } from '../../../cluster/locks/timing.js'
+import { CLIENT_HEARTBEAT_TIMEOUT_MS } from '../../../locks/timing.js'
 import { terminateProcessTree, trySignal, readProcStat } from './process-tree.js'
 import { LOCK_CONNECTION_FD } from './watchdog.js'
 

@@ -5,9 +5,9 @@
 import { escapeDeep } from '../../../base/escape-text.js'
 import { Counter, Gauge, Registry } from 'prom-client'
 import { listStreamProgress } from '../../../cluster/changes/wire/streaming-metadata.js'
-import { FINDINGS } from '../../../cluster/reports/finding.js'
-import { collectMissedWrites } from '../../../cluster/reports/missed-writes-metadata.js'
-import { createRepairStatus } from '../../../cluster/reports/repair-status.js'
+import { FINDINGS } from '../../../reports/finding.js'
+import { collectMissedWrites } from '../../../reports/missed-writes-metadata.js'
+import { createRepairStatus } from '../../../reports/repair-status.js'
 import type { GossipView } from '../../../gossip/view.js'
 import { wallTime } from '../../../agent/system/clock.js'
 import {
@@ -21,7 +21,7 @@ import { collectFindings } from '../../../agent/api/ring-reports.js'
 import type { AgentSources } from '../../../agent/feature.js'
 import type { MetricReporter, MetricSample } from '../../../agent/system/counter.js'
 import { LATENCY_BUCKETS_MS, type Throughput } from '../../../agent/api/throughput.js'
-import { describeCluster } from '../../../cluster/reports/cluster-description.js'
+import { describeCluster } from '../../../reports/cluster-description.js'
 import { STORE_STATES } from '../../../base/store-status.js'
 
 export const METRICS_CONTENT_TYPE = Registry.PROMETHEUS_CONTENT_TYPE

@@ -5,9 +5,9 @@
 import { SCHEME_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { isLoopback, isSameHost, splitAddress } from '../../../base/address.js'
 import { assertDefined } from '../../../base/assert.js'
-import { findBuild } from '../../../cluster/reports/build-info.js'
-import { describeCluster } from '../../../cluster/reports/cluster-description.js'
-import type { RingView } from '../../../cluster/reports/ring-view.js'
+import { findBuild } from '../../../reports/build-info.js'
+import { describeCluster } from '../../../reports/cluster-description.js'
+import type { RingView } from '../../../reports/ring-view.js'
 import type { GossipView, MemberView } from '../../../gossip/view.js'
 import { getMemberApiAddress } from '../../../agent/api/api-metadata.js'
 

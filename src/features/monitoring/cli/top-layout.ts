@@ -31,7 +31,7 @@ import { formatTable } from '../../../cli/layout/table.js'
 import { formatClockTime } from '../../../cli/layout/time.js'
 import type { WatchedCluster } from '../../../cli/layout/cluster-watcher.js'
 import { countNodes } from '../../../base/node-counts.js'
-import type { ClusterStatus } from '../../../cluster/reports/status.js'
+import type { ClusterStatus } from '../../../reports/status.js'
 import { getReplicaLiveness } from '../../../base/store-status.js'
 
 /** The data that is fetched in addition to the status. */

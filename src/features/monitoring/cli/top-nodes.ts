@@ -1,5 +1,5 @@
 /** The node table of `murmur top`: one line per node in the selected order, as many as fit. */
-import type { ClusterStatus, NodeStatus } from '../../../cluster/reports/status.js'
+import type { ClusterStatus, NodeStatus } from '../../../reports/status.js'
 import type { Colours } from '../../../cli/command-context.js'
 import { compareNatural } from '../../../base/natural-order.js'
 import { formatShare, getShownShare } from '../../../cli/layout/ownership.js'

@@ -3,7 +3,7 @@
  * sort and scroll.
  */
 import { escapeDeep } from '../../../base/escape-text.js'
-import type { ClusterStatus, NodeStatus } from '../../../cluster/reports/status.js'
+import type { ClusterStatus, NodeStatus } from '../../../reports/status.js'
 import { callAgent, callAgentWithBody, shortUrl } from '../../../cli/client/api.js'
 import { createTargetChooser } from '../../../cli/client/target.js'
 import { createColours, type CommandContext, printLine } from '../../../cli/command-context.js'

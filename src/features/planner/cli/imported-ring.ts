@@ -2,7 +2,7 @@
  * What a table or an agent says about a ring. It is plain data, so that the names in it can be
  * escaped for text output.
  */
-import type { Quorums } from '../../../cluster/reports/cluster-description.js'
+import type { Quorums } from '../../../reports/cluster-description.js'
 import type { NodeState } from '../../../base/node-counts.js'
 import type { Liveness } from '../../../gossip/view.js'
 import type { Assumption } from '../core/assumptions.js'

@@ -1,5 +1,5 @@
 /** The result of `murmur plan failures`: the doctor's analysis of single failures, for any source. */
-import { withVerb } from '../../../cluster/reports/findings/definition.js'
+import { withVerb } from '../../../reports/findings/definition.js'
 import { getPlacement } from '../../../ring/placement.js'
 import { Ring } from '../../../ring/ring.js'
 import {

@@ -11,7 +11,7 @@ import {
   parseReplicationFactors,
 } from '../../../client/replication-factors.js'
 import { DEFAULT_REPLICATION_FACTOR } from '../../../cluster/keyspace.js'
-import type { Quorums } from '../../../cluster/reports/cluster-description.js'
+import type { Quorums } from '../../../reports/cluster-description.js'
 import {
   describeReplication,
   parseReplication,

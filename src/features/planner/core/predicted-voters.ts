@@ -5,7 +5,7 @@ import { createEmptyRecord } from '../../../cluster/plan/first-record.js'
 import { MAX_FEATURE_LEVEL } from '../../../cluster/record/features.js'
 import { joiningAt } from '../../../cluster/record/member-address.js'
 import { getRingVoters, type RecordMember } from '../../../cluster/record/record.js'
-import type { Quorums } from '../../../cluster/reports/cluster-description.js'
+import type { Quorums } from '../../../reports/cluster-description.js'
 import type { TokenAssignment } from '../../../ring/member.js'
 import { tokenCountToWeight } from '../../../ring/weight.js'
 

@@ -1,6 +1,6 @@
 /** Validates node commands read from a recording, which is untrusted input. */
 import * as v from 'valibot'
-import type { NodeCommand } from '../../../cluster/node.js'
+import type { NodeCommand } from '../../../node/node.js'
 import type { RingChange } from '../../../cluster/change-request.js'
 
 const joiningNodeSchema = v.object({

@@ -7,7 +7,7 @@ import type { Address, Channel, Effect, StreamCloseReason, Machine } from '../..
 import type { Millis, Ticket } from '../../../base/machine.js'
 import { msg, setting } from '../../../base/message.js'
 import { errorMessage } from '../../../base/error-details.js'
-import type { Node, NodeCommand, NodeEvent } from '../../../cluster/node.js'
+import type { Node, NodeCommand, NodeEvent } from '../../../node/node.js'
 import { serializeNode } from '../core/node-snapshot.js'
 import { monotonic, wallTime } from '../../../agent/system/clock.js'
 import { logMessage } from '../../../agent/events/log.js'

@@ -5,7 +5,7 @@
 import { inflateSync } from 'node:zlib'
 import { Reader } from '../../../base/bytes.js'
 import { command, msg } from '../../../base/message.js'
-import type { Node } from '../../../cluster/node.js'
+import type { Node } from '../../../node/node.js'
 import { deserializeNode } from '../core/node-snapshot.js'
 import { errorCodes } from '../../../base/error-details.js'
 import { OperatorError } from '../../../agent/failure.js'

@@ -15,7 +15,7 @@ import type {
 import { readSnapshot } from '../core/snapshot-reader.js'
 import { writeSnapshot } from '../core/snapshot-writer.js'
 import { errorMessage } from '../../../base/error-details.js'
-import type { NodeCommand } from '../../../cluster/node.js'
+import type { NodeCommand } from '../../../node/node.js'
 import { isNodeCommand } from './node-command.js'
 
 /** One input to the state machine. */

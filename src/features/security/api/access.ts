@@ -2,7 +2,7 @@
  * API authentication and authorization against the tokens file. The file is reloaded when it
  * changes, and open streams of revoked tokens are closed.
  */
-import { createFinding } from '../../../cluster/reports/finding.js'
+import { createFinding } from '../../../reports/finding.js'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { timingSafeEqual } from 'node:crypto'
 import { readFile } from 'node:fs/promises'

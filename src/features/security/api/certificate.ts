@@ -2,7 +2,7 @@
  * The API's TLS certificate. Its files are reloaded when they change, so a renewal tool does not
  * have to notify the agent.
  */
-import { createFinding, describeFinding } from '../../../cluster/reports/finding.js'
+import { createFinding, describeFinding } from '../../../reports/finding.js'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:https'

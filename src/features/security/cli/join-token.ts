@@ -17,12 +17,12 @@ import {
 import { formatKeyLabel, generateKey, type Key } from '../../../agent/keys/keyring.js'
 import { OperatorError } from '../../../agent/failure.js'
 import { coreAgentSettings } from '../../../agent/configuration/settings.js'
-import { parseEncryptionState } from '../../../cluster/reports/encryption-metadata.js'
+import { parseEncryptionState } from '../../../reports/encryption-metadata.js'
 import {
   FLAG_BY_STORE_KIND,
   getTokenlessJoinFlags,
   getEncryptionRolloutFlags,
-} from '../../../cluster/reports/start-flags.js'
+} from '../../../reports/start-flags.js'
 import { callAgent } from '../../../cli/client/api.js'
 import { withLocalToken } from '../../../cli/client/local-token.js'
 import type { RouteInput } from '../../../client/route-types.js'

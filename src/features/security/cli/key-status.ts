@@ -4,7 +4,7 @@
  */
 import { ENCRYPTION_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { escapeDeep } from '../../../base/escape-text.js'
-import { parseEncryptionState } from '../../../cluster/reports/encryption-metadata.js'
+import { parseEncryptionState } from '../../../reports/encryption-metadata.js'
 import { callAgent } from '../../../cli/client/api.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 import { compareNatural } from '../../../base/natural-order.js'

@@ -9,14 +9,14 @@ import {
 } from '../../../base/metadata-keys.js'
 import { splitAddress } from '../../../base/address.js'
 import type { Address, Millis } from '../../../base/machine.js'
-import { createFinding, describeFinding } from '../../../cluster/reports/finding.js'
-import type { KeyMismatch } from '../../../cluster/reports/findings/security-findings.js'
+import { createFinding, describeFinding } from '../../../reports/finding.js'
+import type { KeyMismatch } from '../../../reports/findings/security-findings.js'
 import {
   areKeyringsIncompatible,
   formatEncryptionState,
   findEncryptionState,
   type EncryptionState,
-} from '../../../cluster/reports/encryption-metadata.js'
+} from '../../../reports/encryption-metadata.js'
 import type { Counter } from '../../../agent/system/counter.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import type { Configuration } from '../../../agent/configuration/configuration.js'
@@ -42,7 +42,7 @@ import {
 } from './traffic-rejections.js'
 import type { Scope } from '../../../agent/system/scope.js'
 import type { Host, KeyProbeResult, TransportEncryption } from '../../../agent/feature.js'
-import type { Node } from '../../../cluster/node.js'
+import type { Node } from '../../../node/node.js'
 import { getLastKnownAddress } from '../../../cluster/record/member-address.js'
 import { findSoleInitialMember } from '../../../cluster/record/record.js'
 

@@ -5,7 +5,7 @@
  */
 import { ENCRYPTION_METADATA_KEY } from '../../../base/metadata-keys.js'
 import { formatKeyLabel, type Keyring, type Mode } from '../../../agent/keys/keyring.js'
-import { formatEncryptionState } from '../../../cluster/reports/encryption-metadata.js'
+import { formatEncryptionState } from '../../../reports/encryption-metadata.js'
 import type {
   MemberEncryption,
   MemberEncryptionHost,

@@ -17,7 +17,7 @@ import type { Millis } from '../../../base/machine.js'
 import { isFailedGossipOnly } from '../../../gossip/gossip-only.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../../gossip/view.js'
-import { findEncryptionState } from '../../../cluster/reports/encryption-metadata.js'
+import { findEncryptionState } from '../../../reports/encryption-metadata.js'
 import {
   deriveKey,
   KEY_BYTES,

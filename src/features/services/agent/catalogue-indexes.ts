@@ -3,7 +3,7 @@
  * changes of other services.
  */
 import { groupBy } from '../../../base/group-by.js'
-import type { ServiceInstance } from '../../../cluster/reports/service-metadata.js'
+import type { ServiceInstance } from '../../../reports/service-metadata.js'
 
 /** What a query depends on: one service, all services, or all services and nodes. */
 export type IndexScope = { readonly service: string } | 'services' | 'everything'

@@ -16,7 +16,7 @@ import {
   listMemberServices,
   type DetailedServiceInstance,
   type ServiceInstance,
-} from '../../../cluster/reports/service-metadata.js'
+} from '../../../reports/service-metadata.js'
 import { anySignal } from '../../../client/any-signal.js'
 import type { MemberState } from '../../../gossip/precedence.js'
 import { buildHostView } from '../../../gossip/build-view.js'

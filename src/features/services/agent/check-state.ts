@@ -1,6 +1,6 @@
 /** The status of one health check, derived from its consecutive results. */
 import type { Millis } from '../../../base/machine.js'
-import type { CheckStatus } from '../../../cluster/reports/service-metadata.js'
+import type { CheckStatus } from '../../../reports/service-metadata.js'
 import type { CheckPolicy } from './registration.js'
 import { errorMessage } from '../../../base/error-details.js'
 

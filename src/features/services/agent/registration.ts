@@ -3,7 +3,7 @@ import * as v from 'valibot'
 import type { ServiceSetting } from '../../../agent/configuration/service-setting.js'
 import { joinAddress } from '../../../base/address.js'
 import type { Millis } from '../../../base/machine.js'
-import type { PublishedService, ServiceOptions } from '../../../cluster/reports/service-metadata.js'
+import type { PublishedService, ServiceOptions } from '../../../reports/service-metadata.js'
 
 const HttpProbe = v.object({
   type: v.literal('http'),

@@ -2,7 +2,7 @@
 import { joinAddress } from '../../../base/address.js'
 import { formatList } from '../../../base/format-list.js'
 import { command, msg } from '../../../base/message.js'
-import type { ServiceInstance } from '../../../cluster/reports/service-metadata.js'
+import type { ServiceInstance } from '../../../reports/service-metadata.js'
 import { OperatorError } from '../../../agent/failure.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { Handlers } from '../../../agent/api/route-handler.js'

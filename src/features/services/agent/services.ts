@@ -8,7 +8,7 @@ import {
   UNHEALTHY_SERVICES_METADATA_KEY,
   type ReservedKey,
 } from '../../../base/metadata-keys.js'
-import { createFinding } from '../../../cluster/reports/finding.js'
+import { createFinding } from '../../../reports/finding.js'
 import { splitAddress } from '../../../base/address.js'
 import type { Address, Millis } from '../../../base/machine.js'
 import { errorMessage } from '../../../base/error-details.js'
@@ -21,7 +21,7 @@ import {
   MAX_SERVICE_TEXT_BYTES,
   type PublishedService,
   type UnhealthyService,
-} from '../../../cluster/reports/service-metadata.js'
+} from '../../../reports/service-metadata.js'
 import { MAX_METADATA_VALUE_BYTES } from '../../../gossip/wire/member-update.js'
 import { OperatorError } from '../../../agent/failure.js'
 import type { FindingReporter } from '../../../agent/health/local-findings.js'

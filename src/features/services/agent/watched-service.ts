@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { monotonic } from '../../../agent/system/clock.js'
 import type { Millis } from '../../../base/machine.js'
-import type { CheckReport, UnhealthyService } from '../../../cluster/reports/service-metadata.js'
+import type { CheckReport, UnhealthyService } from '../../../reports/service-metadata.js'
 import type { CheckResult } from './check-state.js'
 import type { CheckTargets } from './check-targets.js'
 import { HealthCheck } from './health-check.js'

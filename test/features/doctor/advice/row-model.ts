@@ -3,13 +3,13 @@
  * QUORUM when possible, so a replica that is down soon becomes stale.
  */
 import type { HostId } from '../../../../src/gossip/identity.js'
-import { computeKeyReplicaSets } from '../../../../src/cluster/reports/served-ranges.js'
+import { computeKeyReplicaSets } from '../../../../src/reports/served-ranges.js'
 import type { RingRecord } from '../../../../src/cluster/record/record.js'
 import { getKeyspaceLabel, majority } from '../../../../src/cluster/record/record.js'
 import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
 import type { Token } from '../../../../src/ring/token.js'
-import type { VirtualHost } from '../../../../simulations/host.js'
-import type { World } from '../../../../simulations/world.js'
+import type { VirtualHost } from '../../../../simulations/engine/host.js'
+import type { World } from '../../../../simulations/engine/world.js'
 
 /** Only every nth token gets a sample row. */
 const TOKENS_PER_ROW = 4

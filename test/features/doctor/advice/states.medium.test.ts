@@ -5,7 +5,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { getStepCommand, type AdvisedStep } from '../../../../src/base/advice.js'
-import { FINDINGS, type FindingCode } from '../../../../src/cluster/reports/finding.js'
+import { FINDINGS, type FindingCode } from '../../../../src/reports/finding.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { diagnoseHost, runCliAt } from './findings.js'
 import {
@@ -57,10 +57,10 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
   'test/features/doctor/data-balance.medium.test.ts': ['data.uneven'],
   'test/features/doctor/uneven-settings.test.ts': ['settings.uneven'],
   'test/features/doctor/overload.test.ts': ['cluster.overloaded'],
-  'test/cluster/upgrade-path.test.ts': ['upgrade.unsupported'],
+  'test/reports/upgrade-path.test.ts': ['upgrade.unsupported'],
   'test/gossip/simulated/clocks.medium.test.ts': ['clock.differs'],
   'test/features/kv/agent/corrupt-rows.test.ts': ['copy.waits'],
-  'test/cluster/repair-status.test.ts': ['copies.unproved'],
+  'test/reports/repair-status.test.ts': ['copies.unproved'],
   'test/cluster/simulated/stability.test.ts': ['node.unstable'],
   'test/agent/health/reachability.test.ts': ['member.suspected', 'member.unreached'],
 }
@@ -96,7 +96,7 @@ const SELF_DETECTION_TESTS: Readonly<Record<string, readonly FindingCode[]>> = {
   'test/features/services/agents.slow.test.ts': ['service.failing'],
   'test/agent/operator-mistakes.slow.test.ts': ['rows.old-disk', 'state.lost'],
   'test/features/kv/agent/corrupt-rows.test.ts': ['rows.damaged'],
-  'simulations/data/simulated-row-services.ts': ['rows.lost'],
+  'simulations/swarm/ring/simulated-parts/simulated-row-services.ts': ['rows.lost'],
 }
 
 test('every self-reported finding has a test in which an agent detects it', () => {

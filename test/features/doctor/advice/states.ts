@@ -9,24 +9,20 @@ import {
 } from '../../../../src/base/metadata-keys.js'
 import { createAdvice } from '../../../../src/base/advice.js'
 import { reportRejection } from '../../../../src/agent/joining/rejection.js'
-import { isLockEvent } from '../../../../src/cluster/locks/lock-event.js'
+import { isLockEvent } from '../../../../src/locks/lock-event.js'
 import type { RingRecord } from '../../../../src/cluster/record/record.js'
 import { recoverRing } from '../../../../src/cluster/changes/recovery/recovery.js'
 import { RingConsensus } from '../../../../src/cluster/changes/ring-consensus.js'
 import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.js'
-import { encodeFindings } from '../../../../src/cluster/reports/findings-metadata.js'
+import { encodeFindings } from '../../../../src/reports/findings-metadata.js'
 import { FEATURE_LEVELS } from '../../../../src/cluster/record/features.js'
-import { encodeMissedWrites } from '../../../../src/cluster/reports/missed-writes-metadata.js'
-import {
-  createFinding,
-  type Finding,
-  type FindingCode,
-} from '../../../../src/cluster/reports/finding.js'
+import { encodeMissedWrites } from '../../../../src/reports/missed-writes-metadata.js'
+import { createFinding, type Finding, type FindingCode } from '../../../../src/reports/finding.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { assertDefined } from '../../../../src/base/assert.js'
-import type { OperatorSite } from '../../../../simulations/data/advised-operator.js'
-import type { VirtualHost } from '../../../../simulations/host.js'
-import { World } from '../../../../simulations/world.js'
+import type { OperatorSite } from '../../../../simulations/swarm/ring/simulated-parts/advised-operator.js'
+import type { VirtualHost } from '../../../../simulations/engine/host.js'
+import { World } from '../../../../simulations/engine/world.js'
 import {
   bootstrapCluster,
   healPartition,

@@ -16,7 +16,7 @@ import { loadEngine } from '../../../../src/features/kv/agent/load-engine.js'
 import type { OpenEngine } from '../../../../src/base/storage.js'
 import { openStorage } from '../../../../src/features/kv/agent/open-storage.js'
 import { DiskReserve } from '../../../../src/agent/disk/free-space.js'
-import { MAX_SERVICES } from '../../../../src/cluster/reports/service-metadata.js'
+import { MAX_SERVICES } from '../../../../src/reports/service-metadata.js'
 import { storageContract } from '../../../../src/features/kv/core/contract/storage-contract.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
 import {

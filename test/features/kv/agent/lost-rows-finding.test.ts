@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { FindingReporter } from '../../../../src/agent/health/local-findings.js'
 import { deferred } from '../../../../src/agent/system/deferred.js'
-import { createFinding } from '../../../../src/cluster/reports/finding.js'
+import { createFinding } from '../../../../src/reports/finding.js'
 import { LostRowsTracker } from '../../../../src/features/kv/agent/lost-rows.js'
 import { until } from '../../../harness/until.js'
 

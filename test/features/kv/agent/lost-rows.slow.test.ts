@@ -8,7 +8,7 @@ import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js
 import { silentLog, type Log } from '../../../../src/agent/events/log.js'
 import type { Agent } from '../../../../src/compose/agent.js'
 import { assertDefined } from '../../../../src/base/assert.js'
-import { collectSelfReportedFindings } from '../../../../src/cluster/reports/findings-metadata.js'
+import { collectSelfReportedFindings } from '../../../../src/reports/findings-metadata.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { ALL_ROWS, encodeRowKey } from '../../../../src/features/kv/core/row.js'

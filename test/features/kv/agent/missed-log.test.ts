@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openMissedLog } from '../../../../src/features/kv/agent/missed-file.js'
 import type { MissedLog } from '../../../../src/features/kv/core/requests/missed-log.js'
-import type { NodeCommand } from '../../../../src/cluster/node.js'
+import type { NodeCommand } from '../../../../src/node/node.js'
 
 let directory = ''
 

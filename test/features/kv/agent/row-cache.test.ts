@@ -13,7 +13,7 @@ import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.j
 import {
   findLinearizabilityViolation,
   type RegisterOperation,
-} from '../../../../simulations/checks/linearizability.js'
+} from '../../../../simulations/checkers/linearizability.js'
 import { VirtualTime } from '../../../harness/virtual-time.js'
 
 const createChanges = (count: number, text: string): Change[] =>

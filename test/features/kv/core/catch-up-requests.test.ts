@@ -10,7 +10,7 @@ import {
 } from '../../../../src/base/metadata-keys.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import type { NodeEvent } from '../../../../src/cluster/node.js'
+import type { NodeEvent } from '../../../../src/node/node.js'
 import { PREVIOUS_RELEASE_LEVEL } from '../../../../src/cluster/record/features.js'
 import { hostIdFor } from '../../../cluster/fixture.js'
 import type { DataCluster } from './data-cluster/data-cluster.js'

@@ -10,7 +10,7 @@ import {
   type Span,
 } from '../../../../src/base/storage.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import type { Finding } from '../../../../src/cluster/reports/finding.js'
+import type { Finding } from '../../../../src/reports/finding.js'
 import type { RowOperationOutcome } from '../../../../src/features/kv/core/requests/coordinator.js'
 import { CorruptRowRepairer } from '../../../../src/features/kv/core/requests/corrupt-row-repair.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'

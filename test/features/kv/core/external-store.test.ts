@@ -7,9 +7,9 @@ import {
   REPAIR_METADATA_KEY,
 } from '../../../../src/base/metadata-keys.js'
 import { assertDefined } from '../../../../src/base/assert.js'
-import type { NodeCommand, NodeEvent } from '../../../../src/cluster/node.js'
+import type { NodeCommand, NodeEvent } from '../../../../src/node/node.js'
 import { encodeRecord } from '../../../../src/cluster/record/record-codec.js'
-import { encodeRepairMetadata } from '../../../../src/cluster/reports/repair-metadata.js'
+import { encodeRepairMetadata } from '../../../../src/reports/repair-metadata.js'
 import { computeRepairSegments } from '../../../../src/features/kv/core/repair/segment.js'
 import {
   ExternalStore,

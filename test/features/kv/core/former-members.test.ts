@@ -1,6 +1,6 @@
 /** Checks that the row services keep no state about members that have left the ring. */
 import { expect, test } from '@jest/globals'
-import type { NodeEvent } from '../../../../src/cluster/node.js'
+import type { NodeEvent } from '../../../../src/node/node.js'
 import { applyChanges, finishMoves, hostIdFor } from '../../../cluster/fixture.js'
 import { startWithRowServices } from './data-cluster/layouts.js'
 import { joinNodes, streamTo } from './data-cluster/movements.js'

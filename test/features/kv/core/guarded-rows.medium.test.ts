@@ -12,7 +12,7 @@ import {
   encodeRowVersion,
   type Fence,
 } from '../../../../src/features/kv/core/version.js'
-import { ClientHistory } from '../../../../simulations/data/history.js'
+import { ClientHistory } from '../../../../simulations/swarm/ring/checkers/history.js'
 import { sample } from '../../../harness/soak.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
 import type { ClientOperation } from './data-cluster/clients.js'

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { FEATURE_LEVELS } from '../../../../src/cluster/record/features.js'
-import { REPLICA_RULES } from '../../../../src/cluster/reports/replica-state.js'
+import { REPLICA_RULES } from '../../../../src/reports/replica-state.js'
 import { findSourceRejection } from '../../../../src/features/kv/core/local-state.js'
 import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
 import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'

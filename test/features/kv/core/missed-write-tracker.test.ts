@@ -5,14 +5,14 @@
 import { expect, test } from '@jest/globals'
 import { MISSED_WRITES_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
 import { assertDefined } from '../../../../src/base/assert.js'
-import type { Outage } from '../../../../src/cluster/reports/outage.js'
+import type { Outage } from '../../../../src/reports/outage.js'
 import { checkDataRisks } from '../../../../src/features/doctor/core/data-risks.js'
 import { MissedWriteTracker } from '../../../../src/features/kv/core/requests/missed-write-tracker.js'
 import {
   encodeMissedWrites,
   collectMissedWrites,
   type MissedWrites,
-} from '../../../../src/cluster/reports/missed-writes-metadata.js'
+} from '../../../../src/reports/missed-writes-metadata.js'
 import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
 import { getKeyspaceLabel } from '../../../../src/cluster/record/record.js'
 import type { GossipView, MemberView } from '../../../../src/gossip/view.js'

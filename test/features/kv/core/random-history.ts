@@ -1,5 +1,5 @@
 /** Runs random clients and faults on a `DataCluster`, and judges what the clients saw. */
-import { findLinearizabilityViolation } from '../../../../simulations/checks/linearizability.js'
+import { findLinearizabilityViolation } from '../../../../simulations/checkers/linearizability.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import { Random } from '../../../../src/base/random.js'
 import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { ENCRYPTION_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
 import { detectOneSidedEncryption } from '../../../../src/features/security/encryption/one-sided-encryption.js'
 import type { Agent } from '../../../../src/compose/agent.js'
-import { collectSelfReportedFindings } from '../../../../src/cluster/reports/findings-metadata.js'
+import { collectSelfReportedFindings } from '../../../../src/reports/findings-metadata.js'
 import { until } from '../../../harness/until.js'
 import { setUpAgentFixture } from '../../../agent/agent-fixture.js'
 

@@ -14,7 +14,7 @@ import {
 } from '../../../../src/features/security/encryption/key-rotation.js'
 import { generateKey, type Key, type Keyring } from '../../../../src/agent/keys/keyring.js'
 import { assertDefined } from '../../../../src/base/assert.js'
-import { formatEncryptionState } from '../../../../src/cluster/reports/encryption-metadata.js'
+import { formatEncryptionState } from '../../../../src/reports/encryption-metadata.js'
 import type { MetadataEntryView, GossipView, MemberView } from '../../../../src/gossip/view.js'
 
 type PeerState = Pick<MemberView, 'facts' | 'gone'>

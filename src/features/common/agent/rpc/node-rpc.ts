@@ -4,7 +4,7 @@
  */
 import type { Address } from '../../../../base/machine.js'
 import { RpcError } from '../../../../base/rpc.js'
-import type { Node } from '../../../../cluster/node.js'
+import type { Node } from '../../../../node/node.js'
 import { getClusterId } from '../../../../cluster/record/record.js'
 import type { AgentTransport } from '../../../../agent/net/transport.js'
 import { TcpRpc } from './tcp-rpc.js'

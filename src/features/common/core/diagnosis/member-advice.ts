@@ -7,16 +7,9 @@ import { manualStep, waitStep, type AdvisedStep } from '../../../../base/advice.
 import type { HostId } from '../../../../gossip/identity.js'
 import { findRingMember, getNodeName, type RingRecord } from '../../../../cluster/record/record.js'
 import { getCommandLineName, listStepsToAbandonJoin } from '../../../../cluster/recovery-advice.js'
-import {
-  adviseDiskRepair,
-  listBrokenMembers,
-  type Outage,
-} from '../../../../cluster/reports/outage.js'
-import {
-  computeBestCaseQuorumLoss,
-  adviseReplacement,
-} from '../../../../cluster/reports/quorum-loss.js'
-import { REPLICA_RULES } from '../../../../cluster/reports/replica-state.js'
+import { adviseDiskRepair, listBrokenMembers, type Outage } from '../../../../reports/outage.js'
+import { computeBestCaseQuorumLoss, adviseReplacement } from '../../../../reports/quorum-loss.js'
+import { REPLICA_RULES } from '../../../../reports/replica-state.js'
 
 /** Returns the steps for a running member whose disk is stale. */
 export function adviseDiskReplacement(

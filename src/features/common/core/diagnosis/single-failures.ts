@@ -8,7 +8,7 @@ import type { Member } from '../../../../ring/member.js'
 import { getPlacement, type Placement } from '../../../../ring/placement.js'
 import { getTokenRing } from '../../../../cluster/plan/layout.js'
 import { majority, type RingRecord } from '../../../../cluster/record/record.js'
-import type { Quorums } from '../../../../cluster/reports/cluster-description.js'
+import type { Quorums } from '../../../../reports/cluster-description.js'
 
 export interface NamedMember extends Member {
   readonly name: string

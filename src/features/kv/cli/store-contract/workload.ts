@@ -2,7 +2,7 @@
 import {
   findLinearizabilityViolation,
   type RegisterOperation,
-} from '../../../../../simulations/checks/linearizability.js'
+} from '../../../../../simulations/checkers/linearizability.js'
 import { Random } from '../../../../base/random.js'
 import { RuleViolation } from './violation.js'
 import { type TestCluster } from './test-cluster.js'

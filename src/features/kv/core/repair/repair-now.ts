@@ -2,7 +2,7 @@
 import { encodeUtf8, readUtf8 } from '../../../../base/utf8.js'
 import type { ClusterView } from '../cluster-view.js'
 import { unknownMethodError, type Rpc, type Service } from '../../../../base/rpc.js'
-import type { RepairControl } from '../../../../cluster/reports/repair-progress.js'
+import type { RepairControl } from '../../../../reports/repair-progress.js'
 import type { HostId } from '../../../../gossip/identity.js'
 
 const REPAIR_NOW_METHOD = 'hasten/now'

@@ -8,7 +8,7 @@ import type { RowOperationOutcome } from './coordinator.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { decodeClientKey, decodeRowKeyspace, decodeRowEntry } from '../row.js'
 import { CorruptRowError, type Entry } from '../../../../base/storage.js'
-import { createFinding, type Finding } from '../../../../cluster/reports/finding.js'
+import { createFinding, type Finding } from '../../../../reports/finding.js'
 
 export interface CorruptRowRepairerDeps {
   readonly store: Pick<VersionedStore, 'replace' | 'verifyRow'>

@@ -46,7 +46,7 @@ import {
 import type { RowTimestamp } from '../version.js'
 import type { Rpc, Service } from '../../../../base/rpc.js'
 import { countEntryBytes, type Storage } from '../../../../base/storage.js'
-import type { NodeCommand } from '../../../../cluster/node.js'
+import type { NodeCommand } from '../../../../node/node.js'
 import type { WriteResult } from '../store/write-rules.js'
 import { getKeyspaceLabel, type RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'

@@ -7,8 +7,8 @@ import { MissedWriteTracker } from './missed-write-tracker.js'
 import {
   encodeMissedWrites,
   type MissedWrites,
-} from '../../../../cluster/reports/missed-writes-metadata.js'
-import type { NodeCommand, NodeEvent } from '../../../../cluster/node.js'
+} from '../../../../reports/missed-writes-metadata.js'
+import type { NodeCommand, NodeEvent } from '../../../../node/node.js'
 import type { RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import type { ScheduleTimer } from '../../../../base/timers.js'

@@ -5,9 +5,9 @@
  * keyspace is gone.
  */
 import type { HostId } from '../../../../gossip/identity.js'
-import type { MissedWrites } from '../../../../cluster/reports/missed-writes-metadata.js'
+import type { MissedWrites } from '../../../../reports/missed-writes-metadata.js'
 import { getOwnership } from '../../../../ring/ownership.js'
-import type { NodeEvent } from '../../../../cluster/node.js'
+import type { NodeEvent } from '../../../../node/node.js'
 import {
   getMovePlacements,
   computeMoveRefills,

@@ -5,9 +5,9 @@ import { Random } from '../../../../../src/base/random.js'
 import type { Storage } from '../../../../../src/base/storage.js'
 import type { WorkerClock } from '../../../../../src/base/timers.js'
 import { MemoryStorage } from '../../../../../src/features/kv/core/memory-storage.js'
-import { RowStore } from '../../../../../simulations/data/row-store.js'
-import { SimulatedAgentStorage } from '../../../../../simulations/data/virtual-engine.js'
-import { VirtualStorage } from '../../../../../simulations/data/virtual-storage.js'
+import { RowStore } from '../../../../../simulations/swarm/ring/simulated-parts/row-store.js'
+import { SimulatedAgentStorage } from '../../../../../simulations/swarm/ring/simulated-parts/virtual-engine.js'
+import { VirtualStorage } from '../../../../../simulations/swarm/ring/simulated-parts/virtual-storage.js'
 
 export const LOCAL_ROUND_TRIP_MS = 2
 export const REMOTE_ROUND_TRIP_MS = 100

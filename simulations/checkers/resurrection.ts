@@ -1,0 +1,53 @@
+/**
+ * Checks that a generation that left or was banned never reappears in the same member table, even
+ * after its tombstone is dropped. One exception: a node started from a stale disk may drop a
+ * tombstone too early, and then learn of an earlier generation as down.
+ */
+import type { HostId } from '../../src/gossip/identity.js'
+import { isGone, isPresent } from '../../src/gossip/precedence.js'
+import type { VirtualHost } from '../engine/host.js'
+import { formatMemberEntry, type Check, type HostStep, type MemberChange } from './check.js'
+import type { CheckContext } from './check-context.js'
+
+export class ResurrectionCheck implements Check {
+  readonly name = 'resurrection'
+  private readonly context: CheckContext
+  /**
+   * For each host, the highest tombstoned generation of each host ID; bounded by hosts and
+   * tombstones.
+   */
+  private readonly tombstones = new Map<VirtualHost, Map<HostId, number>>()
+
+  constructor(context: CheckContext) {
+    this.context = context
+  }
+
+  onStart({ host, node: { table } }: HostStep): void {
+    const tombstones = new Map<HostId, number>()
+    this.tombstones.set(host, tombstones)
+    for (let index = 0; index < table.end; index++) {
+      if (!table.has(index) || !isGone(table.state(index))) continue
+      const { hostId, generation } = table.identity(index)
+      tombstones.set(hostId, generation)
+    }
+  }
+
+  onChange({ host, change: { before, after } }: MemberChange): void {
+    const tombstones = this.tombstones.get(host)
+    if (after === null || tombstones === undefined) return
+    const { hostId, generation } = after.identity
+    const goneGeneration = tombstones.get(hostId) ?? 0
+    if (isGone(after.state)) tombstones.set(hostId, Math.max(goneGeneration, generation))
+    if (isGone(after.state) || generation > goneGeneration) return
+    const isFromStaleDisk =
+      host.hadStaleDisk && generation < goneGeneration && !isPresent(after.state)
+    if (
+      !isFromStaleDisk ||
+      !this.context.exemptions.allow('a node with a stale disk lists a departed member as down')
+    )
+      this.context.report(
+        host,
+        `${formatMemberEntry(after)} was resurrected from ${formatMemberEntry(before)}, gone at ${goneGeneration}`,
+      )
+  }
+}

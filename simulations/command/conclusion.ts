@@ -1,0 +1,138 @@
+/** Interprets the measurements of a simulation: its main result, and murmur's trade-offs. */
+import type { Summary } from '../scenarios/measures/summary.js'
+import {
+  formatMeasure,
+  getCoverageMeasure,
+  isUnfinished,
+  UNFINISHED,
+} from '../scenarios/measures/labels.js'
+
+/** The results of murmur, and of the protocol that it is compared with, if any. */
+export interface Results {
+  readonly ours: Summary
+  readonly baseline?: { readonly name: string; readonly summary: Summary } | undefined
+}
+
+/** The measures that a conclusion can cite, each as a phrase around its value. */
+const PHRASES: Readonly<Record<string, (value: string) => string>> = {
+  detectionLastMs: (value) => `the crash was detected within ${value}`,
+  arrivalLastMs: (value) => `the join spread within ${value}`,
+  factLastMs: (value) => `the update reached the last node after ${value}`,
+  wholeMs: (value) => `the cluster formed in ${value}`,
+  agreedMs: (value) => `all nodes agreed ${value} after the last fault`,
+  troubledCalledDown: (value) => `impaired nodes were marked down ${value} times`,
+  falseAlarms: (value) =>
+    `there ${value === '1' ? 'was 1 false alarm' : `were ${value} false alarms`}`,
+}
+
+/** What a protocol has done in the time that each measure gives. */
+const ACHIEVEMENTS: Readonly<Record<string, string>> = {
+  detectionLastMs: 'detected the crash',
+  factLastMs: 'spread the update',
+  wholeMs: 'formed the cluster',
+  agreedMs: 'converged',
+}
+
+/** What each measure counts. Fewer is better. */
+const MISTAKES: Readonly<Record<string, string>> = {
+  falseAlarms: 'false alarms',
+  troubledCalledDown: 'down verdicts on impaired nodes',
+}
+
+/** One run does not show a difference below this ratio. */
+const MIN_CLEAR_RATIO = 1.25
+
+/**
+ * Returns a sentence that says which protocol did better in the scenario's first measure, or
+ * undefined if there is nothing to compare.
+ */
+export function describeWinner(
+  measures: readonly string[],
+  { ours, baseline }: Results,
+): string | undefined {
+  const key = measures.find((each) => ours[each] !== undefined)
+  if (key === undefined || baseline?.summary[key] === undefined) return undefined
+  const one = { name: 'Murmuration', value: ours[key] ?? Infinity }
+  const other = { name: baseline.name, value: baseline.summary[key] ?? Infinity }
+  const [best, worst] = one.value <= other.value ? [one, other] : [other, one]
+  const isClear = worst.value > MIN_CLEAR_RATIO * best.value
+  const both = `${one.name} and ${other.name}`
+  const mistakes = MISTAKES[key]
+  if (mistakes !== undefined) {
+    if (isClear) return `In this run, ${best.name} had fewer ${mistakes} than ${worst.name}.`
+    return `In this run, ${both} had ${worst.value === 0 ? 'no' : 'about equally many'} ${mistakes}.`
+  }
+  const achievement = ACHIEVEMENTS[key]
+  if (achievement === undefined || best.value === Infinity) return undefined
+  if (worst.value === Infinity)
+    return `In this run, ${best.name} ${achievement}, but ${worst.name} did not finish.`
+  if (!isClear) return `In this run, ${both} ${achievement} about equally fast.`
+  const pace =
+    best.value === 0
+      ? 'faster than'
+      : `${Number((worst.value / best.value).toPrecision(2))} times as fast as`
+  return `In this run, ${best.name} ${achievement} ${pace} ${worst.name}.`
+}
+
+/**
+ * Returns a line with the first of the measures that the run has, and one with the false alarms if
+ * they are among the measures or there were any.
+ *
+ * @param measures the scenario's main measures, the most important first
+ */
+export function describeConclusion(measures: readonly string[], results: Results): string {
+  const { ours } = results
+  const answer = measures.find((key) => key in PHRASES && ours[key] !== undefined)
+  const citesAlarms =
+    answer === undefined || measures.includes('falseAlarms') || (ours['falseAlarms'] ?? 0) > 0
+  const keys = new Set([...(answer ? [answer] : []), ...(citesAlarms ? ['falseAlarms'] : [])])
+  const phrases = [...keys].map((key) => {
+    const phrase =
+      ours[key] === null
+        ? `Murmuration ${formatResult(ours, key)}`
+        : PHRASES[key]?.(formatResult(ours, key))
+    return `${phrase}${formatBaseline(results, key)}`
+  })
+  return phrases.map((phrase) => `${capitalize(phrase)}.`).join('\n')
+}
+
+export function capitalize(text: string): string {
+  return `${text.charAt(0).toUpperCase()}${text.slice(1)}`
+}
+
+/** One paragraph for each known cost of fast detection that shows in these results. */
+export function describeTradeOffs(results: Results): string[] {
+  const { ours, baseline } = results
+  if (baseline === undefined) return []
+  const excess = (key: string): number => (ours[key] ?? NaN) - (baseline.summary[key] ?? NaN)
+  const cite = (key: string): string => `${formatMeasure(ours, key)}${formatBaseline(results, key)}`
+  const traffic =
+    (ours['steadyBytesPerSecond'] ?? NaN) / (baseline.summary['steadyBytesPerSecond'] ?? NaN)
+  const tradeOffs: string[] = []
+  if (excess('troubledCalledDown') > 0) {
+    const later = excess('agreedMs') > 0 ? `, and converged after ${cite('agreedMs')}` : ''
+    tradeOffs.push(
+      `Trade-off: murmur marked impaired (paused or badly connected) nodes down more often, ` +
+        `${cite('troubledCalledDown')}${later}. The short suspicion timeout that detects crashes ` +
+        'quickly also catches these nodes. To tolerate longer pauses, raise phiThreshold.',
+    )
+  }
+  if (excess('detectionLastMs') < 0 && traffic > MIN_CLEAR_RATIO) {
+    tradeOffs.push(
+      `Trade-off: faster detection costs traffic, ${cite('steadyBytesPerSecond')} per node.`,
+    )
+  }
+  return tradeOffs
+}
+
+/** In place of a time that was never reached, says how far the run got. */
+function formatResult(summary: Summary, key: string): string {
+  const coverage = getCoverageMeasure(key)
+  return coverage !== undefined && isUnfinished(summary, key)
+    ? `${UNFINISHED}, reaching ${formatMeasure(summary, coverage)} of the nodes`
+    : formatMeasure(summary, key)
+}
+
+function formatBaseline({ baseline }: Results, key: string): string {
+  return baseline === undefined ? '' : ` (${baseline.name}: ${formatResult(baseline.summary, key)})`
+}

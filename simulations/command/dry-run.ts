@@ -1,0 +1,78 @@
+/** `--dry-run`: describes what a simulation would do, without running it. */
+import { formatList } from '../../src/base/format-list.js'
+import { DEFAULT_VARIANT } from '../protocols/configurations.js'
+import { getClusterSize, getFaultPhaseEnd, type Scenario } from '../engine/scenario.js'
+import { formatTable } from '../../src/cli/layout/table.js'
+import { capitalize } from './conclusion.js'
+import { describeFault, describeLink, formatCores, formatScenarioTime } from './describe-fault.js'
+import type { SimulationPlan } from './plan.js'
+
+const MAX_PRINTED_STEPS = 30
+
+const MAX_NAMED_PROTOCOLS = 4
+
+/** The size of a sweep. */
+export interface SweepExtent {
+  readonly combinations: number
+  readonly seeds: number
+}
+
+export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: SweepExtent): string {
+  const { scenario, variants, seed } = plan
+  const runs = combinations * seeds * variants.length
+  const [first = '', ...others] = variants.map(({ name }) => name)
+  const otherNames =
+    others.length > MAX_NAMED_PROTOCOLS ? [`${others.length} other protocols`] : others
+  const names = formatList([first, ...otherNames])
+  const protocols = names === DEFAULT_VARIANT.name ? '' : `, running ${names}`
+  const factors = [
+    ...(combinations > 1 ? [`${combinations} combinations of values`] : []),
+    ...(seeds > 1 ? [`${seeds} seeds`] : []),
+    ...(variants.length > 1 ? [`${variants.length} protocols`] : []),
+  ]
+  const runCountText = runs === 1 ? '' : ` That makes ${runs} runs: ${factors.join(' x ')}.`
+  const subject = seeds * combinations > 1 ? 'The first run' : 'It'
+  return [
+    `${scenario.name}: ${describeCluster(scenario)}, for ${formatScenarioTime(getDuration(scenario))} of virtual time, ` +
+      `with seed ${seed}${protocols}.${runCountText}`,
+    `The nodes have ${describeSettings(scenario)}.`,
+    ...(scenario.cores === undefined ? [] : [`They share ${formatCores(scenario.cores)}.`]),
+    ...scenario.links.map((link) => `${capitalize(describeLink(link))}.`),
+    ...formatSteps(scenario, subject),
+    `All nodes must have converged ${formatScenarioTime(scenario.recoveryPhase)} after the last fault.`,
+    'Nothing was run.',
+  ]
+    .map((line) => `${line}\n`)
+    .join('')
+}
+
+function describeSettings({ settings: { profile, ...changed } }: Scenario): string {
+  const values = Object.entries(changed).map(([name, value]) => `${name}=${String(value)}`)
+  return formatList([`the profile ${profile}`, ...values])
+}
+
+function describeCluster({ nodes, settled }: Scenario): string {
+  const dcs = [...new Set(nodes.map(({ dc }) => dc))]
+  const locations = dcs.length === 1 ? '' : ` in the datacenters ${formatList(dcs)}`
+  const startup =
+    settled === true ? 'that start as a formed cluster' : 'that start and discover each other'
+  return `${getClusterSize({ nodes })} nodes${locations} ${startup}`
+}
+
+function formatSteps({ steps }: Scenario, subject: string): string[] {
+  if (steps.length === 0) return ['No faults are injected.']
+  const inOrder = [...steps].sort((a, b) => a.at - b.at)
+  const rows = inOrder
+    .slice(0, MAX_PRINTED_STEPS)
+    .map(({ at, fault }) => [`  ${formatScenarioTime(at)}`, describeFault(fault)])
+  const rest = steps.length - rows.length
+  return [
+    `${subject} has ${steps.length} step${steps.length === 1 ? '' : 's'}:`,
+    ...formatTable(rows),
+    ...(rest > 0 ? [`  and ${rest} more`] : []),
+  ]
+}
+
+function getDuration(scenario: Scenario): number {
+  return getFaultPhaseEnd(scenario) + scenario.recoveryPhase
+}

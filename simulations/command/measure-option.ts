@@ -1,0 +1,49 @@
+/** `--measure` and `--against`: the names that they accept, and their validation. */
+import { findClosestName } from '../../src/base/closest-name.js'
+import { usageError } from '../../src/cli/failure.js'
+import { getMeasureLabel, measureLabels } from '../scenarios/measures/labels.js'
+import { listMeasures } from '../scenarios/measures/scope.js'
+import type { Scenario } from '../engine/scenario.js'
+
+/** The fraction of informed nodes over time. It is a curve, so it can be plotted but not printed. */
+export const INFORMED_CURVE = 'informed'
+
+const KEY_BY_SHORT_NAME: ReadonlyMap<string, string> = new Map([
+  ['rounds', 'factRounds'],
+  ['hops', 'factHops'],
+  ['messages', 'factMessages'],
+  ['bytes', 'factBytes'],
+])
+
+/** Returns a name and a description for each measure, for help. */
+export function describeMeasures(measures: readonly string[]): string[][] {
+  const rows = measures.map((key) => [getShortName(key), getMeasureLabel(key).description])
+  const curve = [INFORMED_CURVE, 'fraction of nodes that have the update, over time']
+  return measures.includes('factLastMs') ? [...rows, curve] : rows
+}
+
+/**
+ * Returns the key of the named measure, or `INFORMED_CURVE`.
+ * @throws {CommandFailure} if the name is unknown, or the scenario does not measure it
+ */
+export function resolveMeasure(name: string, scenario: Scenario, flag: string): string {
+  const key = KEY_BY_SHORT_NAME.get(name) ?? name
+  const available = listAvailableMeasures(scenario)
+  if (available.includes(key)) return key
+  const names = available.map(getShortName)
+  const isKnown = key === INFORMED_CURVE || Object.hasOwn(measureLabels, key)
+  const closest = isKnown ? undefined : findClosestName(name, [...names, ...available])
+  const problem = isKnown ? `${scenario.name} does not measure ${name}` : `unknown measure ${name}`
+  const hint =
+    closest === undefined ? `expected one of ${names.join(', ')}.` : `did you mean ${closest}?`
+  throw usageError(`${flag}: ${problem}: ${hint}`)
+}
+
+export function getShortName(key: string): string {
+  return [...KEY_BY_SHORT_NAME].find(([, each]) => each === key)?.[0] ?? key
+}
+
+function listAvailableMeasures(scenario: Scenario): string[] {
+  const keys = listMeasures(scenario)
+  return keys.includes('factLastMs') ? [...keys, INFORMED_CURVE] : keys
+}

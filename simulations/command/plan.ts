@@ -1,0 +1,147 @@
+/** What to simulate: a scenario with its settings, and the protocol variants to run it with. */
+import { findClosestName } from '../../src/base/closest-name.js'
+import type { SettingProblem } from '../../src/base/settings.js'
+import {
+  createProtocolSettings,
+  gossipSettings,
+  resolveProtocolOverrides,
+  type Profile,
+} from '../../src/gossip/settings.js'
+import { protocolVariants, releasedVariants, DEFAULT_VARIANT } from '../protocols/configurations.js'
+import type { ProtocolVariant } from '../protocols/configurations.js'
+import { resolveProtocol, type VariantOrProblems } from '../protocols/protocol-names.js'
+import { builtInProtocols } from '../protocols/catalogue.js'
+import type { Scenario } from '../engine/scenario.js'
+import type { PlotKind } from '../scenarios/built-in/named.js'
+import { convertUnits } from '../engine/units.js'
+import { usageError } from '../../src/cli/failure.js'
+import { parseComparedProtocols, type ComparedProtocol } from './protocol-list.js'
+import type { SimulateOptions } from './options.js'
+
+export interface SimulationPlan {
+  readonly scenario: Scenario
+  /** The question that the scenario answers. */
+  readonly question: string
+  /** The scenario's main plot. */
+  readonly figure: PlotKind
+  /** The few measures that answer the question, the most important first. */
+  readonly measures: readonly string[]
+  readonly seed: number
+  /** The options of the scenario and their values, as text without units. */
+  readonly options: readonly (readonly [name: string, value: string])[]
+  /** The values of `--set`, without units. */
+  readonly settings: Readonly<Record<string, string>>
+  readonly profile: Profile
+  readonly variants: readonly ProtocolVariant[]
+  /** The command that reproduces this run. */
+  readonly command: string
+}
+
+/**
+ * Custom protocols by their name in `--compare`. Each function builds a variant from the given
+ * settings.
+ */
+export type ProtocolModules = ReadonlyMap<
+  string,
+  (settings: ComparedProtocol['settings']) => VariantOrProblems
+>
+
+/** Returns the scenario with `--profile` and `--set` applied. */
+export function applySettingOptions(scenario: Scenario, options: SimulateOptions): Scenario {
+  const changed = options.profile === undefined ? {} : { profile: options.profile }
+  const overrides = parseSetOptions(options.set ?? [])
+  const settings = { ...scenario.settings, ...changed, ...overrides }
+  const { profile, ...rest } = settings
+  try {
+    createProtocolSettings(profile, rest)
+  } catch (thrown) {
+    if (thrown instanceof RangeError) throw usageError(`${thrown.message}.`)
+    throw thrown
+  }
+  return { ...scenario, settings }
+}
+
+/** Joins all problems into one sentence, which may end in a question. */
+export function formatProblems(problems: readonly SettingProblem[]): string {
+  const text = problems.map(({ says }) => says).join('; ')
+  return text.endsWith('?') ? text : `${text}.`
+}
+
+function parseSetOptions(texts: readonly string[]): Record<string, unknown> {
+  const raw: Record<string, unknown> = {}
+  for (const text of texts) {
+    const [, key, value] = /^([^=]+)=(.*)$/.exec(text) ?? []
+    if (key === undefined)
+      throw usageError(`--set ${text}: expected KEY=VALUE, such as indirectProbes=2.`)
+    raw[key] = value
+  }
+  const { values, problems } = resolveProtocolOverrides(convertUnits(gossipSettings, raw))
+  if (problems.length > 0) throw usageError(formatProblems(problems))
+  return values
+}
+
+/** The flags that name protocols. */
+export type ProtocolFlag = '--compare' | '--protocols'
+
+/**
+ * Returns the variants to run. With `--compare`, the default protocol precedes the requested ones.
+ *
+ * @param text the value of the flag
+ * @param modules the custom protocols that it names
+ * @param isForScript whether `all` stands for the variants under their released names
+ */
+export function selectVariants(
+  text: string,
+  modules: ProtocolModules = new Map(),
+  flag: ProtocolFlag = '--compare',
+  isForScript = false,
+): ProtocolVariant[] {
+  const isComparison = flag === '--compare'
+  if (isComparison && text === 'none') return [DEFAULT_VARIANT]
+  const all = isForScript ? releasedVariants : protocolVariants
+  const named = parseComparedProtocols(text, flag).flatMap((each) =>
+    each.name === 'all' && Object.keys(each.settings).length === 0
+      ? all
+      : resolveVariants(each, flag, modules),
+  )
+  if (!isComparison && named.length === 0) throw usageError(`${flag}: expected a protocol.`)
+  const variants = isComparison ? [DEFAULT_VARIANT, ...named] : named
+  return variants.filter(
+    ({ name, file }, i) =>
+      i === variants.findIndex((each) => each.name === name && each.file === file),
+  )
+}
+
+function resolveVariants(
+  { name, settings, swept }: ComparedProtocol,
+  flag: string,
+  modules: ProtocolModules,
+): ProtocolVariant[] {
+  const configure = (given: ComparedProtocol['settings']): VariantOrProblems =>
+    modules.get(name)?.(given) ?? resolveProtocol(name, given) ?? throwUnknownProtocol(name, flag)
+  const resolved = configure(settings)
+  if (resolved.kind === 'refused')
+    throw usageError(`${flag} ${name}: ${formatProblems(resolved.problems)}`)
+  const variant = modules.has(name) ? { ...resolved.variant, file: name } : resolved.variant
+  if (swept === undefined) return [variant]
+  const { [swept]: value = '', ...fixed } = settings
+  const assignments = Object.entries(fixed).map((entry) => entry.join('='))
+  const [shortName = name] = variant.name.split(':')
+  const family = assignments.length === 0 ? shortName : `${shortName}:${assignments.join()}`
+  return [{ ...variant, swept: { family, setting: swept, value } }]
+}
+
+function throwUnknownProtocol(name: string, flag: string): never {
+  const keywords = flag === '--compare' ? ['all', 'none'] : ['all']
+  if (keywords.includes(name))
+    throw usageError(
+      `${flag} ${name} is not a protocol: use it on its own, or list protocols by name.`,
+    )
+  const names = [...protocolVariants, ...builtInProtocols].map((each) => each.name)
+  const closest = findClosestName(name, [...keywords, ...names])
+  const hint =
+    closest === undefined
+      ? `expected ${keywords.join(', ')} or some of ${names.join(', ')}`
+      : `did you mean ${closest}?`
+  throw usageError(`${flag}: unknown protocol ${name}: ${hint}`)
+}

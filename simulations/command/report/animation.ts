@@ -1,0 +1,85 @@
+/** The animation that opens a report: who told whom of an update, for two protocols side by side. */
+import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
+import type { Propagation, UpdateKind } from '../../scenarios/measures/propagation.js'
+import type { VariantResult } from '../run-plan.js'
+import type { Datum } from './drawing.js'
+import { renderFigureCard } from './html.js'
+import { getProtocolStyle } from './protocol-style.js'
+import { layOutSpread } from './spread-layout.js'
+
+/** With more nodes the dots are too small to tell apart. */
+const MAX_NODES = 3000
+/** Limits the page to about 2 MB. */
+const MAX_DOTS = 15_000
+
+/**
+ * In the order of the menu. A joining node contacts every member itself, so a join shows the least
+ * of gossip.
+ */
+const UPDATES: readonly (readonly [kind: UpdateKind, phrase: string])[] = [
+  ['fact', 'the metadata update of'],
+  ['fall', 'the crash of'],
+  ['departure', 'the departure of'],
+  ['arrival', 'the join of'],
+]
+
+/** One update, and how it spread under each protocol that has it. */
+interface Animation {
+  readonly name: string
+  readonly runs: readonly { readonly protocol: string; readonly propagation: Propagation }[]
+}
+
+/** Returns '' if no update propagated, or if there are too many nodes. */
+export function renderAnimationSection(nodes: number, results: readonly VariantResult[]): string {
+  const shown = results.slice(0, Math.floor(MAX_DOTS / nodes))
+  const count = Math.floor(MAX_DOTS / (nodes * shown.length))
+  const animations = selectAnimations(shown).slice(0, count)
+  if (animations.length === 0 || nodes > MAX_NODES) return ''
+  const spreads = animations.map(({ runs }) =>
+    runs.map(({ protocol, propagation }) =>
+      layOutSpread(protocol, getProtocolStyle(protocol).colour, propagation),
+    ),
+  )
+  const updates = animations.map(({ name }) => `<option>${escapeXml(name)}</option>`)
+  const controls =
+    `<div class="film"><select aria-label="Update">${updates.join('')}</select>` +
+    '<select aria-label="First protocol"></select><select aria-label="Second protocol"></select>' +
+    '<button type="button">Play</button><input type="range" min="0" aria-label="Time">' +
+    `<script type="application/json">${JSON.stringify(spreads).replaceAll('<', '\\u003c')}</script></div>`
+  const caption =
+    'The update is about the node at the centre, and each ring is one hop further. A line leads ' +
+    'from a node to those that it told first; a node without one decided by its own probe or ' +
+    'timer. The protocols share one clock, which slows down while many nodes are being told.'
+  const data = animations.flatMap(({ runs }) => runs.flatMap(listReceipts))
+  const picture = '<noscript>The animation needs JavaScript.</noscript>'
+  return renderFigureCard({ title: 'Propagation, node by node', caption, data }, picture, controls)
+}
+
+/** Selects the first update of each kind. */
+function selectAnimations(results: readonly VariantResult[]): Animation[] {
+  const all = results.flatMap(({ measured }) => measured.recorded.propagations)
+  return UPDATES.flatMap(([kind, phrase]) => {
+    const first = all.find((each) => each.kind === kind && each.delays.length > 1)
+    if (first === undefined) return []
+    const runs = results.flatMap(({ variant, measured }) => {
+      const candidates = measured.recorded.propagations.filter(
+        (each) => each.kind === kind && each.about === first.about,
+      )
+      const propagation = candidates.find(({ since }) => since === first.since) ?? candidates[0]
+      return propagation === undefined ? [] : [{ protocol: variant.name, propagation }]
+    })
+    return [{ name: `${phrase} ${first.about}`, runs }]
+  })
+}
+
+function listReceipts({ protocol, propagation }: Animation['runs'][number]): Datum[] {
+  const { kind, about, receivers, delays, senders } = propagation
+  return receivers.map((node, i) => ({
+    protocol,
+    news: kind,
+    about,
+    node,
+    ms: delays[i] ?? 0,
+    sender: senders[i] ?? null,
+  }))
+}

@@ -1,0 +1,88 @@
+/** Plots how an update spreads with each protocol, next to the epidemic model of the first. */
+import * as Plot from '@observablehq/plot'
+import { at } from '../../../src/base/assert.js'
+import type { CoverageSample } from '../../scenarios/measures/epidemic.js'
+import type { Propagation } from '../../scenarios/measures/propagation.js'
+import { findTheory } from '../../scenarios/measures/theory.js'
+import type { SimulationPlan } from '../plan.js'
+import type { VariantResult } from '../run-plan.js'
+import { drawMarkers, pickMarkedPoints, styleResults } from './curve-styles.js'
+import type { Chart, Drawing } from './drawing.js'
+
+/** The first of these kinds of update that the run has is plotted. */
+const PLOTTED_UPDATES = [
+  { kind: 'fact', title: 'Nodes that have the update' },
+  { kind: 'arrival', title: 'Nodes that know of a join' },
+] as const
+/** A logarithmic axis cannot start at 0. */
+const AXIS_MIN_MS = 0.2
+
+export function plotPropagation(
+  { scenario }: SimulationPlan,
+  results: readonly VariantResult[],
+): Drawing | undefined {
+  const plotted = PLOTTED_UPDATES.find(({ kind }) =>
+    results[0]?.measured.recorded.propagations.some(
+      (each) => each.kind === kind && each.delays.length > 1,
+    ),
+  )
+  if (plotted === undefined) return undefined
+  const { kind, title } = plotted
+  const curves = styleResults(results).map(({ measured, ...entry }) => ({
+    ...entry,
+    samples: computeCoverageCurve(
+      measured.recorded.propagations.filter((each) => each.kind === kind),
+    ),
+  }))
+  const theory = findTheory(scenario, undefined)
+  const caption = `Solid: measured.${theory ? ` Dashed: ${theory.name}.` : ''}`
+  const channels = { x: 'after', y: 'share' } as const
+  const chart: Chart = {
+    label: 'Fraction of nodes reached, by time since the update',
+    area: 260,
+    x: { type: 'log', label: 'ms since the update (logarithmic)', ticks: 4, tickFormat: '~f' },
+    y: { label: '% of nodes reached', percent: true, grid: true, domain: [0, 100] },
+    marks: [
+      Plot.lineY(clampToAxis(theory?.coverage ?? []), {
+        ...channels,
+        stroke: at(curves, 0).colour,
+        strokeWidth: 1,
+        strokeDasharray: '5 4',
+      }),
+      ...curves.flatMap((curve, index) => [
+        Plot.lineY(curve.samples, {
+          ...channels,
+          curve: 'step-after',
+          stroke: curve.colour,
+          strokeWidth: 2,
+        }),
+        drawMarkers(
+          [...pickMarkedPoints(curve.samples, index, curves.length), ...curve.samples.slice(-1)],
+          channels,
+          curve,
+        ),
+      ]),
+    ],
+    legend: curves,
+    note: caption,
+  }
+  return {
+    title,
+    caption,
+    chart,
+    data: curves.flatMap(({ label: protocol, samples }) =>
+      samples.map(({ after, share }) => ({ news: kind, ms: after, share, protocol })),
+    ),
+  }
+}
+
+/** The fraction of nodes reached over time, pooled over all updates of one kind. */
+function computeCoverageCurve(propagations: readonly Propagation[]): CoverageSample[] {
+  const delays = propagations.flatMap((each) => each.delays).sort((a, b) => a - b)
+  const audience = propagations.reduce((sum, each) => sum + each.audience + each.superseded, 0)
+  return clampToAxis(delays.map((after, i) => ({ after, share: (i + 1) / audience })))
+}
+
+function clampToAxis(curve: readonly CoverageSample[]): CoverageSample[] {
+  return curve.map(({ after, share }) => ({ after: Math.max(AXIS_MIN_MS, after), share }))
+}

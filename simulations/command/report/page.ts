@@ -1,0 +1,126 @@
+/**
+ * `--report`: a self-contained HTML page with the scenario's question, the verdict, measurements,
+ * plots, settings, and the command that reproduces it.
+ */
+import { renderCard } from '../../../src/features/common/core/markup/html.js'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
+import {
+  selectComparisonColumns,
+  formatMeasure,
+  measureLabels,
+} from '../../scenarios/measures/labels.js'
+import { describeRunConditions } from '../conditions.js'
+import type { SimulateJson } from '../outcome.js'
+import { formatParameterValue, getParameterLabel } from '../parameters.js'
+import type { SimulationPlan } from '../plan.js'
+import type { VariantResult } from '../run-plan.js'
+import { createPlots } from './drawings.js'
+import { renderAnimationSection } from './animation.js'
+import {
+  renderPlotCard,
+  renderConditions,
+  renderFactList,
+  renderReportHtml,
+  renderTableRow,
+  type Tone,
+} from './html.js'
+
+export function renderReport(
+  plan: SimulationPlan,
+  results: readonly VariantResult[],
+  outcome: SimulateJson,
+): string {
+  const { name } = plan.scenario
+  const conditions = describeRunConditions(plan)
+  const head = {
+    title: `${name}, ${outcome.nodes} nodes, seed ${plan.seed}`,
+    heading: `${name}: ${formatVerdict(outcome)}`,
+    question: plan.question,
+    tone: chooseTone(outcome),
+  }
+  return renderReportHtml(head, [
+    renderViolations(outcome),
+    renderAnimationSection(outcome.nodes, results),
+    renderRunDetails(plan, results, outcome),
+    ...createPlots(plan, results).map((each) => renderPlotCard(each, conditions)),
+    renderCard('Figures', renderMeasureTable(results)),
+    renderComparison(results, conditions),
+    renderSettings(plan),
+  ])
+}
+
+function formatVerdict({ passed, violations, measures }: SimulateJson): string {
+  if (measures['complete'] !== true) return 'interrupted'
+  return passed ? 'passed' : `failed, ${violations.length} violations`
+}
+
+function chooseTone({ passed, measures }: SimulateJson): Tone {
+  return measures['complete'] !== true ? 'warn' : passed ? 'ok' : 'bad'
+}
+
+function renderRunDetails(
+  plan: SimulationPlan,
+  results: readonly VariantResult[],
+  { traceHash }: SimulateJson,
+): string {
+  const seconds = ((results[0]?.measured.until ?? 0) / 1000).toFixed(0)
+  const facts: (readonly [string, string])[] = [
+    ...plan.options.map(
+      ([name, value]) => [getParameterLabel(name), formatParameterValue(name, value)] as const,
+    ),
+    ['seed', String(plan.seed)],
+    ['profile', plan.profile],
+    ['simulated time', `${seconds} s`],
+    ['trace hash', traceHash],
+  ]
+  return renderCard('This run', renderFactList(facts, plan.command))
+}
+
+function renderViolations({ violations }: SimulateJson): string {
+  if (violations.length === 0) return ''
+  const items = violations.map(
+    ({ at, check, host, what }) =>
+      `<li>${(at / 1000).toFixed(3)} s, ${escapeXml(host)}, ${escapeXml(check)}: ${escapeXml(what)}</li>`,
+  )
+  return renderCard('Violations', `<ul>${items.join('')}</ul>`)
+}
+
+function renderMeasureTable(results: readonly VariantResult[]): string {
+  const summary = results[0]?.measured.summary ?? {}
+  const rows = Object.entries(measureLabels).flatMap(([key, { description }]) =>
+    summary[key] === undefined
+      ? []
+      : [renderTableRow(escapeXml(description), [formatMeasure(summary, key)])],
+  )
+  return `<table>${rows.join('')}</table>`
+}
+
+function renderComparison(results: readonly VariantResult[], conditions: string): string {
+  if (results.length < 2) return ''
+  const columns = selectComparisonColumns(results.map(({ measured }) => measured.summary))
+  const head = columns
+    .map(([, short]) => `<th scope="col" class="number">${escapeXml(short)}</th>`)
+    .join('')
+  const rows = results.map(({ variant, measured }) => {
+    const { name, description } = variant
+    const cells = columns.map(([key]) => formatMeasure(measured.summary, key))
+    return renderTableRow(`${escapeXml(name)}<small>${escapeXml(description)}</small>`, cells)
+  })
+  const table = `<table><tr><th></th>${head}</tr>${rows.join('')}</table>`
+  return renderCard(
+    'Comparison with other protocols',
+    `${renderConditions(conditions)}<div class="wide">${table}</div>`,
+  )
+}
+
+function renderSettings({ scenario }: SimulationPlan): string {
+  const { profile, ...changed } = scenario.settings
+  const others = Object.entries(changed).map(
+    ([key, value]) => `${key} ${formatParameterValue(key, String(value))}`,
+  )
+  const overrides =
+    others.length === 0 ? 'all other settings have their defaults' : others.join(', ')
+  const { steps } = scenario
+  const description = `Profile ${profile}; ${escapeXml(overrides)}. Steps: ${steps.length}.`
+  return renderCard('Settings', `<p>${description} All are described in docs/settings.md.</p>`)
+}

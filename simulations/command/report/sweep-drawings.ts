@@ -1,0 +1,71 @@
+/** Selects the plots of a sweep. The first is the one that `--figure` writes. */
+import { getCoverageMeasure } from '../../scenarios/measures/labels.js'
+import type { Theory } from '../../scenarios/measures/theory.js'
+import { INFORMED_CURVE } from '../measure-option.js'
+import type { SimulationPlan } from '../plan.js'
+import { findGroupTheory } from '../sweep/group-theory.js'
+import type { Sweep } from '../sweep/plan.js'
+import { isEverPositive, selectMeasures } from '../sweep/sweep-text.js'
+import type { RunGroup } from '../sweep/tally.js'
+import type { Drawing } from './drawing.js'
+import { plotDistribution } from './sweep-distribution.js'
+import { plotInformed } from './sweep-informed.js'
+import { createPlotInput } from './sweep-points.js'
+import { plotTradeOff } from './sweep-trade-off.js'
+import { plotTrend } from './sweep-trend.js'
+
+/** With more rows, a distribution plot would be too long to read. */
+const MAX_DISTRIBUTION_ROWS = 60
+
+export function createSweepPlots(
+  plan: SimulationPlan,
+  sweep: Sweep,
+  groups: readonly RunGroup[],
+): Drawing[] {
+  const {
+    parameters,
+    measures: [measure],
+    against,
+  } = sweep
+  const [axis] = parameters
+  const getTheory = (group: RunGroup): Theory | undefined => findGroupTheory(sweep, group)
+  const requested = selectMeasures(plan, sweep, groups)
+  const selected = [...new Set(requested.map((name) => pickPlottableMeasure(name, groups)))]
+  const main = measure === undefined ? undefined : pickPlottableMeasure(measure, groups)
+  // A measure that is always 0 is drawn only on request, or if there is no other.
+  const positive = selected.filter((name) => name === main || isEverPositive(name, groups))
+  const plots = (positive.length > 0 ? positive : selected).flatMap((name) => {
+    const input = createPlotInput(name, groups)
+    if (input.points.length === 0) return []
+    const distribution =
+      input.points.length > MAX_DISTRIBUTION_ROWS ? [] : [plotDistribution(input)]
+    if (axis === undefined) return distribution
+    const trend = {
+      axis,
+      others: parameters.slice(1),
+      getTheory,
+    }
+    return [plotTrend(input, trend), ...distribution]
+  })
+  if (
+    measure !== undefined &&
+    against !== undefined &&
+    !isAlwaysUnfinished([measure, against], groups)
+  )
+    plots.unshift(
+      plotTradeOff(createPlotInput(against, groups), createPlotInput(measure, groups), sweep),
+    )
+  const informed = plotInformed(groups, parameters, getTheory)
+  if (informed === undefined) return plots
+  return measure === INFORMED_CURVE ? [informed, ...plots] : [...plots, informed]
+}
+
+/** A time that no group reached has no point, so its coverage takes its place. */
+function pickPlottableMeasure(name: string, groups: readonly RunGroup[]): string {
+  return isAlwaysUnfinished([name], groups) ? (getCoverageMeasure(name) ?? name) : name
+}
+
+/** Whether every group has a run that did not reach one of these times. */
+function isAlwaysUnfinished(names: readonly string[], groups: readonly RunGroup[]): boolean {
+  return groups.every(({ unfinished }) => names.some((name) => name in unfinished))
+}

@@ -1,0 +1,117 @@
+/** Plots the mean fraction of informed nodes over time, beside each protocol's model. */
+import * as Plot from '@observablehq/plot'
+import type { Theory } from '../../scenarios/measures/theory.js'
+import { formatParameter } from '../parameters.js'
+import type { RunGroup } from '../sweep/tally.js'
+import { drawMarkers, pickMarkedPoints } from './curve-styles.js'
+import type { Drawing } from './drawing.js'
+import { groupIntoCurves, type Curve } from './sweep-points.js'
+
+const HEIGHT_PX = 300
+const TICKS_MS = [0.1, 1, 10, 100, 1000, 10_000, 100_000]
+
+type TheoryLookup = (group: RunGroup) => Theory | undefined
+
+/** The extent of the x axis, in ms since the update. */
+interface TimeRange {
+  readonly start: number
+  readonly end: number
+}
+
+/**
+ * Draws one curve per group of runs. Time takes the x axis, so if several parameters vary, the
+ * first is fixed at its last value.
+ *
+ * @returns undefined if no run had a metadata update
+ */
+export function plotInformed(
+  allGroups: readonly RunGroup[],
+  parameters: readonly string[],
+  getTheory: TheoryLookup,
+): Drawing | undefined {
+  const measured = allGroups.filter(({ informed }) => informed.length > 0)
+  const last = measured.at(-1)
+  if (last === undefined) return undefined
+  const fixed = parameters.length > 1 ? parameters.slice(0, 1) : []
+  const groups = measured.filter(({ varied }) =>
+    fixed.every((name) => varied[name] === last.varied[name]),
+  )
+  const curves = groupIntoCurves(groups, parameters.slice(fixed.length))
+  const range = computeTimeRange(groups)
+  const title = [
+    'Nodes that have the update',
+    ...fixed.map((name) => formatParameter(name, last.varied[name] ?? '')),
+  ].join(', ')
+  const runsLegend = last.runs === 1 ? 'One run each' : `Mean of ${last.runs} runs`
+  const models = [...new Set(groups.flatMap((group) => getTheory(group)?.name ?? []))]
+  const modelLegend = models.length === 0 ? '' : `; dashed: ${models.join(', or ')}`
+  const chart = {
+    label: title,
+    area: HEIGHT_PX,
+    x: createTimeScale(range),
+    y: { label: '% of nodes', percent: true, grid: true, domain: [0, 100] },
+    marks: [
+      ...curves.flatMap((curve) => drawCurve(curve, range, getTheory)),
+      ...curves.map((curve, index) => {
+        const points = pickMarkedPoints(curve.groups[0]?.informed ?? [], index, curves.length)
+        return drawMarkers(points, { x: 'ms', y: 'fraction' }, curve)
+      }),
+    ],
+    legend: curves,
+    note: `${runsLegend}${modelLegend}.`,
+  }
+  return {
+    title,
+    caption: `Solid: measured${modelLegend}.`,
+    chart,
+    data: groups.flatMap(({ varied, protocol, informed }) =>
+      informed.map((sample) => ({ ...varied, protocol, ...sample })),
+    ),
+  }
+}
+
+/** Covers all samples, with a margin on each side. */
+function computeTimeRange(groups: readonly RunGroup[]): TimeRange {
+  const times = groups.flatMap(({ informed }) => informed.map(({ ms }) => ms))
+  return { start: Math.min(...times) * 0.8, end: Math.max(...times) * 1.25 }
+}
+
+function createTimeScale({ start, end }: TimeRange): Plot.ScaleOptions {
+  return {
+    type: 'log',
+    domain: [start, end],
+    label: 'ms since the update (logarithmic)',
+    ticks: TICKS_MS.filter((ms) => ms >= start && ms <= end),
+    tickFormat: String,
+  }
+}
+
+/** Draws the model's prediction as a dashed line, and the measurement as a solid one. */
+function drawCurve(
+  { groups: [group], colour: stroke }: Curve,
+  { start, end }: TimeRange,
+  getTheory: TheoryLookup,
+): Plot.Markish[] {
+  if (group === undefined) return []
+  const theory = getTheory(group)
+  const predicted = (theory?.coverage ?? []).filter(({ after }) => after >= start && after <= end)
+  const samples = [{ ms: start, fraction: 0 }, ...group.informed]
+  return [
+    Plot.line(predicted, {
+      x: 'after',
+      y: 'share',
+      // Synchronous gossip advances in steps.
+      curve: theory?.rounds === undefined ? 'linear' : 'step-after',
+      stroke,
+      strokeWidth: 1,
+      strokeDasharray: '5 4',
+    }),
+    Plot.line(samples, {
+      x: 'ms',
+      y: 'fraction',
+      stroke,
+      strokeWidth: 2,
+      curve: 'step-after',
+    }),
+  ]
+}

@@ -1,0 +1,89 @@
+/**
+ * The HTML report of a sweep: the distributions as plots and tables, and the command that
+ * reproduces the sweep.
+ */
+import { renderCard } from '../../../src/features/common/core/markup/html.js'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
+import { formatMeasureValue, measureLabels } from '../../scenarios/measures/labels.js'
+import { describeSweepConditions } from '../conditions.js'
+import { formatParameterValue, getParameterLabel } from '../parameters.js'
+import type { SimulationPlan } from '../plan.js'
+import type { Sweep, SweepOutcome } from '../sweep/plan.js'
+import {
+  describeUnfinished,
+  describeGroup,
+  MEAN_HEADERS,
+  formatMeanCells,
+} from '../sweep/sweep-text.js'
+import type { RunGroup } from '../sweep/tally.js'
+import {
+  renderConditions,
+  renderPlotCard,
+  renderFactList,
+  renderReportHtml,
+  renderTableRow,
+} from './html.js'
+import { createSweepPlots } from './sweep-drawings.js'
+
+export function renderSweepReport(
+  plan: SimulationPlan,
+  sweep: Sweep,
+  outcome: SweepOutcome,
+): string {
+  const { command, seeds } = sweep
+  const { groups, runs, planned, failures } = outcome
+  const { name } = plan.scenario
+  const conditions = describeSweepConditions(sweep)
+  const head = {
+    title: `${name}, seeds ${seeds.text}`,
+    heading: `${name}: ${formatOutcome(outcome)}`,
+    question: plan.question,
+    tone: failures.length > 0 ? 'bad' : runs < planned ? 'warn' : 'ok',
+  } as const
+  const options = plan.options.map(([key, value]): [string, string] => {
+    const values = new Set(groups.flatMap(({ varied }) => varied[key] ?? []))
+    const texts = (values.size === 0 ? [value] : [...values]).map((each) =>
+      formatParameterValue(key, each),
+    )
+    return [getParameterLabel(key), texts.join(', ')]
+  })
+  const facts = [['seeds', seeds.text], ['runs', String(runs)], ...options] as const
+  const failed = failures.map(
+    ({ what, repeat }) => `<li>${escapeXml(what)}<br><code>${escapeXml(repeat)}</code></li>`,
+  )
+  return renderReportHtml(head, [
+    renderCard('This sweep', renderFactList(facts, command)),
+    failed.length === 0 ? '' : renderCard('Failed runs', `<ul>${failed.join('')}</ul>`),
+    ...createSweepPlots(plan, sweep, groups).map((each) => renderPlotCard(each, conditions)),
+    renderCard(
+      'All measurements',
+      renderConditions(conditions) + groups.map(renderGroupTable).join(''),
+    ),
+  ])
+}
+
+function formatOutcome({ runs, planned, failures }: SweepOutcome): string {
+  if (runs < planned) return `stopped after ${runs} of ${planned} runs`
+  return failures.length > 0 ? `some of ${runs} runs failed` : `all ${runs} runs passed`
+}
+
+function renderGroupTable(group: RunGroup): string {
+  const heads = [...MEAN_HEADERS, 'median', 'p95', 'worst'].map(
+    (each) => `<th scope="col" class="number">${each}</th>`,
+  )
+  const rows = Object.entries(measureLabels).flatMap(([name, { description, unit }]) => {
+    const distribution = group.spreads[name]
+    const unfinished = describeUnfinished(group, name)
+    if (unfinished !== undefined) return [renderTableRow(escapeXml(description), [unfinished])]
+    if (distribution === undefined) return []
+    const cells = [distribution.median, distribution.p95, distribution.worst].map((value) =>
+      formatMeasureValue(value, unit),
+    )
+    return [
+      renderTableRow(escapeXml(description), [...formatMeanCells(distribution, unit), ...cells]),
+    ]
+  })
+  const table = `<table><tr><th></th>${heads.join('')}</tr>${rows.join('')}</table>`
+  const label = escapeXml(describeGroup(group, true))
+  return `<details><summary>${label}</summary>${table}</details>`
+}

@@ -1,0 +1,154 @@
+/** What the plots of a sweep have in common: their points, the styles of curves, and labels. */
+import { at } from '../../../src/base/assert.js'
+import { DEFAULT_VARIANT } from '../../protocols/configurations.js'
+import { getMeasureLabel, type MeasureUnit } from '../../scenarios/measures/labels.js'
+import { capitalize } from '../conclusion.js'
+import { formatParameter, getParameterLabel } from '../parameters.js'
+import { describeUnfinishedGroups } from '../sweep/sweep-text.js'
+import { toStatisticsColumns, type Distribution, type RunGroup } from '../sweep/tally.js'
+import { assignStyles } from './curve-styles.js'
+import type { Datum, LegendEntry } from './drawing.js'
+import { createValueAxis, type ValueAxis } from './value-axis.js'
+
+/** The distribution of one measure in one group of runs, in the unit of the plot. */
+export interface SweepPoint extends Distribution {
+  readonly group: RunGroup
+}
+
+export interface MeasurePlotInput {
+  readonly measure: string
+  readonly title: string
+  readonly unit: string
+  /** All groups of the sweep, also those without a point. */
+  readonly groups: readonly RunGroup[]
+  readonly points: readonly SweepPoint[]
+  /** Names the groups that have no point, because some of their runs did not finish. */
+  readonly warning: string | undefined
+}
+
+const UNIT_LABELS: Readonly<Record<MeasureUnit, string>> = {
+  ms: 'seconds',
+  bytes: 'bytes',
+  'bytes/s': 'bytes/s',
+  messages: 'messages',
+  count: 'count per run',
+  rounds: 'rounds',
+  hops: 'hops',
+  percent: '% of nodes',
+}
+
+export function createPlotInput(measure: string, groups: readonly RunGroup[]): MeasurePlotInput {
+  const { description, unit } = getMeasureLabel(measure)
+  const points = groups.flatMap((group) => {
+    const distribution = group.spreads[measure]
+    return distribution === undefined ? [] : [{ ...toDisplayUnit(distribution, unit), group }]
+  })
+  const unfinished = describeUnfinishedGroups(measure, groups)
+  return {
+    measure,
+    title: capitalize(description),
+    unit: UNIT_LABELS[unit],
+    groups,
+    points,
+    warning: unfinished && `No point: ${unfinished}`,
+  }
+}
+
+function toDisplayUnit(distribution: Distribution, unit: MeasureUnit): Distribution {
+  if (unit !== 'ms') return distribution
+  const seconds = (value: number | null): number | null => (value === null ? null : value / 1000)
+  return {
+    least: distribution.least / 1000,
+    median: distribution.median / 1000,
+    p95: distribution.p95 / 1000,
+    worst: distribution.worst / 1000,
+    runs: distribution.runs,
+    mean: distribution.mean / 1000,
+    deviation: seconds(distribution.deviation),
+    meanLow: seconds(distribution.meanLow),
+    meanHigh: seconds(distribution.meanHigh),
+    percentiles: distribution.percentiles.map((value) => value / 1000),
+  }
+}
+
+export function toDataRows({ unit, points }: MeasurePlotInput): Datum[] {
+  return points.map((point) => ({
+    ...point.group.varied,
+    protocol: point.group.protocol,
+    unit,
+    ...toStatisticsColumns(point),
+  }))
+}
+
+/** The groups that form one curve, because they differ only in the parameter on the x axis. */
+export interface Curve extends LegendEntry {
+  readonly groups: readonly RunGroup[]
+}
+
+/** Forms one curve for each combination of a protocol and the values of the given parameters. */
+export function groupIntoCurves(
+  groups: readonly RunGroup[],
+  parameters: readonly string[],
+): Curve[] {
+  const namesProtocol =
+    parameters.length === 0 || groups.some(({ protocol }) => protocol !== DEFAULT_VARIANT.name)
+  return formCurves(groups, ({ varied, ignored, protocol }) => {
+    const values = parameters.map((name) => formatParameter(name, varied[name] ?? ''))
+    const note =
+      ignored.length === 0 ? '' : ` (ignores ${ignored.map(getParameterLabel).join(', ')})`
+    return [...values, ...(namesProtocol ? [protocol] : [])].join(', ') + note
+  })
+}
+
+/** Forms one curve for each distinct label. */
+export function formCurves(
+  groups: readonly RunGroup[],
+  getLabel: (group: RunGroup) => string,
+): Curve[] {
+  const byLabel = new Map<string, RunGroup[]>()
+  for (const group of groups) {
+    const label = getLabel(group)
+    byLabel.set(label, [...(byLabel.get(label) ?? []), group])
+  }
+  const styles = assignStyles([...byLabel.values()].map((members) => at(members, 0).protocol))
+  return [...byLabel].map(([label, members], index) => ({
+    label,
+    groups: members,
+    ...at(styles, index),
+  }))
+}
+
+/** @param extra further values that must fit on the axis */
+export function createMeasureAxis(
+  of: 'x' | 'y',
+  { measure, unit, points }: MeasurePlotInput,
+  extra: readonly number[],
+): ValueAxis {
+  const ends = points.flatMap(({ least, mean, meanLow, meanHigh }) => [
+    least,
+    meanHigh ?? mean,
+    ...(meanLow !== null && meanLow > 0 ? [meanLow] : []),
+  ])
+  // The spread of an update grows with log N, which is a straight line only on a linear axis.
+  const isLinear = of === 'y' && measure.startsWith('fact')
+  const typical = isLinear ? [1] : points.map(({ mean }) => mean)
+  return createValueAxis(of, unit, typical, [...ends, ...extra])
+}
+
+/** Returns the points that have a confidence interval, with its lower end clamped to the axis. */
+export function clampIntervals(points: readonly SweepPoint[], { floor }: ValueAxis): SweepPoint[] {
+  return points.flatMap((point) =>
+    point.meanLow === null ? [] : [{ ...point, meanLow: Math.max(floor, point.meanLow) }],
+  )
+}
+
+/** @param notes explanations of the plot's other marks */
+export function describeMeans(points: readonly SweepPoint[], notes: readonly string[]): string {
+  const runs = points.map((point) => point.runs)
+  const fewest = Math.min(...runs)
+  const maximum = Math.max(...runs)
+  const count = fewest === maximum ? `${maximum}` : `${fewest} to ${maximum}`
+  const mean =
+    maximum === 1 ? 'One run each' : `Mean of ${count} runs with its 95 % confidence interval`
+  return `${[mean, ...notes].join('; ')}.`
+}

@@ -1,0 +1,57 @@
+/** Decides from the options which measures a command reports, and so how long its runs last. */
+import { usageError } from '../../src/cli/failure.js'
+import { findScope, listScopeMeasures, type RunScope } from '../scenarios/measures/scope.js'
+import { INFORMED_CURVE, resolveMeasure } from './measure-option.js'
+import type { SimulateOptions } from './options.js'
+import type { SimulationPlan } from './plan.js'
+import { toTranscriptFilter } from './show.js'
+
+export interface RequestedMeasures {
+  /** The keys that `--measure` selects. The first is plotted. */
+  readonly measures: readonly string[]
+  /** The key that `--against` selects for the x axis, if given. */
+  readonly against?: string | undefined
+  readonly scope: RunScope
+}
+
+/** @throws {CommandFailure} if `--measure` or `--against` is invalid */
+export function resolveRequestedMeasures(
+  options: SimulateOptions,
+  plan: SimulationPlan,
+): RequestedMeasures {
+  const resolve = (flag: string, name: string): string => {
+    const key = resolveMeasure(name, plan.scenario, flag)
+    if (key === INFORMED_CURVE && options.against !== undefined)
+      throw usageError(`${flag} ${name} is a curve over time, but --against needs two numbers.`)
+    if (key === INFORMED_CURVE && (options.figure ?? options.report) === undefined)
+      throw usageError(`${flag} ${name} is a curve: add --figure FILE to plot it.`)
+    return key
+  }
+  const measures = options.measure?.split(',').map((name) => resolve('--measure', name)) ?? []
+  const against = options.against === undefined ? undefined : resolve('--against', options.against)
+  if (against !== undefined && (measures[0] ?? against) === against)
+    throw usageError('--against needs --measure with another measure, for the y axis.')
+  const named = [...measures, ...(against === undefined ? [] : [against])]
+  const needed = named.map((key) => (key === INFORMED_CURVE ? 'factLastMs' : key))
+  const scope =
+    reportsWholeRuns(options) && options.endEarly !== true
+      ? 'all'
+      : findScope(needed.length > 0 ? needed : plan.measures)
+  return { measures, against, scope }
+}
+
+/** Whether some output has room for more than the printed measures. */
+export function reportsWholeRuns(options: SimulateOptions): boolean {
+  const { allMeasures, json, csv, data, report } = options
+  return (allMeasures ?? json ?? csv ?? data ?? report ?? toTranscriptFilter(options)) !== undefined
+}
+
+/** Returns the command that repeats a run as far as it went, and so gives the same trace hash. */
+export function formatRepeatCommand(
+  { command, measures }: SimulationPlan,
+  scope: RunScope,
+): string {
+  if (String(scope) === String(findScope(measures))) return command
+  const flag = scope === 'all' ? '--all-measures' : `--measure ${listScopeMeasures(scope).join()}`
+  return `${command} ${flag}`
+}

@@ -1,0 +1,114 @@
+/** Runs a ring-change or lock scenario from a file, and prints the result. */
+import { flagName } from '../../src/base/settings.js'
+import type { RingScenario } from '../swarm/ring/ring-scenario.js'
+import { tryRingScenario } from '../swarm/ring/ring-trial.js'
+import type { LockScenario } from '../swarm/locks/lock-scenario.js'
+import { runLockTrial } from '../swarm/locks/lock-trial.js'
+import type { SeedTrial } from '../swarm/gossip/trial.js'
+import { Transcript } from '../swarm/transcript.js'
+import { CommandFailure, usageError } from '../../src/cli/failure.js'
+import { createColours, type Colours, type CommandContext } from '../../src/cli/command-context.js'
+import { listUnusedOptions, warn } from './ignored-input.js'
+import type { SimulateOptions } from './options.js'
+import { toJsonCounts } from './released-keys.js'
+import { formatTranscript, toTranscriptFilter } from './show.js'
+import { formatCounts, formatExemptions } from './swarm/swarm-text.js'
+
+const GOSSIP_ONLY_OPTIONS = [
+  'profile',
+  'fanout',
+  'delay',
+  'set',
+  'measure',
+  'against',
+  'allMeasures',
+  'endEarly',
+  'compare',
+  'protocols',
+  'report',
+  'figure',
+  'csv',
+  'dryRun',
+] as const
+
+export async function simulateRing(
+  ring: RingScenario,
+  options: SimulateOptions,
+  context: CommandContext,
+): Promise<void> {
+  rejectGossipOptions(options, 'ring changes')
+  await runTrial(
+    ring,
+    (transcript) => tryRingScenario(ring, options.seed, transcript),
+    options,
+    context,
+  )
+}
+
+export async function simulateLocks(
+  locks: LockScenario,
+  options: SimulateOptions,
+  context: CommandContext,
+): Promise<void> {
+  rejectGossipOptions(options, 'locks')
+  await runTrial(
+    locks,
+    (transcript) => runLockTrial(locks, options.seed, transcript),
+    options,
+    context,
+  )
+}
+
+function rejectGossipOptions(options: SimulateOptions, what: string): void {
+  const unsupported = GOSSIP_ONLY_OPTIONS.find((name) => options[name] !== undefined)
+  if (unsupported !== undefined)
+    throw usageError(`${flagName(unsupported)} does not apply to a scenario of ${what}. Remove it.`)
+}
+
+async function runTrial(
+  scenario: RingScenario | LockScenario,
+  runOnce: (transcript: Transcript | undefined) => SeedTrial | Promise<SeedTrial>,
+  options: SimulateOptions,
+  context: CommandContext,
+): Promise<void> {
+  warn(listUnusedOptions(options, ['data'], 'on a scenario of ring changes or locks'), context)
+  const filter = toTranscriptFilter(options)
+  const transcript = filter && new Transcript(filter)
+  const trial = await runOnce(transcript)
+  const passed = trial.violation === null
+  const json = JSON.stringify({ scenario: scenario.name, passed, ...trial, ...toJsonCounts(trial) })
+  context.out.write(formatTranscript(transcript?.lines() ?? []))
+  context.out.write(
+    options.json ? `${json}\n` : formatTrial(scenario, trial, createColours(context)),
+  )
+  if (!passed) throw new CommandFailure(`${scenario.name} failed: see the violation.`)
+}
+
+function formatTrial(
+  { name, steps }: RingScenario | LockScenario,
+  trial: SeedTrial,
+  colours: Colours,
+): string {
+  const { seed, nodes, violation, counts, agreedAfter } = trial
+  const convergenceText =
+    agreedAfter === null
+      ? 'did not converge'
+      : `converged ${(agreedAfter / 1000).toFixed(1)} s after the last fault`
+  const lines = [
+    `${colours.bold(name)}: ${nodes} nodes, ${steps.length} steps, seed ${seed}`,
+    colours.dim(convergenceText),
+    '',
+    ...formatCounts(counts),
+    '',
+    ...formatExemptions(trial.excused),
+  ]
+  if (violation === null) lines.push(colours.green('PASSED'))
+  else {
+    const { check, at, host, what } = violation
+    lines.push(
+      `${colours.red(check)}  at ${(at / 1000).toFixed(1)} s: ${host} ${what}`,
+      colours.red('FAILED'),
+    )
+  }
+  return lines.map((line) => `${line.trimEnd()}\n`).join('')
+}

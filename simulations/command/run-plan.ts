@@ -1,0 +1,94 @@
+/** Executes simulation runs for the command line, with a progress display and Ctrl-C. */
+import { errorCodes } from '../../src/base/error-details.js'
+import type { CommandContext } from '../../src/cli/command-context.js'
+import { CommandFailure, usageError } from '../../src/cli/failure.js'
+import type { ProtocolVariant } from '../protocols/configurations.js'
+import { ProtocolError } from '../protocols/custom/custom-node.js'
+import type { RunScope } from '../scenarios/measures/scope.js'
+import type { Scenario } from '../engine/scenario.js'
+import type { TranscriptFilter } from '../swarm/transcript.js'
+import { estimateMemory, findMemoryProblem, maxConcurrentRuns } from './memory.js'
+import type { SimulationPlan } from './plan.js'
+import { withProgress } from './progress.js'
+import { estimateWork, executeBatch, type RunBatch } from './runner/runner.js'
+import { createRunTask, type RunResult } from './runner/task.js'
+
+/** The measurements of one protocol variant. */
+export interface VariantResult {
+  readonly variant: ProtocolVariant
+  readonly measured: RunResult
+}
+
+/**
+ * Runs each variant of a plan. An interrupted run keeps its measurements so far, marked as
+ * incomplete.
+ *
+ * @param transcript selects the messages to record in the run of the default protocol
+ * @returns the default protocol's result first; fewer results than planned if interrupted
+ * @throws {CommandFailure} if interrupted before that run has any result
+ */
+export async function runPlan(
+  { scenario, seed, variants }: SimulationPlan,
+  scope: RunScope,
+  transcript: TranscriptFilter | undefined,
+  context: CommandContext,
+): Promise<VariantResult[]> {
+  const tasks = variants.map((variant, index) => ({
+    ...createRunTask(scenario, seed, variant, scope),
+    transcript: index === 0 ? transcript : undefined,
+  }))
+  const results = new Map<number, RunResult>()
+  const batch: RunBatch = {
+    tasks: tasks.entries(),
+    totalWork: tasks.length * estimateWork({ scenario, scope }),
+    maxThreads: limitThreadsByMemory([scenario], variants),
+    onResult: (run, result) => void results.set(run, result),
+  }
+  await runBatch(batch, () => scenario.name, context)
+  if (!results.has(0)) throw new CommandFailure('interrupted.')
+  return variants.flatMap((variant, run) => {
+    const measured = results.get(run)
+    return measured === undefined ? [] : [{ variant, measured }]
+  })
+}
+
+/**
+ * Returns how many runs of the largest scenario fit into memory at once.
+ * @throws {CommandFailure} if not even one does
+ */
+export function limitThreadsByMemory(
+  scenarios: Iterable<Scenario>,
+  protocols: readonly Pick<ProtocolVariant, 'implementation'>[],
+): number {
+  let threads = Infinity
+  for (const scenario of scenarios) {
+    const problem = findMemoryProblem(scenario, protocols)
+    if (problem !== undefined) throw usageError(problem)
+    threads = Math.min(threads, maxConcurrentRuns(estimateMemory(scenario, protocols)))
+  }
+  return threads
+}
+
+/**
+ * Executes a batch until it is complete or interrupted.
+ * @param getLabel returns the text beside the progress bar
+ */
+export async function runBatch(
+  batch: RunBatch,
+  getLabel: () => string,
+  context: CommandContext,
+): Promise<void> {
+  await withProgress(context, (progress, signal) =>
+    executeBatch(batch, {
+      signal,
+      onProgress: (done) => progress.update(done, getLabel()),
+    }),
+  ).catch((thrown: unknown) => {
+    if (thrown instanceof ProtocolError) throw new CommandFailure(thrown.message)
+    if (!errorCodes(thrown).includes('ERR_WORKER_OUT_OF_MEMORY')) throw thrown
+    throw new CommandFailure(
+      'the simulation ran out of memory. Use fewer nodes, or a larger heap ' +
+        '(NODE_OPTIONS=--max-old-space-size=MEGABYTES).',
+    )
+  })
+}

@@ -1,0 +1,127 @@
+/** One simulation run as plain data, and its execution in the current thread. */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { assertDefined } from '../../../src/base/assert.js'
+import {
+  applyVariant,
+  configureImplementation,
+  DEFAULT_VARIANT,
+  type CustomProtocolSource,
+  type ProtocolVariant,
+} from '../../protocols/configurations.js'
+import { CustomProtocolRun } from '../../scenarios/custom-run.js'
+import { importProtocol } from '../../protocols/custom/import-protocol.js'
+import { adaptToProtocol } from '../../scenarios/static-membership.js'
+import {
+  MeasuredRun,
+  type MeasurableRun,
+  type RunMeasurements,
+} from '../../scenarios/measures/measured.js'
+import type { RunScope } from '../../scenarios/measures/scope.js'
+import { findBuiltInProtocol } from '../../protocols/catalogue.js'
+import type { Scenario } from '../../engine/scenario.js'
+import { Transcript, type TranscriptFilter } from '../../swarm/transcript.js'
+import { WorkEstimate } from './work-estimate.js'
+
+export interface RunTask {
+  /** Includes the settings of the protocol variant. */
+  readonly scenario: Scenario
+  readonly seed: number
+  /** Whether to check safety and convergence, which only the default protocol guarantees. */
+  readonly checked: boolean
+  /** Set if the protocol has a separate implementation. */
+  readonly implementation: CustomProtocolSource | undefined
+  /** The whole run by default. */
+  readonly scope?: RunScope
+  /** Selects the messages to return as text. */
+  readonly transcript?: TranscriptFilter | undefined
+}
+
+export interface RunResult extends RunMeasurements {
+  readonly transcript: readonly string[]
+}
+
+export function createRunTask(
+  scenario: Scenario,
+  seed: number,
+  variant: ProtocolVariant,
+  scope: RunScope = 'all',
+): RunTask {
+  return {
+    scope,
+    scenario: applyVariant(scenario, variant),
+    seed,
+    checked: variant === DEFAULT_VARIANT,
+    implementation: configureImplementation(variant, scenario),
+  }
+}
+
+const PROGRESS_CELL = 0
+const STOP_CELL = 1
+const PROGRESS_SCALE = 1_000_000
+
+/** The progress of a run and the request to stop it, in memory that two threads can share. */
+export class RunControl {
+  readonly cells: Int32Array
+
+  constructor(cells: Int32Array = new Int32Array(new SharedArrayBuffer(8))) {
+    this.cells = cells
+  }
+
+  /** The completed fraction of the work, from 0 to 1. It never decreases. */
+  get progress(): number {
+    return Atomics.load(this.cells, PROGRESS_CELL) / PROGRESS_SCALE
+  }
+
+  get isStopped(): boolean {
+    return Atomics.load(this.cells, STOP_CELL) === 1
+  }
+
+  advance(progress: number): void {
+    if (progress > this.progress)
+      Atomics.store(this.cells, PROGRESS_CELL, progress * PROGRESS_SCALE)
+  }
+
+  stop(): void {
+    Atomics.store(this.cells, STOP_CELL, 1)
+  }
+}
+
+/** A slice ends after this many events, which are some tens of milliseconds of work. */
+const SLICE_EVENTS = 1000
+
+/**
+ * Executes a run in slices, and yields to the event loop between them. A stopped run returns its
+ * measurements so far, marked as incomplete.
+ */
+export async function executeRun(task: RunTask, control: RunControl): Promise<RunResult> {
+  const transcript = task.transcript && new Transcript(task.transcript)
+  const estimate = new WorkEstimate(task.scenario, task.scope)
+  const run = await startRun(task, transcript, (fraction) =>
+    control.advance(estimate.computeSetupProgress(fraction)),
+  )
+  while (!control.isStopped && run.step(Infinity, SLICE_EVENTS)) {
+    control.advance(estimate.computeProgress(run.now, run.steps))
+    await nextTurn()
+  }
+  return { ...run.measured, transcript: transcript?.lines() ?? [] }
+}
+
+async function startRun(
+  { scenario, seed, checked, implementation, scope }: RunTask,
+  transcript: Transcript | undefined,
+  onSetup: (fraction: number) => void,
+): Promise<MeasurableRun> {
+  if (implementation === undefined)
+    return new MeasuredRun(scenario, seed, { checked, transcript, onSetup, scope })
+  const protocol =
+    'module' in implementation
+      ? implementation.module
+      : 'url' in implementation
+        ? await importProtocol(implementation.url)
+        : assertDefined(findBuiltInProtocol(implementation.builtIn), implementation.builtIn)
+  const configured = { protocol, settings: implementation.settings }
+  return new CustomProtocolRun(adaptToProtocol(scenario, configured), seed, configured, {
+    onSetup,
+    scope,
+  })
+}

@@ -1,0 +1,88 @@
+/** Reads a scenario file in YAML or JSON, of any kind: gossip, ring changes or locks. */
+import { escapeText } from '../../src/base/escape-text.js'
+import { basename, extname, resolve } from 'node:path'
+import { errorMessage } from '../../src/base/error-details.js'
+import { findClosestName } from '../../src/base/closest-name.js'
+import type { RingScenario } from '../swarm/ring/ring-scenario.js'
+import type { LockScenario } from '../swarm/locks/lock-scenario.js'
+import { namedScenarios } from '../scenarios/built-in/catalogue.js'
+import { describeInvisibleSpace } from '../../src/client/text-encoding.js'
+import { parseYamlDocument, toPlainValue } from '../../src/agent/configuration/bounded-yaml.js'
+import { readTextFile, errorAsSentence } from '../../src/cli/text-files.js'
+import { usageError } from '../../src/cli/failure.js'
+import type { FieldOverrides } from './file-fields.js'
+import type { FileProblem } from './file-problems.js'
+import { parseGossipScenario, type GossipFileResult } from './gossip-file.js'
+import { isLockScenario, parseLockScenario } from './lock-file.js'
+import { isRingScenario, parseRingScenario } from './ring-file.js'
+
+const MAX_PRINTED_PROBLEMS = 50
+/** Twenty times what the swarm writes for a thousand nodes. */
+export const MAX_SCENARIO_BYTES = 4 * 1024 * 1024
+
+export type GossipFile = Exclude<GossipFileResult, { kind: 'invalid' }>
+
+export type LoadedScenario =
+  | (GossipFile & {
+      /** @throws {CommandFailure} if the file is invalid with these values */
+      readonly withFields: (fields: FieldOverrides) => GossipFile
+    })
+  | { readonly kind: 'ring'; readonly ring: RingScenario }
+  | { readonly kind: 'locks'; readonly locks: LockScenario }
+
+/** @throws {CommandFailure} with every problem of the file */
+export async function readScenarioFile(file: string, cwd: string): Promise<LoadedScenario> {
+  if (!/\.(ya?ml|json)$/i.test(file)) throw createUnknownScenarioError(file)
+  const text = await readTextFile(resolve(cwd, file), MAX_SCENARIO_BYTES).catch(
+    (thrown: unknown) => {
+      throw usageError(`cannot read the scenario: ${errorAsSentence(thrown)}`)
+    },
+  )
+  if (text.trim() === '') throw usageError(`${file} is empty.`)
+  const value = parseDocument(text, file)
+  // The name is printed, and becomes a cell of CSV, in which a leading `=` would start a formula.
+  const defaultName = basename(file, extname(file)).replace(/^[=+@-]|[\p{C}\p{Zl}\p{Zp}]/gu, '_')
+  const parseGossip = (fields: FieldOverrides, subject: string): GossipFile => {
+    const parsed = parseGossipScenario(value, defaultName, fields)
+    return parsed.kind === 'invalid' ? throwProblems(subject, parsed.problems) : parsed
+  }
+  if (!isRingScenario(value) && !isLockScenario(value)) {
+    const withFields = (fields: FieldOverrides) => parseGossip(fields, `with --set, ${file}`)
+    return { ...parseGossip({}, file), withFields }
+  }
+  const parsed = (isRingScenario(value) ? parseRingScenario : parseLockScenario)(value, defaultName)
+  return parsed.kind === 'invalid' ? throwProblems(file, parsed.problems) : parsed
+}
+
+function throwProblems(subject: string, problems: readonly FileProblem[]): never {
+  const lines = problems
+    .slice(0, MAX_PRINTED_PROBLEMS)
+    .map(({ path, message }) => escapeText(`  ${path}: ${message}`))
+  if (problems.length > lines.length) lines.push(`  and ${problems.length - lines.length} more`)
+  const count = `${problems.length} problem${problems.length === 1 ? '' : 's'}`
+  throw usageError(`${escapeText(subject)} has ${count}:\n${lines.join('\n')}`)
+}
+
+function parseDocument(text: string, file: string): unknown {
+  try {
+    // YAML is a superset of JSON.
+    const document = parseYamlDocument(text)
+    const [error] = document.errors
+    if (error !== undefined) throw error
+    return toPlainValue(document)
+  } catch (thrown) {
+    throw usageError(
+      `${file} is neither YAML nor JSON: ${errorMessage(thrown).split('\n')[0] ?? ''}${describeInvisibleSpace(text)}`,
+    )
+  }
+}
+
+function createUnknownScenarioError(given: string): Error {
+  const closest = findClosestName(given, [...namedScenarios.map(({ name }) => name), 'swarm'])
+  const hint =
+    closest === undefined
+      ? '`murmur simulate --help` lists the scenarios. A scenario file must be named *.yaml or ' +
+        '*.json.'
+      : `did you mean ${closest}?`
+  return usageError(`unknown scenario ${given}: ${hint}`)
+}

@@ -1,0 +1,142 @@
+/**
+ * The schema of a scenario file: a serialized `Scenario`, with shorthands for many nodes and many
+ * steps. Fields with a default may be omitted, and unknown fields are rejected.
+ */
+import * as v from 'valibot'
+import { MAX_NODES } from '../scenarios/built-in/named.js'
+import {
+  cores,
+  describedVariant,
+  links,
+  name,
+  names,
+  scenarioName,
+  span,
+  integerInRange,
+} from './common-schema.js'
+import { faults, FAULT_KIND_NAMES } from './fault-schema.js'
+
+export const plannedNode = v.strictObject({
+  name,
+  dc: v.optional(name, 'dc1'),
+  rack: v.optional(name, 'rack1'),
+  startAt: v.optional(
+    v.pipe(v.nullable(span), v.description('null: only a step starts the node.')),
+    0,
+  ),
+})
+
+const gossipNode = v.strictObject({
+  ...plannedNode.entries,
+  gossipOnly: v.exactOptional(
+    v.pipe(
+      v.boolean('must be true or false'),
+      v.description('Whether the node runs the membership library instead of an agent.'),
+    ),
+  ),
+  seeds: v.exactOptional(v.pipe(names, v.description('Nodes with the same seeds form a cluster.'))),
+})
+const nodeList = v.pipe(v.array(gossipNode), v.minLength(1, 'must not be empty'))
+const count = integerInRange(1, MAX_NODES, 'must be a number of nodes, or a list of named nodes')
+const nodeSpread = v.strictObject({
+  count,
+  dcs: v.optional(names, ['dc1']),
+  racks: v.optional(integerInRange(1, 1000), 1),
+})
+/**
+ * The three ways to specify nodes. The form is chosen before validation, so that errors refer to
+ * the intended one.
+ */
+export const NODE_FORMS = [count, nodeSpread, nodeList] as const
+
+const churn = describedVariant(
+  'churn',
+  'nodes stop at random times, on average one per `every`, and return after `away`. ' +
+    '`how` is `crash`, `outage`, `drain` or `leave`. Without `nodes`, it affects all nodes ' +
+    'that no other step names, except in a `link` fault',
+  {
+    every: v.pipe(span, v.minValue(1, 'must be at least 1 ms')),
+    away: span,
+    span,
+    how: v.optional(
+      v.picklist(['crash', 'outage', 'drain', 'leave'], 'must be crash, outage, drain or leave'),
+      'crash',
+    ),
+    nodes: v.exactOptional(names),
+  },
+)
+
+export const stepSchemas = [...faults, churn] as const
+export const stepFault = v.variant('kind', stepSchemas)
+export const STEP_KIND_NAMES: readonly string[] = [...FAULT_KIND_NAMES, 'churn']
+
+export const settings = v.record(
+  v.string(),
+  v.unknown(),
+  'must be a map of setting names to values',
+)
+
+export const gossipScenarioSchema = v.strictObject({
+  $schema: v.exactOptional(v.pipe(v.string(), v.description('For editors; the run ignores it.'))),
+  name: v.optional(v.pipe(scenarioName, v.description('Defaults to the name of the file.'))),
+  nodes: v.lazy((input) =>
+    Array.isArray(input)
+      ? nodeList
+      : typeof input === 'object' && input !== null
+        ? nodeSpread
+        : count,
+  ),
+  settled: v.optional(
+    v.pipe(
+      v.boolean('must be true or false'),
+      v.description('Whether the nodes that start at time 0 begin as a formed cluster.'),
+    ),
+    false,
+  ),
+  dnsLag: v.exactOptional(
+    v.pipe(
+      span,
+      v.description(
+        'Makes the seeds a DNS name that lists a process until this long after its end.',
+      ),
+    ),
+  ),
+  cores: v.exactOptional(
+    v.pipe(
+      cores,
+      v.description('The CPU cores that all nodes share. By default, CPU time is unlimited.'),
+    ),
+  ),
+  links: v.optional(
+    v.pipe(links, v.description('Properties of the network. Later entries override earlier ones.')),
+    [],
+  ),
+  settings: v.optional(settings, {}),
+  steps: v.optional(
+    v.array(
+      v.strictObject({
+        at: v.pipe(span, v.description('Start time of the step, from the start of the run.')),
+        fault: stepFault,
+      }),
+      'must be a list of steps',
+    ),
+    [],
+  ),
+  faultPhase: v.optional(
+    v.pipe(
+      span,
+      v.description(
+        'Earliest start of the fault-free period; by default, the end of the last step.',
+      ),
+    ),
+  ),
+  recoveryPhase: v.optional(
+    v.pipe(
+      span,
+      v.description('Length of the fault-free period, by whose end all nodes must have converged.'),
+    ),
+    30_000,
+  ),
+})
+
+export type GossipScenarioFile = v.InferOutput<typeof gossipScenarioSchema>

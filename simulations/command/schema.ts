@@ -1,0 +1,137 @@
+/**
+ * `murmur simulate schema`: the scenario file format as JSON Schema, for completion and validation
+ * in editors.
+ */
+import { toJsonSchema, type ConversionConfig, type JsonSchema } from '@valibot/to-json-schema'
+import type { GenericSchema } from 'valibot'
+import { assertDefined } from '../../src/base/assert.js'
+import {
+  acceptedNames,
+  documentedName,
+  describeValidRange,
+  type Setting,
+} from '../../src/base/settings.js'
+import { gossipSettings } from '../../src/gossip/settings.js'
+import { QUANTITY_PATTERNS } from '../engine/units.js'
+import { GOSSIP_ALIASES } from './deprecated-names.js'
+import {
+  NODE_FORMS,
+  gossipScenarioSchema,
+  settings,
+  stepFault,
+  stepSchemas,
+} from './scenario-schema.js'
+
+const CONVERSION_CONFIG = {
+  // Describe values as written, before strings such as `20 s` are parsed.
+  typeMode: 'input',
+  // The draft with the best editor support.
+  target: 'draft-07',
+  errorMode: 'ignore',
+} as const satisfies ConversionConfig
+
+export function scenarioSchema(): object {
+  const schema = toJsonSchema(gossipScenarioSchema, {
+    ...CONVERSION_CONFIG,
+    overrideSchema: ({ valibotSchema }) => {
+      if (valibotSchema === settings) return settingsSchema()
+      if (valibotSchema === stepFault) return faultSchema()
+      return valibotSchema === gossipScenarioSchema.entries.nodes ? nodesSchema() : undefined
+    },
+  })
+  const aliases = Object.entries(GOSSIP_ALIASES.fields).map(([alias, name]): [string, object] => [
+    alias,
+    markDeprecated(schema.properties?.[name], name),
+  ])
+  return { ...schema, properties: { ...schema.properties, ...Object.fromEntries(aliases) } }
+}
+
+function faultSchema(): JsonSchema {
+  const current = new Map<string, JsonSchema>(
+    stepSchemas.map((step) => [step.entries.kind.literal, toNestedSchema(step)]),
+  )
+  const deprecated = Object.entries(GOSSIP_ALIASES.kinds).map(([alias, entry]) => {
+    const schema = assertDefined(current.get(entry.kind), `the schema of ${entry.kind}`)
+    const renamed = withDeprecatedFields(schema, 'fields' in entry ? entry.fields : {})
+    const properties = { ...renamed.properties, kind: { const: alias } }
+    return markDeprecated({ ...renamed, properties }, entry.kind)
+  })
+  return { oneOf: [...current.values(), ...deprecated] }
+}
+
+/** @param aliases maps deprecated field names to current ones */
+function withDeprecatedFields(
+  schema: JsonSchema,
+  aliases: Readonly<Record<string, string>>,
+): JsonSchema {
+  const toAlias = (name: string): string =>
+    Object.keys(aliases).find((alias) => aliases[alias] === name) ?? name
+  const { properties = {}, required = [] } = schema
+  return {
+    ...schema,
+    properties: Object.fromEntries(
+      Object.entries(properties).map(([name, field]) => [toAlias(name), field]),
+    ),
+    required: required.map(toAlias),
+  }
+}
+
+function markDeprecated(schema: JsonSchema | boolean | undefined, currentName: string) {
+  const description = `Deprecated alias of ${currentName}.`
+  return { ...(typeof schema === 'object' && schema), deprecated: true, description }
+}
+
+function toNestedSchema(source: GenericSchema): JsonSchema {
+  const schema = toJsonSchema(source, CONVERSION_CONFIG)
+  // Only the root schema declares `$schema`.
+  delete schema.$schema
+  return schema
+}
+
+function nodesSchema() {
+  return {
+    description:
+      'A count (named n1, n2, ...), a count spread over datacenters and racks, or a list.',
+    anyOf: NODE_FORMS.map(toNestedSchema),
+  }
+}
+
+function settingsSchema() {
+  const profile = { enum: ['lan', 'calm', 'wan'], description: 'Preset for failure detection.' }
+  const others = Object.entries<Setting>(gossipSettings).flatMap(([key, setting]) => {
+    const documented = documentedName(key, setting)
+    const alias = { deprecated: true, description: `Deprecated alias of ${documented}.` }
+    return acceptedNames(key, setting).map((name): [string, object] => [
+      name,
+      { ...toSettingSchema(setting), ...(name !== documented && alias) },
+    ])
+  })
+  return {
+    type: 'object' as const,
+    description: 'Gossip settings of all nodes. Omitted settings have their defaults.',
+    properties: { profile, ...Object.fromEntries(others) },
+    additionalProperties: false,
+  }
+}
+
+function toSettingSchema(setting: Setting): object {
+  const about = `${setting.why} (${describeValidRange(setting)})`
+  const common = { description: about, default: setting.default }
+  switch (setting.kind) {
+    case 'number': {
+      const type = setting.fraction === true ? 'number' : 'integer'
+      const forms =
+        setting.unit === 'ms'
+          ? { type: [type, 'string'], pattern: QUANTITY_PATTERNS.ms.source }
+          : { type }
+      return { ...common, ...forms, minimum: setting.min, maximum: setting.max }
+    }
+    case 'choice':
+      return { ...common, enum: setting.choices }
+    case 'flag':
+      return { ...common, type: 'boolean' }
+    case 'text':
+    case 'list':
+      return common
+  }
+}

@@ -1,0 +1,77 @@
+/** `--csv`: all time series of a simulation, one value per line, for other tools to plot. */
+import type { RunRecording } from '../scenarios/measures/recorder.js'
+import type { ProtocolVariant } from '../protocols/configurations.js'
+import type { RunMeasurements } from '../scenarios/measures/measured.js'
+
+export type SeriesLine = readonly [
+  measure: string,
+  about: string,
+  ms: number | '',
+  value: number | '',
+]
+
+export const SERIES_COLUMNS = ['measure', 'about', 'ms', 'value'] as const
+
+export function formatSeriesCsv(
+  results: readonly { variant: ProtocolVariant; measured: RunMeasurements }[],
+): string {
+  const lines = results.flatMap(({ variant, measured }) =>
+    [...toSummaryLines(measured.summary), ...toSeriesLines(measured.recorded)].map((line) =>
+      formatCsvLine([variant.name, ...line]),
+    ),
+  )
+  return [formatCsvLine(['configuration', ...SERIES_COLUMNS]), ...lines].join('')
+}
+
+/**
+ * Quotes values that contain commas, quotes or newlines. Some measure and protocol names contain
+ * commas.
+ */
+export function formatCsvLine(cells: readonly (string | number | boolean | null)[]): string {
+  const texts = cells.map((cell) => {
+    const text = String(cell ?? '')
+    return /[",\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
+  })
+  return `${texts.join(',')}\n`
+}
+
+function toSummaryLines(summary: Readonly<Record<string, number | null>>): SeriesLine[] {
+  return Object.entries(summary).map(([name, value]) => [name, '', '', value ?? ''])
+}
+
+/** One line for each value that was recorded over time. */
+export function toSeriesLines({
+  propagations,
+  traffic,
+  tables,
+  phi,
+  monitoredPair,
+}: RunRecording): SeriesLine[] {
+  return [
+    ...propagations.flatMap(({ kind, about, delays, audience, superseded }) =>
+      delays.map((ms, i): SeriesLine => [
+        `${kind} known`,
+        about,
+        roundToThousandths(ms),
+        (i + 1) / (audience + superseded),
+      ]),
+    ),
+    ...traffic.map(({ at, mean }): SeriesLine => ['bytes/s, mean', '', at, Math.round(mean)]),
+    ...traffic.map(({ at, most }): SeriesLine => ['bytes/s, most', '', at, Math.round(most)]),
+    ...tables.map(({ at, value }): SeriesLine => ['different tables', '', at, value]),
+    ...phi.map(({ at, value }): SeriesLine => [
+      'phi',
+      formatPeerPair(monitoredPair),
+      at,
+      roundToThousandths(value),
+    ]),
+  ]
+}
+
+function formatPeerPair(edge: RunRecording['monitoredPair']): string {
+  return edge === null ? '' : `${edge.by} of ${edge.of}`
+}
+
+function roundToThousandths(value: number): number {
+  return Math.round(value * 1000) / 1000
+}

@@ -1,0 +1,430 @@
+/** `murmur simulate`: builds a plan from the options, runs it, and outputs the measurements. */
+import { assertDefined } from '../../src/base/assert.js'
+import { escapeText } from '../../src/base/escape-text.js'
+import { shellQuote } from '../../src/base/shell-quote.js'
+import { formatCount } from '../../src/base/quantity.js'
+import { Random } from '../../src/base/random.js'
+import { flagName } from '../../src/base/settings.js'
+import { listRetiredSettingWarnings } from '../../src/gossip/settings.js'
+import { DEFAULT_VARIANT, withEqualSettings } from '../protocols/configurations.js'
+import type { RunScope } from '../scenarios/measures/scope.js'
+import { getClusterSize, type Scenario } from '../engine/scenario.js'
+import { applyLinkDelay, linkOptions } from '../scenarios/built-in/link-options.js'
+import type { NamedScenario } from '../scenarios/built-in/named.js'
+import { CommandFailure, usageError } from '../../src/cli/failure.js'
+import { createColours, type CommandContext } from '../../src/cli/command-context.js'
+import { describeRunConditions } from './conditions.js'
+import {
+  listLinkWarnings,
+  listOptionWarnings,
+  listSettingWarnings,
+  listUnitNotes,
+  warn,
+} from './ignored-input.js'
+import { splitAssignments } from './file-fields.js'
+import { writeReport, type SimulateOptions } from './options.js'
+import { createJsonOutcome } from './outcome.js'
+import { toBareValue } from './parameters.js'
+import { loadComparedModules } from './custom-protocols.js'
+import { selectVariants, formatProblems, applySettingOptions, type SimulationPlan } from './plan.js'
+import { formatProtocolArgument, parseComparedProtocols } from './protocol-list.js'
+import { expandCombinations, findAxisParameter, type Combination } from './sweep/combinations.js'
+import { parseSeeds, singleSeed } from './sweep/seeds.js'
+import type { Sweep } from './sweep/plan.js'
+import {
+  formatRepeatCommand,
+  resolveRequestedMeasures,
+  type RequestedMeasures,
+} from './requested-measures.js'
+import { runPlan } from './run-plan.js'
+import { formatSeriesCsv } from './series.js'
+import { formatTranscript, toTranscriptFilter } from './show.js'
+import { formatSummary } from './summary-table.js'
+
+type CommandOptions = SimulateOptions & Readonly<Record<string, unknown>>
+
+/** The protocols that a plan's command names. */
+type ProtocolSelection = Pick<SimulateOptions, 'compare' | 'protocols'>
+
+/** A plot needs several runs per point for its confidence intervals. */
+const DEFAULT_PLOT_SEEDS = parseSeeds('1-5')
+
+/** Above this cluster size, other protocols run only on request, because they would take too long. */
+const MAX_NODES_FOR_DEFAULT_COMPARISON = 128
+
+const FILE_COMPARISON = ['swim', 'lifeguard']
+
+/** The main measures of a scenario file. Those that its steps do not produce are skipped. */
+const FILE_MEASURES = [
+  'wholeMs',
+  'agreedMs',
+  'detectionLastMs',
+  'partitionLastMs',
+  'factLastMs',
+  'falseAlarms',
+  'troubledCalledDown',
+]
+
+/**
+ * Runs a scenario from the catalogue.
+ * @throws {CommandFailure} if the run fails or is interrupted
+ */
+export async function simulateNamed(
+  named: NamedScenario,
+  options: CommandOptions,
+  context: CommandContext,
+): Promise<void> {
+  const declarations = { ...named.options, ...linkOptions }
+  const given = pickDefined(options, Object.keys(declarations))
+  warn(listUnitNotes(declarations, given), context)
+  const buildPlan = (
+    combination: Combination,
+    seed: number,
+    { compare, protocols }: ProtocolSelection,
+  ): SimulationPlan => {
+    const built = named.build(combination.given, Random.from(seed))
+    if (built.kind === 'refused') throw usageError(formatProblems(built.problems))
+    const { name, question, figure, measures } = named
+    const defaults = Object.entries(named.options).map(
+      ([key, setting]) => [key, setting.default] as const,
+    )
+    const values = {
+      ...Object.fromEntries(defaults),
+      ...combination.given,
+      ...named.findLimits(combination.given),
+    }
+    const description = { question, figure, measures, options: listOptionValues(values) }
+    const runOptions = {
+      ...options,
+      seeds: undefined,
+      set: combination.set,
+      seed,
+      compare,
+      protocols,
+    }
+    return createPlan(
+      description,
+      applySettingOptions(built.scenario, runOptions),
+      runOptions,
+      formatReproCommand(name, combination.given, runOptions),
+    )
+  }
+  const combinations = expandCombinations(declarations, given, options.set ?? [])
+  const limits = combinations.flatMap((combination) => {
+    return Object.entries(named.findLimits(combination.given)).flatMap(([key, value]) =>
+      key in given ? [`${flagName(key)} is limited to ${value} in a cluster of this size.`] : [],
+    )
+  })
+  warn([...new Set(limits)], context)
+  // The order of runs follows the declarations, but the axes of a plot follow the command line.
+  const givenInTypedOrder = pickDefined(
+    options,
+    Object.keys(options).filter((key) => key in given),
+  )
+  await simulateAll(
+    { name: named.name, compare: named.compare, given, givenInTypedOrder, combinations, buildPlan },
+    options,
+    context,
+  )
+}
+
+/**
+ * Runs a scenario from a file.
+ * @throws {CommandFailure} if the run fails or is interrupted
+ */
+export async function simulateFile(
+  file: string,
+  options: SimulateOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { readScenarioFile } = await import('./scenario-file.js')
+  const loaded = await readScenarioFile(file, context.cwd)
+  if (loaded.kind !== 'scenario') {
+    if (options.seeds !== undefined)
+      throw usageError(
+        `--seeds: ${file} runs with a single seed. For many seeds, use murmur simulate swarm.`,
+      )
+    if (loaded.kind === 'ring') {
+      const { nodes, links } = loaded.ring
+      const entries = links.map((link, i) => ({ ...link, path: `links.${i}` }))
+      warn(listLinkWarnings(file, { nodes, links: entries, steps: [] }, {}), context)
+    }
+    const { simulateRing, simulateLocks } = await import('./ring-simulation.js')
+    await (loaded.kind === 'ring'
+      ? simulateRing(loaded.ring, options, context)
+      : simulateLocks(loaded.locks, options, context))
+    return
+  }
+  const given = pickDefined({ ...options }, Object.keys(linkOptions))
+  // `settings.NAME` is the file's way to write the setting NAME.
+  const set = options.set?.map((text) => text.replace(/^settings\.(?!profile=)/, ''))
+  const combinations = expandCombinations(linkOptions, given, set ?? [])
+  const files = new Map(
+    combinations.map((each) => [each, loaded.withFields(splitAssignments(each.set).fields)]),
+  )
+  const warnings = [...files.values()].flatMap(({ network, buildScenario }) => [
+    ...listLinkWarnings(file, network, options),
+    ...listRetiredSettingWarnings(Object.keys(buildScenario(options.seed).settings)),
+  ])
+  warn([...new Set(warnings)], context)
+  const buildPlan = (
+    combination: Combination,
+    seed: number,
+    { compare, protocols }: ProtocolSelection,
+  ): SimulationPlan => {
+    const scenario = assertDefined(files.get(combination), 'a parsed file').buildScenario(seed)
+    const built = applyLinkDelay(scenario, combination.given['delay'])
+    if (built.kind === 'refused') throw usageError(formatProblems(built.problems))
+    const runOptions = {
+      ...options,
+      seeds: undefined,
+      set: combination.set,
+      seed,
+      compare,
+      protocols,
+    }
+    return createPlan(
+      {
+        question: `${escapeText(file)}, ${formatCount(scenario.steps.length, 'step')}`,
+        figure: 'tables',
+        measures: FILE_MEASURES,
+        options: listOptionValues({ nodes: scenario.nodes.length, ...combination.given }),
+      },
+      applySettingOptions(built.scenario, {
+        ...options,
+        set: splitAssignments(combination.set).settings,
+      }),
+      runOptions,
+      formatReproCommand(file, combination.given, runOptions),
+    )
+  }
+  await simulateAll(
+    {
+      name: file,
+      compare: FILE_COMPARISON,
+      given,
+      givenInTypedOrder: given,
+      combinations,
+      buildPlan,
+    },
+    { ...options, ...(set && { set }) },
+    context,
+  )
+}
+
+function listOptionValues(values: Readonly<Record<string, unknown>>): SimulationPlan['options'] {
+  return Object.entries(values).map(([key, value]) => [
+    key,
+    toBareValue(key, formatOptionValue(value)),
+  ])
+}
+
+function createPlan(
+  description: Pick<SimulationPlan, 'question' | 'figure' | 'measures' | 'options'>,
+  scenario: Scenario,
+  options: SimulateOptions,
+  command: string,
+): SimulationPlan {
+  return {
+    ...description,
+    scenario,
+    seed: options.seed,
+    settings: Object.fromEntries(
+      (options.set ?? []).map((text): [string, string] => {
+        const equals = text.indexOf('=')
+        const key = text.slice(0, equals)
+        return [key, toBareValue(key, text.slice(equals + 1))]
+      }),
+    ),
+    profile: scenario.settings.profile,
+    variants: [DEFAULT_VARIANT],
+    command,
+  }
+}
+
+/** One or more runs, and a function that plans each. */
+interface RunSet extends Pick<Sweep, 'combinations'> {
+  /** The name of the scenario or its file. */
+  readonly name: string
+  /** The protocols that a single run compares by default. */
+  readonly compare: readonly string[]
+  /** The scenario's options in the order of their declaration, and in the order typed. */
+  readonly given: Combination['given']
+  readonly givenInTypedOrder: Combination['given']
+  readonly buildPlan: (
+    combination: Combination,
+    seed: number,
+    selection: ProtocolSelection,
+  ) => SimulationPlan
+}
+
+/** Runs a single simulation, or a sweep if there are several seeds or values. */
+async function simulateAll(
+  runs: RunSet,
+  options: SimulateOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { combinations, buildPlan } = runs
+  const [first] = combinations
+  if (first === undefined) return
+  const { seed, compare, protocols } = options
+  const isSweep = Object.keys(first.varied).length > 0 || requestsSweep(options)
+  const isPlotted = options.figure !== undefined || options.report !== undefined
+  const seeds =
+    options.seeds ?? (isSweep && isPlotted && !options.hasSeed ? DEFAULT_PLOT_SEEDS : undefined)
+  const effectiveCompare = compare ?? (isSweep ? 'none' : undefined)
+  const firstPlan = buildPlan(first, seeds?.at(0) ?? seed, { compare: effectiveCompare })
+  const flag = protocols === undefined ? '--compare' : '--protocols'
+  // Scripts get the protocols and names of earlier releases.
+  const isForScript = (options.json ?? options.csv ?? options.data) !== undefined
+  const selection =
+    protocols ?? effectiveCompare ?? getDefaultComparison(runs, firstPlan, isForScript)
+  const modules = await loadComparedModules(selection, flag, context.cwd)
+  const selected = selectVariants(selection, modules, flag, isForScript)
+  // A protocol that the user names keeps its own defaults, for which its theory is usually given.
+  const variants = (protocols ?? compare) === undefined ? selected.map(withEqualSettings) : selected
+  const plan = { ...firstPlan, variants }
+  const axis = findAxisParameter(options, first)
+  const measures = resolveRequestedMeasures(
+    axis === undefined ? options : { ...options, against: undefined },
+    plan,
+  )
+  warn(listOptionWarnings(options, variants, isSweep), context)
+  warn(listSettingWarnings(options, variants, flag), context)
+  if (options.dryRun === true) {
+    const { formatDryRun } = await import('./dry-run.js')
+    const extent = { combinations: combinations.length, seeds: seeds?.count ?? 1 }
+    context.out.write(formatDryRun(plan, extent))
+    return
+  }
+  if (!isSweep) {
+    if (options.data !== undefined) throw usageError('--data applies only to sweeps: add --seeds.')
+    return simulateOnce(
+      { ...plan, command: formatRepeatCommand(plan, measures.scope) },
+      measures.scope,
+      options,
+      context,
+    )
+  }
+  await simulateSweep(runs, { variants, ...measures }, axis, { ...options, seeds }, context)
+}
+
+function getDefaultComparison(
+  { compare }: RunSet,
+  { scenario }: SimulationPlan,
+  isForScript: boolean,
+): string {
+  if (getClusterSize(scenario) > MAX_NODES_FOR_DEFAULT_COMPARISON) return 'none'
+  return isForScript ? 'all' : compare.join()
+}
+
+async function simulateSweep(
+  { name, given, givenInTypedOrder, combinations, buildPlan }: RunSet,
+  selection: Pick<Sweep, 'variants'> & RequestedMeasures,
+  axis: string | undefined,
+  options: SimulateOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { runSweep } = await import('./sweep/sweep.js')
+  const varied = Object.keys(combinations[0]?.varied ?? {})
+  const typed = Object.keys(givenInTypedOrder).filter((key) => varied.includes(key))
+  const measureFlags = [
+    ...(options.measure === undefined ? [] : [`--measure ${options.measure}`]),
+    ...(options.against === undefined ? [] : [`--against ${options.against}`]),
+  ]
+  const sweep = {
+    combinations,
+    seeds: options.seeds ?? singleSeed(options.seed),
+    buildPlan: (combination: Combination, runSeed: number, variant = DEFAULT_VARIANT) =>
+      buildPlan(
+        combination,
+        runSeed,
+        variant === DEFAULT_VARIANT
+          ? { compare: 'none' }
+          : { protocols: formatProtocolArgument(variant) },
+      ),
+    command: [formatReproCommand(name, given, options), ...measureFlags].join(' '),
+    parameters: [...new Set([axis ?? [], typed, varied].flat())],
+    ...selection,
+  }
+  const plotCommand = [formatReproCommand(name, givenInTypedOrder, options), ...measureFlags].join(
+    ' ',
+  )
+  await runSweep(sweep, { ...options, plotCommand }, context)
+}
+
+function requestsSweep({ seeds, measure, against, protocols, compare }: SimulateOptions): boolean {
+  return (
+    (seeds ?? measure ?? against ?? protocols) !== undefined ||
+    parseComparedProtocols(compare ?? '', '--compare').some(({ swept }) => swept !== undefined)
+  )
+}
+
+async function simulateOnce(
+  plan: SimulationPlan,
+  scope: RunScope,
+  options: SimulateOptions,
+  context: CommandContext,
+): Promise<void> {
+  const results = await runPlan(plan, scope, toTranscriptFilter(options), context)
+  const outcome = createJsonOutcome(plan, results)
+  if (options.report !== undefined) {
+    const { renderReport } = await import('./report/page.js')
+    await writeReport(options.report, renderReport(plan, results, outcome), context)
+  }
+  if (options.figure !== undefined) {
+    const { createPlots } = await import('./report/drawings.js')
+    const { writeFigure } = await import('./report/figure.js')
+    await writeFigure(
+      options.figure,
+      createPlots(plan, results),
+      { command: plan.command, conditions: describeRunConditions(plan) },
+      context,
+    )
+  }
+  if (options.json) context.out.write(`${JSON.stringify(outcome)}\n`)
+  else if (options.csv) context.out.write(formatSeriesCsv(results))
+  else {
+    context.out.write(formatTranscript(results[0]?.measured.transcript ?? []))
+    context.out.write(
+      formatSummary(plan, results, outcome, {
+        colours: createColours(context),
+        allMeasures: options.allMeasures === true,
+        scope,
+      }),
+    )
+  }
+  if (outcome.measures['complete'] !== true) throw new CommandFailure('interrupted.')
+  if (!outcome.passed) throw new CommandFailure(`${plan.scenario.name} failed: see the violations.`)
+}
+
+function pickDefined(options: CommandOptions, keys: readonly string[]): Record<string, unknown> {
+  return Object.fromEntries(
+    keys.flatMap((key) => (options[key] === undefined ? [] : [[key, options[key]]])),
+  )
+}
+
+function formatOptionValue(value: unknown): string {
+  return typeof value === 'string' ? value : JSON.stringify(value)
+}
+
+function formatReproCommand(
+  name: string,
+  given: Readonly<Record<string, unknown>>,
+  { seed, seeds, profile, set = [], compare, protocols }: SimulateOptions,
+): string {
+  // Only a quantity such as `2 min` can have a character that the shell would interpret.
+  const quote = (text: string): string => (text.includes(' ') ? shellQuote(text) : text)
+  const optionFlags = Object.entries(given).map(
+    ([key, value]) => `${flagName(key)} ${quote(formatOptionValue(value))}`,
+  )
+  const flags = [
+    ...optionFlags,
+    seeds === undefined ? `--seed ${seed}` : `--seeds ${seeds.text}`,
+    ...(profile === undefined ? [] : [`--profile ${profile}`]),
+    ...set.map((each) => `--set ${quote(each)}`),
+    ...(compare === undefined ? [] : [`--compare ${quote(compare)}`]),
+    ...(protocols === undefined ? [] : [`--protocols ${quote(protocols)}`]),
+  ]
+  return `murmur simulate ${shellQuote(escapeText(name))} ${flags.join(' ')}`
+}

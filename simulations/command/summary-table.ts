@@ -1,0 +1,193 @@
+/**
+ * Formats the outcome of a simulation as text: the answer, the measurements behind it, and the
+ * command that reproduces it.
+ */
+import type { ProtocolVariant } from '../protocols/configurations.js'
+import {
+  formatMeasure,
+  getCoverageMeasure,
+  isUnfinished,
+  getColumnHeader,
+  getMeasureLabel,
+  measureLabels,
+} from '../scenarios/measures/labels.js'
+import type { RunScope } from '../scenarios/measures/scope.js'
+import type { Summary } from '../scenarios/measures/summary.js'
+import { formatPaddedTable } from '../../src/cli/layout/table.js'
+import type { Colours } from '../../src/cli/command-context.js'
+import {
+  describeConclusion,
+  describeTradeOffs,
+  describeWinner,
+  type Results,
+} from './conclusion.js'
+import { describeRunConditions } from './conditions.js'
+import type { SimulateJson } from './outcome.js'
+import type { SimulationPlan } from './plan.js'
+import type { VariantResult } from './run-plan.js'
+import { formatDefinitions, formatIndentedTable, formatParagraph } from './text-layout.js'
+
+/** Later violations are often consequences of the first. `--json` has all of them. */
+const MAX_PRINTED_VIOLATIONS = 5
+
+export interface TextStyle {
+  readonly colours: Colours
+  /** Whether to print every measure, instead of the scenario's main ones. */
+  readonly allMeasures: boolean
+  readonly scope: RunScope
+}
+
+export function formatSummary(
+  plan: SimulationPlan,
+  variants: readonly VariantResult[],
+  outcome: SimulateJson,
+  style: TextStyle,
+): string {
+  const { colours, allMeasures } = style
+  const seconds = ((variants[0]?.measured.until ?? 0) / 1000).toFixed(0)
+  const isComplete = outcome.measures['complete'] === true
+  const summaries = variants.map(({ measured }) => measured.summary)
+  const keys = (
+    allMeasures ? Object.keys(measureLabels) : addCoverage(plan.measures, summaries)
+  ).filter((key) => summaries.some((summary) => summary[key] !== undefined))
+  const lines = [
+    ...(isComplete ? [...formatConclusion(plan, variants, colours), ''] : []),
+    ...formatHeading(plan, `${describeRunConditions(plan)}, ${seconds} simulated seconds`, colours),
+    '',
+    ...(variants.length > 1 && !allMeasures
+      ? formatByProtocol(keys, variants, colours)
+      : formatByMeasure(keys, variants, colours)),
+    ...formatLegend(
+      variants.map(({ variant }) => variant),
+      colours,
+    ),
+    '',
+    ...formatMeasuresHint(style),
+    ...outcome.violations
+      .slice(0, MAX_PRINTED_VIOLATIONS)
+      .map(
+        ({ at, check, host, what }) => `  ${(at / 1000).toFixed(3)} s, ${check}: ${host} ${what}`,
+      ),
+    formatVerdict(outcome, colours),
+    `repeat with: ${plan.command}`,
+  ]
+  return lines.map((line) => `${line.trimEnd()}\n`).join('')
+}
+
+/** Puts its coverage beside the first measure, and beside any time that a run did not reach. */
+function addCoverage(measures: readonly string[], summaries: readonly Summary[]): string[] {
+  const keys = measures.flatMap((key, index) => {
+    const isShown = index === 0 || summaries.some((summary) => isUnfinished(summary, key))
+    return [key, ...(isShown ? [getCoverageMeasure(key) ?? key] : [])]
+  })
+  return [...new Set(keys)]
+}
+
+/** Names the scenario and its question, and states the conditions of the tables that follow. */
+export function formatHeading(
+  plan: SimulationPlan,
+  conditions: string,
+  colours: Colours,
+): string[] {
+  return [
+    ...formatParagraph(`${plan.scenario.name}: ${plan.question}`),
+    ...formatParagraph(conditions, 'with ').map((line) => colours.dim(line)),
+  ]
+}
+
+/** One row per measure, and one column per protocol. */
+function formatByMeasure(
+  keys: readonly string[],
+  variants: readonly VariantResult[],
+  colours: Colours,
+): string[] {
+  const head = ['', ...variants.map(({ variant }) => variant.name)]
+  const rows = keys.map((key) => [
+    getMeasureLabel(key).description,
+    ...variants.map((variant) => formatCell(variant, key)),
+  ])
+  return variants.length > 1
+    ? formatIndentedTable(head, rows, colours)
+    : formatPaddedTable(rows).map((line) => `  ${line}`)
+}
+
+/** One row per protocol, and one column per measure. */
+function formatByProtocol(
+  keys: readonly string[],
+  variants: readonly VariantResult[],
+  colours: Colours,
+): string[] {
+  const rows = variants.map((variant) => [
+    variant.variant.name,
+    ...keys.map((key) => formatCell(variant, key)),
+  ])
+  return formatIndentedTable(['', ...keys.map(getColumnHeader)], rows, colours)
+}
+
+function formatCell({ measured }: VariantResult, key: string): string {
+  return formatMeasure(measured.summary, key)
+}
+
+/** Explains the names of the protocols, if there are several. */
+export function formatLegend(protocols: readonly ProtocolVariant[], colours: Colours): string[] {
+  if (protocols.length < 2) return []
+  const descriptions = new Map(
+    protocols.map(({ name, swept, description }) => [swept?.family ?? name, description]),
+  )
+  return ['', ...formatDefinitions([...descriptions]).map((line) => colours.dim(line))]
+}
+
+/** Says what the output leaves out. */
+export function formatMeasuresHint({ colours, allMeasures, scope }: TextStyle): string[] {
+  if (allMeasures) return []
+  const hint =
+    scope === 'all'
+      ? '--all-measures prints the other measures.'
+      : 'Each run ended once these measures were known. --all-measures runs to the end, checks ' +
+        'that all nodes then agree, and prints the other measures.'
+  return formatParagraph(hint).map((line) => colours.dim(line))
+}
+
+/** Formats the answer to the scenario's question, followed by a paragraph for each detail. */
+export function formatAnswer(
+  sentence: string,
+  details: readonly string[],
+  colours: Colours,
+): string[] {
+  return [
+    ...formatParagraph(sentence).map((line) => colours.bold(line)),
+    ...details.flatMap((text) => formatParagraph(text)),
+  ]
+}
+
+/** Compares murmur with the first other protocol, which is plain SWIM by default. */
+function formatConclusion(
+  { measures }: SimulationPlan,
+  [ours, other]: readonly VariantResult[],
+  colours: Colours,
+): string[] {
+  if (ours === undefined) return []
+  const baseline = other && { name: other.variant.name, summary: other.measured.summary }
+  const results: Results = { ours: ours.measured.summary, baseline }
+  // The trade-offs are those against SWIM's timeouts; other protocols differ for other reasons.
+  const tradeOffs = other?.variant.isSwim === true ? describeTradeOffs(results) : []
+  const sentences = [
+    describeWinner(measures, results) ?? [],
+    describeConclusion(measures, results).split('\n'),
+  ]
+  const [answer = '', ...details] = sentences.flat()
+  return formatAnswer(answer, [...details, ...tradeOffs], colours)
+}
+
+function formatVerdict(
+  { passed, violations, measures, traceHash }: SimulateJson,
+  colours: Colours,
+): string {
+  const hash = `trace ${traceHash}`
+  if (measures['complete'] !== true) {
+    return `${colours.yellow('STOPPED')} early: the results are partial.  ${hash}`
+  }
+  if (passed) return `Invariant checks of murmur: ${colours.green('PASSED')}  ${hash}`
+  const count = `${violations.length} violation${violations.length === 1 ? '' : 's'}`
+  return `Invariant checks of murmur: ${colours.red('FAILED')} with ${count}  ${hash}`
+}

@@ -1,0 +1,36 @@
+/** A sweep and its outcome. */
+import type { ProtocolVariant } from '../../protocols/configurations.js'
+import type { SimulationPlan } from '../plan.js'
+import type { RequestedMeasures } from '../requested-measures.js'
+import type { Combination } from './combinations.js'
+import type { SeedSeries } from './seeds.js'
+import type { RunGroup } from './tally.js'
+
+/** A sweep has one run for each combination of values, protocol variant and seed. */
+export interface Sweep extends RequestedMeasures {
+  readonly combinations: readonly Combination[]
+  readonly seeds: SeedSeries
+  readonly variants: readonly ProtocolVariant[]
+  /** The plan's command repeats the run of the given variant, or else that of the default one. */
+  readonly buildPlan: (
+    combination: Combination,
+    seed: number,
+    variant?: ProtocolVariant,
+  ) => SimulationPlan
+  /** The options and settings that vary. The first is the x axis of a plot. */
+  readonly parameters: readonly string[]
+  /** The command that reproduces the sweep. */
+  readonly command: string
+}
+
+export interface SweepOutcome {
+  readonly groups: readonly RunGroup[]
+  /** The completed runs; fewer than planned if the sweep was interrupted. */
+  readonly runs: number
+  readonly planned: number
+  /**
+   * The first runs in which the default protocol violated an invariant. Other protocols are not
+   * checked.
+   */
+  readonly failures: readonly { readonly what: string; readonly repeat: string }[]
+}

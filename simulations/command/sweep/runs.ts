@@ -1,0 +1,141 @@
+/** The runs of a sweep, by their zero-based numbers: their tasks, their keys and their rows. */
+import { createHash, randomUUID } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { getVersion } from '../../../src/agent/system/release.js'
+import { at } from '../../../src/base/assert.js'
+import { createProtocolSettings } from '../../../src/gossip/settings.js'
+import { ignoresSetting, type ProtocolVariant } from '../../protocols/configurations.js'
+import { measureLabels } from '../../scenarios/measures/labels.js'
+import { INFORMED_CURVE } from '../measure-option.js'
+import type { SimulationPlan } from '../plan.js'
+import { formatRepeatCommand } from '../requested-measures.js'
+import { findWorkerUrl } from '../runner/runner.js'
+import { createRunTask, type RunTask } from '../runner/task.js'
+import { orderColumns } from './column-order.js'
+import type { RunRow } from './data-folder.js'
+import type { EarlierRun } from './earlier-release.js'
+import type { Sweep } from './plan.js'
+import { readProtocolSources } from './protocol-sources.js'
+import type { SavedRun } from './run-store.js'
+
+export class SweepRuns {
+  readonly count: number
+  /** The custom protocols whose runs are never reused, each with the input that cannot be checked. */
+  readonly uncheckedInputs = new Map<string, string>()
+  private readonly sweep: Sweep
+  /** The digest of each custom protocol's code, by its URL; a unique value if that is not enough. */
+  private readonly moduleDigests = new Map<string, string>()
+
+  constructor(sweep: Sweep) {
+    this.sweep = sweep
+    this.count = sweep.combinations.length * sweep.variants.length * sweep.seeds.count
+    for (const { name, implementation } of sweep.variants) {
+      if (implementation === undefined || !('url' in implementation)) continue
+      const sources = readProtocolSources(implementation.url)
+      if (sources.kind === 'incomplete') this.uncheckedInputs.set(name, sources.input)
+      const code = sources.kind === 'complete' ? JSON.stringify(sources.texts) : randomUUID()
+      this.moduleDigests.set(implementation.url, digest(code))
+    }
+  }
+
+  /** All runs have the same columns, so a run without results suffices. */
+  get columns(): string[] {
+    const empty = { scope: 'all', summary: {}, traceHash: '', violation: null, series: [] } as const
+    return Object.keys(this.toRow(0, empty))
+  }
+
+  createTask(run: number): RunTask {
+    const { plan, variant } = this.resolve(run)
+    return createRunTask(plan.scenario, plan.seed, variant, this.sweep.scope)
+  }
+
+  /** A digest of the inputs that decide a run, however the command line spelled them. */
+  computeKey(run: number): string {
+    const { scenario, seed, checked, implementation } = this.createTask(run)
+    const {
+      settings: { profile, ...changed },
+      ...rest
+    } = scenario
+    const protocol =
+      implementation === undefined
+        ? [profile, createProtocolSettings(profile, changed)]
+        : 'url' in implementation
+          ? [this.moduleDigests.get(implementation.url), implementation.settings]
+          : implementation
+    return digest(JSON.stringify([rest, seed, checked, protocol]))
+  }
+
+  toRow(run: number, { scope, summary, traceHash, violation }: SavedRun): RunRow {
+    const { plan, variant } = this.resolve(run)
+    const { scenario, options, profile, seed, settings } = plan
+    const row = {
+      run: run + 1,
+      scenario: scenario.name,
+      protocol: variant.name,
+      seed,
+      ...Object.fromEntries(options.map(([name, text]) => toTypedEntry([toColumn(name), text]))),
+      profile: variant.implementation === undefined ? profile : null,
+      ...Object.fromEntries(
+        Object.entries(settings).map(([key, value]) =>
+          ignoresSetting(variant, key, value) ? [key, null] : toTypedEntry([key, value]),
+        ),
+      ),
+      ...Object.fromEntries(Object.keys(measureLabels).map((key) => [key, summary[key] ?? null])),
+      traceHash,
+      violation,
+      repeat: formatRepeatCommand(plan, scope),
+    }
+    return orderColumns(row, scenario.name, Object.keys(settings))
+  }
+
+  /**
+   * Whether a run that an earlier release stored for the same command can stand for this sweep's.
+   * It cannot if it lacks a named measure, or came from a file that may have been edited since.
+   */
+  accepts({ run, protocol, seed, summary }: EarlierRun): boolean {
+    if (run >= this.count) return false
+    const { plan, variant } = this.resolve(run)
+    const { measures, against } = this.sweep
+    return (
+      plan.scenario.isBuiltIn === true &&
+      variant.file === undefined &&
+      variant.name === protocol &&
+      (seed ?? plan.seed) === plan.seed &&
+      [...measures, against].every(
+        (name) => name === undefined || name === INFORMED_CURVE || name in summary,
+      )
+    )
+  }
+
+  /** The seed varies fastest, then the variant, then the combination. */
+  private resolve(run: number): { plan: SimulationPlan; variant: ProtocolVariant } {
+    const { combinations, variants, seeds, buildPlan } = this.sweep
+    const group = Math.floor(run / seeds.count)
+    const combination = at(combinations, Math.floor(group / variants.length))
+    const variant = at(variants, group % variants.length)
+    return { plan: buildPlan(combination, seeds.at(run % seeds.count), variant), variant }
+  }
+}
+
+/**
+ * Identifies the code that runs simulations. The bundled worker names the chunks that it imports by
+ * their hashes, so its digest also changes with an edit that leaves the version as it is.
+ */
+export function identifyBuild(): string {
+  const worker = findWorkerUrl()
+  return `${getVersion()} ${worker === undefined ? 'source' : digest(readFileSync(worker))}`
+}
+
+function digest(content: string | Uint8Array): string {
+  return createHash('sha256').update(content).digest('hex').slice(0, 32)
+}
+
+/** `stall` has an option `--run`, but the column `run` numbers the runs. */
+function toColumn(option: string): string {
+  return option === 'run' ? 'runMs' : option
+}
+
+/** Converts numeric strings to numbers, so that they are unquoted in JSON. */
+function toTypedEntry([name, text]: readonly [string, string]): [string, string | number] {
+  return [name, text === '' || Number.isNaN(Number(text)) ? text : Number(text)]
+}

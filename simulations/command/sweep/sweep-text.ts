@@ -1,0 +1,282 @@
+/** Formats the outcome of a sweep as text: the distributions of the scenario's key measures. */
+import {
+  formatMeasureValue,
+  getCoverageMeasure,
+  UNFINISHED,
+  getMeasureLabel,
+  measureLabels,
+  type MeasureUnit,
+} from '../../scenarios/measures/labels.js'
+import { mean } from '../../engine/statistics.js'
+import type { Summary } from '../../scenarios/measures/summary.js'
+import { at } from '../../../src/base/assert.js'
+import { formatCount } from '../../../src/base/quantity.js'
+import type { Colours } from '../../../src/cli/command-context.js'
+import { DEFAULT_VARIANT } from '../../protocols/configurations.js'
+import { capitalize, describeTradeOffs } from '../conclusion.js'
+import { describeSweepConditions } from '../conditions.js'
+import { INFORMED_CURVE } from '../measure-option.js'
+import { formatParameter, formatParameterValue, getParameterLabel } from '../parameters.js'
+import type { SimulationPlan } from '../plan.js'
+import {
+  formatAnswer,
+  formatHeading,
+  formatLegend,
+  formatMeasuresHint,
+  type TextStyle,
+} from '../summary-table.js'
+import { countFreeColumns, formatIndentedTable, formatParagraph } from '../text-layout.js'
+import { findGroupTheory } from './group-theory.js'
+import type { Sweep, SweepOutcome } from './plan.js'
+import type { RunGroup, Distribution } from './tally.js'
+
+/** The drawing of a range takes the columns that its table leaves, or is omitted. */
+const MAX_STRIP_COLUMNS = 24
+const MIN_STRIP_COLUMNS = 8
+
+/** Returns the measures that `--measure` and `--against` select, or else the scenario's main ones. */
+export function selectMeasures(
+  plan: SimulationPlan,
+  { measures, against }: Sweep,
+  groups: readonly RunGroup[],
+): string[] {
+  const selected = [...measures, against ?? []].flat().filter((name) => name !== INFORMED_CURVE)
+  const main = selected.length === 0 ? plan.measures : selected
+  const coverage = main.flatMap((name) =>
+    groups.some(({ unfinished }) => name in unfinished) ? (getCoverageMeasure(name) ?? []) : [],
+  )
+  return [...new Set([...main.filter((name) => isMeasured(name, groups)), ...coverage])]
+}
+
+function isMeasured(name: string, groups: readonly RunGroup[]): boolean {
+  return groups.some(({ spreads, unfinished }) => name in spreads || name in unfinished)
+}
+
+/** Says how many of a group's runs never reached a time; undefined if all did. */
+export function describeUnfinished(
+  { unfinished, runs }: RunGroup,
+  name: string,
+): string | undefined {
+  return name in unfinished ? `${UNFINISHED} in ${unfinished[name]} of ${runs} runs` : undefined
+}
+
+/** Returns a sentence about the groups that have no mean of a measure; undefined if all have one. */
+export function describeUnfinishedGroups(
+  name: string,
+  groups: readonly RunGroup[],
+): string | undefined {
+  const [first, ...others] = groups.filter(({ unfinished }) => name in unfinished)
+  if (first === undefined) return undefined
+  const more =
+    others.length === 0
+      ? ''
+      : `, and ${others.length} more ${others.length === 1 ? 'has' : 'have'} unfinished runs`
+  return `${describeGroup(first, true)} ${describeUnfinished(first, name)}${more}.`
+}
+
+/** For example `loss 20 %, fan-out 3, push`. */
+export function describeGroup(
+  { varied, ignored, protocol }: RunGroup,
+  namesProtocol: boolean,
+): string {
+  const values = Object.entries(varied).map(
+    ([key, value]) => `${formatParameter(key, value)}${ignored.includes(key) ? ' (ignored)' : ''}`,
+  )
+  return [...values, ...(namesProtocol || ignored.length > 0 ? [protocol] : [])].join(', ')
+}
+
+export function isEverPositive(name: string, groups: readonly RunGroup[]): boolean {
+  return groups.some(({ spreads }) => (spreads[name]?.worst ?? 0) > 0)
+}
+
+/** Includes the commands that reproduce the sweep and its failed runs. */
+export function formatSweepResult(
+  plan: SimulationPlan,
+  sweep: Sweep,
+  outcome: SweepOutcome,
+  style: TextStyle,
+): string {
+  const { colours, allMeasures } = style
+  const { groups, runs, planned, failures } = outcome
+  const main = selectMeasures(plan, sweep, groups)
+  const names = allMeasures
+    ? Object.keys(measureLabels).filter((name) => isMeasured(name, groups))
+    : main
+  const [answer] = main
+  const lines = [
+    ...(answer === undefined || runs < planned
+      ? []
+      : [
+          ...formatAnswer(describeRange(answer, groups), listTradeOffs(sweep, groups), colours),
+          '',
+        ]),
+    ...formatHeading(
+      plan,
+      `${describeSweepConditions(sweep)}, ${formatCount(runs, 'run')}`,
+      colours,
+    ),
+    ...names.flatMap((name) => ['', ...formatMeasureTable(name, sweep, groups, colours)]),
+    ...formatLegend(sweep.variants, colours),
+    '',
+    ...formatMeasuresHint(style),
+    ...failures.flatMap(({ what, repeat }) => [`${colours.red('FAILED')} ${what}`, `  ${repeat}`]),
+    ...formatVerdict(sweep, outcome, colours),
+    `repeat with: ${sweep.command}`,
+  ]
+  return lines.map((line) => `${line.trimEnd()}\n`).join('')
+}
+
+/** Gives the lowest and the highest mean of a measure, and names the groups that have none. */
+function describeRange(name: string, groups: readonly RunGroup[]): string {
+  const { description, unit } = getMeasureLabel(name)
+  const hasProtocols = new Set(groups.map(({ protocol }) => protocol)).size > 1
+  const means = groups
+    .flatMap((group) => {
+      const distribution = group.spreads[name]
+      const label = describeGroup(group, hasProtocols)
+      return distribution
+        ? [{ value: distribution.mean, text: formatMean(distribution.mean, unit), label }]
+        : []
+    })
+    .sort((one, other) => one.value - other.value)
+  const unfinished = describeUnfinishedGroups(name, groups)
+  if (means.length === 0) return `${capitalize(description)}: ${unfinished}`
+  const low = at(means, 0)
+  const high = at(means, means.length - 1)
+  const range =
+    low.text === high.text
+      ? `${low.text}${unfinished !== undefined && means.length === 1 ? ` (${low.label})` : ''}`
+      : `from ${low.text} (${low.label}) to ${high.text} (${high.label})`
+  return `${capitalize(description)}, on average: ${range}${unfinished === undefined ? '.' : `; ${unfinished}`}`
+}
+
+/** Compares murmur with a variant of SWIM, by their means over all combinations. */
+function listTradeOffs({ variants }: Sweep, groups: readonly RunGroup[]): string[] {
+  const [ours, other] = variants
+  if (ours !== DEFAULT_VARIANT || other?.isSwim !== true) return []
+  const average = (protocol: string): Summary => {
+    const matching = groups.filter((group) => group.protocol === protocol)
+    const entries = Object.keys(measureLabels).map((name) => {
+      const value = mean(matching.flatMap(({ spreads }) => spreads[name]?.mean ?? []))
+      const isPartial = matching.some(({ unfinished }) => name in unfinished)
+      return [name, value === null || isPartial ? null : Math.round(value)] as const
+    })
+    return Object.fromEntries(entries)
+  }
+  const baseline = { name: other.name, summary: average(other.name) }
+  return describeTradeOffs({ ours: average(ours.name), baseline })
+}
+
+/** Only the default protocol's invariants are checked. */
+function formatVerdict(
+  { variants }: Sweep,
+  { runs, planned, failures }: SweepOutcome,
+  colours: Colours,
+): string[] {
+  if (runs < planned) return [colours.yellow(`STOPPED after ${runs} of ${planned} runs`)]
+  if (!variants.includes(DEFAULT_VARIANT)) return []
+  const verdict = failures.length > 0 ? colours.red('FAILED') : colours.green('PASSED')
+  return [`Invariant checks of murmur: ${verdict}`]
+}
+
+function formatMeasureTable(
+  name: string,
+  sweep: Sweep,
+  groups: readonly RunGroup[],
+  colours: Colours,
+): string[] {
+  const { description, unit } = getMeasureLabel(name)
+  if (!isEverPositive(name, groups) && describeUnfinishedGroups(name, groups) === undefined)
+    return [`${description}: 0 in all runs`]
+  const maximum = Math.max(...groups.map(({ spreads }) => spreads[name]?.worst ?? 0))
+  const predictions = groups.map((group) =>
+    name === 'factRounds' ? findGroupTheory(sweep, group)?.rounds : undefined,
+  )
+  const hasTheory = predictions.some((rounds) => rounds !== undefined)
+  const rows = groups.map((group, index) => {
+    const distribution = group.spreads[name]
+    const figures = [distribution?.median, distribution?.p95, distribution?.worst]
+    return [
+      ...getGroupLabel(group),
+      ...formatMeanCells(distribution, unit),
+      ...(hasTheory ? [predictions[index]?.toFixed(2) ?? '-'] : []),
+      ...figures.map((value) => formatMeasureValue(value, unit)),
+    ]
+  })
+  const labelHeaders = getLabelHeaders(groups[0])
+  const head = [
+    ...labelHeaders,
+    ...MEAN_HEADERS,
+    ...(hasTheory ? ['theory'] : []),
+    'median',
+    'p95',
+    'worst',
+  ]
+  const stripColumns = Math.min(MAX_STRIP_COLUMNS, countFreeColumns([head, ...rows]))
+  if (stripColumns >= MIN_STRIP_COLUMNS) {
+    head.push('')
+    for (const [index, { spreads }] of groups.entries())
+      at(rows, index).push(renderRangeStrip(spreads[name], maximum, stripColumns))
+  }
+  const unfinished = groups.flatMap((group) => {
+    const text = describeUnfinished(group, name)
+    return text === undefined ? [] : formatParagraph(`${describeGroup(group, true)} ${text}`, '  ')
+  })
+  return [
+    description,
+    ...formatIndentedTable(head, rows, colours, labelHeaders.length),
+    ...unfinished,
+  ]
+}
+
+export const MEAN_HEADERS = ['mean', '95 % interval']
+
+/** Returns the mean, and the half-width of its confidence interval. */
+export function formatMeanCells(
+  distribution: Distribution | undefined,
+  unit: MeasureUnit,
+): string[] {
+  if (distribution === undefined) return ['-', '-']
+  const margin =
+    distribution.meanHigh === null
+      ? '-'
+      : `± ${formatMean(distribution.meanHigh - distribution.mean, unit)}`
+  return [formatMean(distribution.mean, unit), margin]
+}
+
+function formatMean(value: number, unit: MeasureUnit): string {
+  const isCount = unit !== 'ms' && unit !== 'bytes' && unit !== 'bytes/s'
+  return formatMeasureValue(isCount ? Math.round(value * 100) / 100 : Math.round(value), unit)
+}
+
+/** The values and the protocol that distinguish a group from the others. */
+function getGroupLabel({ varied, ignored, protocol }: RunGroup): string[] {
+  const values = Object.entries(varied).map(
+    ([key, value]) =>
+      `${formatParameterValue(key, value)}${ignored.includes(key) ? ' (ignored)' : ''}`,
+  )
+  return [...values, protocol]
+}
+
+function getLabelHeaders(group: RunGroup | undefined): string[] {
+  return [...Object.keys(group?.varied ?? {}).map(getParameterLabel), 'protocol']
+}
+
+/**
+ * Draws a line from the minimum to the maximum with a dot at the median, on an axis that starts at
+ * 0.
+ */
+function renderRangeStrip(
+  distribution: Distribution | undefined,
+  maximum: number,
+  columns: number,
+): string {
+  if (distribution === undefined || maximum === 0) return ''
+  const toColumn = (value: number): number => Math.round((value / maximum) * (columns - 1))
+  const from = toColumn(distribution.least)
+  const median = toColumn(distribution.median)
+  const to = toColumn(distribution.worst)
+  return Array.from({ length: columns }, (_, i) =>
+    i === median ? '●' : i >= from && i <= to ? '─' : ' ',
+  ).join('')
+}

@@ -1,0 +1,135 @@
+/**
+ * The distribution of each measure over all seeds, for one combination of values and one protocol.
+ * All values are retained, at 8 bytes each, so that the quantiles are exact.
+ */
+import { sortAscending, mean, quantile } from '../../engine/statistics.js'
+import { computeMeanInterval, type MeanInterval } from '../../scenarios/measures/interval.js'
+import { InformedCurve, type InformedSample } from '../../scenarios/measures/informed.js'
+import { isUnfinished } from '../../scenarios/measures/labels.js'
+import type { SeriesLine } from '../series.js'
+import type { Summary } from '../../scenarios/measures/summary.js'
+
+/** The statistics of one measure over the runs of a group. */
+export interface Distribution extends MeanInterval {
+  /** The minimum. */
+  readonly least: number
+  readonly median: number
+  readonly mean: number
+  readonly p95: number
+  /** The maximum. */
+  readonly worst: number
+  /**
+   * The number of runs that have this measure. A run without a crash has no detection time, for
+   * example.
+   */
+  readonly runs: number
+  /** All values in ascending order, or the percentiles if there are more than 100. */
+  readonly percentiles: readonly number[]
+}
+
+/** The runs of one combination of values with one protocol. */
+export interface RunGroup {
+  readonly protocol: string
+  /** This group's values of the options and settings that vary in the sweep. */
+  readonly varied: Readonly<Record<string, string>>
+  readonly runs: number
+  /** The varied settings that do not apply to this protocol. */
+  readonly ignored: readonly string[]
+  /** How many runs never reached each time. The others alone would flatter it, so it has no spread. */
+  readonly unfinished: Readonly<Record<string, number>>
+  /** The distribution of each measure, by its name. The field is part of the JSON output. */
+  readonly spreads: Readonly<Record<string, Distribution>>
+  /** The mean fraction of nodes that have a metadata update, over time; empty without updates. */
+  readonly informed: readonly InformedSample[]
+}
+
+export class GroupTally {
+  readonly protocol: string
+  readonly varied: Readonly<Record<string, string>>
+  private readonly ignored: readonly string[]
+  private readonly unfinished: Record<string, number> = {}
+  private runs = 0
+  /** The values of each measure; bounded by the runs of the sweep. */
+  private readonly samples = new Map<string, number[]>()
+  private readonly informed = new InformedCurve()
+
+  constructor(
+    protocol: string,
+    varied: Readonly<Record<string, string>>,
+    ignored: readonly string[] = [],
+  ) {
+    this.protocol = protocol
+    this.ignored = ignored
+    this.varied = varied
+  }
+
+  add(summary: Summary): void {
+    this.runs++
+    for (const [name, value] of Object.entries(summary)) {
+      if (isUnfinished(summary, name)) this.unfinished[name] = (this.unfinished[name] ?? 0) + 1
+      if (value === null) continue
+      const samples = this.samples.get(name)
+      if (samples === undefined) this.samples.set(name, [value])
+      else samples.push(value)
+    }
+  }
+
+  /** Adds one value of a run's time series. The values of a run must come in their order. */
+  addSeriesLine(run: number, [measure, about, ms, value]: SeriesLine): void {
+    if (measure === 'fact known')
+      this.informed.add(`${run} ${about}`, { ms: Number(ms), fraction: Number(value) })
+  }
+
+  get group(): RunGroup {
+    const { protocol, varied, runs, ignored, unfinished } = this
+    const spreads = [...this.samples]
+      .filter(([name]) => !(name in unfinished))
+      .map(([name, samples]): [string, Distribution] => [name, computeDistribution(samples)])
+    return {
+      protocol,
+      varied,
+      runs,
+      ignored,
+      unfinished: { ...unfinished },
+      spreads: Object.fromEntries(spreads),
+      informed: this.informed.getSamples(
+        this.samples.get('factCoverage')?.filter((percent) => percent === 0).length,
+      ),
+    }
+  }
+}
+
+const PERCENTILE_RANKS = Array.from({ length: 101 }, (_, i) => i / 100)
+
+function computeDistribution(samples: readonly number[]): Distribution {
+  const sorted = sortAscending(samples)
+  const at = (share: number): number => quantile(sorted, share) ?? 0
+  const quantiles = { least: at(0), median: at(0.5), p95: at(0.95), worst: at(1) }
+  const percentiles = sorted.length > 100 ? PERCENTILE_RANKS.map(at) : sorted
+  return {
+    ...quantiles,
+    mean: mean(sorted) ?? 0,
+    runs: sorted.length,
+    percentiles,
+    ...computeMeanInterval(sorted),
+  }
+}
+
+const STATISTICS = [
+  'runs',
+  'least',
+  'median',
+  'mean',
+  'p95',
+  'worst',
+  'deviation',
+  'meanLow',
+  'meanHigh',
+] as const
+
+/** A distribution as columns of data. They are empty if there is none. */
+export function toStatisticsColumns(
+  distribution: Distribution | undefined,
+): Record<string, number | null> {
+  return Object.fromEntries(STATISTICS.map((name) => [name, distribution?.[name] ?? null]))
+}

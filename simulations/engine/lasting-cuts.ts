@@ -1,0 +1,47 @@
+/** The links that pass nothing for a whole run, and the sides into which they split the nodes. */
+import { at } from '../../src/base/assert.js'
+import { groupAlikeNodes, type LocatedNode } from './link-selection.js'
+import { LinkTable } from './link-table.js'
+import { FAULT_FREE_LINK, type Link, type LinkOverride } from './links.js'
+
+export class LastingCuts<Node extends LocatedNode> {
+  private readonly table: LinkTable<Link>
+  /** The nodes of a group have equal links. */
+  private readonly groups: readonly (readonly Node[])[]
+
+  constructor(nodes: readonly Node[], links: readonly LinkOverride[]) {
+    this.table = new LinkTable(FAULT_FREE_LINK, links)
+    this.groups = groupAlikeNodes(nodes, links)
+  }
+
+  /** Whether a link from or to this node is cut. */
+  touches(node: Node): boolean {
+    return this.groups.some((group) => {
+      const peer = group.find((other) => other !== node)
+      return peer !== undefined && this.isCut(node, peer)
+    })
+  }
+
+  /** Returns the sets of nodes that can exchange messages, directly or through each other. */
+  listSides(): Node[][] {
+    const unvisited = new Set(this.groups)
+    const sides: Node[][] = []
+    for (const start of unvisited) {
+      unvisited.delete(start)
+      const reached = [start]
+      for (const group of reached)
+        for (const other of unvisited)
+          if (!this.isCut(at(group, 0), at(other, 0)) && unvisited.delete(other))
+            reached.push(other)
+      const isConnected = reached.length > 1 || !this.isCut(at(start, 0), start[1] ?? at(start, 0))
+      if (isConnected) sides.push(reached.flat())
+      else for (const node of start) sides.push([node])
+    }
+    return sides
+  }
+
+  /** An exchange needs both directions. */
+  private isCut(one: Node, other: Node): boolean {
+    return this.table.get(one, other).loss === 1 || this.table.get(other, one).loss === 1
+  }
+}

@@ -1,0 +1,206 @@
+/** Carries messages between addresses, subject to link properties and network faults. */
+import {
+  NEVER,
+  type Address,
+  type Channel,
+  type StreamCloseReason,
+  type StreamHoldMode,
+  type Millis,
+} from '../../src/base/machine.js'
+import type { Node } from '../../src/node/node.js'
+import { NetworkFaults } from './network-faults.js'
+import { toMicros, type Micros } from './clock.js'
+import { IdleConnections } from './idle-connections.js'
+import type { VirtualHost } from './host.js'
+import { STREAM_TIMEOUT_MS, type Links } from './links.js'
+
+/** Bytes of the Ethernet, IP and UDP headers of a datagram. */
+const DATAGRAM_OVERHEAD_BYTES = 42
+/** Bytes and packets of a TCP connection for a single frame, with its opening and closing. */
+const STREAM_OVERHEAD_BYTES = 400
+const STREAM_PACKETS = 5
+/** Bytes and packets of a frame on an open connection, with its acknowledgement. */
+const SEGMENT_OVERHEAD_BYTES = 132
+const SEGMENT_PACKETS = 2
+
+/** The index of an address that no host has ever had. */
+const UNKNOWN_ADDRESS = -1
+
+/** A message as it was sent, whether or not it arrives. */
+export interface SentMessage<M = Node> {
+  readonly at: Millis
+  readonly from: VirtualHost<M>
+  readonly to: Address
+  readonly bytes: Uint8Array
+  readonly via: Channel
+}
+
+/** Lets the network schedule inputs in the kernel. */
+export interface DeliveryScheduler<M> {
+  /** @param to the index of the destination address, see `owner` */
+  deliver(at: Micros, via: Channel, to: number, from: Address, bytes: Uint8Array): void
+  close(at: Micros, host: VirtualHost<M>, peer: Address, why: StreamCloseReason): void
+}
+
+export class Network<M> {
+  /**
+   * A filter for tests: whether messages pass from one host to another. A stream needs both
+   * directions.
+   */
+  passes: (from: VirtualHost<M>, to: VirtualHost<M>) => boolean = () => true
+  /** Called for every message that is sent. */
+  onSent: ((sent: SentMessage<M>) => void) | undefined
+  readonly links: Links
+  readonly faults = new NetworkFaults()
+  private readonly connections = new IdleConnections<VirtualHost<M>>()
+  private readonly scheduler: DeliveryScheduler<M>
+  /** The index of each address ever used; bounded by the run. */
+  private readonly addressIndexes = new Map<Address, number>()
+  /** The current host of each address, by index; bounded by the run. */
+  private readonly owners: (VirtualHost<M> | undefined)[] = []
+
+  constructor(links: Links, scheduler: DeliveryScheduler<M>) {
+    this.links = links
+    this.scheduler = scheduler
+  }
+
+  attach(host: VirtualHost<M>): void {
+    this.owners[this.registerAddress(host.address)] = host
+  }
+
+  detach(host: VirtualHost<M>): void {
+    this.owners[this.registerAddress(host.address)] = undefined
+  }
+
+  /** Returns the host that currently has this address. */
+  at(address: Address): VirtualHost<M> | undefined {
+    const index = this.addressIndexes.get(address)
+    return index === undefined ? undefined : this.owners[index]
+  }
+
+  /** Like `at`, by the index of the address. */
+  owner(index: number): VirtualHost<M> | undefined {
+    return this.owners[index]
+  }
+
+  /** Returns the index of an address, and assigns one if the address is new. */
+  private registerAddress(address: Address): number {
+    const existing = this.addressIndexes.get(address)
+    if (existing !== undefined) return existing
+    const index = this.owners.length
+    this.addressIndexes.set(address, index)
+    this.owners.push(undefined)
+    return index
+  }
+
+  sendDatagram(from: VirtualHost<M>, to: Address, bytes: Uint8Array, now: Micros): void {
+    const size = bytes.length + DATAGRAM_OVERHEAD_BYTES
+    from.bytesSent += size
+    from.packetsSent++
+    this.onSent?.({ at: now / 1000, from, to, bytes, via: 'datagram' })
+    const destination = this.addressIndexes.get(to) ?? UNKNOWN_ADDRESS
+    const target = this.owners[destination]
+    if (target === undefined || !this.passes(from, target)) return
+    if (this.faults.refuses(from.index, target.index, 'datagrams')) return
+    const loss = this.faults.getLossRate(from.index, target.index, now)
+    const link = this.links.getLink(from, target)
+    if (loss === 1 || link.loss === 1) return
+    const sentAt = this.links.enqueue(link, from, target, size, now)
+    const first = sentAt === NEVER ? NEVER : this.links.drawDatagramArrival(link, loss, sentAt)
+    if (first === NEVER) return
+    const lag = this.faults.getLag(from.index, target.index)
+    this.scheduler.deliver(first + lag, 'datagram', destination, from.address, bytes)
+    const second = this.links.drawDuplicateArrival(link, sentAt)
+    if (second === NEVER) return
+    this.scheduler.deliver(second + lag, 'datagram', destination, from.address, bytes)
+  }
+
+  sendFrame(
+    from: VirtualHost<M>,
+    to: Address,
+    bytes: Uint8Array,
+    now: Micros,
+    hold?: StreamHoldMode,
+  ): void {
+    const target = this.at(to)
+    const isOpen =
+      hold !== undefined && target !== undefined && this.connections.isOpen(from, target)
+    const size = bytes.length + (isOpen ? SEGMENT_OVERHEAD_BYTES : STREAM_OVERHEAD_BYTES)
+    from.bytesSent += size
+    from.packetsSent += isOpen ? SEGMENT_PACKETS : STREAM_PACKETS
+    this.onSent?.({ at: now / 1000, from, to, bytes, via: 'stream' })
+    if (target === undefined || !this.passes(from, target) || !this.passes(target, from)) {
+      return this.failStream(from, to, 'lost', now)
+    }
+    if (!isOpen && this.faults.refuses(from.index, target.index, 'streams'))
+      return this.failStream(from, to, 'refused', now)
+    const arrival = this.computeFrameArrival(from, target, size, now)
+    if (arrival === NEVER) return this.failStream(from, to, 'lost', now)
+    if (target.node === undefined) {
+      return this.failStream(from, to, target.isPoweredOff ? 'lost' : 'refused', now)
+    }
+    if (hold === 'own') this.connections.open(from, target)
+    const destination = this.registerAddress(to)
+    this.scheduler.deliver(arrival, 'stream', destination, from.address, bytes)
+    const duplication = this.faults.findDuplicateFault(target.index)
+    const late = duplication === undefined ? NEVER : this.links.drawFrameDuplicateDelay(duplication)
+    if (late < NEVER)
+      this.scheduler.deliver(arrival + late, 'stream', destination, from.address, bytes)
+  }
+
+  /**
+   * Closes the connections of an exited process, as its operating system would. If the machine is
+   * off, the peers are not notified.
+   */
+  closeConnections(ended: VirtualHost<M>, now: Micros): void {
+    for (const other of this.connections.closeAll(ended))
+      if (!ended.isPoweredOff) this.notifyClosed(other, ended, now)
+  }
+
+  /** Closes the connection between two hosts at both ends, as a proxy could. */
+  breakConnection(one: VirtualHost<M>, other: VirtualHost<M>, now: Micros): void {
+    if (!this.connections.isOpen(one, other)) return
+    this.connections.close(one, other)
+    this.notifyClosed(one, other, now)
+    this.notifyClosed(other, one, now)
+  }
+
+  private notifyClosed(host: VirtualHost<M>, peer: VirtualHost<M>, now: Micros): void {
+    if (!this.passes(peer, host) || !this.passes(host, peer)) return
+    const arrival = this.computeFrameArrival(peer, host, SEGMENT_OVERHEAD_BYTES, now)
+    if (arrival < NEVER) this.scheduler.close(arrival, host, peer.address, 'ended')
+  }
+
+  private computeFrameArrival(
+    from: VirtualHost<M>,
+    target: VirtualHost<M>,
+    size: number,
+    now: Micros,
+  ): Micros {
+    const { faults, links } = this
+    const forwardLoss = faults.getLossRate(from.index, target.index, now)
+    const reverseLoss = faults.getLossRate(target.index, from.index, now)
+    const loss = 1 - (1 - forwardLoss) * (1 - reverseLoss)
+    const link = links.getLink(from, target)
+    // A stream needs both directions, whether a fault or the link's own loss cuts one.
+    if (loss === 1 || link.loss === 1 || links.getLink(target, from).loss === 1) return NEVER
+    const sentAt = links.enqueue(link, from, target, size, now)
+    if (sentAt === NEVER) return NEVER
+    const lag = faults.getLag(from.index, target.index)
+    return links.drawFrameArrival(link, from, target, { loss, lag }, sentAt)
+  }
+
+  private failStream(
+    host: VirtualHost<M>,
+    peer: Address,
+    why: StreamCloseReason,
+    now: Micros,
+  ): void {
+    const { links } = this
+    const other = this.at(peer)
+    if (other !== undefined) this.connections.close(host, other)
+    const drawRefusalDelay = (): Micros => links.drawDelay(links.getLink(host, other ?? host))
+    const wait = why === 'lost' ? toMicros(STREAM_TIMEOUT_MS) : drawRefusalDelay()
+    this.scheduler.close(now + wait, host, peer, why)
+  }
+}

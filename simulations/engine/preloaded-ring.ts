@@ -1,0 +1,78 @@
+/**
+ * Creates a large cluster with a preloaded ring: the members know each other and have the first
+ * record on disk. Discovery and bootstrap would take far longer than the change under test.
+ */
+import { assertDefined } from '../../src/base/assert.js'
+import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
+import type { JoiningNode } from '../../src/cluster/change-request.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import {
+  decodeRecord,
+  encodeRecord,
+  type EncodedRecord,
+} from '../../src/cluster/record/record-codec.js'
+import type { ConfigEntry } from '../../src/cluster/record/record.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import { World, type WorldOptions } from './world.js'
+
+export interface PreloadedRingOptions {
+  readonly nodes: number
+  readonly seed?: number
+  readonly tokens?: number
+  /** The ring's feature level. Defaults to the highest. */
+  readonly features?: number
+  /** Settings that differ from their defaults, sorted by name. */
+  readonly config?: readonly ConfigEntry[]
+  /** Whether the nodes wait for a data plane to stream their ranges; see `timed-streams.ts`. */
+  readonly keepsData?: boolean
+  /** Returns the datacenter of a node. By default, all are in `dc1`. */
+  readonly getDatacenter?: (index: number) => string
+  readonly make?: WorldOptions['make']
+}
+
+const DEFAULT_TOKENS = 16
+const RACK_COUNT = 3
+
+export function rackForIndex(index: number): string {
+  return `rack${index % RACK_COUNT}`
+}
+
+/**
+ * The nodes `n0`, `n1`, ... are spread over three racks, with one keyspace of replication factor 3.
+ */
+export function createWorldWithRing({
+  nodes,
+  seed = 1,
+  tokens = DEFAULT_TOKENS,
+  features = MAX_FEATURE_LEVEL,
+  config = [],
+  keepsData = false,
+  getDatacenter = () => 'dc1',
+  make,
+}: PreloadedRingOptions): World {
+  const world = new World({ seed, tokens, keepsData, ...(make && { make }) })
+  for (let i = 0; i < nodes; i++)
+    world.add(`n${i}`, { dc: getDatacenter(i), rack: rackForIndex(i) })
+  const initialMembers = world.hosts.map(({ name, hostId, address, dc, rack }): JoiningNode => {
+    return { hostId, name, address, dc, rack, tokens, features }
+  })
+  // Each node recognizes the buffer of a decoded record, and need not hash it again.
+  const { bytes } = assertDefined(
+    decodeRecord(createInitialRecord(initialMembers, config).bytes),
+    'a valid record',
+  )
+  for (const host of world.hosts) host.disk.set(ringKeys.record, bytes)
+  world.settle(world.hosts)
+  return world
+}
+
+/** Returns a first ring record with the given settings and a keyspace of replication factor 3. */
+export function createInitialRecord(
+  initialMembers: readonly JoiningNode[],
+  config: readonly ConfigEntry[] = [],
+): EncodedRecord {
+  const { record } = createFirstRecord(initialMembers, 0)
+  const keyspaces = [{ name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }), born: 1 }]
+  return assertDefined(encodeRecord({ ...record, keyspaces, config }), 'a record that fits')
+}

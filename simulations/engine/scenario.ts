@@ -1,0 +1,85 @@
+/**
+ * A scenario as plain data: the nodes, their links and settings, and the timed faults. It can be
+ * drawn from a seed, read from a file or built in code.
+ */
+import type { Millis } from '../../src/base/machine.js'
+import type { BaselineSwitches } from '../../src/gossip/baseline.js'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
+import type { Profile } from '../../src/gossip/settings.js'
+import type { Fault, FaultStep } from './fault.js'
+import { listLinks } from './link-table.js'
+import { FAULT_FREE_LINK, type LinkOverride } from './links.js'
+
+export interface PlannedNode {
+  readonly name: string
+  readonly dc: string
+  readonly rack: string
+  /** null if only a step starts the node. */
+  readonly startAt: Millis | null
+  /**
+   * Whether the node exists only so that its join is measured. It does not count towards the size
+   * of the cluster, and a protocol without joins runs without it.
+   */
+  readonly isExtra?: boolean
+  /** Whether the node has no tokens. Only ring-change scenarios have such nodes. */
+  readonly tieBreaker?: boolean
+  /** Whether the host runs the membership library instead of an agent. */
+  readonly gossipOnly?: boolean
+  /** The names of its seeds. Nodes with the same list form a cluster. By default, the first nodes. */
+  readonly seeds?: readonly string[]
+}
+
+export interface Scenario {
+  readonly name: string
+  /** Whether it is a named scenario, whose durations adapt to the settings. */
+  readonly isBuiltIn?: boolean
+  readonly nodes: readonly PlannedNode[]
+  /**
+   * Whether the nodes that start at time 0 begin as a formed cluster. In a large cluster, discovery
+   * would take too long.
+   */
+  readonly settled?: boolean
+  /**
+   * If set, each node's seeds are one DNS name, which lists a process until this long after its end.
+   */
+  readonly dnsLag?: Millis
+  /** If set, all nodes share this many CPU cores, and their work costs what it costs an agent. */
+  readonly cores?: number
+  /** Later overrides take precedence. */
+  readonly links: readonly LinkOverride[]
+  readonly settings: { readonly profile: Profile } & Partial<ProtocolSettings>
+  /** Set if the nodes run a SWIM baseline. */
+  readonly baseline?: BaselineSwitches
+  /** In any order. */
+  readonly steps: readonly FaultStep[]
+  /** The duration of the fault phase. A fault that lasts longer extends it. */
+  readonly faultPhase: Millis
+  /** The duration of the recovery phase, by whose end all live nodes must agree. */
+  readonly recoveryPhase: Millis
+}
+
+export function getClusterSize({ nodes }: Pick<Scenario, 'nodes'>): number {
+  return nodes.filter(({ isExtra }) => isExtra !== true).length
+}
+
+export function getFaultPhaseEnd({ steps, faultPhase }: Scenario): Millis {
+  return steps.reduce(
+    (end, { at, fault }) => Math.max(end, at + getFaultDuration(fault)),
+    faultPhase,
+  )
+}
+
+/** Only CPU contention may be permanent: the nodes must converge despite it. */
+export function isPermanentFault(fault: Fault): boolean {
+  return fault.kind === 'cpu contention' && fault.span === undefined
+}
+
+/** Returns 0 for instantaneous and permanent faults. */
+export function getFaultDuration(fault: Fault): Millis {
+  return 'span' in fault ? (fault.span ?? 0) : 0
+}
+
+/** The highest loss of any link while no fault is active, 0..1. */
+export function findLastingLoss({ nodes, links }: Pick<Scenario, 'nodes' | 'links'>): number {
+  return listLinks(nodes, FAULT_FREE_LINK, links).reduce((max, { loss }) => Math.max(max, loss), 0)
+}

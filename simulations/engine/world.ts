@@ -1,0 +1,208 @@
+/** A simulated cluster, whose hosts run the same `Node` class as agents do. */
+import { assertDefined } from '../../src/base/assert.js'
+import type { Address, Effect, Millis } from '../../src/base/machine.js'
+import type { Random } from '../../src/base/random.js'
+import {
+  NOTHING_RESTORED,
+  restoreRing,
+  ringKeys,
+} from '../../src/cluster/changes/wire/durable-ring.js'
+import { Node } from '../../src/node/node.js'
+import type { NodeCommand, NodeEvent } from '../../src/node/node.js'
+import type { NodeOptions } from '../../src/node/node-components.js'
+import type { BaselineSwitches } from '../../src/gossip/baseline.js'
+import { restoreGossipState } from '../../src/gossip/table/persisted-state.js'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
+import {
+  createGossipSettings,
+  type GossipSettings,
+  type Profile,
+} from '../../src/gossip/settings.js'
+import type { PresetMember } from '../../src/gossip/membership/preset-members.js'
+import { SimulatedDns } from './dns.js'
+import type { VirtualHost } from './host.js'
+import { Kernel } from './kernel.js'
+import { LibraryNode } from './library-node.js'
+import type { Link, LinkOverride } from './links.js'
+
+export interface WorldOptions {
+  readonly seed: number
+  readonly link?: Partial<Link>
+  readonly links?: readonly LinkOverride[]
+  readonly profile?: Profile
+  readonly settings?: Partial<ProtocolSettings>
+  readonly baseline?: BaselineSwitches | undefined
+  readonly cluster?: string
+  /** See `Scenario.dnsLag`. */
+  readonly dnsLag?: Millis | undefined
+  /** The number of tokens per node. */
+  readonly tokens?: number
+  /** The number of nodes that bootstrap the ring together; 0 for gossip without a ring. */
+  readonly expect?: number
+  /** Whether the nodes have a data plane, so that movements wait for streaming. */
+  readonly keepsData?: boolean
+  /** Creates a host's node, if it is not a plain `Node`. */
+  readonly make?: (options: NodeOptions, now: Millis, host: VirtualHost) => Node
+}
+
+/** In epoch milliseconds. */
+const START_WALL_TIME_MS = 1_700_000_000_000
+
+/** A node persists its generation within this time of starting, and sends nothing before that. */
+const GENERATION_PERSIST_MS: Millis = 5
+
+/** Roughly the events of a node in that time. It affects only how evenly progress moves. */
+const EVENTS_PER_START = 2
+
+const SEED_COUNT = 3
+
+export class World extends Kernel<Node, NodeCommand, NodeEvent> {
+  private readonly dns: SimulatedDns | undefined
+
+  constructor(options: WorldOptions) {
+    const settings = createGossipSettings(options.profile ?? 'lan', options.settings)
+    const common = {
+      settings,
+      baseline: options.baseline,
+      cluster: options.cluster ?? 'world',
+      tokens: options.tokens ?? 16,
+      expect: options.expect ?? 0,
+      keepsData: options.keepsData ?? false,
+      make: options.make ?? ((node, now) => new Node(node, now)),
+    }
+    super({
+      ...options,
+      createMachine: (host, now, random) => createNode(common, host, now, random),
+      isExitEvent,
+      countPlannedBytes,
+    })
+    this.dns = options.dnsLag === undefined ? undefined : new SimulatedDns(options.dnsLag)
+  }
+
+  /** Starts a host's node from the state on its disk. A gossip-only member always starts as new. */
+  start(host: VirtualHost, seeds: readonly Address[] = []): Node {
+    if (host.isGossipOnly) this.loseDisk(host)
+    this.dns?.register(host)
+    return this.startProcess(host, [this.resolveSeeds(host, seeds), { kind: 'start' }])
+  }
+
+  /** Returns the command that gives a node its seeds: those in DNS if there is one, or else these. */
+  resolveSeeds(host: VirtualHost, addresses: readonly Address[]): NodeCommand {
+    const pooled = this.dns?.lookUp(host, this.now)
+    return pooled ? { kind: 'seeds', addresses: pooled, pooled } : { kind: 'seeds', addresses }
+  }
+
+  /** Adds and starts a cluster of `count` hosts, with the first one as seed. */
+  boot(count: number): VirtualHost[] {
+    const hosts = Array.from({ length: count }, (_, index) => this.add(`n${index + 1}`))
+    const seed = assertDefined(hosts[0], 'a first host')
+    for (const host of hosts) this.start(host, host === seed ? [] : [seed.address])
+    return hosts
+  }
+
+  /**
+   * Starts hosts as an already formed cluster, see `Scenario.settled`.
+   * @param onProgress called with the completed fraction. Each host is started, persists its
+   *   generation, and is preloaded.
+   */
+  settle(hosts: readonly VirtualHost[], onProgress?: (fraction: number) => void): void {
+    let done = 0
+    const advance = (): void => onProgress?.(++done / (3 * hosts.length))
+    for (const host of hosts) {
+      this.start(host)
+      advance()
+    }
+    const persistedAt = this.now + GENERATION_PERSIST_MS
+    while (!this.run(persistedAt - this.now, EVENTS_PER_START))
+      if (done < 2 * hosts.length) advance()
+    done = 2 * hosts.length
+    const members = hosts.map((host): PresetMember => {
+      const table = assertDefined(host.node, `running node of ${host.name}`).table
+      return {
+        identity: table.identity(0),
+        facts: table.metadata(0),
+        version: table.metadataVersion(0),
+      }
+    })
+    const first = hosts[0]?.node
+    for (const host of hosts) {
+      const source = host.node === first || first === undefined ? members : first
+      this.drive(host, (node, now) => node.preloadMembers(source, now))
+      advance()
+    }
+  }
+
+  /** Offsets a host's wall clock by `offset`, also across restarts; 0 corrects it. */
+  setClock(host: VirtualHost, offset: Millis): void {
+    host.wallClockOffset = offset
+    this.drive(host, (node, now) =>
+      node.command({ kind: 'clock', wall: START_WALL_TIME_MS + now + offset }, now),
+    )
+  }
+
+  /** Returns the current addresses of a host's seeds, which by default are the first other hosts. */
+  seedsOf(host: VirtualHost): Address[] {
+    const others = this.hosts
+      .filter((other) => other !== host && (host.seedNames?.includes(other.name) ?? true))
+      .slice(0, SEED_COUNT)
+    return others.map(({ address }) => address)
+  }
+}
+
+interface SharedNodeOptions {
+  readonly settings: GossipSettings
+  readonly baseline: BaselineSwitches | undefined
+  readonly cluster: string
+  readonly tokens: number
+  readonly expect: number
+  readonly keepsData: boolean
+  readonly make: NonNullable<WorldOptions['make']>
+}
+
+function createNode(
+  common: SharedNodeOptions,
+  host: VirtualHost,
+  now: Millis,
+  random: Random,
+): Node {
+  const cluster = host.cluster ?? common.cluster
+  const gossipState = restoreGossipState(host.disk, cluster)
+  const ring = restoreRing(host.disk)
+  const make: SharedNodeOptions['make'] = host.isGossipOnly
+    ? (options) => new LibraryNode(options, now)
+    : common.make
+  return make(
+    {
+      settings: common.settings,
+      ...(common.baseline && { baseline: common.baseline }),
+      cluster,
+      hostId: host.hostId,
+      name: host.name,
+      address: host.advertised ?? host.address,
+      dc: host.dc,
+      rack: host.rack,
+      tokens: host.isTieBreaker ? 0 : common.tokens,
+      expect: common.expect,
+      keepsData: common.keepsData,
+      replaces: host.replaces,
+      restoredRing: ring.kind === 'restored' ? ring.ring : NOTHING_RESTORED,
+      restored: gossipState.kind === 'restored' ? gossipState.restored : null,
+      wall: START_WALL_TIME_MS + now + host.wallClockOffset,
+      random,
+    },
+    now,
+    host,
+  )
+}
+
+function isExitEvent(event: NodeEvent): boolean {
+  return ['self.left', 'self.banned', 'identity.conflict'].includes(event.kind)
+}
+
+/** A node that votes for a first ring record without being asked has computed that record. */
+export function countPlannedBytes(effects: readonly Effect<NodeEvent>[]): number {
+  for (const effect of effects)
+    if (effect.kind === 'persist' && effect.key === ringKeys.bootstrapVote)
+      return effect.bytes?.length ?? 0
+  return 0
+}

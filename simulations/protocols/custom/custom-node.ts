@@ -1,0 +1,146 @@
+/**
+ * A simulated node that runs a custom protocol. It calls the protocol, validates the results, and
+ * tracks which members the node considers up.
+ */
+import type { Address, Channel, StreamCloseReason, Millis } from '../../../src/base/machine.js'
+import type { Machine } from '../../../src/base/machine.js'
+import type {
+  SimulatedEffect,
+  SimulatedMachine,
+  SimulatedMemberEvent,
+} from '../../../src/base/simulated-protocol.js'
+import type { ReportedMembers } from './reported-members.js'
+
+export type ScenarioCommand =
+  | { readonly kind: 'leave' }
+  | { readonly kind: 'publish'; readonly key: string; readonly value: Uint8Array }
+
+type Effects = readonly SimulatedEffect[]
+
+const EVENT_KINDS: ReadonlySet<unknown> = new Set(['up', 'down', 'suspect', 'refuted', 'fact'])
+
+/** A bug in a custom protocol, with a message for its author. */
+export class ProtocolError extends Error {
+  override readonly name = 'ProtocolError'
+}
+
+export class CustomProtocolNode implements Machine<ScenarioCommand, SimulatedMemberEvent> {
+  private readonly name: string
+  private readonly machine: SimulatedMachine
+  /** The members that this node considers up, including itself. */
+  readonly table: ReportedMembers
+
+  /** @param table the members that are known to be up from the start */
+  constructor(name: string, table: ReportedMembers, start: () => SimulatedMachine) {
+    this.name = name
+    this.table = table
+    table.setUp(name, true)
+    const machine: unknown = this.callGuarded('start', start)
+    if (!isMachine(machine))
+      throw new ProtocolError('start() must return an object with receive() and wake()')
+    this.machine = machine
+  }
+
+  get wakeAt(): Millis {
+    const at = this.machine.wakeAt
+    if (typeof at === 'number' && !Number.isNaN(at)) return at
+    throw new ProtocolError(`wakeAt of ${this.name} must be a time, not ${String(at)}`)
+  }
+
+  /** Only murmur's protocol exposes phi. */
+  phi(): null {
+    return null
+  }
+
+  receive(from: Address, bytes: Uint8Array, via: Channel, now: Millis): Effects {
+    return this.invoke('receive', () => this.machine.receive(from, bytes, now, via))
+  }
+
+  wake(now: Millis): Effects {
+    return this.invoke('wake', () => this.machine.wake(now))
+  }
+
+  command(command: ScenarioCommand, now: Millis): Effects {
+    const { machine } = this
+    if (command.kind === 'leave') return this.invoke('leave', () => machine.leave?.(now) ?? [])
+    if (machine.publish === undefined)
+      throw new ProtocolError(
+        `the scenario makes ${this.name} publish metadata, but the protocol has no publish()`,
+      )
+    return this.invoke('publish', () => machine.publish?.(command.key, command.value, now) ?? [])
+  }
+
+  closed(peer: Address, why: StreamCloseReason, now: Millis): Effects {
+    return this.invoke('closed', () => this.machine.closed?.(peer, why, now) ?? [])
+  }
+
+  /** Never called: these machines store nothing. */
+  stored(): Effects {
+    return []
+  }
+
+  private invoke(method: string, call: () => Effects): Effects {
+    const effects: unknown = this.callGuarded(method, call)
+    if (!Array.isArray(effects))
+      throw this.createResultError(method, 'a value that is not a list of effects')
+    return effects.map((effect: unknown) => {
+      if (!isEffect(effect))
+        throw this.createResultError(
+          method,
+          `${formatTruncated(effect)}, which is not a valid effect`,
+        )
+      if (effect.kind !== 'event') return effect
+      const { kind, member } = effect.event
+      if (kind === 'up' || kind === 'down') this.table.setUp(member, kind === 'up')
+      return effect
+    })
+  }
+
+  private callGuarded<T>(method: string, call: () => T): T {
+    try {
+      return call()
+    } catch (thrown) {
+      throw new ProtocolError(`${method}() of ${this.name} failed: ${formatErrorLocation(thrown)}`)
+    }
+  }
+
+  private createResultError(method: string, description: string): ProtocolError {
+    return new ProtocolError(`${method}() of ${this.name} returned ${description}`)
+  }
+}
+
+function isMachine(value: unknown): value is SimulatedMachine {
+  if (typeof value !== 'object' || value === null) return false
+  return ['receive', 'wake'].every((method) => typeof Reflect.get(value, method) === 'function')
+}
+
+function isEffect(value: unknown): value is SimulatedEffect {
+  if (typeof value !== 'object' || value === null || !('kind' in value)) return false
+  if (value.kind === 'event') {
+    const event: unknown = 'event' in value ? value.event : undefined
+    if (typeof event !== 'object' || event === null) return false
+    return (
+      EVENT_KINDS.has(Reflect.get(event, 'kind')) &&
+      typeof Reflect.get(event, 'member') === 'string'
+    )
+  }
+  if (value.kind !== 'send' && value.kind !== 'stream') return false
+  return (
+    'to' in value &&
+    typeof value.to === 'string' &&
+    'bytes' in value &&
+    value.bytes instanceof Uint8Array
+  )
+}
+
+/** Returns an error's message and its top stack frame, which is in the protocol's module. */
+function formatErrorLocation(thrown: unknown): string {
+  const text = thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown)
+  const [message = '', frame = ''] = text.split(/\n(?= {4}at )/)
+  return `${message} ${frame.trim()}`.trim()
+}
+
+function formatTruncated(value: unknown): string {
+  const text: unknown = JSON.stringify(value)
+  return typeof text === 'string' ? text.slice(0, 80) : 'nothing'
+}

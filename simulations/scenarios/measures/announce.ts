@@ -1,0 +1,41 @@
+/** Determines which updates the nodes should receive as a result of a fault. */
+import type { Millis } from '../../../src/base/machine.js'
+import type { Fault } from '../../engine/fault.js'
+import type { RunRecorder } from './recorder.js'
+import type { UpdateKind } from './propagation.js'
+
+interface ExpectedUpdates {
+  readonly kind: UpdateKind
+  /** There is one update about each of these nodes. A partition is one update, about none. */
+  readonly nodes: readonly string[]
+}
+
+export function getExpectedUpdates(fault: Fault): ExpectedUpdates | undefined {
+  switch (fault.kind) {
+    case 'crash':
+    case 'outage':
+    case 'drain':
+      return { kind: 'fall', nodes: fault.nodes }
+    case 'leave':
+      return { kind: 'departure', nodes: fault.nodes }
+    case 'start':
+    case 'restart':
+    case 'rejoin':
+      return { kind: 'arrival', nodes: fault.nodes }
+    case 'publish':
+      return { kind: 'fact', nodes: [fault.node] }
+    case 'partition':
+      return { kind: 'partition', nodes: [] }
+    default:
+      return undefined
+  }
+}
+
+export function registerExpectedUpdates(recorder: RunRecorder, fault: Fault, now: Millis): void {
+  if (fault.kind === 'partition') return recorder.trackPartition(fault, now)
+  const updates = getExpectedUpdates(fault)
+  if (updates === undefined) return
+  const { kind, nodes } = updates
+  if (kind === 'fall' || kind === 'departure') recorder.markStopping(nodes)
+  for (const name of nodes) recorder.trackUpdate(kind, name, now)
+}

@@ -1,0 +1,61 @@
+/**
+ * Adapts the length of a run to the protocol's settings. Scenarios are written for murmur's
+ * defaults, and a slower protocol must not look as if it never finished.
+ */
+import type { Millis } from '../../../src/base/machine.js'
+import { log10 } from '../../../src/base/math.js'
+import { suspicionTimeout } from '../../../src/gossip/detector/silence-estimate.js'
+import { computeSyncInterval } from '../../../src/gossip/dissemination/periodic-sync.js'
+import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
+import { createProtocolSettings } from '../../../src/gossip/settings.js'
+import type { Scenario } from '../../engine/scenario.js'
+
+/** A baseline may need several table exchanges, for example to heal a partition. */
+const SYNC_INTERVALS = 6
+
+/** Generous limits on the slow parts of recovery: detection, probing, gossip, repair, reconnecting. */
+function listRecoveryTimes(settings: ProtocolSettings, nodes: number): Millis[] {
+  const { maxHealthScore, suspicionHealthFactor, probePeriod, maxProbeTimeout } = settings
+  const probe = probePeriod + maxProbeTimeout + settings.indirectProbeTimeout
+  return [
+    suspicionTimeout(settings, nodes, 1) * (1 + suspicionHealthFactor * maxHealthScore),
+    settings.isolationTimeout + settings.slowMemberTimeout + 3 * settings.verifyTimeout,
+    3 * probe * (1 + maxHealthScore),
+    (20 * settings.gossipPeriod * Math.ceil(log10(nodes + 1))) / settings.gossipFanout,
+    4 * settings.syncDelay,
+    (4000 * nodes) / settings.reconnectRate,
+  ]
+}
+
+/**
+ * How long a run may continue after its planned end, while nodes still lack an update.
+ * @param isChecked whether the end is a deadline. It then moves only in a built-in scenario, and only
+ *   by what the settings need beyond their profile.
+ */
+export function computeOvertime(scenario: Scenario, isChecked: boolean): Millis {
+  if (isChecked && scenario.isBuiltIn !== true) return 0
+  const { profile, ...changed } = scenario.settings
+  const nodes = scenario.nodes.length
+  const planned = isChecked ? listRecoveryTimes(createProtocolSettings(profile), nodes) : []
+  const needed = listRecoveryTimes(createProtocolSettings(profile, changed), nodes)
+  const sync = scenario.baseline?.periodicSync ? SYNC_INTERVALS * computeSyncInterval(nodes) : 0
+  return needed.reduce((sum, time, i) => sum + Math.max(0, time - (planned[i] ?? 0)), sync)
+}
+
+/**
+ * Makes the loss under which a built-in scenario's update spreads last as many longer rounds, and
+ * postpones a later join likewise.
+ */
+export function fitToRounds(scenario: Scenario, roundMs: Millis): Scenario {
+  const factor = roundMs / createProtocolSettings('lan').gossipPeriod
+  const publishAt = scenario.steps.find(({ fault }) => fault.kind === 'publish')?.at
+  if (scenario.isBuiltIn !== true || factor <= 1 || publishAt === undefined) return scenario
+  const stretch = (span: Millis): Millis => Math.ceil(span * factor)
+  const steps = scenario.steps.map(({ at, fault }) => {
+    if (fault.kind === 'link' && at === publishAt)
+      return { at, fault: { ...fault, span: stretch(fault.span) } }
+    const isLaterJoin = fault.kind === 'start' && at > publishAt
+    return { at: isLaterJoin ? publishAt + stretch(at - publishAt) : at, fault }
+  })
+  return { ...scenario, steps }
+}

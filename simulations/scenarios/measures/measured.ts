@@ -1,0 +1,128 @@
+/**
+ * Runs and measures a scenario incrementally, so that the caller can show progress and stop early.
+ */
+import type { Millis } from '../../../src/base/machine.js'
+import { isPresent } from '../../../src/gossip/precedence.js'
+import { NO_MEMBER } from '../../../src/gossip/table/members.js'
+import { createProtocolSettings } from '../../../src/gossip/settings.js'
+import { GossipRun, type RunOptions, type RunOutcome } from '../run.js'
+import type { Scenario } from '../../engine/scenario.js'
+import { registerExpectedUpdates } from './announce.js'
+import { computeOvertime, fitToRounds } from './duration.js'
+import { RunRecorder, type RunRecording } from './recorder.js'
+import { createEarlyEnd, limitToScope, type RunScope } from './scope.js'
+import { summarizeRun, type Summary } from './summary.js'
+import { pickPhiSubject, Reachability } from './reachability.js'
+
+export interface RunMeasurements {
+  readonly traceHash: string
+  /** The result of the checks; undefined for a protocol with a separate implementation. */
+  readonly outcome?: RunOutcome
+  readonly recorded: RunRecording
+  readonly summary: Summary
+  /** The virtual time that the run has reached. */
+  readonly until: Millis
+  readonly complete: boolean
+}
+
+export interface MeasuredOptions extends Pick<RunOptions, 'onSetup' | 'transcript'> {
+  /** Whether to check the protocol's invariants. Other variants may violate them. */
+  readonly checked: boolean
+  /** The whole run by default. One that ends early skips the checks that belong to the end. */
+  readonly scope?: RunScope | undefined
+}
+
+/** A measured run of any protocol. */
+export interface MeasurableRun {
+  readonly now: Millis
+  readonly end: Millis
+  /** The number of inputs that the nodes have handled so far. */
+  readonly steps: number
+  /**
+   * Advances by at most `span` of virtual time and `maxEvents` events.
+   * @returns whether the run continues
+   */
+  step(span: Millis, maxEvents?: number): boolean
+  readonly measured: RunMeasurements
+}
+
+export class MeasuredRun implements MeasurableRun {
+  private readonly scenario: Scenario
+  private readonly gossipPeriod: Millis
+  private readonly run: GossipRun
+  private readonly recorder: RunRecorder
+  private readonly scope: RunScope
+  private readonly canEndEarly: (now: Millis) => boolean
+
+  constructor(planned: Scenario, seed: number, options: MeasuredOptions) {
+    const { profile, ...settings } = planned.settings
+    this.gossipPeriod = createProtocolSettings(profile, settings).gossipPeriod
+    const scenario = fitToRounds(planned, this.gossipPeriod)
+    this.scenario = scenario
+    this.recorder = new RunRecorder({
+      reachability: new Reachability(scenario),
+      considersUp: (observer, member) => this.considersUp(observer, member),
+      phiSubject: pickPhiSubject(scenario),
+    })
+    this.scope = options.scope ?? 'all'
+    this.canEndEarly = createEarlyEnd(scenario, this.scope, this.recorder)
+    const overtime = {
+      limit: computeOvertime(scenario, options.checked),
+      isNeeded: () => !this.recorder.hasConverged,
+    }
+    this.run = new GossipRun(scenario, seed, {
+      ...options,
+      overtime,
+      extraChecks: [() => this.recorder],
+    })
+    this.recorder.observe(this.run.world)
+    this.run.world.onStop = (host) => this.recorder.recordTable(host)
+    this.scheduleRecorder()
+  }
+
+  get now(): Millis {
+    return this.run.world.now
+  }
+
+  get end(): Millis {
+    return this.run.end
+  }
+
+  get steps(): number {
+    return this.run.world.steps
+  }
+
+  step(span: Millis, maxEvents = Infinity): boolean {
+    return this.run.step(span, maxEvents) && !this.canEndEarly(this.now)
+  }
+
+  get measured(): RunMeasurements & { readonly outcome: RunOutcome } {
+    const { recorded } = this.recorder
+    const outcome = this.run.outcome()
+    return {
+      traceHash: outcome.traceHash,
+      outcome,
+      recorded,
+      summary: limitToScope(summarizeRun(recorded, this.scenario, this.gossipPeriod), this.scope),
+      until: this.now,
+      complete: this.now >= this.end || this.canEndEarly(this.now),
+    }
+  }
+
+  /**
+   * The run has already scheduled its faults, so at equal times they precede these recorder calls.
+   */
+  private scheduleRecorder(): void {
+    const { run, recorder } = this
+    for (const { at, fault } of this.scenario.steps)
+      run.scheduleAt(at, () => registerExpectedUpdates(recorder, fault, this.now))
+    recorder.startSampling((at, callback) => run.scheduleAt(at, callback))
+  }
+
+  private considersUp(observer: string, member: string): boolean {
+    const { world } = this.run
+    const table = world.host(observer).node?.table
+    const index = table?.indexOfHost(world.host(member).hostId) ?? NO_MEMBER
+    return table !== undefined && index !== NO_MEMBER && isPresent(table.state(index))
+  }
+}

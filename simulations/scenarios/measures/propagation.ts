@@ -1,0 +1,118 @@
+/**
+ * Records how an update propagates: how long each node took to receive it. Nodes are excluded if
+ * they stop before receiving it.
+ */
+import type { Millis } from '../../../src/base/machine.js'
+
+/**
+ * `fall`: a crash or drain; `departure`: a leave; `arrival`: a start; `fact`: a metadata update;
+ * `partition`: that the nodes behind a partition are down.
+ */
+export type UpdateKind = 'fall' | 'departure' | 'arrival' | 'fact' | 'partition'
+
+/** The propagation of one update, as plain data. */
+export interface Propagation {
+  readonly kind: UpdateKind
+  /** The name of the node that the update is about. */
+  readonly about: string
+  /** When the update happened. */
+  readonly since: Millis
+  /** The number of nodes that should receive the update. */
+  readonly audience: number
+  /** The number of further nodes, which still lacked the update when a newer one superseded it. */
+  readonly superseded: number
+  /** The delay of each node that received the update, ascending. */
+  readonly delays: readonly Millis[]
+  /** The names of the receiving nodes, in the order of `delays`. */
+  readonly receivers: readonly string[]
+  /** The node that told each receiver; null if it found out by itself. */
+  readonly senders: readonly (string | null)[]
+  /** The length of the longest chain of messages that carried the update; 0 if there was none. */
+  readonly hops: number
+}
+
+export class PropagationTracker {
+  readonly kind: UpdateKind
+  readonly about: string
+  readonly since: Millis
+  private superseded = 0
+  /** Names of the nodes that have not received the update; bounded by the nodes of the world. */
+  private readonly waiting: Set<string>
+  /** Bounded by the nodes of the world. */
+  private readonly delays: Millis[] = []
+  /** The node of each delay; bounded by the nodes of the world. */
+  private readonly receivers: string[] = []
+  /** The node that told each receiver; bounded by the nodes of the world. */
+  private readonly senders: (string | null)[] = []
+  /** Names of the nodes that have the update; bounded by the nodes of the world. */
+  private readonly informed = new Set<string>()
+  /** The number of messages between the origin and each node; bounded by the nodes of the world. */
+  private readonly hopsByNode = new Map<string, number>()
+  private maxHops = 0
+
+  constructor(kind: UpdateKind, about: string, since: Millis, audience: readonly string[]) {
+    this.kind = kind
+    this.about = about
+    this.since = since
+    this.waiting = new Set(audience)
+    this.waiting.delete(about)
+    this.hopsByNode.set(about, 0)
+    if (kind !== 'fall') this.informed.add(about)
+  }
+
+  /**
+   * Records that a node received the update.
+   * @param sender the node whose message carried it, if any
+   * @returns whether all nodes have it now
+   */
+  recordReceipt(name: string, now: Millis, sender: string | undefined): boolean {
+    if (this.waiting.delete(name)) {
+      this.delays.push(now - this.since)
+      this.receivers.push(name)
+      // A message from a node that lacks the update, such as a suspicion, has not carried it.
+      this.senders.push(sender !== undefined && this.informed.has(sender) ? sender : null)
+      this.informed.add(name)
+      const senderHops = sender === undefined ? undefined : this.hopsByNode.get(sender)
+      if (senderHops !== undefined) {
+        this.hopsByNode.set(name, senderHops + 1)
+        this.maxHops = Math.max(this.maxHops, senderHops + 1)
+      }
+    }
+    return this.isComplete
+  }
+
+  /** The time of the update itself, if no node has received it. */
+  get lastReceiptAt(): Millis {
+    return this.since + (this.delays.at(-1) ?? 0)
+  }
+
+  get isComplete(): boolean {
+    return this.waiting.size === 0
+  }
+
+  /** Excludes a node that has stopped, and so will never receive the update. */
+  removeNode(name: string): void {
+    this.waiting.delete(name)
+  }
+
+  /** Stops tracking, because a newer update has superseded this one. */
+  supersede(): void {
+    this.superseded += this.waiting.size
+    this.waiting.clear()
+  }
+
+  get result(): Propagation {
+    const { kind, about, since, delays, receivers, waiting, superseded, maxHops: hops } = this
+    return {
+      kind,
+      about,
+      since,
+      audience: delays.length + waiting.size,
+      superseded,
+      delays,
+      receivers,
+      senders: this.senders,
+      hops,
+    }
+  }
+}

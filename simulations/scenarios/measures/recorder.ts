@@ -1,0 +1,342 @@
+/**
+ * Records the data for a run's report: update propagation, false alarms, traffic, the number of
+ * distinct member tables, and phi for one monitored peer. It does not influence the run. All
+ * times come from events; the samples serve only to draw curves.
+ */
+import type { Millis } from '../../../src/base/machine.js'
+import type { NodeEvent } from '../../../src/node/node.js'
+import type { Identity } from '../../../src/gossip/identity.js'
+import type { Check } from '../../checkers/check.js'
+import { FalseAlarmCounter, type Alarms } from './alarms.js'
+import { PartitionDetection, type Partition } from './partition-detection.js'
+import { PropagationTracker, type UpdateKind, type Propagation } from './propagation.js'
+import type { Reachability } from './reachability.js'
+import { TableAgreement, type TableHistory, type TableSummary } from './table-agreement.js'
+import { TrafficMeter, type TrafficWindow } from './traffic.js'
+import { UpdateCostMeter, type UpdateCost } from './update-cost.js'
+
+/** The subset of a host that the recorder reads. */
+export interface RecordedHost {
+  /** The host's position among the hosts of its world. */
+  readonly index: number
+  readonly name: string
+  readonly hostId: string
+  readonly bytesSent: number
+  readonly node:
+    | {
+        readonly table: TableSummary
+        phi(hostId: string, now: Millis): number | null
+      }
+    | undefined
+}
+
+/** The subset of a kernel that the recorder reads. */
+interface RecordedWorld {
+  readonly now: Millis
+  readonly hosts: readonly RecordedHost[]
+  readonly sender: RecordedHost | undefined
+}
+
+/** The recorded events, in a form that any protocol can emit. */
+export type RecordedEvent =
+  | { readonly kind: 'gossip.started'; readonly self: Pick<Identity, 'generation'> }
+  | {
+      readonly kind:
+        | 'member.up'
+        | 'member.down'
+        | 'member.left'
+        | 'member.facts'
+        | 'member.suspect'
+        | 'member.refuted'
+      readonly member: Pick<Identity, 'name' | 'generation'>
+    }
+  | { readonly kind: 'view.changed'; readonly size: number }
+
+export interface RunRecording extends TableHistory {
+  /** The time up to which the run was recorded. */
+  readonly until: Millis
+  readonly propagations: readonly Propagation[]
+  /** What all nodes sent while metadata updates were spreading. */
+  readonly updateCost: UpdateCost
+  readonly alarms: Readonly<Alarms>
+  readonly traffic: readonly TrafficWindow[]
+  /** The number of distinct member tables among the running nodes, sampled for a curve. */
+  readonly tables: readonly Sample[]
+  /** The number of distinct sizes in `view.changed` events. */
+  readonly viewSizes: number
+  /** The observer and the monitored peer whose phi was recorded. */
+  readonly monitoredPair: { readonly by: string; readonly of: string } | null
+  readonly phi: readonly Sample[]
+}
+
+export interface Sample {
+  readonly at: Millis
+  readonly value: number
+}
+
+export interface RunRecorderOptions {
+  readonly reachability: Reachability
+  /** Whether a running node considers another one alive or suspected. */
+  readonly considersUp: (observer: string, member: string) => boolean
+  /** The node whose phi is recorded. */
+  readonly phiSubject: string | undefined
+}
+
+/** The interval between samples of the tables and of phi. */
+export const SAMPLE_INTERVAL_MS: Millis = 250
+/** Traffic is measured in windows of one second. */
+const SAMPLES_PER_WINDOW = 4
+/**
+ * If monitoring stops after fewer phi samples than this, the recorder switches to another observer.
+ */
+const MIN_PHI_SAMPLES = 20
+
+export class RunRecorder implements Check {
+  readonly name = 'recorder'
+  private world: RecordedWorld | undefined
+  private hosts: readonly RecordedHost[] = [] // bounded by the hosts of the world
+  private byName: ReadonlyMap<string, RecordedHost> = new Map() // bounded by the hosts of the world
+  private readonly phiSubject: string | undefined
+  private readonly considersUp: RunRecorderOptions['considersUp']
+  private readonly alarms: FalseAlarmCounter
+  private readonly traffic = new TrafficMeter()
+  private readonly updateCost = new UpdateCostMeter()
+  /** Bounded by the scenario. */
+  private readonly partitions: PartitionDetection[] = []
+  /** Updates that are still propagating, by kind and node; bounded by the scenario. */
+  private readonly inProgress = new Map<string, PropagationTracker[]>()
+  /** All tracked updates; bounded by the scenario. */
+  private readonly trackers: PropagationTracker[] = []
+  /** The present generation of each node, by name; bounded by the nodes of the world. */
+  private readonly generations = new Map<string, number>()
+  /** Names of the nodes that are stopping or have stopped; bounded by the nodes of the world. */
+  private readonly stopping = new Set<string>()
+  /** Bounded by the sizes that a view can have. */
+  private readonly viewSizes = new Set<number>()
+  private readonly tables: Sample[] = [] // bounded by the length of the run
+  private readonly phi: Sample[] = [] // bounded by the length of the run
+  private monitoredPair: { readonly by: RecordedHost; readonly of: RecordedHost } | undefined
+  private agreement = new TableAgreement(0, 0)
+  private sampleCount = 0
+
+  constructor(options: RunRecorderOptions) {
+    this.phiSubject = options.phiSubject
+    this.alarms = new FalseAlarmCounter(options.reachability)
+    this.considersUp = options.considersUp
+  }
+
+  /** Must be called once all hosts have been added to the world. */
+  observe(world: RecordedWorld): void {
+    const { hosts } = world
+    this.world = world
+    this.hosts = hosts
+    this.byName = new Map(hosts.map((host) => [host.name, host]))
+    this.agreement = new TableAgreement(hosts.length, world.now)
+    for (const host of hosts) this.recordTable(host)
+  }
+
+  onStep({ host }: { readonly host: RecordedHost }): void {
+    this.recordTable(host)
+  }
+
+  /** Must be called after each step of a host's node, and when that node has stopped. */
+  recordTable({ index, node }: RecordedHost): void {
+    this.agreement.update(index, node?.table, this.world?.now ?? 0)
+  }
+
+  /**
+   * Starts tracking an update about a node, which all running nodes should receive. That a node has
+   * stopped is no news to those that do not consider it up.
+   */
+  trackUpdate(kind: UpdateKind, about: string, now: Millis): void {
+    this.supersedeUpdates(about, kind)
+    const isStop = kind === 'fall' || kind === 'departure'
+    const audience = this.listObservers().filter((name) => !isStop || this.considersUp(name, about))
+    const tracker = new PropagationTracker(kind, about, now, audience)
+    const key = `${kind} ${about}`
+    this.inProgress.set(key, [...(this.inProgress.get(key) ?? []), tracker])
+    this.trackers.push(tracker)
+    if (kind === 'fact' && !tracker.isComplete) this.updateCost.start(now)
+  }
+
+  /** Starts timing the detection of a partition. */
+  trackPartition(partition: Partition, now: Millis): void {
+    const detection = new PartitionDetection(partition, this.listObservers(), this.considersUp, now)
+    this.partitions.push(detection)
+    this.trackers.push(detection.tracker)
+  }
+
+  /** Records that these nodes have stopped, or announced that they will. */
+  markStopping(names: readonly string[]): void {
+    for (const name of names) {
+      this.stopping.add(name)
+      for (const tracker of this.listSpreadingUpdates()) tracker.removeNode(name)
+    }
+    this.stopCountingCostIfDone()
+  }
+
+  onSend({ from }: { readonly from: RecordedHost }): void {
+    this.updateCost.recordMessage(from, this.world?.now ?? 0)
+  }
+
+  onEvent(event: NodeEvent | RecordedEvent, { name: by }: RecordedHost, now: Millis): void {
+    switch (event.kind) {
+      case 'gossip.started':
+        this.generations.set(by, event.self.generation)
+        this.stopping.delete(by)
+        return
+      case 'member.down':
+        this.recordReceipt('fall', by, event.member.name, now)
+        for (const partition of this.partitions) partition.recordDown(by, event.member.name, now)
+        return this.checkFalseDown(by, event.member, now)
+      case 'member.left':
+        return this.recordReceipt('departure', by, event.member.name, now)
+      case 'member.up':
+        if (event.member.generation !== this.generations.get(event.member.name)) return
+        return this.recordReceipt('arrival', by, event.member.name, now)
+      case 'member.facts':
+        return this.recordReceipt('fact', by, event.member.name, now)
+      case 'member.suspect':
+        this.alarms.counts.suspicions++
+        return
+      case 'member.refuted':
+        this.alarms.counts.refutations++
+        return
+      case 'view.changed':
+        this.viewSizes.add(event.size)
+        return
+      default:
+        return
+    }
+  }
+
+  /** Takes samples at a fixed interval, for as long as the run lasts. */
+  startSampling(
+    scheduleAt: (at: Millis, callback: () => void) => void,
+    at = SAMPLE_INTERVAL_MS,
+  ): void {
+    scheduleAt(at, () => {
+      this.sample(at)
+      this.startSampling(scheduleAt, at + SAMPLE_INTERVAL_MS)
+    })
+  }
+
+  /** Takes a sample of the tables and of phi. */
+  private sample(now: Millis): void {
+    this.tables.push({ at: now, value: this.agreement.distinctTables })
+    this.samplePhi(now)
+    for (const partition of this.partitions) partition.endIfHealed(now)
+    this.sampleCount++
+    if (this.sampleCount % SAMPLES_PER_WINDOW === 0)
+      this.traffic.closeWindow(this.hosts, this.listRunningHosts().length, now)
+  }
+
+  /** When an incomplete metadata update last reached a node; -Infinity if there is none. */
+  get lastMetadataProgressAt(): Millis {
+    const spreading = this.listSpreadingUpdates().filter(({ kind }) => kind === 'fact')
+    return Math.max(...spreading.map(({ lastReceiptAt }) => lastReceiptAt))
+  }
+
+  /** Whether an update of this kind has yet to reach some node. */
+  isSpreading(kind: UpdateKind): boolean {
+    return this.listSpreadingUpdates().some((tracker) => tracker.kind === kind)
+  }
+
+  /** Whether all updates have arrived, and all tables are equal. */
+  get hasConverged(): boolean {
+    return this.listSpreadingUpdates().length === 0 && this.agreement.distinctTables <= 1
+  }
+
+  get recorded(): RunRecording {
+    const { monitoredPair } = this
+    return {
+      ...this.agreement.history,
+      until: this.world?.now ?? 0,
+      propagations: this.trackers.map(({ result }) => result),
+      updateCost: this.updateCost.total,
+      alarms: { ...this.alarms.counts },
+      traffic: this.traffic.windows,
+      tables: this.tables,
+      viewSizes: this.viewSizes.size,
+      monitoredPair:
+        monitoredPair === undefined
+          ? null
+          : { by: monitoredPair.by.name, of: monitoredPair.of.name },
+      phi: this.phi,
+    }
+  }
+
+  private listRunningHosts(): RecordedHost[] {
+    return this.hosts.filter(({ node }) => node !== undefined)
+  }
+
+  /** The names of the nodes that can receive an update. */
+  private listObservers(): string[] {
+    return this.listRunningHosts().flatMap(({ name }) => (this.stopping.has(name) ? [] : name))
+  }
+
+  private listSpreadingUpdates(): PropagationTracker[] {
+    return [...this.inProgress.values(), this.partitions.map(({ tracker }) => tracker)]
+      .flat()
+      .filter(({ isComplete }) => !isComplete)
+  }
+
+  private stopCountingCostIfDone(): void {
+    if (!this.isSpreading('fact')) this.updateCost.stop()
+  }
+
+  private recordReceipt(kind: UpdateKind, by: string, about: string, now: Millis): void {
+    const key = `${kind} ${about}`
+    const trackers = this.inProgress.get(key) ?? []
+    for (const tracker of trackers) tracker.recordReceipt(by, now, this.world?.sender?.name)
+    if (!trackers.every(({ isComplete }) => isComplete)) return
+    if (this.inProgress.delete(key) && kind === 'fact') this.stopCountingCostIfDone()
+  }
+
+  /**
+   * Stops tracking a node's superseded updates: its crash after a restart, or its join after a
+   * crash.
+   */
+  private supersedeUpdates(about: string, kind: UpdateKind): void {
+    if (kind === 'fact') return
+    for (const older of ['fall', 'departure', 'arrival'] as const) {
+      const key = `${older} ${about}`
+      for (const tracker of this.inProgress.get(key) ?? []) tracker.supersede()
+      this.inProgress.delete(key)
+    }
+  }
+
+  private checkFalseDown(
+    by: string,
+    { name, generation }: Pick<Identity, 'name' | 'generation'>,
+    now: Millis,
+  ): void {
+    const isRunning = this.byName.get(name)?.node !== undefined
+    const isCurrentGeneration = this.generations.get(name) === generation
+    if (isRunning && isCurrentGeneration && !this.stopping.has(name))
+      this.alarms.recordDown(by, name, now)
+  }
+
+  private samplePhi(now: Millis): void {
+    const { monitoredPair } = this
+    const phi = monitoredPair?.by.node?.phi(monitoredPair.of.hostId, now) ?? null
+    if (phi !== null) this.phi.push({ at: now, value: phi })
+    else if (this.phi.length < MIN_PHI_SAMPLES) this.switchMonitoredPair(now)
+  }
+
+  /**
+   * Restarts the phi series with another observer, because monitored peers change while the cluster
+   * forms.
+   */
+  private switchMonitoredPair(now: Millis): void {
+    this.phi.length = 0
+    this.monitoredPair = this.findMonitoredPair(now)
+  }
+
+  private findMonitoredPair(now: Millis): { by: RecordedHost; of: RecordedHost } | undefined {
+    const of = this.hosts.find(({ name }) => name === this.phiSubject)
+    if (of?.node === undefined) return undefined
+    const by = this.hosts.find((host) => (host.node?.phi(of.hostId, now) ?? null) !== null)
+    return by === undefined ? undefined : { by, of }
+  }
+}

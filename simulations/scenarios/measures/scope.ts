@@ -1,0 +1,66 @@
+/**
+ * How much of a run the requested measures need. The measures of an update are final once it has
+ * reached all nodes. All others, such as false alarms, need the whole run.
+ */
+import type { Millis } from '../../../src/base/machine.js'
+import type { Scenario } from '../../engine/scenario.js'
+import { getExpectedUpdates } from './announce.js'
+import { measureLabels } from './labels.js'
+import type { UpdateKind } from './propagation.js'
+import type { RunRecorder } from './recorder.js'
+import { MEASURE_BY_UPDATE, type Summary } from './summary.js'
+
+/** The whole run, or the kinds of update after which it ends, in the order of the measures. */
+export type RunScope = 'all' | readonly UpdateKind[]
+
+/** The names of the measures that a whole run of the scenario has. */
+export function listMeasures({ steps, settled }: Scenario): string[] {
+  const kinds = new Set(steps.map(({ fault }) => getExpectedUpdates(fault)?.kind))
+  return Object.keys(measureLabels).filter((name) => {
+    const kind = findUpdateKind(name)
+    return kind === undefined ? !(settled === true && name.startsWith('whole')) : kinds.has(kind)
+  })
+}
+
+export function findScope(measures: readonly string[]): RunScope {
+  const kinds = measures.map(findUpdateKind)
+  if (kinds.length === 0 || kinds.includes(undefined)) return 'all'
+  return MEASURE_BY_UPDATE.flatMap(([kind]) => (kinds.includes(kind) ? kind : []))
+}
+
+/** Returns one measure for each kind of update, so that `findScope` gives the scope again. */
+export function listScopeMeasures(kinds: readonly UpdateKind[]): string[] {
+  return MEASURE_BY_UPDATE.flatMap(([kind, name]) => (kinds.includes(kind) ? `${name}LastMs` : []))
+}
+
+/** The time of the last step that causes an update of the scope; Infinity for a whole run. */
+export function findLastUpdateTime({ steps }: Scenario, scope: RunScope): Millis {
+  if (scope === 'all') return Infinity
+  return steps.reduce((last, { at, fault }) => {
+    const kind = getExpectedUpdates(fault)?.kind
+    return kind !== undefined && scope.includes(kind) ? Math.max(last, at) : last
+  }, 0)
+}
+
+/** Returns a function that tells whether the rest of a run can no longer change its measures. */
+export function createEarlyEnd(
+  scenario: Scenario,
+  scope: RunScope,
+  recorder: RunRecorder,
+): (now: Millis) => boolean {
+  if (scope === 'all') return () => false
+  const lastUpdateAt = findLastUpdateTime(scenario, scope)
+  return (now) => now > lastUpdateAt && !scope.some((kind) => recorder.isSpreading(kind))
+}
+
+/** Drops the measures outside the scope, whose values would depend on when the run ended. */
+export function limitToScope(summary: Summary, scope: RunScope): Summary {
+  if (scope === 'all') return summary
+  return Object.fromEntries(
+    Object.entries(summary).filter(([name]) => scope.some((kind) => kind === findUpdateKind(name))),
+  )
+}
+
+function findUpdateKind(measure: string): UpdateKind | undefined {
+  return MEASURE_BY_UPDATE.find(([, prefix]) => measure.startsWith(prefix))?.[0]
+}

@@ -1,0 +1,149 @@
+/**
+ * The measures of one run: a flat record whose keys include the unit and are the same for every
+ * scenario.
+ */
+import type { Millis } from '../../../src/base/machine.js'
+import { LastingCuts } from '../../engine/lasting-cuts.js'
+import { findLastingLoss, getFaultPhaseEnd, type Scenario } from '../../engine/scenario.js'
+import { sortAscending, mean, maximum, quantile } from '../../engine/statistics.js'
+import type { RunRecording } from './recorder.js'
+import type { Propagation, UpdateKind } from './propagation.js'
+
+/** A measure is absent if the run had nothing to measure. A time is null if it was never reached. */
+export type Summary = Readonly<Record<string, number | null>>
+
+/** The prefix of the measures for each kind of update. */
+export const MEASURE_BY_UPDATE: readonly (readonly [kind: UpdateKind, measure: string])[] = [
+  ['fall', 'detection'],
+  ['departure', 'departure'],
+  ['arrival', 'arrival'],
+  ['fact', 'fact'],
+  ['partition', 'partition'],
+]
+
+/** Half a tick of the virtual clock. Adding a delay to a time can be off by less than this. */
+const TIME_RESOLUTION_MS: Millis = 0.0005
+
+/** @param gossipPeriod the length of a round */
+export function summarizeRun(
+  recorded: RunRecording,
+  scenario: Scenario,
+  gossipPeriod: Millis,
+): Summary {
+  const settled = scenario.settled === true
+  const { alarms, traffic } = recorded
+  return {
+    ...Object.fromEntries(
+      MEASURE_BY_UPDATE.flatMap(([kind, name]) =>
+        Object.entries(summarizePropagation(recorded, kind, name)),
+      ),
+    ),
+    ...countRoundsAndHops(recorded, gossipPeriod),
+    ...computeUpdateCost(recorded),
+    ...(settled
+      ? {}
+      : {
+          wholeMs: roundOrNull(recorded.formedAt),
+          wholeCoverage: toPercent(recorded.formedFraction),
+        }),
+    agreedMs: roundOrNull(computeConvergenceTime(recorded, scenario)),
+    falseAlarms: alarms.falseAlarms,
+    falseAlarmsAtHealthy: alarms.falseAlarmsAtHealthy,
+    troubledCalledDown: alarms.impairedMarkedDown,
+    suspicions: alarms.suspicions,
+    refutations: alarms.refutations,
+    viewSizes: recorded.viewSizes,
+    mostTables: recorded.mostTables,
+    steadyBytesPerSecond: roundOrNull(quantile(sortAscending(traffic.map((w) => w.mean)), 0.5)),
+    bytesPerSecond: roundOrNull(mean(traffic.map((window) => window.mean))),
+    mostBytesPerSecond: roundOrNull(maximum(traffic.map((window) => window.most))),
+  }
+}
+
+/**
+ * Summarizes the delays of all updates of one kind. `First` is the median, over the updates, of the
+ * first receiver's delay. A node that never got an update counts as infinitely late.
+ */
+function summarizePropagation(recorded: RunRecording, kind: UpdateKind, name: string): Summary {
+  const updates = recorded.propagations.filter(
+    (each) => each.kind === kind && each.audience + each.superseded > 0,
+  )
+  if (updates.length === 0) return {}
+  const firstDelays = sortAscending(updates.map(({ delays }) => delays[0] ?? Infinity))
+  const allDelays = sortAscending(updates.flatMap(listAllDelays))
+  const received = allDelays.filter(Number.isFinite).length
+  return {
+    [`${name}FirstMs`]: roundOrNull(quantile(firstDelays, 0.5)),
+    [`${name}MedianMs`]: roundOrNull(quantile(allDelays, 0.5)),
+    [`${name}P99Ms`]: roundOrNull(quantile(allDelays, 0.99)),
+    [`${name}LastMs`]: roundOrNull(quantile(allDelays, 1)),
+    [`${name}Missed`]: updates.reduce((sum, { audience }) => sum + audience, 0) - received,
+    [`${name}Coverage`]: toPercent(received / allDelays.length),
+  }
+}
+
+/** The delay of every node that should have received the update. */
+function listAllDelays({ delays, audience, superseded }: Propagation): Millis[] {
+  return Array.from({ length: audience + superseded }, (_, i) => delays[i] ?? Infinity)
+}
+
+/** Rounds down to a tenth, so that only complete coverage is 100. */
+function toPercent(fraction: number): number {
+  return Math.floor(1000 * fraction) / 10
+}
+
+/**
+ * Counts the rounds and hops of the slowest metadata update. The first round begins when the update
+ * is published.
+ */
+function countRoundsAndHops({ propagations }: RunRecording, gossipPeriod: Millis): Summary {
+  const updates = propagations.filter(({ kind }) => kind === 'fact')
+  const slowest = maximum(updates.flatMap(listAllDelays))
+  if (slowest === null) return {}
+  const hops = maximum(updates.map((update) => update.hops))
+  return {
+    factRounds: roundOrNull(Math.floor(slowest / gossipPeriod) + 1),
+    factHops: hops === 0 ? null : hops,
+  }
+}
+
+/** The cost of a metadata update for each node that takes part, the publisher included. */
+function computeUpdateCost({ propagations, updateCost }: RunRecording): Summary {
+  const updates = propagations.filter(({ kind, audience }) => kind === 'fact' && audience > 0)
+  if (updates.length === 0) return {}
+  if (updates.some(({ delays, audience }) => delays.length < audience))
+    return { factMessages: null, factBytes: null }
+  const participants = updates.reduce((sum, { audience }) => sum + audience + 1, 0)
+  return {
+    factMessages: Math.round((100 * updateCost.messages) / participants) / 100,
+    factBytes: Math.round(updateCost.bytes / participants),
+  }
+}
+
+/**
+ * The time from the last fault until all nodes had all updates and equal tables; null if they never
+ * did. The tables must stay equal, as far as the links allow: under lasting loss, new suspicions arise
+ * for ever, and the last of them would only measure the length of the run. Nodes that the links keep apart
+ * are equal only until they notice, which is no convergence.
+ */
+function computeConvergenceTime(
+  { agreements, propagations, until }: RunRecording,
+  scenario: Scenario,
+): Millis | null {
+  const faultsEndAt = getFaultPhaseEnd(scenario)
+  if (until < faultsEndAt || propagations.some(({ delays, audience }) => delays.length < audience))
+    return null
+  const informedAt = propagations.reduce(
+    (last, { since, delays }) => Math.max(last, since + (delays.at(-1) ?? 0)),
+    faultsEndAt,
+  )
+  const isConnected = new LastingCuts(scenario.nodes, scenario.links).listSides().length === 1
+  const mayRelapse = isConnected && findLastingLoss(scenario) > 0
+  const mustLastBeyond = mayRelapse ? informedAt + TIME_RESOLUTION_MS : until
+  const agreement = agreements.find(({ to }) => to > mustLastBeyond)
+  return agreement === undefined ? null : Math.max(agreement.from, informedAt) - faultsEndAt
+}
+
+function roundOrNull(value: number | null): number | null {
+  return value === null || value === Infinity ? null : Math.round(value)
+}

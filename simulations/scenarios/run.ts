@@ -1,0 +1,231 @@
+/**
+ * Runs a gossip scenario in two phases. In the fault phase, the safety invariants must hold at
+ * every step. The recovery phase has no faults, and by its end all live nodes must agree. The same
+ * scenario and seed give the same outcome on every machine.
+ */
+import type { Millis } from '../../src/base/machine.js'
+import type { Check, Violation } from '../checkers/check.js'
+import type { CheckContext } from '../checkers/check-context.js'
+import { isConverged, findLiveClusters } from '../checkers/agreement.js'
+import { Inspector } from '../checkers/inspector.js'
+import { gossipChecks } from '../checkers/properties.js'
+import { RunTally, type RunCounts } from '../checkers/tally.js'
+import { injectFault } from '../engine/fault.js'
+import { getClusterSize, getFaultPhaseEnd, type Scenario } from '../engine/scenario.js'
+import type { Transcript } from '../swarm/transcript.js'
+import { World } from '../engine/world.js'
+
+export interface RunOptions {
+  /** Factories for additional checks or measurements. */
+  readonly extraChecks?: readonly ((context: CheckContext) => Check)[]
+  /**
+   * Whether to check the protocol's invariants; true by default. Large runs that only measure turn
+   * this off.
+   */
+  readonly checked?: boolean
+  /** Whether to stop at the first violation, or soon after convergence. */
+  readonly stopEarly?: boolean
+  /**
+   * Called after each second of virtual time.
+   * @returns whether to continue
+   */
+  readonly onSecond?: (now: Millis, end: Millis) => boolean
+  /** Called with the completed fraction while the formed cluster is being set up. */
+  readonly onSetup?: (fraction: number) => void
+  /** Lets the run continue for up to `limit` after its planned end. */
+  readonly overtime?: { readonly limit: Millis; readonly isNeeded: () => boolean }
+  /** Records the nodes' messages. */
+  readonly transcript?: Transcript | undefined
+}
+
+export interface RunMeasures {
+  /** Virtual time of the run. */
+  readonly seconds: number
+  readonly nodeHours: number
+  /** The bytes that all nodes have sent, with headers. */
+  readonly bytes: number
+  /** The time from the last fault until all live nodes agreed; null if they never did. */
+  readonly agreedAfter: Millis | null
+}
+
+export interface RunOutcome {
+  readonly scenario: string
+  readonly nodes: number
+  readonly seed: number
+  readonly traceHash: string
+  readonly passed: boolean
+  readonly violations: readonly Violation[]
+  readonly counts: RunCounts
+  /** How often the checks applied each exemption, by reason. */
+  readonly excused: Readonly<Record<string, number>>
+  readonly measures: RunMeasures
+}
+
+const CLUSTER_NAME = 'world'
+
+/** The interval between convergence checks. */
+const CHECK_INTERVAL_MS: Millis = 1000
+/** A run that may stop early ends once the nodes have agreed for this long. */
+const STABLE_CONVERGENCE_MS: Millis = 5000
+
+/** Agents re-resolve their seeds at this interval, and so find hosts that have moved. */
+const SEED_RESOLVE_INTERVAL_MS: Millis = 30_000
+
+export function runScenario(
+  scenario: Scenario,
+  seed: number,
+  options: RunOptions = {},
+): RunOutcome {
+  const run = new GossipRun(scenario, seed, options)
+  while (run.step(CHECK_INTERVAL_MS)) continue
+  return run.outcome()
+}
+
+/** A run that advances incrementally, so that callers can inspect it in between. */
+export class GossipRun {
+  readonly world: World
+  /** Moves only during overtime. */
+  end: Millis
+  private readonly latestEnd: Millis
+  private readonly scenario: Scenario
+  private readonly seed: number
+  private readonly options: RunOptions
+  private readonly inspector: Inspector
+  private readonly tally = new RunTally()
+  private nodeMillis = 0
+  /** A step that reaches its event limit at exactly this time leaves the check to the next step. */
+  private nextCheckAt: Millis
+  /** The first of the latest checks that all found agreement, and the change that had brought it. */
+  private convergence: { readonly checkedAt: Millis; readonly reachedAt: Millis } | null = null
+
+  constructor(scenario: Scenario, seed: number, options: RunOptions) {
+    this.scenario = scenario
+    this.seed = seed
+    this.options = options
+    const { profile, ...settings } = scenario.settings
+    this.world = new World({
+      seed,
+      profile,
+      settings,
+      baseline: scenario.baseline,
+      links: scenario.links,
+      dnsLag: scenario.dnsLag,
+      cluster: CLUSTER_NAME,
+    })
+    const checks = options.checked === false ? [] : gossipChecks
+    const factories = [() => this.tally, ...checks, ...(options.extraChecks ?? [])]
+    this.inspector = new Inspector(this.world, scenario, CLUSTER_NAME, factories)
+    const { violations } = this.inspector
+    options.transcript?.listen(this.world, () => violations.length > 0)
+    this.end = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
+    this.latestEnd = this.end + (options.overtime?.limit ?? 0)
+    this.prepare()
+    // Preloading the nodes has already advanced time by a few milliseconds.
+    this.nextCheckAt = (Math.floor(this.world.now / CHECK_INTERVAL_MS) + 1) * CHECK_INTERVAL_MS
+  }
+
+  /**
+   * Advances by at most `span` of virtual time and `maxEvents` events.
+   * @returns whether the run continues
+   */
+  step(span: Millis, maxEvents = Infinity): boolean {
+    const { world } = this
+    const checkAt = Math.min(this.end, this.nextCheckAt)
+    const hasElapsed = world.run(Math.min(span, checkAt - world.now), maxEvents)
+    if (!hasElapsed || world.now < checkAt) return true
+    this.checkConvergence()
+    this.nextCheckAt = world.now + CHECK_INTERVAL_MS
+    if (world.now >= this.end && this.end < this.latestEnd && this.options.overtime?.isNeeded())
+      this.end += CHECK_INTERVAL_MS
+    return world.now < this.end && this.shouldContinue()
+  }
+
+  /** The outcome so far. The final agreement check runs only once the run is over. */
+  outcome(): RunOutcome {
+    const { violations } = this.inspector
+    if (violations.length === 0 && this.isFinished) this.inspector.end()
+    const { world, scenario, seed, tally } = this
+    return {
+      scenario: scenario.name,
+      nodes: getClusterSize(scenario),
+      seed,
+      traceHash: world.traceHash,
+      passed: violations.length === 0,
+      violations,
+      counts: tally.counts,
+      excused: this.inspector.exemptions.counts,
+      measures: this.computeMeasures(),
+    }
+  }
+
+  private prepare(): void {
+    const { world, scenario } = this
+    const hosts = scenario.nodes.map(({ name, ...location }) => world.add(name, location))
+    const initialHosts = hosts.filter((_, i) => scenario.nodes[i]?.startAt === 0)
+    if (scenario.settled === true) world.settle(initialHosts, this.options.onSetup)
+    if (scenario.cores !== undefined) world.limitCpu(scenario.cores)
+    for (const { name, startAt } of scenario.nodes) {
+      if (startAt === null || (scenario.settled === true && startAt === 0)) continue
+      this.scheduleAt(startAt, () => injectFault(world, { kind: 'start', nodes: [name] }))
+    }
+    for (const { at, fault } of scenario.steps) this.scheduleAt(at, () => injectFault(world, fault))
+  }
+
+  /** Calls `callback` at the given time, or immediately if that has passed. */
+  scheduleAt(time: Millis, callback: () => void): void {
+    this.world.after(Math.max(0, time - this.world.now), callback)
+  }
+
+  private get isFinished(): boolean {
+    return this.world.now >= this.end || this.canStopEarly
+  }
+
+  private checkConvergence(): void {
+    const { world, scenario } = this
+    if (world.now % SEED_RESOLVE_INTERVAL_MS === 0 && scenario.settled !== true) this.resolveSeeds()
+    this.nodeMillis += CHECK_INTERVAL_MS * world.live.length
+    const sinceFaults = world.now - getFaultPhaseEnd(this.scenario)
+    if (sinceFaults < 0) return
+    if (!this.isConverged()) this.convergence = null
+    else this.convergence ??= { checkedAt: world.now, reachedAt: this.tally.lastChangeAt }
+  }
+
+  private resolveSeeds(): void {
+    const { world } = this
+    for (const host of world.live) {
+      world.sendCommand(host, world.resolveSeeds(host, world.seedsOf(host)))
+    }
+  }
+
+  private isConverged(): boolean {
+    return findLiveClusters(this.world.hosts).every(isConverged)
+  }
+
+  private shouldContinue(): boolean {
+    const { world, options, inspector } = this
+    if (options.stopEarly === true && inspector.violations.length > 0) return false
+    if (options.onSecond?.(world.now, this.end) === false) return false
+    return !this.canStopEarly
+  }
+
+  private get canStopEarly(): boolean {
+    const { world, options, convergence } = this
+    return (
+      options.stopEarly === true &&
+      convergence !== null &&
+      world.now - convergence.checkedAt >= STABLE_CONVERGENCE_MS &&
+      !this.inspector.hasPendingCheck
+    )
+  }
+
+  private computeMeasures(): RunMeasures {
+    const { world, convergence } = this
+    const faultsEndAt = getFaultPhaseEnd(this.scenario)
+    return {
+      seconds: world.now / 1000,
+      nodeHours: this.nodeMillis / 3_600_000,
+      bytes: world.hosts.reduce((sum, { bytesSent }) => sum + bytesSent, 0),
+      agreedAfter: convergence && Math.max(0, Math.round(convergence.reachedAt - faultsEndAt)),
+    }
+  }
+}

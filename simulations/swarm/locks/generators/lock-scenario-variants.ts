@@ -1,0 +1,153 @@
+/**
+ * Variants of a random lock scenario. Each creates a situation that random faults would almost never
+ * produce.
+ */
+import type { Millis } from '../../../../src/base/machine.js'
+import type { Random } from '../../../../src/base/random.js'
+import { MAX_TRACKED_WRITERS } from '../../../../src/locks/lock.js'
+import { CLIENT_STOP_MS } from '../../../../src/locks/timing.js'
+import type { LockFault, LockLoad, LockScenario, LockStep } from '../lock-scenario.js'
+
+/** The lease of the locks in all generated scenarios. */
+export const LOCK_TTL_MS: Millis = 2000
+
+const MANY_WRITERS_COUNT = MAX_TRACKED_WRITERS + 8
+/**
+ * Faults that apply only to agents with a disk. Ephemeral agents never restart with the same
+ * identity.
+ */
+const FAULTS_REQUIRING_DISK: readonly LockFault['kind'][] = [
+  'restart',
+  'graceful restart',
+  'disk',
+  'slow disk',
+]
+
+/** Makes the cluster lose its ring once or twice, along with all Paxos promises. */
+export function withRingLoss(random: Random, scenario: LockScenario): LockScenario {
+  const ringLosses = Array.from({ length: random.pick([1, 1, 2]) }, (): LockStep => {
+    const durationMs = random.pick([0, 1000, 3 * LOCK_TTL_MS]) * random.between(0.5, 1.5)
+    const fault = {
+      kind: 'lose ring',
+      survivor: random.pick(scenario.agents),
+      span: durationMs,
+    } as const
+    return { at: random.between(0, scenario.faultPhase), action: fault }
+  })
+  const others = scenario.steps.filter(({ action }) => !FAULTS_REQUIRING_DISK.includes(action.kind))
+  return { ...scenario, steps: [...others, ...ringLosses].sort((a, b) => a.at - b.at) }
+}
+
+/**
+ * Restarts an agent when only one voter has received the last message of its first ballot. The
+ * voters are partitioned from each other until the restarted agent has sent its request, so no
+ * other ballot intervenes, and the agent picks the same ballot number before and after the restart.
+ */
+export function withMidBallotRestart(random: Random, scenario: LockScenario): LockScenario {
+  const voters = ['n1', 'n2', 'n3']
+  const nodes = ['n4']
+  const lagMs = random.between(50, 150)
+  const cutAt = random.between(0.5, 2.5) * lagMs
+  const durationMs = random.between(1, 2) * lagMs
+  const partitionMs = cutAt + durationMs + CLIENT_STOP_MS + random.between(0, LOCK_TTL_MS)
+  const steps: LockStep[] = [
+    { at: 0, action: { kind: 'cut', from: voters, to: voters, span: partitionMs } },
+    {
+      at: 0,
+      action: { kind: 'lag', from: voters, to: nodes, by: lagMs, span: cutAt + durationMs },
+    },
+    {
+      at: cutAt,
+      action: { kind: 'cut', from: nodes, to: random.sample(voters, 2), span: durationMs },
+    },
+    { at: cutAt + durationMs, action: { kind: 'restart', nodes, disk: 'kept' } },
+  ]
+  const load = createSingleLockLoad(5 * LOCK_TTL_MS)
+  const agents = [...voters, ...nodes]
+  return {
+    ...scenario,
+    agents,
+    voters: 3,
+    load,
+    clockRates: [],
+    steps,
+    faultPhase: partitionMs + LOCK_TTL_MS,
+  }
+}
+
+/** Has more writers than a value register tracks in its change history, and no lock clients. */
+export function withManyWriters(scenario: LockScenario): LockScenario {
+  const agents = Array.from({ length: MANY_WRITERS_COUNT }, (_, index) => `n${index + 1}`)
+  const load = { ...createSingleLockLoad(0), clientsPerAgent: 0, pause: 0 }
+  return { ...scenario, agents, load, register: { writers: 1, pause: 5000 } }
+}
+
+/**
+ * One agent holds its lock throughout, while it is cut off from each voter in turn for longer than
+ * the TTL. Every voter sees the lease expire at some point, but never a majority at the same time.
+ */
+export function withRotatingPartition(random: Random, scenario: LockScenario): LockScenario {
+  const holder = random.pick(scenario.agents.slice(3))
+  const steps: LockStep[] = []
+  const faultPhaseMs = 8 * LOCK_TTL_MS
+  let voter = 0
+  for (let at = random.between(500, LOCK_TTL_MS); at < faultPhaseMs;) {
+    const durationMs = Math.min(random.between(1.1, 1.7) * LOCK_TTL_MS, faultPhaseMs - at)
+    const to = [`n${1 + (voter++ % 3)}`]
+    steps.push({ at, action: { kind: 'cut', from: [holder], to, span: durationMs } })
+    at += durationMs * random.between(0.95, 1.2)
+    if (random.int(3) === 0)
+      steps.push({ at, action: { kind: 'restart', nodes: to, disk: 'kept' } })
+  }
+  const load = createSingleLockLoad(10 * LOCK_TTL_MS)
+  const link = { ...scenario.link, loss: 0, lateMax: 100 }
+  return { ...scenario, voters: 3, load, link, clockRates: [], steps, faultPhase: faultPhaseMs }
+}
+
+/**
+ * Like `withRotatingPartition`, but every second partition affects the same voter, whose replies
+ * reach the waiters one period late. The waiters conclude that the lease has expired on a majority,
+ * and make the voters revoke the holder's session one after the other.
+ */
+export function withDelayedReplies(random: Random, scenario: LockScenario): LockScenario {
+  const voters = ['n1', 'n2', 'n3']
+  const periodMs = random.between(2.5, 3.5) * LOCK_TTL_MS
+  const pause = LOCK_TTL_MS / 2
+  const cuts = ['n1', 'n2', 'n1', 'n3'].map((voter, index): LockStep => {
+    const fault = { kind: 'cut', from: ['n4'], to: [voter], span: periodMs - pause } as const
+    return { at: LOCK_TTL_MS + index * periodMs, action: fault }
+  })
+  const faultPhaseMs = LOCK_TTL_MS + cuts.length * periodMs
+  const steps: LockStep[] = [
+    // Only n4 can take the lock at first.
+    { at: 0, action: { kind: 'cut', from: voters, to: voters, span: pause } },
+    {
+      at: LOCK_TTL_MS,
+      action: {
+        kind: 'lag',
+        from: ['n1'],
+        to: ['n2', 'n3'],
+        by: periodMs,
+        span: faultPhaseMs - LOCK_TTL_MS,
+      },
+    },
+    ...cuts,
+  ]
+  const load = createSingleLockLoad(20 * LOCK_TTL_MS)
+  const link = { ...scenario.link, loss: 0, lateMax: 100 }
+  return {
+    ...scenario,
+    agents: [...voters, 'n4'],
+    voters: 3,
+    load,
+    link,
+    clockRates: [],
+    steps,
+    faultPhase: faultPhaseMs,
+  }
+}
+
+/** One client per agent, all of which compete for one lock. */
+function createSingleLockLoad(hold: Millis): LockLoad {
+  return { clientsPerAgent: 1, names: 1, uniqueNameShare: 0, hold, pause: 20, cancelledShare: 0 }
+}

@@ -1,0 +1,35 @@
+/** Schedules the requests of simulated clients after random pauses. */
+import type { Millis } from '../../../../src/base/machine.js'
+import type { Random } from '../../../../src/base/random.js'
+import type { VirtualLockHost, LockWorld } from './lock-world.js'
+
+export class RequestScheduler {
+  private readonly world: LockWorld
+  private readonly random: Random
+  private readonly maxPauseMs: Millis
+  private isStopped = false
+
+  constructor(world: LockWorld, random: Random, maxPauseMs: Millis) {
+    this.world = world
+    this.random = random
+    this.maxPauseMs = maxPauseMs
+  }
+
+  /** Prevents any further request from starting. */
+  stop(): void {
+    this.isStopped = true
+  }
+
+  /** Schedules the first request of each client of an agent that has just started. */
+  scheduleFirstRequests(host: VirtualLockHost, clientCount: number, request: () => void): void {
+    for (let i = 0; i < clientCount; i++) this.schedule(host, host.startCount, request)
+  }
+
+  /** Runs a request after a random pause, unless the process has exited by then. */
+  schedule(host: VirtualLockHost, startCount: number, request: () => void): void {
+    if (this.isStopped) return
+    this.world.whenAwake(host, startCount, this.random.between(0, this.maxPauseMs), () => {
+      if (!this.isStopped) request()
+    })
+  }
+}

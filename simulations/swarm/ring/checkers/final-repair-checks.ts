@@ -1,0 +1,130 @@
+/**
+ * Checks that repair makes all replicas equal and purges all tombstones once the faults have ended,
+ * and that it does so again after each of the scenario's final disk faults.
+ */
+import type { Millis } from '../../../../src/base/machine.js'
+import { checkAllRowsReadable, checkSnapshot, reportStall } from './final-read-checks.js'
+import type { RingCluster } from '../ring-cluster.js'
+import type { RingOperator } from '../simulated-parts/ring-operator.js'
+import { applyRowFault, type RowFault } from '../simulated-parts/row-faults.js'
+
+/** All replicas respond to a write within this time, even on the slowest disks. */
+export const MAX_WRITE_RESPONSE_MS: Millis = 10_000
+
+/** Long enough for each node to lead several rounds for each repair segment. */
+const REPAIR_TIMEOUT_MS: Millis = 120_000
+/** Rows with future timestamps are repaired only once that time arrives. Clocks jump by less. */
+const FUTURE_ROW_TIMEOUT_MS: Millis = 1_200_000
+const FUTURE_ROW_POLL_MS: Millis = 1000
+/** A repair round in flight ends within this time, even on the slowest disks. */
+const MAX_REPAIR_ROUND_MS: Millis = 30_000
+/** The fault that follows a disk hang is injected after this fraction of the hang. */
+const HANG_OVERLAP_AT = 0.75
+
+/** @param lastDuplicateAt the latest time at which a duplicated message can arrive */
+export async function checkRepair(
+  cluster: RingCluster,
+  operator: RingOperator,
+  lastDuplicateAt: Millis,
+): Promise<void> {
+  if (!(await unblockRepair(cluster, operator))) return
+  // Late messages must not resurrect deleted rows.
+  await cluster.idle(lastDuplicateAt - cluster.world.now)
+  if (!(await checkReplicasConverge(cluster, operator))) return
+  const { finalRowFaults } = cluster.scenario
+  if (finalRowFaults === undefined) return
+  if (await backUpAndMutateRows(cluster, operator))
+    await checkRowFaultsRepaired(cluster, operator, finalRowFaults)
+}
+
+/**
+ * Checks that former replicas hand over all their rows.
+ * @returns whether they did so in time
+ */
+export async function checkHandoverCompletes(cluster: RingCluster): Promise<boolean> {
+  const { checks } = cluster
+  const isDone = (): boolean =>
+    cluster.shouldStop || checks.replicas.rowsAtFormerReplicas.length === 0
+  if (await cluster.waitFor(isDone, REPAIR_TIMEOUT_MS)) return !cluster.shouldStop
+  reportUnrepaired(cluster, checks.replicas.rowsAtFormerReplicas)
+  return false
+}
+
+/** @returns whether repair can run */
+async function unblockRepair(cluster: RingCluster, operator: RingOperator): Promise<boolean> {
+  const { world, checks } = cluster
+  // A node that has detected a stale disk does not repair, but waits for an operator.
+  if (!world.live.every(({ node }) => node?.trusted === true)) {
+    checks.exemptions.allow('no repair while a node waits for an operator')
+    return false
+  }
+  if (!(await operator.raiseFeatureLevel())) {
+    // A new keyspace with replication factor 1 may be on a permanently lost node.
+    reportStall(cluster, 'no agreement on the feature level')
+    return false
+  }
+  if (!(await operator.removeDeadMembers())) {
+    checks.exemptions.allow('no repair while a member is gone')
+    return false
+  }
+  return true
+}
+
+/** @returns whether all replicas became equal in time */
+async function checkReplicasConverge(
+  cluster: RingCluster,
+  operator: RingOperator,
+): Promise<boolean> {
+  const { checks } = cluster
+  const isDone = (): boolean => cluster.shouldStop || checks.replicas.unrepairedRows.length === 0
+  if (await cluster.waitFor(isDone, REPAIR_TIMEOUT_MS)) return !cluster.shouldStop
+  // Ranges may be moving to a node that requested to join and was then lost.
+  await operator.intervene()
+  // Repair skips rows with future timestamps until that time arrives.
+  cluster.isIdle = true
+  const hasConverged = await cluster.waitFor(isDone, FUTURE_ROW_TIMEOUT_MS, FUTURE_ROW_POLL_MS)
+  cluster.isIdle = false
+  if (!hasConverged) reportUnrepaired(cluster, checks.replicas.unrepairedRows)
+  return hasConverged
+}
+
+/**
+ * Backs up every row store and then changes the rows, so that restoring a backup makes a difference.
+ * @returns whether the replicas are equal again
+ */
+async function backUpAndMutateRows(cluster: RingCluster, operator: RingOperator): Promise<boolean> {
+  const { world, checks, clients } = cluster
+  if (!(await checkHandoverCompletes(cluster))) return false
+  if (!(await checkReplicasConverge(cluster, operator))) return false
+  checks.replicas.checkNoLostWrites()
+  for (const { hostId } of world.hosts) checks.getRowStore(hostId).takeBackup()
+  clients.mutateRandomRows()
+  await cluster.advance(MAX_WRITE_RESPONSE_MS)
+  return await checkReplicasConverge(cluster, operator)
+}
+
+/** Injects one fault at a time. All rows must be readable both before and after its repair. */
+async function checkRowFaultsRepaired(
+  cluster: RingCluster,
+  operator: RingOperator,
+  faults: readonly RowFault[],
+): Promise<void> {
+  for (const [index, fault] of faults.entries()) {
+    // A repair round in flight may rely on what the replicas held before the next fault.
+    if (faults[index - 1]?.kind !== 'disk hang') await cluster.idle(MAX_REPAIR_ROUND_MS)
+    applyRowFault(cluster.world, cluster.checks, fault)
+    if (fault.kind === 'disk hang') {
+      // Repair rounds start and block on this disk, so the next fault hits them midway.
+      await cluster.advance(fault.span * HANG_OVERLAP_AT)
+      continue
+    }
+    await checkSnapshot(cluster)
+    if (!(await checkAllRowsReadable(cluster, 'QUORUM'))) return
+    if (!(await checkReplicasConverge(cluster, operator))) return
+    if (!(await checkAllRowsReadable(cluster, 'QUORUM'))) return
+  }
+}
+
+function reportUnrepaired(cluster: RingCluster, rows: readonly string[]): void {
+  for (const row of rows) cluster.reportViolation('repair', `${row} after all rounds`)
+}

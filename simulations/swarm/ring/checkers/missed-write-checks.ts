@@ -1,0 +1,206 @@
+/**
+ * Checks that missed writes are reported: if a replica was sent an acknowledged write and does not
+ * have it, the cluster must list that replica as possibly missing rows.
+ */
+import {
+  includesReplica,
+  getReplicaPlan,
+  type ReplicaPlan,
+} from '../../../../src/cluster/plan/replica-plan.js'
+import { decodeRowLocation, encodeRowKey } from '../../../../src/features/kv/core/row.js'
+import { assertDefined } from '../../../../src/base/assert.js'
+import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.js'
+import { compareBytes } from '../../../../src/base/byte-order.js'
+import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import type { Hints } from '../../../../src/features/kv/core/repair/hints.js'
+import type { HostId } from '../../../../src/gossip/identity.js'
+import { rangeContains } from '../../../../src/ring/range.js'
+import type { Exemptions } from '../../../checkers/exemptions.js'
+import { majority } from './quorums.js'
+import type { IsLost } from './operation-history.js'
+import { KEYSPACE } from '../keyspace.js'
+import type { RowStore } from '../simulated-parts/row-store.js'
+
+interface AckedWrite {
+  readonly key: string
+  readonly version: Uint8Array
+  readonly coordinator: HostId
+  /** The hints of the process that acknowledged the write. */
+  readonly hints: Hints | undefined
+  readonly record: RingRecord
+}
+
+/** Whether a replica must have a write. */
+type IsRequired = (
+  id: HostId,
+  row: { write: AckedWrite; rowKey: Uint8Array; replicas: readonly HostId[] },
+) => boolean
+
+export interface RunningDisks {
+  readonly live: readonly HostId[]
+  readonly getRowStore: (hostId: HostId) => RowStore
+}
+
+export class MissedWriteChecks {
+  /** Bounded by the run. */
+  private written: AckedWrite[] = []
+
+  add(write: AckedWrite): void {
+    this.written.push(write)
+  }
+
+  /** Forgets the writes whose loss an operator has accepted. */
+  acceptDataLoss(isLost: IsLost): void {
+    this.written = this.written.filter(({ key, version }) => !isLost(key, version))
+  }
+
+  /** Describes the acknowledged rows that are still corrupt at one of their replicas. */
+  findCorruptRows(record: RingRecord, { live, getRowStore }: RunningDisks): string[] {
+    const keyspace = record.keyspaces.find(({ name }) => name === KEYSPACE)
+    if (keyspace === undefined) return []
+    const keys = new Set(this.written.map(({ key }) => key))
+    return [...keys].flatMap((key) => {
+      const rowKey = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(key))
+      const replicas = listReadReplicas(record, rowKey)
+      return live
+        .filter((id) => replicas.includes(id) && getRowStore(id).isCorrupt(rowKey))
+        .map((id) => `${key} is corrupt at ${id} though it was read from all`)
+    })
+  }
+
+  /**
+   * Describes the replicas that miss acknowledged writes although no node reports it.
+   * @param record the latest ring record
+   */
+  findUnreportedMisses(record: RingRecord, disks: RunningDisks, exemptions: Exemptions): string[] {
+    const reported = new Set(
+      disks.live.flatMap((hostId) => disks.getRowStore(hostId).missedWrites.reportedReplicas),
+    )
+    const isUnreported: IsRequired = (id, { rowKey }) =>
+      !reported.has(id) && !hasReportedLoss(disks.getRowStore(id), rowKey)
+    return this.findMisses(record, disks, isUnreported, exemptions).map(
+      (what) => `${what}, and no node reports it`,
+    )
+  }
+
+  /**
+   * Describes the replicas that still miss writes although a majority of the row's replicas is
+   * alive. Hints deliver these writes, unless their coordinator crashed before it flushed them.
+   */
+  findOverdueMisses(record: RingRecord, disks: RunningDisks): string[] {
+    const { live } = disks
+    return this.findMisses(record, disks, (id, { replicas, write: { coordinator, hints } }) => {
+      if (disks.getRowStore(coordinator).missedWrites.hasLostHints(hints, id)) return false
+      const liveReplicas = replicas.filter((replica) => live.includes(replica))
+      return liveReplicas.includes(id) && liveReplicas.length >= majority(replicas.length)
+    })
+  }
+
+  /** @param exemptions counts the excused misses. A check that is polled leaves it out */
+  private findMisses(
+    record: RingRecord,
+    disks: RunningDisks,
+    isRequired: IsRequired,
+    exemptions?: Exemptions,
+  ): string[] {
+    const keyspace = record.keyspaces.find(({ name }) => name === KEYSPACE)
+    if (keyspace === undefined) return []
+    const found = new Set<string>()
+    for (const write of this.written) {
+      const rowKey = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(write.key))
+      const replicas = listReadReplicas(record, rowKey)
+      for (const id of replicas) {
+        if (!wasSentWrite(id, write, rowKey) || !isRequired(id, { write, rowKey, replicas }))
+          continue
+        if (disks.getRowStore(id).hasSeenVersion(rowKey, write.version)) continue
+        const exemption =
+          findWriteExemption(write, rowKey, replicas, disks) ??
+          findReplicaExemption(id, write, rowKey, disks)
+        if (exemption !== undefined) exemptions?.allow(exemption)
+        else found.add(`${id} lacks a write of ${write.key} that ${write.coordinator} acknowledged`)
+      }
+    }
+    return [...found]
+  }
+}
+
+function findReplicaPlan(record: RingRecord, rowKey: Uint8Array): ReplicaPlan | undefined {
+  return getReplicaPlan(record, assertDefined(decodeRowLocation(rowKey), 'the location of a row'))
+}
+
+function listReadReplicas(record: RingRecord, rowKey: Uint8Array): HostId[] {
+  return findReplicaPlan(record, rowKey)?.reads.members.map(({ id }) => id) ?? []
+}
+
+/** Whether a node reports that it has lost rows in the segment of this one. */
+function hasReportedLoss({ missedWrites }: RowStore, rowKey: Uint8Array): boolean {
+  const { keyspace, token } = assertDefined(decodeRowLocation(rowKey), 'the location of a row')
+  return missedWrites.segmentsWithMissingRows.some(
+    (segment) => segment.keyspace === keyspace && rangeContains(segment.range, token),
+  )
+}
+
+function wasSentWrite(id: HostId, { record }: AckedWrite, rowKey: Uint8Array): boolean {
+  const writeSets = findReplicaPlan(record, rowKey)?.writes ?? []
+  return writeSets.some((replicaSet) => includesReplica(replicaSet, id))
+}
+
+/** Returns why any replica may lack this write without a report, if so. */
+function findWriteExemption(
+  { version, coordinator, record }: AckedWrite,
+  rowKey: Uint8Array,
+  replicas: readonly HostId[],
+  disks: RunningDisks,
+): string | undefined {
+  const { live, getRowStore } = disks
+  if (getRowStore(coordinator).missedWrites.isRolledBack || !live.includes(coordinator))
+    return 'the coordinator that knew of a missed write is gone or was rolled back'
+  const formerReplicas = live.filter((hostId) => !replicas.includes(hostId))
+  const isHandoverPending = formerReplicas.some((hostId) => {
+    const stored = getRowStore(hostId).get(rowKey)
+    return stored !== null && compareBytes(stored, version) >= 0
+  })
+  if (isHandoverPending) return 'a former replica has yet to hand over a missed write'
+  return isOnlyCopyCorrupted(rowKey, version, findReplicaPlan(record, rowKey), disks)
+    ? 'the only replica of a write has corrupted it'
+    : undefined
+}
+
+/** Returns why this replica may lack the write without a report, if so. */
+function findReplicaExemption(
+  id: HostId,
+  { coordinator, record }: AckedWrite,
+  rowKey: Uint8Array,
+  { getRowStore }: RunningDisks,
+): string | undefined {
+  const store = getRowStore(id)
+  if (record.epoch < store.streamedAtEpoch || store.hasDropped(rowKey))
+    return 'a replica that streamed or restored a row has only what its sources had'
+  if (getRowStore(coordinator).missedWrites.unrecorded.has(id))
+    return 'a coordinator crashed before it recorded a missed write'
+  return store.isCorrupt(rowKey) ? 'a corrupt row is not reported as a missed write' : undefined
+}
+
+/**
+ * Whether a version was on a single replica (enough for a write at ONE) whose disk has corrupted
+ * it. A pending replica is ignored: it was not consulted when the corrupt row was restored, and may
+ * have handed the version back since.
+ * @param planAtWrite the row's replicas at the time of the write
+ */
+function isOnlyCopyCorrupted(
+  rowKey: Uint8Array,
+  version: Uint8Array,
+  planAtWrite: ReplicaPlan | undefined,
+  { live, getRowStore }: RunningDisks,
+): boolean {
+  const isPending = (id: HostId): boolean =>
+    planAtWrite !== undefined &&
+    !includesReplica(planAtWrite.reads, id) &&
+    planAtWrite.writes.some((replicaSet) => includesReplica(replicaSet, id))
+  const corruptedAt = live.filter((hostId) => getRowStore(hostId).hasCorrupted(rowKey, version))
+  const others = live.filter((hostId) => !corruptedAt.includes(hostId) && !isPending(hostId))
+  return (
+    corruptedAt.length > 0 &&
+    others.every((hostId) => !getRowStore(hostId).hasSeenVersion(rowKey, version))
+  )
+}

@@ -1,0 +1,22 @@
+/**
+ * The quorum rules of the manual. The checkers do not import the product's versions, because a
+ * mistake in those would then change the verdict together with the behaviour.
+ */
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
+
+/** The smallest number that is more than half of `count`. */
+export function majority(count: number): number {
+  return Math.ceil((count + 1) / 2)
+}
+
+/** The levels that include a majority of all replicas. */
+export const GLOBAL_QUORUM_LEVELS: ReadonlySet<ConsistencyLevel> = new Set([
+  'QUORUM',
+  'EACH_QUORUM',
+  'ALL',
+])
+
+/** The level whose guarantee a request has. A fenced request has at least that of QUORUM. */
+export function getPromisedLevel(requested: ConsistencyLevel, isFenced: boolean): ConsistencyLevel {
+  return isFenced && !GLOBAL_QUORUM_LEVELS.has(requested) ? 'QUORUM' : requested
+}

@@ -1,0 +1,135 @@
+/**
+ * Checks the rows on the replicas' disks: that missed writes are reported and delivered, that purge
+ * watermarks are safe, and that repair loses nothing.
+ */
+import type { Millis } from '../../../../src/base/machine.js'
+import type { RingRecord } from '../../../../src/cluster/record/record.js'
+import type { VirtualHost } from '../../../engine/host.js'
+import { locateRow } from './data-loss.js'
+import { MissedWriteChecks, type RunningDisks } from './missed-write-checks.js'
+import type { IsLost } from './operation-history.js'
+import {
+  findRowsAtFormerReplicas,
+  findUnrepairedRows,
+  findWatermarkViolations,
+  hasFutureTimestamp,
+} from './replica-convergence.js'
+import type { RingCheckContext } from './ring-check-context.js'
+import type { RowStore } from '../simulated-parts/row-store.js'
+
+export class ReplicaChecks {
+  private readonly context: RingCheckContext
+  private readonly missedWrites = new MissedWriteChecks()
+
+  constructor(context: RingCheckContext) {
+    this.context = context
+  }
+
+  /** Whether any coordinator still awaits a replica's response to a write. */
+  get hasPendingWrites(): boolean {
+    const { live, getRowStore } = this.disks
+    return live.some((hostId) => getRowStore(hostId).missedWrites.hasPendingWrites)
+  }
+
+  /** The number of acknowledged rows that are corrupt at a replica. */
+  get corruptRowCount(): number {
+    const { newest } = this.context
+    return newest === undefined ? 0 : this.missedWrites.findCorruptRows(newest, this.disks).length
+  }
+
+  /** The rows that still differ between replicas or still have tombstones. */
+  get unrepairedRows(): readonly string[] {
+    const { newest } = this.context
+    return newest === undefined ? [] : findUnrepairedRows(newest, this.disks, this.clusterTime)
+  }
+
+  /** The rows that former replicas have yet to hand over. */
+  get rowsAtFormerReplicas(): readonly string[] {
+    const { newest } = this.context
+    return newest === undefined ? [] : findRowsAtFormerReplicas(newest, this.disks)
+  }
+
+  /** The writes that live replicas still miss although a majority of the replicas is alive. */
+  get overdueRows(): readonly string[] {
+    const { newest } = this.context
+    return newest === undefined ? [] : this.missedWrites.findOverdueMisses(newest, this.disks)
+  }
+
+  /** Records a write that a coordinator acknowledged using the replicas of the given record. */
+  recordWrite({ hostId }: VirtualHost, key: string, version: Uint8Array, record: RingRecord): void {
+    const { hints } = this.context.getRowStore(hostId).missedWrites
+    this.missedWrites.add({ key, version, coordinator: hostId, hints, record })
+  }
+
+  acceptDataLoss(isLost: IsLost): void {
+    this.missedWrites.acceptDataLoss(isLost)
+  }
+
+  /** Checks the replicas' purge watermarks, see `findWatermarkViolations`. */
+  checkWatermarks(replicas: 'current' | 'current and former'): void {
+    const { context } = this
+    const { newest, exemptions } = context
+    if (newest === undefined) return
+    const isExcused = (key: Uint8Array): boolean =>
+      this.allDisks.some((rows) => rows.wasLost(key) || rows.wasCorrupted(key)) &&
+      exemptions.allow('purge watermarks are not checked after rows were lost or corrupted')
+    const violations = findWatermarkViolations(
+      newest,
+      this.disks,
+      replicas !== 'current',
+      isExcused,
+    )
+    context.reportClusterViolations('floors', violations)
+  }
+
+  /** Checks, once all replicas are equal, that no acknowledged write is lost at any level. */
+  checkNoLostWrites(): void {
+    const { context, clusterTime } = this
+    const { newest, history, exemptions } = context
+    if (newest === undefined) return
+    for (const name of history.keys) {
+      const row = locateRow(newest, name)
+      if (row === undefined) continue
+      const versions = row.plan.reads.members.map(({ id }) => context.getRowStore(id).get(row.key))
+      const [version] = versions
+      const violation = version === undefined ? version : history.checkAfterRepair(name, version)
+      if (violation === undefined) continue
+      if (hasFutureTimestamp(versions, clusterTime))
+        exemptions.allow('repair has not yet compared a row with a future timestamp')
+      else if (this.allDisks.some((rows) => rows.wasCorrupted(row.key)))
+        exemptions.allow('a corrupt row may be the only replica of a write at ONE')
+      else context.reportClusterViolations('lost', [`${violation}, once all replicas were equal`])
+    }
+  }
+
+  /** Checks at the end of a run that all missed writes are reported and no row is still corrupt. */
+  checkAtEnd(): void {
+    const { context, missedWrites, disks } = this
+    const { newest } = context
+    if (newest === undefined) return
+    const unreported = missedWrites.findUnreportedMisses(newest, disks, context.exemptions)
+    context.reportClusterViolations('behind', unreported)
+    context.reportClusterViolations('rot', missedWrites.findCorruptRows(newest, disks))
+  }
+
+  /** The disks of all hosts, running or not. */
+  private get allDisks(): RowStore[] {
+    const { context } = this
+    return context.hosts().flatMap(({ hostId }) => context.findRowStore(hostId) ?? [])
+  }
+
+  private get disks(): RunningDisks {
+    const { context } = this
+    return {
+      live: context.hosts().flatMap(({ node, hostId }) => (node === undefined ? [] : [hostId])),
+      getRowStore: (hostId) => context.getRowStore(hostId),
+    }
+  }
+
+  /** The time in epoch milliseconds, according to a live node. */
+  private get clusterTime(): Millis {
+    const { hosts, now } = this.context
+    const host = hosts().find(({ node }) => node !== undefined)
+    return host?.node?.time(now()) ?? 0
+  }
+}

@@ -1,0 +1,192 @@
+/**
+ * Checks the guarantees of repair: all replicas of a row are equal, and no tombstone remains. There
+ * are two exceptions: rows with a far-future timestamp are not repaired until that time, and
+ * tombstones of fenced rows are retained.
+ */
+import { compareBytes } from '../../../../src/base/byte-order.js'
+import type { Millis } from '../../../../src/base/machine.js'
+import { getWatermarkTime } from '../../../../src/features/kv/core/store/write-rules.js'
+import {
+  includesReplica,
+  getReplicaPlan,
+  type ReplicaPlan,
+  type RowLocation,
+} from '../../../../src/cluster/plan/replica-plan.js'
+import {
+  compareVersions,
+  hasGuardOrToken,
+  isUnguardedTombstone,
+  decodeVersionMillis,
+} from '../../../../src/features/kv/core/version.js'
+import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.js'
+import { majority } from './quorums.js'
+import type { RunningDisks } from './missed-write-checks.js'
+import type { PlacedRow, RowStore } from '../simulated-parts/row-store.js'
+
+/** Rows with timestamps further in the future than this are not compared. */
+const FUTURE_TIMESTAMP_MS: Millis = 1_000_000
+
+/**
+ * Checks the purge watermarks of replicas. For every version at or below its watermark that any
+ * other replica holds, a replica must have that version or a later one, or have purged its
+ * tombstone. A superseded version that only a minority holds is exempt, because a repair round may
+ * have copied it just after another replica was compared.
+ *
+ * @param includeFormerReplicas whether to include former replicas, which must hand over their rows
+ *   before any watermark rises
+ * @param isExcused asked for each row that violates the rule
+ */
+export function findWatermarkViolations(
+  record: RingRecord,
+  { getRowStore }: Pick<RunningDisks, 'getRowStore'>,
+  includeFormerReplicas: boolean,
+  isExcused: (key: Uint8Array) => boolean,
+): readonly string[] {
+  const stores = record.members.map(({ hostId }) => getRowStore(hostId))
+  return [...collectRows(record, stores)].flatMap(([row, { key, location }]) => {
+    const replicaPlan = getCachedReplicaPlan(record, row, location)
+    // While a range moves, some replicas have not streamed its rows yet.
+    if (replicaPlan === undefined || replicaPlan.writes.length > 1) return []
+    const owners = replicaPlan.reads.members.map(({ id }) => getRowStore(id))
+    // A stale disk has rows that all other replicas have deleted.
+    const holders = (includeFormerReplicas ? stores : owners).filter(({ isStale }) => !isStale)
+    // Fenced rows are ordered by fencing token, not by timestamp.
+    const versions = holders
+      .flatMap((rows) => rows.getByKeyString(row) ?? [])
+      .filter((version) => !hasGuardOrToken(version))
+    const [first = null] = versions
+    const equalsFirst = (value: Uint8Array | null): boolean =>
+      value !== null && isSameValue(value, first)
+    // Fast path: all replicas are equal.
+    if (
+      versions.every(equalsFirst) &&
+      owners.every((rows) => equalsFirst(rows.getByKeyString(row)))
+    )
+      return []
+    const required = selectRequiredVersions(versions, owners.length)
+    const isViolated = owners.some((rows) => {
+      const stored = rows.getByKeyString(row)
+      const { purgeWatermark } = rows.watermarks.at(key)
+      return required.some((version) => isMissingBelowWatermark(version, stored, purgeWatermark))
+    })
+    return isViolated && !isExcused(key)
+      ? [`${decodeClientKey(key)} is unknown to a replica whose floor lies above it`]
+      : []
+  })
+}
+
+/** Selects the latest version of a row, and those that a majority of its replicas holds. */
+function selectRequiredVersions(
+  versions: readonly Uint8Array[],
+  replicaCount: number,
+): Uint8Array[] {
+  const latest = [...versions].sort(compareBytes).at(-1) ?? null
+  return versions.filter((version) => {
+    const copies = versions.filter((other) => compareBytes(other, version) === 0)
+    return compareVersions(version, latest) === 0 || copies.length >= majority(replicaCount)
+  })
+}
+
+/** Whether a replica that has `stored` lacks a version that its purge watermark covers. */
+function isMissingBelowWatermark(
+  version: Uint8Array,
+  stored: Uint8Array | null,
+  purgeWatermark: number,
+): boolean {
+  // A replica without the tombstone may have purged it, and a write that replaces an older row may
+  // still be in flight.
+  const isExplained = (stored === null) === isUnguardedTombstone(version)
+  return (
+    getWatermarkTime(version) <= purgeWatermark &&
+    !isExplained &&
+    compareVersions(version, stored) > 0
+  )
+}
+
+/**
+ * Describes the rows that differ between replicas or still have a tombstone.
+ * @param time epoch milliseconds
+ */
+export function findUnrepairedRows(
+  record: RingRecord,
+  { live, getRowStore }: RunningDisks,
+  time: Millis,
+): readonly string[] {
+  const found = new Set<string>()
+  for (const [row, { key, location }] of collectRows(record, live.map(getRowStore))) {
+    const replicaPlan = getCachedReplicaPlan(record, row, location)
+    const stored = (replicaPlan?.reads.members ?? []).map(({ id }) =>
+      getRowStore(id).getByKeyString(row),
+    )
+    if (hasFutureTimestamp(stored, time)) continue
+    const name = decodeClientKey(key)
+    const [first = null] = stored
+    // An entry without a timestamp is no tombstone: it holds only a fencing token.
+    if (stored.some((value) => !isSameValue(value, first)))
+      found.add(`the replicas of ${name} differ`)
+    else if (first !== null && isUnguardedTombstone(first) && decodeVersionMillis(first) > 0)
+      found.add(`the tombstone of ${name} remains`)
+  }
+  return [...found]
+}
+
+/**
+ * Describes the rows still stored by members that no longer own them. Until it is handed over, such
+ * a row may be the only copy of a write at ONE.
+ */
+export function findRowsAtFormerReplicas(
+  record: RingRecord,
+  { live, getRowStore }: RunningDisks,
+): readonly string[] {
+  const members = record.members.map(({ hostId }) => hostId).filter((id) => live.includes(id))
+  const found = members.flatMap((hostId) =>
+    [...collectRows(record, [getRowStore(hostId)])].flatMap(([row, { key, location }]) => {
+      const replicaPlan = getCachedReplicaPlan(record, row, location)
+      return replicaPlan === undefined || includesReplica(replicaPlan.reads, hostId)
+        ? []
+        : [decodeClientKey(key)]
+    }),
+  )
+  return [...new Set(found)].map((name) => `a former replica has ${name}`)
+}
+
+/** Whether a row's timestamp is so far in the future that repair skips it. */
+export function hasFutureTimestamp(stored: readonly (Uint8Array | null)[], time: Millis): boolean {
+  return stored.some(
+    (value) => value !== null && decodeVersionMillis(value) > time + FUTURE_TIMESTAMP_MS,
+  )
+}
+
+function isSameValue(a: Uint8Array | null, b: Uint8Array | null): boolean {
+  return a === b || (a !== null && b !== null && compareBytes(a, b) === 0)
+}
+
+/** Returns all rows in these stores, by their key as a string. */
+function collectRows(
+  record: RingRecord,
+  stores: readonly RowStore[],
+): ReadonlyMap<string, PlacedRow> {
+  const rows = new Map<string, PlacedRow>()
+  for (const keyspace of record.keyspaces)
+    for (const store of stores) store.addTo(rows, getKeyspaceLabel(keyspace))
+  return rows
+}
+
+/** Caches the replicas of each row under each ring record, because every check needs them. */
+const replicaPlanCache = new WeakMap<RingRecord, Map<string, ReplicaPlan | undefined>>()
+
+function getCachedReplicaPlan(
+  record: RingRecord,
+  row: string,
+  location: RowLocation,
+): ReplicaPlan | undefined {
+  const cache = replicaPlanCache.get(record) ?? new Map<string, ReplicaPlan | undefined>()
+  replicaPlanCache.set(record, cache)
+  if (!cache.has(row)) cache.set(row, getReplicaPlan(record, location))
+  return cache.get(row)
+}
+
+/** Extracts the client's key from a storage key. */
+export function decodeClientKey(key: Uint8Array): string {
+  return new TextDecoder().decode(key.subarray(key.indexOf(0) + 9))
+}

@@ -1,0 +1,74 @@
+/** Asks a simulated agent for its verdicts, with the arguments that the API passes. */
+import { assertDefined } from '../../../../src/base/assert.js'
+import type { Millis } from '../../../../src/base/machine.js'
+import type { Finding } from '../../../../src/reports/finding.js'
+import { createRepairStatus, type RepairStatus } from '../../../../src/reports/repair-status.js'
+import { computeFailureTolerance, findStopObjections } from '../../../../src/reports/stop-safety.js'
+import { diagnose } from '../../../../src/features/doctor/core/doctor.js'
+import type { VirtualHost } from '../../../engine/host.js'
+import type { World } from '../../../engine/world.js'
+import { DataNode, getRecentObservations } from '../simulated-parts/data-node.js'
+import type { RingCluster } from '../ring-cluster.js'
+
+/**
+ * A verdict must be true this long after the last fault. That covers the detection of the fault,
+ * the next periodic report of its node, and gossip.
+ */
+export const GOSSIP_SPREAD_MS: Millis = 15_000
+
+/** Longer than an agent waits for the confirmations of a stop. */
+const STOP_REPLY_TIMEOUT_MS: Millis = 10_000
+const STOP_POLL_MS: Millis = 50
+
+/** Whether the agent's gossip speaks for a stop, so that a request would ask the other nodes. */
+export function seemsSafeToStop(world: World, host: VirtualHost): boolean {
+  const { view, ring, recent } = readSources(world, host)
+  return findStopObjections(view, ring, recent).length === 0
+}
+
+/**
+ * Requests a safe stop of each host.
+ * @param gap the time from one request to the next
+ * @returns the hosts whose stop was approved
+ */
+export async function requestSafeStops(
+  cluster: RingCluster,
+  hosts: readonly VirtualHost[],
+  gap: Millis,
+): Promise<VirtualHost[]> {
+  const verdicts = new Map<VirtualHost, boolean>()
+  for (const host of hosts) {
+    const onDone = (isApproved: boolean): unknown => verdicts.set(host, isApproved)
+    cluster.world.drive(host, (node, now) =>
+      node instanceof DataNode ? node.requestSafeStop(onDone, now) : [],
+    )
+    await cluster.advance(gap)
+  }
+  await cluster.waitFor(() => verdicts.size === hosts.length, STOP_REPLY_TIMEOUT_MS, STOP_POLL_MS)
+  return hosts.filter((host) => verdicts.get(host) === true)
+}
+
+export function getMayFail(world: World, host: VirtualHost): number {
+  const { record, view, ring, recent } = readSources(world, host)
+  return computeFailureTolerance(record, view, ring, recent).mayFail
+}
+
+export function getFindings(world: World, host: VirtualHost): Finding<string>[] {
+  const { view, ring, recent } = readSources(world, host)
+  return diagnose(view, ring, recent.now)
+}
+
+export function getRepairStatus(world: World, host: VirtualHost): RepairStatus {
+  const { view, record } = readSources(world, host)
+  return createRepairStatus(view, record)
+}
+
+function readSources({ now }: World, host: VirtualHost) {
+  const node = assertDefined(host.node, 'a running agent')
+  return {
+    record: assertDefined(node.record, 'a ring record').record,
+    view: node.view(now),
+    ring: node.ringView(),
+    recent: getRecentObservations(node, now),
+  }
+}

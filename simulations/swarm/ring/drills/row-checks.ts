@@ -1,0 +1,94 @@
+/** Acts on the verdicts about rows: repaired, no missed writes, and a complete snapshot. */
+import type { Millis } from '../../../../src/base/machine.js'
+import { decodeRowVersion, decodeVersionMillis } from '../../../../src/features/kv/core/version.js'
+import type { VirtualHost } from '../../../engine/host.js'
+import { DataNode } from '../simulated-parts/data-node.js'
+import { listLackingReplicas } from '../checkers/lost-log-checks.js'
+import type { RingCluster } from '../ring-cluster.js'
+import { getRepairStatus, GOSSIP_SPREAD_MS } from './agent-verdicts.js'
+import { LOST_KEY_PREFIX } from './replica-faults.js'
+
+/** A snapshot that takes longer is checked whenever it ends. */
+const SNAPSHOT_WAIT_MS: Millis = 5000
+
+const FUTURE_ROW_EXEMPTION = 'a row whose hint was lost is not repaired before its timestamp'
+
+/** Checks what each agent's repair status says about the replicas. No write may be in flight. */
+export function checkRepairStatus(cluster: RingCluster): void {
+  const { world, checks } = cluster
+  for (const host of cluster.members) {
+    const { behind, unknown, keyspaces } = getRepairStatus(world, host)
+    const listed = [...behind.map(({ name }) => name), ...unknown]
+    if (listed.length === 0) checks.count('reports without missed writes')
+    const now = host.node?.time(world.now) ?? 0
+    const report = (verdict: string, missing: string | undefined): void => {
+      if (missing !== undefined)
+        checks.reportViolation('repaired', host, `${verdict}, but ${missing}`)
+    }
+    const unlisted = world.hosts.filter(({ name }) => !listed.includes(name))
+    report('does not list a replica', findMissingWrite(cluster, unlisted, Infinity, now))
+    const provedTo = keyspaces[0]?.provedTo ?? 0
+    report('reports a time as repaired', findMissingWrite(cluster, world.hosts, provedTo, now))
+  }
+}
+
+/** Describes a host that lacks a write of its ranges, acknowledged with a timestamp before `time`. */
+function findMissingWrite(
+  { checks }: RingCluster,
+  hosts: readonly VirtualHost[],
+  time: Millis,
+  now: Millis,
+): string | undefined {
+  const { history } = checks
+  for (const name of history.keys) {
+    const version = history
+      .listAckedVersions(name)
+      .findLast((each) => decodeVersionMillis(each) < time)
+    if (version === undefined) continue
+    const lacking = listLackingReplicas(checks, [name, version])
+    const host = hosts.find(({ hostId }) => lacking.includes(hostId))
+    if (host === undefined) continue
+    const isAhead = decodeVersionMillis(version) > now - GOSSIP_SPREAD_MS
+    // A hint is lost with its coordinator's log, or when that coordinator leaves the ring.
+    const coordinator = decodeRowVersion(version)?.stamp.hostId
+    const hasLeft = checks.newest?.banned.some(({ hostId }) => hostId === coordinator) === true
+    const isHintLost = name.startsWith(LOST_KEY_PREFIX) || hasLeft
+    if (isAhead && isHintLost && checks.exemptions.allow(FUTURE_ROW_EXEMPTION)) continue
+    return `${host.name} lacks an acknowledged write of ${name}`
+  }
+  return undefined
+}
+
+/**
+ * Tries to take a snapshot. If it succeeds, it must have every write at QUORUM from before its
+ * start. Unless it is marked, it must also have those at LOCAL_QUORUM in any datacenter.
+ */
+export async function checkSnapshotAt(cluster: RingCluster, host: VirtualHost): Promise<void> {
+  const { world, checks } = cluster
+  const { history, newest: record } = checks
+  if (record === undefined || checks.usesExternalStores) return
+  // The bound of a read at EACH_QUORUM covers the global quorum and those of all datacenters.
+  const listBounds = (level: 'QUORUM' | 'EACH_QUORUM') =>
+    [...history.keys].map(
+      (key) => [key, history.getLowerBound(key, level, { dc: host.dc, record })] as const,
+    )
+  const globalBounds = listBounds('QUORUM')
+  const allBounds = listBounds('EACH_QUORUM')
+  let hasEnded = false
+  checks.combinations.record('snapshot')
+  world.drive(host, (node, now) => {
+    if (!(node instanceof DataNode)) return []
+    return node.takeSnapshot((rows) => {
+      hasEnded = true
+      checks.count(rows === undefined ? 'snapshots refused' : 'snapshots')
+      if (rows === undefined) return
+      if (rows.isMarked) checks.count('snapshots marked')
+      for (const [key, bound] of rows.isMarked ? globalBounds : allBounds) {
+        const violation = history.checkRead(key, bound, rows.versions.get(key) ?? null)
+        if (violation !== undefined)
+          checks.reportViolation('snapshot', host, `${violation}, in a snapshot`)
+      }
+    }, now)
+  })
+  await cluster.waitFor(() => hasEnded, SNAPSHOT_WAIT_MS)
+}

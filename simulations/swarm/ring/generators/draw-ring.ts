@@ -1,0 +1,168 @@
+/**
+ * Draws a ring-change scenario from a seed. As in swarm testing of gossip, each scenario enables
+ * only a subset of the step kinds.
+ */
+import { Random } from '../../../../src/base/random.js'
+import { drawBatches, isBatchSeed } from './draw-batches.js'
+import { withClockSkew } from './draw-clocks.js'
+import { withDatacenterLoss } from './draw-datacenter-loss.js'
+import { drawDeadNodes, isDeadNodeSeed } from './draw-dead-nodes.js'
+import type { LinkOverride } from '../../../engine/links.js'
+import type { PlannedNode } from '../../../engine/scenario.js'
+import { withAbsence } from './draw-absence.js'
+import { withInterruptedStreaming } from './draw-interrupted-streaming.js'
+import { withEngineFault } from './draw-engine.js'
+import { withLongDeadNode } from './draw-long-dead-node.js'
+import { drawOutageScenario, findOutageOfSeed } from './draw-outage.js'
+import { withPartialPartition } from './draw-partial-partition.js'
+import { drawPolicies, isPolicySeed } from './draw-policies.js'
+import { withPrelude } from './draw-prelude.js'
+import { drawRemoval, isRemovalSeed } from './draw-removal.js'
+import { withRemoteStreaming } from './draw-remote-streaming.js'
+import { withRepair } from './draw-repair.js'
+import { withOperationalFaults } from './draw-operational-faults.js'
+import { withLateWrites } from './draw-late-writes.js'
+import { withLostNode } from './draw-lost-node.js'
+import { withExternalStores } from './draw-external-stores.js'
+import { drawRowFaults } from './draw-row-faults.js'
+import { withLowThresholds } from './draw-thresholds.js'
+import { withUnderReplicatedRows } from './draw-under-replicated.js'
+import { SCENARIO_SIZES } from './draw-size.js'
+import { drawRequestScenario, pickRequestScenario } from './draw-requests.js'
+import type { RingScenario } from '../ring-scenario.js'
+import { drawRevisions, pickRevisionScenario } from './draw-revisions.js'
+import { withWeightChanges } from './draw-weights.js'
+import { drawDrill, isDrillSeed } from '../drills/draw-drill.js'
+import { drawSilentLoss, isSilentLossSeed } from './draw-silent-loss.js'
+import { drawSteps } from './draw-steps.js'
+
+const NODE_COUNT = 9
+/** In one in this many runs, the operator follows the doctor's advice. */
+const FOLLOW_DOCTOR_ONE_IN = 4
+
+export function drawRingScenario(seed: number): RingScenario {
+  const scenario = drawWithDefaultThresholds(seed)
+  return withLowThresholds(scenario, Random.from(seed).fork('thresholds'))
+}
+
+function drawWithDefaultThresholds(seed: number): RingScenario {
+  if (isDrillSeed(seed)) return drawDrill(seed)
+  const outage = findOutageOfSeed(seed)
+  if (outage !== undefined) return drawOutageScenario(seed, outage)
+  const random = Random.from(seed).fork('ring scenario')
+  const requestScenario = pickRequestScenario(random.fork('wishes'))
+  if (requestScenario !== undefined) return drawRequestScenario(seed, requestScenario)
+  if (isPolicySeed(random.fork('policy run'))) return drawPolicies(seed)
+  const revision = pickRevisionScenario(random.fork('revisions'))
+  if (revision !== undefined) return drawRevisions(seed, revision)
+  if (isDeadNodeSeed(seed)) return drawDeadNodes(seed)
+  if (isBatchSeed(seed)) return withDatacenterFaults(drawBatches(seed), random)
+  if (isRemovalSeed(random.fork('removal run'))) return drawRemoval(seed)
+  if (isSilentLossSeed(random.fork('silent loss'))) return drawSilentLoss(seed)
+  const general = drawGeneralScenario(seed, random)
+  return withExtensions(withNodeAndRowFaults(general, random), random)
+}
+
+function drawGeneralScenario(seed: number, random: Random): RingScenario {
+  const size = random.pick(SCENARIO_SIZES)
+  const initialSize = random.pick(size.initialSizes)
+  const nodes = drawNodes(random.fork('nodes'), initialSize)
+  const pause = random.pick(size.pauses)
+  const faultPhase = Math.round(random.between(size.minFaultPhase, size.maxFaultPhase))
+  return {
+    name: `ring-${seed}`,
+    initialSize,
+    nodes,
+    links: drawLinks(random.fork('links')),
+    tokens: random.pick([1, 2, 4, 4, 8]),
+    replicationFactor: random.pick([1, 1, 2, 3, 3, 3]),
+    load: {
+      clients: random.pick(size.clients),
+      keys: random.pick([4, 12, 40]),
+      pause,
+      fencing: random.fork('guards').int(4) === 0,
+    },
+    maxRowLatency: random.pick([4, 400, 1500]),
+    maxWriteLatency: random.pick([0, 0, 0, 20, 200]),
+    steps: drawSteps(random.fork('steps'), nodes, initialSize, faultPhase, size),
+    faultPhase,
+  }
+}
+
+function withNodeAndRowFaults(general: RingScenario, random: Random): RingScenario {
+  const partitioned = withPartialPartition(general, random.fork('partial partition'))
+  const operational = withOperationalFaults(partitioned, random.fork('field'))
+  // This must precede the row faults, which are allowed only if each row retains an intact replica.
+  const lost = withLostNode(operational, random.fork('lost for good'))
+  const rowFaults = drawRowFaults(random.fork('rows'), { ...general, steps: lost.steps })
+  return { ...lost, steps: [...lost.steps, ...rowFaults].sort((a, b) => a.at - b.at) }
+}
+
+/**
+ * Each extension uses its own fork of the seed, so that they are independent. The labels seed the
+ * generators, so rewording one would change the runs.
+ */
+function withExtensions(general: RingScenario, random: Random): RingScenario {
+  let scenario = withRepair(general, random.fork('mending'))
+  scenario = withExternalStores(scenario, random.fork('outside'))
+  scenario = withUnderReplicatedRows(scenario, random.fork('sole rows'))
+  scenario = withAbsence(scenario, random.fork('a dead node'))
+  scenario = withLateWrites(scenario, random.fork('late writes'))
+  scenario = withInterruptedStreaming(scenario, random.fork('broken copies'))
+  scenario = withRemoteStreaming(scenario, random.fork('remote streaming'))
+  scenario = withBatchesAndBursts(scenario, random)
+  scenario = withClockSkew(scenario, random.fork('clocks'))
+  scenario = withLongDeadNode(scenario, random.fork('an hour ago'))
+  scenario = withEngineFault(scenario, random.fork('engines'))
+  scenario = withPrelude(scenario, random.fork('full shutdown'))
+  scenario = withDatacenterFaults(scenario, random)
+  scenario = withWeightChanges(scenario, random.fork('weights'))
+  scenario = withGossipOnlyMembers(scenario, random.fork('gossip-only members'))
+  const followsAdvice = random.fork('advice').int(FOLLOW_DOCTOR_ONE_IN) === 0
+  return followsAdvice ? { ...scenario, followsAdvice } : scenario
+}
+
+function withGossipOnlyMembers(scenario: RingScenario, random: Random): RingScenario {
+  if (random.int(6) > 0 || scenario.failover === true) return scenario
+  return { ...scenario, gossipOnlyMembers: random.pick([2, 10, 24]) }
+}
+
+function withBatchesAndBursts(scenario: RingScenario, random: Random): RingScenario {
+  const batches = random.fork('batched writes').int(6) === 0 && { batches: true }
+  const bursts = random.fork('write bursts').int(3) === 0 && { bursts: true }
+  const atChanges = random.fork('bursts at changes').int(4) === 0 && { burstsAtRingChanges: true }
+  return { ...scenario, load: { ...scenario.load, ...batches, ...bursts, ...atChanges } }
+}
+
+/** Adds the outage of a datacenter, its removal, or both, to some scenarios that have several. */
+function withDatacenterFaults(scenario: RingScenario, random: Random): RingScenario {
+  const hasSeveralDatacenters = scenario.nodes.some(({ dc }) => dc !== 'dc1')
+  const removesDatacenter = hasSeveralDatacenters && random.fork('removal').int(2) === 0
+  return {
+    ...withDatacenterLoss(scenario, random.fork('datacenter loss')),
+    ...(removesDatacenter && { removesDatacenter }),
+  }
+}
+
+function drawNodes(random: Random, initialSize: number): PlannedNode[] {
+  const hasSeveralDatacenters = random.pick([false, false, false, true])
+  const datacenters = hasSeveralDatacenters ? random.fork('datacenters').pick([2, 3]) : 1
+  const racks = random.pick([1, 1, 2, 3])
+  return Array.from({ length: NODE_COUNT }, (_, index) => ({
+    name: `n${index + 1}`,
+    dc: `dc${1 + (index % datacenters)}`,
+    rack: `rack${1 + random.int(racks)}`,
+    startAt: index < initialSize ? 0 : null,
+  }))
+}
+
+function drawLinks(random: Random): LinkOverride[] {
+  const delay = random.pick([
+    { kind: 'uniform', from: 0.2, to: 0.8 },
+    { kind: 'uniform', from: 0.2, to: 0.8 },
+    { kind: 'exponential', from: 0.2, mean: 20 },
+    { kind: 'lognormal', median: 2, sigma: 1.5 },
+    { kind: 'uniform', from: 20, to: 120 },
+  ] as const)
+  return [{ link: { delay, loss: random.pick([0, 0, 0.02]) } }]
+}

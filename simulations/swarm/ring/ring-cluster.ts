@@ -1,0 +1,313 @@
+/**
+ * The simulated cluster of a ring-change run: nodes with a data plane, their clients, and the checks
+ * that observe them. The phases of a run advance its time and inspect it.
+ */
+import type { Millis } from '../../../src/base/machine.js'
+import { Random } from '../../../src/base/random.js'
+import { withDefaults } from '../../../src/base/settings.js'
+import type { NodeOptions } from '../../../src/node/node-components.js'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import type { Move, RingRecord } from '../../../src/cluster/record/record.js'
+import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
+import type { HostId } from '../../../src/gossip/identity.js'
+import type { VirtualHost } from '../../engine/host.js'
+import { World } from '../../engine/world.js'
+import { SimulatedClients } from './simulated-parts/clients.js'
+import { DataNode, type DataNodeOptions } from './simulated-parts/data-node.js'
+import { hasVoterQuorum, isSalvageable } from './simulated-parts/operator-cleanup.js'
+import {
+  REALISTIC_BARRIER_LAGS_MS,
+  SHORT_BARRIER_LAGS_MS,
+} from './simulated-parts/repair-rounds.js'
+import { RingChecks } from './checkers/ring-checks.js'
+import type { RingCheckName } from './ring-counts.js'
+import type { RingScenario } from './ring-scenario.js'
+import { Traps } from './simulated-parts/traps.js'
+import { VirtualPromises } from './simulated-parts/virtual-promises.js'
+
+/** The default interval at which `waitFor` tests its condition. */
+const POLL_INTERVAL_MS: Millis = 250
+const SUPERVISOR_RESTART_MS: Millis = 1000
+/** The mean interval between repair rounds while the run is idle. */
+const IDLE_REPAIR_INTERVAL_MS: Millis = 10_000
+/** A short grace period before obsolete ranges are deleted exposes premature deletions. */
+const CLEANUP_DELAY_MS: Millis = 1000
+
+export class RingCluster {
+  readonly scenario: RingScenario
+  readonly seed: number
+  readonly world: World
+  readonly checks: RingChecks
+  readonly clients: SimulatedClients
+  readonly traps: Traps
+  /**
+   * The host IDs that bootstrap the ring. Any other ID joins, including that of an initial member
+   * with a new disk. Bounded by the scenario.
+   */
+  readonly initialMembers = new Set<HostId>()
+  /** Whether to stop soon after the first violation. */
+  failFast = false
+  /** Whether the run only waits for late messages or for time to pass. Repair then slows down. */
+  isIdle = false
+  /** External stores lose their connections only before the recovery phase. */
+  isRecoveryPhase = false
+  /** Whether repair makes no progress, as if it had very many rows to compare. */
+  isRepairHeld = false
+  /** Two hosts between which gossip works, but no message of the data plane arrives. */
+  blockedDataLink: readonly VirtualHost[] = []
+  /** The time that `advance` has simulated, summed over the running nodes. */
+  nodeMillis = 0
+  /** The highest epoch that a node has applied. */
+  private appliedEpoch = 0
+  private readonly random: Random
+  /** Names of the nodes that still run an older build; bounded by the scenario. */
+  private readonly olderBuilds: Set<string>
+  private readonly promises = new VirtualPromises()
+
+  constructor(scenario: RingScenario, seed: number) {
+    this.scenario = scenario
+    this.seed = seed
+    this.random = Random.from(seed).fork('data')
+    this.olderBuilds = new Set(scenario.olderBuilds?.map(({ name }) => name))
+    const outage = scenario.policies?.outage
+    const world = new World({
+      seed,
+      ...(outage && { settings: { minTombstoneAge: outage.minTombstoneAge } }),
+      links: scenario.links,
+      expect: scenario.initialSize,
+      tokens: scenario.tokens,
+      keepsData: true,
+      make: (options, now, host) => this.createNode(options, now, host),
+    })
+    if (scenario.cores !== undefined) world.limitCpu(scenario.cores)
+    const checks = createChecks(world, scenario)
+    this.world = world
+    this.checks = checks
+    this.clients = new SimulatedClients(world, checks, this.random.fork('clients'), scenario.load)
+    this.traps = new Traps(world, (host) => checks.beforeDiskLoss(host, 'lost'))
+    world.drainPromises = () => this.promises.drain()
+    world.onStep = (host) => {
+      // A banned ephemeral node continues under a new host ID, by which the checks must know it.
+      host.hostId = host.node?.self ?? host.hostId
+      checks.afterStep(host)
+    }
+    world.onEvent = ({ by, event }) => {
+      checks.onEvent(world.host(by), event)
+      this.traps.onEvent(by, event)
+      if (event.kind === 'ring.changed') this.handleRingChange(world.host(by))
+      if (event.kind === 'store.failed') this.handleWriteFailure(world.host(by))
+    }
+  }
+
+  get shouldStop(): boolean {
+    return this.failFast && this.checks.violations.length > 0
+  }
+
+  /** The highest feature level of the nodes that run the current build. */
+  get featureLevel(): number {
+    return this.scenario.features ?? MAX_FEATURE_LEVEL
+  }
+
+  /** The running members of the newest ring record. */
+  get members(): VirtualHost[] {
+    const hostIds = this.checks.newest?.members.map(({ hostId }) => hostId) ?? []
+    return this.world.live.filter(
+      ({ hostId, node }) => node?.record !== undefined && hostIds.includes(hostId),
+    )
+  }
+
+  get tokenOwners(): VirtualHost[] {
+    return this.members.filter(({ isTieBreaker }) => !isTieBreaker)
+  }
+
+  /** Whether all running members have confirmed their disks, and consider each other up. */
+  get isServing(): boolean {
+    const { members } = this
+    return members.every(
+      ({ node }) => node?.trusted === true && members.every(({ hostId }) => node.isPresent(hostId)),
+    )
+  }
+
+  /** Whether a quorum of the newest record's voters survives. */
+  get hasVoterQuorum(): boolean {
+    const { checks } = this
+    if (checks.newest === undefined || checks.checkRecordLoss()) return false
+    return hasVoterQuorum(this.world, checks.newest)
+  }
+
+  /** Whether the voters and the replicas of every range still have a quorum. */
+  get hasAllQuorums(): boolean {
+    const { checks } = this
+    if (checks.checkRecordLoss() || checks.newest === undefined) return false
+    return isSalvageable(this.world, checks.newest)
+  }
+
+  /** Whether the ring has converged, and all of its members are running. */
+  get isFullyConverged(): boolean {
+    const running = new Set(this.world.live.map(({ hostId }) => hostId))
+    const members = this.checks.newest?.members
+    return this.isConverged() && members?.every(({ hostId }) => running.has(hostId)) === true
+  }
+
+  /**
+   * Whether all running nodes have the same record, with no movements, and consider each other up.
+   * @param mayRemain whether a movement need not end
+   */
+  isConverged(mayRemain: (record: RingRecord, move: Move) => boolean = () => false): boolean {
+    const live = this.world.live.filter(({ isGossipOnly }) => !isGossipOnly)
+    const first = live[0]?.node?.record
+    if (first === undefined) return false
+    if (!live.every(({ node }) => node?.record?.digest === first.digest)) return false
+    if (!first.record.moves.every((move) => mayRemain(first.record, move))) return false
+    return live.every(({ node }) => live.every(({ hostId }) => node?.isPresent(hostId) === true))
+  }
+
+  /** Reports a violation that concerns the whole cluster. It is attributed to the first host. */
+  reportViolation(check: RingCheckName, description: string): void {
+    this.checks.reportViolation(check, this.world.host('n1'), description)
+  }
+
+  /**
+   * Advances time until a condition holds.
+   * @returns false on timeout
+   */
+  async waitFor(
+    condition: () => boolean,
+    timeout: Millis,
+    interval = POLL_INTERVAL_MS,
+  ): Promise<boolean> {
+    return (await this.world.runAsyncUntil(condition, timeout, interval)) !== undefined
+  }
+
+  async advance(duration: Millis): Promise<void> {
+    if (duration <= 0) return
+    this.nodeMillis += duration * this.world.live.length
+    await this.world.runAsync(duration)
+  }
+
+  /** Like `advance`, with fewer repair rounds. */
+  async idle(duration: Millis): Promise<void> {
+    this.isIdle = true
+    await this.advance(duration)
+    this.isIdle = false
+  }
+
+  startHost(host: VirtualHost): void {
+    this.world.start(host, this.world.seedsOf(host))
+  }
+
+  restartCrashedHosts(): void {
+    for (const host of this.world.hosts)
+      if (host.node === undefined && host.startCount > 0) this.startHost(host)
+  }
+
+  /** Installs the current build on a host, and restarts its node if that is running. */
+  upgradeBuild(host: VirtualHost): void {
+    this.olderBuilds.delete(host.name)
+    this.checks.count('nodes upgraded')
+    if (host.node === undefined) return
+    this.world.crash(host)
+    this.startHost(host)
+  }
+
+  private createNode(options: NodeOptions, now: Millis, host: VirtualHost): DataNode {
+    const { initialSize, policies } = this.scenario
+    const nodeOptions = {
+      ...options,
+      expect: this.initialMembers.has(options.hostId) ? initialSize : 0,
+      features: this.olderBuilds.has(host.name)
+        ? Math.min(MAX_FEATURE_LEVEL - 1, this.featureLevel)
+        : this.featureLevel,
+      ephemeral: this.checks.isEphemeral,
+      ringSettings: withDefaults(releasedRingSettings, {
+        cleanupDelay: CLEANUP_DELAY_MS,
+        ...(policies?.joinerTimeout !== undefined && {
+          joiningNodeTimeout: policies.joinerTimeout,
+        }),
+      }),
+    }
+    return new DataNode(nodeOptions, this.createDataPlaneOptions(host), now)
+  }
+
+  private createDataPlaneOptions(host: VirtualHost): DataNodeOptions {
+    const { checks, scenario } = this
+    const { repairInterval, storeFailureInterval } = scenario
+    return {
+      startCount: host.startCount,
+      rows: checks.getRowStore(host.hostId),
+      latency: () => Math.max(scenario.maxRowLatency, host.maxExtraWriteLatency),
+      engine: scenario.engine ?? {},
+      random: this.random.fork(`${host.name} ${host.startCount}`),
+      repairInterval:
+        repairInterval === undefined
+          ? undefined
+          : () => (this.isIdle ? IDLE_REPAIR_INTERVAL_MS : repairInterval),
+      barrierLags: scenario.drill ? REALISTIC_BARRIER_LAGS_MS : SHORT_BARRIER_LAGS_MS,
+      externalStore:
+        storeFailureInterval === undefined
+          ? undefined
+          : {
+              failureInterval: () => (this.isRecoveryPhase ? undefined : storeFailureInterval),
+              claimChecks: checks.claimChecks,
+            },
+      count: (name, amount) => checks.count(name, amount),
+      publishesReports: scenario.drill !== undefined && !checks.isEphemeral,
+      isRepairHeld: () => this.isRepairHeld,
+      onLostRowsRepaired: () => checks.lostLogs.onRepaired(host),
+      onStaleDisk: () => checks.lostLogs.onStaleDisk(host),
+      onRowsMissing: (keyspace, range) => checks.lostLogs.onRowsMissing(host, keyspace, range),
+      onWatermarkRaised: () => checks.replicas.checkWatermarks('current and former'),
+      onPrematureFailure: (call) => checks.reportViolation('connections', host, `abandons ${call}`),
+      onScanned: (rows) => checks.onRowsScanned(host, rows),
+      onChunkStreamed: (chunkId) => checks.onChunkStreamed(host, chunkId),
+      onSend: (bytes) => checks.onSend(host, bytes),
+      isDataLinkBlocked: (from) =>
+        this.blockedDataLink.includes(host) &&
+        this.blockedDataLink.some((other) => other !== host && other.address === from),
+      onRangeCleaned: (range, deleted, record) =>
+        checks.serving.checkRangeCleanup(host, range, deleted, record),
+      markRunnable: () => this.promises.markRunnable(host.name, () => this.flush(host)),
+    }
+  }
+
+  /** Executes the work that a node's async code has queued, and arms the timers that it has set. */
+  private flush(host: VirtualHost): void {
+    const { node } = host
+    if (node instanceof DataNode && node.hasPendingWork)
+      this.world.drive(host, (_, now) => node.flush(now))
+    else this.world.updateTimer(host)
+  }
+
+  private handleRingChange({ node }: VirtualHost): void {
+    const epoch = node?.record?.record.epoch ?? 0
+    if (epoch <= this.appliedEpoch) return
+    this.appliedEpoch = epoch
+    this.clients.onRingChanged(epoch)
+  }
+
+  /** Like a process supervisor, restarts an agent that has stopped because its disk failed. */
+  private handleWriteFailure(host: VirtualHost): void {
+    this.checks.count('state write failures')
+    if (host.node?.running === true) return
+    this.world.crash(host)
+    const { startCount } = host
+    this.world.after(SUPERVISOR_RESTART_MS, () => {
+      if (host.node === undefined && host.startCount === startCount) this.startHost(host)
+    })
+  }
+}
+
+function createChecks(world: World, scenario: RingScenario): RingChecks {
+  const tokenOwners = scenario.nodes.filter(({ tieBreaker }) => tieBreaker !== true)
+  const datacenters = [...new Set(tokenOwners.map(({ dc }) => dc))].sort()
+  const checks = new RingChecks(
+    () => world.hosts,
+    () => world.now,
+    datacenters,
+  )
+  checks.history.purgesTombstones = scenario.repairInterval !== undefined
+  checks.isUnattended = scenario.policies !== undefined
+  checks.isEphemeral = (scenario.policies ?? scenario.drill)?.ephemeral === true
+  checks.usesExternalStores = scenario.storeFailureInterval !== undefined
+  return checks
+}

@@ -1,0 +1,236 @@
+/**
+ * Runs a ring-change scenario under client load, in two phases. In the fault phase, the safety
+ * invariants must hold at every step. In the recovery phase there are no faults: all live nodes
+ * must agree on the ring, every acknowledged row must be readable, and repair must make all
+ * replicas equal.
+ */
+import type { Millis } from '../../../src/base/machine.js'
+import type { RunOutcome } from '../../scenarios/run.js'
+import type { Transcript } from '../transcript.js'
+import { DataNode } from './simulated-parts/data-node.js'
+import { runDrill } from './drills/drill.js'
+import { checkFailover } from './checkers/failover-check.js'
+import { checkAllRowsReadable, checkSnapshot } from './checkers/final-read-checks.js'
+import { checkDatacenterRemoval } from './checkers/final-removal-check.js'
+import {
+  checkHandoverCompletes,
+  checkRepair,
+  MAX_WRITE_RESPONSE_MS,
+} from './checkers/final-repair-checks.js'
+import { checkBesideMembers } from './checkers/member-checks.js'
+import { checkNewAddress } from './checkers/new-address-check.js'
+import { checkHealed, sampleOutage, scheduleBystanderCheck } from './checkers/outage-checks.js'
+import {
+  checkPoliciesFinish,
+  checkProgressWithDeadNode,
+  checkWaitsForDeadNodes,
+  runRecoveryPhase,
+} from './recovery-phase.js'
+import { RingCluster } from './ring-cluster.js'
+import type { RingCounts } from './ring-counts.js'
+import { RingOperator } from './simulated-parts/ring-operator.js'
+import {
+  performAction,
+  type RingAction,
+  type RingScenario,
+  type RingStep,
+} from './ring-scenario.js'
+import { setUpRing } from './ring-setup.js'
+import { applyRowFault, isRowFault } from './simulated-parts/row-faults.js'
+
+export interface RingOutcome extends Omit<RunOutcome, 'counts' | 'measures'> {
+  readonly counts: RingCounts
+  /** The pairs of an operation and a kind or state of node that the run has reached. */
+  readonly combinations: readonly string[]
+  readonly seconds: number
+  readonly nodeHours: number
+  /** The time from the start of the recovery phase to convergence; null if there was none. */
+  readonly agreedAfter: Millis | null
+}
+
+/** The interval of the periodic checks of watermarks and overdue requests. */
+const CHECK_INTERVAL_MS: Millis = 500
+const LOST_RANGE_EXEMPTION = 'the final checks of rows need a majority in every range'
+
+/**
+ * Runs a scenario to completion.
+ * @param failFast whether to stop soon after the first violation
+ */
+export function runRing(
+  scenario: RingScenario,
+  seed: number,
+  failFast = false,
+  transcript?: Transcript,
+): Promise<RingOutcome> {
+  const run = new RingRun(scenario, seed)
+  const { world, checks } = run.cluster
+  transcript?.listen(world, () => checks.violations.length > 0)
+  return run.run(failFast)
+}
+
+export class RingRun {
+  readonly cluster: RingCluster
+  private readonly operator: RingOperator
+  private faultsStartedAt: Millis = 0
+
+  constructor(scenario: RingScenario, seed: number) {
+    this.cluster = new RingCluster(scenario, seed)
+    this.operator = new RingOperator(this.cluster)
+  }
+
+  /** @param failFast whether to stop soon after the first violation */
+  async run(failFast: boolean): Promise<RingOutcome> {
+    const { cluster } = this
+    const { policies, drill } = cluster.scenario
+    cluster.failFast = failFast
+    await setUpRing(cluster)
+    await this.runFaultPhase()
+    if (cluster.shouldStop) return this.createOutcome(null)
+    if (drill !== undefined) return this.createOutcome(await runDrill(cluster, drill))
+    if (policies === undefined) return this.createOutcome(await this.recoverAndVerify())
+    await checkPoliciesFinish(cluster, policies)
+    if (policies.outage !== undefined) await checkHealed(cluster, policies.outage)
+    return this.createOutcome(null)
+  }
+
+  private async runFaultPhase(): Promise<void> {
+    const { cluster } = this
+    const { world, scenario, checks, clients } = cluster
+    const start = world.now
+    this.faultsStartedAt = start
+    for (const { name, until } of scenario.olderBuilds ?? [])
+      world.after(until, () => cluster.upgradeBuild(world.host(name)))
+    if (scenario.policies?.outage !== undefined) {
+      scheduleBystanderCheck(cluster, scenario.policies.outage)
+      this.repeatCheck(() => sampleOutage(cluster))
+    }
+    clients.start()
+    if (scenario.repairInterval !== undefined)
+      this.repeatCheck(() => checks.replicas.checkWatermarks('current'))
+    if (scenario.steps.some(isConfigureStep)) this.repeatCheck(() => checks.checkOverdueRequests())
+    for (const { at, action } of scenario.steps) {
+      await cluster.advance(start + at - world.now)
+      if (cluster.shouldStop) return
+      this.perform(action)
+    }
+    await cluster.advance(start + scenario.faultPhase - world.now)
+    cluster.traps.disarm()
+    clients.stop()
+  }
+
+  /** Runs a check now, and then periodically until the run ends. */
+  private repeatCheck(check: () => void): void {
+    check()
+    this.cluster.world.after(CHECK_INTERVAL_MS, () => this.repeatCheck(check))
+  }
+
+  private perform(action: RingAction): void {
+    const { world, checks, traps } = this.cluster
+    if (action.kind === 'restart' && action.disk !== 'kept')
+      for (const name of action.nodes) checks.beforeDiskLoss(world.host(name), action.disk)
+    if (action.kind === 'mid-move crash' || action.kind === 'trap' || action.kind === 'late return')
+      traps.add(action)
+    else if (isRowFault(action)) applyRowFault(world, checks, action)
+    else performAction(world, action)
+  }
+
+  /** @returns the time until all live nodes agreed; null if they never did */
+  private async recoverAndVerify(): Promise<Millis | null> {
+    const { cluster, operator } = this
+    const { world, checks, clients } = cluster
+    const { deadNode, staysDead, failover, removesDatacenter, gossipOnlyMembers } = cluster.scenario
+    if (deadNode !== undefined) await checkProgressWithDeadNode(cluster, deadNode)
+    if (staysDead === true) await checkWaitsForDeadNodes(cluster, operator)
+
+    const recovery = await runRecoveryPhase(cluster, operator)
+    if (recovery.kind === 'converged') await this.verifyRows()
+    if (recovery.kind === 'quorum lost') await this.verifySurvivingRanges()
+    if (staysDead === true && checks.violations.length === 0 && cluster.isFullyConverged)
+      await checkNewAddress(world, checks, clients)
+    if (recovery.kind !== 'converged') return null
+
+    if (failover === true) {
+      cluster.isIdle = true
+      await checkFailover(world, checks)
+    }
+    if (removesDatacenter === true) await checkDatacenterRemoval(cluster)
+    if (gossipOnlyMembers !== undefined) await checkBesideMembers(cluster, gossipOnlyMembers)
+    return recovery.after
+  }
+
+  /** Reads all rows, then checks snapshots and repair. */
+  private async verifyRows(): Promise<void> {
+    const { cluster } = this
+    const { checks, scenario } = cluster
+    if (!(await checkAllRowsReadable(cluster, 'QUORUM'))) return
+    // If a node detects its stale disk only now, no quorum may be left.
+    if (!cluster.hasAllQuorums) {
+      checks.count('majorities lost')
+      checks.exemptions.allow(LOST_RANGE_EXEMPTION)
+      return
+    }
+    // A read at ALL contacts every replica, which repairs corrupt rows.
+    if (checks.replicas.corruptRowCount > 0 && !(await checkAllRowsReadable(cluster, 'ALL'))) return
+    await this.endPendingWrites()
+    checks.replicas.checkAtEnd()
+    await checkSnapshot(cluster)
+    if (scenario.engine?.perRow !== undefined) await checkHandoverCompletes(cluster)
+    if (scenario.repairInterval !== undefined)
+      await checkRepair(cluster, this.operator, this.lastDuplicateAt)
+  }
+
+  /** After the loss of a quorum, the rows that still have theirs must be readable. */
+  private async verifySurvivingRanges(): Promise<void> {
+    const { cluster } = this
+    const { checks } = cluster
+    checks.count('majorities lost')
+    if (cluster.hasVoterQuorum) {
+      checks.exemptions.allow(LOST_RANGE_EXEMPTION)
+      await checkAllRowsReadable(cluster, 'QUORUM')
+    } else checks.exemptions.allow('no liveness without a quorum of voters')
+  }
+
+  /** The slowest replicas respond to a write long after the client has its result. */
+  private async endPendingWrites(): Promise<void> {
+    const { cluster } = this
+    const { world, checks, clients } = cluster
+    await cluster.waitFor(
+      () => !checks.replicas.hasPendingWrites && clients.isIdle,
+      MAX_WRITE_RESPONSE_MS,
+    )
+    for (const host of world.live)
+      world.drive(host, (node, now) => (node instanceof DataNode ? node.failPendingCalls(now) : []))
+    await world.runAsync(0)
+  }
+
+  /** The latest time at which a duplicated message can arrive. */
+  private get lastDuplicateAt(): Millis {
+    const ends = this.cluster.scenario.steps.map(({ at, action }) =>
+      action.kind === 'duplicate' ? at + action.span + action.late : 0,
+    )
+    return this.faultsStartedAt + Math.max(0, ...ends)
+  }
+
+  private createOutcome(agreedAfter: Millis | null): RingOutcome {
+    const { world, scenario, seed, checks, nodeMillis } = this.cluster
+    checks.checkLinearizability()
+    return {
+      scenario: scenario.name,
+      nodes: scenario.nodes.length,
+      seed,
+      traceHash: world.traceHash,
+      passed: checks.violations.length === 0,
+      violations: checks.violations,
+      counts: checks.counts,
+      combinations: [...checks.combinations.reached],
+      excused: checks.exemptions.counts,
+      seconds: world.now / 1000,
+      nodeHours: nodeMillis / 3_600_000,
+      agreedAfter,
+    }
+  }
+}
+
+function isConfigureStep({ action }: RingStep): boolean {
+  return action.kind === 'request' && action.request.kind === 'configure'
+}

@@ -1,0 +1,330 @@
+/**
+ * Describes a ring-change scenario as plain data: nodes, workload, faults and operator requests.
+ * This is also the format of scenario files.
+ */
+import type { Millis } from '../../../src/base/machine.js'
+import { listMoveParts } from '../../../src/cluster/record/batch.js'
+import type { RingChange } from '../../../src/cluster/change-request.js'
+import { isTieBreaker } from '../../../src/cluster/record/record.js'
+import type { SizeThresholds } from '../../../src/cluster/record/size-thresholds.js'
+import { networkTopologyStrategy, type Replication } from '../../../src/ring/replication.js'
+import { injectFault, type Fault } from '../../engine/fault.js'
+import type { LinkOverride } from '../../engine/links.js'
+import type { PlannedNode } from '../../engine/scenario.js'
+import type { World } from '../../engine/world.js'
+import type { Drill } from './drills/drill-plan.js'
+import type { Workload } from './simulated-parts/workload.js'
+import { KEYSPACE } from './keyspace.js'
+import type { RowFault } from './simulated-parts/row-faults.js'
+import type { EngineLimits } from './simulated-parts/virtual-storage.js'
+
+/** A replication factor for one datacenter, or for every datacenter if `dc` is absent. */
+interface ReplicationFactor {
+  readonly replicationFactor: number
+  readonly dc?: string
+}
+
+/** An operator's request to a node. Nodes are identified by name. */
+export type OperatorRequest =
+  | ({ readonly kind: 'create'; readonly keyspace: string } & ReplicationFactor)
+  | { readonly kind: 'drop keyspace'; readonly keyspace: string }
+  /** Changes the replication of a keyspace, by default of the one that clients use. */
+  | ({ readonly kind: 'alter'; readonly keyspace?: string } & ReplicationFactor)
+  | { readonly kind: 'decommission'; readonly node: string; readonly force: boolean }
+  | { readonly kind: 'remove'; readonly node: string; readonly loseData: boolean }
+  | { readonly kind: 'rebalance' }
+  | { readonly kind: 'reweight'; readonly node: string; readonly weight: number }
+  /** Cancels the join or leave of `node`, or else the first movement in the agent's record. */
+  | { readonly kind: 'cancel'; readonly node?: string }
+  /** Cancels the first request of an operator that the node knows. */
+  | { readonly kind: 'cancel intent' }
+  /** Cancels a node's join while it is still queued. */
+  | { readonly kind: 'cancel join'; readonly node: string }
+  | { readonly kind: 'configure'; readonly name: string; readonly value: string }
+
+/**
+ * The fault that a trap injects into a node for its span. `late`: messages to some peers are
+ * delayed by the span. `slow disk`: writes take up to the span. `lost disk`: the node is lost
+ * permanently, and a new one starts on its host after the span.
+ */
+export type TrapEffect = 'crash' | 'stall' | 'cut off' | 'late' | 'slow disk' | 'lost disk'
+
+export type RingAction =
+  | Fault
+  | { readonly kind: 'request'; readonly by: string; readonly request: OperatorRequest }
+  /**
+   * When a movement reaches its second stage, these nodes crash temporarily, and `by` requests its
+   * cancellation, or only that of the join or leave of the node `cancels`.
+   */
+  | {
+      readonly kind: 'mid-move crash'
+      readonly nodes: readonly string[]
+      readonly by: string
+      readonly cancels?: string
+    }
+  /** Injects a fault into the next node that performs `on`, after a delay of `wait`. */
+  | {
+      readonly kind: 'trap'
+      readonly on: 'proposed' | 'changed' | 'copy'
+      readonly wait: Millis
+      readonly what: TrapEffect
+      readonly span: Millis
+      /** The peers to which messages are delayed. */
+      readonly to: readonly string[]
+    }
+  /**
+   * Restarts a dead node just as its removal or replacement is proposed. The proposer does not
+   * learn of the restart, and its messages to `to` are delayed by `late`. After `after`, the
+   * proposer crashes for `span`, unless that is 0.
+   */
+  | {
+      readonly kind: 'late return'
+      readonly node: string
+      readonly late: Millis
+      readonly to: readonly string[]
+      readonly after: Millis
+      readonly span: Millis
+    }
+  | RowFault
+  /** Starts a new node that replaces another. */
+  | { readonly kind: 'replace'; readonly node: string; readonly by: string }
+  /** Restarts a node in another rack, or as a replacement for another node. */
+  | {
+      readonly kind: 'settings'
+      readonly node: string
+      readonly rack?: string
+      readonly replaces?: string
+    }
+
+export interface RingStep {
+  readonly at: Millis
+  readonly action: RingAction
+}
+
+/** What happens to the ring before clients and faults start. */
+export interface RingPrelude {
+  /** The number of custom settings already in the ring record. */
+  readonly settings?: number
+  /** A node that died `ago` milliseconds earlier, with `autoReplace` enabled. */
+  readonly death?: { readonly node: string; readonly ago: Millis }
+  /** Initial members that were restarted at another address. */
+  readonly moved?: readonly string[]
+  /** Then all nodes were stopped in turn (`drain`) or lost power (`outage`), and were restarted. */
+  readonly shutdown?: {
+    readonly how: 'drain' | 'outage'
+    readonly downtime: Millis
+    /** This node was stopped first, and was not restarted. */
+    readonly staysDown?: string
+  }
+}
+
+/** The setup of a run in which no operator intervenes, and dead nodes stay dead. */
+export interface Policies {
+  /** Cluster settings, which are set before anything else happens. */
+  readonly settings: Readonly<Record<string, string>>
+  /** The agents' setting `joiningNodeTimeout`. */
+  readonly joinerTimeout: Millis
+  /** Whether all nodes are ephemeral. */
+  readonly ephemeral: boolean
+  /** The automatic policies must have finished this long after the faults. */
+  readonly within: Millis
+  /** Present if the steps are an outage from which the cluster must come back. */
+  readonly outage?: OutageExpectations
+}
+
+export interface OutageExpectations {
+  /** The agents' setting of this name. */
+  readonly minTombstoneAge: Millis
+  /** The nodes that never return, and that must stay members because a keyspace needs them. */
+  readonly kept: readonly string[]
+  /** A node that dies in another datacenter, and the time by which it must have been removed. */
+  readonly bystander?: { readonly node: string; readonly removedBy: Millis }
+}
+
+export interface RingScenario {
+  readonly name: string
+  /** The number of nodes, from the start of `nodes`, that bootstrap the ring. */
+  readonly initialSize: number
+  readonly nodes: readonly PlannedNode[]
+  readonly links: readonly LinkOverride[]
+  /** See `Scenario.cores`. */
+  readonly cores?: number
+  readonly tokens: number
+  /** The replication factor per datacenter of the clients' keyspace. */
+  readonly replicationFactor: number
+  readonly load: Workload
+  /** The maximum disk latency for a row. */
+  readonly maxRowLatency: Millis
+  /** The maximum disk latency for node state, in addition to the base latency of 1 ms. */
+  readonly maxWriteLatency: Millis
+  readonly engine?: EngineLimits
+  /** Lower sizes at which the ring uses the code for large rings. */
+  readonly thresholds?: Partial<SizeThresholds>
+  readonly prelude?: RingPrelude
+  readonly policies?: Policies
+  /** Replaces the recovery phase. */
+  readonly drill?: Drill
+  /**
+   * The highest feature level of the nodes; by default the current one. The level is part of every
+   * record's digest, which seeds tokens and turns, so a stored scenario needs it to stay the same
+   * run.
+   */
+  readonly features?: number
+  /** In chronological order. */
+  readonly steps: readonly RingStep[]
+  /** The duration of the fault phase. */
+  readonly faultPhase: Millis
+  /**
+   * The mean interval between the repair rounds that a node leads; absent if repair is disabled.
+   */
+  readonly repairInterval?: Millis
+  /** Set if external stores hold the rows: the mean time between failures of their connections. */
+  readonly storeFailureInterval?: Millis
+  /**
+   * This node stays dead after the fault phase. Work that does not need it must complete within the
+   * given time.
+   */
+  readonly deadNode?: { readonly node: string; readonly within: Millis }
+  /** Whether crashed nodes stay dead in the recovery phase, instead of being restarted. */
+  readonly staysDead?: boolean
+  /** Whether a datacenter fails once all else is checked. Locks and ring changes must survive. */
+  readonly failover?: boolean
+  /** Whether a datacenter is lost for good and removed, once everything else is checked. */
+  readonly removesDatacenter?: boolean
+  /** The number of gossip-only members that join the ring once its rows are checked. */
+  readonly gossipOnlyMembers?: number
+  /** Whether the operator relies only on the doctor's advice in the recovery phase. */
+  readonly followsAdvice?: boolean
+  /**
+   * Disk faults that are injected one at a time once all replicas are equal. Only a `disk hang` overlaps
+   * with the next fault.
+   */
+  readonly finalRowFaults?: readonly RowFault[]
+  /** Initial members that do not support the highest feature level until the given time. */
+  readonly olderBuilds?: readonly { readonly name: string; readonly until: Millis }[]
+}
+
+/** The kinds of change that operators request. Nodes request the other kinds themselves. */
+const OPERATOR_CHANGE_KINDS: ReadonlySet<string> = new Set<RingChange['kind']>([
+  'leave',
+  'remove',
+  'rebalance',
+  'reweight',
+  'create',
+  'drop',
+  'alter',
+])
+
+/** Executes a scenario action now. `Traps` and `applyRowFault` handle the remaining kinds. */
+export function performAction(
+  world: World,
+  action: Exclude<RingAction, RowFault | { kind: 'mid-move crash' | 'trap' | 'late return' }>,
+): void {
+  switch (action.kind) {
+    case 'request': {
+      const host = world.host(action.by)
+      const change = toRingChange(world, action.request, action.by)
+      return change && world.sendCommand(host, { kind: 'intend', change })
+    }
+    case 'replace': {
+      const host = world.host(action.by)
+      if (host.node !== undefined || host.startCount > 0) return
+      host.replaces = world.host(action.node).hostId
+      return void world.start(host, world.seedsOf(host))
+    }
+    case 'settings': {
+      const host = world.host(action.node)
+      world.crash(host)
+      host.rack = action.rack ?? host.rack
+      if (action.replaces !== undefined) host.replaces = world.host(action.replaces).hostId
+      return void world.start(host, world.seedsOf(host))
+    }
+    default:
+      return injectFault(world, action)
+  }
+}
+
+function toRingChange(world: World, request: OperatorRequest, by: string): RingChange | undefined {
+  switch (request.kind) {
+    case 'create':
+    case 'alter': {
+      const { kind, keyspace: name = KEYSPACE, replicationFactor, dc } = request
+      return {
+        kind,
+        name,
+        replication:
+          dc === undefined
+            ? replicateInEachDc(world, replicationFactor)
+            : networkTopologyStrategy({ [dc]: replicationFactor }),
+      }
+    }
+    case 'drop keyspace':
+      return { kind: 'drop', name: request.keyspace }
+    case 'decommission':
+      return { kind: 'leave', hostId: world.host(request.node).hostId, force: request.force }
+    case 'remove': {
+      const hostIds = [world.host(request.node).hostId]
+      return { kind: 'remove', hostIds, loseData: request.loseData }
+    }
+    case 'rebalance':
+      return { kind: 'rebalance', bar: 1010 }
+    case 'reweight': {
+      const { hostId } = world.host(request.node)
+      return { kind: 'reweight', hostId, weight: Math.round(request.weight * 1000) }
+    }
+    case 'cancel': {
+      const moves = world.host(by).node?.record?.record.moves ?? []
+      const hostId = request.node === undefined ? undefined : world.host(request.node).hostId
+      const move =
+        hostId === undefined
+          ? moves[0]
+          : listMoveParts({ moves }).find(({ nodes }) => nodes.includes(hostId))
+      return move && { kind: 'cancel', move: move.id }
+    }
+    case 'cancel intent': {
+      const intents = world.host(by).node?.ringView().pendingRequests ?? []
+      const pending = intents.find(({ change }) => OPERATOR_CHANGE_KINDS.has(change.kind))
+      return pending && { kind: 'cancel', move: pending.id }
+    }
+    case 'cancel join': {
+      const { hostId } = world.host(request.node)
+      const intents = world.host(by).node?.ringView().pendingRequests ?? []
+      const join = intents.find(
+        ({ change }) => change.kind === 'join' && change.who.hostId === hostId,
+      )
+      return join && { kind: 'cancel', move: join.id }
+    }
+    case 'configure':
+      return request
+  }
+}
+
+/**
+ * Places all nodes of a scenario in one rack. The first `initialSize` nodes bootstrap the ring; the
+ * others are not started.
+ */
+export function placeInOneRack(
+  { nodes }: RingScenario,
+  initialSize: number,
+): Pick<RingScenario, 'initialSize' | 'nodes'> {
+  const placed = nodes.map(({ name }, i) => {
+    return { name, dc: 'dc1', rack: 'rack1', startAt: i < initialSize ? 0 : null }
+  })
+  return { initialSize, nodes: placed }
+}
+
+/** Returns the change that creates a keyspace with this replication factor in each datacenter. */
+export function createKeyspaceChange(
+  world: World,
+  name: string,
+  replicationFactor: number,
+): RingChange {
+  return { kind: 'create', name, replication: replicateInEachDc(world, replicationFactor) }
+}
+
+/** Returns a replication strategy with this factor in each datacenter that can store rows. */
+function replicateInEachDc(world: World, replicationFactor: number): Replication {
+  const members = world.live.flatMap(({ node }) => node?.record?.record.members ?? [])
+  const dcs = [...new Set(members.flatMap((it) => (isTieBreaker(it) ? [] : [it.dc])))].sort()
+  return networkTopologyStrategy(Object.fromEntries(dcs.map((dc) => [dc, replicationFactor])))
+}

@@ -1,0 +1,160 @@
+/**
+ * Tracks a host's missed-write log (the replicas that may lack writes) across restarts, for the
+ * checks.
+ */
+import type { Millis } from '../../../../src/base/machine.js'
+import {
+  MissedLog,
+  type StoredMisses,
+} from '../../../../src/features/kv/core/requests/missed-log.js'
+import type { ServiceClock } from '../../../../src/base/timers.js'
+import type { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
+import {
+  decodeForwardRequest,
+  FORWARD_METHOD,
+  SPLIT_BATCH_METHOD,
+} from '../../../../src/features/kv/core/requests/forwarding-codec.js'
+import {
+  BATCH_WRITE_METHOD,
+  REPLICA_REQUEST_METHOD,
+  decodeReplicaRequest,
+  decodeWriteBatch,
+} from '../../../../src/features/kv/core/requests/request-codec.js'
+import type { Hints } from '../../../../src/features/kv/core/repair/hints.js'
+import type { Rpc } from '../../../../src/base/rpc.js'
+import type { NodeCommand } from '../../../../src/node/node.js'
+import type { HostId } from '../../../../src/gossip/identity.js'
+import type { Range } from '../../../../src/ring/range.js'
+import type { ObservedDataPlane } from './observed-data-plane.js'
+import { decodeMissedWrites } from '../../../../src/reports/missed-writes-metadata.js'
+
+interface TrackedHost {
+  /** The clock and the timers of the host. */
+  readonly process: { readonly now: Millis; readonly time: Pick<ServiceClock, 'after'> }
+  readonly cluster: Pick<ClusterView, 'self' | 'time'>
+  readonly plane: Pick<ObservedDataPlane, 'hasHeldRequests'>
+  readonly sendCommand: (command: NodeCommand) => void
+}
+
+export class SimulatedMissedWriteTracker {
+  /** The log as stored on disk. */
+  stored: StoredMisses = { missed: [] }
+  /** The log as published in gossip. */
+  gossiped: Uint8Array | null = null
+  /**
+   * Replicas whose missed writes a crash of this host may have left unrecorded: a response was
+   * outstanding, or the entry was not yet on disk; bounded by the hosts.
+   */
+  readonly unrecorded = new Set<HostId>()
+  /** Whether the disk was replaced by a stale one, which loses log entries. */
+  isRolledBack = false
+  /** The number of writes in flight to each replica; bounded by the hosts. */
+  private readonly pendingWrites = new Map<HostId, number>()
+
+  /**
+   * The segments in which the running process has reported `rows.lost` about its own disk; bounded by
+   * the repair rounds.
+   */
+  segmentsWithMissingRows: { readonly keyspace: string; readonly range: Range }[] = []
+
+  /** The hints of the running process. */
+  hints: Hints | undefined
+  /** The hints of each earlier process, as they were when it ended; bounded by the restarts. */
+  readonly earlierHints: Hints[] = []
+
+  private lastProcess: Pick<TrackedHost, 'plane' | 'cluster'> | undefined
+
+  /**
+   * Opens the log after the host starts.
+   * @param write resolves when the disk has accepted the file
+   */
+  openLog(host: TrackedHost, write: () => Promise<void>): MissedLog {
+    const { process, cluster, sendCommand } = host
+    this.handleRestart()
+    this.lastProcess = host
+    const log = new MissedLog(this.stored, {
+      write: async (stored) => {
+        await write()
+        this.stored = stored
+      },
+      after: process.time.after,
+      wallTime: () => cluster.time(process.now),
+    })
+    log.connect((nodeCommand) => {
+      if (nodeCommand.kind === 'publish') this.gossiped = nodeCommand.value
+      sendCommand(nodeCommand)
+    })
+    return log
+  }
+
+  private handleRestart(): void {
+    // The local replica was deferring requests, possibly including local writes, until it had
+    // validated its disk and had a ring record.
+    if (this.lastProcess?.plane.hasHeldRequests === true)
+      this.unrecorded.add(this.lastProcess.cluster.self)
+    for (const [hostId, count] of this.pendingWrites) if (count > 0) this.unrecorded.add(hostId)
+    const stored = new Set(this.stored.missed.map(({ hostId }) => hostId))
+    for (const hostId of this.reportedReplicas) if (!stored.has(hostId)) this.unrecorded.add(hostId)
+    this.pendingWrites.clear()
+    this.gossiped = null
+    this.segmentsWithMissingRows = []
+    if (this.hints !== undefined) this.earlierHints.push(this.hints)
+    this.hints = undefined
+  }
+
+  /**
+   * Whether a process ended with unflushed hints for a replica, which then needs repair.
+   * @param hints the hints of that process
+   */
+  hasLostHints(hints: Hints | undefined, hostId: HostId): boolean {
+    if (hints === undefined || hints === this.hints) return false
+    const flushed = hints.all.find((totals) => totals.hostId === hostId)?.count ?? 0
+    return hints.getPending(hostId).count > flushed
+  }
+
+  /** The replicas that the node reports as possibly missing rows. */
+  get reportedReplicas(): readonly HostId[] {
+    return this.gossiped === null
+      ? []
+      : decodeMissedWrites(this.gossiped).map(({ hostId }) => hostId)
+  }
+
+  get hasPendingWrites(): boolean {
+    return [...this.pendingWrites.values()].some((count) => count > 0)
+  }
+
+  /** Sends an RPC to a replica, and tracks it while in flight if it is a write. */
+  call(rpc: Rpc, ...args: Parameters<Rpc['ask']>): Promise<Uint8Array> {
+    const [, method, body] = args
+    return listWriteTargets(method, body).reduce(
+      (response, hostId) => this.trackWrite(hostId, response),
+      rpc.ask(...args),
+    )
+  }
+
+  /**
+   * Counts a write to a replica as in flight.
+   * @param response settles when the replica responds or the call fails
+   */
+  async trackWrite<T>(hostId: HostId, response: Promise<T>): Promise<T> {
+    const { pendingWrites } = this
+    pendingWrites.set(hostId, (pendingWrites.get(hostId) ?? 0) + 1)
+    try {
+      return await response
+    } finally {
+      pendingWrites.set(hostId, (pendingWrites.get(hostId) ?? 0) - 1)
+    }
+  }
+}
+
+/** Returns the replicas that an RPC writes to. */
+function listWriteTargets(method: string, body: Uint8Array): readonly HostId[] {
+  const forward = method === FORWARD_METHOD ? decodeForwardRequest(body) : undefined
+  if (forward?.method === SPLIT_BATCH_METHOD) return forward.targets
+  if (forward !== undefined)
+    return listWriteTargets(forward.method, forward.body).length > 0 ? forward.targets : []
+  const batch = method === BATCH_WRITE_METHOD ? decodeWriteBatch(body) : undefined
+  if (batch !== undefined) return [batch.to]
+  const request = method === REPLICA_REQUEST_METHOD ? decodeReplicaRequest(body) : undefined
+  return request?.ask.kind === 'write' ? [request.to] : []
+}

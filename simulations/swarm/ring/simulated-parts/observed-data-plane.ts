@@ -1,0 +1,43 @@
+/** The `DataPlane` of a simulated node, with hooks for the checks. */
+import type { Millis } from '../../../../src/base/machine.js'
+import type { ReplyCallback } from '../../../../src/features/kv/core/requests/key-value.js'
+import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.js'
+import type { PutRequest } from '../../../../src/features/kv/core/requests/client-request.js'
+import type { ReplicaReply } from '../../../../src/features/kv/core/requests/request.js'
+import { decodeVersionTimestamp } from '../../../../src/features/kv/core/row.js'
+import type { Entry } from '../../../../src/base/storage.js'
+import type { RowTimestamp } from '../../../../src/features/kv/core/version.js'
+
+/**
+ * A write whose `onAttempt` callback receives the timestamp of each attempt before any replica
+ * does.
+ */
+export interface ObservedPut extends PutRequest {
+  readonly onAttempt?: (stamp: RowTimestamp) => void
+}
+
+type Tail<All extends readonly unknown[]> = All extends [unknown, ...infer Rest] ? Rest : never
+
+export class ObservedDataPlane extends DataPlane<ReplyCallback> {
+  /** Called when a replica rejects a request because it has a newer ring record. */
+  onStale: () => void = () => undefined
+
+  override encodeWrite(
+    request: ObservedPut,
+    ...rest: Tail<Parameters<DataPlane<ReplyCallback>['encodeWrite']>>
+  ): Entry | undefined {
+    const entry = super.encodeWrite(request, ...rest)
+    const stamp = entry && decodeVersionTimestamp(entry.value)
+    if (stamp !== undefined) request.onAttempt?.(stamp)
+    return entry
+  }
+
+  override handleReply(
+    call: number,
+    reply: ReplicaReply,
+    now: Millis,
+  ): ReturnType<DataPlane<ReplyCallback>['handleReply']> {
+    if (reply.answer.kind === 'stale') this.onStale()
+    return super.handleReply(call, reply, now)
+  }
+}

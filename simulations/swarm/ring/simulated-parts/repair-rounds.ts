@@ -1,0 +1,96 @@
+/**
+ * Periodically triggers a repair round for one segment, as an operator, a returning node or a read
+ * mismatch would. On its own an agent repairs each segment only twice a day, and no run lasts that
+ * long.
+ */
+import { at } from '../../../../src/base/assert.js'
+import type { Millis } from '../../../../src/base/machine.js'
+import type { Random } from '../../../../src/base/random.js'
+import type { Repairer, RepairTimes } from '../../../../src/features/kv/core/repair/repairer.js'
+import type { ServiceClock } from '../../../../src/base/timers.js'
+import type { WatermarkMap } from '../../../../src/features/kv/core/store/repair-watermarks.js'
+import { getRangeSpans } from '../../../../src/features/kv/core/row.js'
+import type { Span } from '../../../../src/base/storage.js'
+
+/**
+ * How far in the past a round's write barrier lies. The shorter the lag, the more writes arrive
+ * below the barrier.
+ */
+export const SHORT_BARRIER_LAGS_MS: readonly Millis[] = [0, 20, 200, 2000]
+/** As in an agent, these exceed the timeout of a request, so that no write in flight is late. */
+export const REALISTIC_BARRIER_LAGS_MS: readonly Millis[] = [4000, 8000]
+/** How long a node waits before repairing after a peer comes up. */
+const PEER_UP_DELAY_CHOICES_MS: readonly Millis[] = [0, 0, 1500]
+
+/** The length of a token in a storage key. */
+const TOKEN_BYTES = 8
+
+/**
+ * Returns timings for a `Repairer` that are redrawn on each access.
+ * @param meanInterval returns the current mean interval between rounds
+ */
+export function createRepairTimes(
+  random: Random,
+  meanInterval: () => Millis,
+  barrierLags: readonly Millis[],
+): RepairTimes {
+  return {
+    get pollInterval() {
+      return random.between(0, meanInterval())
+    },
+    get startupGrace() {
+      return random.pick(PEER_UP_DELAY_CHOICES_MS)
+    },
+    pause: 0,
+    get barrierLag() {
+      return random.pick(barrierLags)
+    },
+  }
+}
+
+/** @param getWatermarks returns the current repair watermarks of the rows */
+export function scheduleRepairRounds(
+  repairer: Repairer,
+  time: ServiceClock,
+  random: Random,
+  meanInterval: () => Millis,
+  getWatermarks: () => WatermarkMap,
+): void {
+  const triggerRound = (): void => {
+    const { segments } = repairer
+    if (segments.length > 0) {
+      const purgeWatermarks = segments.map(({ keyspace, range }) =>
+        Math.min(
+          ...getRangeSpans(keyspace, range).map(
+            (span) => getWatermarks().lowestIn(span).purgeWatermark,
+          ),
+        ),
+      )
+      // Like an agent, prefer the segment with the lowest purge watermark.
+      const lowestIndex = purgeWatermarks.indexOf(Math.min(...purgeWatermarks))
+      const { keyspace, range } = at(
+        segments,
+        random.int(3) === 0 ? random.int(segments.length) : lowestIndex,
+      )
+      repairer.triggerRepair(keyspace, range)
+      // Unless a segment is disputed, only its first replica compares it.
+      if (random.int(2) === 0)
+        repairer.onDeletionDisputed(createKeyInSpan(at(getRangeSpans(keyspace, range), 0)))
+    }
+    scheduleNext()
+  }
+  const scheduleNext = (): void => {
+    time.after(random.between(0, 2 * meanInterval()), triggerRound)
+  }
+  scheduleNext()
+}
+
+/**
+ * Returns a storage key within a token span. If the span's start has no token bytes, the zero
+ * padding is the lowest token.
+ */
+function createKeyInSpan({ from }: Span): Uint8Array {
+  const key = new Uint8Array(from.length + TOKEN_BYTES)
+  key.set(from)
+  return key
+}

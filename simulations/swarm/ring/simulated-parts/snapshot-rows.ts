@@ -1,0 +1,43 @@
+/**
+ * Takes a cluster snapshot at a simulated node, as `murmur snapshot save` does, so that its rows
+ * can be checked.
+ */
+import { readUtf8 } from '../../../../src/base/utf8.js'
+import type { Snapshots } from '../../../../src/features/kv/core/streaming/snapshots.js'
+import { decodeRowEntry } from '../../../../src/features/kv/core/row.js'
+import type { RingRecord } from '../../../../src/cluster/record/record.js'
+import { KEYSPACE } from '../keyspace.js'
+
+interface SavedSnapshot {
+  /** The stored versions by client key. */
+  readonly versions: ReadonlyMap<string, Uint8Array>
+  /** Whether the snapshot says that it may lack writes at LOCAL_QUORUM. */
+  readonly isMarked: boolean
+}
+
+/** Undefined if the snapshot failed. */
+export type SnapshotRows = SavedSnapshot | undefined
+
+/** Resolves to undefined if too few nodes are available, or if one fails midway. */
+export async function collectSnapshotRows(
+  snapshots: Snapshots,
+  record: RingRecord,
+): Promise<SnapshotRows> {
+  const { readable, incompleteKeyspaces, locallyIncompleteKeyspaces } = snapshots.checkCoverage(
+    record,
+    false,
+  )
+  if (incompleteKeyspaces.length > 0) return undefined
+  const saved = new Map<string, Uint8Array>()
+  let isMarked = locallyIncompleteKeyspaces.includes(KEYSPACE)
+  try {
+    for await (const entry of snapshots.mergeRows(readable, undefined, () => (isMarked = true))) {
+      const row = decodeRowEntry(entry)
+      const key = row?.keyspace.startsWith(`${KEYSPACE}@`) === true ? readUtf8(row.key) : undefined
+      if (key !== undefined) saved.set(key, entry.value)
+    }
+    return { versions: saved, isMarked }
+  } catch {
+    return undefined
+  }
+}

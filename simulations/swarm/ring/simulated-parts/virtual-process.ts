@@ -1,0 +1,81 @@
+/**
+ * The process environment of a simulated data plane: a clock, timers and RPC. The data plane is
+ * async code, so its calls into the node are deferred to the node's next step.
+ */
+import type { Address, Millis } from '../../../../src/base/machine.js'
+import type { ServiceClock } from '../../../../src/base/timers.js'
+import { encodeStoreFrame } from './frames.js'
+import { TimerQueue, type NodeEffects } from './timer-queue.js'
+import { VirtualRpc } from './virtual-rpc.js'
+
+export type StepAction = (step: NodeEffects, now: Millis) => void
+
+export class VirtualProcess {
+  readonly time: ServiceClock
+  readonly rpc: VirtualRpc
+  /** The timers, which are discarded when the host crashes. */
+  readonly timers = new TimerQueue()
+  /** The time of the current step. */
+  now: Millis
+  /**
+   * Signals that async code can resume. The simulator then drains the microtask queue and calls
+   * `flush`.
+   */
+  readonly markRunnable: () => void
+  /** Actions deferred until the next `flush`; bounded by what one step causes. */
+  private pending: StepAction[] = []
+
+  /**
+   * @param firstRpcId the first RPC ID. IDs must not be reused after a restart, because a response
+   *   to the previous process may still arrive.
+   */
+  constructor(firstRpcId: number, now: Millis, markRunnable: () => void) {
+    this.now = now
+    this.markRunnable = markRunnable
+    this.time = {
+      now: () => this.now,
+      sleep: (delay, stop) =>
+        new Promise<void>((resolve) => {
+          const cancelTimer = this.after(delay, () => {
+            unsubscribe?.()
+            resolve()
+          })
+          const unsubscribe = stop?.onStop(() => {
+            cancelTimer()
+            this.after(0, resolve)
+          })
+        }),
+      after: (delay, action) => this.after(delay, action),
+    }
+    this.rpc = new VirtualRpc(this.time, firstRpcId, (to, bytes) => this.send(to, bytes))
+  }
+
+  /** Defers an action to the node's next step. */
+  defer(action: StepAction): void {
+    this.pending.push(action)
+  }
+
+  get hasPendingWork(): boolean {
+    return this.pending.length > 0
+  }
+
+  /** Runs the deferred actions. */
+  flush(step: NodeEffects, now: Millis): void {
+    const { pending } = this
+    this.pending = []
+    for (const action of pending) action(step, now)
+  }
+
+  private after(delay: Millis, action: () => void): () => void {
+    return this.timers.add(this.now + Math.max(0, delay), () => {
+      action()
+      this.markRunnable()
+    })
+  }
+
+  private send(to: Address, bytes: Uint8Array): void {
+    this.defer((step) => {
+      step.push({ kind: 'stream', to, bytes: encodeStoreFrame({ kind: 'rpc', id: 0, bytes }) })
+    })
+  }
+}

@@ -1,0 +1,401 @@
+/**
+ * An `Rpc` over the simulated network: request-response calls, and streams with windowed flow
+ * control. As in an agent, calls to a node share one connection per lane.
+ */
+import { Reader, Writer } from '../../../../src/base/bytes.js'
+import type { Address, Millis } from '../../../../src/base/machine.js'
+import {
+  PendingCalls,
+  type PendingCall,
+} from '../../../../src/features/common/core/rpc/pending-calls.js'
+import { openResumableStream } from '../../../../src/features/common/core/rpc/resumable-stream.js'
+import {
+  decodeRpcRejection,
+  encodeRpcRejection,
+} from '../../../../src/features/common/core/rpc/rpc-rejection.js'
+import type { ServiceClock } from '../../../../src/base/timers.js'
+import { RpcError, unknownMethodError } from '../../../../src/base/rpc.js'
+import type { CallOptions, StreamChunk, Rpc, Service } from '../../../../src/base/rpc.js'
+
+/** The maximum number of chunks that are sent but not yet consumed. */
+const STREAM_WINDOW_CHUNKS = 2
+/** A sender that has waited this long for credit probes its reader, as TCP keepalive does. */
+export const STREAM_KEEPALIVE_MS: Millis = 30_000
+const MAX_FIELD_BYTES = 1_000_000
+
+const MESSAGE_KINDS = [
+  'request',
+  'open',
+  'credit',
+  'cancel',
+  'response',
+  'chunk',
+  'end',
+  'reject',
+  'probe',
+] as const
+
+interface RpcMessage {
+  readonly kind: (typeof MESSAGE_KINDS)[number]
+  readonly id: number
+  /** The method name. */
+  readonly method?: string
+  /** For `chunk` and `end`: the number of chunks sent before this message. */
+  readonly sequence?: number
+  /** The position in a stream, or the error code of a rejection. */
+  readonly position?: Uint8Array
+  readonly body?: Uint8Array
+}
+
+type MessageOrError = RpcMessage | RpcError
+
+/** A call or stream that this side initiated. */
+interface OutgoingCall {
+  readonly to: Address
+  readonly at: Millis
+  /** Set for calls only; each stream has its own connection. */
+  readonly connection?: Connection
+  readonly handle: (received: MessageOrError) => void
+}
+
+/** A connection shared by calls. */
+interface Connection {
+  readonly calls: PendingCalls<PendingCall>
+  /** The number of responses received. */
+  received: number
+}
+
+interface OutgoingStream {
+  readonly to: Address
+  /** The number of further chunks that the receiver accepts. */
+  credit: number
+  isCancelled: boolean
+  wake: () => void
+}
+
+const EMPTY_BYTES = new Uint8Array()
+
+export class VirtualRpc implements Rpc {
+  private readonly time: ServiceClock
+  private readonly send: (to: Address, bytes: Uint8Array) => void
+  private service: Service | undefined
+  /** By ID; bounded by the calls in flight. */
+  private readonly pending = new Map<number, OutgoingCall>()
+  /** By address and ID; bounded by the streams in flight. */
+  private readonly outgoingStreams = new Map<string, OutgoingStream>()
+  /** The connections for new calls, by address and lane; bounded by the nodes of the run. */
+  private readonly connections = new Map<string, Connection>()
+  private lastId: number
+  /** Called when a call is failed before its timeout, although the network has not lost it. */
+  onPrematureFailure: (request: string) => void = () => undefined
+  /** Called for each chunk received, with the method and body of the stream's request. */
+  onChunk: (method: string, body: Uint8Array, chunk: StreamChunk) => void = () => undefined
+
+  /**
+   * @param firstId the first call ID. It must exceed all IDs of earlier starts, whose responses may
+   *   still arrive.
+   */
+  constructor(time: ServiceClock, firstId: number, send: (to: Address, bytes: Uint8Array) => void) {
+    this.time = time
+    this.lastId = firstId
+    this.send = send
+  }
+
+  serve(service: Service): void {
+    this.service = service
+  }
+
+  ask(
+    to: Address,
+    method: string,
+    body: Uint8Array,
+    { timeout, lane = '' }: CallOptions,
+  ): Promise<Uint8Array> {
+    const id = ++this.lastId
+    const at = this.time.now()
+    const connection = this.getConnection(`${to} ${lane}`)
+    const { calls } = connection
+    return new Promise((resolve, reject) => {
+      const handle = (received: MessageOrError): void => {
+        calls.finish(id)
+        this.pending.delete(id)
+        if (received instanceof RpcError) reject(received)
+        else if (received.kind === 'reject') reject(decodeRejection(received))
+        else resolve(received.body ?? EMPTY_BYTES)
+      }
+      const fail = (error: RpcError): void => {
+        this.onPrematureFailure(
+          `${method} after ${Math.round(this.time.now() - at)} of ${timeout} ms`,
+        )
+        handle(error)
+      }
+      calls.add(id, { deadline: at + timeout, onTimeout: () => handle(createTimeoutError()), fail })
+      this.pending.set(id, { to, at, connection, handle })
+      this.sendMessage(to, { kind: 'request', id, method, body })
+    })
+  }
+
+  open(
+    to: Address,
+    method: string,
+    body: Uint8Array,
+    { timeout }: CallOptions,
+  ): AsyncIterable<StreamChunk> {
+    const from = (position: Uint8Array) => this.readChunks(to, { method, position, body }, timeout)
+    return openResumableStream(from, timeout, this.time)
+  }
+
+  close(): Promise<void> {
+    return Promise.resolve()
+  }
+
+  /**
+   * Fails the calls to a peer that started at or before `before`, and cancels the streams to it.
+   */
+  handleConnectionLost(peer: Address, before: Millis): void {
+    for (const { to, at, handle } of [...this.pending.values()])
+      if (to === peer && at <= before) handle(new RpcError('broken', 'the connection ended'))
+    for (const stream of this.outgoingStreams.values()) if (stream.to === peer) cancelStream(stream)
+  }
+
+  /** Fails all calls in flight, except streams. */
+  failPendingCalls(): void {
+    for (const { connection, handle } of [...this.pending.values()])
+      if (connection !== undefined) handle(new RpcError('broken', 'the connection ended'))
+  }
+
+  handleMessage(bytes: Uint8Array, from: Address): void {
+    const message = decodeRpcMessage(bytes)
+    const name = `${from} ${message.id}`
+    const stream = this.outgoingStreams.get(name)
+    switch (message.kind) {
+      case 'request':
+        return void this.handleCall(message, from)
+      case 'open':
+        // A message may arrive twice.
+        if (stream === undefined) void this.serveStream(message, from, name)
+        return
+      case 'credit':
+        if (stream === undefined) return
+        stream.credit++
+        return stream.wake()
+      case 'cancel':
+        return stream && cancelStream(stream)
+      case 'probe':
+        if (!this.pending.has(message.id))
+          this.sendMessage(from, { kind: 'cancel', id: message.id })
+        return
+      default: {
+        const call = this.pending.get(message.id)
+        if (call?.connection !== undefined) call.connection.received++
+        call?.handle(message)
+      }
+    }
+  }
+
+  private getConnection(key: string): Connection {
+    const existing = this.connections.get(key)
+    if (existing !== undefined) return existing
+    const onUnresponsive = (): void => {
+      if (this.connections.get(key) !== connection) return
+      this.connections.delete(key)
+      connection.calls.retire()
+    }
+    const owner = {
+      receivedCount: () => connection.received,
+      onUnresponsive,
+      onDrained: () => undefined,
+    }
+    const connection: Connection = { received: 0, calls: new PendingCalls(this.time, owner) }
+    this.connections.set(key, connection)
+    return connection
+  }
+
+  private async handleCall(
+    { id, method = '', body = EMPTY_BYTES }: RpcMessage,
+    to: Address,
+  ): Promise<void> {
+    try {
+      if (this.service === undefined) throw unknownMethodError(method)
+      this.sendMessage(to, {
+        kind: 'response',
+        id,
+        body: await this.service.answer(method, body, to),
+      })
+    } catch (error) {
+      this.sendMessage(to, createRejection(id, error))
+    }
+  }
+
+  private async serveStream(
+    { id, method = '', position = EMPTY_BYTES, body = EMPTY_BYTES }: RpcMessage,
+    to: Address,
+    name: string,
+  ): Promise<void> {
+    const stream: OutgoingStream = {
+      to,
+      credit: STREAM_WINDOW_CHUNKS,
+      isCancelled: false,
+      wake: () => undefined,
+    }
+    this.outgoingStreams.set(name, stream)
+    let sequence = 0
+    try {
+      if (this.service === undefined) throw unknownMethodError(method)
+      for await (const chunk of this.service.stream(method, body, position, to)) {
+        this.sendMessage(to, {
+          kind: 'chunk',
+          id,
+          sequence: sequence++,
+          position: chunk.position,
+          body: chunk.bytes,
+        })
+        stream.credit--
+        while (stream.credit <= 0 && !stream.isCancelled) await this.waitOrProbe(stream, id)
+        if (stream.isCancelled) return
+      }
+      this.sendMessage(to, { kind: 'end', id, sequence })
+    } catch (error) {
+      this.sendMessage(to, createRejection(id, error))
+    } finally {
+      this.outgoingStreams.delete(name)
+    }
+  }
+
+  /**
+   * Waits for a message from a stream's reader, and probes the reader if none arrives in time. The
+   * simulated network can replay the request of a finished stream, or drop its cancellation. Such a
+   * stream has no reader, and its sender must learn that, as it would from TCP.
+   */
+  private waitOrProbe(stream: OutgoingStream, id: number): Promise<void> {
+    return new Promise((resolve) => {
+      const cancelProbe = this.time.after(STREAM_KEEPALIVE_MS, () => {
+        this.sendMessage(stream.to, { kind: 'probe', id })
+        resolve()
+      })
+      stream.wake = () => {
+        cancelProbe()
+        resolve()
+      }
+    })
+  }
+
+  private async *readChunks(
+    to: Address,
+    request: Omit<RpcMessage, 'kind' | 'id'>,
+    timeout: Millis,
+  ): AsyncGenerator<StreamChunk, void, undefined> {
+    for await (const received of this.receiveStream(to, request, timeout)) {
+      const chunk = {
+        position: received.position ?? EMPTY_BYTES,
+        bytes: received.body ?? EMPTY_BYTES,
+      }
+      this.onChunk(request.method ?? '', request.body ?? EMPTY_BYTES, chunk)
+      yield chunk
+      this.sendMessage(to, { kind: 'credit', id: received.id })
+    }
+  }
+
+  private async *receiveStream(
+    to: Address,
+    request: Omit<RpcMessage, 'kind' | 'id'>,
+    timeout: Millis,
+  ): AsyncGenerator<RpcMessage, void, undefined> {
+    const id = ++this.lastId
+    /** Bounded by `STREAM_WINDOW_CHUNKS`. */
+    const received: MessageOrError[] = []
+    let wake: () => void = () => undefined
+    let expectedSequence = 0
+    const handle = (message: MessageOrError): void => {
+      // The simulated network duplicates and drops single messages, which TCP does not do within a
+      // connection, so enforce the sequence.
+      if (!(message instanceof RpcError) && message.kind !== 'reject') {
+        if (message.sequence !== expectedSequence) return
+        expectedSequence++
+      }
+      received.push(message)
+      wake()
+    }
+    this.pending.set(id, { to, at: this.time.now(), handle })
+    this.sendMessage(to, { ...request, kind: 'open', id })
+    /** Whether the sender knows that the stream has ended, so that it needs no cancellation. */
+    let hasSenderEnded = false
+    try {
+      for (;;) {
+        if (received.length === 0)
+          await new Promise<void>((resolve) => {
+            const cancelTimeout = this.time.after(timeout, resolve)
+            wake = () => {
+              cancelTimeout()
+              resolve()
+            }
+          })
+        const next = received.shift() ?? createTimeoutError()
+        hasSenderEnded = next instanceof RpcError ? next.kind === 'broken' : next.kind !== 'chunk'
+        if (next instanceof RpcError) throw next
+        if (next.kind === 'reject') throw decodeRejection(next)
+        if (next.kind === 'end') return
+        yield next
+      }
+    } finally {
+      this.pending.delete(id)
+      if (!hasSenderEnded) this.sendMessage(to, { kind: 'cancel', id })
+    }
+  }
+
+  private sendMessage(to: Address, message: RpcMessage): void {
+    this.send(to, encodeRpcMessage(message))
+  }
+}
+
+function cancelStream(stream: OutgoingStream): void {
+  stream.isCancelled = true
+  stream.wake()
+}
+
+function createTimeoutError(): RpcError {
+  return new RpcError('timeout', 'the request timed out')
+}
+
+function decodeRejection({ position = EMPTY_BYTES, body = EMPTY_BYTES }: RpcMessage): RpcError {
+  return decodeRpcRejection(position, body)
+}
+
+function createRejection(id: number, error: unknown): RpcMessage {
+  const [position, body] = encodeRpcRejection(error)
+  return { kind: 'reject', id, position, body }
+}
+
+function encodeRpcMessage({
+  kind,
+  id,
+  sequence,
+  method = '',
+  position = EMPTY_BYTES,
+  body = EMPTY_BYTES,
+}: RpcMessage): Uint8Array {
+  const out = new Writer(64 + 3 * method.length + position.length + body.length)
+  out.u8(MESSAGE_KINDS.indexOf(kind))
+  out.varint(id)
+  if (sequence !== undefined) out.varint(sequence)
+  out.text(method)
+  out.blob(position)
+  out.raw(body)
+  return out.take()
+}
+
+/** Decodes the payload of an `rpc` frame. */
+export function decodeRpcMessage(bytes: Uint8Array): RpcMessage {
+  const from = new Reader(bytes)
+  const kind = MESSAGE_KINDS[from.u8()] ?? 'end'
+  const id = from.varint()
+  const sequence = kind === 'chunk' || kind === 'end' ? { sequence: from.varint() } : {}
+  return {
+    kind,
+    id,
+    ...sequence,
+    method: from.text(MAX_FIELD_BYTES),
+    position: from.blob(MAX_FIELD_BYTES),
+    body: from.raw(from.remaining),
+  }
+}

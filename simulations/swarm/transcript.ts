@@ -1,0 +1,164 @@
+/** Records the messages of a run as text, one per line, in the format of the golden scripts. */
+import type { Channel, Millis } from '../../src/base/machine.js'
+import { formatTaggedObject, formatWireMessage } from '../../src/reports/message-format.js'
+import { Node } from '../../src/node/node.js'
+import type { HostId, InstanceId } from '../../src/gossip/identity.js'
+import type { MessageLabels } from '../../src/gossip/wire/format-message.js'
+import { isDataFrame, decodeStoreFrame } from './ring/simulated-parts/frames.js'
+import { decodeRpcMessage } from './ring/simulated-parts/virtual-rpc.js'
+import type { VirtualHost } from '../engine/host.js'
+import type { Network } from '../engine/network.js'
+
+/** Which messages of a run to record. */
+export interface TranscriptFilter {
+  /** Only messages from or to these hosts; all messages if the list is empty. */
+  readonly of: readonly string[]
+  /** If null, records all messages until a check fails. */
+  readonly during: { readonly from: Millis; readonly to: Millis } | null
+}
+
+/** The subset of a kernel that a transcript uses. */
+interface TranscriptSource<M> {
+  readonly hosts: readonly VirtualHost<M>[]
+  readonly network: Network<M>
+}
+
+interface RecordedMessage {
+  readonly at: Millis
+  readonly from: string
+  readonly to: string
+  readonly via: Channel
+  readonly bytes: Uint8Array
+}
+
+/**
+ * Only the last messages are printed, because the cause of a failure usually comes shortly before
+ * it.
+ */
+const MAX_PRINTED_MESSAGES = 200
+
+/** Listens to a run's network, and retains the most recent messages that match a filter. */
+export class Transcript {
+  private readonly filter: TranscriptFilter
+  /** At most twice `MAX_PRINTED_MESSAGES`. */
+  private messages: RecordedMessage[] = []
+  private droppedCount = 0
+  private legend: HostLegend<unknown> | undefined
+  /** The hosts of the run; bounded by its scenario. */
+  private hosts: readonly { readonly name: string }[] = []
+
+  constructor(filter: TranscriptFilter) {
+    this.filter = filter
+  }
+
+  /**
+   * Starts recording. An existing network listener still receives all messages.
+   *
+   * @param hasFailed whether a check has failed
+   */
+  listen<M>({ hosts, network }: TranscriptSource<M>, hasFailed: () => boolean): void {
+    const legend = new HostLegend(() => hosts.map((host) => [host.name, host]))
+    this.legend = legend
+    this.hosts = hosts
+    const { onSent } = network
+    network.onSent = (sent) => {
+      onSent?.(sent)
+      legend.register(sent.from.name, sent.from)
+      if (this.filter.during === null && hasFailed()) return
+      const to = network.at(sent.to)?.name ?? 'no node'
+      this.record({ at: sent.at, from: sent.from.name, to, via: sent.via, bytes: sent.bytes })
+    }
+  }
+
+  lines(): string[] {
+    const { legend } = this
+    if (legend === undefined) return []
+    const names = this.hosts.map(({ name }) => name)
+    const unknownNames = this.filter.of.filter((name) => !names.includes(name))
+    const last = this.messages.slice(-MAX_PRINTED_MESSAGES)
+    const before = this.droppedCount + this.messages.length - last.length
+    return [
+      ...unknownNames.map(
+        (name) => `unknown node ${name}; the nodes include ${names.slice(0, 9).join(', ')}`,
+      ),
+      ...(before === 0 ? [] : [`${before} earlier messages omitted`]),
+      ...last.map((message) => formatMessageLine(message, legend)),
+    ]
+  }
+
+  private record(message: RecordedMessage): void {
+    const { of, during } = this.filter
+    if (during !== null && (message.at < during.from || message.at > during.to)) return
+    if (of.length > 0 && !of.includes(message.from) && !of.includes(message.to)) return
+    this.messages.push(message)
+    if (this.messages.length < 2 * MAX_PRINTED_MESSAGES) return
+    this.messages = this.messages.slice(MAX_PRINTED_MESSAGES)
+    this.droppedCount += MAX_PRINTED_MESSAGES
+  }
+}
+
+/** A line such as `   0.424  a -> b  ping 1 for b`. The arrow is `=>` for a stream. */
+export function formatMessageLine(
+  { at, from, to, via, bytes }: RecordedMessage,
+  legend: MessageLabels,
+): string {
+  const frame = isDataFrame(bytes) ? decodeStoreFrame(bytes) : undefined
+  const message = frame?.kind === 'rpc' ? decodeRpcMessage(frame.bytes) : frame
+  const description =
+    message === undefined
+      ? formatWireMessage(bytes, legend)
+      : `rows: ${formatTaggedObject(message, legend)}`
+  return `${formatTranscriptTime(at)}  ${from} ${via === 'stream' ? '=>' : '->'} ${to}  ${description}`
+}
+
+/** Formats the time at the start of a line, in seconds. */
+export function formatTranscriptTime(now: Millis): string {
+  return (now / 1000).toFixed(3).padStart(8)
+}
+
+/**
+ * Resolves the instance IDs and host IDs in messages to names, for all generations of the hosts.
+ */
+export class HostLegend<M> implements MessageLabels {
+  private readonly hosts: () => Iterable<readonly [label: string, host: VirtualHost<M>]>
+  /** Names by tag; bounded by the starts of the hosts. */
+  private readonly tags = new Map<InstanceId, string>()
+  /** Names by host id; bounded by the disks of the hosts. */
+  private readonly hostIds = new Map<HostId, string>()
+  /** Short numbers for the sequence numbers of probes; bounded by the probes in the transcript. */
+  private readonly sequences = new Map<number, string>()
+
+  constructor(hosts: HostLegend<M>['hosts']) {
+    this.hosts = hosts
+  }
+
+  /**
+   * Registers a host's current IDs. Must be called in each generation, because hosts do not retain
+   * earlier ones.
+   */
+  register(label: string, { hostId, node }: VirtualHost<M>): void {
+    this.hostIds.set(hostId, label)
+    if (node instanceof Node) this.tags.set(node.table.identity(0).tag, label)
+  }
+
+  readonly tag = (tag: InstanceId): string => {
+    if (!this.tags.has(tag)) this.registerAll()
+    return this.tags.get(tag) ?? 'somebody'
+  }
+
+  readonly host = (hostId: HostId): string | undefined => {
+    if (this.hostIds.size === 0) this.registerAll()
+    return this.hostIds.get(hostId)
+  }
+
+  /** Sequence numbers start at an arbitrary value, so a transcript renumbers them from 1. */
+  readonly sequence = (sequence: number): string => {
+    const number = this.sequences.get(sequence) ?? String(this.sequences.size + 1)
+    this.sequences.set(sequence, number)
+    return number
+  }
+
+  private registerAll(): void {
+    for (const [label, host] of this.hosts()) this.register(label, host)
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * Constructs the components of a `Node` from its options. An ephemeral node does so for each host
+ * ID.
+ */
+import type { Millis } from '../base/machine.js'
+import { ENCRYPTION_OVERHEAD_BYTES } from '../gossip/dissemination/message-sender.js'
+import { Gossip, type GossipOptions } from '../gossip/gossip.js'
+import { isGone } from '../gossip/precedence.js'
+import { toProtocolSettings } from '../gossip/settings.js'
+import { VoterHighWaterMarks } from '../cluster/changes/paxos/ring-acceptor.js'
+import { RingConsensus } from '../cluster/changes/ring-consensus.js'
+import { NOTHING_RESTORED, type RestoredRing } from '../cluster/changes/wire/durable-ring.js'
+import { computeTokenFields } from '../cluster/initial-tokens.js'
+import { Locks, type LockMembers } from '../locks/lock-subsystem.js'
+import { MAX_CLOCK_DRIFT, DEFAULT_LOCK_TTL_MS, computeSessionTtl } from '../locks/timing.js'
+import { Peers } from '../cluster/changes/state/peers.js'
+import { MAX_FEATURE_LEVEL } from '../cluster/record/features.js'
+import { RingOutbox } from '../cluster/changes/state/ring-outbox.js'
+import { RingSender } from '../cluster/changes/ring-sender.js'
+import { toRingSettings, type ReleasedRingSettings } from '../cluster/released-ring-settings.js'
+
+/** Options for constructing a `Node`. */
+export interface NodeOptions extends Omit<GossipOptions, 'tokenCount' | 'tokenDigest'> {
+  /** 0 makes the node a tie-breaker, which votes but owns no ranges and never bootstraps a ring. */
+  readonly tokens: number
+  /** How many nodes bootstrap the cluster together. If 0 or absent, this node only joins. */
+  readonly expect?: number
+  /** Name, host ID or address of the dead member that this node replaces; '' for an ordinary join. */
+  readonly replaces?: string
+  /** Whether a member with this node's name, in its rack, can only be its former instance. */
+  readonly uniqueName?: boolean
+  /**
+   * Whether the node persists nothing. After a restart it is a new node, so a stopped one never
+   * returns.
+   */
+  readonly ephemeral?: boolean
+  /** The highest feature level that the node advertises. Defaults to `MAX_FEATURE_LEVEL`. */
+  readonly features?: number
+  /**
+   * Whether the node has a data plane, which stores rows and answers each 'ring.copy' event with a
+   * 'copied' command.
+   */
+  readonly keepsData?: boolean
+  readonly ringSettings?: ReleasedRingSettings
+  /**
+   * The longest time for which this node's locks stay held after it dies. Defaults to
+   * `DEFAULT_LOCK_TTL_MS`.
+   */
+  readonly lockTtl?: Millis
+  readonly restoredRing?: RestoredRing
+}
+
+export interface NodeComponents {
+  readonly outbox: RingOutbox
+  readonly gossip: Gossip
+  readonly peers: Peers
+  readonly consensus: RingConsensus
+  readonly sender: RingSender
+  readonly locks: Locks
+}
+
+export function createComponents(
+  options: NodeOptions,
+  members: LockMembers,
+  now: Millis,
+): NodeComponents {
+  const { hostId: self, settings, random, tokens } = options
+  const outbox = new RingOutbox()
+  const gossip = new Gossip({ ...options, ...computeTokenFields(self, tokens) }, now)
+  const restored = options.restoredRing ?? NOTHING_RESTORED
+  const highWaterMarks = new VoterHighWaterMarks(outbox, restored.highWaterMarks)
+  const stored = (options.restored?.members ?? []).filter(({ state }) => !isGone(state))
+  const expected = [
+    ...new Set([
+      ...stored.map(({ identity }) => identity.hostId),
+      ...(restored.presumedDown ?? []),
+    ]),
+  ]
+  const peers = new Peers(gossip, highWaterMarks, restored.ephemeral, now, expected)
+  peers.lastAddresses.restore(
+    restored.lastAddresses ?? [],
+    options.restored?.members.map(({ identity }) => identity) ?? [],
+  )
+  const ttl = options.lockTtl ?? DEFAULT_LOCK_TTL_MS
+  const consensusOptions = {
+    self,
+    lockTtl: ttl,
+    settings: toRingSettings(options.ringSettings),
+    gossipPeriod: settings.gossipPeriod,
+    bootstrapExpect: tokens === 0 ? 0 : (options.expect ?? 0),
+    hasNoStore: options.keepsData !== true,
+    replaces: options.replaces ?? '',
+    uniqueName: options.uniqueName === true,
+    features: options.features ?? MAX_FEATURE_LEVEL,
+    restored,
+    discarded: expected.filter((hostId) => !gossip.missing.has(hostId)),
+    clusterIdentity: gossip.clusterIdentity,
+    highWaterMarks,
+    random: random.fork('chain'),
+  }
+  const locks = {
+    self,
+    ttl,
+    // Members of the previous ring may have used the default TTL.
+    lostRingLeaseMs: computeSessionTtl(Math.max(ttl, DEFAULT_LOCK_TTL_MS)) * (1 + MAX_CLOCK_DRIFT),
+    restored: restored.locks,
+    isNew: options.restored === null,
+    datagram: toProtocolSettings(settings).maxDatagramBytes - ENCRYPTION_OVERHEAD_BYTES,
+    random: random.fork('locks'),
+    members,
+  }
+  const consensus = new RingConsensus(consensusOptions, outbox, peers)
+  return {
+    outbox,
+    gossip,
+    peers,
+    consensus,
+    sender: new RingSender(self, consensus, peers),
+    locks: new Locks(locks, now),
+  }
+}

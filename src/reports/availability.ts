@@ -1,0 +1,142 @@
+/**
+ * Decides on which members a quorum may count, by what gossip says. A member counts in a role if it
+ * reports that it can fill the role, and is reliable: up, not just suspected, and stable.
+ */
+import type { Millis, WallMillis } from '../base/machine.js'
+import type { HostId } from '../gossip/identity.js'
+import { getMemberStatus, isLiveMember } from '../gossip/member-status.js'
+import type { Evidence, GossipView, MemberView } from '../gossip/view.js'
+import { getStoreKinds } from '../cluster/changes/wire/streaming-metadata.js'
+import { computeStartupGrace } from '../locks/timing.js'
+import { getNodeName, type RingRecord } from '../cluster/record/record.js'
+import { listBlockedLinks } from './blocked-links.js'
+import { describeDownStores } from './findings/store-findings.js'
+import { findPartialPartition, type BrokenLink } from './partial-partition.js'
+import { findNonVotingMembers } from './quorum-loss.js'
+import type { QuorumRole } from './quorums.js'
+import { findImpairedReplicas, REPLICA_RULES, type ReplicaState } from './replica-state.js'
+import type { RingView } from './ring-view.js'
+import { listClusterServices, type ServiceInstance } from './service-metadata.js'
+import { findInstability, wasJustSuspected } from './stability.js'
+
+/** What the responding agent has observed about the members in the last few minutes. */
+export interface RecentObservations {
+  readonly now: WallMillis
+  readonly evidence: (hostId: HostId) => readonly Evidence[]
+  /** The responding agent's lock TTL, which the other agents are assumed to share. */
+  readonly lockTtl: Millis
+}
+
+type MembersByRole = Readonly<Record<QuorumRole, ReadonlySet<HostId>>>
+
+export interface Availability {
+  /** The running members that report that they can fill each role. */
+  readonly capable: MembersByRole
+  readonly reliable: ReadonlySet<HostId>
+  /** The members that are both. */
+  readonly counted: MembersByRole
+  /** Pairs of a member and others that it cannot reach directly. A member may occur repeatedly. */
+  readonly unreachable: readonly (readonly [HostId, readonly HostId[]])[]
+  readonly brokenLinks: readonly BrokenLink[]
+  /** Clauses that say why running members are not reliable. */
+  readonly unreliableNotes: readonly string[]
+  /** Clauses that say why running members are not capable as replicas. */
+  readonly replicaNotes: readonly string[]
+}
+
+export function findAvailability(
+  record: RingRecord,
+  view: GossipView,
+  ring: RingView,
+  recent: RecentObservations | undefined,
+): Availability {
+  const nonVoting = findNonVotingMembers(ring)
+  const unhealthy = findUnhealthyStoreServices(view)
+  const impaired = findImpairedReplicas(record, view, nonVoting)
+  const notServing = new Set([...impaired.keys(), ...toHostIds(unhealthy)])
+  const live = view.members.filter(isLiveMember)
+  const voting = live.filter(({ hostId }) => !nonVoting.has(hostId))
+  const isPastGrace = ({ since }: MemberView): boolean =>
+    recent === undefined || recent.now - since >= computeStartupGrace(recent.lockTtl)
+  const capable = {
+    replica: toHostIds(voting.filter(({ hostId }) => !notServing.has(hostId))),
+    ringVoter: toHostIds(voting),
+    lockVoter: toHostIds(voting.filter(isPastGrace)),
+  }
+  const doubts = live.map((member) => ({ ...member, doubt: findDoubt(member, recent) }))
+  const reliable = toHostIds(doubts.filter(({ doubt }) => doubt === undefined))
+  const { links, unreachable } = findPartialPartition(view)
+  return {
+    capable,
+    reliable,
+    counted: filterRoles(capable, (hostId) => reliable.has(hostId)),
+    unreachable: [
+      ...[...unreachable].map(([from, to]) => [from.hostId, [...toHostIds([...to])]] as const),
+      ...listBlockedLinks(view),
+    ],
+    brokenLinks: links,
+    unreliableNotes: doubts.flatMap(({ name, doubt }) =>
+      doubt ? describeExclusion(name, doubt) : [],
+    ),
+    replicaNotes: describeUnhealthyStores(record, impaired, unhealthy),
+  }
+}
+
+/** Returns why a running member is not reliable, or undefined if it is. */
+function findDoubt(member: MemberView, recent: RecentObservations | undefined): string | undefined {
+  if (getMemberStatus(member) !== 'up') return 'it is suspected'
+  if (recent === undefined || member.self) return undefined
+  const evidence = recent.evidence(member.hostId)
+  if (findInstability(evidence, recent.now) !== undefined) return 'it is unstable'
+  return wasJustSuspected(evidence, recent.now) ? 'it was just suspected' : undefined
+}
+
+export function filterRoles(
+  members: MembersByRole,
+  isKept: (hostId: HostId, role: QuorumRole) => boolean,
+): MembersByRole {
+  const filter = (role: QuorumRole) => new Set([...members[role]].filter((id) => isKept(id, role)))
+  return {
+    replica: filter('replica'),
+    ringVoter: filter('ringVoter'),
+    lockVoter: filter('lockVoter'),
+  }
+}
+
+export function describeExclusion(name: string, reason: string): string {
+  return `${name} does not count (${reason})`
+}
+
+/**
+ * Returns the services that are not up on agents without the built-in store. On such agents, the
+ * ring's data is held by those services.
+ */
+function findUnhealthyStoreServices(view: GossipView): readonly ServiceInstance[] {
+  const storeKinds = getStoreKinds(view)
+  return listClusterServices(view).filter(
+    ({ state, hostId }) => state !== 'up' && state !== 'down' && storeKinds.get(hostId) !== 'kv',
+  )
+}
+
+function describeUnhealthyStores(
+  record: RingRecord,
+  impaired: ReadonlyMap<HostId, ReplicaState>,
+  unhealthy: readonly ServiceInstance[],
+): string[] {
+  const replicas = [...impaired].map(([hostId, state]) => ({
+    name: getNodeName(record, hostId),
+    state,
+  }))
+  const storesDown = replicas.filter(({ state }) => state === 'store-down').map(({ name }) => name)
+  return [
+    ...unhealthy.map(({ name, node, state }) => `${name} on ${node} is ${state}`),
+    ...(storesDown.length === 0 ? [] : [describeDownStores(storesDown)]),
+    ...replicas
+      .filter(({ state }) => state !== 'store-down')
+      .map(({ name, state }) => describeExclusion(name, REPLICA_RULES[state].reason)),
+  ]
+}
+
+function toHostIds(nodes: readonly { readonly hostId: HostId }[]): Set<HostId> {
+  return new Set(nodes.map(({ hostId }) => hostId))
+}

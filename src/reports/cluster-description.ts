@@ -1,0 +1,210 @@
+/**
+ * The description of the cluster from which every view derives. Gossip provides liveness. The ring
+ * record, once there is one, provides the members with their states, locations and tokens.
+ */
+import type { StoreStatus } from '../base/store-status.js'
+import { withoutGossipOnly } from '../gossip/gossip-only.js'
+import type { HostId, Identity } from '../gossip/identity.js'
+import { decodeTags } from '../gossip/tags.js'
+import type { GossipView, Liveness, MemberView } from '../gossip/view.js'
+import { tokenCountToWeight } from '../ring/weight.js'
+import { getMemberLoad } from '../cluster/changes/wire/load-metadata.js'
+import { getLastKnownAddress, lookUpInView } from '../cluster/record/member-address.js'
+import {
+  findBannedNode,
+  findRingMember,
+  getRingVoters,
+  type RecordMember,
+  type RingRecord,
+} from '../cluster/record/record.js'
+import { findBuild, type BuildInfo } from './build-info.js'
+import { countNodes, type NodeCounts, type NodeState } from '../base/node-counts.js'
+import { findNonVotingMembers } from './quorum-loss.js'
+import { findImpairedReplicas } from './replica-state.js'
+import type { RingView } from './ring-view.js'
+import { listMemberServices, type ServiceInstance } from './service-metadata.js'
+import { findMemberStore } from './store-metadata.js'
+
+/** One agent or ring member. The API returns these fields as JSON. */
+export interface NodeDescription {
+  readonly hostId: HostId
+  readonly name: string
+  readonly address: string
+  readonly dc: string
+  readonly rack: string
+  readonly liveness: Liveness
+  readonly state: NodeState
+  readonly generation: number
+  readonly incarnation: number
+  /** The node's phi, or null if this agent neither suspects nor monitors it. */
+  readonly phi: number | null
+  /** The data size in bytes that the node has published, or null if it has not. */
+  readonly load: number | null
+  readonly tokens: number
+  /** The node's weight. Present only if it differs from what its token count implies. */
+  readonly weight?: number | undefined
+  /**
+   * Tags that operators gave the node. Absent in responses from agents that are too old for tags.
+   */
+  readonly tags?: Readonly<Record<string, string>> | undefined
+  /** The build that the node runs; null if it is unknown, as for agents of version 0.1.0. */
+  readonly build?: BuildInfo | null | undefined
+  /** The services that run next to the node's agent. Absent if there are none. */
+  readonly services?: readonly Pick<ServiceInstance, 'name' | 'state'>[] | undefined
+  /** The node's external store. Absent if it has none, or its agent is too old to report it. */
+  readonly store?: StoreStatus | undefined
+}
+
+/** The host IDs of the voters, and of the ring members that count in no quorum now. */
+export interface Quorums {
+  readonly ringVoters: readonly HostId[]
+  /** Empty if the cluster has no locks. */
+  readonly lockVoters: readonly HostId[]
+  /** The members that are down or do not vote. */
+  readonly absentVoters: readonly HostId[]
+  /** The members that are down or do not count as replicas. */
+  readonly absentReplicas: readonly HostId[]
+}
+
+export interface ClusterDescription {
+  readonly nodes: readonly NodeDescription[]
+  /** Counts the nodes, and also the gossip-only members. */
+  readonly memberCounts: NodeCounts
+}
+
+export function describeCluster(view: GossipView, ring: RingView): ClusterDescription {
+  const nodes = listNodeStatuses(view, ring.current?.record, ring.awaitsRecord)
+  const hostIds = new Set(nodes.map(({ hostId }) => hostId))
+  const gossipOnly = view.members
+    .filter(({ hostId }) => !hostIds.has(hostId))
+    .map((member) => ({ liveness: member.liveness, state: getStateWithoutRing(member) }))
+  return { nodes, memberCounts: countNodes([...nodes, ...gossipOnly]) }
+}
+
+export function describeQuorums(record: RingRecord, view: GossipView, ring: RingView): Quorums {
+  const { down, nonVoting, rejectingWrites } = findAbsentMembers(record, view, ring)
+  return {
+    ringVoters: getRingVoters(record).map(({ hostId }) => hostId),
+    lockVoters: record.locks?.voters ?? [],
+    absentVoters: [...new Set([...down, ...nonVoting])],
+    absentReplicas: [...new Set([...down, ...rejectingWrites])],
+  }
+}
+
+/** Finds the ring members that are down, and the running ones that do not count in quorums. */
+export function findAbsentMembers(record: RingRecord, view: GossipView, ring: RingView) {
+  const nonVoting = findNonVotingMembers(ring)
+  const impairedReplicas = findImpairedReplicas(record, view, nonVoting)
+  const rejectingWrites = new Set([...impairedReplicas.keys(), ...nonVoting])
+  const down = new Set(listDownMembers(record, view).map(({ hostId }) => hostId))
+  return { down, nonVoting, impairedReplicas, rejectingWrites }
+}
+
+/** Includes the ring members that gossip has not seen since this agent started. */
+export function listDownMembers({ members }: RingRecord, view: GossipView): RecordMember[] {
+  const livenessByHost = new Map(view.members.map(({ hostId, liveness }) => [hostId, liveness]))
+  return members.filter(
+    ({ hostId }) => (livenessByHost.get(hostId) ?? UNSEEN_MEMBER_DEFAULTS.liveness) === 'down',
+  )
+}
+
+/**
+ * Describes every agent and ring member, sorted by host ID.
+ *
+ * @param awaitsRecord whether this node has no record, but knows that a ring exists
+ */
+export function listNodeStatuses(
+  view: GossipView,
+  record: RingRecord | undefined,
+  awaitsRecord = false,
+): NodeDescription[] {
+  const gossiped = new Set(view.members.map(({ hostId }) => hostId))
+  const others = record?.members.filter(({ hostId }) => !gossiped.has(hostId)) ?? []
+  const all = [
+    ...withoutGossipOnly(view).members,
+    ...others.map((member) => ({
+      ...member,
+      ...UNSEEN_MEMBER_DEFAULTS,
+      address: getLastKnownAddress(member, lookUpInView(view.members)),
+    })),
+  ]
+  all.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
+  return all.map((member) => {
+    const node = createNodeStatus(member, record)
+    // Without a record every node counts as normal, but this one has yet to join a ring that exists.
+    return awaitsRecord && node.hostId === view.self ? { ...node, state: 'joining' } : node
+  })
+}
+
+function createNodeStatus(member: StatusMember, record: RingRecord | undefined): NodeDescription {
+  const ringMember = record && findRingMember(record, member.hostId)
+  const store = findMemberStore(member)
+  return {
+    hostId: member.hostId,
+    name: member.name,
+    address: member.address,
+    dc: ringMember?.dc ?? member.dc,
+    rack: ringMember?.rack ?? member.rack,
+    liveness: member.liveness,
+    state: computeNodeState(member, record, ringMember),
+    generation: member.generation,
+    incarnation: member.incarnation,
+    phi: member.phi,
+    load: member.gone === null ? getMemberLoad(member) : null,
+    tokens: record === undefined ? member.tokenCount : (ringMember?.tokens.length ?? 0),
+    tags: decodeTags(member.facts),
+    build: findBuild(member),
+    ...summarizeServices(member),
+    ...(store && { store }),
+    ...describeWeight(ringMember),
+  }
+}
+
+function describeWeight(member: RecordMember | undefined): Pick<NodeDescription, 'weight'> {
+  if (member === undefined || member.tokens.length === 0) return {}
+  const isInitial = member.weight === tokenCountToWeight(member.tokens.length)
+  return isInitial ? {} : { weight: member.weight / 1000 }
+}
+
+function summarizeServices(member: StatusMember): Pick<NodeDescription, 'services'> {
+  const services = listMemberServices(member).map(({ name, state }) => ({ name, state }))
+  return services.length === 0 ? {} : { services }
+}
+
+function computeNodeState(
+  { hostId, gone }: StatusMember,
+  record: RingRecord | undefined,
+  ringMember: RecordMember | undefined,
+): NodeState {
+  if (record === undefined) return getStateWithoutRing({ gone })
+  if (ringMember === undefined) {
+    const hasLeft = gone !== null || findBannedNode(record, hostId) !== undefined
+    return hasLeft ? 'left' : 'joining'
+  }
+  const isRebalancing = record.moves.some(
+    ({ kind, tokens }) =>
+      kind === 'rebalance' && tokens.some(({ hostId }) => hostId === ringMember.hostId),
+  )
+  if (ringMember.state === 'normal' && isRebalancing) return 'moving'
+  // The ranges of a member that a recovery removed are being streamed to other nodes.
+  return ringMember.state === 'lost' ? 'leaving' : ringMember.state
+}
+
+function getStateWithoutRing({ gone }: Pick<MemberView, 'gone'>): NodeState {
+  return gone === null ? 'normal' : 'left'
+}
+
+/** The values reported for a ring member that gossip has not seen since this agent started. */
+const UNSEEN_MEMBER_DEFAULTS = {
+  liveness: 'down',
+  gone: null,
+  generation: 0,
+  incarnation: 0,
+  phi: null,
+  tokenCount: 0,
+  facts: [],
+} as const
+type StatusMember = Pick<
+  MemberView,
+  keyof typeof UNSEEN_MEMBER_DEFAULTS | (keyof Identity & keyof RecordMember)
+>

@@ -1,0 +1,130 @@
+/** Findings about external stores. */
+import { manualStep, type AdvisedStep } from '../../base/advice.js'
+import { formatList } from '../../base/format-list.js'
+import { defineFinding, withVerb, type NodeEvidence } from './definition.js'
+import { compareNatural } from '../../base/natural-order.js'
+
+/** `the store of n1 is down`, `the stores of n1 and n2 are down`. */
+export function describeDownStores(nodes: readonly string[]): string {
+  return `the ${nodes.length === 1 ? 'store' : 'stores'} of ${withVerb(nodes)} down`
+}
+
+/** `store of n1`, `stores of n1 and n2`. */
+function describeStores(nodes: readonly string[]): string {
+  return `${nodes.length === 1 ? 'store' : 'stores'} of ${formatList(nodes)}`
+}
+
+export function adviseStoreStart(nodes: readonly string[]): AdvisedStep {
+  const names = formatList([...nodes].sort(compareNatural))
+  return manualStep(
+    nodes.length === 1
+      ? `Start the store of ${names} with its data, or check its log`
+      : `Start the stores of ${names} with their data, or check their logs`,
+  )
+}
+
+export const STORE_FINDINGS = {
+  'store.down': defineFinding<NodeEvidence>({
+    summary: 'an external store is not connected to its agent',
+    critical: false,
+    cause: ({ node }) => `The store of ${node} is not connected to its agent`,
+    impact: 'The replica counts as down, and range movements may wait for it.',
+    runbook: {
+      examples: [{ node: 'n3' }],
+      background:
+        "An external store is [your own service](own-data.md) that holds a node's rows, beside " +
+        'an agent that runs with `--external-data`.',
+      check:
+        "Read the store's log. A store counts as connected only while it keeps [its event " +
+        'stream](own-data.md#connect) to the agent open.',
+      fix: [adviseStoreStart(['n3'])],
+    },
+  }),
+
+  'store.changed': defineFinding<NodeEvidence>({
+    summary: 'an external store has reported another ID than before',
+    critical: true,
+    cause: ({ node }) =>
+      `The store of ${node} has another ID than before: it has lost its data, or belongs to another node`,
+    impact: 'The agent rejects the store, and the replica counts as down.',
+    runbook: {
+      examples: [{ node: 'n3' }],
+      check:
+        "Make sure that the store's volume is mounted and belongs to this node, and that no " +
+        'second store uses the same agent.',
+      fix: [
+        'Start the store with its data, not with a backup',
+        'If the data is lost, stop the agent and [replace the ' +
+          'node](replace.md#replace-a-dead-node)',
+      ],
+    },
+  }),
+
+  'store.behind': defineFinding<
+    NodeEvidence & { readonly servingEpoch: number; readonly epoch: number }
+  >({
+    summary: 'an external store serves an older epoch than its agent',
+    critical: false,
+    cause: ({ node, servingEpoch, epoch }) =>
+      `The store of ${node} serves epoch ${servingEpoch}; its agent is at epoch ${epoch}`,
+    impact: 'Range movements may wait for this store.',
+    steps: () => ['If the store does not catch up, check its log and restart it'],
+    runbook: {
+      examples: [{ node: 'n3', servingEpoch: 11, epoch: 12 }],
+      check:
+        "On the store's agent, the field `served` of `GET /v1/moves` shows the epoch that the " +
+        'store has reported.',
+      fix: [
+        'If you have switched to a store that does not report epochs, send [`DELETE ' +
+          '/v1/store`](own-data.md#report-the-serving-epoch) to its agent',
+      ],
+    },
+  }),
+
+  'store.no-epoch': defineFinding<NodeEvidence>({
+    summary: 'an external store reports no epoch',
+    critical: false,
+    cause: ({ node }) => `The store of ${node} reports no epoch`,
+    impact: 'Range movements do not wait for this store, so acknowledged writes can be lost.',
+    steps: () => ['Make the store check epochs, and report each one with PUT /v1/store'],
+    runbook: {
+      examples: [{ node: 'n3' }],
+      background:
+        'Unless a store [reports its epoch](own-data.md#report-the-serving-epoch), a movement ' +
+        'may finish while the store still sends requests to the old replicas.',
+      check:
+        "On the store's agent, the field `served` of `GET /v1/moves` shows the epoch that the " +
+        'store has reported.',
+    },
+  }),
+
+  'store.no-repair': defineFinding<{ readonly nodes: readonly string[] }>({
+    summary: 'an external store takes no part in repair',
+    critical: false,
+    cause: ({ nodes }) => `Repair leaves out the ${describeStores(nodes)}`,
+    impact: 'A replica that has missed writes may stay stale, and no report can show it.',
+    steps: () => ['Upgrade the store library, or make the store take part in repair'],
+    runbook: {
+      examples: [{ nodes: ['n3'] }],
+      background:
+        'The protocol for external stores describes [how to take part](own-data.md#repair).',
+      check: '`murmur repair status` names the stores.',
+    },
+  }),
+
+  'store.stale': defineFinding<NodeEvidence>({
+    summary: 'an external store may have missed writes, and has not caught up',
+    critical: false,
+    cause: ({ node }) => `The store of ${node} may have missed writes, and has not caught up yet`,
+    impact: 'Reads at a quorum are correct. Some rows may have one replica fewer.',
+    steps: () => [
+      'If this lasts, check its log, and that it and the other stores can reach each other',
+    ],
+    runbook: {
+      examples: [{ node: 'n3' }],
+      background:
+        'This is normal after a store has started, until it has compared its ranges with the ' +
+        'other replicas.',
+    },
+  }),
+}

@@ -1,0 +1,163 @@
+/** Summarizes the repair progress of each keyspace, and which nodes may lack writes. */
+import {
+  CAUGHT_UP_METADATA_KEY,
+  REPAIR_METADATA_KEY,
+  findMetadataValue,
+} from '../base/metadata-keys.js'
+import type { WallMillis } from '../base/machine.js'
+import { compareNatural } from '../base/natural-order.js'
+import type { HostId } from '../gossip/identity.js'
+import type { GossipView, MemberView } from '../gossip/view.js'
+import { getPlacement } from '../ring/placement.js'
+import { getTokenRing } from '../cluster/plan/layout.js'
+import {
+  findKeyspaceByLabel,
+  getKeyspaceLabel,
+  findRingMember,
+  getNodeName,
+  type RingRecord,
+} from '../cluster/record/record.js'
+import { hasFeature } from '../cluster/record/features.js'
+import { decodeCaughtUpGeneration } from '../cluster/changes/wire/caught-up-metadata.js'
+import { findImpairedReplicas } from './replica-state.js'
+import type { RepairProgress } from './repair-progress.js'
+import { MAX_REPORTED_KEYSPACES, decodeRepairMetadata } from './repair-metadata.js'
+import { findMemberStore, isStoreWithoutRepair } from './store-metadata.js'
+
+/** The repair progress of a keyspace, which is that of its least recently repaired node. */
+export interface KeyspaceRepairStatus {
+  readonly keyspace: string
+  /**
+   * Writes up to this time, in epoch ms, are on all replicas. Null if the first full repair has not
+   * completed.
+   */
+  readonly provedTo: WallMillis | null
+  /** Since when the first full repair has been outstanding, in epoch ms. */
+  readonly since: WallMillis
+  /** Tombstones that are still stored, summed over all replicas. */
+  readonly marks: number
+  /** Names of the nodes that must respond before repair can continue. */
+  readonly waitsFor: readonly string[]
+}
+
+export interface LaggingNode {
+  readonly name: string
+  readonly hostId: HostId
+  readonly liveness: MemberView['liveness']
+  /** Number of rows that coordinators store as hints for the node. */
+  readonly rows: number
+  /** Whether the node missed further rows, whose keys no coordinator kept. */
+  readonly more: boolean
+}
+
+/** The repair status as the API returns it. The field names of all three types here are frozen. */
+export interface RepairStatus {
+  readonly keyspaces: readonly KeyspaceRepairStatus[]
+  /** The nodes that lack writes, accept none, or have not caught up since they started. */
+  readonly behind: readonly LaggingNode[]
+  /**
+   * The names of the other replicas that are down. They may lack writes that no node knows of, such
+   * as those whose coordinator has left the ring with its hints.
+   */
+  readonly unknown: readonly string[]
+  /** Present if the stores are external. Nothing is known about those that take no part in repair. */
+  readonly externalStores?: { readonly withoutRepair: readonly string[] }
+}
+
+export function createRepairStatus({ members }: GossipView, record: RingRecord): RepairStatus {
+  const ringMembers = members.filter(({ hostId }) => findRingMember(record, hostId) !== undefined)
+  const isExternal = ringMembers.some((member) => findMemberStore(member) !== undefined)
+  const withoutRepair = ringMembers.filter(isStoreWithoutRepair).map(({ name }) => name)
+  const reports = ringMembers.map((member) => {
+    const entry = findMetadataValue(member.facts, REPAIR_METADATA_KEY)
+    return entry === undefined ? { keyspaces: [], hints: [] } : decodeRepairMetadata(entry)
+  })
+  const hints = reports.flatMap((each) => each.hints)
+  const membersById = new Map(members.map((member) => [member.hostId, member]))
+  const impaired = findImpairedReplicas(record, { members }, new Set())
+  const labels = record.keyspaces.map(getKeyspaceLabel).sort()
+  const isStale = (member: MemberView | undefined): boolean =>
+    (member !== undefined && isCatchingUp(member, record)) ||
+    (isExternal && labels.length > 0 && isStoreAbsent(member))
+  const behind = record.members.flatMap(({ hostId, name: joinedAs }) => {
+    // Gossip does not know a member that went down before all others started.
+    const member = membersById.get(hostId)
+    const { name = joinedAs, liveness = 'down' } = member ?? {}
+    const missed = hints.filter((each) => each.hostId === hostId)
+    // Coordinators store no hint for a write that still waits for a hanging disk.
+    const mayLackWrites = impaired.has(hostId) || isStale(member)
+    if (missed.length === 0 && !mayLackWrites) return []
+    const rows = missed.reduce((sum, { count }) => sum + count, 0)
+    // External stores do not count what they miss.
+    const more = isExternal || missed.some(({ lastUnhintedMissAt }) => lastUnhintedMissAt > 0)
+    return [{ name, hostId, liveness, rows, more }]
+  })
+  const isDown = (hostId: HostId): boolean =>
+    (membersById.get(hostId)?.liveness ?? 'down') === 'down'
+  const unknown = record.members.filter(
+    ({ hostId }) =>
+      isDown(hostId) &&
+      !behind.some((each) => each.hostId === hostId) &&
+      ownsRanges(record, hostId),
+  )
+  return {
+    keyspaces: labels.flatMap((label) => {
+      const keyspace = findKeyspaceByLabel(record, label)?.name
+      const progress = reports.flatMap((each) => findKeyspaceProgress(label, each.keyspaces))
+      const [oldest] = [...progress].sort(
+        (a, b) => (a.upTo ?? 0) - (b.upTo ?? 0) || a.since - b.since,
+      )
+      if (keyspace === undefined || oldest === undefined) return []
+      const waitsFor = oldest.waitsFor.map((hostId) => getNodeName(record, hostId))
+      const marks = progress.reduce((sum, each) => sum + each.marks, 0)
+      return [{ keyspace, provedTo: oldest.upTo, since: oldest.since, marks, waitsFor }]
+    }),
+    behind,
+    unknown: unknown
+      .map(({ hostId, name }) => membersById.get(hostId)?.name ?? name)
+      .sort(compareNatural),
+    ...(isExternal && { externalStores: { withoutRepair: withoutRepair.sort(compareNatural) } }),
+  }
+}
+
+/**
+ * Returns one node's progress for a keyspace. A node reports only its least recently repaired
+ * keyspaces, so if its list is full, an unlisted keyspace is at least as far as the last entry.
+ */
+function findKeyspaceProgress(
+  keyspace: string,
+  reported: readonly RepairProgress[],
+): RepairProgress | readonly [] {
+  const named = reported.find((progress) => progress.keyspace === keyspace)
+  const last = reported.length < MAX_REPORTED_KEYSPACES ? undefined : reported.at(-1)
+  return named ?? (last && { ...last, keyspace, marks: 0, waitsFor: [] }) ?? []
+}
+
+function isStoreAbsent(member: MemberView | undefined): boolean {
+  return member === undefined || (findMemberStore(member)?.state ?? 'up') !== 'up'
+}
+
+/**
+ * Whether a node stores rows and has not yet announced that they are up to date since it started.
+ */
+function isCatchingUp(member: MemberView, record: RingRecord): boolean {
+  const { facts, generation, hostId } = member
+  if (!hasFeature(record.features, 'replicaFreshness')) return false
+  const caughtUp = findMetadataValue(facts, CAUGHT_UP_METADATA_KEY) ?? null
+  if (decodeCaughtUpGeneration(caughtUp) === generation) return false
+  // An agent first reports on repair some seconds after its external store has connected.
+  const isStoreInRepair = findMemberStore(member)?.state === 'up' && !isStoreWithoutRepair(member)
+  return isStoreInRepair
+    ? ownsRanges(record, hostId)
+    : findMetadataValue(facts, REPAIR_METADATA_KEY) !== undefined
+}
+
+function ownsRanges(record: RingRecord, hostId: HostId): boolean {
+  const ring = getTokenRing(record)
+  return record.keyspaces.some(({ replication }) => {
+    const placement = getPlacement(ring, replication)
+    for (let position = 0; position < ring.size; position++)
+      if (placement.replicasAt(position).some(({ id }) => id === hostId)) return true
+    return false
+  })
+}

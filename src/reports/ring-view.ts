@@ -1,0 +1,167 @@
+/**
+ * One node's view of the ring record and of pending changes, as plain values for the API, the CLI
+ * and tests.
+ *
+ * `Node.ringView()` returns this view, so a field that is renamed needs an alias in
+ * `deprecated-ring-view.ts`.
+ */
+import type { WallMillis } from '../base/machine.js'
+import type { HostId } from '../gossip/identity.js'
+import type { WallTime } from '../gossip/table/wall-time.js'
+import type { RingConsensus } from '../cluster/changes/ring-consensus.js'
+import type { ForeignRing } from '../cluster/changes/paxos/foreign-rings.js'
+import type { EndedRequest } from '../cluster/changes/requests/request-history.js'
+import type { RequestStatus } from '../cluster/changes/requests/requests.js'
+import type { ChangeRequest } from '../cluster/change-request.js'
+import type { Peers } from '../cluster/changes/state/peers.js'
+import type { BlockedChange } from '../cluster/plan/planner-result.js'
+import type { OperationRejection } from '../cluster/plan/step.js'
+import type { EncodedRecord } from '../cluster/record/record-codec.js'
+import type { RecordDigest } from '../cluster/record/digest.js'
+import type { RecordMember, RingRecord } from '../cluster/record/record.js'
+import type {
+  UnconfirmedRecord,
+  CleanupPermission,
+  UnsupportedLevel,
+  PendingStream,
+} from '../cluster/ring-event.js'
+import type { BootstrapProgress } from './findings/ring-findings.js'
+
+export interface RingView {
+  /** The current ring record, with the nodes' current names. Null until there is one. */
+  readonly current: EncodedRecord | null
+  /** Whether this node has no record yet, but knows that a ring exists. */
+  readonly awaitsRecord?: boolean
+  readonly clusterId: RecordDigest
+  /** The records that this node retains, newest last. */
+  readonly history: readonly EncodedRecord[]
+  /** Whether this node is still fetching earlier records from other members. */
+  readonly isFetchingHistory: boolean
+  /** The changes that are blocked, with their reasons. */
+  readonly blockedChanges: readonly BlockedChange[]
+  /** Whether a change waits for a majority of the voters to be present. */
+  readonly frozen: boolean
+  /**
+   * Present during an online recovery: the members that it removes, and the survivors it awaits.
+   */
+  readonly recovery?: { readonly lost: readonly HostId[]; readonly waitingFor: readonly HostId[] }
+  /** Whether this node is able to vote: its disk works and is not stale. */
+  readonly votes: boolean
+  /** This node's pending change requests. */
+  readonly localRequests: readonly ChangeRequest[]
+  /** The pending change requests of all nodes, as far as they are known here. */
+  readonly pendingRequests: readonly ChangeRequest[]
+  /** The status of each pending change request and range movement. */
+  readonly requestStatuses: readonly RequestStatus[]
+  /** This agent's most recent requests that ended without a decision. */
+  readonly ended: readonly EndedRequest[]
+  readonly peers: readonly PeerView[]
+  /** When the countdown of autoReplace began, for each member whose countdown runs. */
+  readonly autoReplaceFrom?: ReadonlyMap<HostId, WallMillis>
+  /** Other rings that this node has encountered. */
+  readonly foreignRings: readonly ForeignRing[]
+  /** Records that this node has received but that too few of their voters confirm. */
+  readonly unconfirmedRecords: readonly UnconfirmedRecord[]
+  /** A record whose feature level this version does not support, or null if none was seen. */
+  readonly unsupportedRecord: UnsupportedLevel | null
+  /**
+   * The digest of the bootstrap record that this node has voted for and that is not yet agreed, or
+   * `NO_DIGEST`.
+   */
+  readonly votedDigest: RecordDigest
+  /** The initial members of that bootstrap record. Empty if there is none. */
+  readonly initialMembers: readonly Pick<RecordMember, 'hostId' | 'name'>[]
+  /**
+   * How many of the nodes required by `expect` are present. Null if there is a ring or `expect` is
+   * not set.
+   */
+  readonly bootstrap: BootstrapProgress | null
+  /** Why the present nodes cannot bootstrap a ring, or null if nothing prevents it. */
+  readonly obstacle: OperationRejection | null
+  /** Streaming tasks that this node has been assigned and has not acknowledged. */
+  readonly copies: readonly PendingStream[]
+  /**
+   * The persisted epoch by which this node's external store serves, or null if the store reports
+   * none.
+   */
+  readonly served: number | null
+  /** The data that this node may delete under the current record. Null until that is certain. */
+  readonly drop: CleanupPermission | null
+  /**
+   * What a deletion is waiting for. Null once it is allowed, and for a node that stores no data.
+   */
+  readonly cleanupWaitsFor: string | null
+}
+
+/** What gossip reports about the ring state of one peer. */
+export interface PeerView {
+  readonly hostId: HostId
+  readonly present: boolean
+  readonly clusterId: RecordDigest
+  readonly epoch: number
+  readonly digest: RecordDigest
+  /** False if the peer does not vote because its disk is failing or stale. */
+  readonly votes: boolean
+  /** The epoch by which the peer's external store serves, or null if the store reports none. */
+  readonly served: number | null
+}
+
+function findCountdownStarts(
+  record: RingRecord | undefined,
+  { downtime }: Peers,
+  wallTime: WallTime,
+): Map<HostId, WallMillis> {
+  const starts = new Map<HostId, WallMillis>()
+  for (const { hostId } of record?.members ?? []) {
+    const start = downtime.findEffectiveCountdownStart(hostId)
+    if (start !== undefined) starts.set(hostId, wallTime.at(start))
+  }
+  return starts
+}
+
+export function createRingView(
+  consensus: RingConsensus,
+  peers: Peers,
+  wallTime: WallTime,
+): RingView {
+  const { log, learner, bootstrap, acceptor, proposals, requests, recovery } = consensus
+  const current = log.current ? peers.toDisplayedRecord(log.current) : null
+  const views: PeerView[] = []
+  for (const { hostId, ring, storeEpoch = null } of peers.all()) {
+    if (ring === undefined) continue
+    const { clusterId, epoch, digest, canVote } = ring
+    const present = peers.isPresent(hostId)
+    views.push({ hostId, present, clusterId, epoch, digest, votes: canVote, served: storeEpoch })
+  }
+  views.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
+  return {
+    current,
+    awaitsRecord: consensus.isAwaitingRecord,
+    clusterId: log.clusterId,
+    history: log.history,
+    isFetchingHistory: learner.history.isFetching,
+    blockedChanges: proposals.blocked,
+    frozen: proposals.hasLostQuorum,
+    ...(recovery.isFenced && {
+      recovery: { lost: recovery.lost, waitingFor: recovery.waitingFor },
+    }),
+    votes: acceptor.canVote,
+    localRequests: requests.local.undecided,
+    pendingRequests: requests.pending.all,
+    requestStatuses: current === null ? [] : requests.listStatuses(current.record),
+    ended: requests.history.ended,
+    peers: views,
+    autoReplaceFrom: findCountdownStarts(current?.record, peers, wallTime),
+    foreignRings: learner.foreignRings.all,
+    unconfirmedRecords: learner.candidates.unconfirmed,
+    unsupportedRecord: learner.unsupportedRecord,
+    copies: consensus.streaming.pending,
+    served: consensus.streaming.servedEpoch,
+    drop: consensus.cleanup.getDroppable(current?.record) ?? null,
+    cleanupWaitsFor: consensus.cleanup.waitsFor,
+    bootstrap: current === null ? bootstrap.progress : null,
+    obstacle: current === null ? (bootstrap.obstacle ?? null) : null,
+    votedDigest: current === null ? (bootstrap.votedRecord?.digest ?? '') : '',
+    initialMembers: current === null ? (bootstrap.votedRecord?.record.members ?? []) : [],
+  }
+}

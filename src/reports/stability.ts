@@ -1,0 +1,68 @@
+/**
+ * Decides whether a member is unstable, from the history that `murmur explain` shows. A member that
+ * keeps failing is up at most moments, so its current state says too little. The stop check and the
+ * doctor's findings, and so the alerts, all use this one state.
+ */
+import type { Millis, WallMillis } from '../base/machine.js'
+import type { Evidence } from '../gossip/view.js'
+
+/** Incidents are counted over five minutes, as the texts of the findings state. */
+const INCIDENT_WINDOW_MS: Millis = 300_000
+/** One or two incidents can come from a busy moment, a lost packet or a reboot. */
+export const MIN_INCIDENTS = 3
+/** A suspicion is over only after this long, which covers several rounds in which it could recur. */
+const SUSPICION_COOLDOWN_MS: Millis = 15_000
+
+/** What has happened to an unstable member in the last five minutes. */
+export interface Instability {
+  /** How often it crashed, stopped responding, or restarted without announcing that. */
+  readonly failures: number
+  /** How often it was suspected, and refuted that. */
+  readonly suspicions: number
+}
+
+/** @returns undefined if the member is stable. An announced stop is no incident. */
+export function findInstability(
+  evidence: readonly Evidence[],
+  now: WallMillis,
+): Instability | undefined {
+  let failures = 0
+  let suspicions = 0
+  let state: 'absent' | 'up' | 'suspected' | 'stopping' = 'absent'
+  for (const { kind, time } of evidence) {
+    const weight = now - time < INCIDENT_WINDOW_MS ? 1 : 0
+    switch (kind) {
+      case 'suspect':
+      case 'confirm':
+        if (state !== 'stopping') state = 'suspected'
+        break
+      case 'refuted':
+        suspicions += weight
+        state = 'up'
+        break
+      case 'shutdown':
+        state = 'stopping'
+        break
+      case 'down':
+        // A report without a suspicion passes on an announced stop, or an old failure.
+        if (state === 'suspected') failures += weight
+        state = 'absent'
+        break
+      case 'left':
+        state = 'absent'
+        break
+      case 'up':
+        // It has restarted before it could be marked down.
+        if (state === 'up' || state === 'suspected') failures += weight
+        state = 'up'
+        break
+      default:
+    }
+  }
+  return failures + suspicions < MIN_INCIDENTS ? undefined : { failures, suspicions }
+}
+
+/** Whether a member has refuted a suspicion so recently that it still counts as suspected. */
+export function wasJustSuspected(evidence: readonly Evidence[], now: WallMillis): boolean {
+  return evidence.some(({ kind, time }) => kind === 'refuted' && now - time < SUSPICION_COOLDOWN_MS)
+}

@@ -1,0 +1,165 @@
+/** The response to `GET /v1/status`: the nodes with their ownership, and what they wait for. */
+import { withoutGossipOnly } from '../gossip/gossip-only.js'
+import type { HostId } from '../gossip/identity.js'
+import type { GossipView, MemberView } from '../gossip/view.js'
+import { getPlacement } from '../ring/placement.js'
+import {
+  describeReplication,
+  simpleStrategy,
+  withoutZeroFactors,
+  type Replication,
+} from '../ring/replication.js'
+import type { Ring } from '../ring/ring.js'
+import type { Keyspace } from '../cluster/keyspace.js'
+import {
+  getBalancedOwnership,
+  getKeyspaceOwnership,
+  getReplicaShares,
+  type OwnershipBasis,
+} from '../cluster/plan/balanced-ownership.js'
+import {
+  findBalanceKeyspace,
+  listBalancedReplications,
+  listReplications,
+} from '../cluster/plan/layout.js'
+import type { BalanceReport } from './balance.js'
+import { listNodeStatuses, type NodeDescription } from './cluster-description.js'
+import { resolveKnownRing, type KnownRing } from './known-ring.js'
+import type { RingView } from './ring-view.js'
+import { listJoiningNodes, listRingWaits, listChangesInFlight, type Waiting } from './waiting.js'
+
+/** One node as `murmur status` shows it. */
+export interface NodeStatus extends NodeDescription {
+  /**
+   * Fraction of the ring, 0..1: the ranges of the node's own tokens or, for a keyspace, all ranges
+   * that it replicates. Null if its tokens are not known.
+   */
+  readonly owns: number | null
+  /**
+   * The fraction of the ring that the node replicates in every keyspace, or in the requested one.
+   * Null if the keyspaces differ in replication, and absent if there are none.
+   */
+  readonly ownsEffective?: number | null | undefined
+  /**
+   * The fraction of all keys of which the node has a replica, under the report's `ownershipBasis`.
+   * Null if its tokens are not known, and absent from agents before 0.4.0.
+   */
+  readonly ownership?: number | null | undefined
+}
+
+/**
+ * The response to `GET /v1/status`: the members, their liveness, and whether the cluster has
+ * converged.
+ */
+export interface ClusterStatus {
+  readonly cluster: string
+  readonly clusterId: string | null
+  readonly epoch: number | null
+  readonly digest: string | null
+  /**
+   * Whether the cluster has converged: every live member in contact since the last change has the
+   * same view and ring record, no member is suspected, no change is pending, and no agent is
+   * waiting to join the ring.
+   */
+  readonly settled: boolean
+  readonly waitingFor: readonly Waiting[]
+  readonly nodes: readonly NodeStatus[]
+  /** The replication that each node's `ownership` assumes. Absent from agents before 0.4.0. */
+  readonly ownershipBasis?: OwnershipBasis | undefined
+  /** Advice about members that are down. Only agents add this field. */
+  readonly next?: string | null | undefined
+  /** The number of critical findings of the doctor. Only agents add this field. */
+  readonly grave?: number | undefined
+  /** Null without a ring. Only agents add this field, from version 0.5.0 on. */
+  readonly balance?: BalanceReport | null | undefined
+}
+
+/**
+ * @param keyspace the keyspace whose replicas `owns` counts. Without it, `owns` counts only primary
+ *   ranges.
+ */
+export function createClusterStatus(
+  gossipView: GossipView,
+  keyspace?: Keyspace,
+  ring?: RingView,
+): ClusterStatus {
+  const view = withoutGossipOnly(gossipView)
+  const current = ring?.current ?? undefined
+  const waitingFor = view.members.flatMap((member) => listGossipWaits(view, member))
+  if (ring !== undefined && current !== undefined)
+    waitingFor.push(...listRingWaits(view, ring, current))
+  // Add these generic reasons only if there is no more specific one.
+  if (ring !== undefined && waitingFor.length === 0)
+    waitingFor.push(...listJoiningNodes(view, ring))
+  if (ring !== undefined && waitingFor.length === 0)
+    waitingFor.push(...listChangesInFlight(view.self, ring))
+  const { nodes, ownershipBasis } = describeNodes(
+    view,
+    resolveKnownRing(view, current),
+    keyspace,
+    ring?.awaitsRecord,
+  )
+  return {
+    cluster: view.cluster,
+    clusterId: current === undefined ? null : (ring?.clusterId ?? null),
+    epoch: current?.record.epoch ?? null,
+    digest: current?.digest ?? null,
+    settled: waitingFor.length === 0,
+    waitingFor,
+    nodes,
+    ownershipBasis,
+  }
+}
+
+function listGossipWaits(view: GossipView, member: MemberView): Waiting[] {
+  const { name, hostId } = member
+  if (member.liveness === 'suspect') return [{ name, hostId, for: 'to refute a suspicion' }]
+  const differs = view.differing.includes(hostId)
+  return differs ? [{ name, hostId, for: 'to agree on the list of members' }] : []
+}
+
+/** Returns the status of every agent, and the replication by which its ownership is counted. */
+export function describeNodes(
+  view: GossipView,
+  { ring, current }: KnownRing,
+  keyspace?: Keyspace,
+  awaitsRecord = false,
+): { readonly nodes: readonly NodeStatus[]; readonly ownershipBasis: OwnershipBasis } {
+  const record = current?.record
+  const replications = record === undefined ? [] : listReplications(record)
+  const { shares, basis } = keyspace
+    ? getKeyspaceOwnership(ring, keyspace)
+    : getBalancedOwnership(
+        ring,
+        record === undefined ? [] : listBalancedReplications(record),
+        record && findBalanceKeyspace(record)?.name,
+      )
+  const owns = keyspace ? shares : getReplicaShares(getPlacement(ring, simpleStrategy(1)))
+  const effective = keyspace ? shares : getCommonShares(ring, replications)
+  // Before there is a record, a member without a share is one whose tokens have not arrived.
+  const missingShare = current === undefined ? null : 0
+  const nodes = listNodeStatuses(view, record, awaitsRecord).map((node) => ({
+    ...node,
+    owns: owns.get(node.hostId) ?? missingShare,
+    ...(effective !== undefined && {
+      ownsEffective: effective && (effective.get(node.hostId) ?? 0),
+    }),
+    ownership: shares.get(node.hostId) ?? missingShare,
+  }))
+  return { nodes, ownershipBasis: basis }
+}
+
+/**
+ * Returns the effective ownership that holds for all keyspaces. As in Cassandra, there is one only
+ * if they have the same strategy and factors: otherwise null, and undefined without keyspaces.
+ */
+function getCommonShares(
+  ring: Ring,
+  keyspaceReplications: readonly Replication[],
+): ReadonlyMap<HostId, number> | null | undefined {
+  const replications = keyspaceReplications.map(withoutZeroFactors)
+  const [first] = replications
+  if (first === undefined) return undefined
+  const isCommon = new Set(replications.map(describeReplication)).size === 1
+  return isCommon ? getReplicaShares(getPlacement(ring, first)) : null
+}

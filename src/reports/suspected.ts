@@ -1,0 +1,80 @@
+/**
+ * Findings about unstable members. A flapping one is suspected repeatedly and refutes it each time:
+ * its own messages arrive, but messages to it are lost or late. A cause is named only with evidence:
+ * a TCP connection to the member's advertised address failed, or the member itself reports process
+ * pauses.
+ */
+import { findInternalAddressUsedBy } from '../gossip/internal-address.js'
+import { isLiveMember } from '../gossip/member-status.js'
+import type { WallMillis } from '../base/machine.js'
+import type { HostId } from '../gossip/identity.js'
+import type { Evidence, GossipView, MemberView } from '../gossip/view.js'
+import { createFinding, type Finding } from './finding.js'
+import { hasReported } from './findings-metadata.js'
+import { findInstability, MIN_INCIDENTS } from './stability.js'
+
+/** The result of a test TCP connection to a member's advertised address. */
+export type ConnectTestResult = 'open' | 'refused' | 'silent'
+
+export interface MemberObservations {
+  evidence(hostId: HostId): readonly Evidence[]
+  /** Returns undefined if no connection was tried recently. */
+  getConnectResult(hostId: HostId): ConnectTestResult | undefined
+}
+
+// ANCHOR: text
+/**
+ * @param now epoch milliseconds
+ * @param self the observing node, which uses the internal addresses of its own datacenter
+ * @returns undefined if the member is not flapping, or already reports its own pauses
+ */
+export function checkFlappingMember(
+  member: MemberView,
+  observations: MemberObservations,
+  now: WallMillis,
+  self?: MemberView,
+): Finding | undefined {
+  const { name: node, hostId, address, rtt } = member
+  const refutations = countRecentRefutations(observations.evidence(hostId), now)
+  if (refutations === 0 || hasReported(member, 'node.stalled')) return undefined
+  const internalAddress = findInternalAddressUsedBy(self, member)
+  const evidence = {
+    node,
+    address,
+    suspicions: refutations,
+    ...(internalAddress && { internalAddress }),
+  }
+  const connection = observations.getConnectResult(hostId)
+  if (connection === 'refused' || connection === 'silent')
+    return createFinding('member.unreached', { ...evidence, connection })
+  // A measured round trip proves that UDP reaches the member.
+  return createFinding('member.suspected', { ...evidence, hasAnsweredUdp: rtt !== null })
+}
+// ANCHOR_END: text
+
+/** Counts a member's recent refutations. Returns 0 unless they alone make it unstable. */
+export function countRecentRefutations(evidence: readonly Evidence[], now: WallMillis): number {
+  const { suspicions = 0 } = findInstability(evidence, now) ?? {}
+  return suspicions < MIN_INCIDENTS ? 0 : suspicions
+}
+
+/** A member that keeps failing is reported also while it is down, so that an alert can fire. */
+export function checkUnstableMembers(
+  { members }: GossipView,
+  observations: MemberObservations,
+  now: WallMillis,
+): Finding[] {
+  const self = members.find((member) => member.self)
+  return members.flatMap((member) => {
+    const { name: node, hostId, gone } = member
+    const instability = findInstability(observations.evidence(hostId), now)
+    if (instability === undefined || gone !== null) return []
+    const flapping = isLiveMember(member) && checkFlappingMember(member, observations, now, self)
+    return [
+      ...(instability.failures > 0
+        ? [createFinding('node.unstable', { node, ...instability })]
+        : []),
+      ...(flapping ? [flapping] : []),
+    ]
+  })
+}

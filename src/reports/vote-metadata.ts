@@ -1,0 +1,136 @@
+/**
+ * Gossip metadata in which each ring voter reports its own part in the latest epochs, so that any
+ * agent can show who proposed a record and who agreed to it. No decision depends on it.
+ */
+import {
+  decodePrefix,
+  encodeToBytes,
+  flag,
+  list,
+  struct,
+  u32,
+  varint,
+  type Infer,
+} from '../base/codec.js'
+import { findMetadataValue, VOTES_METADATA_KEY } from '../base/metadata-keys.js'
+import type { MemberView } from '../gossip/view.js'
+import { createAutoRebalanceRequest } from '../cluster/changes/rules/auto-rebalance.js'
+import { usesMemberGroups } from '../cluster/changes/state/member-groups.js'
+import { parseClusterSettings } from '../cluster/cluster-settings.js'
+import type { RecordDigest } from '../cluster/record/digest.js'
+import { hostId } from '../cluster/record/fields.js'
+import type { EncodedRecord } from '../cluster/record/record-codec.js'
+import { describeReasons } from '../cluster/record/record-reasons.js'
+import { getNodeName, getRingVoters, type RingRecord } from '../cluster/record/record.js'
+import type { RingEvent } from '../cluster/ring-event.js'
+
+/** A range movement takes three epochs, or four if it changes the lock voters. */
+const REPORTED_EPOCHS = 4
+const MAX_ENCODED_BYTES = 128
+
+const VoteCodec = struct({
+  epoch: varint,
+  /** The start of the digest, which tells the proposals for one epoch apart. */
+  digestPrefix: u32,
+  proposer: hostId,
+  isVerified: flag,
+  isAccepted: flag,
+})
+const VotesCodec = list(VoteCodec, REPORTED_EPOCHS)
+
+/** What one voter did with the latest proposal that it saw for an epoch. */
+export type ReportedVote = Infer<typeof VoteCodec>
+
+/**
+ * Whether the voters of a ring gossip their votes. A large ring spreads one summary for each epoch,
+ * to which two updates from each voter would add many times as much.
+ */
+export function shouldGossipVotes(record: RingRecord | undefined): boolean {
+  return record !== undefined && !usesMemberGroups(record)
+}
+
+/** Returns a voter's votes after another one of its own. */
+export function addVote(
+  votes: readonly ReportedVote[],
+  { epoch, digest, proposer, vote }: Extract<RingEvent, { kind: 'ring.voted' }>,
+): readonly ReportedVote[] {
+  const digestPrefix = toDigestPrefix(digest)
+  const earlier = findVote(votes, epoch, digest)
+  const updated = {
+    epoch,
+    digestPrefix,
+    proposer,
+    isVerified: vote === 'verified' || earlier?.isVerified === true,
+    isAccepted: vote === 'accepted' || earlier?.isAccepted === true,
+  }
+  return [...votes.filter((each) => each.epoch !== epoch), updated].slice(-REPORTED_EPOCHS)
+}
+
+export function encodeVotes(votes: readonly ReportedVote[]): Uint8Array {
+  return encodeToBytes(VotesCodec, votes, MAX_ENCODED_BYTES)
+}
+
+/** The reports about one chosen record. All lists hold node names. The API returns these fields. */
+export interface EpochVotes {
+  readonly epoch: number
+  readonly why: readonly string[]
+  /** The voters of the previous record, which decide this one. */
+  readonly voters: readonly string[]
+  /** More than one if a second ballot was needed for the same record. */
+  readonly proposedBy: readonly string[]
+  readonly verifiedBy: readonly string[]
+  readonly acceptedBy: readonly string[]
+}
+
+/**
+ * Returns the reports about the latest records, oldest first. Nothing is inferred: a voter that has
+ * restarted since, or runs an older version, is not listed, nor is an epoch without any report.
+ */
+export function collectVotes(
+  history: readonly EncodedRecord[],
+  members: readonly Pick<MemberView, 'hostId' | 'facts'>[],
+): EpochVotes[] {
+  return history.slice(-REPORTED_EPOCHS).flatMap(({ record, digest }) => {
+    const parent = history.findLast((each) => each.digest === record.parent)
+    if (parent === undefined) return []
+    const previous = parent.record
+    const voters = getRingVoters(previous)
+    const reports = voters.flatMap((voter) => {
+      const facts = members.find((member) => member.hostId === voter.hostId)?.facts ?? []
+      const value = findMetadataValue(facts, VOTES_METADATA_KEY)
+      const vote = findVote((value && decodePrefix(VotesCodec, value)) ?? [], record.epoch, digest)
+      return vote === undefined ? [] : [{ ...vote, name: voter.name }]
+    })
+    if (reports.length === 0) return []
+    return {
+      epoch: record.epoch,
+      why: [...describeReasons(record), ...explainAutoRebalance(parent, record)],
+      voters: voters.map(({ name }) => name),
+      proposedBy: [...new Set(reports.map(({ proposer }) => getNodeName(previous, proposer)))],
+      verifiedBy: reports.filter(({ isVerified }) => isVerified).map(({ name }) => name),
+      acceptedBy: reports.filter(({ isAccepted }) => isAccepted).map(({ name }) => name),
+    }
+  })
+}
+
+/** A record does not say who requested a movement, but the movement has the ID of its request. */
+function explainAutoRebalance(parent: EncodedRecord, { moves }: RingRecord): string[] {
+  const { id } = createAutoRebalanceRequest(parent)
+  if (moves.every((move) => move.id !== id)) return []
+  const { rebalanceAbove } = parseClusterSettings(parent.record.config)
+  return [
+    `the voters started it by themselves, because the imbalance (the fullest node's ownership divided by its fair share) was above ${rebalanceAbove} (rebalanceAbove)`,
+  ]
+}
+
+function findVote(
+  votes: readonly ReportedVote[],
+  epoch: number,
+  digest: RecordDigest,
+): ReportedVote | undefined {
+  return votes.find((each) => each.epoch === epoch && each.digestPrefix === toDigestPrefix(digest))
+}
+
+function toDigestPrefix(digest: RecordDigest): number {
+  return Number.parseInt(digest.slice(0, 8), 16)
+}

@@ -1,0 +1,119 @@
+/**
+ * Lists the nodes that a pending change is waiting for, with reasons that an operator can act on.
+ */
+import { formatCount } from '../base/quantity.js'
+import { compareNatural } from '../base/natural-order.js'
+import { groupBy } from '../base/group-by.js'
+import { toNounPhrase } from '../base/change-labels.js'
+import type { HostId } from '../gossip/identity.js'
+import type { GossipView } from '../gossip/view.js'
+import { formatChangeLabel } from '../cluster/change-request.js'
+import { formatMoveLabel } from '../cluster/plan/stages.js'
+import type { EncodedRecord } from '../cluster/record/record-codec.js'
+import {
+  findBannedNode,
+  findRingMember,
+  getNodeName,
+  type RingRecord,
+} from '../cluster/record/record.js'
+import type { RingView } from './ring-view.js'
+import { listBlockedChanges } from './blocked-changes.js'
+
+/** A node that a change waits for. */
+export interface Waiting {
+  readonly name: string
+  readonly hostId: HostId
+  /**
+   * What is expected from the node, such as `to apply epoch 7` or `its tokens`. A text that
+   * starts with `waits for` stands alone, without the node's name.
+   */
+  readonly for: string
+}
+
+/**
+ * Lists members with an outdated record, a missing quorum, and whatever blocks change requests and
+ * range movements.
+ */
+export function listRingWaits(
+  view: GossipView,
+  ring: RingView,
+  { record, digest }: EncodedRecord,
+): Waiting[] {
+  const { self } = view
+  const createWait = (hostId: HostId, reason: string): Waiting => {
+    return { name: getNodeName(record, hostId), hostId, for: reason }
+  }
+  const differing = ring.peers.filter((peer) => peer.present && peer.digest !== digest)
+  const others = differing.filter(({ hostId }) => findRingMember(record, hostId) !== undefined)
+  const behind = others.filter(({ epoch }) => epoch <= record.epoch)
+  const newest = Math.max(record.epoch, ...others.map(({ epoch }) => epoch))
+  const quorumReason = `waits for a quorum of the ring voters at epoch ${record.epoch}`
+  const blocked = listBlockedChanges(view, ring)
+  const awaitingNoNode = blocked.filter(({ missing }) => missing.length === 0)
+  return [
+    ...behind.map(({ hostId }) => createWait(hostId, `to apply epoch ${record.epoch}`)),
+    ...(newest > record.epoch ? [createWait(self, `to apply epoch ${newest}`)] : []),
+    ...(ring.frozen ? [createWait(self, quorumReason)] : []),
+    ...blocked.flatMap(({ why, missing }) => missing.map((hostId) => createWait(hostId, why))),
+    ...[...groupBy(awaitingNoNode, ({ why }) => why)].map(([why, changes]) =>
+      createWait(self, `waits for ${describeChanges(changes, ring, record)}: ${why}`),
+    ),
+  ]
+}
+
+/** Names the first change, and counts the others: `the join of n4 and 2 more changes`. */
+function describeChanges(
+  changes: readonly { readonly id: string }[],
+  { pendingRequests }: RingView,
+  record: RingRecord,
+): string {
+  const isListed = ({ id }: { readonly id: string }): boolean => changes.some((it) => it.id === id)
+  const [first] = [
+    ...record.moves.filter(isListed).map((move) => formatMoveLabel(record, move)),
+    ...pendingRequests.filter(isListed).map(({ change }) => formatChangeLabel(change, record)),
+  ].sort(compareNatural)
+  if (first === undefined) return formatCount(changes.length, 'change')
+  const others = changes.length > 1 ? ` and ${formatCount(changes.length - 1, 'more change')}` : ''
+  return `the ${toNounPhrase(first)}${others}`
+}
+
+/**
+ * Lists running agents that have not joined the ring yet. No change is pending for such an agent
+ * until it has made its request, and an operator who took that for convergence would replace the
+ * next host's disk too early.
+ */
+export function listJoiningNodes({ self, members }: GossipView, ring: RingView): Waiting[] {
+  const record = ring.current?.record
+  if (record === undefined && !ring.peers.some(({ present, epoch }) => present && epoch > 0))
+    return []
+  const isJoining = (hostId: HostId): boolean => {
+    if (record === undefined) return hostId === self
+    const member = findRingMember(record, hostId)
+    return member ? member.state === 'joining' : findBannedNode(record, hostId) === undefined
+  }
+  return members
+    .filter(({ hostId, liveness }) => liveness !== 'down' && isJoining(hostId))
+    .map(({ name, hostId }) => ({ name, hostId, for: 'to join the ring' }))
+}
+
+/**
+ * Lists the changes that have not finished. A change is not blocked while the voters are deciding
+ * on it or on its next stage, so it would not be listed otherwise.
+ */
+export function listChangesInFlight(
+  self: HostId,
+  { current, pendingRequests }: RingView,
+): Waiting[] {
+  if (current === null) return []
+  const { record } = current
+  return [
+    ...record.moves.map((move) => formatMoveLabel(record, move)),
+    ...pendingRequests.map(({ change }) => formatChangeLabel(change, record)),
+  ].map((change) => {
+    return {
+      name: getNodeName(record, self),
+      hostId: self,
+      for: `waits for a vote on the ${toNounPhrase(change)}`,
+    }
+  })
+}

@@ -1,0 +1,96 @@
+/** Decides whom a node asks before it stops, and what their replies mean. */
+import { getOrCompute } from '../base/cache.js'
+import type { HostId } from '../gossip/identity.js'
+import type { MemberView } from '../gossip/view.js'
+import { hasFeature } from '../cluster/record/features.js'
+import { findRingMember, type RingRecord } from '../cluster/record/record.js'
+import { describeExclusion, filterRoles, type Availability } from '../reports/availability.js'
+import { findBuild } from '../reports/build-info.js'
+import { groupServices, listGroupsOf, type StopAssessment } from '../reports/stop-safety.js'
+import type { ConfirmReply } from './stop-messages.js'
+
+/**
+ * In each group, a member tests its links to at most this many others. That covers every link of
+ * nine replicas, and keeps the 50 voters of a ring from opening 2,450 connections.
+ */
+const MAX_TESTED_PEERS = 8
+/** A service needs one other instance, so this many are asked, however many it has. */
+const MAX_ASKED_INSTANCES = 3
+
+/** The reply of each member that was asked; undefined if none arrived. */
+export type StopReplies = ReadonlyMap<HostId, ConfirmReply | undefined>
+
+/**
+ * Returns the members that would take this node's place, each with the peers that it would need.
+ * Members that do not count anyway are left out, and so are those that are too old to reply.
+ */
+export function planConfirmations(assessment: StopAssessment): Map<MemberView, HostId[]> {
+  const { record, view, availability } = assessment
+  const isOther = (hostId: HostId): boolean =>
+    hostId !== view.self && availability.reliable.has(hostId)
+  const askable = new Map(
+    view.members
+      .filter((member) => isOther(member.hostId) && canConfirm(member, record))
+      .map((member) => [member.hostId, member]),
+  )
+  const plan = new Map<MemberView, Set<HostId>>()
+  const ask = (hostId: HostId, peers: readonly HostId[] = []): void => {
+    const member = askable.get(hostId)
+    if (member === undefined) return
+    const known = getOrCompute(plan, member, () => new Set<HostId>())
+    for (const peer of peers) known.add(peer)
+  }
+  for (const { members } of listGroupsOf(record, view.self)) {
+    const others = members.filter((hostId) => askable.has(hostId))
+    for (const [i, hostId] of others.entries())
+      ask(hostId, [...others.slice(i + 1), ...others.slice(0, i)].slice(0, MAX_TESTED_PEERS))
+  }
+  for (const { relays } of availability.brokenLinks)
+    if (relays.some(({ hostId }) => hostId === view.self))
+      for (const { hostId } of relays) ask(hostId)
+  for (const instances of groupServices(record, view).values()) {
+    const hosts = new Set(instances.filter(({ state }) => state === 'up').map((it) => it.hostId))
+    if (!hosts.has(view.self)) continue
+    for (const hostId of [...hosts].filter(isOther).slice(0, MAX_ASKED_INSTANCES)) ask(hostId)
+  }
+  return new Map([...plan].map(([member, peers]) => [member, [...peers]]))
+}
+
+/**
+ * Narrows the members that count by gossip to those that have confirmed. An agent that is too old to
+ * confirm still counts by gossip, or a rolling upgrade could never begin.
+ */
+export function applyConfirmations(
+  { record, view, availability }: StopAssessment,
+  replies: StopReplies,
+): Availability {
+  const reliable = new Set<HostId>()
+  const unreachable = [...availability.unreachable]
+  const unreliableNotes = [...availability.unreliableNotes]
+  for (const member of view.members.filter(({ hostId }) => availability.reliable.has(hostId))) {
+    const { hostId, name } = member
+    const reply = replies.get(hostId)
+    if (hostId === view.self || !canConfirm(member, record)) reliable.add(hostId)
+    // With a newer record, other nodes may depend on this one.
+    else if (reply?.kind === 'confirmed' && reply.epoch <= record.epoch) {
+      reliable.add(hostId)
+      unreachable.push([hostId, reply.missed])
+    } else if (replies.has(hostId)) unreliableNotes.push(describeExclusion(name, explain(reply)))
+  }
+  const counted = filterRoles(availability.counted, (hostId, role) => {
+    const reply = replies.get(hostId)
+    return reliable.has(hostId) && (reply?.kind !== 'confirmed' || reply.roles[role])
+  })
+  return { ...availability, reliable, counted, unreachable, unreliableNotes }
+}
+
+function explain(reply: ConfirmReply | undefined): string {
+  if (reply === undefined) return 'it did not respond over TCP'
+  return reply.kind === 'declined' ? `it is ${reply.reason}` : 'it has a newer ring record'
+}
+
+/** Gossip knows of an upgrade before the record does. */
+function canConfirm(member: MemberView, record: RingRecord): boolean {
+  const level = findBuild(member)?.featureLevel ?? findRingMember(record, member.hostId)?.features
+  return hasFeature(level ?? record.features, 'confirmedStops')
+}

@@ -1,0 +1,142 @@
+/** Tests which evidence a safe stop needs from the other nodes. */
+import { expect, test } from '@jest/globals'
+import {
+  BUILD_METADATA_KEY,
+  FINDINGS_METADATA_KEY,
+  REPLICA_STATE_METADATA_KEY,
+} from '../../src/base/metadata-keys.js'
+import { Random } from '../../src/base/random.js'
+import { encodeBuild } from '../../src/reports/build-info.js'
+import { createFinding } from '../../src/reports/finding.js'
+import { encodeFindings } from '../../src/reports/findings-metadata.js'
+import { encodeReplicaState } from '../../src/reports/replica-state.js'
+import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
+import { StopCluster } from './stop-cluster.js'
+
+const threeReplicas = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
+const CRASH_LOOP = ['up', 'suspect', 'down', 'up', 'suspect', 'down', 'up', 'suspect', 'down', 'up']
+
+const publishing = (key: string, value: Uint8Array | null) => ({
+  facts: value === null ? [] : [{ key, value, version: 1 }],
+})
+const OLD_BUILD = publishing(
+  BUILD_METADATA_KEY,
+  encodeBuild({ version: '0.5.0', commit: null, featureLevel: 8 }),
+)
+
+const requestStop = (cluster: StopCluster, name: string) =>
+  cluster.settle(Random.from(1), cluster.requestStop(name))
+
+const FAULTS: Readonly<Record<string, (cluster: StopCluster) => void>> = {
+  'a replica has ended, which gossip has not noticed': (cluster) => cluster.end('n3'),
+  'the node cannot connect to a replica': (cluster) => {
+    cluster.isLinkOpen = (from, to) => from !== 'n1' || to !== 'n3'
+  },
+  'one replica cannot connect to the other': (cluster) => {
+    cluster.isLinkOpen = (from, to) => from !== 'n2' || to !== 'n3'
+  },
+  'one replica takes the other for down': (cluster) => {
+    cluster.getGossip = (observer, member) =>
+      observer === 'n2' && member === 'n3' ? { liveness: 'down' } : {}
+  },
+  'another node has taken over the address of a replica': (cluster) => {
+    cluster.getGossip = (observer, member) =>
+      observer === 'n1' && member === 'n3' ? { address: 'n2' } : {}
+  },
+  'only a replica itself knows that it does not serve': (cluster) => {
+    const stalled = publishing(REPLICA_STATE_METADATA_KEY, encodeReplicaState('stalled'))
+    cluster.getGossip = (observer, member) => (observer === 'n3' && member === 'n3' ? stalled : {})
+  },
+  'the node has seen a replica crash repeatedly': (cluster) => {
+    cluster.getEvidence = (observer, member) =>
+      observer === 'n1' && member === 'n3' ? CRASH_LOOP : []
+  },
+  'only one replica has seen the other crash repeatedly': (cluster) => {
+    cluster.getEvidence = (observer, member) =>
+      observer === 'n2' && member === 'n3' ? CRASH_LOOP : []
+  },
+  'only a replica itself knows that it keeps being suspected': (cluster) => {
+    const refutations = ['refuted', 'refuted', 'refuted']
+    cluster.getEvidence = (observer, member) =>
+      observer === 'n3' && member === 'n3' ? refutations : []
+  },
+  'a replica has a newer ring record': (cluster) => {
+    const newer = applyChanges(threeReplicas, [{ kind: 'configure', name: 'app.a', value: '1' }])
+    cluster.getRecord = (observer) => (observer === 'n3' ? newer : threeReplicas)
+  },
+}
+
+test.each(Object.entries(FAULTS))('a stop and its check fail if %s', async (_, impose) => {
+  const cluster = new StopCluster(threeReplicas)
+  expect(await cluster.settle(Random.from(1), cluster.check('n1'))).toEqual([])
+  impose(cluster)
+  expect(await cluster.settle(Random.from(1), cluster.check('n1'))).toContain('rows.unavailable')
+  expect(await requestStop(cluster, 'n1')).toContain('rows.unavailable')
+  expect(cluster.stopped.size).toBe(0)
+})
+
+test('a stop succeeds without the confirmation of a replica that the quorums can spare', async () => {
+  const cluster = new StopCluster(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'), 5))
+  cluster.end('n5')
+  expect(await requestStop(cluster, 'n1')).toEqual([])
+  expect(await requestStop(cluster, 'n2')).toContain('rows.unavailable')
+})
+
+test('an unstable node may stop, so that it can be fixed', async () => {
+  const cluster = new StopCluster(threeReplicas)
+  cluster.getEvidence = (_, member) => (member === 'n3' ? CRASH_LOOP : [])
+  expect(await requestStop(cluster, 'n3')).toEqual([])
+})
+
+test('a check reserves nothing, and makes no stop give way', async () => {
+  const cluster = new StopCluster(threeReplicas)
+  const checks = cluster.names.map((name) => cluster.check(name))
+  expect(await cluster.settle(Random.from(1), Promise.all(checks))).toEqual([[], [], []])
+  for (const name of cluster.names) {
+    const others = cluster.names.filter((each) => each !== name).map((each) => cluster.check(each))
+    expect(await requestStop(cluster, name)).toEqual([])
+    await Promise.all(others)
+    cluster.restart(name)
+  }
+})
+
+test("the intention of a refused stop, or of a process that has ended, is in no other's way", async () => {
+  const cluster = new StopCluster(threeReplicas)
+  const [first = '', , last = ''] = cluster.names.toSorted((a, b) =>
+    hostIdFor(a) < hostIdFor(b) ? -1 : 1,
+  )
+  cluster.isLinkOpen = (from) => from !== first
+  expect(await requestStop(cluster, first)).not.toEqual([])
+  cluster.isLinkOpen = () => true
+  expect(await requestStop(cluster, last)).toEqual([])
+  cluster.restart(last)
+
+  void cluster.requestStop(first)
+  cluster.restart(first)
+  await cluster.settle(Random.from(1), Promise.resolve())
+  expect(await requestStop(cluster, last)).toEqual([])
+})
+
+test('an agent of version 0.5.0 gets no request, and counts by gossip', async () => {
+  const cluster = new StopCluster(threeReplicas)
+  cluster.getGossip = (_, member) => (member === 'n3' ? { ...OLD_BUILD, liveness: 'suspect' } : {})
+  expect(await requestStop(cluster, 'n1')).toContain('rows.unavailable')
+  cluster.getGossip = (_, member) => (member === 'n3' ? OLD_BUILD : {})
+  expect(await requestStop(cluster, 'n1')).toEqual([])
+  expect(await requestStop(cluster, 'n2')).toContain('rows.unavailable')
+  expect(cluster.calls.filter(({ to }) => to === 'n3')).toEqual([])
+})
+
+test('a stop fails if an agent of version 0.5.0 reports that it cannot connect to a replica', async () => {
+  const cluster = new StopCluster(threeReplicas)
+  const link = {
+    name: 'n2',
+    hostId: hostIdFor('n2'),
+    address: '10.0.0.2:7946',
+    connection: 'silent',
+  } as const
+  const findings = encodeFindings([createFinding('tcp.blocked', { links: [link] })], 8)
+  const facts = [...OLD_BUILD.facts, ...publishing(FINDINGS_METADATA_KEY, findings).facts]
+  cluster.getGossip = (_, member) => (member === 'n3' ? { facts } : {})
+  expect(await requestStop(cluster, 'n1')).toContain('rows.unavailable')
+})
