@@ -1,8 +1,8 @@
 /** Runs situations on one build, on all cores. */
 import { fork, type ChildProcess } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
-import { join, relative, resolve } from 'node:path'
+import { basename, join, relative, resolve, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import type { RunResult } from './situation.js'
@@ -55,11 +55,23 @@ async function bundleWorker(checkout: string, outfile: string): Promise<void> {
           plugin.onResolve({ filter: /^\.\.\/\.\.\// }, ({ path, resolveDir }) => {
             if (resolveDir !== resolve(WORKER, '..')) return undefined
             const source = relative(ROOT, resolve(resolveDir, path)).replace(/\.js$/, '.ts')
-            return { path: join(checkout, source) }
+            return { path: findSource(checkout, source) }
           }),
       },
     ],
   })
+}
+
+/** A build from before a file was moved has it under the same name in another subfolder. */
+function findSource(checkout: string, source: string): string {
+  if (existsSync(join(checkout, source))) return join(checkout, source)
+  const folder = join(checkout, source.slice(0, source.indexOf(sep)))
+  const [match, ...others] = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(
+    (path) => basename(path) === basename(source),
+  )
+  if (match === undefined || others.length > 0)
+    throw new Error(`${folder} must have exactly one file named ${basename(source)}`)
+  return join(folder, match)
 }
 
 function call(worker: ChildProcess, request: RunRequest): Promise<RunResult> {
