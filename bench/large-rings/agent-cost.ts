@@ -19,7 +19,7 @@ import type { World } from '../../simulations/engine/world.js'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
-import { restoreRing } from '../../src/cluster/changes/wire/durable-ring.js'
+import { restoreRingAndLocks } from '../../src/node/restored-state.js'
 import type { NodeOptions } from '../../src/node/node-components.js'
 import { Node } from '../../src/node/node.js'
 import { setSha256Implementation } from '../../src/cluster/record/digest.js'
@@ -73,7 +73,7 @@ class Recorder {
 
 function restoreNode({ options, now, disk }: Recording): Node {
   const gossip = restoreGossipState(disk, options.cluster)
-  const ring = restoreRing(disk)
+  const ring = restoreRingAndLocks(disk)
   if (gossip.kind !== 'restored' || ring.kind !== 'restored') throw new Error('The disk is empty.')
   const state = { restored: gossip.restored, restoredRing: ring.ring, random: Random.from(1) }
   return new Node({ ...options, ...state }, now)

@@ -2,11 +2,8 @@
 import { assertDefined } from '../../src/base/assert.js'
 import type { Address, Effect, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
-import {
-  NOTHING_RESTORED,
-  restoreRing,
-  ringKeys,
-} from '../../src/cluster/changes/wire/durable-ring.js'
+import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
+import { NO_RING_OR_LOCKS, restoreRingAndLocks } from '../../src/node/restored-state.js'
 import { Node } from '../../src/node/node.js'
 import type { NodeCommand, NodeEvent } from '../../src/node/node.js'
 import type { NodeOptions } from '../../src/node/node-components.js'
@@ -167,7 +164,7 @@ function createNode(
 ): Node {
   const cluster = host.cluster ?? common.cluster
   const gossipState = restoreGossipState(host.disk, cluster)
-  const ring = restoreRing(host.disk)
+  const ring = restoreRingAndLocks(host.disk)
   const make: SharedNodeOptions['make'] = host.isGossipOnly
     ? (options) => new LibraryNode(options, now)
     : common.make
@@ -185,7 +182,7 @@ function createNode(
       expect: common.expect,
       keepsData: common.keepsData,
       replaces: host.replaces,
-      restoredRing: ring.kind === 'restored' ? ring.ring : NOTHING_RESTORED,
+      restoredRing: ring.kind === 'restored' ? ring.ring : NO_RING_OR_LOCKS,
       restored: gossipState.kind === 'restored' ? gossipState.restored : null,
       wall: START_WALL_TIME_MS + now + host.wallClockOffset,
       random,

@@ -4,7 +4,8 @@ import type { HostId } from '../gossip/identity.js'
 import { majority } from '../cluster/record/record.js'
 import type { LockOutbox } from './lock-outbox.js'
 import type { SessionId } from './lock.js'
-import { MAX_CLOCK_DRIFT, WORK_STOP_MS } from './timing.js'
+import { MAX_CLOCK_DRIFT } from './timing.js'
+import { WORK_STOP_MS } from '../cluster/lock-durations.js'
 
 /**
  * With five renewals per TTL, three may be lost. With fewer, the minimum TTL would leave no room

@@ -3,12 +3,8 @@
  * ballots.
  */
 import type { Millis } from '../base/machine.js'
+import { DEFAULT_LOCK_TTL_MS, WORK_STOP_MS } from '../cluster/lock-durations.js'
 
-/**
- * How long the locks of a dead agent stay held. This is the longest TTL that an agent uses unless
- * configured otherwise, and the TTL of older releases.
- */
-export const DEFAULT_LOCK_TTL_MS: Millis = 10_000
 /** After a recovery, new voters wait this long so that all earlier sessions have expired. */
 export const MAX_SESSION_TTL_MS: Millis = 60_000
 /**
@@ -17,11 +13,6 @@ export const MAX_SESSION_TTL_MS: Millis = 60_000
  */
 export const MAX_CLOCK_DRIFT = 0.02
 
-/**
- * Time that protected work has to stop after its holder is notified of losing the lock. The lock is
- * not granted again before then.
- */
-export const WORK_STOP_MS: Millis = 1000
 /**
  * A client considers its lock lost after this long without a heartbeat from its agent, which
  * tolerates three late heartbeats.

@@ -13,7 +13,7 @@ import {
 } from '../base/metadata-keys.js'
 import type { Gossip } from '../gossip/gossip.js'
 import { hostIdFromWords } from '../gossip/identity.js'
-import { NOTHING_RESTORED } from '../cluster/changes/wire/durable-ring.js'
+import { NO_RING_OR_LOCKS } from './restored-state.js'
 import type { NodeOptions } from './node-components.js'
 
 /**
@@ -42,7 +42,7 @@ const IDENTITY_BOUND_METADATA_KEYS: ReadonlySet<string> = new Set([
  */
 export const FRESH_START_OPTIONS = {
   restored: null,
-  restoredRing: NOTHING_RESTORED,
+  restoredRing: NO_RING_OR_LOCKS,
   replaces: '',
 } as const
 

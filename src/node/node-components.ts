@@ -9,10 +9,11 @@ import { isGone } from '../gossip/precedence.js'
 import { toProtocolSettings } from '../gossip/settings.js'
 import { VoterHighWaterMarks } from '../cluster/changes/paxos/ring-acceptor.js'
 import { RingConsensus } from '../cluster/changes/ring-consensus.js'
-import { NOTHING_RESTORED, type RestoredRing } from '../cluster/changes/wire/durable-ring.js'
+import { NO_RING_OR_LOCKS, type RestoredRingAndLocks } from './restored-state.js'
 import { computeTokenFields } from '../cluster/initial-tokens.js'
 import { Locks, type LockMembers } from '../locks/lock-subsystem.js'
-import { MAX_CLOCK_DRIFT, DEFAULT_LOCK_TTL_MS, computeSessionTtl } from '../locks/timing.js'
+import { MAX_CLOCK_DRIFT, computeSessionTtl } from '../locks/timing.js'
+import { DEFAULT_LOCK_TTL_MS } from '../cluster/lock-durations.js'
 import { Peers } from '../cluster/changes/state/peers.js'
 import { MAX_FEATURE_LEVEL } from '../cluster/record/features.js'
 import { RingOutbox } from '../cluster/changes/state/ring-outbox.js'
@@ -47,7 +48,7 @@ export interface NodeOptions extends Omit<GossipOptions, 'tokenCount' | 'tokenDi
    * `DEFAULT_LOCK_TTL_MS`.
    */
   readonly lockTtl?: Millis
-  readonly restoredRing?: RestoredRing
+  readonly restoredRing?: RestoredRingAndLocks
 }
 
 export interface NodeComponents {
@@ -67,7 +68,7 @@ export function createComponents(
   const { hostId: self, settings, random, tokens } = options
   const outbox = new RingOutbox()
   const gossip = new Gossip({ ...options, ...computeTokenFields(self, tokens) }, now)
-  const restored = options.restoredRing ?? NOTHING_RESTORED
+  const restored = options.restoredRing ?? NO_RING_OR_LOCKS
   const highWaterMarks = new VoterHighWaterMarks(outbox, restored.highWaterMarks)
   const stored = (options.restored?.members ?? []).filter(({ state }) => !isGone(state))
   const expected = [

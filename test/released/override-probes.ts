@@ -3,7 +3,7 @@
  * library that gets there.
  */
 import { CorruptRowError, mayBeSingleRowFailure, type Span } from '../../src/base/storage.js'
-import { NOTHING_RESTORED } from '../../src/cluster/changes/wire/durable-ring.js'
+import { NO_RING_OR_LOCKS } from '../../src/node/restored-state.js'
 import { ALL_ROWS } from '../../src/features/kv/core/row.js'
 import { createGossipSettings, Node, Random, type NodeOptions } from '../../src/entry/core.js'
 import { ClusterView, DataPlane, encodeRowEntry } from '../../src/entry/data-plane.js'
@@ -79,7 +79,7 @@ export function measureFirstLockGrant(subclass: typeof Node): number | undefined
 function startDuringLockHandover(subclass: typeof Node): void {
   const locks = { since: RECORD.epoch, voters: [PEER], before: [SELF], began: 1, resets: 0 }
   const record = { ...RING, record: { ...RECORD, locks } }
-  const node = createNode(subclass, { restoredRing: { ...NOTHING_RESTORED, record } })
+  const node = createNode(subclass, { restoredRing: { ...NO_RING_OR_LOCKS, record } })
   node.command({ kind: 'start' }, 0)
 }
 
@@ -95,7 +95,7 @@ function createView(subclass: typeof Node): ClusterView {
       return [hostIdFor('n3')].filter((relay) => canRelay?.(relay))
     }
   }
-  const node = createNode(RelayingNode, { restoredRing: { ...NOTHING_RESTORED, record } })
+  const node = createNode(RelayingNode, { restoredRing: { ...NO_RING_OR_LOCKS, record } })
   return new ClusterView(node, SELF, 'dc1')
 }
 

@@ -1,6 +1,6 @@
 /** A subclass that overrides a member under a released name is consulted as it was in that release. */
 import { expect, test } from '@jest/globals'
-import { DEFAULT_LOCK_TTL_MS } from '../../src/locks/timing.js'
+import { DEFAULT_LOCK_TTL_MS } from '../../src/cluster/lock-durations.js'
 import { Node, StorageError } from '../../src/index.js'
 import { measureFirstLockGrant, PROBES, type Probe } from './override-probes.js'
 

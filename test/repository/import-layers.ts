@@ -52,8 +52,12 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
   'src/base': [],
   'src/gossip': ['src/base'],
   'src/ring': ['src/base'],
-  'src/cluster': ['src/base', 'src/gossip', 'src/ring', 'src/locks'],
-  'src/locks': ['src/base', 'src/gossip', 'src/cluster'],
+  'src/cluster': ['src/base', 'src/gossip', 'src/ring'],
+  // The ring record names the lock voters. The locks know nothing of how it is agreed.
+  'src/locks': [
+    ...['src/base', 'src/gossip', 'src/cluster/record'],
+    ...['lock-durations', 'plan/lock-voter-reports'].map((file) => `src/cluster/${file}.ts`),
+  ],
   'src/reports': ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/locks'],
   'src/stops': ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/reports'],
   'src/node': ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/locks', 'src/reports'],

@@ -11,10 +11,10 @@ import { command, msg, setting, type MessageText } from '../../base/message.js'
 import { formatStep } from '../../base/advice.js'
 import { StorageError, type StorageErrorCode } from '../../base/storage.js'
 import {
-  NOTHING_RESTORED,
-  restoreRing,
-  type RestoredRing,
-} from '../../cluster/changes/wire/durable-ring.js'
+  NO_RING_OR_LOCKS,
+  restoreRingAndLocks,
+  type RestoredRingAndLocks,
+} from '../../node/restored-state.js'
 import { describeFinding } from '../../reports/finding.js'
 import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'
 import {
@@ -55,7 +55,7 @@ export interface OpenedDataDirectory {
   readonly wasCreated: boolean
   /** null if the directory is new. */
   readonly restored: RestoredGossipState | null
-  readonly restoredRing: RestoredRing
+  readonly restoredRing: RestoredRingAndLocks
   /** The node manifest written by the previous start. */
   readonly manifest: NodeManifest | undefined
   /**
@@ -76,7 +76,7 @@ export function openEphemeralState(): OpenedDataDirectory {
     database: { write: succeed, close: succeed },
     wasCreated: false,
     restored: null,
-    restoredRing: NOTHING_RESTORED,
+    restoredRing: NO_RING_OR_LOCKS,
     manifest: undefined,
     isStale: false,
     hasLostWrites: false,
@@ -151,7 +151,7 @@ async function loadState(
   const storedState = restoreNodeState(stored, directory, cluster)
   const restored = hasLostWrites ? recoverGeneration(storedState, manifest) : storedState
   checkStateAgainstManifest(manifest, restored)
-  const ringResult = restoreRing(stored)
+  const ringResult = restoreRingAndLocks(stored)
   if (ringResult.kind === 'damaged')
     throw new CorruptionError(`the entry ${ringResult.key} is malformed`)
   checkFeatureLevel(ringResult.ring, directory)
@@ -166,14 +166,18 @@ async function loadState(
 }
 
 /** @param isProven false if the state log merely ended in zeros */
-function describeStateLoss(directory: string, isProven: boolean, ring: RestoredRing): MessageText {
+function describeStateLoss(
+  directory: string,
+  isProven: boolean,
+  ring: RestoredRingAndLocks,
+): MessageText {
   const finding = isProven ? STATE_LOST : STATE_LOG_ZEROED
   const votingNotice =
     isProven && ring.hasStaleDisk ? ' This node no longer votes on the ring or on locks.' : ''
   return msg`Data directory ${directory}: ${describeFinding(finding)}${votingNotice}`
 }
 
-async function isDiskStale(directory: string, ring: RestoredRing): Promise<boolean> {
+async function isDiskStale(directory: string, ring: RestoredRingAndLocks): Promise<boolean> {
   if (ring.hasStaleDisk || ring.locks.status.hasStaleDisk) return true
   return (await readStaleDiskMarker(directory)) !== undefined
 }
@@ -272,7 +276,7 @@ function checkStateAgainstManifest(
 }
 
 /** Rejects a ring whose feature level this version does not support. */
-function checkFeatureLevel({ record }: RestoredRing, directory: string): void {
+function checkFeatureLevel({ record }: RestoredRingAndLocks, directory: string): void {
   const featureLevel = record?.record.features ?? 0
   if (featureLevel > MAX_FEATURE_LEVEL)
     throw createNewerVersionError(directory, `its ring is at feature level ${featureLevel}`)

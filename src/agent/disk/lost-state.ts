@@ -10,7 +10,8 @@ import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { encodeUtf8 } from '../../base/utf8.js'
-import { ringKeys, type RestoredRing } from '../../cluster/changes/wire/durable-ring.js'
+import { ringKeys } from '../../cluster/changes/wire/durable-ring.js'
+import type { RestoredRingAndLocks } from '../../node/restored-state.js'
 import { createStatusWrite } from '../../locks/stored-locks.js'
 import { createFinding } from '../../reports/finding.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -49,10 +50,10 @@ export function hasStateLossMarker(directory: string): boolean {
 export async function stopVotingAfterLoss(
   directory: string,
   database: Database,
-  ring: RestoredRing,
+  ring: RestoredRingAndLocks,
   hostId: HostId | undefined,
   manifest: NodeManifest | undefined,
-): Promise<RestoredRing> {
+): Promise<RestoredRingAndLocks> {
   const { members = [] } = ring.record?.record ?? {}
   const hasOthers = members.some((each) => each.hostId !== hostId) || !!manifest?.others?.length
   const updated = hasOthers ? markNonVoting(ring) : ring
@@ -61,7 +62,7 @@ export async function stopVotingAfterLoss(
   return updated
 }
 
-function markNonVoting(ring: RestoredRing): RestoredRing {
+function markNonVoting(ring: RestoredRingAndLocks): RestoredRingAndLocks {
   const status = {
     ...ring.locks.status,
     configurationEpoch: ring.record?.record.locks?.since ?? 0,
@@ -71,7 +72,7 @@ function markNonVoting(ring: RestoredRing): RestoredRing {
   return { ...ring, hasStaleDisk: true, locks: { ...ring.locks, status } }
 }
 
-function encodeNonVotingState({ locks }: RestoredRing): StateEntry[] {
+function encodeNonVotingState({ locks }: RestoredRingAndLocks): StateEntry[] {
   const [key, bytes] = createStatusWrite(locks.status)
   const ringEntry = { key: ringKeys.staleDiskReason, bytes: encodeUtf8(STATE_LOST.what) }
   return [ringEntry, { key, bytes }]

@@ -9,7 +9,7 @@ import { HASH_BYTES, encodeSegmentHeader } from '../../../src/features/recording
 import { getVersion } from '../../../src/agent/system/release.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import type { Millis } from '../../../src/base/machine.js'
-import { WORK_STOP_MS } from '../../../src/locks/timing.js'
+import { WORK_STOP_MS } from '../../../src/cluster/lock-durations.js'
 import { Node } from '../../../src/node/node.js'
 import { serializeNode } from '../../../src/features/recording/core/node-snapshot.js'
 import type { RingRecord } from '../../../src/cluster/record/record.js'

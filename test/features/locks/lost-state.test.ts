@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { stopVotingAfterLoss, writeStateLossMarker } from '../../../src/agent/disk/lost-state.js'
 import type { Database, StateEntry } from '../../../src/agent/disk/state-store.js'
 import type { NodeManifest } from '../../../src/agent/disk/node-manifest.js'
-import { NOTHING_RESTORED } from '../../../src/cluster/changes/wire/durable-ring.js'
+import { NO_RING_OR_LOCKS } from '../../../src/node/restored-state.js'
 import { LockCluster } from '../../locks/lock-cluster.js'
 
 /** Returns what an agent stores after a loss, if no record on its disk makes it a lock voter. */
@@ -21,7 +21,7 @@ async function storeLoss(hostId: string): Promise<Map<string, Uint8Array>> {
   }
   const manifest = { others: ['another member'] } as unknown as NodeManifest
   await writeStateLossMarker(directory, '000003.log')
-  await stopVotingAfterLoss(directory, { write } as Database, NOTHING_RESTORED, hostId, manifest)
+  await stopVotingAfterLoss(directory, { write } as Database, NO_RING_OR_LOCKS, hostId, manifest)
   rmSync(directory, { recursive: true })
   return disk
 }

@@ -3,7 +3,8 @@
  * tokens increase, and a counter that checks tokens loses no update.
  */
 import type { Millis } from '../../../../src/base/machine.js'
-import { MAX_CLOCK_DRIFT, WORK_STOP_MS } from '../../../../src/locks/timing.js'
+import { MAX_CLOCK_DRIFT } from '../../../../src/locks/timing.js'
+import { WORK_STOP_MS } from '../../../../src/cluster/lock-durations.js'
 import type { Violation } from '../../../checkers/check.js'
 import { Exemptions } from '../../../checkers/exemptions.js'
 import { FencedCounter } from './fenced-counter.js'

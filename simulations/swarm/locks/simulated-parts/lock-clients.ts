@@ -10,10 +10,10 @@ import type { Millis } from '../../../../src/base/machine.js'
 import type { Random } from '../../../../src/base/random.js'
 import {
   MAX_CLOCK_DRIFT,
-  WORK_STOP_MS,
   CLIENT_STOP_MS,
   CLIENT_HEARTBEAT_TIMEOUT_MS,
 } from '../../../../src/locks/timing.js'
+import { WORK_STOP_MS } from '../../../../src/cluster/lock-durations.js'
 import type { AcquireRequest, LockEvent } from '../../../../src/locks/lock-event.js'
 import type { LockCount } from '../lock-counts.js'
 import type { ObservedHeldLock, LockChecks } from '../checkers/lock-checks.js'

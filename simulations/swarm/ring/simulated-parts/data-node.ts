@@ -24,7 +24,7 @@ import type { EpochFenceDecision } from '../../../../src/features/kv/core/reques
 import type { RingRecord } from '../../../../src/cluster/record/record.js'
 import { encodeFindings } from '../../../../src/reports/findings-metadata.js'
 import { ExternalStoreView } from '../../../../src/features/kv/core/repair/external-store.js'
-import { DEFAULT_LOCK_TTL_MS } from '../../../../src/locks/timing.js'
+import { DEFAULT_LOCK_TTL_MS } from '../../../../src/cluster/lock-durations.js'
 import type { RecentObservations } from '../../../../src/reports/availability.js'
 import { SafeStop } from '../../../../src/stops/safe-stop.js'
 import { STOP_SERVICE } from '../../../../src/stops/stop-messages.js'

@@ -21,7 +21,7 @@ import {
   type RingChange,
 } from '../../change-request.js'
 import { parseClusterSettings } from '../../cluster-settings.js'
-import { WORK_STOP_MS } from '../../../locks/timing.js'
+import { WORK_STOP_MS } from '../../lock-durations.js'
 import { createVoterPostponement } from '../../plan/join-retry.js'
 import { findLostLockQuorum, LOCK_VOTERS_STAMP } from '../../plan/lock-voters.js'
 import { sortByRank } from '../../plan/member-rank.js'

@@ -53,7 +53,7 @@ import {
   type BootstrapOffer,
   type GossipedRingState,
 } from '../wire/ring-metadata.js'
-import { DEFAULT_LOCK_TTL_MS } from '../../../locks/timing.js'
+import { DEFAULT_LOCK_TTL_MS } from '../../lock-durations.js'
 import { decodeCaughtUpGeneration } from '../wire/caught-up-metadata.js'
 
 /**

@@ -1,7 +1,7 @@
 /**
  * The ring state that a node persists, with its storage keys and codecs: the current and earlier
  * records, acceptor state, bootstrap vote, local change requests, completed streams, the store's
- * epoch, stale-disk detection data, and the registers of a lock voter.
+ * epoch, and stale-disk detection data.
  */
 import { address } from '../../../base/address.js'
 import { list, nullable, decodeBytes, struct, type Codec, type Infer } from '../../../base/codec.js'
@@ -16,7 +16,6 @@ import {
   hostId,
   name,
 } from '../../record/fields.js'
-import { EMPTY_LOCK_STATE, restoreLocks, type RestoredLocks } from '../../../locks/stored-locks.js'
 import { MAX_RECORD_MEMBERS } from '../../record/record.js'
 import { decodeRecord, type EncodedRecord } from '../../record/record-codec.js'
 import { decodeStreamedMoves, decodeEpoch } from './ring-metadata.js'
@@ -157,7 +156,6 @@ export interface RestoredRing {
   readonly recoveryFence?: RecoveryFence | null
   /** See `ringKeys.removedDatacenters`. */
   readonly removedDatacenters?: readonly string[]
-  readonly locks: RestoredLocks
 }
 
 export const NOTHING_RESTORED: RestoredRing = {
@@ -176,11 +174,10 @@ export const NOTHING_RESTORED: RestoredRing = {
   hasMetRing: false,
   recoveryFence: null,
   removedDatacenters: [],
-  locks: EMPTY_LOCK_STATE,
 }
 
-export type RingRestoreResult =
-  | { readonly kind: 'restored'; readonly ring: RestoredRing }
+export type RingRestoreResult<State = RestoredRing> =
+  | { readonly kind: 'restored'; readonly ring: State }
   /** The value under `key` is corrupt. */
   | { readonly kind: 'damaged'; readonly key: string }
 
@@ -198,7 +195,6 @@ export function restoreRing(stored: ReadonlyMap<string, Uint8Array>): RingRestor
   }
   const decode = <T>(key: string, missing: T, codec: Codec<T>): T =>
     read(key, missing, (bytes) => decodeBytes(codec, bytes))
-  const lockResult = restoreLocks(stored)
   const ring = {
     record: read(ringKeys.record, null, decodeRecord),
     history: [...stored.keys()]
@@ -218,9 +214,7 @@ export function restoreRing(stored: ReadonlyMap<string, Uint8Array>): RingRestor
     hasMetRing: stored.has(ringKeys.metRing),
     recoveryFence: read(ringKeys.recoveryFence, null, (bytes) => decodeBytes(RecoveryFence, bytes)),
     removedDatacenters: decode(ringKeys.removedDatacenters, [], DatacenterList),
-    locks: lockResult.kind === 'restored' ? lockResult.locks : EMPTY_LOCK_STATE,
   }
-  if (lockResult.kind === 'corrupt') corruptKey ||= lockResult.key
   return corruptKey === '' ? { kind: 'restored', ring } : { kind: 'damaged', key: corruptKey }
 }
 

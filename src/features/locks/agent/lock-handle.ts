@@ -1,6 +1,6 @@
 /** A granted lock, as the application sees it: its fencing token, abort signal and release. */
 import type { Millis } from '../../../base/machine.js'
-import { WORK_STOP_MS } from '../../../locks/timing.js'
+import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import { deferred, within } from '../../../agent/system/deferred.js'
 import { LockError } from './lock-error.js'

@@ -1,7 +1,7 @@
 /** Terminates the process tree of a command that is about to lose its lock. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { WORK_STOP_MS } from '../../../locks/timing.js'
+import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
 
 /** Time reserved for the agent's notification to arrive and for SIGKILL to take effect. */
 const DELIVERY_MARGIN_MS = 200

@@ -1,0 +1,14 @@
+/** The durations of a lock that the ring waits out before it gives up on an ephemeral member. */
+import type { Millis } from '../base/machine.js'
+
+/**
+ * How long the locks of a dead agent stay held. This is the longest TTL that an agent uses unless
+ * configured otherwise, and the TTL of older releases.
+ */
+export const DEFAULT_LOCK_TTL_MS: Millis = 10_000
+
+/**
+ * Time that protected work has to stop after its holder is notified of losing the lock. The lock is
+ * not granted again before then.
+ */
+export const WORK_STOP_MS: Millis = 1000
