@@ -12,7 +12,6 @@ import { gossipChecks } from '../checkers/properties.js'
 import { RunTally, type RunCounts } from '../checkers/tally.js'
 import { injectFault } from '../engine/fault.js'
 import { getClusterSize, getFaultPhaseEnd, type Scenario } from '../engine/scenario.js'
-import type { Transcript } from '../swarm/transcript.js'
 import { World } from '../engine/world.js'
 
 export interface RunOptions {
@@ -35,7 +34,7 @@ export interface RunOptions {
   /** Lets the run continue for up to `limit` after its planned end. */
   readonly overtime?: { readonly limit: Millis; readonly isNeeded: () => boolean }
   /** Records the nodes' messages. */
-  readonly transcript?: Transcript | undefined
+  readonly transcript?: { listen(world: World, hasFailed: () => boolean): void } | undefined
 }
 
 export interface RunMeasures {

@@ -42,6 +42,7 @@ const planted: readonly (readonly [file: string, line: string, rules: readonly s
     ['sublayer src/cluster/changes/paxos'],
   ],
   ['simulations/aside.ts', "import '../src/agent/leaf.js'", ['layer simulations']],
+  ['simulations/engine/up.ts', "import '../scenarios/leaf.js'", ['sublayer simulations/engine']],
   ['simulations/up.ts', "import './command/leaf.js'", ['layer simulations']],
   ['simulations/command/up.ts', "import '../../src/cli/leaf.js'", ['layer simulations/command']],
   ['src/cli/out.ts', "import '../../test/leaf.js'", ['layer src/cli']],
@@ -96,7 +97,7 @@ const leaves = [
   .concat('src/gossip/detector/leaf.ts', 'src/cluster/record/leaf.ts')
   .concat('src/cluster/changes/rules/leaf.ts')
   .concat('src/index.ts', 'src/cli/layout/leaf.ts', 'test/leaf.ts')
-  .concat('simulations/leaf.ts', 'simulations/command/leaf.ts')
+  .concat('simulations/leaf.ts', 'simulations/scenarios/leaf.ts', 'simulations/command/leaf.ts')
   .map((file) => [file, 'export type X = number'] as const)
 
 const packages: readonly (readonly [file: string, text: string])[] = [

@@ -88,13 +88,15 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/compose': [...AGENT_LAYERS, 'src/features'],
   simulations: [
-    ...[
-      ...CORE_LAYERS,
-      'simulations/swarm/ring',
-      'src/features/kv/core',
-      'src/features/common/core',
-    ],
+    ...[...CORE_LAYERS, 'src/features/kv/core', 'src/features/common/core'],
     ...['member-machine', 'member-list'].map((file) => `src/membership/${file}.ts`),
+    'simulations/swarm/transcript.ts',
+  ],
+  // A transcript decodes the messages of all swarms, including those of the simulated stores.
+  'simulations/swarm/transcript.ts': [
+    ...CORE_LAYERS,
+    'simulations/engine',
+    'simulations/swarm/ring',
   ],
   // The ring swarm loads the key-value store, and follows the doctor's advice.
   'simulations/swarm/ring': [
@@ -129,6 +131,7 @@ const sublayers: Readonly<Record<string, readonly string[]>> = {
     ...['joining', 'api', 'process', 'runtime'],
   ],
   'src/cli': ['terminal', 'client', 'layout', 'queries', 'changes', 'code-cache'],
+  simulations: ['engine', 'protocols', 'checkers', 'scenarios', 'lessons', 'swarm', 'command'],
 }
 
 /**

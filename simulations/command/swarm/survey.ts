@@ -3,7 +3,7 @@
  * show what was exercised.
  */
 import { once } from 'node:events'
-import type { SeedTrial } from '../../swarm/gossip/trial.js'
+import type { SeedTrial } from '../../swarm/seed-trial.js'
 import type { WorkerPool } from '../worker-pool.js'
 import type { SwarmResponse, SwarmKind, SwarmTask } from './task.js'
 

@@ -1,6 +1,6 @@
 /** `murmur simulate swarm`: runs many seeds, shrinks the failures, and prints the results. */
 import { availableParallelism } from 'node:os'
-import type { SeedTrial } from '../../swarm/gossip/trial.js'
+import type { SeedTrial } from '../../swarm/seed-trial.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
 import { createColours, type CommandContext } from '../../../src/cli/command-context.js'
 import { withProgress } from '../progress.js'

@@ -1,7 +1,7 @@
 /** The messages exchanged with the worker threads of a swarm. */
 import type { RingScenario } from '../../swarm/ring/ring-scenario.js'
 import type { LockScenario } from '../../swarm/locks/lock-scenario.js'
-import type { ShrinkResult, SeedTrial } from '../../swarm/gossip/trial.js'
+import type { ShrinkResult, SeedTrial } from '../../swarm/seed-trial.js'
 import type { TranscriptFilter } from '../../swarm/transcript.js'
 
 /** What a swarm tests: gossip alone, ring changes under client load, or locks. */

@@ -1,6 +1,4 @@
-/** Draws and runs the scenario of a seed, and shrinks one that fails. */
-import { Bug } from '../../../src/base/assert.js'
-import type { Violation } from '../../checkers/check.js'
+/** Draws and runs the gossip scenario of a seed, and shrinks one that fails. */
 import { CompleteJoinCheck } from '../../checkers/complete-join.js'
 import { HealedLinksCheck } from '../../checkers/healed-links.js'
 import { ReplayedEventsCheck } from '../../checkers/replayed-events.js'
@@ -9,26 +7,13 @@ import { runScenario } from '../../scenarios/run.js'
 import type { Scenario } from '../../engine/scenario.js'
 import type { Transcript } from '../transcript.js'
 import { drawScenario } from './generators/draw.js'
-import { shrink, type Fails } from '../shrink.js'
-
-export interface SeedTrial {
-  readonly seed: number
-  readonly nodes: number
-  /** The first violation; null if there is none. */
-  readonly violation: Violation | null
-  readonly counts: Readonly<Record<string, number>>
-  /** Only in the ring swarm, see `RingOutcome`. */
-  readonly combinations?: readonly string[]
-  /** How often the checks applied each exemption, by reason. */
-  readonly excused: Readonly<Record<string, number>>
-  readonly nodeHours: number
-  readonly agreedAfter: number | null
-}
-
-export interface ShrinkResult<S = Scenario> {
-  readonly scenario: S
-  readonly violation: Violation | null
-}
+import {
+  createErrorTrial,
+  shrinkFailure,
+  type SeedTrial,
+  type ShrinkResult,
+} from '../seed-trial.js'
+import { shrink } from '../shrink.js'
 
 const MAX_SHRINK_RUNS = 600
 
@@ -55,15 +40,6 @@ export function tryScenario(scenario: Scenario, seed: number, transcript?: Trans
   }
 }
 
-/** The result of a run that threw an error. */
-export function createErrorTrial(seed: number, nodes: number, thrown: unknown): SeedTrial {
-  if (!(thrown instanceof Error)) throw thrown
-  const what = `${thrown.name}: ${thrown.message}`
-  const check = thrown instanceof Bug ? 'assertion' : 'exception'
-  const violation = { at: 0, check, host: '', what }
-  return { seed, nodes, violation, counts: {}, excused: {}, nodeHours: 0, agreedAfter: null }
-}
-
 /** Runs the scenario of a seed. */
 export function trySeed(seed: number, transcript?: Transcript): SeedTrial {
   return tryScenario(drawScenario(seed), seed, transcript)
@@ -75,25 +51,4 @@ export function shrinkSeed(seed: number): Promise<ShrinkResult> {
   return shrinkFailure(drawScenario(seed), runTrial, (drawn, fails) =>
     shrink(drawn, fails, MAX_SHRINK_RUNS),
   )
-}
-
-/**
- * Shrinks a scenario that fails.
- *
- * @param simplify simplifies it, as long as it fails the same check
- */
-export async function shrinkFailure<S>(
-  drawn: S,
-  runTrial: (scenario: S) => SeedTrial | Promise<SeedTrial>,
-  simplify: (drawn: S, fails: Fails<S>) => Promise<S>,
-): Promise<ShrinkResult<S>> {
-  const { violation: first } = await runTrial(drawn)
-  const fails: Fails<S> = async (scenario) => {
-    if (first === null) return false
-    const { violation } = await runTrial(scenario)
-    return violation?.check === first.check
-  }
-  const scenario = await simplify(drawn, fails)
-  const { violation } = await runTrial(scenario)
-  return { scenario, violation }
 }

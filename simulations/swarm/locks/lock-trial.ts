@@ -5,7 +5,7 @@ import {
   createErrorTrial,
   type ShrinkResult,
   type SeedTrial,
-} from '../gossip/trial.js'
+} from '../seed-trial.js'
 import type { Transcript } from '../transcript.js'
 import { generateLockScenario } from './generators/generate-lock-scenario.js'
 import { runLockScenario } from './lock-run.js'

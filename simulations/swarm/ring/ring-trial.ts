@@ -7,7 +7,7 @@ import {
   createErrorTrial,
   type ShrinkResult,
   type SeedTrial,
-} from '../gossip/trial.js'
+} from '../seed-trial.js'
 import type { Transcript } from '../transcript.js'
 import { drawRingScenario } from './generators/draw-ring.js'
 import { runRing } from './ring-run.js'

@@ -8,7 +8,8 @@ import { sha256 } from '../../../src/agent/system/entropy.js'
 import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
 import { tryRingScenario } from '../../../simulations/swarm/ring/ring-trial.js'
 import { runLockTrial } from '../../../simulations/swarm/locks/lock-trial.js'
-import { tryScenario, type SeedTrial } from '../../../simulations/swarm/gossip/trial.js'
+import { tryScenario } from '../../../simulations/swarm/gossip/trial.js'
+import type { SeedTrial } from '../../../simulations/swarm/seed-trial.js'
 import type { SwarmRun } from './planted-task.js'
 
 setSha256Implementation(sha256)
