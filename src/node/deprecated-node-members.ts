@@ -21,13 +21,13 @@ export abstract class DeprecatedNodeMembers<Self, Event> extends NodeQueries {
    * @deprecated Use `replicaState` of `ClusterView`.
    */
   get isAwaitingDiskConfirmation(): boolean {
-    const { acceptor } = this.consensus
+    const { staleDiskCheck } = this.consensus
     // oxlint-disable-next-line typescript/no-deprecated -- a subclass may override either name
     const store = this.keeps(this.self)
-    if (store === '' || acceptor.isStaleCheckDone) return false
+    if (store === '' || staleDiskCheck.isDone) return false
     const member = this.record && findRingMember(this.record.record, this.self)
     if (member !== undefined && isTieBreaker(member)) return false
-    return store !== 'kv' || !acceptor.hasCaughtUpInDatacenter
+    return store !== 'kv' || !staleDiskCheck.hasCaughtUpInDatacenter
   }
 
   /** @deprecated Use `preloadMembers`. */

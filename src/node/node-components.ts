@@ -7,7 +7,7 @@ import { ENCRYPTION_OVERHEAD_BYTES } from '../gossip/dissemination/message-sende
 import { Gossip, type GossipOptions } from '../gossip/gossip.js'
 import { isGone } from '../gossip/precedence.js'
 import { toProtocolSettings } from '../gossip/settings.js'
-import { VoterHighWaterMarks } from '../cluster/changes/paxos/ring-acceptor.js'
+import { VoterHighWaterMarks } from '../cluster/changes/stale-disks/high-water-marks.js'
 import { RingConsensus } from '../cluster/changes/ring-consensus.js'
 import { NO_RING_OR_LOCKS, type RestoredRingAndLocks } from './restored-state.js'
 import { computeTokenFields } from '../cluster/initial-tokens.js'

@@ -258,8 +258,8 @@ export class Node
 
   /** Requests the keyspace changes of a datacenter removal, like those of an operator. */
   private advanceKeyspaceFollowUp(output: Effect<NodeEvent>[], now: Millis): void {
-    const { current, acceptor, recovery, keyspaceFollowUp } = this.consensus
-    if (current === undefined || !acceptor.hasCaughtUp || recovery.isFenced) return
+    const { current, staleDiskCheck, recovery, keyspaceFollowUp } = this.consensus
+    if (current === undefined || !staleDiskCheck.hasCaughtUp || recovery.isFenced) return
     keyspaceFollowUp.advance(current.record, (change, timestamp) =>
       output.push(...this.requestChange(change, now, timestamp)),
     )

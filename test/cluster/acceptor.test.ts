@@ -6,6 +6,7 @@ import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { Bug, assertDefined } from '../../src/base/assert.js'
 import { assertTransition, RingAcceptor } from '../../src/cluster/changes/paxos/ring-acceptor.js'
+import { StaleDiskCheck } from '../../src/cluster/changes/stale-disks/stale-disk-check.js'
 import { NOTHING_RESTORED } from '../../src/cluster/changes/wire/durable-ring.js'
 import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
 import { hostIdFor, createPeers } from './fixture.js'
@@ -14,7 +15,7 @@ const proposer = hostIdFor('n1')
 const ballot = { round: 1, proposer }
 
 function createAcceptor(outbox: RingOutbox): RingAcceptor {
-  return new RingAcceptor(hostIdFor('n1'), { outbox, peers: createPeers() }, 1000, NOTHING_RESTORED)
+  return new RingAcceptor(outbox, NOTHING_RESTORED)
 }
 
 /**
@@ -141,8 +142,9 @@ test('no sequence of messages trips an assertion of the acceptor, whatever vote 
   })
   const property = fc.property(restored, steps, (vote, sequence) => {
     const outbox = new RingOutbox()
-    const deps = { outbox, peers: createPeers() }
-    const acceptor = new RingAcceptor(hostIdFor('n3'), deps, 1000, { ...NOTHING_RESTORED, vote })
+    const acceptor = new RingAcceptor(outbox, { ...NOTHING_RESTORED, vote })
+    const deps = { outbox, peers: createPeers(), acceptor }
+    const check = new StaleDiskCheck(hostIdFor('n3'), deps, 1000, NOTHING_RESTORED)
     for (const step of sequence) {
       if (step.kind === 'prepare')
         acceptor.handlePrepare(step.ballot.proposer, step.ballot, step.epoch)
@@ -151,7 +153,7 @@ test('no sequence of messages trips an assertion of the acceptor, whatever vote 
       if (step.kind === 'forget') acceptor.discardAccepted(step.ballot, step.epoch)
       if (step.kind === 'stored')
         acceptor.handlePersisted(drainOutbox(outbox).tickets[0] ?? 0, step.epoch)
-      if (step.kind === 'stale') acceptor.handleStaleNotice({ epoch: step.epoch, voteCount: 0 }, 2)
+      if (step.kind === 'stale') check.handleNotice({ epoch: step.epoch, voteCount: 0 }, 2)
     }
     expect(acceptor.persistedVoteCount).toBeGreaterThanOrEqual(vote.voteCount)
   })

@@ -27,7 +27,7 @@ import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/recor
 import { MAX_RECORDED_DECISIONS } from '../../src/cluster/record/record.js'
 import { RingOutbox, type RingTask } from '../../src/cluster/changes/state/ring-outbox.js'
 import { ringSettings } from '../../src/cluster/ring-settings.js'
-import { VoterHighWaterMarks } from '../../src/cluster/changes/paxos/ring-acceptor.js'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/stale-disks/high-water-marks.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import {

@@ -35,11 +35,8 @@ import {
 } from '../../src/cluster/record/record-codec.js'
 import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
 import { ringSettings } from '../../src/cluster/ring-settings.js'
-import {
-  applyAccept,
-  applyPrepare,
-  VoterHighWaterMarks,
-} from '../../src/cluster/changes/paxos/ring-acceptor.js'
+import { applyAccept, applyPrepare } from '../../src/cluster/changes/paxos/ring-acceptor.js'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/stale-disks/high-water-marks.js'
 import {
   createEmptyAcceptorState,
   type RingAcceptorState,

@@ -23,7 +23,7 @@ import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { compareTokens } from '../../src/ring/token.js'
 import { encodeBootstrapOffer } from '../../src/cluster/changes/wire/ring-metadata.js'
 import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
-import { VoterHighWaterMarks } from '../../src/cluster/changes/paxos/ring-acceptor.js'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/stale-disks/high-water-marks.js'
 import { createIdentity, type Identity } from '../../src/gossip/identity.js'
 import {
   applyChanges,

@@ -14,7 +14,7 @@ import {
   type GossipMembers,
 } from '../../src/cluster/changes/state/peers.js'
 import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
-import { VoterHighWaterMarks } from '../../src/cluster/changes/paxos/ring-acceptor.js'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/stale-disks/high-water-marks.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
 import type { BlockedChange } from '../../src/cluster/plan/planner-result.js'

@@ -122,7 +122,7 @@ const sublayers: Readonly<Record<string, readonly string[]>> = {
   'src/gossip': ['wire', 'table', 'dissemination', 'probes', 'membership', 'detector', 'dispatch'],
   'src/cluster': ['record', 'plan', 'changes'],
   'src/cluster/changes': [
-    ...['wire', 'state', 'streaming', 'paxos', 'preview'],
+    ...['wire', 'state', 'streaming', 'paxos', 'stale-disks', 'preview'],
     ...['requests', 'rules', 'proposals', 'recovery'],
   ],
   'src/features/kv/core': ['store', 'requests', 'streaming', 'repair', 'contract'],

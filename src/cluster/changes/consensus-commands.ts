@@ -13,6 +13,7 @@ import { listSurvivors, type OnlineRecovery } from './recovery/online-recovery.j
 import type { RangeStreaming } from './streaming/range-streaming.js'
 import type { ChangeRequests } from './requests/requests.js'
 import type { RingAcceptor } from './paxos/ring-acceptor.js'
+import type { StaleDiskCheck } from './stale-disks/stale-disk-check.js'
 
 /** A command that ring consensus handles alone, and that emits no event of its own. */
 export type ConsensusCommand = Exclude<RingCommand, { readonly kind: 'intend' }>
@@ -25,6 +26,7 @@ interface CommandDeps {
   readonly learner: Learner
   readonly bootstrap: RingBootstrap
   readonly acceptor: RingAcceptor
+  readonly staleDiskCheck: StaleDiskCheck
   readonly recovery: OnlineRecovery
   readonly keyspaceFollowUp: KeyspaceFollowUp
   readonly requests: ChangeRequests
@@ -92,7 +94,7 @@ function startRecovery(deps: CommandDeps, command: RecoverCommand): CommandOutco
 
 /** Returns the reason why this node cannot start the recovery, if there is one. */
 function findRecoveryObstacle(
-  { self, peers, log, acceptor, recovery }: CommandDeps,
+  { self, peers, log, acceptor, staleDiskCheck, recovery }: CommandDeps,
   record: RingRecord,
   { lost, datacenters }: RecoverCommand,
 ): string | undefined {
@@ -101,7 +103,7 @@ function findRecoveryObstacle(
   if (!recovery.isSurvivor(self, lost) || acceptor.isDiskStale)
     return 'only a surviving full member with an intact disk can start a recovery'
   // Just after a start, members that are up still appear to be down.
-  if (!acceptor.hasWaitedForVoters || log.isWriting)
+  if (!staleDiskCheck.hasWaitedForVoters || log.isWriting)
     return 'this node is still checking the state of the ring; retry in a few seconds'
   if (lost.some((hostId) => peers.isPresent(hostId) && !recovery.isExcluded(hostId)))
     return 'a lost node is up'

@@ -51,7 +51,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
 const DECIDING_FILES: readonly string[] = [
   // Votes.
   ...inFolder('cluster/changes/paxos', 'bootstrap candidate-records learner'),
-  ...inFolder('cluster/changes/stale-disks', 'datacenter-check'),
+  ...inFolder('cluster/changes/stale-disks', 'datacenter-check high-water-marks stale-disk-check'),
   ...inFolder('cluster/changes/paxos', 'ring-acceptor ring-proposer'),
   ...inFolder('cluster/changes/proposals', 'proposals proposal-validator'),
   ...inFolder('cluster/changes/proposals', 'request-selector voter-agreement'),

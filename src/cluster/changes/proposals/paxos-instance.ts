@@ -22,6 +22,7 @@ import type { ProposalValidator } from './proposal-validator.js'
 import type { Proposals } from './proposals.js'
 import type { RecordDistributor } from '../paxos/record-broadcast.js'
 import type { RingAcceptor } from '../paxos/ring-acceptor.js'
+import type { StaleDiskCheck } from '../stale-disks/stale-disk-check.js'
 import type { RingProposer } from '../paxos/ring-proposer.js'
 import { type BallotOutcome } from '../paxos/ring-proposer.js'
 
@@ -34,6 +35,7 @@ interface PaxosDeps {
   readonly learner: Learner
   readonly distributor: RecordDistributor
   readonly acceptor: RingAcceptor
+  readonly staleDiskCheck: StaleDiskCheck
   readonly proposer: RingProposer
   readonly proposals: Proposals
   readonly validator: ProposalValidator
@@ -65,7 +67,7 @@ export class PaxosInstance {
   }
 
   handleMessage(message: RingMessage, from: Address, now: Millis): MessageResult {
-    const { log, acceptor, proposer } = this.deps
+    const { log, staleDiskCheck, proposer } = this.deps
     const { current } = log
     const { sender, digest, epoch } = message.head
     if (current?.record.epoch !== epoch || current.digest !== digest) {
@@ -75,7 +77,7 @@ export class PaxosInstance {
     const body = expandPaxosMessage(message.body, current)
     if (body === undefined) return 'handled'
     if (body.kind === 'prepare' || body.kind === 'accept') {
-      if (acceptor.isStaleCheckDone) return this.handlePrepareOrAccept(body, sender, current, now)
+      if (staleDiskCheck.isDone) return this.handlePrepareOrAccept(body, sender, current, now)
       this.deferMessage(message, from)
       return 'handled'
     }
@@ -115,8 +117,8 @@ export class PaxosInstance {
     current: EncodedRecord,
     now: Millis,
   ): MessageResult {
-    const { acceptor, proposer, proposals, validator, outbox } = this.deps
-    assert(acceptor.isStaleCheckDone, 'a node votes only after it has checked its disk')
+    const { acceptor, staleDiskCheck, proposer, proposals, validator, outbox } = this.deps
+    assert(staleDiskCheck.isDone, 'a node votes only after it has checked its disk')
     const { ballot } = body
     const epoch = current.record.epoch + 1
     proposer.observeBallot(ballot)

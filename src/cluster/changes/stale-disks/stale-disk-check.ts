@@ -1,0 +1,216 @@
+/**
+ * Detects that this node's disk is stale: it was rolled back, and so has lost promises. Members
+ * remember the highest epoch and vote count that they have seen from each voter
+ * (`high-water-marks.ts`). A restarted node queries them before it votes or serves rows, and any
+ * member that has seen it further ahead sends a notice, which stops its acceptor permanently.
+ */
+import { type Millis, NEVER } from '../../../base/machine.js'
+import { getBackoffFactor, RetryTimer } from '../../../base/timers.js'
+import type { HostId } from '../../../gossip/identity.js'
+import type { EncodedRecord } from '../../record/record-codec.js'
+import {
+  findRingMember,
+  getRingVoters,
+  majority,
+  type RecordMember,
+  type RingRecord,
+} from '../../record/record.js'
+import type { RingAcceptor } from '../paxos/ring-acceptor.js'
+import type { Peers } from '../state/peers.js'
+import type { RingOutbox } from '../state/ring-outbox.js'
+import type { RestoredRing } from '../wire/durable-ring.js'
+import { hasDatacenterMajority, listDatacenterPeers } from './datacenter-check.js'
+import type { PersistedProgress } from './high-water-marks.js'
+
+/**
+ * After this many rounds of the stale-disk check, replies from a majority suffice, even if other
+ * voters that are up stay silent.
+ */
+const MAX_STALE_CHECK_ROUNDS = 3
+/**
+ * While the voters may only be slow or still starting, the check in a datacenter begins one round
+ * later for this many members. They then have time to reply before every member queries every other.
+ */
+const MEMBERS_PER_EXTRA_ROUND = 16
+const MAX_EXTRA_ROUNDS = 8
+/** The members of a datacenter have this many rounds in which to report a stale disk. */
+const DATACENTER_REPLY_ROUNDS = 2
+
+/**
+ * A stale-disk check is `answered` once enough members have replied, and `caught-up` once this node
+ * has also had the latest known record on disk. It never goes back.
+ */
+type StaleCheckStage = 'waiting' | 'answered' | 'caught-up'
+
+interface StaleDiskCheckDeps {
+  readonly outbox: RingOutbox
+  readonly peers: Peers
+  readonly acceptor: RingAcceptor
+}
+
+export class StaleDiskCheck {
+  private readonly self: HostId
+  private readonly outbox: RingOutbox
+  private readonly peers: Peers
+  private readonly acceptor: RingAcceptor
+
+  private readonly voterTimer: RetryTimer
+  /** The members that have answered the stale-disk check since startup. */
+  private readonly responders = new Set<HostId>()
+  private voterRounds = 0
+  private lastTickAt: Millis = NEVER
+  /** The stale-disk check among the ring voters. */
+  private voterCheck: StaleCheckStage
+  /** The check among the members of this datacenter; see `datacenter-check.ts`. */
+  private datacenterCheck: StaleCheckStage = 'waiting'
+  /** That check has its own rounds, because it may begin when those of the voters are long. */
+  private readonly datacenterTimer: RetryTimer
+  private datacenterRounds = 0
+  private lastDatacenterTimeoutAt: Millis = 0
+
+  constructor(
+    self: HostId,
+    deps: StaleDiskCheckDeps,
+    timeout: Millis,
+    { record }: Pick<RestoredRing, 'record'>,
+  ) {
+    this.self = self
+    this.outbox = deps.outbox
+    this.peers = deps.peers
+    this.acceptor = deps.acceptor
+    // A node that never had a record cannot have lost a vote.
+    this.voterCheck = record === null ? 'answered' : 'waiting'
+    this.voterTimer = new RetryTimer(timeout, this.isDone ? NEVER : 0)
+    this.datacenterTimer = new RetryTimer(timeout, this.voterTimer.wakeAt)
+  }
+
+  /** Whether enough voters have answered the stale-disk check at startup. */
+  get isDone(): boolean {
+    return this.voterCheck !== 'waiting'
+  }
+
+  /** Whether this node has had the latest known record on disk at some point since that check. */
+  get hasCaughtUp(): boolean {
+    return this.voterCheck === 'caught-up'
+  }
+
+  /** Like `hasCaughtUp`, but since the check in this datacenter. */
+  get hasCaughtUpInDatacenter(): boolean {
+    return this.datacenterCheck === 'caught-up'
+  }
+
+  /** Whether this node has run long enough to have heard from the voters that it can reach. */
+  get hasWaitedForVoters(): boolean {
+    return this.isDone || this.voterRounds > MAX_STALE_CHECK_ROUNDS
+  }
+
+  get wakeAt(): Millis {
+    return Math.min(this.voterTimer.wakeAt, this.datacenterTimer.wakeAt)
+  }
+
+  /**
+   * Stops voting if a peer has seen this node at a later epoch or higher vote count than its disk
+   * has.
+   */
+  handleNotice(seenByPeer: PersistedProgress, localEpoch: number): void {
+    const { persistedVoteCount } = this.acceptor
+    if (seenByPeer.epoch <= localEpoch && seenByPeer.voteCount <= persistedVoteCount) return
+    this.acceptor.stopVotingPermanently(
+      `stale disk: peers have seen this node at epoch ${seenByPeer.epoch} with ${seenByPeer.voteCount} votes, ` +
+        `but its disk has epoch ${localEpoch} and ${persistedVoteCount} votes; replace the node`,
+    )
+  }
+
+  /**
+   * Counts a voter's reply. The voter would also have sent a `stale` message if it had seen this
+   * node further ahead.
+   */
+  handleReply(from: HostId): void {
+    if (!this.isDone) this.responders.add(from)
+  }
+
+  /** Notes that this node knows of no record later than the one on its disk. */
+  handleLatestRecordOnDisk(): void {
+    if (this.voterCheck === 'answered') this.voterCheck = 'caught-up'
+    if (this.datacenterCheck === 'answered') this.datacenterCheck = 'caught-up'
+  }
+
+  /**
+   * After startup, queries the other voters until a majority (including this node) has replied.
+   * Waits up to `MAX_STALE_CHECK_ROUNDS` rounds for the remaining voters that are up. Without such a
+   * majority, it also queries the members of its datacenter. Later rounds last longer and longer,
+   * but a member that comes up is queried at once.
+   */
+  tick({ record, digest }: EncodedRecord, now: Millis): void {
+    if (this.isDone) return
+    const { peers } = this
+    const others = getRingVoters(record).filter(({ hostId }) => hostId !== this.self)
+    const silent = others.filter(({ hostId }) => !this.responders.has(hostId))
+    const enough = others.length - silent.length + 1 >= majority(others.length + 1)
+    const isAwaited = silent.some(({ hostId }) => peers.isPresent(hostId))
+    if (enough && (!isAwaited || this.hasWaitedForVoters)) {
+      this.voterCheck = 'answered'
+      this.voterTimer.stop()
+      this.datacenterTimer.stop()
+      return
+    }
+    const isNewRound = this.voterTimer.isDue(now)
+    if (isNewRound) {
+      const lateRounds = Math.max(0, this.voterRounds++ - MAX_STALE_CHECK_ROUNDS)
+      this.voterTimer.restart(now, getBackoffFactor(lateRounds))
+    }
+    const listDue = (members: readonly RecordMember[], isRound: boolean): RecordMember[] =>
+      members.filter(({ hostId }) => isRound || peers.hasComeUpSince(hostId, this.lastTickAt))
+    const isDatacenterRound = this.datacenterTimer.isDue(now)
+    if (isDatacenterRound) this.beginDatacenterRound(record, now)
+    const silentLocalPeers = enough ? [] : this.advanceDatacenterCheck(record)
+    const due = [...listDue(silent, isNewRound), ...listDue(silentLocalPeers, isDatacenterRound)]
+    const body = { kind: 'fetchRecords', epoch: record.epoch, digest } as const
+    for (const member of new Set(due))
+      this.outbox.send(member.hostId, body, peers.getLastKnownAddress(member))
+    this.lastTickAt = now
+  }
+
+  /** Until the check in this datacenter is needed, only schedules the next look at that. */
+  private beginDatacenterRound(record: RingRecord, now: Millis): void {
+    if (this.datacenterRounds > 0 || this.needsDatacenterCheck(record)) this.datacenterRounds++
+    const lateRounds = Math.max(0, this.datacenterRounds - MAX_STALE_CHECK_ROUNDS)
+    this.datacenterTimer.restart(now, getBackoffFactor(lateRounds))
+    this.lastDatacenterTimeoutAt = now
+  }
+
+  /**
+   * The extra rounds are skipped if waiting is unlikely to help: a majority needs voters of other
+   * datacenters that are not up, while most of this one is up and no more of it is coming up.
+   */
+  private needsDatacenterCheck(record: RingRecord): boolean {
+    const { peers, self } = this
+    if (this.voterRounds < 2) return false
+    const localPeers = listDatacenterPeers(record, self)
+    const extraRounds = Math.floor(localPeers.length / MEMBERS_PER_EXTRA_ROUND)
+    if (this.voterRounds >= 2 + Math.min(extraRounds, MAX_EXTRA_ROUNDS)) return true
+    const dc = findRingMember(record, self)?.dc
+    const voters = getRingVoters(record)
+    const expected = voters.filter((voter) => voter.dc === dc || peers.isPresent(voter.hostId))
+    return (
+      expected.length < majority(voters.length) &&
+      hasDatacenterMajority(record, self, (hostId) => peers.isPresent(hostId)) &&
+      !localPeers.some(({ hostId }) => peers.hasComeUpSince(hostId, this.lastDatacenterTimeoutAt))
+    )
+  }
+
+  /** @returns the members of this datacenter that are up and whose replies are awaited */
+  private advanceDatacenterCheck(record: RingRecord): RecordMember[] {
+    if (this.datacenterRounds === 0) return []
+    const hasReplied = (hostId: HostId): boolean => this.responders.has(hostId)
+    if (
+      this.datacenterCheck === 'waiting' &&
+      this.datacenterRounds > DATACENTER_REPLY_ROUNDS &&
+      hasDatacenterMajority(record, this.self, hasReplied)
+    )
+      this.datacenterCheck = 'answered'
+    return listDatacenterPeers(record, this.self).filter(
+      ({ hostId }) => !hasReplied(hostId) && this.peers.isPresent(hostId),
+    )
+  }
+}
