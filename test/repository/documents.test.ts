@@ -29,7 +29,7 @@ const PAGES = [
   ...['examples/postgresql/README.md', 'examples/rooms/README.md'],
   ...[
     'src/README.md',
-    'src/store/README.md',
+    ...['cluster', 'locks', 'reports', 'store'].map((folder) => `src/${folder}/README.md`),
     'simulations/README.md',
     'simulations/swarm/README.md',
     'simulations/swarm/ring/README.md',
