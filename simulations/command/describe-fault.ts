@@ -1,10 +1,13 @@
 /** Describes the faults of a scenario in English, for `--dry-run`. */
+import { formatPercent } from '../../src/base/format-percent.js'
 import { assertNever } from '../../src/base/assert.js'
 import { formatList } from '../../src/base/format-list.js'
 import type { Fault } from '../engine/fault.js'
 import type { Delay } from '../engine/delay.js'
 import type { LinkOverride } from '../engine/links.js'
 import { getFaultDuration } from '../engine/scenario.js'
+
+const SHORT = { dropZeros: true }
 
 /** For example `n2 and n3 crash`, or `traffic from n1 to n2 is dropped for 20 s`. */
 export function describeFault(fault: Fault): string {
@@ -83,11 +86,11 @@ function describeEffect(fault: Fault): string {
       return `${fault.sides.map((side) => formatList(side)).join(' | ')}: the network is partitioned`
     case 'lossy':
       return (
-        `${conjugate(fault.nodes, 'loses', 'lose')} ${formatPercent(fault.share)} of packets going ` +
+        `${conjugate(fault.nodes, 'loses', 'lose')} ${formatPercent(fault.share, SHORT)} of packets going ` +
         DIRECTION_PHRASES[fault.way]
       )
     case 'duplicate':
-      return `${formatPercent(fault.share)} of the stream messages to ${formatList(fault.nodes)} arrive twice`
+      return `${formatPercent(fault.share, SHORT)} of the stream messages to ${formatList(fault.nodes)} arrive twice`
     case 'link':
       return describeLink(fault)
     default:
@@ -105,9 +108,9 @@ export function describeLink({ between, from, to, link }: LinkOverride): string 
   const { delay, loss, repeated, late, capacity } = link
   const parts = [
     delay === undefined ? [] : [describeDelay(delay)],
-    loss === undefined ? [] : [`${formatPercent(loss)} loss`],
-    repeated === undefined ? [] : [`${formatPercent(repeated)} duplicated`],
-    late === undefined ? [] : [`${formatPercent(late)} late`],
+    loss === undefined ? [] : [`${formatPercent(loss, SHORT)} loss`],
+    repeated === undefined ? [] : [`${formatPercent(repeated, SHORT)} duplicated`],
+    late === undefined ? [] : [`${formatPercent(late, SHORT)} late`],
     capacity === undefined || capacity === null ? [] : [`${capacity} bytes/s`],
   ].flat()
   return `${ends === '' ? 'all links' : `links${ends}`} have ${joinProperties(parts)}`
@@ -155,10 +158,6 @@ function describeDirection({
 
 function joinProperties(parts: readonly string[]): string {
   return parts.length === 0 ? 'their default properties' : parts.join(', ')
-}
-
-function formatPercent(share: number): string {
-  return `${formatRounded(share * 100)} %`
 }
 
 function formatRounded(value: number): string {

@@ -2,6 +2,7 @@
  * Lesson on quorums: how often a read misses the preceding write, for several read and write quorum
  * sizes.
  */
+import { formatPercent } from '../../src/base/format-percent.js'
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { formatFixed, defineLesson, quantile, seed, formatLessonText } from './lesson.js'
@@ -147,8 +148,4 @@ function measureReads(
     ),
     answered: reads.length / writes,
   }
-}
-
-function formatPercent(share: number): string {
-  return `${formatFixed(share * 100)} %`
 }

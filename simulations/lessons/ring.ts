@@ -1,6 +1,7 @@
 /**
  * Lesson with a picture of a small ring: which node owns a key, and which nodes are its replicas.
  */
+import { formatPercent } from '../../src/base/format-percent.js'
 import { at } from '../../src/base/assert.js'
 import { randomTokens } from '../../src/ring/allocate.js'
 import { Ring } from '../../src/ring/ring.js'
@@ -79,7 +80,7 @@ export const ringLesson = defineLesson(
           ['key', 'its place', 'kept by'],
           ...KEYS.map((key, i) => [
             key,
-            formatPercent(at(positions, i)),
+            formatPercent(at(positions, i), { decimals: 0 }),
             at(replicas, i)
               .map(({ node }) => node)
               .join(' '),
@@ -98,10 +99,6 @@ export const ringLesson = defineLesson(
 
 function toCircleFraction(token: ReturnType<typeof tokenOf>): number {
   return fractionBetween(MIN_TOKEN, token)
-}
-
-function formatPercent(share: number): string {
-  return `${formatFixed(share * 100, 0)} %`
 }
 
 function buildRing(nodes: number, racks: number, tokens: number, ringSeed: number): Ring {
@@ -166,7 +163,7 @@ function renderArc(arc: TokenArc, colour: number): string {
   }
   const position = { cx: X, cy: Y, r: RADIUS, fill: 'none', 'stroke-width': BAND }
   const tooltip = svgTooltip(
-    `${formatPercent(arc.from)} to ${formatPercent(arc.to)}: ${arc.node} in ${arc.rack}`,
+    `${formatPercent(arc.from, { decimals: 0 })} to ${formatPercent(arc.to, { decimals: 0 })}: ${arc.node} in ${arc.rack}`,
   )
   return svgElement('circle', { ...position, ...dashes, class: `s${colour % COLOURS.length}` }, [
     tooltip,

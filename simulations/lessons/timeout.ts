@@ -1,6 +1,7 @@
 /**
  * Lesson on the failure detector timeout: the trade-off between false alarms and detection time.
  */
+import { formatPercent } from '../../src/base/format-percent.js'
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { formatFixed, defineLesson, createKeyedMeasures, seed, formatLessonText } from './lesson.js'
@@ -68,7 +69,7 @@ export const timeoutLesson = defineLesson(
       text: formatLessonText(
         [
           `${nodes} nodes, heartbeats each second,`,
-          `${formatPercent(loss)} lost, ${formatPercent(slow)} late by up to 2 s.`,
+          `${formatPercent(loss, { dropZeros: true })} lost, ${formatPercent(slow, { dropZeros: true })} late by up to 2 s.`,
         ],
         [['time-out', 'false alarms a minute', 'all know after, s'], ...rows],
         `Total messages per second: ${nodes * (nodes - 1)}.`,
@@ -114,10 +115,6 @@ function findDetectionSeconds(
 ): number {
   const last = events.filter(({ by, event }) => by === observer && event.peer === victim).at(-1)
   return last?.event.kind === 'down' ? Math.max(0, last.at - CRASH_AT_MS) / 1000 : Infinity
-}
-
-function formatPercent(share: number): string {
-  return `${Number((share * 100).toFixed(1))} %`
 }
 
 function plotTradeOff(costs: readonly Cost[]): string {

@@ -6,6 +6,7 @@
  * if the keyspaces have the same replication, show `?` if not, and show primary ranges if there is
  * no keyspace.
  */
+import { formatPercent } from '../../base/format-percent.js'
 import { compareNatural } from '../../base/natural-order.js'
 import { formatCount } from '../../base/quantity.js'
 import type { PreviewResponse } from '../../client/change-schemas.js'
@@ -27,7 +28,7 @@ export function getShownShare({ owns, ownsEffective, ownership }: NodeShares): n
 }
 
 export function formatShare(share: number | null, decimals = 1): string {
-  return share === null ? '?' : `${(share * 100).toFixed(decimals)}%`
+  return share === null ? '?' : formatPercent(share, { decimals, compact: true })
 }
 
 /** Whether the shown shares count all replicas. */

@@ -1,4 +1,5 @@
 /** Formats values for the dashboard. Unknown sizes and shares are shown as ''. */
+import { formatPercent } from '../../../base/format-percent.js'
 import { formatBytes } from '../../../base/quantity.js'
 import { formatClockTime, formatDateTime, formatElapsed } from '../../../cli/layout/time.js'
 import type { NodeResponse } from '../../../client/response-schemas.js'
@@ -15,8 +16,8 @@ export function formatOptionalBytes(bytes: number | null): string {
 
 export function formatShare(share: number | null): string {
   if (share === null) return ''
-  const percent = (share * 100).toFixed(1)
-  return percent === '100.0' ? '100 %' : `${percent} %`
+  const percent = formatPercent(share)
+  return percent === '100.0 %' ? '100 %' : percent
 }
 
 /** Formats a time such as `08:33:12`, with its date unless that is today. */

@@ -26,7 +26,7 @@ import {
   listPresentNodes,
   type NodeTableOptions,
 } from './top-nodes.js'
-import { formatOwnershipNote } from '../../../cli/layout/ownership.js'
+import { formatOwnershipNote, formatShare } from '../../../cli/layout/ownership.js'
 import { formatTable } from '../../../cli/layout/table.js'
 import { formatClockTime } from '../../../cli/layout/time.js'
 import type { WatchedCluster } from '../../../cli/layout/cluster-watcher.js'
@@ -204,7 +204,7 @@ function formatStreamProgress({ copies: streams }: Move): string[] {
   const bytes = streams.reduce((sum, { bytesLeft }) => sum + (bytesLeft ?? 0), 0)
   const seconds = Math.max(...streams.map(({ secondsLeft }) => secondsLeft ?? 0))
   const left = `${formatBytes(bytes)}, about ${formatSeconds(seconds)} left`
-  return [`${(fraction * 100).toFixed(0)}%`, bytes === 0 ? '' : left]
+  return [formatShare(fraction, 0), bytes === 0 ? '' : left]
 }
 
 function findWaitReason({ copies: streams, waitsFor }: Move): ChangeRow['waitReason'] {
@@ -245,7 +245,7 @@ function buildNodeNotes(
     if (since !== null) add(hostId, `for ${formatSeconds((now - since) / 1000)}`)
   for (const { copies } of details.moves.moves)
     for (const { hostId = '', fraction } of copies)
-      add(hostId, `streaming, ${(fraction * 100).toFixed(0)}%`)
+      add(hostId, `streaming, ${formatShare(fraction, 0)}`)
   for (const { hostId, for: reason } of status.waitingFor)
     if (!notes.has(hostId)) add(hostId, `pending: ${reason}`)
   return new Map([...notes].map(([hostId, all]) => [hostId, all.join(', ')]))

@@ -7,7 +7,7 @@ import { summarizePlan, type DataSizes, formatFlowAmounts } from '../core/plan-r
 import { formatMemberLocation } from '../core/plan-diagram.js'
 import type { Placement } from '../../../ring/placement.js'
 import { describeReplication } from '../../../ring/replication.js'
-import { formatPercent } from '../../common/core/markup/svg.js'
+import { formatDataShare } from '../../common/core/markup/svg.js'
 import type { PlacementWarning } from '../../../ring/warnings.js'
 import type { RangeRow } from './plan-json.js'
 import { renderStrip } from '../../../cli/layout/strip.js'
@@ -33,8 +33,8 @@ export function formatOwnership(plan: ReportedPlan, columns: number): string {
     member.id,
     formatMemberLocation(member),
     String(after?.tokens ?? 0),
-    formatPercent(primaryShares.get(member.id) ?? 0),
-    formatPercent(after?.effective ?? 0),
+    formatDataShare(primaryShares.get(member.id) ?? 0),
+    formatDataShare(after?.effective ?? 0),
   ])
   const ownsHeading = hasInventedTokens(assumptions) ? 'Owns (assumed)' : 'Owns (effective)'
   const table = formatCappedTable(
@@ -64,10 +64,10 @@ export function formatPlan(
     member.id,
     formatMemberLocation(member),
     String((after ?? before)?.tokens ?? 0),
-    before === undefined ? '-' : formatPercent(before.effective),
-    after === undefined ? '-' : formatPercent(after.effective),
-    receives > 0 ? formatPercent(receives) : '',
-    sends > 0 ? formatPercent(sends) : '',
+    before === undefined ? '-' : formatDataShare(before.effective),
+    after === undefined ? '-' : formatDataShare(after.effective),
+    receives > 0 ? formatDataShare(receives) : '',
+    sends > 0 ? formatDataShare(sends) : '',
   ])
   const headers = ['Node', 'Location', 'Tokens', 'Owns now', 'Owns after', 'Receives', 'Sends']
   return [

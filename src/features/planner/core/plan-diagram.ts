@@ -13,7 +13,7 @@ import { describeReplication } from '../../../ring/replication.js'
 import {
   svgRect,
   svgElement,
-  formatPercent,
+  formatDataShare,
   svgText,
   svgTooltip,
   type SvgAttributes,
@@ -125,7 +125,7 @@ function drawCentreSummary(plan: ReportedPlan): string[] {
     [`${after.ring.members.length} nodes`, 24],
     [`${after.ring.size} tokens`, 15],
     [describeReplication(after.replication), 12],
-    [moved > 0 ? `${formatPercent(movedFraction)} of all data moves` : 'nothing moves', 17],
+    [moved > 0 ? `${formatDataShare(movedFraction)} of all data moves` : 'nothing moves', 17],
     ...describeBalance(plan).map((line) => [line, 13] as const),
   ]
   return lines.map(([content, size], i) => {
@@ -200,7 +200,7 @@ function drawOwnerArcs({ ring }: Placement, colours: Colours): string[] {
   return Array.from({ length: ring.size }, (_, i) => {
     const { id } = ring.ownerAt(i)
     const range = ring.rangeAt(i)
-    const tooltip = `${formatRange(range)} ${formatPercent(ring.shareAt(i))}, owner ${id}`
+    const tooltip = `${formatRange(range)} ${formatDataShare(ring.shareAt(i))}, owner ${id}`
     return drawArc(range, OWNER_BAND_RADIUS, OWNER_BAND_WIDTH, colours.get(id), tooltip)
   })
 }
@@ -214,7 +214,7 @@ function drawTransferArcs(transfers: readonly DrawnTransfer[], colours: Colours)
     const lane = freeLane < 0 ? STREAM_LANE_COUNT - 1 : freeLane
     laneEnds[lane] = start + share
     const from = source === undefined ? '' : ` from ${source.id}`
-    const tooltip = `${formatRange(range)} ${formatPercent(share)}, streamed to ${target.id}${from}`
+    const tooltip = `${formatRange(range)} ${formatDataShare(share)}, streamed to ${target.id}${from}`
     return drawArc(range, laneRadius(lane), STREAM_LANE_WIDTH, colours.get(target.id), tooltip)
   })
 }
@@ -322,15 +322,15 @@ function drawNodeRow(node: NodePlan, y: number, maxShare: number, colours: Colou
       formatOwnershipChange(before?.effective, after?.effective),
       { 'font-size': 12 },
     ),
-    ...(receives > 0 ? [svgText(LEGEND_RIGHT_X, y, formatPercent(receives), bold)] : []),
+    ...(receives > 0 ? [svgText(LEGEND_RIGHT_X, y, formatDataShare(receives), bold)] : []),
   ]
 }
 
 function formatOwnershipChange(before: number | undefined, after: number | undefined): string {
-  if (before === undefined) return formatPercent(after ?? 0)
-  if (after === undefined) return `${formatPercent(before)} → 0`
-  const same = formatPercent(before) === formatPercent(after)
-  return same ? formatPercent(after) : `${formatPercent(before)} → ${formatPercent(after)}`
+  if (before === undefined) return formatDataShare(after ?? 0)
+  if (after === undefined) return `${formatDataShare(before)} → 0`
+  const same = formatDataShare(before) === formatDataShare(after)
+  return same ? formatDataShare(after) : `${formatDataShare(before)} → ${formatDataShare(after)}`
 }
 
 function drawFlowRows(
@@ -349,7 +349,7 @@ function drawFlowRows(
       svgText(NAMES_X + 48, y, `${ellipsize(from?.id ?? 'none')} →`),
       svgRect(BARS_X, y - 12, 14, 14, fill(to.id)),
       svgText(BARS_X + 22, y, ellipsize(to.id)),
-      svgText(BARS_X + BAR_WIDTH + 10, y, formatPercent(share / Math.max(after.width, 1)), {
+      svgText(BARS_X + BAR_WIDTH + 10, y, formatDataShare(share / Math.max(after.width, 1)), {
         'font-size': 12,
       }),
     ]

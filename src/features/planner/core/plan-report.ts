@@ -6,7 +6,7 @@ import { formatBytes, formatSeconds } from '../../../base/quantity.js'
 import { renderHtmlPage, renderCard } from '../../common/core/markup/html.js'
 import type { Flow, NodePlan } from '../../../ring/plan.js'
 import { drawRingAndLegend, formatMemberLocation } from './plan-diagram.js'
-import { escapeXml, formatPercent } from '../../common/core/markup/svg.js'
+import { escapeXml, formatDataShare } from '../../common/core/markup/svg.js'
 import { describeAssumption } from './assumptions.js'
 import type { ReportedPlan } from './reported-plan.js'
 
@@ -28,7 +28,7 @@ export function summarizePlan(plan: ReportedPlan, sizes?: DataSizes): string {
   // A refill streams a range between its remaining replicas.
   const ranges = plan.transfers.length + plan.refills.length
   if (ranges === 0) return `Nothing moves.${balance}`
-  const percentage = formatPercent(moved / Math.max(after.width, 1))
+  const percentage = formatDataShare(moved / Math.max(after.width, 1))
   const bytes =
     sizes === undefined
       ? ''
@@ -102,7 +102,7 @@ export function formatFlowAmounts(
   sizes?: DataSizes,
 ): string[] {
   const bytes = sizes === undefined ? [] : [formatBytes(flow.share * sizes.data)]
-  return [formatPercent(flow.share / Math.max(after.width, 1)), String(flow.ranges), ...bytes]
+  return [formatDataShare(flow.share / Math.max(after.width, 1)), String(flow.ranges), ...bytes]
 }
 
 function renderNodeTable(nodes: readonly NodePlan[]): string {
@@ -110,7 +110,7 @@ function renderNodeTable(nodes: readonly NodePlan[]): string {
   const rows = nodes.map(({ member, before, after, receives, sends }) => {
     const moving = [receives, sends].map((share) => (share > 0 ? share : undefined))
     const shares = [before?.effective, after?.effective, ...moving]
-    const cells = shares.map((share) => (share === undefined ? '' : formatPercent(share)))
+    const cells = shares.map((share) => (share === undefined ? '' : formatDataShare(share)))
     const tokens = String((after ?? before)?.tokens ?? 0)
     return renderTableRow('td', [member.id, formatMemberLocation(member)], [tokens, ...cells])
   })

@@ -2,6 +2,7 @@
  * Builds SVG markup as strings. Attributes keep their order, numbers are rounded to six decimals,
  * and text is escaped.
  */
+import { formatPercent } from '../../../../base/format-percent.js'
 import { escapeText } from '../../../../base/escape-text.js'
 
 export type SvgAttributes = Readonly<Record<string, string | number>>
@@ -64,7 +65,6 @@ function formatNumber(value: number): string {
 }
 
 /** Formats a fraction as a percentage, such as `12.3 %`. Values below 1 % get two decimals. */
-export function formatPercent(share: number): string {
-  const value = share * 100
-  return `${value.toFixed(value > 0 && value < 1 ? 2 : 1)} %`
+export function formatDataShare(share: number): string {
+  return formatPercent(share, { decimals: share > 0 && share < 0.01 ? 2 : 1 })
 }
