@@ -3,7 +3,8 @@
  * existing content or leaves a partial file.
  */
 import { randomUUID } from 'node:crypto'
-import { lstat, open, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { lstat, open, readFile, rm, writeFile } from 'node:fs/promises'
+import { replaceFile } from '../agent/disk/atomic-file.js'
 import { errorCodes, errorMessage } from '../base/error-details.js'
 import { readFilePrefix, encodeAppendedLine, decodeTextFile } from '../client/text-encoding.js'
 
@@ -66,8 +67,8 @@ export async function writeFileAtomically(
   if (existing?.isFile() === false) return writeFile(path, content)
   const tempPath = `${path}.${randomUUID()}`
   try {
-    await writeFile(tempPath, content, { mode: existing?.mode })
-    await rename(tempPath, path)
+    const write = () => writeFile(tempPath, content, { mode: existing?.mode })
+    await replaceFile(path, content, { tempPath, write })
   } catch (error) {
     await rm(tempPath, { force: true }).catch(() => undefined)
     if (errorCodes(error).some((code) => DISK_FULL_CODES.includes(code))) throw error

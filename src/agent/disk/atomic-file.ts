@@ -7,15 +7,15 @@ import { PRIVATE_FILE_MODE } from './private-files.js'
 
 // ANCHOR: replace
 /**
- * Replaces a file atomically, through a synced temporary file.
- * @param tempPath the temporary path; concurrent writers must each use their own
+ * Replaces a file atomically, through a temporary file. Concurrent writers must each use their own
+ * `tempPath`. Unless `write` says otherwise, the file is private and its content is synced.
  */
 export async function replaceFile(
   path: string,
   content: string | Uint8Array,
-  tempPath = `${path}.new`,
+  { tempPath = `${path}.new`, write = writeSynced } = {},
 ): Promise<void> {
-  await writeSynced(tempPath, content)
+  await write(tempPath, content)
   await rename(tempPath, path)
 }
 // ANCHOR_END: replace

@@ -57,7 +57,7 @@ export async function writeKeyring(path: string, { keys, mode }: Keyring): Promi
   // concurrently.
   const tempPath = `${path}.${randomUUID()}.new`
   try {
-    await replaceFile(path, `${FILE_HEADER}${lines.join('\n')}\n`, tempPath)
+    await replaceFile(path, `${FILE_HEADER}${lines.join('\n')}\n`, { tempPath })
     // Must be durable: peers delete the old key once this agent advertises the new one. Not every
     // directory supports fsync.
     await syncDirectory(dirname(path)).catch(() => undefined)

@@ -1,8 +1,9 @@
 /** Writes the agent's readiness to a file, for health checks that do not use the API. */
 import { unlinkSync } from 'node:fs'
-import { rename, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { errorMessage } from '../../base/error-details.js'
 import type { ApiSources } from '../api/sources.js'
+import { replaceFile } from '../disk/atomic-file.js'
 import type { Scope } from '../system/scope.js'
 
 /** Well below the 30 s after which readers consider the agent hung. */
@@ -23,8 +24,7 @@ export function maintainHealthFile(
     const { reasons } = sources.readiness()
     const text = reasons.map(({ message }) => `${message}\n`).join('')
     try {
-      await writeFile(`${path}.new`, text === '' ? 'ready\n' : text)
-      await rename(`${path}.new`, path)
+      await replaceFile(path, text === '' ? 'ready\n' : text, { write: writeFile })
       lastWriteSucceeded = true
     } catch (error) {
       if (lastWriteSucceeded) warn(`Cannot update the health file ${path}: ${errorMessage(error)}.`)

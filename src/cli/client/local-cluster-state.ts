@@ -2,12 +2,13 @@
  * The state file of a local cluster, DIR/cluster.json: its agents and the last PID of each.
  * `local-agents.ts` checks whether that process is still running.
  */
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { tryParseJson } from '../../base/json.js'
 import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { CommandFailure } from '../failure.js'
+import { replaceFileSync } from '../replace-file-sync.js'
 
 const FORMAT_VERSION = 1
 
@@ -63,13 +64,12 @@ export function readLocalState(dir: string): LocalState | undefined {
 /** Replaces the state file atomically, so that concurrent commands never read a partial state. */
 export function writeLocalState(dir: string, state: LocalState): void {
   const path = statePath(dir)
-  const tempPath = `${path}.${process.pid}`
   try {
     mkdirSync(dir, { recursive: true })
-    writeFileSync(tempPath, `${JSON.stringify(state, null, 2)}\n`)
-    renameSync(tempPath, path)
+    replaceFileSync(path, (tempPath) =>
+      writeFileSync(tempPath, `${JSON.stringify(state, null, 2)}\n`),
+    )
   } catch (error) {
-    if (existsSync(tempPath)) rmSync(tempPath)
     throw new CommandFailure(
       `Cannot write ${path} (${errorMessage(error)}). Free some disk space, or use another --dir.`,
     )

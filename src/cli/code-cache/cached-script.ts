@@ -6,11 +6,12 @@
  * it, and it is ignored if anyone else could have. V8 does not verify its input, so the cache begins
  * with a checksum of everything that it depends on.
  */
-import { accessSync, chmodSync, constants, lstatSync, readFileSync, renameSync } from 'node:fs'
-import { rmSync, statSync, writeFileSync, type Stats } from 'node:fs'
+import { accessSync, chmodSync, constants, lstatSync, readFileSync } from 'node:fs'
+import { statSync, writeFileSync, type Stats } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { Script } from 'node:vm'
 import { crc32 } from 'node:zlib'
+import { replaceFileSync } from '../replace-file-sync.js'
 
 const CHECKSUM_BYTES = 4
 const WRITABLE_BY_OTHERS = constants.S_IWGRP | constants.S_IWOTH
@@ -75,16 +76,12 @@ export class CachedScript {
     const data = this.script.createCachedData()
     const checksum = Buffer.alloc(CHECKSUM_BYTES)
     checksum.writeUInt32LE(crc32(data, this.sourceChecksum))
-    const draft = `${this.cachePath}.${process.pid}`
     try {
-      try {
+      replaceFileSync(this.cachePath, (draft) => {
         writeFileSync(draft, Buffer.concat([checksum, data]), { flag: 'wx', mode: 0o600 })
         chmodSync(draft, this.stats.mode & PERMISSION_BITS & ~WRITABLE_BY_OTHERS)
-        renameSync(draft, this.cachePath)
-        return true
-      } finally {
-        rmSync(draft, { force: true })
-      }
+      })
+      return true
     } catch {
       return false
     }
