@@ -4,9 +4,7 @@
  *
  * While clients are being served, the limiter backs off. A timer that fires late shows that the CPU
  * is saturated, so the rate is halved, down to a sixteenth; otherwise it recovers gradually.
- * CPU-bound work, such as comparing rows, runs in short time slices.
  */
-import { at } from '../../../base/assert.js'
 import type { WorkerClock } from '../../../base/timers.js'
 
 /** A timer that fires more than this late indicates CPU saturation. */
@@ -19,12 +17,6 @@ const RATE_RECOVERY_FACTOR = 1.1
 const MIN_WAIT_BYTES = 4096
 /** How often a caller that is waiting for the limiter sends a keepalive to its peer. */
 const KEEPALIVE_INTERVAL_MS = 5000
-/** Short enough that clients do not notice. */
-const TIME_SLICE_MS = 1
-/**
- * While clients are being served, each time slice is followed by a pause this many times as long.
- */
-const PAUSE_TO_WORK_RATIO = 9
 
 export class AdaptiveRateLimiter {
   private bytesPerMs: number
@@ -34,9 +26,6 @@ export class AdaptiveRateLimiter {
   private nextFreeAt = 0
   /** Bytes acquired since the last wait. */
   private unchargedBytes = 0
-  /** Work time since the last pause. */
-  private workedMs = 0
-  private pausedUntil = 0
   private readonly isBusy: () => boolean
   private readonly time: WorkerClock
 
@@ -83,26 +72,6 @@ export class AdaptiveRateLimiter {
     }
     await this.time.sleep(remainingMs)
     this.adaptRate(this.time.now() - due)
-  }
-
-  /** Calls `callback` for each element, in short time slices with pauses in between. */
-  async forEachInSlices<T>(items: readonly T[], callback: (item: T) => void): Promise<void> {
-    for (let next = 0; next < items.length;) {
-      const from = this.time.now()
-      let now = from
-      for (; next < items.length && now - from < TIME_SLICE_MS; now = this.time.now())
-        callback(at(items, next++))
-      this.workedMs += now - from
-      if (this.workedMs >= TIME_SLICE_MS) await this.pause()
-    }
-  }
-
-  private async pause(): Promise<void> {
-    const now = this.time.now()
-    const pauseMs = this.isBusy() ? this.workedMs * PAUSE_TO_WORK_RATIO : 0
-    this.workedMs = 0
-    this.pausedUntil = Math.max(this.pausedUntil, now) + pauseMs
-    await this.time.sleep(this.pausedUntil - now)
   }
 
   private adaptRate(lateMs: number): void {

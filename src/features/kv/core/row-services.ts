@@ -30,6 +30,7 @@ import {
   type RangeStreamerSettings,
 } from './streaming/range-streamer.js'
 import { AdaptiveRateLimiter } from './rate-limiter.js'
+import { TimeSlicer } from './time-slicer.js'
 import { RepairReplica } from './repair/repair-replica.js'
 import { RepairNow } from './repair/repair-now.js'
 import { RepairService } from './repair/repair-service.js'
@@ -269,6 +270,7 @@ export class RowServices {
     const { sessionId, onStaleDisk, onRowsMissing } = this.deps
     return new RepairReplica({
       ...common,
+      timeSlicer: new TimeSlicer(common.time, () => this.keyValue.isBusy),
       sessionId,
       onStaleDisk: () => onStaleDisk(this.recoverLostRows()),
       onRowsMissing: (keyspace, range) => {

@@ -1,6 +1,7 @@
-/** Tests the rate limiter that throttles streaming and repair. */
+/** Tests the rate limiter and the time slicer, which throttle streaming and repair. */
 import { describe, expect, test } from '@jest/globals'
 import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
+import { TimeSlicer } from '../../../../src/features/kv/core/time-slicer.js'
 import { ManualClock } from './manual-clock.js'
 
 describe('the rate limiter', () => {
@@ -42,13 +43,15 @@ describe('the rate limiter', () => {
     busy = false
     expect(await measureAcquires(10)).toBeLessThan(400)
   })
+})
 
+describe('the time slicer', () => {
   test('leaves most of the time to clients while rows are compared', async () => {
     const time = new ManualClock()
     let busy = true
-    const limiter = new AdaptiveRateLimiter(0, time, () => busy)
+    const slicer = new TimeSlicer(time, () => busy)
     const items = Array.from({ length: 40 }, (_, i) => i)
-    const work = (): Promise<void> => limiter.forEachInSlices(items, () => time.advance(0.5))
+    const work = (): Promise<void> => slicer.forEach(items, () => time.advance(0.5))
     await work()
     expect(time.now()).toBe(200)
     // Two concurrent jobs share the same time budget.

@@ -12,6 +12,7 @@ import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { getKeyspaceLabel } from '../../../../src/cluster/record/record.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
 import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
+import { TimeSlicer } from '../../../../src/features/kv/core/time-slicer.js'
 import { RepairReplica } from '../../../../src/features/kv/core/repair/repair-replica.js'
 import { RepairLeader } from '../../../../src/features/kv/core/repair/round.js'
 import {
@@ -116,6 +117,7 @@ async function createReplica(
     time,
     sessionId: 1,
     rateLimiter: new AdaptiveRateLimiter(0, time),
+    timeSlicer: new TimeSlicer(time),
     onStaleDisk: () => undefined,
     onRowsMissing: () => undefined,
   })

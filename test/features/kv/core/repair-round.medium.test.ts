@@ -18,6 +18,7 @@ import type { Entry, Span } from '../../../../src/base/storage.js'
 import { decodeRowVersion } from '../../../../src/features/kv/core/version.js'
 import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.js'
 import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
+import { TimeSlicer } from '../../../../src/features/kv/core/time-slicer.js'
 import { RepairReplica } from '../../../../src/features/kv/core/repair/repair-replica.js'
 import {
   computeRepairSegments,
@@ -70,6 +71,7 @@ class TestReplica {
       time,
       sessionId: this.sessionId,
       rateLimiter: this.rateLimiter,
+      timeSlicer: new TimeSlicer(time),
       onStaleDisk: () => (this.reportedStaleDisk = true),
       onRowsMissing: () => undefined,
     }).handleRequest(request)

@@ -27,6 +27,7 @@ import {
   type BucketSketch,
 } from './sketch.js'
 import type { AdaptiveRateLimiter } from '../rate-limiter.js'
+import type { TimeSlicer } from '../time-slicer.js'
 import type { RepairResponder } from './repair-service.js'
 import type { WorkerClock } from '../../../../base/timers.js'
 
@@ -51,6 +52,7 @@ export interface RepairReplicaDeps {
   readonly cluster: Pick<ClusterView, 'self' | 'record' | 'trusted' | 'time'>
   /** Limits the rate of all reads on behalf of other nodes. */
   readonly rateLimiter: AdaptiveRateLimiter
+  readonly timeSlicer: TimeSlicer
   readonly time: WorkerClock
   /** Differs after each start, so that rounds begun before a restart are rejected. */
   readonly sessionId: number
@@ -203,11 +205,11 @@ export class RepairReplica implements RepairResponder {
     ranges: readonly Range[],
     visit: (entry: Entry) => void,
   ): Promise<void> {
-    const { storage, rateLimiter } = this.deps
+    const { storage, rateLimiter, timeSlicer } = this.deps
     for (const span of ranges.flatMap((range) => getRangeSpans(keyspace, range)))
       for await (const batch of storage.scan(span)) {
         await rateLimiter.acquire(countEntryBytes(batch))
-        await rateLimiter.forEachInSlices(batch, visit)
+        await timeSlicer.forEach(batch, visit)
       }
   }
 
