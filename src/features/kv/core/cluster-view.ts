@@ -34,6 +34,7 @@ import { checkEpochFence } from './requests/epoch-fence.js'
 import type { RingAccess } from './requests/replica.js'
 import type { HandoverRequest } from './streaming/streaming-codec.js'
 import type { Entry } from '../../../base/storage.js'
+import type { DiskMonitor } from './disk-monitor.js'
 
 /** The subset of the view that streaming, handover and cleanup need. */
 export type StreamingView = LocalConditions &
@@ -63,8 +64,8 @@ export class ClusterView implements RingAccess, RingReader {
   readonly untilLeavesRing = new MemberLifetime<HostId>()
   /** Set by `CatchUp` from a loss of acknowledged rows until repair has restored them. */
   hasLostRows = false
-  /** Set by `DiskMonitor` once the store is open. */
-  getDiskFault: () => WriteFault | undefined = () => undefined
+  getDiskFault = (): WriteFault | undefined => this.diskMonitor?.fault
+  private diskMonitor: Pick<DiskMonitor, 'fault'> | undefined
   /** The datacenter from the node's settings, used until the node appears in a ring record. */
   private readonly configuredDc: string
   private readonly node: Pick<Node, 'records' | 'trusted' | 'isPresent' | 'addressOf' | 'time'> &
@@ -98,6 +99,11 @@ export class ClusterView implements RingAccess, RingReader {
     this.node = node
     this.self = self
     this.configuredDc = dc
+  }
+
+  /** Call once the store is open. The constructor cannot take this, since opening needs the view. */
+  connectDiskMonitor(monitor: Pick<DiskMonitor, 'fault'>): void {
+    this.diskMonitor = monitor
   }
 
   get dc(): string {

@@ -1,13 +1,11 @@
-/** Tells the cluster view what keeps the local store from completing writes in time, if anything does. */
+/** Finds what keeps the local store from completing writes in time, if anything does. */
 import type { StorageError } from '../../../base/storage.js'
 import type { WorkerClock } from '../../../base/timers.js'
-import type { ClusterView } from './cluster-view.js'
 import type { WriteFault } from './local-state.js'
 import { StallDetector, type WriteDelay } from './store/stall-detector.js'
 import type { VersionedStore } from './store/versioned-store.js'
 
 export interface DiskMonitorDeps {
-  readonly cluster: ClusterView
   readonly store: VersionedStore
   readonly time: WorkerClock
   /** Returns an error while the store is known to reject writes, for example on a full disk. */
@@ -23,8 +21,6 @@ export class DiskMonitor {
   constructor(deps: DiskMonitorDeps) {
     this.deps = deps
     this.stallDetector = new StallDetector(deps.store)
-    // The view cannot get this when it is constructed, because opening the store needs the view.
-    deps.cluster.getDiskFault = () => this.fault
   }
 
   start(): void {
@@ -35,7 +31,7 @@ export class DiskMonitor {
     this.stallDetector.stop()
   }
 
-  private get fault(): WriteFault | undefined {
+  get fault(): WriteFault | undefined {
     const { delay } = this.stallDetector
     if (delay === 'stalled') return delay
     return this.deps.getWriteError?.() === undefined ? delay : 'rejecting-writes'

@@ -125,6 +125,7 @@ export class RowServices {
     this.deps = deps
     store.limitPendingBytes(MAX_PENDING_STORE_BYTES)
     this.diskMonitor = new DiskMonitor(deps)
+    cluster.connectDiskMonitor(this.diskMonitor)
     this.statePublisher = new StatePublisher({
       getState: () => cluster.replicaState,
       sendCommand: deps.sendCommand,
