@@ -126,7 +126,7 @@ export async function openDataDirectory(
         database: withPidFileCleanup(database, pidFile),
         wasCreated,
         manifest,
-        isStale: await isDiskStale(directory, restoredRing),
+        isStale: await isKnownStale(directory, restoredRing, warn),
         hasZeroedTail,
       }
     } catch (error) {
@@ -177,9 +177,17 @@ function describeStateLoss(
   return msg`Data directory ${directory}: ${describeFinding(finding)}${votingNotice}`
 }
 
-async function isDiskStale(directory: string, ring: RestoredRingAndLocks): Promise<boolean> {
-  if (ring.hasStaleDisk || ring.locks.status.hasStaleDisk) return true
-  return (await readStaleDiskMarker(directory)) !== undefined
+/** An unreadable marker only causes a warning, because the result can stop the agent. */
+async function isKnownStale(
+  directory: string,
+  ring: RestoredRingAndLocks,
+  warn: (text: MessageText) => void,
+): Promise<boolean> {
+  const marker = await readStaleDiskMarker(directory)
+  if (marker?.readError !== undefined)
+    warn(`${marker.readError} That file marks a stale disk, so any rows here count as stale.`)
+  const isMarked = marker !== undefined && marker.readError === undefined
+  return isMarked || ring.hasStaleDisk || ring.locks.status.hasStaleDisk
 }
 
 function createCorruptDirectoryError(

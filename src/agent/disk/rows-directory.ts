@@ -3,9 +3,10 @@
  * its rows, or was started without `--kv`, must not serve their ranges.
  */
 import { createAdvice, type AdvisedStep } from '../../base/advice.js'
+import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { msg, setting } from '../../base/message.js'
 import { existsSync, readdirSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
+import { lstat, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { OperatorError } from '../failure.js'
 import { replaceFile } from './atomic-file.js'
@@ -39,12 +40,31 @@ const LOSS_RECORDED = '0\n'
 interface StaleDiskMarker {
   /** Whether the rows that the disk lacked have been marked as lost. */
   readonly isLossRecorded: boolean
+  /** Why the marker cannot be read, if it cannot. */
+  readonly readError?: string
 }
 
-/** Returns undefined if this disk is not marked as stale. */
+/**
+ * Returns undefined if this disk is not marked as stale. A marker that cannot be read is assumed to
+ * say the worst, so that the node repairs its rows before it counts in quorums.
+ */
 export async function readStaleDiskMarker(directory: string): Promise<StaleDiskMarker | undefined> {
-  const text = await readFile(join(directory, STALE_MARKER_FILE), 'utf8').catch(() => '')
-  return /^\d+\n$/.test(text) ? { isLossRecorded: text === LOSS_RECORDED } : undefined
+  const path = join(directory, STALE_MARKER_FILE)
+  // Opening can fail although there is no marker, for example when file descriptors run out.
+  if (await isAbsent(path)) return undefined
+  try {
+    const text = await readFile(path, 'utf8')
+    return /^\d+\n$/.test(text) ? { isLossRecorded: text === LOSS_RECORDED } : undefined
+  } catch (error) {
+    return { isLossRecorded: false, readError: `Cannot read ${path}: ${errorMessage(error)}.` }
+  }
+}
+
+function isAbsent(path: string): Promise<boolean> {
+  return lstat(path).then(
+    () => false,
+    (error: unknown) => errorCodes(error).includes('ENOENT'),
+  )
 }
 
 /**
