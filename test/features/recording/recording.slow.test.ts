@@ -4,7 +4,7 @@
  */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import fsPromises from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
@@ -365,11 +365,14 @@ function createStartup(record: string, log: Log): StartupContext {
 test('a state too large to record does not prevent startup', async () => {
   const { node } = await recordScenario({ seconds: 1 })
   Object.assign(node, { history: new Uint8Array(MAX_SNAPSHOT_BYTES) })
-  const warnings: string[] = []
-  const log = { say: (_: string, text: string) => void warnings.push(text) } as unknown as Log
+  const say = jest.fn<Log['say']>()
   const self = { node, hostId: 'a', name: 'n1' }
-  const recorder = await openRecorder(self, createStartup(join(folder, 'x.rec'), log))
-  expect(warnings).toEqual([expect.stringMatching(/^Stopped recording .*16 MiB/)])
+  const recorder = await openRecorder(
+    self,
+    createStartup(join(folder, 'x.rec'), { ...silentLog, say }),
+  )
+  expect(say.mock.calls).toEqual([['error', expect.stringMatching(/^Stopped recording .*16 MiB/)]])
+  expect(existsSync(join(folder, 'x.rec'))).toBe(false)
   expect(recorder?.wake(1e6)).toEqual(expect.any(Array))
   await recorder?.close()
 })
@@ -405,11 +408,14 @@ describe('a class that snapshots do not support', () => {
     const { node, recorder } = await recordScenario({ seconds: 1 })
     await recorder.close()
     Object.assign(node, { more: new Unknown() })
-    const warnings: string[] = []
-    const log = { say: (_: string, text: string) => void warnings.push(text) } as unknown as Log
+    const say = jest.fn<Log['say']>()
     const self = { node, hostId: 'a', name: 'n1' }
-    await (await openRecorder(self, createStartup(path, log)))?.close()
-    expect(warnings).toEqual([expect.stringMatching(/^Stopped recording .*Unknown/)])
+    await (await openRecorder(self, createStartup(path, { ...silentLog, say })))?.close()
+    expect(say.mock.calls).toEqual([
+      ['error', expect.stringMatching(/^Stopped recording .*Unknown/)],
+    ])
+    // Only the recording of the previous run is left.
+    expect(readdirSync(folder)).toEqual(['n1.rec.1'])
   })
 })
 

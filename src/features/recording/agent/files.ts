@@ -3,7 +3,7 @@
  * finished segments, of which the latest few are kept. Writes are ordered and asynchronous, except
  * at process exit.
  */
-import { constants, existsSync, openSync, renameSync, writeSync } from 'node:fs'
+import { constants, existsSync, openSync, renameSync, rmSync, statSync, writeSync } from 'node:fs'
 import { lstat, open, readdir, realpath, rename, rm, stat, type FileHandle } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { promisify } from 'node:util'
@@ -91,6 +91,15 @@ export class RecordingFiles {
 
   append(bytes: Uint8Array): void {
     this.enqueue({ kind: 'bytes', bytes }, bytes.length)
+  }
+
+  /** Removes FILE if no segment has reached it, and none will. It would pass for a recording. */
+  removeIfEmpty(): void {
+    try {
+      if (this.queue.length === 0 && statSync(this.path).size === 0) rmSync(this.path)
+    } catch {
+      // The caller reports why recording has stopped, and replay rejects an empty file.
+    }
   }
 
   /** Writes everything queued, then closes the file. */

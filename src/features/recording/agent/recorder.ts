@@ -263,7 +263,8 @@ export async function openRecorder(
   }
   const files = await RecordingFiles.open(path, maxSegments, (why) => recorder.stop(why))
   const onStopped = (why: string): void => {
-    log.say('warn', `Stopped recording to ${path}: ${why}. The agent keeps running.`)
+    files.removeIfEmpty()
+    log.say('error', `Stopped recording to ${path}: ${why}. The agent keeps running.`)
   }
   const segmentBytes = recordSize * MIB
   const timing = { wall: wallTime, now: monotonic }
