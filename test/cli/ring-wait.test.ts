@@ -3,8 +3,9 @@
  * failures.
  */
 import { expect, test } from '@jest/globals'
-import { ChangeTracker } from '../../src/client/change-tracker.js'
+import { ChangeTracker, type ChangeResult } from '../../src/client/change-tracker.js'
 import type { ChangeBody } from '../../src/client/request-schemas.js'
+import { AgentUnreachable, EXIT_FAILURE, EXIT_USAGE } from '../../src/cli/failure.js'
 import { runCli } from '../../src/cli/run.js'
 import { waitForRing } from '../../src/cli/changes/ring-wait.js'
 import { FakeContext, sendJson, withServer } from './fake-context.js'
@@ -68,6 +69,20 @@ function createRecordEvent(poll: PollState, isOldAgent: boolean) {
   return { ...record, moves: listMoves(poll), ...(!isOldAgent && { decided }) }
 }
 
+/** The epoch at which the wait succeeded, or its error with the outcome that caused it. */
+type WaitResult =
+  | { readonly epoch: number; readonly outcome: ChangeResult['outcome'] | undefined }
+  | { readonly error: unknown; readonly failure: ChangeResult | undefined }
+
+/** Matches a wait that failed with this outcome at this epoch, and whose message names the epoch. */
+function failedWith(outcome: ChangeResult['outcome'], epoch: number) {
+  const message = expect.stringMatching(`\\b${epoch}\\b`)
+  return {
+    error: expect.objectContaining({ exitCode: EXIT_FAILURE, message }),
+    failure: expect.objectContaining({ outcome, epoch }),
+  }
+}
+
 interface StubOptions {
   readonly change?: ChangeBody
   /** IDs of the change requests. Undefined simulates an older agent that returns none. */
@@ -86,7 +101,7 @@ async function waitFor(polls: readonly PollState[], options: StubOptions = {}) {
   const ids = 'ids' in options ? options.ids : ['a']
   const context = new FakeContext()
   let pollCount = 0
-  let text = ''
+  let ended: WaitResult | undefined
   await withServer(
     (request, response) => {
       const { url = '' } = request
@@ -127,10 +142,13 @@ async function waitFor(polls: readonly PollState[], options: StubOptions = {}) {
         pollIntervalMs: 1,
         until: options.until ?? 'settled',
       })
-      text = await waiting.then(({ why }) => why.join(), String)
+      ended = await waiting.then(
+        ({ epoch }) => ({ epoch, outcome: changes.success?.outcome }),
+        (error: unknown) => ({ error, failure: changes.failure }),
+      )
     },
   )
-  return { text, stderr: context.err.text }
+  return { ended, progress: context.err.text.trimEnd().split('\n') }
 }
 
 const SUCCESSFUL_LEAVE: readonly PollState[] = [
@@ -145,51 +163,52 @@ const SUCCESSFUL_LEAVE: readonly PollState[] = [
 ]
 
 test('--wait returns once the change is complete and all nodes have the new record', async () => {
-  expect(await waitFor(SUCCESSFUL_LEAVE)).toEqual({
-    text: 'epoch 7',
-    stderr:
-      'decommission n1 (a) is waiting to start: waits for its turn\n' +
-      'decommission n1: streaming to the new replicas, n2 at 5\n' +
-      'decommission n1: switching reads to the new replicas, n2 at 6\n' +
-      'Waiting for all nodes to apply the new epoch.\n',
-  })
+  const { ended, progress } = await waitFor(SUCCESSFUL_LEAVE)
+  expect(ended).toEqual({ epoch: 7, outcome: 'done' })
+  // One line for each state, with the agent's reason. In the last, only agreement is missing.
+  expect(progress).toEqual([
+    expect.stringContaining('waits for its turn'),
+    expect.stringContaining('n2 at 5'),
+    expect.stringContaining('n2 at 6'),
+    expect.not.stringContaining('n1'),
+  ])
 })
 
 test('--wait follows a change submitted just as the ring is bootstrapped', async () => {
-  const { text } = await waitFor([
+  const { ended } = await waitFor([
     { epoch: null },
     { epoch: 1, intents: { a: 7 } },
     { epoch: 2, decided: { a: 'done' } },
   ])
-  expect(text).toBe('epoch 2')
+  expect(ended).toEqual({ epoch: 2, outcome: 'done' })
 })
 
 test('--wait follows the move of an older agent that returns no request IDs', async () => {
-  expect(await waitFor(SUCCESSFUL_LEAVE, { ids: undefined })).toMatchObject({ text: 'epoch 7' })
+  expect(await waitFor(SUCCESSFUL_LEAVE, { ids: undefined })).toMatchObject({ ended: { epoch: 7 } })
   const cancelled = [...SUCCESSFUL_LEAVE.slice(0, 5), { epoch: 6 }]
-  const { text } = await waitFor(cancelled, { ids: undefined })
-  expect(text).toMatch('The change was not applied: decommission of n1 cancelled')
+  const { ended } = await waitFor(cancelled, { ids: undefined })
+  expect(ended).toEqual(failedWith('cancelled', 6))
 })
 
 test('--wait retries if the agent briefly does not respond', async () => {
   const polls = SUCCESSFUL_LEAVE.toSpliced(4, 0, { epoch: 5, unresponsive: true })
-  expect(await waitFor(polls)).toMatchObject({ text: 'epoch 7' })
+  expect(await waitFor(polls)).toMatchObject({ ended: { epoch: 7 } })
 })
 
-test.each<[string, RegExp, readonly PollState[]]>([
+test.each<[string, object, readonly PollState[]]>([
   [
     'cancelled by another operator',
-    /The change was not applied: decommission of n1 cancelled \(epoch 6\)/,
+    failedWith('cancelled', 6),
     [...SUCCESSFUL_LEAVE.slice(0, 5), { epoch: 6 }],
   ],
   [
     'cancelled late and rolled back',
-    /decommission of n1 cancelled \(epoch 8\)/,
+    failedWith('cancelled', 8),
     [...SUCCESSFUL_LEAVE.slice(0, 6), { epoch: 7, moves: { a: 'back' } }, { epoch: 8 }],
   ],
   [
     'rejected because another change came first',
-    /refused: some reason \(epoch 5\)/,
+    failedWith('refused', 5),
     [
       { epoch: 4 },
       { epoch: 4, intents: { a: 7 } },
@@ -198,18 +217,13 @@ test.each<[string, RegExp, readonly PollState[]]>([
   ],
   [
     'withdrawn while an unrelated change is decided',
-    /withdrawn before it was decided \(epoch 5\)/,
+    failedWith('withdrawn', 5),
     [{ epoch: 4 }, { epoch: 4, intents: { a: 7 } }, { epoch: 5, decided: { b: 'done' } }],
   ],
-  [
-    'withdrawn, and nothing else happens',
-    /Nothing changed: the ring is still at epoch 4/,
-    [{ epoch: 4 }],
-  ],
+  ['withdrawn, and nothing else happens', failedWith('withdrawn', 4), [{ epoch: 4 }]],
 ])('--wait fails if the change is %s', async (_, expected, polls) => {
-  const { text } = await waitFor(polls)
-  expect(text).toMatch(/^CommandFailure/)
-  expect(text).toMatch(expected)
+  const { ended } = await waitFor(polls)
+  expect(ended).toEqual(expected)
 })
 
 test('--wait follows a change that the agent resubmits under a new ID', async () => {
@@ -219,7 +233,7 @@ test('--wait follows a change that the agent resubmits under a new ID', async ()
     { epoch: 7, moves: { b: 'read-new' }, decided: { b: 'done' } },
     { epoch: 8 },
   ]
-  expect(await waitFor(resubmitted)).toMatchObject({ text: 'epoch 8' })
+  expect(await waitFor(resubmitted)).toMatchObject({ ended: { epoch: 8 } })
 })
 
 test('--wait follows an identical change from another requester that superseded its own', async () => {
@@ -229,35 +243,29 @@ test('--wait follows an identical change from another requester that superseded 
     { epoch: 5, moves: { b: 'prepare' }, decided: { b: 'done', a: 'void' } },
     { epoch: 6 },
   ]
-  expect((await waitFor(superseded)).text).toMatch(
-    'The change was not applied: decommission of n1 cancelled',
-  )
+  expect((await waitFor(superseded)).ended).toEqual(failedWith('cancelled', 6))
 })
 
-test.each<[string, RegExp, readonly PollState[]]>([
+test.each<[string, object, readonly PollState[]]>([
   [
     'undoes a movement',
-    /^decommission of n1 cancelled$/,
+    { epoch: 6, outcome: 'cancelled' },
     [{ epoch: 5, moves: { a: 'prepare' } }, { epoch: 6 }],
   ],
   [
     'withdraws what is not decided',
-    /was withdrawn/,
+    { epoch: 5, outcome: 'withdrawn' },
     [{ epoch: 5, intents: { a: 7 } }, { epoch: 5 }],
   ],
-  [
-    'comes too late',
-    /completed before it could be cancelled/,
-    [{ epoch: 5, moves: { a: 'read-new' } }, { epoch: 6 }],
-  ],
+  ['comes too late', failedWith('done', 6), [{ epoch: 5, moves: { a: 'read-new' } }, { epoch: 6 }]],
 ])('--wait reports a cancel that %s', async (_, expected, polls) => {
-  const { text } = await waitFor(polls, { change: { kind: 'cancel', id: 'a' }, ids: ['c'] })
-  expect(text).toMatch(expected)
+  const { ended } = await waitFor(polls, { change: { kind: 'cancel', id: 'a' }, ids: ['c'] })
+  expect(ended).toEqual(expected)
 })
 
 test('--wait succeeds if the agent exits after the record that removes its node', async () => {
   const polls = SUCCESSFUL_LEAVE.slice(0, 7)
-  expect(await waitFor(polls, { exitsAfterLastPoll: true })).toMatchObject({ text: 'epoch 7' })
+  expect(await waitFor(polls, { exitsAfterLastPoll: true })).toMatchObject({ ended: { epoch: 7 } })
 })
 
 test.each([
@@ -265,8 +273,10 @@ test.each([
   { when: 'while its ranges are streaming', pollCount: 5 },
   { when: 'while reads switch to the new replicas', pollCount: 6 },
 ])('--wait fails if the agent exits $when', async ({ pollCount }) => {
-  const { text } = await waitFor(SUCCESSFUL_LEAVE.slice(0, pollCount), { exitsAfterLastPoll: true })
-  expect(text).toMatch(/^CommandFailure: Cannot reach an agent at/)
+  const { ended } = await waitFor(SUCCESSFUL_LEAVE.slice(0, pollCount), {
+    exitsAfterLastPoll: true,
+  })
+  expect(ended).toEqual({ error: expect.any(AgentUnreachable), failure: undefined })
 })
 
 /** Runs `cluster found --wait` against an agent that bootstraps after the given number of polls. */
@@ -284,21 +294,23 @@ async function runBootstrapWait(polls: number) {
       )
     },
     async (api) => {
-      const code = await runCli(['cluster', 'found', '--wait', '--api', api], context)
+      const code = await runCli(['cluster', 'found', '--wait', '--json', '--api', api], context)
       expect([code, context.err.text]).toEqual([0, ''])
     },
   )
-  return context.out.text
+  return JSON.parse(context.out.text) as unknown
 }
 
 test('`cluster found --wait` returns once the ring is bootstrapped', async () => {
-  expect(await runBootstrapWait(2)).toBe('Done at epoch 1: epoch 1.\n')
+  expect(await runBootstrapWait(2)).toMatchObject({ epoch: 1 })
 })
 
 test('--wait cannot be combined with --dry-run', async () => {
   const context = new FakeContext()
-  expect(await runCli(['keyspace', 'drop', 'shop', '--dry-run', '--wait'], context)).toBe(2)
-  expect(context.err.text).toMatch(/'--wait' cannot be used with option '--dry-run'/)
+  expect(await runCli(['keyspace', 'drop', 'shop', '--dry-run', '--wait'], context)).toBe(
+    EXIT_USAGE,
+  )
+  expect(context.err.text).toMatch(/--wait.*--dry-run/)
 })
 
 test('waiting until done needs all nodes to apply the change, but ignores other pending changes', async () => {
@@ -309,6 +321,8 @@ test('waiting until done needs all nodes to apply the change, but ignores other 
     { epoch: 5, intents, agreed: false },
     { epoch: 5, intents },
   ]
-  const { text, stderr } = await waitFor(polls, { until: 'done', exitsAfterLastPoll: true })
-  expect([text, stderr]).toEqual(['epoch 5', expect.stringMatching(/apply the new epoch\.\n$/)])
+  const { ended, progress } = await waitFor(polls, { until: 'done', exitsAfterLastPoll: true })
+  expect(ended).toEqual({ epoch: 5, outcome: 'done' })
+  // It last waited for agreement, and no longer for the other request.
+  expect(progress.at(-1)).toMatch(/^(?!.*\(other\))./)
 })
