@@ -14,6 +14,7 @@ import { dist, listFiles, writeAtomically } from './files.mjs'
 import { install } from './install.mjs'
 import { buildLibrary } from './library.mjs'
 import { renderLicences } from './licences.mjs'
+import { updateNodeClasses } from './node-classes.mjs'
 import { buildPages } from './page.mjs'
 import { root } from './run.mjs'
 
@@ -38,6 +39,7 @@ const WARM_UP_TIMEOUT_MS = 60_000
  * @returns {Promise<boolean>} whether the build succeeded
  */
 export async function build(parts) {
+  updateNodeClasses()
   const hash = `${hashFiles(BUILD_INPUTS.map((name) => join(root, name)))} ${readCommit() ?? ''}`
   const done = await Promise.all([
     once('bundle', hash, buildBundle, () =>
