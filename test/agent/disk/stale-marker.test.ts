@@ -4,7 +4,7 @@ import { mkdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
 import { readStaleDiskMarker } from '../../../src/agent/disk/rows-directory.js'
-import { collectSelfReportedFindings } from '../../../src/cluster/reports/findings-metadata.js'
+import { collectSelfReportedFindings } from '../../../src/reports/findings-metadata.js'
 import { until } from '../../harness/until.js'
 import { setUpAgentFixture } from '../agent-fixture.js'
 
