@@ -40,7 +40,7 @@ interface RecordedInput {
 
 /** One process of a node. */
 interface Recording {
-  readonly options: Omit<NodeOptions, 'restored' | 'restoredRing' | 'random'>
+  readonly options: NodeOptions
   readonly now: Millis
   readonly disk: Map<string, Uint8Array>
   readonly inputs: RecordedInput[]
@@ -55,7 +55,8 @@ class Recorder {
   createNode(all: NodeOptions, now: Millis, host: VirtualHost): Node {
     const role = this.roles.get(host)
     if (role === undefined) return new Node(all, now)
-    const { restored: _gossip, restoredRing: _ring, random: _random, ...options } = all
+    // The replay restores these from the disk, as a new process does.
+    const options = { ...all, restored: null, restoredRing: NOTHING_RESTORED }
     const recording: Recording = { options, now, disk: new Map(host.disk), inputs: [] }
     this.recordings.set(role, recording)
     const node = restoreNode(recording)
