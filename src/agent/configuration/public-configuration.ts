@@ -10,14 +10,13 @@ import type { Configuration, ConfigurationResult, ConfigurationSources } from '.
 import { RELEASED_AGENT_KEYS } from './settings.js'
 
 type RawSettings = Readonly<Record<string, unknown>>
+type ReleasedFields = WithReleasedKeys<Configuration, typeof RELEASED_AGENT_KEYS>
 
 /**
  * The validated settings of an agent. Protocol parameters that are not set come from the profile.
  */
-export interface PublicConfiguration extends WithReleasedKeys<
-  Configuration,
-  typeof RELEASED_AGENT_KEYS
-> {}
+// oxlint-disable-next-line typescript/no-empty-object-type -- it was released as an interface
+export interface PublicConfiguration extends ReleasedFields {}
 
 /** The result of loading settings: a valid configuration (`settled`), or all problems found. */
 export type PublicConfigurationResult = ConfigurationResult<PublicConfiguration>
