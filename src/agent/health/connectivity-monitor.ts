@@ -24,6 +24,7 @@ import type { Evidence, GossipView, SeedView } from '../../gossip/view.js'
 import { createSystemRandom } from '../system/entropy.js'
 import type { Log } from '../events/log.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
+import { judgePort } from './blocked-port.js'
 import type { LocalFindings } from './local-findings.js'
 
 /**
@@ -53,6 +54,10 @@ interface ConnectivityMonitorDeps {
   readonly isRejectedBy: (seed: Address) => Promise<boolean>
   /** Whether packets to the seed are routed back to this agent by a router or load balancer. */
   readonly routesToSelf: (seed: Address) => Promise<boolean>
+  /** Whether the seed's process responds promptly to a new ping. */
+  readonly respondsOverUdp: (seed: Address) => Promise<boolean>
+  /** Whether the seed's process, and not only its kernel, responds promptly to a connection. */
+  readonly respondsOverTcp: (seed: Address) => Promise<boolean>
   /** Whether an HTTP server listens at the seed's address, such as the API of an agent. */
   readonly servesHttp: (seed: Address) => Promise<boolean>
   /** Which of this agent and the seed has a keyring, if only one does. */
@@ -147,8 +152,16 @@ export class ConnectivityMonitor implements MemberObservations {
     if (keyringOwner === 'another cluster')
       this.reportSeedFinding(seed, createFinding('seed.foreign', { seed, canSwitch: false }))
     else if (keyringOwner !== undefined) this.reportOneSidedEncryption(seed, keyringOwner)
-    else
+    else if (await this.isUdpBlocked(seed))
       this.reportSeedFinding(seed, createFinding('udp.blocked', { seed, reason: 'no-udp-reply' }))
+  }
+
+  private async isUdpBlocked(seed: Address): Promise<boolean> {
+    const port = await judgePort(
+      () => this.deps.respondsOverUdp(seed),
+      () => this.deps.respondsOverTcp(seed),
+    )
+    return port === 'blocked' && this.isUnresponsive(seed)
   }
 
   handleLocalPause(): void {

@@ -12,6 +12,7 @@ import type { BlockedTcpLink } from '../../reports/findings/network-findings.js'
 import type { ConnectTestResult } from '../../reports/suspected.js'
 import { isGossipOnly, type Identity, type InstanceId } from '../../gossip/identity.js'
 import { SELF } from '../../gossip/table/members.js'
+import { judgePort } from './blocked-port.js'
 import type { FindingReporter } from './local-findings.js'
 
 export const TCP_CHECK_INTERVAL_MS: Millis = 3000
@@ -32,8 +33,17 @@ interface TcpLinkCheckDeps {
   /** Returns the address that this agent uses for a member's advertised one. */
   readonly getRoute: (address: Address) => Address
   readonly testConnection: (address: Address) => Promise<ConnectTestResult>
+  /** Whether the member at an advertised address responds promptly to a ping. */
+  readonly respondsOverUdp: (address: Address) => Promise<boolean>
   readonly findings: FindingReporter
   readonly warn: (text: string) => void
+}
+
+interface FailedLink {
+  readonly tag: InstanceId
+  readonly link: BlockedTcpLink
+  /** The tests that have failed in a row. */
+  readonly count: number
 }
 
 /** Lists the other agents that are alive. */
@@ -48,8 +58,8 @@ export class TcpLinkCheck {
   private readonly deps: TcpLinkCheckDeps
   /** The peers whose connections have failed since the last round. */
   private readonly failedAddresses = new Set<Address>()
-  /** The tests that have failed in a row, by instance; bounded by `MAX_TESTED_MEMBERS`. */
-  private failures = new Map<InstanceId, number>()
+  /** The links whose last test failed, by instance; bounded by `MAX_TESTED_MEMBERS`. */
+  private failures = new Map<InstanceId, FailedLink>()
   private round = 0
 
   constructor(deps: TcpLinkCheckDeps) {
@@ -62,25 +72,53 @@ export class TcpLinkCheck {
 
   /** Tests the members that are due. Call it every `TCP_CHECK_INTERVAL_MS`. */
   async runRound(): Promise<void> {
-    const { getRoute, testConnection, findings, warn } = this.deps
-    const failures = new Map<InstanceId, number>()
-    const tests = this.takeDueMembers().map(async ({ tag, name, hostId, address: advertised }) => {
-      const address = getRoute(advertised)
-      const connection = await testConnection(address)
-      if (connection === 'open') return []
-      const count = (this.failures.get(tag) ?? 0) + 1
-      failures.set(tag, count)
-      return count < FAILURES_TO_CONFIRM ? [] : [{ name, hostId, address, connection }]
-    })
-    const links: BlockedTcpLink[] = (await Promise.all(tests)).flat()
+    const { findings, warn } = this.deps
+    const failures = new Map<InstanceId, FailedLink>()
+    const earlier = this.failures
+    const due = this.takeDueMembers()
+    const results = await Promise.all(due.map((member) => this.testLink(member)))
+    for (const failure of results) if (failure !== undefined) failures.set(failure.tag, failure)
     this.failures = failures
-    if (links.length === 0) {
+    const confirmed = [...failures].filter(([, failure]) => isConfirmed(failure))
+    if (confirmed.length === 0) {
       findings.clear('tcp.blocked')
       return
     }
-    const finding = createFinding('tcp.blocked', { links })
+    const finding = createFinding('tcp.blocked', { links: confirmed.map(([, { link }]) => link) })
     findings.report(finding)
-    if ([...failures.values()].includes(FAILURES_TO_CONFIRM)) warn(describeFinding(finding).text)
+    if (confirmed.some(([tag]) => !isConfirmed(earlier.get(tag))))
+      warn(describeFinding(finding).text)
+  }
+
+  /**
+   * The first failure only raises a doubt, so a healthy link needs no pings. Later ones count under
+   * the rule of `blocked-port.ts`.
+   * @returns undefined if the link is open
+   */
+  private async testLink({
+    tag,
+    name,
+    hostId,
+    ...member
+  }: Identity): Promise<FailedLink | undefined> {
+    const { getRoute, testConnection, respondsOverUdp } = this.deps
+    const address = getRoute(member.address)
+    const earlier = this.failures.get(tag)
+    let failure: FailedLink | undefined
+    const testPort = async (): Promise<boolean> => {
+      const connection = await testConnection(address)
+      if (connection === 'open') return true
+      failure = {
+        tag,
+        count: (earlier?.count ?? 0) + 1,
+        link: { name, hostId, address, connection },
+      }
+      return false
+    }
+    if (earlier === undefined) await testPort()
+    else if ((await judgePort(testPort, () => respondsOverUdp(member.address))) === 'unknown')
+      return earlier
+    return failure
   }
 
   private takeDueMembers(): readonly Identity[] {
@@ -96,4 +134,8 @@ export class TcpLinkCheck {
     failedAddresses.clear()
     return [...due].filter(this.deps.isReachable).slice(0, MAX_TESTED_MEMBERS)
   }
+}
+
+function isConfirmed(failure: FailedLink | undefined): boolean {
+  return failure !== undefined && failure.count >= FAILURES_TO_CONFIRM
 }

@@ -6,6 +6,7 @@ import type { RemoteInfo, Socket } from 'node:dgram'
 // oxlint-disable-next-line murmur/scoped -- awaited briefly, and does not keep the process alive
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Address, Millis } from '../../base/machine.js'
+import { deferred, within } from '../system/deferred.js'
 import { formatPeerAddress, type EndpointParser, type HostAndPort } from './endpoints.js'
 import { isBoundTo } from './listening-address.js'
 import { PLAINTEXT_CIPHER, type TransportCipher } from './transport-cipher.js'
@@ -21,6 +22,8 @@ export class DatagramTransport {
   private socket: Socket
   private readonly onDatagram: (from: Address, bytes: Uint8Array) => void
   private readonly endpoints: EndpointParser
+  /** Each returns whether a datagram is its reply. Bounded by the calls of `sendAndAwaitReply`. */
+  private readonly awaitedReplies = new Set<(bytes: Uint8Array) => boolean>()
   /** Without a callback, Node discards the error of a send, such as an unreachable network. */
   private readonly countSend = (error: Error | null, bytes: number): void => {
     if (error === null) {
@@ -54,7 +57,9 @@ export class DatagramTransport {
       this.receivedBytes += bytes.length
       const address = formatPeerAddress(from.address, from.port)
       const content = this.cipher.open(bytes, address)
-      if (content !== undefined) this.onDatagram(address, content)
+      if (content === undefined) return
+      for (const takeReply of this.awaitedReplies) if (takeReply(content)) return
+      this.onDatagram(address, content)
     })
     // Any other error also affects only one datagram.
     socket.on('error', () => {
@@ -88,6 +93,29 @@ export class DatagramTransport {
     await sleep(waitMs, undefined, { ref: false })
     socket.off('message', compare)
     return isEchoed
+  }
+
+  /**
+   * Sends a datagram. Its reply is not passed to the receiver.
+   * @returns whether a reply arrived within `waitMs`
+   */
+  async sendAndAwaitReply(
+    to: Address,
+    bytes: Uint8Array,
+    isReply: (bytes: Uint8Array) => boolean,
+    waitMs: Millis,
+  ): Promise<boolean> {
+    const reply = deferred<true>()
+    const takeReply = (received: Uint8Array): boolean => {
+      if (!isReply(received)) return false
+      reply.resolve(true)
+      return true
+    }
+    this.awaitedReplies.add(takeReply)
+    this.send(to, bytes)
+    const hasReplied = await within(reply.promise, waitMs)
+    this.awaitedReplies.delete(takeReply)
+    return hasReplied ?? false
   }
 
   private sendEncoded(to: Address, sealed: Uint8Array): void {

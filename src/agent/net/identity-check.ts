@@ -23,6 +23,7 @@ import {
   SECTION,
   writeHeaderAndBody,
 } from '../../gossip/wire/codec.js'
+import type { DatagramTransport } from './datagrams.js'
 import { EndpointParser, getIpVersion } from './endpoints.js'
 import { connectUdp } from './advertised-address.js'
 import { bindUdp } from './sockets.js'
@@ -168,6 +169,25 @@ export async function routesToSelf(
     const ping = encodeIdentityPing(cluster, randomInt(2 ** 32))
     if (await transport.datagrams.sendAndAwaitEcho(address, ping, PING_TIMEOUT_MS)) return true
   }
+  return false
+}
+
+/** Whether the process at an address responds promptly to a ping from this agent's gossip port. */
+export async function respondsOverUdp(
+  address: Address,
+  cluster: string,
+  datagrams: Pick<DatagramTransport, 'sendAndAwaitReply'>,
+): Promise<boolean> {
+  const seq = randomInt(2 ** 32)
+  const isReply = (bytes: Uint8Array): boolean => {
+    const message = decodeGossipMessage(bytes, MAX_DATAGRAM_BYTES)
+    if ('kind' in message) return false
+    const { body } = message
+    return (body.kind === 'ack' || body.kind === 'wrong-instance') && body.seq === seq
+  }
+  const ping = encodeIdentityPing(cluster, seq)
+  for (let tries = 0; tries < PING_ATTEMPTS; tries++)
+    if (await datagrams.sendAndAwaitReply(address, ping, isReply, PING_TIMEOUT_MS)) return true
   return false
 }
 

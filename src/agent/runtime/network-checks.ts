@@ -5,8 +5,8 @@ import { ConnectivityMonitor } from '../health/connectivity-monitor.js'
 import type { LocalFindings } from '../health/local-findings.js'
 import { listAliveAgents, TCP_CHECK_INTERVAL_MS, TcpLinkCheck } from '../health/tcp-link-check.js'
 import { servesHttp } from '../net/http-probe.js'
-import { routesToSelf } from '../net/identity-check.js'
-import { probeTcpPort } from '../net/tcp-probe.js'
+import { respondsOverUdp, routesToSelf } from '../net/identity-check.js'
+import { probeTcpPort, respondsOverTcp } from '../net/tcp-probe.js'
 import { monotonic, wallTime } from '../system/clock.js'
 import type { Scope } from '../system/scope.js'
 import type { AgentComponents } from './components.js'
@@ -20,7 +20,7 @@ export class NetworkChecks {
 
   /** @param scope runs the diagnoses, which a stop does not wait for */
   constructor(components: AgentComponents, scope: Scope, findings: LocalFindings) {
-    const { address, node, transport, log } = components
+    const { address, configuration, node, transport, log } = components
     this.node = node
     this.scope = scope
     this.addressFamily = new AddressFamilyCheck({
@@ -35,6 +35,7 @@ export class NetworkChecks {
         transport.datagrams.canSendTo(member.address),
       getRoute: (to) => transport.endpoints.getRoute(to),
       testConnection: probeTcpPort,
+      respondsOverUdp: (to) => respondsOverUdp(to, configuration.cluster, transport.datagrams),
       findings,
       warn: (text) => log.say('warn', text),
     })
@@ -93,6 +94,8 @@ function createConnectivityMonitor(
       node.ringView().foreignRings.some(({ from }) => from === seed) ||
       ((await encryption?.waitIfRejectedBy(seed)) ?? false),
     routesToSelf: (seed) => routesToSelf(seed, configuration.cluster, transport),
+    respondsOverUdp: (seed) => respondsOverUdp(seed, configuration.cluster, transport.datagrams),
+    respondsOverTcp,
     servesHttp,
     detectOneSidedEncryption: async (seed) => {
       // An agent without a keyring needs this diagnosis too.

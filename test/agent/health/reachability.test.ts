@@ -26,11 +26,21 @@ interface FixtureOptions {
   readonly overrides?: Partial<MemberView>
   /** The result of probing a silent seed for one-sided encryption. */
   readonly keyProbeResult?: KeyringOwner
+  /** Whether a silent seed responds to a new ping. */
+  readonly respondsOverUdp?: boolean
+  /** Whether its process responds to the first connections. It responds to all later ones. */
+  readonly tcpResponses?: boolean[]
 }
 
 function createFixture(
   address: string,
-  { refutations = 0, overrides = {}, keyProbeResult }: FixtureOptions = {},
+  {
+    refutations = 0,
+    overrides = {},
+    keyProbeResult,
+    respondsOverUdp = false,
+    tcpResponses = [],
+  }: FixtureOptions = {},
 ) {
   const keyProbe = { result: keyProbeResult }
   const sleeps = { count: 0, withPause: 0 }
@@ -62,6 +72,8 @@ function createFixture(
     canSendTo: (to) => new EndpointParser(4).getEndpoint(to) !== null,
     isRejectedBy: () => Promise.resolve(false),
     routesToSelf: (seed) => Promise.resolve(selfAddresses.has(seed)),
+    respondsOverUdp: () => Promise.resolve(respondsOverUdp),
+    respondsOverTcp: () => Promise.resolve(tcpResponses.shift() ?? true),
     servesHttp: () => Promise.resolve(false),
     detectOneSidedEncryption: () => Promise.resolve(keyProbe.result),
     isMember: () => refutations > 0,
@@ -190,6 +202,19 @@ test.each([
     expect([...findings.keys()]).toEqual(['udp.blocked'])
   },
 )
+
+test.each([
+  { seed: 'that is paused before the ping', options: { tcpResponses: [false] } },
+  { seed: 'that is paused after the ping', options: { tcpResponses: [true, false] } },
+  { seed: 'that has caught up since the last ping', options: { respondsOverUdp: true } },
+])('udp.blocked is not raised for a seed $seed', async ({ options }) => {
+  const { monitor, findings, seeds } = createFixture('127.0.0.1:7946', options)
+  const { address, close } = await startSilentServer()
+  seeds.push({ address, state: 'trying' })
+  await monitor.diagnoseSilentSeed(address)
+  close()
+  expect([...findings]).toEqual([])
+})
 
 test('udp.blocked is not raised if the seed responds or is this agent itself', async () => {
   const { monitor, findings, logLines, seeds, selfAddresses } = createFixture('127.0.0.1:7946')

@@ -8,6 +8,7 @@ function createCheck(memberCount: number) {
   const state = {
     members: Array.from({ length: memberCount }, (_, i) => createTestIdentity(i + 2)),
     blocked: new Set<string>(),
+    slow: new Set<string>(),
     relayed: new Set<string>(),
     finding: undefined as Finding | undefined,
     warnings: 0,
@@ -21,6 +22,7 @@ function createCheck(memberCount: number) {
       state.connections++
       return Promise.resolve(state.blocked.has(address) ? 'silent' : 'open')
     },
+    respondsOverUdp: (address) => Promise.resolve(!state.slow.has(address)),
     findings: {
       report: (finding) => (state.finding = finding),
       clear: () => (state.finding = undefined),
@@ -57,6 +59,20 @@ test('a failed connection leads to a finding in four rounds, in a large cluster 
   expect(state.finding).toBeUndefined()
   await run(1)
   expect(state.finding?.code).toBe('tcp.blocked')
+})
+
+test('a member that is slow over UDP too neither raises nor clears the finding', async () => {
+  const { state, run } = createCheck(1)
+  const { address } = createTestIdentity(2)
+  state.blocked.add(address)
+  state.slow.add(address)
+  await run(30)
+  expect([state.finding, state.warnings]).toEqual([undefined, 0])
+  state.slow.clear()
+  await run(8)
+  state.slow.add(address)
+  await run(8)
+  expect([state.finding?.code, state.warnings]).toEqual(['tcp.blocked', 1])
 })
 
 test('a member that crashes and is marked down is not reported', async () => {
