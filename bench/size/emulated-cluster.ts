@@ -34,6 +34,7 @@ import { hashRequestIds, encodeRingState } from '../../src/cluster/changes/wire/
 import { encodeBootstrapOffer } from '../../src/cluster/changes/wire/ring-metadata.js'
 import { Counters } from '../../src/gossip/counters.js'
 import { MetadataFetches } from '../../src/gossip/dissemination/metadata-fetches.js'
+import { InformingBudget } from '../../src/gossip/dissemination/informing-budget.js'
 import { NodeMetadata } from '../../src/gossip/dissemination/node-metadata.js'
 import { MessageSender, RumorWriter } from '../../src/gossip/dissemination/message-sender.js'
 import {
@@ -145,6 +146,7 @@ export class EmulatedCluster {
     const { maxMetadataBytes } = settings
     this.metadata = new NodeMetadata(maxMetadataBytes, maxMetadataBytes, {
       fetches: new MetadataFetches(this.members),
+      informingBudget: new InformingBudget(deps),
       ...deps,
       rumors: new RumorQueue(1),
     })

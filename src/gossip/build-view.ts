@@ -6,6 +6,7 @@ import type { FailureDetector } from './detector/failure-detector.js'
 import type { Suspicions } from './detector/suspicions.js'
 import type { ReplyHandler } from './dispatch/reply-handler.js'
 import type { AntiEntropy } from './dissemination/anti-entropy.js'
+import type { NodeMetadata } from './dissemination/node-metadata.js'
 import { isGossipOnly } from './identity.js'
 import type { FullTables } from './membership/full-tables.js'
 import type { LocalMember } from './membership/local-member.js'
@@ -34,6 +35,7 @@ interface ViewDeps {
   readonly members: MemberTable
   readonly localMember: LocalMember
   readonly antiEntropy: AntiEntropy
+  readonly nodeMetadata: NodeMetadata
   readonly health: LocalHealth
   readonly seeds: SeedList
   readonly fullTables: FullTables
@@ -113,7 +115,8 @@ function buildMemberView(
   const silence = deps.replyHandler.getSilence(index, now)
   const identity = members.identity(index)
   const { hostId, name, address, dc, rack, generation, tokenCount } = identity
-  const { liveness, gone, facts } = buildHostView(members, index)
+  const metadata = index === SELF ? deps.nodeMetadata.localEntries : members.metadata(index)
+  const { liveness, gone, facts } = buildHostView(members, index, metadata)
   return {
     hostId,
     name,
@@ -140,13 +143,17 @@ function buildMemberView(
 }
 
 /** The part of a member's view that comes from the member table alone. */
-export function buildHostView(table: ReadonlyMemberTable, index: MemberIndex) {
+export function buildHostView(
+  table: ReadonlyMemberTable,
+  index: MemberIndex,
+  metadata = table.metadata(index),
+) {
   const { hostId, name, address, dc, rack } = table.identity(index)
   const state = table.state(index)
   const gone = isGone(state) ? state : null
-  const facts = table
-    .metadata(index)
-    .flatMap(({ key, version, value }) => (value === null ? [] : [{ key, version, value }]))
+  const facts = metadata.flatMap(({ key, version, value }) =>
+    value === null ? [] : [{ key, version, value }],
+  )
   return { hostId, name, address, dc, rack, liveness: toLiveness(state), gone, facts }
 }
 

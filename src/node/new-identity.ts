@@ -57,11 +57,9 @@ export function withNewIdentity(options: NodeOptions, wall: number): NodeOptions
 export function listCarriedMetadata(
   gossip: Gossip,
 ): readonly { readonly key: string; readonly value: Uint8Array }[] {
-  return gossip.table
-    .metadata(0)
-    .flatMap(({ key, value }) =>
-      value === null || IDENTITY_BOUND_METADATA_KEYS.has(key) ? [] : [{ key, value }],
-    )
+  return gossip.nodeMetadata.localEntries.flatMap(({ key, value }) =>
+    value === null || IDENTITY_BOUND_METADATA_KEYS.has(key) ? [] : [{ key, value }],
+  )
 }
 
 /** Returns the addresses through which the new identity finds the cluster. */

@@ -19,9 +19,13 @@ import { MAX_FEATURE_LEVEL } from '../cluster/record/features.js'
 import { RingOutbox } from '../cluster/changes/state/ring-outbox.js'
 import { RingSender } from '../cluster/changes/ring-sender.js'
 import { toRingSettings, type ReleasedRingSettings } from '../cluster/released-ring-settings.js'
+import { DecidingParts } from './deciding-parts.js'
 
 /** Options for constructing a `Node`. */
-export interface NodeOptions extends Omit<GossipOptions, 'tokenCount' | 'tokenDigest'> {
+export interface NodeOptions extends Omit<
+  GossipOptions,
+  'tokenCount' | 'tokenDigest' | 'decidingParts'
+> {
   /** 0 makes the node a tie-breaker, which votes but owns no ranges and never bootstraps a ring. */
   readonly tokens: number
   /** How many nodes bootstrap the cluster together. If 0 or absent, this node only joins. */
@@ -67,7 +71,10 @@ export function createComponents(
 ): NodeComponents {
   const { hostId: self, settings, random, tokens } = options
   const outbox = new RingOutbox()
-  const gossip = new Gossip({ ...options, ...computeTokenFields(self, tokens) }, now)
+  const gossip = new Gossip(
+    { ...options, ...computeTokenFields(self, tokens), decidingParts: new DecidingParts() },
+    now,
+  )
   const restored = options.restoredRing ?? NO_RING_OR_LOCKS
   const highWaterMarks = new VoterHighWaterMarks(outbox, restored.highWaterMarks)
   const stored = (options.restored?.members ?? []).filter(({ state }) => !isGone(state))

@@ -203,7 +203,7 @@ export class Node
         return this.start(command, now)
       case 'publish': {
         if (command.key === TOKENS_METADATA_KEY) return [RESERVED_TOKENS_KEY_REJECTION]
-        const isTakenOver = this.consensus.takeOverUpdate(command.key, command.value, now)
+        const isTakenOver = this.consensus.takeOverUpdate(command.key, command.value)
         return this.runConsensus(isTakenOver ? [] : this.gossip.command(command, now), now)
       }
       case 'intend':

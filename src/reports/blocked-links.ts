@@ -17,7 +17,7 @@ export function adviseOnBlockedLink(
     const finding = decodeMemberFindings(member).find(({ code }) => code === 'tcp.blocked')
     if (finding === undefined) continue
     const { evidence, what, steps } = finding
-    const ends = [member.hostId, ...listTargets(evidence)]
+    const ends = [member.hostId, ...listBlockedTargets(evidence)]
     if (hostIds.some((hostId) => ends.includes(hostId)))
       return [manualStep(`${member.name} reports: ${what}`), ...steps]
   }
@@ -28,12 +28,12 @@ export function adviseOnBlockedLink(
 export function listBlockedLinks({ members }: Pick<GossipView, 'members'>): [HostId, HostId[]][] {
   return members.filter(isLiveMember).flatMap((member): [HostId, HostId[]][] => {
     const finding = decodeMemberFindings(member).find(({ code }) => code === 'tcp.blocked')
-    return finding === undefined ? [] : [[member.hostId, listTargets(finding.evidence)]]
+    return finding === undefined ? [] : [[member.hostId, listBlockedTargets(finding.evidence)]]
   })
 }
 
 /** Gossiped evidence may be absent, or have the form of another version. */
-function listTargets(evidence: object): HostId[] {
+export function listBlockedTargets(evidence: object): HostId[] {
   const links: unknown[] =
     'links' in evidence && Array.isArray(evidence.links) ? evidence.links : []
   return links

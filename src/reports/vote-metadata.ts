@@ -43,7 +43,8 @@ export type ReportedVote = Infer<typeof VoteCodec>
 
 /**
  * Whether the voters of a ring gossip their votes. A large ring spreads one summary for each epoch,
- * to which two updates from each voter would add many times as much.
+ * to which two updates from each voter would add many times as much. They would also use up the
+ * budget for informing updates.
  */
 export function shouldGossipVotes(record: RingRecord | undefined): boolean {
   return record !== undefined && !usesMemberGroups(record)

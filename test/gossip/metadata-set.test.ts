@@ -15,6 +15,7 @@ import {
   withMetadataEntry,
   type MetadataSet,
 } from '../../src/gossip/wire/metadata-set.js'
+import { InformingBudget } from '../../src/gossip/dissemination/informing-budget.js'
 import { MetadataFetches } from '../../src/gossip/dissemination/metadata-fetches.js'
 import { NodeMetadata } from '../../src/gossip/dissemination/node-metadata.js'
 import { NO_MEMBER, SELF, type MemberTable } from '../../src/gossip/table/members.js'
@@ -44,6 +45,7 @@ function createReceiver(quota = QUOTA_BYTES): Receiver {
     counters,
     fetches: new MetadataFetches(members),
     rumors: new RumorQueue(4),
+    informingBudget: new InformingBudget({ members, clocks: { timeAt: (now) => now } }),
   }
   return { ...deps, nodeMetadata: new NodeMetadata(quota, quota, deps) }
 }
@@ -228,12 +230,12 @@ describe('publishing metadata', () => {
 
   test('increments the version for each change, but not for a no-op', () => {
     const { nodeMetadata, members, outbox } = createReceiver()
-    nodeMetadata.publish('a', bytes)
-    nodeMetadata.publish('a', Uint8Array.from(bytes))
-    nodeMetadata.publish('b', bytes)
-    nodeMetadata.publish('a', null)
-    nodeMetadata.publish('a', null)
-    nodeMetadata.publish('c', null)
+    nodeMetadata.publish('a', bytes, 0)
+    nodeMetadata.publish('a', Uint8Array.from(bytes), 0)
+    nodeMetadata.publish('b', bytes, 0)
+    nodeMetadata.publish('a', null, 0)
+    nodeMetadata.publish('a', null, 0)
+    nodeMetadata.publish('c', null, 0)
     expect(members.metadataVersion(SELF)).toBe(3)
     expect(members.metadata(SELF).map(({ key, version }) => [key, version])).toEqual([
       ['b', 2],
@@ -269,7 +271,7 @@ describe('publishing metadata', () => {
     },
   ])('rejects $input with a reason', ({ key, value, reason }) => {
     const { nodeMetadata, members, outbox } = createReceiver()
-    nodeMetadata.publish(key, value)
+    nodeMetadata.publish(key, value, 0)
     expect(drainEvents(outbox)).toMatchObject([
       { kind: 'command.refused', command: 'publish', reason: expect.stringContaining(reason) },
     ])
@@ -279,7 +281,7 @@ describe('publishing metadata', () => {
   test('counts an entry as its key and value plus 16 bytes', () => {
     expect(metadataSize([{ key: 'ä', version: 1, value: bytes }])).toBe(20)
     const { nodeMetadata, members } = createReceiver()
-    nodeMetadata.publish('a', new Uint8Array(1007))
+    nodeMetadata.publish('a', new Uint8Array(1007), 0)
     expect(members.metadataVersion(SELF)).toBe(1)
   })
 })

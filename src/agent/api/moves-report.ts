@@ -12,7 +12,6 @@ import {
   listStreamProgress,
   type NodeStreamProgress,
 } from '../../cluster/changes/wire/streaming-metadata.js'
-import { getStreamingGossipInterval } from '../../cluster/changes/streaming/streaming-throttle.js'
 import {
   REQUEST_STATE_TEXTS,
   type RequestState,
@@ -26,6 +25,7 @@ import { getAffectedReplicas } from '../../cluster/plan/affected-ranges.js'
 import { listMoveParts, toMoveId, type MovePart } from '../../cluster/record/batch.js'
 import { getNodeName, type RingRecord } from '../../cluster/record/record.js'
 import { formatChangeLabel } from '../../cluster/change-request.js'
+import { computeInformingPeriod } from '../../gossip/dissemination/informing-budget.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import type { GossipView } from '../../gossip/view.js'
 import { toStreamingResponse, toCleanupResponse } from './streaming-responses.js'
@@ -54,15 +54,15 @@ function isListedUnder({ move, hostId }: NodeStreamProgress, { whole, nodes }: M
 }
 
 /**
- * In a large ring, a node may stream for a while before it gossips its progress. Until then it is
- * listed with no ranges and no progress.
+ * In a busy cluster, a node may stream for a while before it gossips its progress. Until then it
+ * is listed with no ranges and no progress.
  */
 function listUnreportedStreams(
   view: GossipView,
-  { current, blockedChanges }: RingView,
+  { blockedChanges }: RingView,
   reported: readonly NodeStreamProgress[],
 ): NodeStreamProgress[] {
-  if (getStreamingGossipInterval(current?.record) === 0) return []
+  if (computeInformingPeriod(view.members.length) === 0) return []
   const storeKinds = getStoreKinds(view)
   return blockedChanges.flatMap(({ id, reason, missing }) => {
     const unreported = new Set(reason?.code === 'wait.streaming' ? missing : [])

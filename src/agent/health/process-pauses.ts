@@ -13,7 +13,7 @@ const MIN_PAUSE_MS: Millis = 1000
 const PAUSE_WINDOW_MS: Millis = 300_000
 /** One or two pauses per window happen on any machine. */
 const MIN_PAUSES_TO_REPORT = 3
-/** Limits updates of the finding, because each is gossiped to all agents. */
+/** How often an active finding is brought up to date, or cleared. */
 const UPDATE_INTERVAL_MS: Millis = 60_000
 
 interface ProcessPause {

@@ -1,9 +1,9 @@
 /**
- * Anti-entropy repairs what rumors missed. Every message carries a hash of the sender's member
- * table. If the hashes differ although no member has come or gone for a while, the two nodes compare
- * bucket hashes, then per-member digests in the differing buckets, and then exchange the differing
- * members. This is a one-level Merkle tree with Scuttlebutt deltas. Equal tables cost no extra
- * traffic.
+ * Anti-entropy repairs what rumors missed, and spreads the metadata that only informs. Every message
+ * carries a hash of the sender's member table. If the hashes differ although no member has come or
+ * gone for a while, the two nodes compare bucket hashes, then per-member digests in the differing
+ * buckets, and then exchange the differing members. This is a one-level Merkle tree with Scuttlebutt
+ * deltas. Equal tables cost no extra traffic.
  *
  *   A -> B: bucket hashes
  *   B -> A: member digests of the differing buckets
@@ -371,8 +371,8 @@ export class AntiEntropy {
 
   private sendDeltas(deltas: readonly MemberDelta[], peer: MessageOrigin): void {
     const hasLargeMetadata = deltas.some(
-      ({ index }) =>
-        metadataSize(this.members.metadata(index)) >
+      ({ index, afterVersion }) =>
+        metadataSize(this.members.metadata(index).filter(({ version }) => version > afterVersion)) >
         this.messageSender.sectionCapacity('datagram') / 2,
     )
     const via = hasLargeMetadata || deltas.length > MAX_DELTAS_PER_DATAGRAM ? 'stream' : peer.via

@@ -5,6 +5,7 @@
  */
 import { Writer } from '../../base/bytes.js'
 import type { Address, Channel, StreamHoldMode, Millis } from '../../base/machine.js'
+import { isInformingKey } from '../../base/metadata-keys.js'
 import type { BaselineSwitches } from '../baseline.js'
 import { MAX_NAME_BYTES } from '../identity.js'
 import type { Outbox } from '../outbox.js'
@@ -341,21 +342,21 @@ export class RumorWriter {
   /**
    * Writes the metadata entries after a version, up to the inline size limits. At the first entry
    * that is too large it writes a version notice instead, so that the rumor always fits in a
-   * datagram.
+   * datagram. A large informing entry is skipped instead if others follow, so that only the members
+   * that lack it have to fetch those.
    */
   writeInlineMetadata(out: Writer, index: MemberIndex, afterVersion: number): void {
     const about = this.members.instanceId(index)
+    const version = this.members.metadataVersion(index)
     let used = 0
     for (const entry of metadataUpdatesAfter(about, this.members.metadata(index), afterVersion)) {
-      used += metadataEntrySize(entry) + ENTRY_OVERHEAD_BYTES
-      if (
-        (entry.value?.length ?? 0) > this.maxInlineValueBytes ||
-        used > this.maxInlineTotalBytes
-      ) {
-        const version = this.members.metadataVersion(index)
+      const size = metadataEntrySize(entry) + ENTRY_OVERHEAD_BYTES
+      const isSmall = (entry.value?.length ?? 0) <= this.maxInlineValueBytes
+      if (isSmall && used + size <= this.maxInlineTotalBytes) {
+        used += size
+        writeRumor(out, entry)
+      } else if (!isInformingKey(entry.key) || entry.version === version)
         return writeRumor(out, { kind: 'version', about, version })
-      }
-      writeRumor(out, entry)
     }
   }
 

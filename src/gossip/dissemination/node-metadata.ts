@@ -2,8 +2,11 @@
  * Node metadata: versioned key-value pairs that each node publishes about itself (application state
  * in Cassandra). This file publishes the local entries, applies those of other members in version
  * order, and queues fetches to fill gaps.
+ *
+ * An update that decides something becomes a rumor. One that only informs is left to anti-entropy,
+ * and may first wait for its budget (`informing-budget.ts`).
  */
-import { RESERVED_METADATA_KEYS } from '../../base/metadata-keys.js'
+import { isInformingKey, RESERVED_METADATA_KEYS } from '../../base/metadata-keys.js'
 import type { Millis } from '../../base/machine.js'
 import { utf8Length } from '../../base/utf8.js'
 import {
@@ -16,6 +19,7 @@ import {
   findMetadataEntry,
   metadataSize,
   withMetadataEntry,
+  type MetadataEntry,
   type MetadataSet,
 } from '../wire/metadata-set.js'
 import { MAX_NAME_BYTES } from '../identity.js'
@@ -23,6 +27,7 @@ import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/me
 import type { Outbox } from '../outbox.js'
 import { isGone } from '../precedence.js'
 import { protocolSettings } from '../protocol-settings.js'
+import type { InformingBudget } from './informing-budget.js'
 import type { MetadataFetches } from './metadata-fetches.js'
 import { RUMOR_CONTENT, type RumorQueue } from './rumors.js'
 
@@ -39,6 +44,14 @@ const RESERVED_QUOTA_FACTOR = 2
  */
 const PEER_QUOTA_FACTOR = 2 + RESERVED_QUOTA_FACTOR
 
+/** Gossip does not interpret values, so the layer above says what decisions read in them. */
+export interface DecidingPartReader {
+  /** Returns what decisions read in the value of an informing key, in any order. */
+  read(key: string, value: Uint8Array): readonly string[]
+}
+
+type KeyValue = Pick<MetadataEntry, 'key' | 'value'>
+
 export class NodeMetadata {
   private readonly quota: number
   private readonly largestQuota: number
@@ -47,6 +60,8 @@ export class NodeMetadata {
   private readonly outbox: Outbox
   private readonly counters: Counters
   private readonly fetches: MetadataFetches
+  private readonly budget: InformingBudget
+  private readonly decidingParts: DecidingPartReader | undefined
 
   /**
    * @param quota this node's quota in bytes
@@ -61,7 +76,9 @@ export class NodeMetadata {
       readonly fetches: MetadataFetches
       readonly outbox: Outbox
       readonly counters: Counters
+      readonly informingBudget: InformingBudget
     },
+    decidingParts?: DecidingPartReader,
   ) {
     this.quota = quota
     this.largestQuota = largestQuota
@@ -70,14 +87,16 @@ export class NodeMetadata {
     this.fetches = deps.fetches
     this.outbox = deps.outbox
     this.counters = deps.counters
+    this.budget = deps.informingBudget
+    this.decidingParts = decidingParts
   }
 
   /**
    * Sets or deletes a metadata entry of this node. An invalid entry or an exceeded quota emits
    * `command.refused` instead.
    */
-  publish(key: string, value: Uint8Array | null): void {
-    const current = this.members.metadata(SELF)
+  publish(key: string, value: Uint8Array | null, now: Millis): void {
+    const current = this.localEntries
     const version = this.members.metadataVersion(SELF) + 1
     // Copy the value, because the caller may reuse its buffer.
     const entry = { key, version, value: value && new Uint8Array(value) }
@@ -88,9 +107,54 @@ export class NodeMetadata {
     if (reason !== undefined) {
       return this.outbox.event({ kind: 'command.refused', command: 'publish', reason })
     }
-    this.members.setMetadata(SELF, withMetadataEntry(current, entry), version)
-    this.rumors.spread(SELF, RUMOR_CONTENT.metadata, version - 1)
+    if (this.isDeciding(SELF, entry) || !this.budget.holdIfExhausted(key, entry.value, now))
+      this.applyLocalUpdate(entry, now)
     this.emitChange(SELF, key)
+  }
+
+  /** This node's latest entries, including those that wait for the budget. */
+  get localEntries(): MetadataSet {
+    let entries = this.members.metadata(SELF)
+    let version = this.members.metadataVersion(SELF)
+    for (const [key, value] of this.budget.held)
+      entries = withMetadataEntry(entries, { key, version: ++version, value })
+    return entries
+  }
+
+  /** Publishes the updates that have waited for the budget, if they are due. */
+  wake(now: Millis): void {
+    for (const [key, value] of this.budget.takeDue(now)) this.applyLocalUpdate({ key, value }, now)
+  }
+
+  private applyLocalUpdate({ key, value }: KeyValue, now: Millis): void {
+    this.budget.held.delete(key)
+    const published = findMetadataEntry(this.members.metadata(SELF), key)
+    if (isSameValue(published?.value ?? null, value)) return
+    this.apply(SELF, { key, version: this.members.metadataVersion(SELF) + 1, value }, true, now)
+  }
+
+  /**
+   * Stores an entry. A deciding update becomes a rumor, which also carries the informing entries
+   * before it, because a member can apply it only after those. An informing update spends budget,
+   * unless it is the key's first value: a new node receives those of all members at once.
+   */
+  private apply(index: MemberIndex, entry: MetadataEntry, maySpread: boolean, now: Millis): void {
+    const before = this.members.metadata(index)
+    const isDeciding = this.isDeciding(index, entry)
+    this.members.setMetadata(index, withMetadataEntry(before, entry), entry.version)
+    if (isDeciding && maySpread) {
+      const afterVersion = before.findLast(({ key }) => !isInformingKey(key))?.version ?? 0
+      this.rumors.spread(index, RUMOR_CONTENT.metadata, afterVersion)
+    }
+    if (!isDeciding && findMetadataEntry(before, entry.key) !== undefined) this.budget.spend(now)
+  }
+
+  /** Whether an update changes anything that a decision reads in a member's stored metadata. */
+  private isDeciding(index: MemberIndex, { key, value }: KeyValue): boolean {
+    if (!isInformingKey(key)) return true
+    const readPart = (bytes: Uint8Array | null | undefined): string =>
+      ((bytes && this.decidingParts?.read(key, bytes)) ?? []).toSorted().join()
+    return readPart(value) !== readPart(findMetadataEntry(this.members.metadata(index), key)?.value)
   }
 
   /**
@@ -114,8 +178,7 @@ export class NodeMetadata {
     const entries = withMetadataEntry(this.members.metadata(index), { key, version, value })
     if (metadataSize(entries) > this.largestQuota * PEER_QUOTA_FACTOR)
       return this.counters.add('facts.overquota')
-    this.members.setMetadata(index, entries, version)
-    if (!isSelfIntroduction) this.rumors.spread(index, RUMOR_CONTENT.metadata, knownVersion)
+    this.apply(index, { key, version, value }, !isSelfIntroduction, now)
     this.counters.add('facts.heard')
     this.emitChange(index, key)
   }

@@ -101,7 +101,7 @@ export class BrokenLinks {
     if (now < this.wakeAt) return []
     const { links, members, probePeriod } = this
     for (const target of links.keys()) if (!this.isPresent(target)) links.delete(target)
-    this.publish()
+    this.publish(now)
     this.wakeAt = links.size === 0 ? NEVER : now + probePeriod
     const due = [...links]
       .filter(([, link]) => link.nextProbeAt <= now)
@@ -163,10 +163,10 @@ export class BrokenLinks {
   }
 
   /** Publishing an unchanged value has no effect. */
-  private publish(): void {
+  private publish(now: Millis): void {
     const broken = [...this.links].filter(([, link]) => isBroken(link)).map(([target]) => target)
     const value =
       broken.length === 0 ? null : encodeToBytes(BrokenLinksCodec, broken, 8 * MAX_BROKEN_LINKS)
-    this.nodeMetadata.publish(BROKEN_LINKS_METADATA_KEY, value)
+    this.nodeMetadata.publish(BROKEN_LINKS_METADATA_KEY, value, now)
   }
 }

@@ -74,7 +74,7 @@ function countMetadataUpdates(hosts: readonly VirtualHost[]): number {
   return hosts.reduce((sum, { node }) => sum + (node?.table.metadataVersion(0) ?? 0), 0)
 }
 
-test('when most members of a large ring stream, they gossip less than one update each', () => {
+test('when most members of a large ring stream, each publishes only the start and the end of its stream', () => {
   const world = createRing()
   const nonVoters = listMembers(world, 'non-voter')
   const before = countMetadataUpdates(nonVoters)
@@ -84,7 +84,7 @@ test('when most members of a large ring stream, they gossip less than one update
   const targets = nonVoters.filter(isStreaming)
   expect(targets.length).toBeGreaterThan(NODES / 2)
   waitForCompletion(world)
-  expect(countMetadataUpdates(nonVoters) - before).toBeLessThan(targets.length)
+  expect(countMetadataUpdates(nonVoters) - before).toBeLessThanOrEqual(2 * targets.length)
 })
 
 function isStreaming(host: VirtualHost): boolean {
@@ -138,7 +138,7 @@ describe('while most members of a large ring stream', () => {
     expect(countMetadataUpdates(nonVoters)).toBe(before)
   })
 
-  test('the API lists every node that streams, and at once what a stream waits for', () => {
+  test('the API lists every node that streams, also before it has reported', () => {
     const world = createRing()
     const value = new TextEncoder().encode('kv')
     for (const host of world.hosts)
@@ -156,7 +156,6 @@ describe('while most members of a large ring stream', () => {
       world.sendCommand(host, { kind: 'publish', key: STREAMING_METADATA_KEY, value })
     }
     finishStreams(world, [observer])
-    publish(healthy, [])
     publish(blocked, ['n1 to come back'])
     world.run(15_000)
     const streams = listReportedStreams(world, observer)

@@ -47,19 +47,19 @@ describe.each(seeds(1, 2))('a small metadata entry (seed %i)', (seed) => {
   const { world, hosts } = formCluster(12, { seed })
   const owner = nth(hosts, 4)
   const since = world.now
-  world.sendCommand(owner, { kind: 'publish', key: 'load', value: new Uint8Array([1, 2, 3]) })
-  const elapsedMs = world.until(() => haveAllValue(world, owner, 'load', [1, 2, 3]), 3000)
+  world.sendCommand(owner, { kind: 'publish', key: 'role', value: new Uint8Array([1, 2, 3]) })
+  const elapsedMs = world.until(() => haveAllValue(world, owner, 'role', [1, 2, 3]), 3000)
   const events = findEvents(world, 'member.facts', since)
   world.run(5000)
-  world.sendCommand(owner, { kind: 'publish', key: 'load', value: null })
-  const deletedAfter = world.until(() => haveAllValue(world, owner, 'load', undefined), 3000)
+  world.sendCommand(owner, { kind: 'publish', key: 'role', value: null })
+  const deletedAfter = world.until(() => haveAllValue(world, owner, 'role', undefined), 3000)
 
   test('reaches all nodes within a second, with one event each', () => {
     expect(elapsedMs).toBeLessThanOrEqual(1000)
     expect(events.map(({ by: observer }) => observer).sort()).toEqual(
       hosts.map(({ name }) => name).sort(),
     )
-    expect(new Set(events.flatMap(({ event }) => event.keys))).toEqual(new Set(['load']))
+    expect(new Set(events.flatMap(({ event }) => event.keys))).toEqual(new Set(['role']))
   })
 
   test('is deleted on all nodes within a second', () => {

@@ -18,7 +18,6 @@ import { Scope } from '../../../src/agent/system/scope.js'
 import type { Millis } from '../../../src/base/machine.js'
 import { API_METADATA_KEY, BUILD_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import type { Entry, Span } from '../../../src/base/storage.js'
-import { getStreamingGossipInterval } from '../../../src/cluster/changes/streaming/streaming-throttle.js'
 import type { NodeOptions } from '../../../src/node/node-components.js'
 import type { NodeCommand, NodeEvent } from '../../../src/node/node.js'
 import { encodeBuild } from '../../../src/reports/build-info.js'
@@ -113,7 +112,6 @@ export class FleetAgent extends DataNode {
       measureSize: (span?: Span) => Promise.resolve(span ? disk.measure(span) : measureKeyspaces()),
       measureStreamingSpace: () => Promise.resolve(FREE_BYTES),
       listKeyspaces,
-      getGossipInterval: () => getStreamingGossipInterval(this.record?.record),
     }
     this.loadReporter = new LoadReporter(scope, loadSources, publish)
     startStreamingReports(host, () => services.streamer.progress())

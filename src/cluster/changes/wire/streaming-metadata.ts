@@ -27,7 +27,7 @@ import { readUtf8 } from '../../../base/utf8.js'
 import type { GossipView } from '../../../gossip/view.js'
 import type { HostId } from '../../../gossip/identity.js'
 
-/** How often the data plane passes its progress to the node. */
+/** How often the data plane publishes its progress. */
 export const STREAMING_REPORT_INTERVAL_MS = 2000
 
 /**

@@ -7,10 +7,10 @@ import {
   getStoreKinds,
   listStreamProgress,
 } from '../../../cluster/changes/wire/streaming-metadata.js'
-import { getStreamingGossipInterval } from '../../../cluster/changes/streaming/streaming-throttle.js'
 import { toMoveId } from '../../../cluster/record/batch.js'
 import { findBannedNode } from '../../../cluster/record/record.js'
 import type { RingView } from '../../../reports/ring-view.js'
+import { computeInformingPeriod } from '../../../gossip/dissemination/informing-budget.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { GossipView } from '../../../gossip/view.js'
 
@@ -90,7 +90,7 @@ function listMovePositions(
   const view = getView()
   const streams = listStreamProgress(view)
   const storeKinds = getStoreKinds(view)
-  const reportDelayMs = getStreamingGossipInterval(current.record)
+  const reportDelayMs = computeInformingPeriod(view.members.length)
   return current.record.moves.map(({ id, since }) => {
     const { reason, missing = [] } = blockedChanges.find((each) => each.id === id) ?? {}
     const received = streams

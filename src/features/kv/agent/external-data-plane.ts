@@ -25,7 +25,6 @@ import type { ReplicaState } from '../../../reports/replica-state.js'
 import { StoreConnection } from './store-connection.js'
 import { encodeStoreStatus } from '../../../reports/store-metadata.js'
 import { STORE_STATUS_METADATA_KEY } from '../../../base/metadata-keys.js'
-import { getStreamingGossipInterval } from '../../../cluster/changes/streaming/streaming-throttle.js'
 import type { StreamProgress } from '../../../cluster/changes/wire/streaming-metadata.js'
 import type { RepairMetadata } from '../../../reports/repair-metadata.js'
 import { redactSecrets, stripUrl } from '../../../base/secrets.js'
@@ -186,7 +185,6 @@ class ExternalDataPlane implements DataPlaneHooks {
     const sources = {
       measureSize: () => Promise.resolve(this.connection.bytes),
       listKeyspaces: () => [],
-      getGossipInterval: () => getStreamingGossipInterval(this.clusterView.record),
     }
     return new LoadReporter(host.storageScope, sources, (key, value) => host.publish(key, value))
   }

@@ -80,8 +80,6 @@ interface LoadSources {
   /** Returns the bytes that streaming may still write; undefined if that cannot be measured. */
   readonly measureStreamingSpace?: () => Promise<number | undefined>
   readonly listKeyspaces: () => readonly RecordKeyspace[]
-  /** Returns the least time between updates. The load of all nodes that stream changes quickly. */
-  readonly getGossipInterval: () => Millis
 }
 
 /** Periodically measures and publishes how many bytes of rows this node stores. */
@@ -89,7 +87,6 @@ export class LoadReporter {
   publishedBytes: number | undefined
   private publishedKeyspaces: KeyspaceSizes = new Map()
   private publishedSpace: number | undefined
-  private publishedAt: Millis = -Infinity
   private lastPollDuration: Millis = 0
   private readonly sources: LoadSources
   private readonly publish: Publish
@@ -137,9 +134,7 @@ export class LoadReporter {
       shouldPublishLoad(publishedBytes, bytes) ||
       (space !== undefined && shouldPublishLoad(this.publishedSpace, space)) ||
       [...keyspaces].some(([hash, size]) => shouldPublishLoad(publishedKeyspaces.get(hash), size))
-    const now = this.scope.now()
-    if (!hasChanged || now < this.publishedAt + this.sources.getGossipInterval()) return
-    this.publishedAt = now
+    if (!hasChanged) return
     this.publishedBytes = bytes
     this.publishedKeyspaces = keyspaces
     this.publishedSpace = space

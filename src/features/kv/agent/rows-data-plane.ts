@@ -6,7 +6,6 @@
 import { createFinding } from '../../../reports/finding.js'
 import { getFreeBytes } from '../../../agent/disk/free-space.js'
 import { getStreamingReserve } from '../../../cluster/changes/streaming/streaming-space.js'
-import { getStreamingGossipInterval } from '../../../cluster/changes/streaming/streaming-throttle.js'
 import { errorMessage } from '../../../base/error-details.js'
 import { type Advice, type AdvisedStep } from '../../../base/advice.js'
 import { join } from 'node:path'
@@ -225,7 +224,6 @@ class EmbeddedDataPlane implements DataPlaneHooks {
           () => undefined,
         ),
       listKeyspaces: () => clusterView.record?.keyspaces ?? [],
-      getGossipInterval: () => getStreamingGossipInterval(clusterView.record),
     }
     return new LoadReporter(host.storageScope, sources, (key, value) => host.publish(key, value))
   }

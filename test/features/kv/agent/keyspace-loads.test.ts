@@ -63,7 +63,6 @@ test('a dry run is within 20 % for a large and a small keyspace in LevelDB', asy
     const sources = {
       measureSize: storage.size.bind(storage),
       listKeyspaces: () => keyspaces,
-      getGossipInterval: () => 0,
     }
     const load = await new Promise<Uint8Array>((resolve) => {
       new LoadReporter(scope, sources, (_, value) => resolve(value))

@@ -1,0 +1,46 @@
+/**
+ * The parts of informing metadata that decisions read. An update that changes such a part spreads as
+ * promptly as a deciding key. So a part must change rarely, and never merely because a node is slow.
+ */
+import {
+  FINDINGS_METADATA_KEY,
+  LOAD_METADATA_KEY,
+  REPAIR_METADATA_KEY,
+  STREAMING_METADATA_KEY,
+} from '../base/metadata-keys.js'
+import type { DecidingPartReader } from '../gossip/dissemination/node-metadata.js'
+import { decodeLoad } from '../cluster/changes/wire/load-metadata.js'
+import { decodeStreamProgress } from '../cluster/changes/wire/streaming-metadata.js'
+import { listBlockedTargets } from '../reports/blocked-links.js'
+import { decodeFindings } from '../reports/findings-metadata.js'
+import { decodeRepairMetadata } from '../reports/repair-metadata.js'
+
+export class DecidingParts implements DecidingPartReader {
+  read(key: string, value: Uint8Array): readonly string[] {
+    switch (key) {
+      case FINDINGS_METADATA_KEY:
+        // Safe stops read the blocked links, and the assessment of an outage the critical codes.
+        return decodeFindings(value)
+          .filter(({ grave }) => grave)
+          .flatMap(({ code, evidence }) => [code, ...listBlockedTargets(evidence)])
+      case REPAIR_METADATA_KEY:
+        // A replica learns from this that it is behind.
+        return decodeRepairMetadata(value).hints.map(
+          ({ hostId, lastUnhintedMissAt }) => `${hostId} ${lastUnhintedMissAt}`,
+        )
+      case LOAD_METADATA_KEY: {
+        // An automatic change does not start if its rows would not fit. That is an estimate, for which
+        // the free space is prompt within a factor of two.
+        const space = decodeLoad(value)?.streamingSpace
+        return space === undefined ? [] : [`${space.toString(2).length} bits`]
+      }
+      case STREAMING_METADATA_KEY:
+        // Stops and forecasts take into account whether a movement needs an operator.
+        return decodeStreamProgress(value).flatMap(({ move, causes = [] }) =>
+          causes.filter((cause) => cause !== '').map((cause) => `${move} ${cause}`),
+        )
+      default:
+        return []
+    }
+  }
+}
