@@ -137,6 +137,9 @@ export const NETWORK_FINDINGS = {
         { seed: '10.0.0.1:7946', reason: 'keyring-only-there', isMember: false },
         { seed: '[fd00::1]:7946', reason: 'ipv6-seed', bind: '0.0.0.0:7946' },
       ],
+      background:
+        'Silence over UDP counts only if the seed responds promptly over TCP, so a seed that is ' +
+        'merely slow does not cause this finding.',
       check: 'The field `seeds` of `murmur gossipinfo --json` shows the state of each seed.',
     },
   }),
@@ -177,8 +180,9 @@ export const NETWORK_FINDINGS = {
         },
       ],
       background:
-        'Unless a connection fails, an agent tests only one member every 12 s, so the finding ' +
-        'can take a while to appear.',
+        'The finding appears only if the member responds promptly over UDP, so a member that is ' +
+        'merely slow does not cause it. Unless a connection fails, an agent tests only one ' +
+        'member every 12 s, so it can take a while to appear.',
       check: 'Look at the firewalls on the way from that agent to the member.',
     },
   }),

@@ -195,8 +195,9 @@ export const NODE_FINDINGS = {
     runbook: {
       examples: [{ pauses: 3, longestMs: 2400 }],
       background:
-        'The node detects this with its own timers, so the network is not the cause. Virtual ' +
-        'machines pause during migration and snapshots.',
+        'The finding appears after three pauses of at least a second within five minutes, and ' +
+        'is then updated once a minute. The node detects pauses with its own timers, so the ' +
+        'network is not the cause. Virtual machines pause during migration and snapshots.',
       check:
         '`murmur events` on the node shows each pause. In `vmstat 1`, look at steal time (`st`) ' +
         'and swapping (`si`, `so`).',
