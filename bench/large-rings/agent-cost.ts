@@ -19,7 +19,7 @@ import type { World } from '../../simulations/engine/world.js'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
-import { restoreRingAndLocks } from '../../src/node/restored-state.js'
+import { NO_RING_OR_LOCKS, restoreRingAndLocks } from '../../src/node/restored-state.js'
 import type { NodeOptions } from '../../src/node/node-components.js'
 import { Node } from '../../src/node/node.js'
 import { setSha256Implementation } from '../../src/cluster/record/digest.js'
@@ -56,7 +56,7 @@ class Recorder {
     const role = this.roles.get(host)
     if (role === undefined) return new Node(all, now)
     // The replay restores these from the disk, as a new process does.
-    const options = { ...all, restored: null, restoredRing: NOTHING_RESTORED }
+    const options = { ...all, restored: null, restoredRing: NO_RING_OR_LOCKS }
     const recording: Recording = { options, now, disk: new Map(host.disk), inputs: [] }
     this.recordings.set(role, recording)
     const node = restoreNode(recording)
