@@ -132,10 +132,11 @@ function listReadReplicas(record: RingRecord, rowKey: Uint8Array): HostId[] {
   return findReplicaPlan(record, rowKey)?.reads.members.map(({ id }) => id) ?? []
 }
 
-/** Whether a node reports that it has lost rows in the segment of this one. */
-function hasReportedLoss({ missedWrites }: RowStore, rowKey: Uint8Array): boolean {
+/** Whether a node lacks a row because a disk has lost it, and reports a loss in its segment. */
+function hasReportedLoss(rows: RowStore, rowKey: Uint8Array): boolean {
+  if (!rows.wasLost(rowKey) && !rows.wasStreamedWithout(rowKey)) return false
   const { keyspace, token } = assertDefined(decodeRowLocation(rowKey), 'the location of a row')
-  return missedWrites.segmentsWithMissingRows.some(
+  return rows.missedWrites.segmentsWithMissingRows.some(
     (segment) => segment.keyspace === keyspace && rangeContains(segment.range, token),
   )
 }
