@@ -23,16 +23,17 @@ export class DecidingParts implements DecidingPartReader {
         return decodeFindings(value)
           .filter(({ grave }) => grave)
           .flatMap(({ code, evidence }) => [code, ...listBlockedTargets(evidence)])
-      case REPAIR_METADATA_KEY:
-        // A replica learns from this that it is behind.
-        return decodeRepairMetadata(value).hints.map(
-          ({ hostId, lastUnhintedMissAt }) => `${hostId} ${lastUnhintedMissAt}`,
-        )
+      case REPAIR_METADATA_KEY: {
+        // A replica learns from the hints that it is behind. The entry's presence tells other nodes
+        // that its owner catches up.
+        const { hints } = decodeRepairMetadata(value)
+        return ['present', ...hints.map((each) => `${each.hostId} ${each.lastUnhintedMissAt}`)]
+      }
       case LOAD_METADATA_KEY: {
         // An automatic change does not start if its rows would not fit. That is an estimate, for which
-        // the free space is prompt within a factor of two.
-        const space = decodeLoad(value)?.streamingSpace
-        return space === undefined ? [] : [`${space.toString(2).length} bits`]
+        // the free space is prompt to its first three bits, or within a quarter.
+        const bits = decodeLoad(value)?.streamingSpace?.toString(2)
+        return bits === undefined ? [] : [bits.slice(0, 3).padEnd(bits.length, '0')]
       }
       case STREAMING_METADATA_KEY:
         // Stops and forecasts take into account whether a movement needs an operator.
