@@ -259,10 +259,8 @@ export class CatchUp implements Pick<Service, 'answer'> {
     const { cluster } = this.deps
     const missed = cluster.getMemberMetadata(member, MISSED_WRITES_METADATA_KEY)
     const repair = cluster.getMemberMetadata(member, REPAIR_METADATA_KEY)
-    const unhinted = (repair ? decodeRepairMetadata(repair).hints : []).filter(
-      ({ lastUnhintedMissAt }) => lastUnhintedMissAt > 0,
-    )
-    const named = [...(missed ? decodeMissedWrites(missed) : []), ...unhinted]
+    const hints = repair ? decodeRepairMetadata(repair).hints : []
+    const named = [...(missed ? decodeMissedWrites(missed) : []), ...hints]
     return this.notifiers.has(member) || named.some(({ hostId }) => hostId === cluster.self)
   }
 
