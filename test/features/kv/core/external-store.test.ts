@@ -141,6 +141,7 @@ test.each(['n1', 'n2'])(
       gossip.publish(sender, REPAIR_METADATA_KEY, report)
       store.handleEvent({
         kind: 'member.facts',
+        member: { hostId: sender },
         keys: [REPAIR_METADATA_KEY],
       } as unknown as NodeEvent)
     }
@@ -157,5 +158,48 @@ test.each(['n1', 'n2'])(
     expect(isCaughtUp()).toBe(lagging !== 'n1')
     compare()
     expect(isCaughtUp()).toBe(true)
+  },
+)
+
+test.each(['member.down', 'member.left', 'member.removed'])(
+  'an agent follows a store from member.up to %s by reading only the metadata of its member',
+  (kind) => {
+    const other = hostIdFor('n2')
+    let isUp = true
+    const said = jest.fn(() => new Map(isUp ? [[other, Uint8Array.of(1)]] : []))
+    const node = {
+      records: [bootstrapRing('n1', 'n2')],
+      trusted: true,
+      isPresent: () => isUp,
+      addressOf: () => undefined,
+      time: () => NOW,
+      said,
+      getMemberMetadata: (hostId: string, key: string) =>
+        isUp && hostId === other && key === EXTERNAL_STORE_METADATA_KEY
+          ? Uint8Array.of(1)
+          : undefined,
+    }
+    const cluster = new ExternalStoreView(node, hostIdFor('n1'), 'dc1')
+    const onReconnected = jest.fn<(hostId: string) => void>()
+    const store = new ExternalStore({
+      cluster,
+      sendCommand: () => undefined,
+      segments: () => [],
+      onReconnected,
+      wallTime: () => NOW,
+      after: () => () => undefined,
+    })
+    const receive = (event: object): void =>
+      store.handleEvent({ ...event, member: { hostId: other } } as unknown as NodeEvent)
+
+    receive({ kind: 'member.up' })
+    receive({ kind: 'member.facts', keys: [REPAIR_METADATA_KEY] })
+    expect(said).toHaveBeenCalledTimes(0)
+    expect(cluster.isPresent(other)).toBe(true)
+    expect(onReconnected.mock.calls).toEqual([[other]])
+
+    isUp = false
+    receive({ kind })
+    expect(cluster.sessionIds.size).toBe(0)
   },
 )

@@ -28,7 +28,7 @@ export class ExternalStoreView extends ClusterView {
    * The session ID of each connected store, by node (see `EXTERNAL_STORE_METADATA_KEY`); bounded by
    * the members.
    */
-  sessionIds: ReadonlyMap<HostId, number> = new Map<HostId, number>()
+  readonly sessionIds = new Map<HostId, number>()
 
   override get trusted(): boolean {
     return super.trusted && this.sessionIds.has(this.self)
@@ -63,7 +63,7 @@ export class ExternalStore {
    * The last repair report of each live member. A copy is kept because the report's list of missed
    * writes ends together with the session of the member's store. Bounded by the members.
    */
-  private repairReports: ReadonlyMap<HostId, Uint8Array> = new Map<HostId, Uint8Array>()
+  private readonly repairReports = new Map<HostId, Uint8Array>()
 
   constructor(deps: ExternalStoreDeps) {
     this.deps = deps
@@ -86,10 +86,13 @@ export class ExternalStore {
         break
       case 'member.up':
       case 'member.down':
-        this.refreshSessions()
+      case 'member.left':
+      case 'member.removed':
+        this.refreshSession(event.member.hostId)
         break
       case 'member.facts':
-        if (event.keys.some((key) => WATCHED_KEYS.includes(key))) this.refreshSessions()
+        if (event.keys.some((key) => WATCHED_KEYS.includes(key)))
+          this.refreshSession(event.member.hostId)
         break
       case 'ring.changed':
         this.deps.cluster.forgetFormerMembers()
@@ -108,29 +111,30 @@ export class ExternalStore {
       EXTERNAL_STORE_METADATA_KEY,
       sessionId === 0 ? null : encodeNumberMetadata(sessionId),
     )
-    this.refreshSessions()
+    // Members that the node was given at its start are announced by no event.
+    const { cluster } = this.deps
+    const connected = cluster.getMetadata(EXTERNAL_STORE_METADATA_KEY).keys()
+    for (const hostId of new Set([cluster.self, ...connected])) this.refreshSession(hostId)
   }
 
-  private refreshSessions(): void {
+  /** Reads the session and the repair report of one member, and reacts if the session has changed. */
+  private refreshSession(hostId: HostId): void {
     const { cluster, onReconnected } = this.deps
-    const before = cluster.sessionIds
-    cluster.sessionIds = new Map(
-      [...cluster.getMetadata(EXTERNAL_STORE_METADATA_KEY)].map(([hostId, value]) => [
-        hostId,
-        decodeNumberMetadata(value),
-      ]),
+    const earlierSessionId = cluster.sessionIds.get(hostId)
+    const earlierReport = this.repairReports.get(hostId)
+    const session = cluster.getMemberMetadata(hostId, EXTERNAL_STORE_METADATA_KEY)
+    const sessionId = session && decodeNumberMetadata(session)
+    const report = cluster.getMemberMetadata(hostId, REPAIR_METADATA_KEY)
+    setOrDelete(cluster.sessionIds, hostId, sessionId)
+    setOrDelete(this.repairReports, hostId, report)
+    if (sessionId === earlierSessionId) return
+    if (sessionId !== undefined) onReconnected(hostId)
+    if (earlierSessionId === undefined) return
+    const misses = [earlierReport, report].flatMap((each) =>
+      each === undefined ? [] : decodeRepairMetadata(each).hints,
     )
-    for (const [hostId, sessionId] of cluster.sessionIds)
-      if (sessionId !== before.get(hostId)) onReconnected(hostId)
-    const earlierReports = this.repairReports
-    this.repairReports = cluster.getMetadata(REPAIR_METADATA_KEY)
-    for (const [hostId, sessionId] of before) {
-      if (sessionId === cluster.sessionIds.get(hostId)) continue
-      const reports = [earlierReports, this.repairReports].flatMap((all) => all.get(hostId) ?? [])
-      const misses = reports.flatMap((report) => decodeRepairMetadata(report).hints)
-      for (const replica of new Set(misses.map((each) => each.hostId)))
-        this.handleForgottenMisses(replica)
-    }
+    for (const replica of new Set(misses.map((each) => each.hostId)))
+      this.handleForgottenMisses(replica)
   }
 
   /**
@@ -156,4 +160,9 @@ export class ExternalStore {
   private publish(key: string, value: Uint8Array | null): void {
     this.deps.sendCommand({ kind: 'publish', key, value })
   }
+}
+
+function setOrDelete<T>(map: Map<HostId, T>, hostId: HostId, value: T | undefined): void {
+  if (value === undefined) map.delete(hostId)
+  else map.set(hostId, value)
 }
