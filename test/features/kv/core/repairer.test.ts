@@ -1,4 +1,4 @@
-/** Tests how the repairer reacts to a failing replica, and when it splits repair segments. */
+/** Tests how the repairer reacts to other members, and when it splits repair segments. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
@@ -12,6 +12,7 @@ import type {
   RepairRoundRequest,
   RepairResponse,
 } from '../../../../src/features/kv/core/repair/repair-messages.js'
+import { encodeNumberMetadata } from '../../../../src/features/kv/core/repair/cleanup-metadata.js'
 import { Repairer } from '../../../../src/features/kv/core/repair/repairer.js'
 import { EMPTY_SKETCH } from '../../../../src/features/kv/core/repair/sketch.js'
 import { WatermarkMap } from '../../../../src/features/kv/core/store/repair-watermarks.js'
@@ -31,18 +32,18 @@ interface RepairerOptions {
   readonly isN3Behind?: () => boolean
   readonly isRowMissingOnN3?: boolean
   readonly downReplica?: string
+  /** Replaces parts of n1's view of the cluster. */
+  readonly view?: Partial<ClusterView>
 }
 
-/** Runs n1's repairer for some minutes of virtual time and returns its number of segments. */
-async function countSegmentsAfter(
-  minutes: number,
-  {
-    onRequestToN3,
-    isN3Behind = () => false,
-    isRowMissingOnN3 = false,
-    downReplica,
-  }: RepairerOptions = {},
-): Promise<number> {
+/** Starts n1's repairer in virtual time. */
+function startRepairer({
+  onRequestToN3,
+  isN3Behind = () => false,
+  isRowMissingOnN3 = false,
+  downReplica,
+  view,
+}: RepairerOptions) {
   const time = new VirtualTime()
   const record = { ...shop.record, features: 2 }
   const createSketches = (to: string) =>
@@ -68,6 +69,7 @@ async function countSegmentsAfter(
     addressOf: (hostId) => hostId,
     getMetadata: () => new Map(),
     untilLeavesRing: new MemberLifetime<string>(),
+    ...view,
   }
   const ask = async (to: string, _: string, body: Uint8Array): Promise<Uint8Array> => {
     const request = assertDefined(decodeRepairRequest(body), 'a request')
@@ -87,8 +89,17 @@ async function countSegmentsAfter(
     time: time.clock(),
   })
   repairer.start()
-  const end = minutes * 60_000
-  await time.until(() => time.now > end, end + 60_000)
+  const runFor = async (duration: number): Promise<void> => {
+    const end = time.now + duration
+    await time.until(() => time.now > end, end + 60_000)
+  }
+  return { repairer, runFor }
+}
+
+/** Runs n1's repairer for some minutes of virtual time and returns its number of segments. */
+async function countSegmentsAfter(minutes: number, options: RepairerOptions = {}): Promise<number> {
+  const { repairer, runFor } = startRepairer(options)
+  await runFor(minutes * 60_000)
   repairer.stop()
   return repairer.segments.length
 }
@@ -145,4 +156,42 @@ test('segments whose row summaries exceed the response size are split, even whil
       downReplica: hostIdFor('n2'),
     }),
   ).toBeGreaterThan(baseline)
+})
+
+test('repair progress names a member only after its cleanup has been pending for a minute', async () => {
+  const { members, epoch } = shop.record
+  const cleaned = new Map(members.map(({ hostId }) => [hostId, encodeNumberMetadata(epoch)]))
+  const { repairer, runFor } = startRepairer({ view: { getMetadata: () => cleaned } })
+  /** Returns the distinct lists of awaited members in reports that are 5 s apart. */
+  const collectReports = async (count: number): Promise<string[]> => {
+    const reports = new Set<string>()
+    for (let i = 0; i < count; i++) {
+      await runFor(5000)
+      reports.add(repairer.progress.flatMap(({ waitsFor }) => waitsFor).join())
+    }
+    return [...reports]
+  }
+  const n3 = hostIdFor('n3')
+  for (let restart = 0; restart < 3; restart++) {
+    cleaned.delete(n3)
+    expect(await collectReports(8)).toEqual([''])
+    cleaned.set(n3, encodeNumberMetadata(epoch))
+    expect(await collectReports(1)).toEqual([''])
+  }
+  cleaned.delete(n3)
+  expect(await collectReports(14)).toEqual(['', n3])
+  cleaned.set(n3, encodeNumberMetadata(epoch))
+  expect(await collectReports(1)).toEqual([''])
+  repairer.stop()
+})
+
+test('the repairer checks only the replicas of its own segments for missed writes', async () => {
+  const record = { ...withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 1).record, features: 2 }
+  const checked = new Set<string>()
+  const isBehind = (hostId: string): boolean => {
+    checked.add(hostId)
+    return false
+  }
+  await countSegmentsAfter(0.1, { view: { record, isBehind } })
+  expect([...checked]).toEqual([hostIdFor('n1')])
 })

@@ -35,6 +35,11 @@ const REPLICA_TIMEOUT_MS: Millis = 120_000
  * behind after this delay it is repaired again, and the delay doubles each time.
  */
 const LAGGING_RETRY_DELAY_MS: Millis = 120_000
+/**
+ * How long a member's cleanup must be pending before `progress` names it. Every restart and every
+ * epoch leaves cleanups pending briefly, and all nodes would gossip a new report about that.
+ */
+const CLEANUP_OVERDUE_MS: Millis = 60_000
 
 /** Repair timings, which simulations shorten. */
 export interface RepairTimes {
@@ -88,10 +93,12 @@ export class Repairer implements RepairControl {
    */
   private unrepairedSince = new Map<string, Millis>()
   /**
-   * Live members that are behind, with the time since when and the delay before their next repair.
-   * Bounded by the members.
+   * Live replicas of this node's segments that are behind, with the time since when and the delay
+   * before their next repair. Bounded by those replicas.
    */
   private lagging = new Map<HostId, { readonly since: Millis; wait: Millis }>()
+  /** When `progress` first found each pending cleanup; bounded by the members. */
+  private cleanupPendingSince = new Map<HostId, Millis>()
   private readonly time: WorkerClock
   private readonly times: RepairTimes
   private readonly shutdown = new StopSignal()
@@ -178,10 +185,8 @@ export class Repairer implements RepairControl {
     const labels = [...new Set(this.schedule.segments.map(({ keyspace }) => keyspace))].sort()
     const isDown = (hostId: HostId): boolean =>
       hostId !== cluster.self && !cluster.isPresent(hostId)
-    const { membersPendingCleanup } = this
-    const blockers = membersPendingCleanup.some(isDown)
-      ? membersPendingCleanup.filter(isDown)
-      : membersPendingCleanup
+    const overdue = this.trackOverdueCleanups()
+    const blockers = overdue.some(isDown) ? overdue.filter(isDown) : overdue
     return labels.map((keyspace) => {
       const purgeWatermarks = this.schedule.segments
         .filter((segment) => segment.keyspace === keyspace)
@@ -243,9 +248,9 @@ export class Repairer implements RepairControl {
   private checkLaggingReplicas(): void {
     const { cluster } = this.deps
     const now = this.time.now()
-    const behind = (cluster.record?.members ?? [])
-      .map(({ hostId }) => hostId)
-      .filter((hostId) => cluster.isPresent(hostId) && cluster.isBehind(hostId))
+    const behind = this.schedule.replicas.filter(
+      (hostId) => cluster.isPresent(hostId) && cluster.isBehind(hostId),
+    )
     const fresh = { since: now, wait: LAGGING_RETRY_DELAY_MS }
     this.lagging = new Map(behind.map((id) => [id, this.lagging.get(id) ?? { ...fresh }]))
     for (const [hostId, lag] of this.lagging) {
@@ -261,6 +266,15 @@ export class Repairer implements RepairControl {
     return cluster.record === undefined
       ? []
       : findMembersPendingCleanup(cluster.record, cluster.getMetadata(CLEANED_METADATA_KEY))
+  }
+
+  /** Notes which cleanups are pending now, and returns the members whose cleanup is overdue. */
+  private trackOverdueCleanups(): readonly HostId[] {
+    const now = this.time.now()
+    const pending = this.membersPendingCleanup
+    const getSince = (hostId: HostId): Millis => this.cleanupPendingSince.get(hostId) ?? now
+    this.cleanupPendingSince = new Map(pending.map((hostId) => [hostId, getSince(hostId)]))
+    return pending.filter((hostId) => now - getSince(hostId) >= CLEANUP_OVERDUE_MS)
   }
 
   private getPurgeWatermark({ keyspace, range }: RepairSegment): Millis {

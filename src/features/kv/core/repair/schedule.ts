@@ -90,6 +90,8 @@ export interface ScheduleInput {
 }
 
 export class RepairSchedule {
+  /** The replicas of this node's segments, including this node; bounded by the members. */
+  replicas: readonly HostId[] = []
   private readonly input: ScheduleInput
   private epoch = 0
   /** Whether this node has lost rows, so that new segments start as `isRecovering`. */
@@ -171,6 +173,7 @@ export class RepairSchedule {
       const initial = { ...INITIAL_STATE, isRecovering: this.isRecovering, since: now }
       return { ...initial, ...before.get(toSegmentKey(segment)), segment }
     })
+    this.replicas = [...new Set(this.states.flatMap(({ segment }) => segment.replicas))]
   }
 
   /** Marks the segments of a replica that is up again as urgent. */
