@@ -322,8 +322,8 @@ const move = v.looseObject({
   steps,
   copies: described(
     v.optional(v.array(progress), []),
-    'The progress of each receiving node. It is updated every 2 s, or less often in large ' +
-      'rings.',
+    'The progress of each receiving node. It is updated every 2 s, or ' +
+      '[less often](limits.md#clusters-of-more-than-ten-members) in a busy cluster.',
   ),
 })
 
