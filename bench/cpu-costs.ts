@@ -18,6 +18,7 @@ import { at } from '../src/base/assert.js'
 import { closePeers, startPeer } from '../test/agent/net/peers.js'
 import { freePort } from '../test/harness/ports.js'
 import { SimulatedFleet, type FleetResult } from '../test/harness/fleet/simulated-fleet.js'
+import { createKeyspace } from '../test/harness/fleet/operations.js'
 import { killZone, restartZone, setCut, startCold } from '../test/harness/fleet/zone-events.js'
 import type { WorkSample } from './metered-agent.js'
 import { fitNonNegative, median } from './statistics.js'
@@ -50,6 +51,7 @@ async function simulate(seed: number): Promise<void> {
   const { members, ring } = await startCold(fleet)
   print('cold start', members)
   print('every agent has the ring', ring)
+  await createKeyspace(fleet)
   print('a zone is cut off', await setCut(fleet, true))
   print('the partition heals', await setCut(fleet, false))
   print('a zone is killed', await killZone(fleet))

@@ -23,6 +23,8 @@ export interface FleetOptions {
   readonly agents: number
   /** The cores that all agents share. By default, each has its own. */
   readonly cores?: number | undefined
+  /** Whether the agents are bare nodes, without a store and reports. */
+  readonly isBare?: boolean
   /** The longest wait for each event. */
   readonly limit: Millis
 }
@@ -72,8 +74,10 @@ export class SimulatedFleet {
     this.world = new World({
       seed: options.seed,
       expect: options.agents,
-      keepsData: true,
-      make: (node, now, host) => this.createAgent(node, now, host),
+      ...(options.isBare !== true && {
+        keepsData: true,
+        make: (node, now, host) => this.createAgent(node, now, host),
+      }),
     })
     if (options.cores !== undefined) this.world.limitCpu(options.cores)
     this.addHosts(options.agents)

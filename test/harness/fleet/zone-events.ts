@@ -1,8 +1,7 @@
 /** The events of `bench/fleet.py`, for a simulated fleet. */
-import { createKeyspace } from './operations.js'
 import type { FleetResult, SimulatedFleet } from './simulated-fleet.js'
 
-/** Starts all agents, and then creates the keyspace. Both results count from the start. */
+/** Starts all agents. Both results count from that moment. */
 export async function startCold(
   fleet: SimulatedFleet,
 ): Promise<{ readonly members: FleetResult; readonly ring: FleetResult }> {
@@ -11,7 +10,6 @@ export async function startCold(
   fleet.start(hosts)
   const members = await measure(() => fleet.areViewsRight, 0)
   const ring = await measure(() => hosts.every(({ node }) => node?.record !== undefined))
-  await createKeyspace(fleet)
   return { members, ring }
 }
 
