@@ -3,20 +3,20 @@
  * ranges: after a store connects, after a ring change, and every twelve hours. They do not see a
  * write fail on a store that stays connected, so its coordinator tells that store where to look.
  */
-import { randomUUID } from 'node:crypto'
 import { anySignal } from '../client/any-signal.js'
-import type { DataPlaneTask } from '../client/client.js'
+import type { AgentTask } from './agent-link.js'
 import type { LocalRows } from './local-rows.js'
 import type { MissedIntervals, MissedWriteTable } from './missed-writes.js'
 import type { PageTransfer, TransferPeer } from './page-transfer.js'
 import { PeerRejection, type PeerCall } from './peer-messages.js'
 import type { Routing } from './routing.js'
 import type { TokenInterval } from './row-storage.js'
+import type { StoreRuntime } from './runtime.js'
 import { intersect, toIntervals } from './token-intervals.js'
 
 const NOTICE_TIMEOUT_MS = 5000
 
-type RepairRound = Extract<DataPlaneTask, { kind: 'promise' }>
+type RepairRound = Extract<AgentTask, { kind: 'promise' }>
 
 interface CatchUpDeps {
   readonly routing: Routing
@@ -24,6 +24,7 @@ interface CatchUpDeps {
   readonly missed: MissedWriteTable
   readonly transfer: PageTransfer
   readonly call: PeerCall
+  readonly runtime: StoreRuntime
 }
 
 export class StoreCatchUp {
@@ -87,7 +88,7 @@ export class StoreCatchUp {
 
   private async tryToNotify(entry: MissedIntervals, signal: AbortSignal): Promise<boolean> {
     const { hostId: to, keyspace, intervals } = entry
-    const timeout = anySignal([signal, AbortSignal.timeout(NOTICE_TIMEOUT_MS)])
+    const timeout = anySignal([signal, this.deps.runtime.timeout(NOTICE_TIMEOUT_MS)])
     try {
       // With epoch 0, a store accepts the notice even while it cannot reach its agent.
       await this.deps.call({ kind: 'missed', to, epoch: 0, keyspace, intervals }, timeout)
@@ -108,7 +109,7 @@ export class StoreCatchUp {
       const parts = toIntervals(range).flatMap((each) => intersect(each, interval))
       if (parts.length === 0 || !writes.flat().includes(self)) continue
       const others = reads.filter((hostId) => hostId !== self)
-      const scope = { epoch: table.epoch, keyspace, round: randomUUID() }
+      const scope = { epoch: table.epoch, keyspace, round: this.deps.runtime.randomUuid() }
       const { errors } = await this.pullFromEach(others, scope, parts, signal)
       // An acknowledged write is on a majority, of which one replica is enough. With two replicas,
       // the write has failed, but the other one may have it.

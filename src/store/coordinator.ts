@@ -2,19 +2,18 @@
  * Reads and writes at a quorum. Both take two rounds, as in the ABD register (Attiya, Bar-Noy and
  * Dolev, 1995), so they are linearizable whatever the clocks show.
  */
-import { randomUUID } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { errorMessage } from '../base/error-details.js'
 import { onAbort } from '../client/when-aborted.js'
 import type { MissedWriteTable } from './missed-writes.js'
 import type { PeerCall, PeerReply } from './peer-messages.js'
 import type { KeyspaceRoutes, Routing } from './routing.js'
 import type { StoreRow } from './row-storage.js'
+import type { StoreRuntime } from './runtime.js'
 import { computeKeyToken } from './token-intervals.js'
 
 const OPERATION_TIMEOUT_MS = 5000
 const RETRY_DELAY_MS = 100
-const TIMESTAMP_DIGITS = 20
+export const TIMESTAMP_DIGITS = 20
 
 /** No quorum responded in time. A write that fails in this way may still take effect. */
 export class NoQuorumError extends Error {
@@ -25,11 +24,13 @@ export class QuorumCoordinator {
   private readonly routing: Routing
   private readonly call: PeerCall
   private readonly missed: MissedWriteTable
+  private readonly runtime: StoreRuntime
 
-  constructor(routing: Routing, call: PeerCall, missed: MissedWriteTable) {
+  constructor(routing: Routing, call: PeerCall, missed: MissedWriteTable, runtime: StoreRuntime) {
     this.routing = routing
     this.call = call
     this.missed = missed
+    this.runtime = runtime
   }
 
   async read(keyspace: string, key: string): Promise<Uint8Array | null> {
@@ -48,7 +49,10 @@ export class QuorumCoordinator {
     // Retries keep the version. With a new one, the write could take effect twice.
     let version: string | undefined
     return this.retry(keyspace, async (table, signal) => {
-      version ??= createVersionAfter((await this.readQuorum(table, token, key, signal)).newest)
+      version ??= createVersionAfter(
+        (await this.readQuorum(table, token, key, signal)).newest,
+        this.runtime,
+      )
       await this.writeQuorums(table, { token, key, version, value }, signal)
     })
   }
@@ -57,7 +61,7 @@ export class QuorumCoordinator {
     keyspace: string,
     attempt: (table: KeyspaceRoutes, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    const signal = AbortSignal.timeout(OPERATION_TIMEOUT_MS)
+    const signal = this.runtime.timeout(OPERATION_TIMEOUT_MS)
     for (;;) {
       try {
         this.routing.getHostId()
@@ -65,7 +69,7 @@ export class QuorumCoordinator {
       } catch (cause) {
         // If the agent is unreachable, the next attempt uses the same routes.
         this.routing.refresh().catch(() => undefined)
-        await sleep(RETRY_DELAY_MS)
+        await this.runtime.sleep(RETRY_DELAY_MS)
         if (signal.aborted) throw new NoQuorumError(`No quorum: ${errorMessage(cause)}.`, { cause })
       }
     }
@@ -140,8 +144,8 @@ function gatherMajorities(
 }
 
 /** A version is a time in milliseconds, and a random suffix that orders concurrent writes. */
-function createVersionAfter(row: StoreRow | undefined): string {
+function createVersionAfter(row: StoreRow | undefined, runtime: StoreRuntime): string {
   const previous = Number(row?.version.slice(0, TIMESTAMP_DIGITS) ?? 0)
-  const time = Math.max(Date.now(), previous + 1)
-  return `${String(time).padStart(TIMESTAMP_DIGITS, '0')}-${randomUUID()}`
+  const time = Math.max(runtime.wallTime(), previous + 1)
+  return `${String(time).padStart(TIMESTAMP_DIGITS, '0')}-${runtime.randomUuid()}`
 }

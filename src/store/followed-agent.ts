@@ -6,8 +6,7 @@ import { Client } from '../client/client.js'
 import { followEventStream } from '../client/follow.js'
 import { readUserToken } from '../client/user-token.js'
 import * as v from 'valibot'
-import type { AgentRing } from './ring-binding.js'
-import { StoreRoutes } from './routing.js'
+import type { AgentLink, WatchedRecord } from './agent-link.js'
 
 const MIB = 1024 * 1024
 
@@ -16,7 +15,7 @@ const RingRecord = v.object({
   banned: v.optional(v.array(v.object({ hostId: v.string() })), []),
 })
 
-export class FollowedAgent {
+export class FollowedAgent implements AgentLink {
   /** For the requests that `Client` sends only to its first agent. */
   readonly client: Client
   readonly url: string
@@ -35,31 +34,24 @@ export class FollowedAgent {
     this.requests = new AgentRequests(this.pool, undefined)
   }
 
-  /**
-   * Returns the routes of all keyspaces. It starts again if the epoch changes between two.
-   * @param checkRing rejects if the store must not follow this ring
-   */
-  async fetchRoutes(checkRing: (ring: AgentRing) => Promise<void>): Promise<StoreRoutes> {
-    const cluster = await this.requests.callFirst('GET /v1/cluster', {})
-    await checkRing(cluster)
-    const responses = await Promise.all(
-      cluster.keyspaces.map(async ({ name: keyspace }) => {
-        return [keyspace, await this.requests.callFirst('GET /v1/ranges', { keyspace })] as const
-      }),
-    )
-    const [epoch = cluster.epoch, other] = new Set(responses.map(([, each]) => each.epoch))
-    if (other !== undefined) return this.fetchRoutes(checkRing)
-    return new StoreRoutes(epoch ?? 0, new Map(responses))
+  async fetchHostId(): Promise<string> {
+    return (await this.client.info()).hostId
   }
 
-  /** Returns `streamThroughput` in bytes per second, or 0 for no limit. */
+  fetchCluster(): ReturnType<AgentLink['fetchCluster']> {
+    return this.requests.callFirst('GET /v1/cluster', {})
+  }
+
+  fetchRanges(keyspace: string): ReturnType<AgentLink['fetchRanges']> {
+    return this.requests.callFirst('GET /v1/ranges', { keyspace })
+  }
+
   async fetchStreamThroughput(): Promise<number> {
     const { settings } = await this.requests.callFirst('GET /v1/settings', {})
     return Number(settings.find(({ name }) => name === 'copyRate')?.value ?? 0) * MIB
   }
 
-  /** Yields once for the current ring record, and once for each later one. */
-  async *watchRecords(signal: AbortSignal): AsyncGenerator<v.InferOutput<typeof RingRecord>> {
+  async *watchRecords(signal: AbortSignal): AsyncGenerator<WatchedRecord> {
     const options = {
       path: '/v1/watch',
       signal,

@@ -1,5 +1,4 @@
 /** The builder's storage, with paging and the library's own durable state on top. */
-import { randomUUID } from 'node:crypto'
 import {
   countFittingRows,
   getEncodedBytes,
@@ -10,11 +9,12 @@ import {
 } from './pages.js'
 import { RoundCache } from './round-cache.js'
 import type { RowStorage, StoreRow, TokenInterval } from './row-storage.js'
+import type { StoreRuntime } from './runtime.js'
 import { getRowBytes } from './throttle.js'
 
 const MIN_SCAN_ROWS = 4
 const INITIAL_SCAN_ROWS = 32
-const SYSTEM_KEYSPACE = '@system'
+export const SYSTEM_KEYSPACE = '@system'
 /** Each set of names is stored as the keys of the system keyspace's rows at one token. */
 const SET_TOKENS = { id: 0n, keyspaces: 1n, streamed: 2n, rings: 3n, hosts: 4n }
 type SetName = keyof typeof SET_TOKENS
@@ -31,20 +31,23 @@ export interface ScannedPage extends LocalPage {
 }
 
 export class LocalRows {
-  readonly roundCache = new RoundCache()
+  readonly roundCache: RoundCache
   private readonly storage: RowStorage
+  private readonly runtime: StoreRuntime
   /** The keyspaces that are known to be in the set `keyspaces`. */
   private readonly listedKeyspaces = new Set<string>()
   /** How many rows are expected to fill a page, by keyspace. `scan` has no limit in bytes. */
   private readonly scanLimits = new Map<string, number>()
 
-  constructor(storage: RowStorage) {
+  constructor(storage: RowStorage, runtime: StoreRuntime) {
+    this.roundCache = new RoundCache(runtime)
     this.storage = storage
+    this.runtime = runtime
   }
 
   /** Returns the store's ID. It is kept with the rows, so a store that loses them gets a new one. */
   async loadId(): Promise<string> {
-    const [id = randomUUID()] = (await this.list('id')).keys()
+    const [id = this.runtime.randomUuid()] = (await this.list('id')).keys()
     await this.add('id', id)
     return id
   }

@@ -4,7 +4,6 @@
  * buckets that differ. A store of version 0.3.0 answers neither, so all rows move.
  */
 import { anySignal } from '../client/any-signal.js'
-import { abortableSleep } from '../client/when-aborted.js'
 import type { LocalRows, PageSource, ScannedPage } from './local-rows.js'
 import {
   ALL_BUCKETS,
@@ -18,6 +17,7 @@ import {
 } from './pages.js'
 import type { PeerCall, PeerReply, PeerRequest } from './peer-messages.js'
 import type { StoreRow, TokenInterval } from './row-storage.js'
+import type { StoreRuntime } from './runtime.js'
 import { getRowBytes, type Throttle } from './throttle.js'
 
 const PAGE_TIMEOUT_MS = 30_000
@@ -29,19 +29,21 @@ export class PageTransfer {
   private readonly local: LocalRows
   private readonly call: PeerCall
   private readonly throttle: Throttle
+  private readonly runtime: StoreRuntime
   /** When the throttles of this store and of its peers allow the next request. */
   private resumeAt = 0
 
-  constructor(local: LocalRows, call: PeerCall, throttle: Throttle) {
+  constructor(local: LocalRows, call: PeerCall, throttle: Throttle, runtime: StoreRuntime) {
     this.local = local
     this.call = call
     this.throttle = throttle
+    this.runtime = runtime
   }
 
   /** Yields the local pages of an interval, and delays the next request by what they have cost. */
   async *readPages(source: PageSource, interval: TokenInterval): AsyncGenerator<ScannedPage> {
     for await (const page of this.local.readPages(source, interval)) {
-      this.pause(this.throttle.charge(page.scannedBytes))
+      this.pause(this.throttle.charge(page.scannedBytes, this.runtime.now()))
       yield page
     }
   }
@@ -97,19 +99,20 @@ export class PageTransfer {
   }
 
   private async exchange(request: PeerRequest, signal: AbortSignal): Promise<PeerReply> {
-    while (this.resumeAt > performance.now() && !signal.aborted)
-      await abortableSleep(Math.max(1, this.resumeAt - performance.now()), signal)
+    const { runtime } = this
+    while (this.resumeAt > runtime.now() && !signal.aborted)
+      await runtime.sleep(Math.max(1, this.resumeAt - runtime.now()), signal)
     signal.throwIfAborted()
-    const timeout = AbortSignal.timeout(PAGE_TIMEOUT_MS)
+    const timeout = runtime.timeout(PAGE_TIMEOUT_MS)
     const reply = await this.call(request, anySignal([signal, timeout]))
     signal.throwIfAborted()
     const bytes = getRowBytes('rows' in request ? request.rows : (reply.rows ?? []))
-    this.pause(Math.max(this.throttle.charge(bytes), reply.pauseMs ?? 0))
+    this.pause(Math.max(this.throttle.charge(bytes, runtime.now()), reply.pauseMs ?? 0))
     return reply
   }
 
   private pause(durationMs: number): void {
-    this.resumeAt = Math.max(this.resumeAt, performance.now() + durationMs)
+    this.resumeAt = Math.max(this.resumeAt, this.runtime.now() + durationMs)
   }
 }
 

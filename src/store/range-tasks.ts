@@ -1,5 +1,5 @@
 /** Streams the ranges that this store gains, and hands over and deletes those that it has lost. */
-import type { DataPlaneTask } from '../client/client.js'
+import type { AgentTask } from './agent-link.js'
 import type { LocalRows } from './local-rows.js'
 import type { PageTransfer, TransferPeer } from './page-transfer.js'
 import type { Routing } from './routing.js'
@@ -11,8 +11,8 @@ const POSITION_DIGITS = 20
 /** The position after the last token of the ring. */
 const END_POSITION = WHOLE_RING.last + 1n
 
-type CopyTask = Extract<DataPlaneTask, { kind: 'copy' }>
-type DropTask = Extract<DataPlaneTask, { kind: 'drop' }>
+type CopyTask = Extract<AgentTask, { kind: 'copy' }>
+type DropTask = Extract<AgentTask, { kind: 'drop' }>
 type RangeTask = CopyTask['tasks'][number]
 
 /** What the agent is told about the streaming for one movement. */

@@ -11,8 +11,9 @@ import {
   selectBuckets,
 } from './pages.js'
 import type { PeerReply, PeerRequest } from './peer-messages.js'
-import type { Routing } from './routing.js'
+import type { RangeRoute, Routing } from './routing.js'
 import type { StoreRow, TokenInterval } from './row-storage.js'
+import type { StoreRuntime } from './runtime.js'
 import { getRowBytes, type Throttle } from './throttle.js'
 
 /** An interval that is one page on the sender differs if it has many more pages or rows here. */
@@ -26,6 +27,7 @@ export interface ReplicaDeps {
   readonly local: LocalRows
   readonly missed: MissedWriteTable
   readonly throttle: Throttle
+  readonly runtime: StoreRuntime
 }
 
 /** @throws if the request is rejected, or storage fails */
@@ -62,22 +64,30 @@ export async function serveRequest(request: PeerRequest, deps: ReplicaDeps): Pro
 }
 
 function checkRoute(request: PeerRequest, token: bigint, { table }: Routing): void {
-  const { since, reads, writes } = table.getKeyspace(request.keyspace).find(token)
-  if (request.epoch < since) throw new Error(`the range has changed in epoch ${since}`)
+  const rejection = findRouteRejection(request, table.getKeyspace(request.keyspace).find(token))
+  if (rejection !== undefined) throw new Error(rejection)
+}
+
+/** Returns why a read or write in this range must not be served, if so. */
+export function findRouteRejection(
+  request: Pick<PeerRequest, 'kind' | 'to' | 'epoch'>,
+  { since, reads, writes }: RangeRoute,
+): string | undefined {
+  if (request.epoch < since) return `the range has changed in epoch ${since}`
   const replicas = request.kind === 'read' ? reads : writes.flat()
-  if (!replicas.includes(request.to)) throw new Error('the store is not a replica of the key')
+  return replicas.includes(request.to) ? undefined : 'the store is not a replica of the key'
 }
 
 /** Returns the rows of one page that the sender lacks. */
 async function serveScan(
   request: RequestOf<'scan'>,
-  { local, throttle }: ReplicaDeps,
+  { local, throttle, runtime }: ReplicaDeps,
 ): Promise<PeerReply> {
   const { first, last, digests, versions, buckets = ALL_BUCKETS } = request
   const interval = { first, last }
   if (digests !== undefined) {
     const { differing, scannedBytes } = await compareDigests(local, request, interval, digests)
-    return { differing, pauseMs: throttle.charge(scannedBytes) }
+    return { differing, pauseMs: throttle.charge(scannedBytes, runtime.now()) }
   }
   const page = await local.readPage(request, interval)
   const known = new Map(versions)
@@ -88,20 +98,21 @@ async function serveScan(
   const count = versions === undefined ? lacking.length : countFittingRows(lacking)
   const rows = lacking.slice(0, count)
   const next = lacking[count]?.token ?? getNextToken(page, interval)
-  return { rows, next, pauseMs: throttle.charge(Math.max(page.scannedBytes, getRowBytes(rows))) }
+  const bytes = Math.max(page.scannedBytes, getRowBytes(rows))
+  return { rows, next, pauseMs: throttle.charge(bytes, runtime.now()) }
 }
 
 /** Says which of the sender's rows are here already, or stores those that are not. */
 async function serveHandover(
   { keyspace, rows, first = 0n, last = 0n, digests, versions }: RequestOf<'handover'>,
-  { local, throttle }: ReplicaDeps,
+  { local, throttle, runtime }: ReplicaDeps,
 ): Promise<PeerReply> {
   const interval = { first, last }
   if (digests !== undefined)
     return { differing: (await compareDigests(local, { keyspace }, interval, digests)).differing }
   if (versions === undefined) {
     await local.merge(keyspace, rows)
-    return { pauseMs: throttle.charge(getRowBytes(rows)) }
+    return { pauseMs: throttle.charge(getRowBytes(rows), runtime.now()) }
   }
   const page = await local.readPage({ keyspace }, interval)
   const stored = new Map(page.rows.map(({ key, version }) => [key, version]))

@@ -1,8 +1,8 @@
 /** How a store repeats its background work. */
 import { ClientError } from '../client/client-error.js'
-import { abortableSleep } from '../client/when-aborted.js'
 import { describeFailure } from './peer-messages.js'
 import { FOREIGN_RING_CODE } from './ring-binding.js'
+import type { StoreRuntime } from './runtime.js'
 
 export const RETRY_DELAY_MS = 500
 /** Responses that only mean "not yet" or "no longer". */
@@ -12,11 +12,13 @@ const FATAL_ERROR_CODES = ['store.changed', FOREIGN_RING_CODE]
 
 export class Retrier {
   private readonly onError: (error: Error) => void
+  private readonly runtime: StoreRuntime
   /** The last error of each kind of work. */
   private readonly lastMessages = new Map<string, string>()
 
-  constructor(onError: (error: Error) => void) {
+  constructor(onError: (error: Error) => void, runtime: StoreRuntime) {
     this.onError = onError
+    this.runtime = runtime
   }
 
   /**
@@ -33,7 +35,7 @@ export class Retrier {
         if (signal.aborted) break
         this.report(what, cause)
       }
-      await abortableSleep(RETRY_DELAY_MS, signal)
+      await this.runtime.sleep(RETRY_DELAY_MS, signal)
     }
     this.lastMessages.delete(what)
   }

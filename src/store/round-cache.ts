@@ -5,6 +5,7 @@
  */
 import { getEncodedBytes, MAX_PAGE_ROWS, type LocalPage } from './pages.js'
 import type { StoreRow, TokenInterval } from './row-storage.js'
+import type { StoreRuntime } from './runtime.js'
 
 /** A replica that falls further behind the others makes them scan again. */
 export const MAX_CACHED_BYTES = 32 * 1024 * 1024
@@ -23,6 +24,11 @@ export class RoundCache {
   private bytes = 0
   /** The scan that is running for each round. */
   private readonly scans = new Map<string, Promise<unknown>>()
+  private readonly runtime: StoreRuntime
+
+  constructor(runtime: StoreRuntime) {
+    this.runtime = runtime
+  }
 
   /** Returns a page that starts at the interval's first token. It calls `scan` if it has none. */
   async read(
@@ -63,7 +69,7 @@ export class RoundCache {
   }
 
   /** Frees the pages of rounds that have ended. */
-  expire(now = performance.now()): void {
+  expire(now = this.runtime.now()): void {
     for (const page of this.pages.filter(({ scannedAt }) => now - scannedAt > MAX_AGE_MS))
       this.remove(page)
   }
@@ -71,7 +77,7 @@ export class RoundCache {
   private add(round: string, page: LocalPage): LocalPage {
     this.bytes += getPageBytes(page)
     while (this.bytes > MAX_CACHED_BYTES && this.pages[0] !== undefined) this.remove(this.pages[0])
-    this.pages.push({ ...page, round, scannedAt: performance.now() })
+    this.pages.push({ ...page, round, scannedAt: this.runtime.now() })
     return page
   }
 

@@ -1,4 +1,5 @@
 /** The routes that a store enforces, and how they follow those of its agent. */
+import type { DeepReadonly } from '../client/response-types.js'
 import type { RouteResponse } from '../client/route-types.js'
 
 export interface RangeRoute {
@@ -11,8 +12,10 @@ export interface RangeRoute {
   readonly since: number
 }
 
-type RangesResponse = Pick<RouteResponse<'GET /v1/ranges'>, 'label' | 'served' | 'writers'>
-type Writer = NonNullable<RangesResponse['writers']>[number]
+export type ServedRanges = DeepReadonly<
+  Pick<RouteResponse<'GET /v1/ranges'>, 'label' | 'served' | 'writers'>
+>
+type Writer = NonNullable<ServedRanges['writers']>[number]
 
 /** The routes of one keyspace at one epoch. */
 export class KeyspaceRoutes {
@@ -23,7 +26,7 @@ export class KeyspaceRoutes {
   readonly routes: readonly RangeRoute[]
   private readonly lastTokens: readonly bigint[]
 
-  constructor(epoch: number, { label, served = [] }: RangesResponse) {
+  constructor(epoch: number, { label, served = [] }: ServedRanges) {
     this.epoch = epoch
     this.label = label ?? ''
     this.routes = served.toSorted((a, b) => (BigInt(a.range[1]) < BigInt(b.range[1]) ? -1 : 1))
@@ -53,7 +56,7 @@ export class StoreRoutes {
   private readonly keyspaces = new Map<string, KeyspaceRoutes>()
 
   /** @param responses by the name of the keyspace */
-  constructor(epoch: number, responses: ReadonlyMap<string, RangesResponse>) {
+  constructor(epoch: number, responses: ReadonlyMap<string, ServedRanges>) {
     this.epoch = epoch
     const writers = [...responses.values()].flatMap((each) => each.writers ?? [])
     this.nodes = new Map(writers.map((node) => [node.hostId, node]))

@@ -1,25 +1,27 @@
 /** Runs the tasks that the agent sends, and confirms them. */
 import { anySignal } from '../client/any-signal.js'
-import type { Client, DataPlaneTask, StoreProgress } from '../client/client.js'
-import { abortableSleep } from '../client/when-aborted.js'
+import type { StoreProgress } from '../client/client.js'
+import type { AgentLink, AgentTask } from './agent-link.js'
 import type { StoreCatchUp } from './catch-up.js'
 import { describeFailure } from './peer-messages.js'
 import type { RangeTasks, StreamStatus } from './range-tasks.js'
 import { hasCode, RETRY_DELAY_MS, type Retrier } from './retry.js'
 import type { Routing } from './routing.js'
+import type { StoreRuntime } from './runtime.js'
 
 /** The agent then gives up a repair round, and tries again with smaller ranges. */
 const ROUND_TIMEOUT_MS = 120_000
 const ENDED_TASK_CODES = ['move.unknown', 'drop.unknown', 'repair.unknown']
 
-type TaskOf<Kind> = Extract<DataPlaneTask, { kind: Kind }>
+type TaskOf<Kind> = Extract<AgentTask, { kind: Kind }>
 
 interface TaskRunnerDeps {
-  readonly client: Client
+  readonly client: AgentLink['client']
   readonly routing: Routing
   readonly rangeTasks: RangeTasks
   readonly catchUp: StoreCatchUp
   readonly retrier: Retrier
+  readonly runtime: StoreRuntime
 }
 
 interface RunningTask {
@@ -97,8 +99,8 @@ export class TaskRunner {
 
   /** A round is not retried, because the agent starts another. */
   private async compare(round: TaskOf<'promise'>, stop: AbortSignal): Promise<void> {
-    const { client, routing, catchUp } = this.deps
-    const signal = anySignal([stop, AbortSignal.timeout(ROUND_TIMEOUT_MS)])
+    const { client, routing, catchUp, runtime } = this.deps
+    const signal = anySignal([stop, runtime.timeout(ROUND_TIMEOUT_MS)])
     await this.waitUntilServing(signal)
     const { reached, errors } = await catchUp.compare(round, signal)
     await confirm(client.compared(round.round, reached))
@@ -108,7 +110,7 @@ export class TaskRunner {
   /** Until the agent has accepted the ID, the storage may hold another node's rows. */
   private async waitUntilServing(signal: AbortSignal): Promise<void> {
     while (this.deps.routing.servingHostId === undefined) {
-      await abortableSleep(RETRY_DELAY_MS, signal)
+      await this.deps.runtime.sleep(RETRY_DELAY_MS, signal)
       signal.throwIfAborted()
     }
   }

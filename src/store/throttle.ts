@@ -8,7 +8,7 @@ export class Throttle {
   private freeAt = 0
 
   /** Returns the milliseconds to wait before the next page. */
-  charge(bytes: number, now = performance.now()): number {
+  charge(bytes: number, now: number): number {
     if (this.bytesPerSecond === 0 || bytes === 0) return 0
     this.freeAt = Math.max(this.freeAt, now) + (1000 * bytes) / this.bytesPerSecond
     return Math.ceil(this.freeAt - now)

@@ -6,6 +6,7 @@ import { StoreCatchUp } from '../../src/store/catch-up.js'
 import { PageTransfer } from '../../src/store/page-transfer.js'
 import type { PeerCall } from '../../src/store/peer-messages.js'
 import { Routing, StoreRoutes } from '../../src/store/routing.js'
+import { systemRuntime } from '../../src/store/runtime.js'
 import { createServedStore, PEER } from './served-store.js'
 
 type RangesResponse = RouteResponse<'GET /v1/ranges'>
@@ -33,8 +34,15 @@ function createPair() {
     return Promise.resolve({})
   }
   const { storage, local, missed, throttle } = createServedStore()
-  const transfer = new PageTransfer(local, call, throttle)
-  const catchUp = new StoreCatchUp({ routing, local, missed, transfer, call })
+  const transfer = new PageTransfer(local, call, throttle, systemRuntime)
+  const catchUp = new StoreCatchUp({
+    routing,
+    local,
+    missed,
+    transfer,
+    call,
+    runtime: systemRuntime,
+  })
   return { other, delivered, missed, catchUp, storage }
 }
 

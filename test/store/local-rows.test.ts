@@ -1,6 +1,7 @@
 /** How the store library reads a range from the builder's storage. */
 import { expect, jest, test } from '@jest/globals'
 import { LocalRows } from '../../src/store/local-rows.js'
+import { systemRuntime } from '../../src/store/runtime.js'
 import { computeKeyToken, toIntervals, WHOLE_RING } from '../../src/store/token-intervals.js'
 import { MemoryStorage } from './memory-storage.js'
 
@@ -9,7 +10,7 @@ const TOKENS = [WHOLE_RING.first, -1n, 0n, 1n, WHOLE_RING.last]
 test.each([1, 255, 256, 513])(
   'pages cover each row of every range once, with %d keys per token',
   async (keysPerToken) => {
-    const local = new LocalRows(new MemoryStorage())
+    const local = new LocalRows(new MemoryStorage(), systemRuntime)
     const all = TOKENS.flatMap((token) =>
       Array.from({ length: keysPerToken }, (_, i) => ({
         ...{ token, key: `${token} ${i}` },
@@ -40,16 +41,19 @@ test('storage is asked for few rows at a time while values are large', async () 
     tokens.map((token) => ({ token, key: String(token), version: '1', value })),
   )
   const scan = jest.spyOn(storage, 'scan')
-  for await (const { rows } of new LocalRows(storage).readPages({ keyspace: 'shop@1' }, WHOLE_RING))
+  for await (const { rows } of new LocalRows(storage, systemRuntime).readPages(
+    { keyspace: 'shop@1' },
+    WHOLE_RING,
+  ))
     expect(rows.length).toBe(1)
   expect(new Set(scan.mock.calls.slice(1).map(([, , limit]) => limit))).toEqual(new Set([4]))
 })
 
 test('a store keeps its ID as long as it keeps its rows', async () => {
   const storage = new MemoryStorage()
-  const id = await new LocalRows(storage).loadId()
-  expect(await new LocalRows(storage).loadId()).toBe(id)
-  expect(await new LocalRows(new MemoryStorage()).loadId()).not.toBe(id)
+  const id = await new LocalRows(storage, systemRuntime).loadId()
+  expect(await new LocalRows(storage, systemRuntime).loadId()).toBe(id)
+  expect(await new LocalRows(new MemoryStorage(), systemRuntime).loadId()).not.toBe(id)
 })
 
 test('a key without a UTF-8 encoding is rejected', () => {

@@ -6,6 +6,7 @@ import { MAX_PAGE_BYTES } from '../../src/store/pages.js'
 import { decodeReply, decodeRequest, encodeMessage } from '../../src/store/peer-messages.js'
 import { RangeTasks } from '../../src/store/range-tasks.js'
 import type { StoreRow } from '../../src/store/row-storage.js'
+import { systemRuntime } from '../../src/store/runtime.js'
 import { Throttle } from '../../src/store/throttle.js'
 import { computeKeyToken, WHOLE_RING } from '../../src/store/token-intervals.js'
 import { createServedStore, PEER } from './served-store.js'
@@ -35,6 +36,7 @@ function connect(isReleased = false) {
       return reply
     },
     self.throttle,
+    systemRuntime,
   )
   const pull = async (): Promise<void> => {
     for await (const { rows } of transfer.pull(PEER, WHOLE_RING, signal))

@@ -7,6 +7,7 @@ import { PageTransfer } from '../../src/store/page-transfer.js'
 import { decodeReply, encodeMessage, type PeerCall } from '../../src/store/peer-messages.js'
 import { RangeTasks } from '../../src/store/range-tasks.js'
 import { Routing, StoreRoutes } from '../../src/store/routing.js'
+import { systemRuntime } from '../../src/store/runtime.js'
 import { computeKeyToken } from '../../src/store/token-intervals.js'
 import { createServedStore, PEER } from './served-store.js'
 
@@ -47,13 +48,20 @@ async function moveBackDuringCall(stalledIndex: number) {
     // The stream does no I/O, so by then it has ended or waits for this call.
     await nextTick()
   }
-  const local = new LocalRows({
-    scan: (...args) => stall('scan').then(() => self.storage.scan(...args)),
-    merge: (...args) => stall('merge').then(() => self.storage.merge(...args)),
-    delete: (...args) => stall('delete').then(() => self.storage.delete(...args)),
-  })
+  const local = new LocalRows(
+    {
+      scan: (...args) => stall('scan').then(() => self.storage.scan(...args)),
+      merge: (...args) => stall('merge').then(() => self.storage.merge(...args)),
+      delete: (...args) => stall('delete').then(() => self.storage.delete(...args)),
+    },
+    systemRuntime,
+  )
   const call: PeerCall = async (request) => decodeReply(await owner.handle(encodeMessage(request)))
-  const tasks = new RangeTasks(self.routing, local, new PageTransfer(local, call, self.throttle))
+  const tasks = new RangeTasks(
+    self.routing,
+    local,
+    new PageTransfer(local, call, self.throttle, systemRuntime),
+  )
   // The cleanup fails once it sees the new epoch.
   await tasks.drop(DROP as unknown as TaskOf<'drop'>, signal).catch(() => undefined)
   await stalled?.stream
@@ -73,7 +81,7 @@ test('a drop at the epoch of the routes deletes nothing if the ring has been rep
   const rejection = new Error('another ring')
   const routing = new Routing(() => Promise.reject(rejection))
   routing.table = new StoreRoutes(epoch, new Map())
-  const transfer = new PageTransfer(local, () => Promise.resolve({}), throttle)
+  const transfer = new PageTransfer(local, () => Promise.resolve({}), throttle, systemRuntime)
   const drop = { epoch, ranges: [], keyspaces: [] } as unknown as TaskOf<'drop'>
   await expect(new RangeTasks(routing, local, transfer).drop(drop, signal)).rejects.toBe(rejection)
   expect(storage.getRows(keyspace).size).toBe(ROWS.length)

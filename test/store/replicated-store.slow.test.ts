@@ -7,6 +7,7 @@ import type { Agent } from '../../src/compose/agent.js'
 import { NoQuorumError, ReplicatedStore, tokenOf } from '../../src/entry/store.js'
 import type { ReplicatedStoreOptions, RowStorage } from '../../src/entry/store.js'
 import { LocalRows } from '../../src/store/local-rows.js'
+import { systemRuntime } from '../../src/store/runtime.js'
 import { setUpAgentFixture } from '../agent/agent-fixture.js'
 import { until } from '../harness/until.js'
 import { MemoryStorage } from './memory-storage.js'
@@ -73,7 +74,7 @@ function createRow(key: string, version = '1') {
 test('a join moves ranges of many pages, and dropping the keyspace deletes its rows', async () => {
   const { agent, client, storage, keyspace } = await startFirstNode()
   const rows = Array.from({ length: 4000 }, (_, i) => createRow(`key ${i}`))
-  await new LocalRows(storage).merge(keyspace, rows)
+  await new LocalRows(storage, systemRuntime).merge(keyspace, rows)
   const joined = new MemoryStorage()
   startStore(await start('n2', { seeds: [agent.address] }), joined)
   const kept = storage.getRows(keyspace)
@@ -109,11 +110,11 @@ test("a store that starts with another cluster's rows is rejected, and deletes n
   const foreign = Object.assign(new MemoryStorage(), {
     size: () => (++reports < 3 ? Promise.reject(new Error('busy')) : 0),
   })
-  await new LocalRows(foreign).merge('other@9', [createRow('apple')])
+  await new LocalRows(foreign, systemRuntime).merge('other@9', [createRow('apple')])
   expect(await startStore(agent, foreign).ended).toMatchObject({ code: 'store.changed' })
   expect([...foreign.getRows('other@9').keys()]).toEqual(['apple'])
   // The mistake has not bound it to this ring.
-  expect((await new LocalRows(foreign).list('rings')).size).toBe(0)
+  expect((await new LocalRows(foreign, systemRuntime).list('rings')).size).toBe(0)
 })
 
 /** Bootstraps a new ring of one node, without a keyspace. */
@@ -164,7 +165,7 @@ test("after a redeployment, the runbook's steps keep the newest version of every
 test('a stream that fails shows its error without credentials, and resumes where it stopped', async () => {
   const { agent, client, storage, keyspace } = await startFirstNode()
   const rows = Array.from({ length: 4000 }, (_, i) => createRow(`key ${i}`))
-  await new LocalRows(storage).merge(keyspace, rows)
+  await new LocalRows(storage, systemRuntime).merge(keyspace, rows)
   const joining = await start('n2', { seeds: [agent.address] })
   const joined = new MemoryStorage()
   const starts: string[] = []

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs'
 import { ClientError } from '../../src/client/client-error.js'
 import { LocalRows } from '../../src/store/local-rows.js'
 import { RingBinding, type AgentRing } from '../../src/store/ring-binding.js'
+import { systemRuntime } from '../../src/store/runtime.js'
 import { MemoryStorage } from './memory-storage.js'
 
 /** Each case starts one storage beside several agents in turn. */
@@ -17,14 +18,16 @@ const getCode = (error: unknown): unknown => (error instanceof ClientError ? err
 test.each(cases)('$name', async ({ agents }) => {
   const storage = new MemoryStorage()
   for (const { hostId, isForeign, isBehind, ...ring } of agents) {
-    const binding = new RingBinding(new LocalRows(storage), () => Promise.resolve(hostId))
+    const binding = new RingBinding(new LocalRows(storage, systemRuntime), () =>
+      Promise.resolve(hostId),
+    )
     const outcome = await binding.check(ring).then(() => binding.save(hostId), getCode)
     expect([ring, outcome]).toEqual([ring, isForeign ? 'store.foreign' : isBehind && 'store.ahead'])
   }
 })
 
 test('a running store rejects an agent that falls behind, until it has caught up', async () => {
-  const local = new LocalRows(new MemoryStorage())
+  const local = new LocalRows(new MemoryStorage(), systemRuntime)
   // Version 0.5.0 saved no epoch.
   await local.add('rings', 'a')
   const binding = new RingBinding(local, () => Promise.resolve('h1'))
@@ -35,7 +38,9 @@ test('a running store rejects an agent that falls behind, until it has caught up
 })
 
 test('after it has seen another ring, a store rejects every agent until it runs again', async () => {
-  const binding = new RingBinding(new LocalRows(new MemoryStorage()), () => Promise.resolve('h1'))
+  const binding = new RingBinding(new LocalRows(new MemoryStorage(), systemRuntime), () =>
+    Promise.resolve('h1'),
+  )
   const check = (clusterId: string | null) =>
     binding.check({ clusterId, generation: 0, epoch: 1 }).catch(getCode)
   await check('a')

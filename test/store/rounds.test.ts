@@ -8,6 +8,7 @@ import type { PeerCall } from '../../src/store/peer-messages.js'
 import { serveRequest } from '../../src/store/replica.js'
 import { RoundCache } from '../../src/store/round-cache.js'
 import type { StoreRow } from '../../src/store/row-storage.js'
+import { systemRuntime } from '../../src/store/runtime.js'
 import { getRowBytes } from '../../src/store/throttle.js'
 import { computeKeyToken, WHOLE_RING } from '../../src/store/token-intervals.js'
 import { createServedStore, PEER } from './served-store.js'
@@ -28,7 +29,7 @@ function createReplica(self: string, call: PeerCall) {
   const store = createServedStore()
   const { routing, local, storage, throttle } = store
   routing.servingHostId = self
-  const transfer = new PageTransfer(local, call, throttle)
+  const transfer = new PageTransfer(local, call, throttle, systemRuntime)
   const catchUp = new StoreCatchUp({ ...store, transfer, call })
   const counts = { scannedBytes: 0, mergedRows: 0, chargedBytes: 0 }
   const scan = storage.scan.bind(storage)
@@ -106,7 +107,7 @@ test('a round sees the writes since the previous one', async () => {
 })
 
 test('the cache of rounds is bounded in size and age, and keeps no failure', async () => {
-  const cache = new RoundCache()
+  const cache = new RoundCache(systemRuntime)
   const rows = [createRow('large', '1', Buffer.allocUnsafe(8 * 2 ** 20))]
   const scanned: string[] = []
   const read = (round: string) =>
@@ -123,7 +124,7 @@ test('the cache of rounds is bounded in size and age, and keeps no failure', asy
 })
 
 test('an older version that a replica sends does not hide the local one from the others', async () => {
-  const cache = new RoundCache()
+  const cache = new RoundCache(systemRuntime)
   const row = createRow('apple', '2', Buffer.from('0.80'))
   const read = () =>
     cache.read('a', WHOLE_RING, () => Promise.resolve({ ...WHOLE_RING, rows: [row] }))

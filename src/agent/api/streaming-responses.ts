@@ -10,7 +10,10 @@ import { formatToken } from '../../ring/token.js'
 import type { ApiSources } from './sources.js'
 import { findMemberStore } from '../../reports/store-metadata.js'
 
-export function toStreamingResponse({ move, epoch, tasks }: PendingStream, sources: ApiSources) {
+/** What is needed to describe the nodes that a task names. */
+export type PeerSources = Pick<ApiSources, 'view' | 'record'>
+
+export function toStreamingResponse({ move, epoch, tasks }: PendingStream, sources: PeerSources) {
   const peer = createPeerLookup(sources)
   return {
     move,
@@ -31,7 +34,7 @@ export function toStreamingResponse({ move, epoch, tasks }: PendingStream, sourc
 
 export function toCleanupResponse(
   { epoch, spares, keyspaces }: CleanupPermission,
-  sources: ApiSources,
+  sources: PeerSources,
 ) {
   const peer = createPeerLookup(sources)
   return {
@@ -50,7 +53,7 @@ export function formatRangeBounds({ left, right }: Range): readonly [string, str
   return [formatToken(left), formatToken(right)]
 }
 
-export function createPeerLookup(sources: ApiSources) {
+export function createPeerLookup(sources: PeerSources) {
   const members = new Map(sources.view().members.map((member) => [member.hostId, member]))
   const record = sources.record()?.record
   return (hostId: HostId) => {

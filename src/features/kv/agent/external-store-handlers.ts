@@ -16,17 +16,11 @@ import { monotonic } from '../../../agent/system/clock.js'
 import { deferred, within } from '../../../agent/system/deferred.js'
 import { HttpResponse, ALREADY_SENT } from '../../../agent/api/http-response.js'
 import type { Handlers } from '../../../agent/api/route-handler.js'
-import {
-  toStreamingResponse,
-  toCleanupResponse,
-  createPeerLookup,
-  formatRangeBounds,
-} from '../../../agent/api/streaming-responses.js'
 import { StreamSet } from '../../../agent/api/stream-set.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
-import type { StoreRepairOrder } from '../core/repair/store-replica.js'
 import type { KvSources } from './kv-sources.js'
 import type { StoreReport } from './store-connection.js'
+import { toStoreTask, type StoreOrder } from './store-tasks.js'
 import { adviseOnChangedStore } from '../../common/core/diagnosis/member-advice.js'
 import { assessOutage } from '../../../reports/outage.js'
 import { addClusterFlags } from '../../../reports/start-flags.js'
@@ -90,18 +84,13 @@ function streamStoreTasks(
   includeRepair: boolean,
 ): void {
   const moves = new MoveNotifier()
-  const send = (event: string, data: unknown): void =>
-    stores.write(response, `event: ${event}\ndata: ${JSON.stringify(data)}\n\n`)
+  const send = (order: StoreOrder): void => {
+    const { kind, ...data } = toStoreTask(order, sources)
+    stores.write(response, `event: ${kind}\ndata: ${JSON.stringify(data)}\n\n`)
+  }
   const sendUpdates = (): void => {
-    for (const update of moves.takeNotifications(
-      sources.ring(),
-      sources.dataPlane()?.cleanedEpoch ?? 0,
-      monotonic(),
-    )) {
-      if (update.kind === 'copy') send('copy', toStreamingResponse(update.copy, sources))
-      if (update.kind === 'over') send('over', { move: update.move, why: update.why })
-      if (update.kind === 'drop') send('drop', toCleanupResponse(update.drop, sources))
-    }
+    const cleanedEpoch = sources.dataPlane()?.cleanedEpoch ?? 0
+    moves.takeNotifications(sources.ring(), cleanedEpoch, monotonic()).forEach(send)
   }
   const stopPolling = sources.scope.every(TASK_POLL_INTERVAL_MS, sendUpdates)
   const unsubscribe = sources.journal.subscribe(({ event }) => {
@@ -116,10 +105,7 @@ function streamStoreTasks(
     disconnect?.()
   })
   sendUpdates()
-  if (includeRepair)
-    unsubscribeFromRepair = sources.externalStore?.subscribe((order) =>
-      send(order.kind, toRepairOrderResponse(order, sources)),
-    )
+  if (includeRepair) unsubscribeFromRepair = sources.externalStore?.subscribe(send)
 }
 
 function acknowledgeStreaming(sources: KvSources, move: string): HttpResponse {
@@ -229,16 +215,4 @@ function acknowledgeRepairRound(
   const message = `Repair round ${round} is not in progress.`
   const next = 'It timed out or was cancelled. Wait for the next round.'
   return errorResponse(404, 'repair.unknown', message, next)
-}
-
-function toRepairOrderResponse(order: StoreRepairOrder, sources: KvSources) {
-  const { epoch, keyspace, range } = order
-  const common = {
-    epoch,
-    keyspace,
-    range: formatRangeBounds(range),
-    upTo: new Date(order.upTo).toISOString(),
-  }
-  if (order.kind === 'raise') return common
-  return { round: order.round, ...common, replicas: order.replicas.map(createPeerLookup(sources)) }
 }
