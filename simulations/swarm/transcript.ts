@@ -4,7 +4,7 @@ import { formatTaggedObject, formatWireMessage } from '../../src/reports/message
 import { Node } from '../../src/node/node.js'
 import type { HostId, InstanceId } from '../../src/gossip/identity.js'
 import type { MessageLabels } from '../../src/gossip/wire/format-message.js'
-import { isDataFrame, decodeStoreFrame } from './ring/simulated-parts/frames.js'
+import { isDataFrame, decodeDataFrame } from './ring/simulated-parts/frames.js'
 import { decodeRpcMessage } from './ring/simulated-parts/virtual-rpc.js'
 import type { VirtualHost } from '../engine/host.js'
 import type { Network } from '../engine/network.js'
@@ -102,8 +102,7 @@ export function formatMessageLine(
   { at, from, to, via, bytes }: RecordedMessage,
   legend: MessageLabels,
 ): string {
-  const frame = isDataFrame(bytes) ? decodeStoreFrame(bytes) : undefined
-  const message = frame?.kind === 'rpc' ? decodeRpcMessage(frame.bytes) : frame
+  const message = isDataFrame(bytes) ? decodeRpcMessage(decodeDataFrame(bytes)) : undefined
   const description =
     message === undefined
       ? formatWireMessage(bytes, legend)

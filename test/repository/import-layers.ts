@@ -98,12 +98,15 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
     'simulations/engine',
     'simulations/swarm/ring',
   ],
-  // The ring swarm loads the key-value store, and follows the doctor's advice.
+  // The ring swarm loads the key-value store and the store library, and follows the doctor's advice.
   'simulations/swarm/ring': [
     ...CORE_LAYERS,
     'simulations',
     'src/features/kv/core',
+    'src/client',
+    'src/store',
     'src/features/kv/agent/checksummed-storage.ts',
+    'src/features/kv/agent/store-tasks.ts',
     'src/features/doctor/core',
     'src/features/common/core',
   ],

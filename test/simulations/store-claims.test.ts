@@ -17,25 +17,24 @@ function row(millis: number) {
   return encodeRowEntry({ keyspace, key: encodeUtf8('cart'), value: encodeUtf8('milk'), stamp })
 }
 
-test('replicas that differ only in a fencing token count as equal, but a missing write does not', () => {
+test('a round must spread the rows that a replica had at its start, but not those that arrive later', () => {
   const stores = new Map(record.members.map(({ hostId }) => [hostId, new RowStore()]))
   const violations: string[] = []
   const checks = new StoreClaimChecks({
     quorumAckedRows: [],
-    history: { mayBePurged: () => false },
     getRowStore: (hostId) => stores.get(hostId) ?? new RowStore(),
     count: () => undefined,
     reportStoreViolation: (violation) => violations.push(violation),
   })
-  const [first, ...others] = stores.values()
-  const claimRepaired = (): void =>
-    checks.checkRepaired({ keyspace, range, writeBarrier: NOON }, record)
+  const [, ...others] = stores.values()
+  const round = { keyspace, range, writeBarrier: NOON }
   for (const rows of stores.values()) rows.merge(row(NOON - 2))
-  const stamp = { millis: NOON + 5, counter: 0, hostId: hostIdFor('n2') }
-  first?.presentFencingToken(row(0).key, { lock: 'cart', token: 1, stamp })
-  claimRepaired()
-  expect(violations).toEqual([])
+  checks.onRoundRequest(round, record)
   for (const rows of others) rows.merge(row(NOON - 1))
-  claimRepaired()
+  checks.checkRepaired(round, record)
+  expect(violations).toEqual([])
+  const nextRound = { ...round, writeBarrier: NOON + 1 }
+  checks.onRoundRequest(nextRound, record)
+  checks.checkRepaired(nextRound, record)
   expect(violations).toContain('cart differs although all replicas are reported as equal')
 })

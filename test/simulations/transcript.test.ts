@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals'
-import { encodeStoreFrame } from '../../simulations/swarm/ring/simulated-parts/frames.js'
+import { encodeDataFrame } from '../../simulations/swarm/ring/simulated-parts/frames.js'
 import { VirtualRpc } from '../../simulations/swarm/ring/simulated-parts/virtual-rpc.js'
 import { HostLegend, formatMessageLine } from '../../simulations/swarm/transcript.js'
 
@@ -7,7 +7,7 @@ test('the transcript shows an RPC between stores with its method name', () => {
   const sent: Uint8Array[] = []
   const time = { now: () => 0, after: () => () => undefined, sleep: () => Promise.resolve() }
   const rpc = new VirtualRpc(time, 0, (_, bytes) => {
-    sent.push(encodeStoreFrame({ kind: 'rpc', id: 0, bytes }))
+    sent.push(encodeDataFrame(bytes))
   })
   void rpc.ask('10.0.0.1:7946', 'rows/read', Buffer.from('shop'), { timeout: 1000 })
   const [bytes = new Uint8Array()] = sent

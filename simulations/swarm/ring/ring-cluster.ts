@@ -22,6 +22,7 @@ import {
 import { RingChecks } from './checkers/ring-checks.js'
 import type { RingCheckName } from './ring-counts.js'
 import type { RingScenario } from './ring-scenario.js'
+import type { VersionsByValue } from './simulated-parts/store-client.js'
 import { Traps } from './simulated-parts/traps.js'
 import { VirtualPromises } from './simulated-parts/virtual-promises.js'
 
@@ -62,6 +63,7 @@ export class RingCluster {
   private readonly random: Random
   /** Names of the nodes that still run an older build; bounded by the scenario. */
   private readonly olderBuilds: Set<string>
+  private readonly storeVersions: VersionsByValue = new Map()
   private readonly promises = new VirtualPromises()
 
   constructor(scenario: RingScenario, seed: number) {
@@ -249,6 +251,7 @@ export class RingCluster {
           : {
               failureInterval: () => (this.isRecoveryPhase ? undefined : storeFailureInterval),
               claimChecks: checks.claimChecks,
+              versions: this.storeVersions,
             },
       count: (name, amount) => checks.count(name, amount),
       publishesReports: scenario.drill !== undefined && !checks.isEphemeral,

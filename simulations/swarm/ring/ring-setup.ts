@@ -26,6 +26,7 @@ export async function setUpRing(cluster: RingCluster): Promise<void> {
   }
   if (policies !== undefined) await configure(cluster, policies.settings)
   await runPrelude(cluster, prelude)
+  if (cluster.checks.usesExternalStores) await awaitStores(cluster)
 }
 
 /** @returns the hosts that bootstrap the ring */
@@ -100,7 +101,7 @@ async function preloadSettings(
     world.crash(host)
     host.disk.set(ringKeys.record, next.bytes)
     // An external store restarts too, because its agent no longer has the earlier records.
-    checks.getRowStore(host.hostId).storeRing = undefined
+    checks.getRowStore(host.hostId).runningStore = undefined
   }
   checks.preloadRecord(next)
   for (const host of hosts) cluster.startHost(host)
@@ -109,6 +110,14 @@ async function preloadSettings(
 
 async function awaitConvergence(cluster: RingCluster): Promise<void> {
   await cluster.waitFor(() => cluster.isConverged(), SETUP_TIMEOUT_MS, SETUP_POLL_MS)
+}
+
+/** A store serves only once its agent has accepted an epoch, and such a report can be seconds late. */
+async function awaitStores(cluster: RingCluster): Promise<void> {
+  const { checks } = cluster
+  const isServing = ({ hostId }: VirtualHost): boolean =>
+    checks.getRowStore(hostId).runningStore?.store.servingEpoch === checks.newest?.epoch
+  await cluster.waitFor(() => cluster.members.every(isServing), SETUP_TIMEOUT_MS, SETUP_POLL_MS)
 }
 
 /** Returns a record with further settings, and with the committee that they call for. */

@@ -1,5 +1,7 @@
 /** The steps of `bench/operations.py`, an operator's routine, for a simulated fleet. */
 import { KEYSPACE } from '../../../simulations/swarm/ring/keyspace.js'
+import type { RowCoordinator } from '../../../simulations/swarm/ring/simulated-parts/data-node.js'
+import { StoreClient } from '../../../simulations/swarm/ring/simulated-parts/store-client.js'
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { at } from '../../../src/base/assert.js'
 import type { Millis } from '../../../src/base/machine.js'
@@ -136,7 +138,11 @@ function request(fleet: SimulatedFleet, change: RingChange): void {
 
 function coordinate(fleet: SimulatedFleet, run: (keyValue: KeyValue) => Promise<void>): void {
   const host = getOperatorHost(fleet)
-  fleet.world.drive(host, (_, now) => getAgent(host).coordinate((kv) => void run(kv), now))
+  const begin = (coordinator: RowCoordinator): void => {
+    if (coordinator instanceof StoreClient) throw new Error('a fleet has no external stores')
+    void run(coordinator)
+  }
+  fleet.world.drive(host, (_, now) => getAgent(host).coordinate(begin, now))
 }
 
 /** The host on which the operator runs all commands. */

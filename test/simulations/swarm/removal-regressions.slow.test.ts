@@ -1,7 +1,10 @@
 /** Datacenter removals with rows, under the checkers of the ring swarm. */
 import { expect, test } from '@jest/globals'
 import { locateRow } from '../../../simulations/swarm/ring/checkers/data-loss.js'
-import { DataNode } from '../../../simulations/swarm/ring/simulated-parts/data-node.js'
+import {
+  DataNode,
+  type RowCoordinator,
+} from '../../../simulations/swarm/ring/simulated-parts/data-node.js'
 import { KEYSPACE } from '../../../simulations/swarm/ring/keyspace.js'
 import { removeDatacenter } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.js'
 import { RingRun } from '../../../simulations/swarm/ring/ring-run.js'
@@ -9,7 +12,6 @@ import type { RingScenario } from '../../../simulations/swarm/ring/ring-scenario
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { MIN_HLC_TIME } from '../../../src/features/kv/core/hybrid-clock.js'
-import type { KeyValue } from '../../../src/features/kv/core/requests/key-value.js'
 
 const DETECTION_MS = 15_000
 
@@ -99,7 +101,7 @@ test.each([
     for (const host of away) world.crash(host)
     await world.runAsync(DETECTION_MS)
     const outcomes: string[] = []
-    const write = async (keyValue: KeyValue, key: string): Promise<void> => {
+    const write = async (keyValue: RowCoordinator, key: string): Promise<void> => {
       const row = { keyspace: KEYSPACE, key: encodeUtf8(key), value: encodeUtf8('new') }
       const result = await keyValue.put({ ...row, level, seen: MIN_HLC_TIME }, 2000)
       outcomes.push(result.kind === 'ended' ? result.outcome.kind : result.kind)

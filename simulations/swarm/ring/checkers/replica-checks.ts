@@ -39,8 +39,11 @@ export class ReplicaChecks {
 
   /** The rows that still differ between replicas or still have tombstones. */
   get unrepairedRows(): readonly string[] {
-    const { newest } = this.context
-    return newest === undefined ? [] : findUnrepairedRows(newest, this.disks, this.clusterTime)
+    const { newest, usesExternalStores } = this.context
+    if (newest === undefined) return []
+    // The store library never purges a tombstone.
+    const tombstones = usesExternalStores ? 'kept' : 'purged'
+    return findUnrepairedRows(newest, this.disks, this.clusterTime, tombstones)
   }
 
   /** The rows that former replicas have yet to hand over. */

@@ -104,13 +104,14 @@ function isMissingBelowWatermark(
 }
 
 /**
- * Describes the rows that differ between replicas or still have a tombstone.
+ * Describes the rows that differ between replicas or still have a tombstone that is to be purged.
  * @param time epoch milliseconds
  */
 export function findUnrepairedRows(
   record: RingRecord,
   { live, getRowStore }: RunningDisks,
   time: Millis,
+  tombstones: 'purged' | 'kept',
 ): readonly string[] {
   const found = new Set<string>()
   for (const [row, { key, location }] of collectRows(record, live.map(getRowStore))) {
@@ -122,10 +123,11 @@ export function findUnrepairedRows(
     const name = decodeClientKey(key)
     const [first = null] = stored
     // An entry without a timestamp is no tombstone: it holds only a fencing token.
+    const isTombstone =
+      first !== null && isUnguardedTombstone(first) && decodeVersionMillis(first) > 0
     if (stored.some((value) => !isSameValue(value, first)))
       found.add(`the replicas of ${name} differ`)
-    else if (first !== null && isUnguardedTombstone(first) && decodeVersionMillis(first) > 0)
-      found.add(`the tombstone of ${name} remains`)
+    else if (isTombstone && tombstones === 'purged') found.add(`the tombstone of ${name} remains`)
   }
   return [...found]
 }

@@ -8,7 +8,6 @@ import { getReplicaPlan, includesReplica } from '../../../../src/cluster/plan/re
 import type { RingRecord } from '../../../../src/cluster/record/record.js'
 import type { ObsoleteRange } from '../../../../src/cluster/ring-event.js'
 import { decodeRowLocation } from '../../../../src/features/kv/core/row.js'
-import { isTombstoneVersion } from '../../../../src/features/kv/core/version.js'
 import type { HostId } from '../../../../src/gossip/identity.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import {
@@ -140,22 +139,14 @@ export class ServingChecks implements ReplicaStates {
     if (!(node instanceof DataNode))
       return !this.serveDecisions.isEpochStale(this.records, confirmedEpoch, epoch, key)
     // An external store may have an earlier record than its agent.
-    const command =
-      kind === 'read' ? ({ kind, key } as const) : { kind, entry: { key, value: key } }
-    const decision = node.getStoreDecision({ epoch, by: hostId, to: hostId, ask: command })
-    if (decision !== undefined) return decision.kind === 'serve' || decision.kind === 'behind'
+    const isServed = node.isServedByStore(epoch, kind, key)
+    if (isServed !== undefined) return isServed
     if (!node.canServeRows(hostId) || node.record === undefined) return false
     return this.serveDecisions.serves(node.clusterView.history, hostId, epoch, kind, key)
   }
 
   hasSeenVersion(hostId: HostId, key: Uint8Array, version: Uint8Array): boolean {
-    const store = this.context.findRowStore(hostId)
-    if (store === undefined) return false
-    // An external store has a single watermark per streamed range, so it may have purged a
-    // tombstone above it.
-    const mayBePurged =
-      this.context.usesExternalStores && store.get(key) === null && isTombstoneVersion(version)
-    return mayBePurged || store.hasSeenVersion(key, version)
+    return this.context.findRowStore(hostId)?.hasSeenVersion(key, version) === true
   }
 
   private findDeletionViolation(

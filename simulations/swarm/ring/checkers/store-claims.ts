@@ -2,25 +2,18 @@
  * Checks what agents report about external stores: that all replicas of a range are equal, and that
  * a store is up to date.
  */
-import { compareBytes } from '../../../../src/base/byte-order.js'
 import { assertDefined } from '../../../../src/base/assert.js'
+import { getOrCompute } from '../../../../src/base/cache.js'
 import { getWatermarkTime } from '../../../../src/features/kv/core/store/write-rules.js'
 import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.js'
 import { decodeRowLocation } from '../../../../src/features/kv/core/row.js'
 import type { Entry } from '../../../../src/base/storage.js'
-import {
-  hasGuardOrToken,
-  isTombstoneVersion,
-  decodeRowVersion,
-  encodeRowVersion,
-} from '../../../../src/features/kv/core/version.js'
 import type { RingRecord } from '../../../../src/cluster/record/record.js'
 import type { RepairSegment } from '../../../../src/features/kv/core/repair/segment.js'
 import type { RepairRoundRequest } from '../../../../src/features/kv/core/repair/repair-messages.js'
 import type { HostId } from '../../../../src/gossip/identity.js'
-import { rangeContains } from '../../../../src/ring/range.js'
+import { formatRange, rangeContains } from '../../../../src/ring/range.js'
 import { decodeClientKey } from './replica-convergence.js'
-import type { ClientHistory } from './history.js'
 import type { IsLost } from './operation-history.js'
 import type { RingCount } from '../ring-counts.js'
 import type { RowStore } from '../simulated-parts/row-store.js'
@@ -28,16 +21,19 @@ import type { RowStore } from '../simulated-parts/row-store.js'
 interface StoreGroundTruth {
   /** The latest writes that a majority acknowledged. */
   readonly quorumAckedRows: readonly Entry[]
-  readonly history: Pick<ClientHistory, 'mayBePurged'>
   getRowStore(hostId: HostId): RowStore
   count(what: RingCount): void
   reportStoreViolation(what: string): void
 }
 
+type Round = Pick<RepairRoundRequest, 'keyspace' | 'range' | 'writeBarrier'>
+
 export class StoreClaimChecks {
   private readonly truth: StoreGroundTruth
   /** The acknowledged writes when each store connected; bounded by the hosts. */
   private readonly ackedAtConnect = new Map<HostId, readonly Entry[]>()
+  /** The rows that any replica had when a round began; bounded by the rounds of a run. */
+  private readonly rowsAtRoundStart = new Map<string, readonly Entry[]>()
 
   constructor(truth: StoreGroundTruth) {
     this.truth = truth
@@ -69,59 +65,43 @@ export class StoreClaimChecks {
       const isInSegments = segments.some(({ keyspace, range }) => {
         return keyspace === location.keyspace && rangeContains(range, location.token)
       })
-      const stored = rows.get(key)
-      // The row may have been deleted since, and its tombstone purged.
-      const isGone = stored === null && truth.history.mayBePurged(decodeClientKey(key), value)
-      if (isInSegments && !isGone && !rows.hasSeenVersion(key, value) && isOlder(stored, value))
+      if (isInSegments && !rows.hasSeenVersion(key, value))
         truth.reportStoreViolation(
           `${hostId} lacks ${decodeClientKey(key)} though it is reported as up to date`,
         )
     }
   }
 
+  /** Called for each request of a repair round, before any store gets it. */
+  onRoundRequest(round: Round, record: RingRecord): void {
+    this.getRowsAtStart(round, record)
+  }
+
   /**
-   * Checks a report that all replicas under this record are equal up to the request's write
-   * barrier.
+   * Checks a report that all replicas under this record are equal up to the round's time. The store
+   * library has no write barrier, so that holds for the rows which any of them had at its start.
    */
-  checkRepaired(
-    {
-      keyspace,
-      range,
-      writeBarrier,
-    }: Pick<RepairRoundRequest, 'keyspace' | 'range' | 'writeBarrier'>,
-    record: RingRecord,
-  ): void {
-    const replicaPlan = getReplicaPlan(record, { keyspace, token: range.right })
-    const stores = (replicaPlan?.reads.members ?? []).map(({ id }) => this.truth.getRowStore(id))
-    for (const { key, value } of stores.flatMap((rows) => rows.listRange(keyspace, range)))
-      if (
-        getWatermarkTime(value) <= writeBarrier &&
-        stores.some((rows) => isOlder(rows.get(key), value))
-      )
+  checkRepaired(round: Round, record: RingRecord): void {
+    const replicas = this.listReplicas(round, record)
+    for (const { key, value } of this.getRowsAtStart(round, record))
+      if (replicas.some((rows) => !rows.hasSeenVersion(key, value)))
         this.truth.reportStoreViolation(
           `${decodeClientKey(key)} differs although all replicas are reported as equal`,
         )
   }
-}
 
-/**
- * Whether a replica lacks a version. A missing tombstone does not count, because it may have been
- * purged.
- */
-function isOlder(stored: Uint8Array | null, value: Uint8Array): boolean {
-  if (isTombstoneVersion(value) && (stored === null || isTombstoneVersion(stored))) return false
-  return (
-    stored === null || compareBytes(stripPresentedToken(stored), stripPresentedToken(value)) < 0
-  )
-}
+  private getRowsAtStart(round: Round, record: RingRecord): readonly Entry[] {
+    const { keyspace, range, writeBarrier } = round
+    const name = [record.epoch, keyspace, formatRange(range), writeBarrier].join(' ')
+    return getOrCompute(this.rowsAtRoundStart, name, () =>
+      this.listReplicas(round, record)
+        .flatMap((rows) => rows.listRange(keyspace, range))
+        .filter(({ value }) => getWatermarkTime(value) <= writeBarrier),
+    )
+  }
 
-/**
- * Strips the fencing token of a new lock holder from a version. Replicas accept that token at any
- * time, so they may differ in it.
- */
-function stripPresentedToken(bytes: Uint8Array): Uint8Array {
-  const version = hasGuardOrToken(bytes) ? decodeRowVersion(bytes) : undefined
-  if (version === undefined) return bytes
-  const { stamp, value, guard } = version
-  return encodeRowVersion({ stamp, value, ...(guard && { guard }) })
+  private listReplicas({ keyspace, range }: Round, record: RingRecord): RowStore[] {
+    const replicaPlan = getReplicaPlan(record, { keyspace, token: range.right })
+    return (replicaPlan?.reads.members ?? []).map(({ id }) => this.truth.getRowStore(id))
+  }
 }

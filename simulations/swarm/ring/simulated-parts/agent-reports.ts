@@ -7,9 +7,7 @@ import {
   FINDINGS_METADATA_KEY,
   REPAIR_METADATA_KEY,
   STORE_KIND_METADATA_KEY,
-  STORE_STATUS_METADATA_KEY,
 } from '../../../../src/base/metadata-keys.js'
-import type { StoreState } from '../../../../src/base/store-status.js'
 import type { ServiceClock } from '../../../../src/base/timers.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import type { NodeCommand } from '../../../../src/node/node.js'
@@ -19,16 +17,14 @@ import {
   encodeRepairMetadata,
   type RepairMetadata,
 } from '../../../../src/reports/repair-metadata.js'
-import { encodeStoreStatus } from '../../../../src/reports/store-metadata.js'
 
-/** That of an agent's repair reports. It reports findings and the state of a store sooner. */
+/** That of an agent's repair reports. It reports findings sooner. */
 const REPORT_INTERVAL_MS: Millis = 5000
 
 export interface DataPlaneReport {
   readonly repair: RepairMetadata
-  readonly findings: readonly Finding[]
-  /** Absent with the built-in store. */
-  readonly store?: StoreState
+  /** Absent if the data plane has none of its own. */
+  readonly findings?: readonly Finding[]
 }
 
 /** As in an agent, this must not wait for the disk, or the ring would refuse the node's join. */
@@ -50,11 +46,9 @@ export function startAgentReports(
   const publish = (key: string, value: Uint8Array | null): void =>
     sendCommand({ kind: 'publish', key, value })
   const report = (): void => {
-    const { repair, findings, store } = createReport()
+    const { repair, findings } = createReport()
     publish(REPAIR_METADATA_KEY, encodeRepairMetadata(repair))
-    publish(FINDINGS_METADATA_KEY, encodeFindings(findings))
-    if (store !== undefined)
-      publish(STORE_STATUS_METADATA_KEY, encodeStoreStatus({ state: store, address: null }))
+    if (findings !== undefined) publish(FINDINGS_METADATA_KEY, encodeFindings(findings))
     time.after(REPORT_INTERVAL_MS, report)
   }
   time.after(0, report)

@@ -15,7 +15,7 @@ import {
   type HlcTime,
 } from '../../../../src/features/kv/core/hybrid-clock.js'
 import type { RowOperationOutcome } from '../../../../src/features/kv/core/requests/coordinator.js'
-import type { KeyValue, PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
+import type { GetResult, PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
 import { levelWithFence } from '../../../../src/features/kv/core/store/row-fence.js'
 import { decodeRowVersion, type RowTimestamp } from '../../../../src/features/kv/core/version.js'
 import type { VirtualHost } from '../../../engine/host.js'
@@ -28,9 +28,10 @@ import {
   type ClientWrite,
   type TrackedOperation,
 } from '../checkers/client-checks.js'
-import { DataNode } from './data-node.js'
+import { DataNode, type RowCoordinator } from './data-node.js'
 import { KEYSPACE } from '../keyspace.js'
 import type { ObservedPut } from './observed-data-plane.js'
+import { StoreClient } from './store-client.js'
 import { WorkloadGenerator, type Workload } from './workload.js'
 
 /** Enforced by the coordinator. */
@@ -39,6 +40,11 @@ const OPERATION_TIMEOUT_MS: Millis = 2000
 export const CLIENT_TIMEOUT_MS: Millis = 3000
 /** The delay between the read attempts of `readAll`, and the longest before a write is retried. */
 const RETRY_DELAY_MS: Millis = 500
+/**
+ * The store library retries for seconds where the built-in store fails at once. Its clients start
+ * their next operation after this time, so that one unavailable range does not stop the load.
+ */
+const MAX_STORE_WAIT_MS: Millis = 500
 const BURST_ONE_IN = 4
 const MAX_BURST_OPERATIONS = 6
 const BURST_DURATION_MS: Millis = 20
@@ -216,12 +222,13 @@ export class SimulatedClients {
   private write(
     session: Session,
     host: VirtualHost | undefined,
-    write: ClientWrite,
+    wanted: ClientWrite,
     firstAttempt?: FirstAttempt,
     onOutcome?: (outcome: RowOperationOutcome) => void,
   ): void {
-    const call = this.createCall(host, write)
+    const call = this.createCall(host, wanted)
     if (call === undefined) return
+    const write = call.request
     const tracked = firstAttempt?.tracked ?? this.checks.startWrite(call)
     const put: ObservedPut = {
       ...toRowRequest(write),
@@ -230,8 +237,8 @@ export class SimulatedClients {
       ...(firstAttempt && { again: firstAttempt.stamp }),
       onAttempt: (stamp) => this.checks.recordWriteAttempt(write, stamp),
     }
-    this.runOnCoordinator(session, call, async (keyValue) => {
-      const result = await this.sendWrite(keyValue, put)
+    this.runOnCoordinator(session, call, async (coordinator) => {
+      const result = await this.sendWrite(coordinator, put)
       // The failure of a retry does not undo the first attempt.
       if (firstAttempt === undefined && isDefiniteFailure(result))
         this.checks.recordRejectedWrite(tracked)
@@ -239,20 +246,27 @@ export class SimulatedClients {
       const { outcome, stamp } = result
       if (this.load.mustSucceed === true) this.checks.checkAvailability(call, outcome)
       onOutcome?.(outcome)
-      if (stamp === undefined) return outcome
-      if (outcome.kind === 'written') {
-        this.handleWritten(call, tracked, outcome)
-        session.latestSeen = keyValue.getSessionTimestamp(stamp)
-      } else if (this.random.int(2) === 0) this.retryWrite(session, write, { stamp, tracked })
+      if (outcome.kind === 'written') this.handleWritten(call, tracked, outcome)
+      // The store library has no sessions, and no way to repeat a write with its timestamp.
+      if (stamp === undefined || coordinator instanceof StoreClient) return outcome
+      if (outcome.kind === 'written') session.latestSeen = coordinator.getSessionTimestamp(stamp)
+      else if (this.random.int(2) === 0) this.retryWrite(session, write, { stamp, tracked })
       return outcome
     })
   }
 
-  private async sendWrite(keyValue: KeyValue, put: ObservedPut): Promise<PutResult | undefined> {
-    if (this.load.batches === true) return (await keyValue.putAll([put], OPERATION_TIMEOUT_MS))[0]
+  private async sendWrite(to: RowCoordinator, put: ObservedPut): Promise<PutResult | undefined> {
+    if (to instanceof StoreClient) return await to.put(put, OPERATION_TIMEOUT_MS)
+    if (this.load.batches === true) return (await to.putAll([put], OPERATION_TIMEOUT_MS))[0]
     return this.load.merged === false
-      ? await keyValue.put(put, OPERATION_TIMEOUT_MS)
-      : await keyValue.putMerged(put, OPERATION_TIMEOUT_MS)
+      ? await to.put(put, OPERATION_TIMEOUT_MS)
+      : await to.putMerged(put, OPERATION_TIMEOUT_MS)
+  }
+
+  private sendRead(to: RowCoordinator, request: ClientRequest): Promise<GetResult> {
+    return to instanceof StoreClient || this.load.mergedReads === false
+      ? to.get(toRowRequest(request), OPERATION_TIMEOUT_MS)
+      : to.getMerged(toRowRequest(request), OPERATION_TIMEOUT_MS)
   }
 
   private handleWritten(
@@ -284,10 +298,8 @@ export class SimulatedClients {
     const call = this.createCall(host, request)
     if (call === undefined) return
     const tracked = this.checks.startRead(call)
-    this.runOnCoordinator(session, call, async (keyValue) => {
-      const result = await (this.load.mergedReads === false
-        ? keyValue.get(toRowRequest(request), OPERATION_TIMEOUT_MS)
-        : keyValue.getMerged(toRowRequest(request), OPERATION_TIMEOUT_MS))
+    this.runOnCoordinator(session, call, async (coordinator) => {
+      const result = await this.sendRead(coordinator, call.request)
       if (result.kind !== 'ended') return undefined
       const { outcome } = result
       if (this.load.mustSucceed === true) this.checks.checkAvailability(call, outcome)
@@ -323,9 +335,13 @@ export class SimulatedClients {
   /** @returns undefined if there is no running coordinator */
   private createCall<R extends ClientRequest>(
     host: VirtualHost | undefined,
-    request: R,
+    wanted: R,
   ): ClientCall<R> | undefined {
     if (!(host?.node instanceof DataNode)) return undefined
+    // The store library has one consistency level, and no fencing tokens.
+    const request = this.observer.usesExternalStores
+      ? { ...wanted, level: 'QUORUM', fence: undefined }
+      : wanted
     return { request, host, node: host.node, startedAt: this.world.now }
   }
 
@@ -333,23 +349,27 @@ export class SimulatedClients {
   private runOnCoordinator(
     session: Session,
     call: ClientCall,
-    operate: (keyValue: KeyValue) => Promise<RowOperationOutcome | undefined>,
+    operate: (coordinator: RowCoordinator) => Promise<RowOperationOutcome | undefined>,
   ): void {
     const { host, node } = call
     const operationNumber = ++session.operationNumber
     this.busySessions.add(session)
     this.operations.add(call)
-    const release = (): void => {
-      this.operations.delete(call)
+    const releaseSession = (): void => {
       if (session.operationNumber === operationNumber) this.busySessions.delete(session)
     }
+    const release = (): void => {
+      this.operations.delete(call)
+      releaseSession()
+    }
+    if (this.observer.usesExternalStores) this.world.after(MAX_STORE_WAIT_MS, releaseSession)
     this.world.after(CLIENT_TIMEOUT_MS, release)
     const onDone = (outcome: RowOperationOutcome | undefined): void => {
       release()
       if (outcome !== undefined) this.checks.countOutcome(outcome)
     }
     this.world.drive(host, (_, now) =>
-      node.coordinate((keyValue) => void operate(keyValue).then(onDone), now),
+      node.coordinate((coordinator) => void operate(coordinator).then(onDone), now),
     )
   }
 }

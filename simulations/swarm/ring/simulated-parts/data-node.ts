@@ -19,8 +19,6 @@ import { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
 import { Node } from '../../../../src/node/node.js'
 import type { NodeCommand, NodeEvent } from '../../../../src/node/node.js'
 import type { NodeOptions } from '../../../../src/node/node-components.js'
-import type { ReplicaRowRequest } from '../../../../src/features/kv/core/requests/request.js'
-import type { EpochFenceDecision } from '../../../../src/features/kv/core/requests/epoch-fence.js'
 import type { RingRecord } from '../../../../src/cluster/record/record.js'
 import { encodeFindings } from '../../../../src/reports/findings-metadata.js'
 import { ExternalStoreView } from '../../../../src/features/kv/core/repair/external-store.js'
@@ -29,13 +27,13 @@ import type { RecentObservations } from '../../../../src/reports/availability.js
 import { SafeStop } from '../../../../src/stops/safe-stop.js'
 import { STOP_SERVICE } from '../../../../src/stops/stop-messages.js'
 import { STREAM_TIMEOUT_MS } from '../../../engine/links.js'
-import { isDataFrame, decodeStoreFrame } from './frames.js'
+import { isDataFrame, decodeDataFrame } from './frames.js'
 import type { RingCount } from '../ring-counts.js'
 import type { RowStore } from './row-store.js'
 import type { SnapshotRows } from './snapshot-rows.js'
 import type { NodeEffects } from './timer-queue.js'
 import { StoreAgent, type StoreAgentDeps } from './store-agent.js'
-import { StoreRing } from './store-ring.js'
+import type { StoreClient } from './store-client.js'
 import { VirtualProcess } from './virtual-process.js'
 import type { EngineLimits } from './virtual-storage.js'
 import { ObservedDataPlane } from './observed-data-plane.js'
@@ -44,6 +42,9 @@ import {
   type OpenStore,
   type SimulatedRowServicesDeps,
 } from './simulated-row-services.js'
+
+/** What clients send their operations to: the built-in store or an external one. */
+export type RowCoordinator = KeyValue | StoreClient
 
 type Effects = readonly Effect<NodeEvent>[]
 
@@ -69,7 +70,8 @@ export interface DataNodeOptions {
   /** The lags of the write barrier, from which each repair round draws one. */
   readonly barrierLags: readonly Millis[]
   /** Set if an external store holds the rows. */
-  readonly externalStore: Pick<StoreAgentDeps, 'failureInterval' | 'claimChecks'> | undefined
+  readonly externalStore:
+    Pick<StoreAgentDeps, 'failureInterval' | 'claimChecks' | 'versions'> | undefined
   readonly count: (what: RingCount, amount?: number) => void
   /** Whether the node publishes the metadata on which the verdicts about its rows depend. */
   readonly publishesReports: boolean
@@ -128,8 +130,6 @@ export class DataNode extends Node {
   private readonly safeStop: SafeStop
   /** Serves the rows, from the built-in store or through an external one. */
   private readonly dataService: SimulatedRowServices | StoreAgent
-  /** The ring as the external store knows it. */
-  private readonly storeRing: StoreRing | undefined
 
   constructor(options: NodeOptions, dataOptions: DataNodeOptions, now: Millis) {
     super(options, now)
@@ -141,32 +141,20 @@ export class DataNode extends Node {
     this.dataOptions = dataOptions
     this.process = process
     this.clusterView = cluster
-    if (externalStore !== undefined) this.storeRing = this.createStoreRing(dataOptions)
-    const plane = new ObservedDataPlane(this.storeRing ?? cluster, {
-      at: (time) => this.time(time),
-    })
-    plane.onStale = () => count('stale-epoch rejections')
     const command = (nodeCommand: NodeCommand): void => {
       if (nodeCommand.kind === 'behind') count('catch-ups')
       process.defer((step, at) => step.push(...super.command(nodeCommand, at)))
     }
-    const common = { ...dataOptions, process, plane, sendCommand: command }
-    const { storeRing } = this
-    this.dataService =
-      externalStore === undefined || storeRing === undefined || repairInterval === undefined
-        ? new SimulatedRowServices({ ...common, cluster, onRangeCleaned })
-        : new StoreAgent(
-            {
-              ...common,
-              ...externalStore,
-              repairInterval,
-              storeRing,
-              node: this,
-              agentView: cluster,
-              cluster: new ExternalStoreView(this, options.hostId, options.dc),
-            },
-            firstRpcId,
-          )
+    const common = { ...dataOptions, process, sendCommand: command }
+    if (externalStore === undefined || repairInterval === undefined) {
+      const plane = new ObservedDataPlane(cluster, { at: (time) => this.time(time) })
+      plane.onStale = () => count('stale-epoch rejections')
+      this.dataService = new SimulatedRowServices({ ...common, plane, cluster, onRangeCleaned })
+    } else {
+      const storeView = new ExternalStoreView(this, options.hostId, options.dc)
+      const agent = { repairInterval, node: this, cluster: storeView }
+      this.dataService = new StoreAgent({ ...common, ...externalStore, ...agent })
+    }
     this.safeStop = this.createSafeStop()
     this.dataService.serve(STOP_SERVICE, this.safeStop)
   }
@@ -195,17 +183,13 @@ export class DataNode extends Node {
   }
 
   override receive(from: Address, bytes: Uint8Array, via: Channel, now: Millis): Effects {
-    const { process, dataService } = this
+    const { process } = this
     process.now = now
     if (via !== 'stream' || !isDataFrame(bytes))
       return this.forwardEffects(super.receive(from, bytes, via, now))
     if (this.dataOptions.isDataLinkBlocked(from)) return []
-    const frame = decodeStoreFrame(bytes)
-    const store = dataService instanceof StoreAgent ? dataService : undefined
-    if (frame?.kind === 'rpc') {
-      process.rpc.handleMessage(frame.bytes, from)
-      process.markRunnable()
-    } else if (frame !== undefined) store?.handleExchangeFrame(frame, from)
+    process.rpc.handleMessage(decodeDataFrame(bytes), from)
+    process.markRunnable()
     return []
   }
 
@@ -280,27 +264,24 @@ export class DataNode extends Node {
 
   /** The ring record used to serve rows. An external store may lag behind its node. */
   get servingRecord(): RingRecord | undefined {
-    const { record, storeRing } = this
-    if (storeRing?.trusted !== true || storeRing.epoch === record?.record.epoch)
-      return record?.record
-    return this.clusterView.history.findLast(({ epoch }) => epoch === storeRing.epoch)
+    const { servingEpoch, clusterView } = this
+    if (servingEpoch === clusterView.epoch) return this.record?.record
+    return clusterView.history.findLast(({ epoch }) => epoch === servingEpoch)
   }
 
   /** The epoch of the ring record used to serve rows; 0 without one. */
   get servingEpoch(): number {
-    return this.storeRing?.trusted === true ? this.storeRing.epoch : this.clusterView.epoch
+    return this.dataOptions.rows.runningStore?.store.servingEpoch ?? this.clusterView.epoch
   }
 
-  /**
-   * Returns how the external store would handle a request; undefined if there is no such store or
-   * it is unavailable.
-   */
-  getStoreDecision(request: ReplicaRowRequest): EpochFenceDecision | undefined {
-    return this.storeRing?.trusted === true ? this.storeRing.rule(request) : undefined
+  /** Whether the external store would serve a request; undefined if none is serving. */
+  isServedByStore(epoch: number, kind: 'read' | 'write', key: Uint8Array): boolean | undefined {
+    const store = this.dataOptions.rows.runningStore?.store
+    return store?.servingEpoch === undefined ? undefined : store.serves(this.self, epoch, kind, key)
   }
 
   /** Starts a client operation with this node as coordinator. */
-  coordinate(begin: (keyValue: KeyValue) => void, now: Millis): Effects {
+  coordinate(begin: (coordinator: RowCoordinator) => void, now: Millis): Effects {
     this.process.now = now
     this.dataService.coordinate(begin)
     return []
@@ -350,18 +331,5 @@ export class DataNode extends Node {
       if (effect.kind === 'event') this.dataService.handleEvent(effect.event)
     }
     return effects
-  }
-
-  /**
-   * Creates the external store's view of the ring. Half of the stores outlive their agent and
-   * retain their previous view.
-   */
-  private createStoreRing({ rows, random }: DataNodeOptions): StoreRing {
-    const storeRing = new StoreRing(this.self, this.clusterView)
-    const canOutliveAgent = rows.storeRing?.trusted === true && !rows.missedWrites.isRolledBack
-    if (rows.storeRing !== undefined && canOutliveAgent && random.int(2) === 0)
-      storeRing.restoreFrom(rows.storeRing)
-    rows.storeRing = storeRing
-    return storeRing
   }
 }

@@ -49,13 +49,19 @@ export class SimulatedMissedWriteTracker {
   /** Whether the disk was replaced by a stale one, which loses log entries. */
   isRolledBack = false
   /** The number of writes in flight to each replica; bounded by the hosts. */
-  private readonly pendingWrites = new Map<HostId, number>()
+  private pendingWrites = new Map<HostId, number>()
 
   /**
    * The segments in which the running process has reported `rows.lost` about its own disk; bounded by
    * the repair rounds.
    */
   segmentsWithMissingRows: { readonly keyspace: string; readonly range: Range }[] = []
+
+  /** With an external store, lists the replicas that it or its agent reports as behind. */
+  listStoreReports: (() => readonly HostId[]) | undefined
+
+  /** The replicas that the agent has last published as behind, on behalf of its external store. */
+  publishedByStore: readonly HostId[] = []
 
   /** The hints of the running process. */
   hints: Hints | undefined
@@ -103,6 +109,17 @@ export class SimulatedMissedWriteTracker {
   }
 
   /**
+   * Records the end of an external store's process, which keeps missed writes only in memory.
+   * @param behind the replicas that it knew to have missed writes
+   */
+  recordStoreExit(behind: readonly HostId[]): void {
+    const published = this.publishedByStore
+    for (const hostId of behind) if (!published.includes(hostId)) this.unrecorded.add(hostId)
+    for (const [hostId, count] of this.pendingWrites) if (count > 0) this.unrecorded.add(hostId)
+    this.pendingWrites = new Map()
+  }
+
+  /**
    * Whether a process ended with unflushed hints for a replica, which then needs repair.
    * @param hints the hints of that process
    */
@@ -114,6 +131,7 @@ export class SimulatedMissedWriteTracker {
 
   /** The replicas that the node reports as possibly missing rows. */
   get reportedReplicas(): readonly HostId[] {
+    if (this.listStoreReports !== undefined) return this.listStoreReports()
     return this.gossiped === null
       ? []
       : decodeMissedWrites(this.gossiped).map(({ hostId }) => hostId)

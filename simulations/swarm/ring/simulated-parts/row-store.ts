@@ -1,7 +1,6 @@
 /**
  * The simulated disk that holds a host's rows and survives its crashes. An agent's storage changes
- * rows through `write`. An external store uses `merge`, `presentFencingToken`, `drop` and
- * `purgeTombstones` instead.
+ * rows through `write`. An external store uses `merge` and `drop` instead.
  */
 import { assertDefined } from '../../../../src/base/assert.js'
 import { compareBytes } from '../../../../src/base/byte-order.js'
@@ -24,22 +23,22 @@ import {
   decodeVersionMillis,
   type FenceToken,
 } from '../../../../src/features/kv/core/version.js'
-import { findPurgedRows } from '../../../../src/features/kv/core/streaming/span-transfer.js'
 import type { Position } from '../../../../src/features/kv/core/wal.js'
 import {
   WATERMARK_KEYS_SPAN,
   WatermarkMap,
-  type WatermarkSpan,
 } from '../../../../src/features/kv/core/store/repair-watermarks.js'
 import {
   decideWrite,
   getWatermarkTime,
-  purgeIfBelowWatermark,
   type WriteOrigin,
   type WriteResult,
 } from '../../../../src/features/kv/core/store/write-rules.js'
 import { SimulatedMissedWriteTracker } from './missed-write-tracker.js'
-import type { StoreRing } from './store-ring.js'
+import type { SimulatedStore } from './simulated-store.js'
+import type { StoreClient } from './store-client.js'
+import type { ObsoleteRange } from '../../../../src/cluster/ring-event.js'
+import type { StoreRow } from '../../../../src/store/row-storage.js'
 import { rangeContains, type Range } from '../../../../src/ring/range.js'
 
 /** A row with its ring position, which is cached because every range query needs it. */
@@ -81,10 +80,12 @@ export class RowStore {
   private readonly dropped = new Set<string>()
   /** The epoch at which the last streaming to this node started; 0 before any. */
   streamedAtEpoch = 0
-  /** Ranges that an external store has streamed; bounded by the movements of a run. */
-  readonly streamedRanges = new Set<string>()
-  /** The ring as an external store knows it. */
-  storeRing: StoreRing | undefined
+  /** The state that the store library keeps beside the rows, by key; bounded by that library. */
+  readonly systemRows = new Map<string, StoreRow>()
+  /** The ranges that an external store was told to drop, by epoch; bounded by the run. */
+  readonly obsoleteRanges = new Map<number, readonly ObsoleteRange[]>()
+  /** The process of an external store, which can outlive that of its agent, and its client. */
+  runningStore: { readonly store: SimulatedStore; readonly client: StoreClient } | undefined
   /** The write-ahead log that records streaming progress. */
   readonly streamingLog: LogRecords = { first: 0, all: [] }
   private cachedWatermarks: WatermarkMap | undefined
@@ -219,19 +220,6 @@ export class RowStore {
   }
 
   /**
-   * Deletes the rows that a streaming source knows to be deleted.
-   * @param entries the source's rows
-   */
-  dropRowsDeletedAtSource(entries: readonly Entry[], source: readonly WatermarkSpan[]): void {
-    const sourceKeys = new Set(entries.map(({ key }) => keyToString(key)))
-    const extra = [...this.rows].flatMap(([keyString, entry]) =>
-      sourceKeys.has(keyString) ? [] : [entry],
-    )
-    for (const { key, left = null } of findPurgedRows(extra, source))
-      this.set(keyToString(key), key, left)
-  }
-
-  /**
    * Equivalent to `VersionedStore.token`.
    * @returns the resulting row
    */
@@ -337,6 +325,10 @@ export class RowStore {
     return [...this.rows.values()].filter((row) => isInRange(row, keyspace, range))
   }
 
+  listKeyspace(keyspace: string): Entry[] {
+    return [...this.rows.values()].filter(({ location }) => location.keyspace === keyspace)
+  }
+
   /** Adds all rows of a keyspace to a map, by their key as a string. */
   addTo(all: Map<string, PlacedRow>, keyspace: string): void {
     for (const [keyString, row] of this.rows)
@@ -345,32 +337,6 @@ export class RowStore {
 
   getByKeyString(keyString: string): Uint8Array | null {
     return this.rows.get(keyString)?.value ?? null
-  }
-
-  listRangeSorted(keyspace: string, range: Range): Entry[] {
-    return this.listRange(keyspace, range).sort((a, b) => compareBytes(a.key, b.key))
-  }
-
-  /**
-   * Equivalent to `VersionedStore.purgeTombstones`.
-   * @returns the number of tombstones purged
-   */
-  purgeTombstones(tombstones: readonly Entry[]): number {
-    let purged = 0
-    for (const { key, value } of tombstones) {
-      const keyString = keyToString(key)
-      const stored = this.rows.get(keyString)?.value
-      const left = purgeIfBelowWatermark(value, this.watermarks.at(key).purgeWatermark)
-      if (
-        stored === undefined ||
-        compareBytes(stored, value) !== 0 ||
-        this.corruptKeys.has(keyString)
-      )
-        continue
-      if (left === null) purged++
-      this.set(keyString, key, left)
-    }
-    return purged
   }
 
   /** Whether this disk has the given version or a newer one, or has purged its tombstone. */

@@ -1,138 +1,97 @@
 /**
- * Simulates the agent of an external store with production code: it sends commands to the store,
- * handles the responses, and drives repair. A coordinator for clients runs alongside the store.
+ * The agent of an external store. It serves the routes that the store uses, and drives repair, with
+ * the classes of a real agent.
  */
-import { EXTERNAL_STORE_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
-import type { Address, Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import { KeyValue } from '../../../../src/features/kv/core/requests/key-value.js'
-import type { MissedLog } from '../../../../src/features/kv/core/requests/missed-log.js'
+import { assertDefined } from '../../../../src/base/assert.js'
+import type { Millis } from '../../../../src/base/machine.js'
 import {
-  RepairService,
-  type RepairResponder,
-} from '../../../../src/features/kv/core/repair/repair-service.js'
-import { Repairer } from '../../../../src/features/kv/core/repair/repairer.js'
-import { ServiceRouter } from '../../../../src/features/common/core/rpc/service-router.js'
-import type { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
-import { RpcError, type Service } from '../../../../src/base/rpc.js'
+  EXTERNAL_STORE_METADATA_KEY,
+  STORE_STATUS_METADATA_KEY,
+} from '../../../../src/base/metadata-keys.js'
+import type { Service } from '../../../../src/base/rpc.js'
 import type { Entry } from '../../../../src/base/storage.js'
+import type { StoreProgress } from '../../../../src/client/client.js'
 import { MoveNotifier } from '../../../../src/cluster/changes/streaming/move-notifier.js'
+import { findKeyspace } from '../../../../src/cluster/keyspace.js'
 import type { Node, NodeCommand, NodeEvent } from '../../../../src/node/node.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
+import { getClusterId, type RingRecord } from '../../../../src/cluster/record/record.js'
+import { createRangesReport } from '../../../../src/reports/ranges.js'
+import { encodeStoreStatus } from '../../../../src/reports/store-metadata.js'
+import type { ObsoleteRange } from '../../../../src/cluster/ring-event.js'
+import { ServiceRouter } from '../../../../src/features/common/core/rpc/service-router.js'
+import { toStoreTask, type StoreOrder } from '../../../../src/features/kv/agent/store-tasks.js'
 import {
-  computeRepairSegments,
-  type RepairSegment,
-} from '../../../../src/features/kv/core/repair/segment.js'
+  ExternalStore,
+  type ExternalStoreView,
+} from '../../../../src/features/kv/core/repair/external-store.js'
 import type {
   RepairRoundRequest,
   RepairResponse,
 } from '../../../../src/features/kv/core/repair/repair-messages.js'
 import {
-  ExternalStore,
-  type ExternalStoreView,
-} from '../../../../src/features/kv/core/repair/external-store.js'
-import type { ObsoleteRange } from '../../../../src/cluster/ring-event.js'
+  RepairService,
+  type RepairResponder,
+} from '../../../../src/features/kv/core/repair/repair-service.js'
+import { Repairer } from '../../../../src/features/kv/core/repair/repairer.js'
+import {
+  computeRepairSegments,
+  type RepairSegment,
+} from '../../../../src/features/kv/core/repair/segment.js'
+import { decodeRowLocation } from '../../../../src/features/kv/core/row.js'
 import type { HostId } from '../../../../src/gossip/identity.js'
-import { findKeyspace } from '../../../../src/cluster/keyspace.js'
-import { createRangesReport } from '../../../../src/reports/ranges.js'
+import { rangeContains } from '../../../../src/ring/range.js'
+import type { AgentTask, WatchedRecord } from '../../../../src/store/agent-link.js'
 import { publishStoreKind, startAgentReports } from './agent-reports.js'
-import { KEYSPACE } from '../keyspace.js'
-import { encodeStoreFrame, type StoreFrame } from './frames.js'
 import { scheduleRepairRounds, createRepairTimes } from './repair-rounds.js'
-import type { RowStore } from './row-store.js'
-import { StoreProcess, type StoreProcessDeps } from './store-process.js'
-import type {
-  StoreAgentApi,
-  ExchangeRequest,
-  ExchangeResponse,
-  AgentNotification,
-} from './store-protocol.js'
-import type { StoreRing, SimulatedRangesResponse } from './store-ring.js'
-import { createStoreAdapters } from './store-rows.js'
-import type { VirtualProcess } from './virtual-process.js'
-import type { ObservedDataPlane } from './observed-data-plane.js'
+import type { StoreClaimChecks } from '../checkers/store-claims.js'
+import type { StoreClient } from './store-client.js'
+import type { StoreApi } from './store-link.js'
+import { STORE_SERVICE, StoreSupervisor, type StoreSupervisorDeps } from './store-supervisor.js'
 
-/** The timeout of a request from one store to another. */
-const EXCHANGE_TIMEOUT_MS: Millis = 3000
+/** As in an agent, how often to check whether a task must be sent again. */
+const TASK_POLL_INTERVAL_MS: Millis = 5000
 
-/** Checks what an agent reports about its store. */
-interface StoreClaimChecker {
-  /** Called when a store connects to its agent. */
-  onConnected(hostId: HostId): void
-  /** Checks a report that a store has all writes to these segments from before it connected. */
-  checkUpToDate(hostId: HostId, segments: readonly RepairSegment[]): void
-  /**
-   * Checks a report that all replicas under this record are equal up to the request's write
-   * barrier.
-   */
-  checkRepaired(request: RepairRoundRequest, record: RingRecord): void
-}
-
-export interface StoreAgentDeps {
-  readonly process: VirtualProcess
+export interface StoreAgentDeps extends StoreSupervisorDeps {
   readonly cluster: ExternalStoreView
-  /** The cluster as the agent itself sees it. */
-  readonly agentView: ClusterView
-  readonly storeRing: StoreRing
-  readonly plane: ObservedDataPlane
-  readonly rows: RowStore
-  readonly random: Random
-  readonly node: Pick<Node, 'record' | 'ringView' | 'said' | 'view'>
+  readonly node: Pick<Node, 'record' | 'ringView' | 'view'>
   /** Returns the current mean interval between repair rounds. */
   readonly repairInterval: () => Millis
   /** The lags of the write barrier, from which each repair round draws one. */
   readonly barrierLags: readonly Millis[]
-  /**
-   * Returns the mean time between failures of the store's connection; undefined once faults have
-   * ended.
-   */
-  readonly failureInterval: () => Millis | undefined
-  readonly latency: () => Millis
-  readonly claimChecks: StoreClaimChecker
-  /** Whether to publish what an agent does, see `startAgentReports`. */
+  readonly claimChecks: StoreClaimChecks
+  /** Whether to publish the kind of store, on which the verdicts of a drill depend. */
   readonly publishesReports: boolean
   readonly sendCommand: (command: NodeCommand) => void
-  onRangeCleaned(range: ObsoleteRange, deleted: readonly Entry[]): void
-  count: StoreProcessDeps['count'] &
-    ((what: 'writes on a full disk' | 'purge watermarks raised') => void)
+  onRangeCleaned(range: ObsoleteRange, deleted: readonly Entry[], record?: RingRecord): void
 }
 
-export class StoreAgent implements StoreAgentApi {
+interface PendingEpoch {
+  readonly epoch: number
+  readonly resolve: () => void
+  readonly reject: (error: Error) => void
+}
+
+export class StoreAgent implements StoreApi {
+  readonly hostId: HostId
   private readonly router = new ServiceRouter()
   private readonly deps: StoreAgentDeps
-  private readonly keyValue: KeyValue
-  private readonly missedLog: MissedLog
   private readonly external: ExternalStore
-  private readonly store: StoreProcess
-  /** Notifies the store of ring changes; undefined while the store is disconnected. */
-  private notifyStore: (() => void) | undefined
-  /**
-   * Epochs that the store has confirmed but the agent has not yet persisted; bounded by the epochs
-   * of a run.
-   */
-  private pendingEpochs: {
-    readonly epoch: number
-    readonly onResult: (isAccepted: boolean) => void
-  }[] = []
-  /** Callbacks of the store's requests to other stores; bounded by the requests in flight. */
-  private readonly exchanges = new Map<number, (response?: ExchangeResponse) => void>()
-  private lastExchangeId: number
-  /**
-   * This node's repair segments under a ring record. Cached, because they are needed after each
-   * comparison.
-   */
+  private readonly supervisor: StoreSupervisor
+  /** Called after each event of the ring; bounded by the store's two event streams. */
+  private readonly ringListeners = new Set<() => void>()
+  /** The reported epochs that are not yet on disk; bounded by the reports in flight. */
+  private pendingEpochs: PendingEpoch[] = []
+  /** The replicas that the connected store has reported to have missed its writes. */
+  private behind: readonly HostId[] = []
+  /** This node's repair segments. Cached, because they are needed after each comparison. */
   private segmentCache:
     { readonly record: RingRecord; readonly segments: readonly RepairSegment[] } | undefined
 
-  /**
-   * @param firstRequestId the first request ID. It must exceed all IDs of earlier starts, whose
-   *   responses may still arrive.
-   */
-  constructor(deps: StoreAgentDeps, firstRequestId: number) {
+  constructor(deps: StoreAgentDeps) {
     const { cluster, random, process, rows, repairInterval } = deps
     const { time } = process
     this.deps = deps
-    this.lastExchangeId = firstRequestId
+    this.hostId = cluster.self
     this.external = new ExternalStore({
       cluster,
       sendCommand: (command) => this.sendCommand(command),
@@ -146,25 +105,18 @@ export class StoreAgent implements StoreAgentApi {
       handleRequest: (request) => this.handleRepairRequest(request),
     }
     const repairer = this.createRepairer(responder)
-    this.missedLog = rows.missedWrites.openLog(deps, () => this.waitForDisk())
-    this.keyValue = this.createKeyValue()
-    this.serveRpc(responder)
-    this.store = new StoreProcess({
-      ...deps,
-      agent: this,
-      random: random.fork('store'),
-      after: (span, action) => time.after(span, action),
-      sendRequest: (to, exchange, onResult) => this.exchange(to, exchange, onResult),
-      onRingChanged: () => this.keyValue.tick(),
+    this.supervisor = new StoreSupervisor({ ...deps, random: random.fork('store') }, this)
+    this.router.add('repair', new RepairService(responder))
+    this.router.add(STORE_SERVICE, this.supervisor)
+    process.rpc.serve(this.router)
+    rows.missedWrites.listStoreReports = () => this.listReportedReplicas()
+    if (deps.publishesReports) publishStoreKind(time, deps.sendCommand, 'own')
+    time.after(0, () => this.publishStoreStatus())
+    startAgentReports(time, deps.sendCommand, () => {
+      rows.missedWrites.publishedByStore = this.behind
+      const hints = this.behind.map((hostId) => ({ hostId, count: 0, lastUnhintedMissAt: 0 }))
+      return { repair: { keyspaces: repairer.progress, hints } }
     })
-    if (deps.publishesReports) {
-      publishStoreKind(time, deps.sendCommand, 'own')
-      startAgentReports(time, deps.sendCommand, () => ({
-        repair: { keyspaces: repairer.progress, hints: [] },
-        findings: [],
-        store: rows.storeOutage ?? (this.store.isConnected ? 'up' : 'down'),
-      }))
-    }
     repairer.start()
     scheduleRepairRounds(
       repairer,
@@ -177,128 +129,79 @@ export class StoreAgent implements StoreAgentApi {
 
   /** Ends the store's process. It starts again once its `storeOutage` is over. */
   stopStore(): void {
-    this.store.stop()
+    this.supervisor.stop()
+    this.publishStoreStatus()
   }
 
-  /** Whether the store's process has exited, which makes its rows unavailable. */
-  get isStoreDown(): boolean {
-    return this.store.isDown
+  /** Runs a client operation on the store, unless its process has exited. */
+  coordinate(action: (client: StoreClient) => void): void {
+    const { rows, process } = this.deps
+    if (rows.runningStore !== undefined) action(rows.runningStore.client)
+    process.markRunnable()
   }
 
-  /** Runs a client operation on the store's coordinator, unless their shared process has exited. */
-  coordinate(action: (keyValue: KeyValue) => void): void {
-    if (!this.isStoreDown) action(this.keyValue)
-    this.deps.process.markRunnable()
+  serve(prefix: string, service: Partial<Service>): void {
+    this.router.add(prefix, service)
   }
 
   handleEvent(event: NodeEvent): void {
     this.external.handleEvent(event)
-    this.missedLog.handleEvent(event, this.deps.cluster.record)
-    if (event.kind === 'ring.served') {
-      const servedEpoch = event.epoch ?? 0
-      if (servedEpoch > 0) this.acceptPendingEpochs(servedEpoch)
-      else this.rejectPendingEpochs()
-    }
-    if (event.kind === 'command.refused' && event.command === 'served') this.rejectPendingEpochs()
-    if (event.kind.startsWith('ring.')) this.notifyStore?.()
-    if (event.kind === 'member.down') this.keyValue.tick()
+    if (event.kind === 'ring.served') this.acceptEpochs(event.epoch ?? 0)
+    if (event.kind === 'command.refused' && event.command === 'served') this.rejectEpochs()
+    if (event.kind.startsWith('ring.')) for (const listener of this.ringListeners) listener()
     this.deps.process.markRunnable()
   }
 
-  /**
-   * Fails a response to or from the store's coordinator if their shared process has exited
-   * meanwhile.
-   */
-  private async failIfStoreDown<T>(response: Promise<T>): Promise<T> {
-    const value = await response
-    if (this.isStoreDown) throw new RpcError('broken', 'the process has ended')
-    return value
+  /** Has the rows checked that the store has deleted, against the ranges that it was given. */
+  onDeleted(entries: readonly Entry[], epoch: number): void {
+    const { rows, node } = this.deps
+    const record = node.ringView().history.find((each) => each.record.epoch === epoch)?.record
+    for (const entry of entries) {
+      const { keyspace, token } = assertDefined(decodeRowLocation(entry.key), 'the place of a row')
+      const obsolete = rows.obsoleteRanges
+        .get(epoch)
+        ?.find((each) => each.keyspace === keyspace && rangeContains(each.range, token))
+      const unlisted = { keyspace, range: { left: token, right: token }, owners: [] }
+      this.deps.onRangeCleaned(obsolete ?? unlisted, [entry], record)
+    }
   }
 
-  /** Responds to a repair request on behalf of the store. */
-  private handleRepairRequest(request: RepairRoundRequest): Promise<RepairResponse | undefined> {
-    return new Promise((resolve) => {
-      this.external.replica.handleRequest(request, (response) => {
-        const { record } = this.deps.cluster
-        if (response?.kind === 'raised') {
-          this.deps.count('purge watermarks raised')
-          if (record !== undefined) this.deps.claimChecks.checkRepaired(request, record)
-        }
-        // Check before responding, because peers may then report all segments as up to date.
-        this.checkUpToDateClaims()
-        resolve(response)
-      })
+  getCluster(): ReturnType<StoreApi['getCluster']> {
+    const current = this.deps.node.record
+    if (current === undefined) return { clusterId: null, generation: 0, epoch: null, keyspaces: [] }
+    const { generation, epoch, keyspaces } = current.record
+    return { clusterId: getClusterId(current.record, current.digest), generation, epoch, keyspaces }
+  }
+
+  getRanges(name: string): ReturnType<StoreApi['getRanges']> {
+    const { node, process } = this.deps
+    const keyspace = node.record && findKeyspace(node.record.record, name)
+    if (keyspace === undefined) throw new Error(`the keyspace ${name} does not exist`)
+    return createRangesReport(
+      node.view(process.now),
+      keyspace,
+      node.record,
+      node.ringView().history,
+    )
+  }
+
+  reportEpoch(epoch: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.pendingEpochs.push({ epoch, resolve, reject })
+      this.sendCommand({ kind: 'served', epoch })
     })
   }
 
-  /** Handles a request or response from another store. */
-  handleExchangeFrame(
-    frame: Extract<StoreFrame, { kind: 'exchange' | 'exchanged' }>,
-    from: Address,
-  ): void {
-    this.deps.process.markRunnable()
-    const { id } = frame
-    if (frame.kind === 'exchanged') {
-      const onResult = this.exchanges.get(id)
-      this.exchanges.delete(id)
-      return onResult?.(frame.response)
-    }
-    const response = this.store.handleExchange(frame.exchange)
-    if (response !== undefined) this.sendFrame(from, { kind: 'exchanged', id, response })
-  }
-
-  get epoch(): number {
-    return this.deps.cluster.epoch
-  }
-
-  isDown(hostId: HostId): boolean {
-    return this.deps.cluster.isDown(hostId)
-  }
-
-  getRanges(): SimulatedRangesResponse | undefined {
-    const { node } = this.deps
-    const keyspace = node.record && findKeyspace(node.record.record, KEYSPACE)
-    if (node.record === undefined || keyspace === undefined) return undefined
-    const { history } = node.ringView()
-    const ranges = createRangesReport(
-      node.view(this.deps.process.now),
-      keyspace,
-      node.record,
-      history,
-    )
-    return { ranges, features: node.record.record.features }
-  }
-
-  confirmEpoch(epoch: number, onResult: (isAccepted: boolean) => void): void {
-    this.pendingEpochs.push({ epoch, onResult })
-    this.sendCommand({ kind: 'served', epoch })
-  }
-
-  subscribe(listener: (notification: AgentNotification) => void): () => void {
-    const moves = new MoveNotifier()
-    let notifiedEpoch = 0
-    this.notifyStore = () => {
-      if (this.epoch !== notifiedEpoch) listener({ kind: 'record' })
-      notifiedEpoch = this.epoch
-      moves
-        .takeNotifications(
-          this.deps.node.ringView(),
-          this.external.replica.cleanedEpoch,
-          this.deps.process.now,
-        )
-        .forEach(listener)
-    }
-    this.notifyStore()
-    const unsubscribe = this.external.replica.subscribe(listener)
-    return () => {
-      this.notifyStore = undefined
-      unsubscribe()
-    }
+  reportProgress({ behind }: StoreProgress): void {
+    this.behind = behind
   }
 
   reportStreamed(move: string): void {
-    const { copies } = this.deps.node.ringView()
-    if (copies.some((copy) => copy.move === move)) this.sendCommand({ kind: 'copied', move })
+    const { node, rows } = this.deps
+    const stream = node.ringView().copies.find((copy) => copy.move === move)
+    if (stream === undefined) return
+    rows.recordStream(stream.epoch)
+    this.sendCommand({ kind: 'copied', move })
   }
 
   reportCleaned(epoch: number): void {
@@ -306,7 +209,82 @@ export class StoreAgent implements StoreAgentApi {
   }
 
   reportCompared(round: string, reached: readonly HostId[]): void {
-    this.external.replica.reportCompared(round, reached)
+    if (this.external.replica.reportCompared(round, reached)) this.deps.count('stores compared')
+  }
+
+  readonly subscribeToRecords = (listener: (record: WatchedRecord) => void): (() => void) => {
+    let sentDigest: string | undefined
+    return this.followRing(() => {
+      const current = this.deps.node.record
+      if (current !== undefined && current.digest !== sentDigest) listener(current.record)
+      sentDigest = current?.digest
+    })
+  }
+
+  readonly subscribeToTasks = (listener: (task: AgentTask) => void): (() => void) => {
+    const { node, process, rows } = this.deps
+    const { replica } = this.external
+    const sources = { view: () => node.view(process.now), record: () => node.record }
+    const send = (order: StoreOrder): void => {
+      if (order.kind === 'drop') rows.obsoleteRanges.set(order.drop.epoch, order.drop.spares)
+      listener(toStoreTask(order, sources))
+    }
+    const moves = new MoveNotifier()
+    const sendUpdates = (): void =>
+      moves.takeNotifications(node.ringView(), replica.cleanedEpoch, process.now).forEach(send)
+    const poll = (): (() => void) =>
+      process.time.after(TASK_POLL_INTERVAL_MS, () => {
+        sendUpdates()
+        stopPolling = poll()
+      })
+    let stopPolling = poll()
+    const unsubscribeFromRing = this.followRing(sendUpdates)
+    const unsubscribeFromRepair = replica.subscribe(send)
+    this.publishStoreStatus()
+    return () => {
+      stopPolling()
+      unsubscribeFromRing()
+      unsubscribeFromRepair()
+      this.behind = []
+      this.publishStoreStatus()
+    }
+  }
+
+  /** Calls the listener now, and after each event of the ring. */
+  private followRing(listener: () => void): () => void {
+    this.ringListeners.add(listener)
+    listener()
+    return () => void this.ringListeners.delete(listener)
+  }
+
+  private publishStoreStatus(): void {
+    const { rows, sendCommand } = this.deps
+    const state = rows.storeOutage ?? (this.external.replica.isConnected ? 'up' : 'down')
+    const value = encodeStoreStatus({ state, address: this.hostId })
+    sendCommand({ kind: 'publish', key: STORE_STATUS_METADATA_KEY, value })
+  }
+
+  /** The replicas that the store knows to be behind, and this one until it has caught up. */
+  private listReportedReplicas(): HostId[] {
+    const behind = this.deps.rows.runningStore?.store.replicasBehind ?? []
+    return this.external.replica.isCaughtUp(this.segments) ? behind : [...behind, this.hostId]
+  }
+
+  /** Responds to a repair request on behalf of the store. */
+  private handleRepairRequest(request: RepairRoundRequest): Promise<RepairResponse | undefined> {
+    const { cluster, claimChecks, count } = this.deps
+    if (cluster.record !== undefined) claimChecks.onRoundRequest(request, cluster.record)
+    return new Promise((resolve) => {
+      this.external.replica.handleRequest(request, (response) => {
+        if (response?.kind === 'raised') {
+          count('purge watermarks raised')
+          if (cluster.record !== undefined) claimChecks.checkRepaired(request, cluster.record)
+        }
+        // Check before responding, because peers may then report all segments as up to date.
+        this.checkUpToDateClaims()
+        resolve(response)
+      })
+    })
   }
 
   private createRepairer(responder: RepairResponder): Repairer {
@@ -323,80 +301,21 @@ export class StoreAgent implements StoreAgentApi {
     })
   }
 
-  /** Creates the coordinator and replica that run in the store's process. */
-  private createKeyValue(): KeyValue {
-    const { cluster, agentView, plane, process, rows } = this.deps
-    const { time, rpc } = process
-    const onDiskFull = (): void => this.deps.count('writes on a full disk')
-    return new KeyValue({
-      ...createStoreAdapters(rows, cluster.self, () => this.waitForDisk(), onDiskFull),
-      cluster: agentView,
-      plane,
-      rpc: { ask: (...request) => this.failIfStoreDown(rows.missedWrites.call(rpc, ...request)) },
-      time,
-      sendCommand: (command) => {
-        if (command.kind === 'behind') this.store.refreshRing()
-      },
-      missedLog: this.missedLog,
-    })
-  }
-
-  serve(prefix: string, service: Partial<Service>): void {
-    this.router.add(prefix, service)
-  }
-
-  private serveRpc(responder: RepairResponder): void {
-    const { router } = this
-    router.add('repair', new RepairService(responder))
-    router.add('kv', {
-      answer: (method, body) => this.failIfStoreDown(this.keyValue.answer(method, body)),
-    })
-    this.deps.process.rpc.serve(router)
-  }
-
-  private async waitForDisk(): Promise<void> {
-    const { process, random } = this.deps
-    await process.time.sleep(random.between(0, this.deps.latency()))
-  }
-
-  /** Tells the store which of its epochs are now persisted. */
-  private acceptPendingEpochs(persistedEpoch: number): void {
+  private acceptEpochs(persistedEpoch: number): void {
     const accepted = this.pendingEpochs.filter(({ epoch }) => epoch <= persistedEpoch)
     this.pendingEpochs = this.pendingEpochs.filter(({ epoch }) => epoch > persistedEpoch)
-    for (const { onResult } of accepted) onResult(true)
+    for (const { resolve } of accepted) resolve()
   }
 
-  private rejectPendingEpochs(): void {
-    const rejected = this.pendingEpochs
-    this.pendingEpochs = []
-    for (const { onResult } of rejected) onResult(false)
-  }
-
-  private exchange(
-    to: HostId,
-    exchange: ExchangeRequest,
-    onResult: (response?: ExchangeResponse) => void,
-  ): void {
-    const address = this.deps.cluster.addressOf(to)
-    const id = ++this.lastExchangeId
-    this.exchanges.set(id, onResult)
-    if (address !== undefined) this.sendFrame(address, { kind: 'exchange', id, exchange })
-    this.deps.process.time.after(EXCHANGE_TIMEOUT_MS, () => {
-      if (this.exchanges.delete(id)) onResult()
-    })
+  private rejectEpochs(): void {
+    for (const { reject } of this.pendingEpochs.splice(0)) reject(new Error('another epoch'))
   }
 
   private sendCommand(command: NodeCommand): void {
     const isPublished = command.kind === 'publish' && command.value !== null
     if (isPublished && command.key === EXTERNAL_STORE_METADATA_KEY)
-      this.deps.claimChecks.onConnected(this.deps.cluster.self)
+      this.deps.claimChecks.onConnected(this.hostId)
     this.deps.sendCommand(command)
-  }
-
-  private sendFrame(to: Address, frame: StoreFrame): void {
-    this.deps.process.defer((step) => {
-      step.push({ kind: 'stream', to, bytes: encodeStoreFrame(frame) })
-    })
   }
 
   private get segments(): readonly RepairSegment[] {
@@ -408,8 +327,7 @@ export class StoreAgent implements StoreAgentApi {
   }
 
   private checkUpToDateClaims(): void {
-    const { claimChecks, cluster } = this.deps
     const segments = this.segments.filter((segment) => this.external.replica.isCaughtUp([segment]))
-    claimChecks.checkUpToDate(cluster.self, segments)
+    this.deps.claimChecks.checkUpToDate(this.hostId, segments)
   }
 }

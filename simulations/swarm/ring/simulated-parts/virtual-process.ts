@@ -4,7 +4,7 @@
  */
 import type { Address, Millis } from '../../../../src/base/machine.js'
 import type { ServiceClock } from '../../../../src/base/timers.js'
-import { encodeStoreFrame } from './frames.js'
+import { encodeDataFrame } from './frames.js'
 import { TimerQueue, type NodeEffects } from './timer-queue.js'
 import { VirtualRpc } from './virtual-rpc.js'
 
@@ -75,7 +75,7 @@ export class VirtualProcess {
 
   private send(to: Address, bytes: Uint8Array): void {
     this.defer((step) => {
-      step.push({ kind: 'stream', to, bytes: encodeStoreFrame({ kind: 'rpc', id: 0, bytes }) })
+      step.push({ kind: 'stream', to, bytes: encodeDataFrame(bytes) })
     })
   }
 }
