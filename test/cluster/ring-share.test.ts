@@ -67,7 +67,8 @@ async function measureCleanup(size: number) {
 }
 
 test('a cleanup scans and logs no more in a ring of four times the size', async () => {
-  const [small, large] = [await measureCleanup(10), await measureCleanup(40)]
+  const small = await measureCleanup(10)
+  const large = await measureCleanup(40)
   expect(large.scans).toBeLessThanOrEqual(small.scans + 1)
   expect(large.bytes).toBeLessThan(1.5 * small.bytes)
 })
