@@ -118,6 +118,14 @@ const UNSTORED_TOKEN: DirectedTest = [
   `${KV}/datacenter-fencing.test.ts`,
   'could not store a token checks for it',
 ]
+const LOST_ROW: DirectedTest = [
+  `${KV}/datacenter-fencing.test.ts`,
+  'replaces a row that all replicas have lost',
+]
+const LATE_RETRY: DirectedTest = [
+  `${KV}/write-steps.test.ts`,
+  'a late retry does not resurrect a row',
+]
 const HOSTED_PLANE: DirectedTest = [
   'released/data-plane-host.test.ts',
   'a read returns the last write despite clock skew',
@@ -174,6 +182,11 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
   },
   [`${KV}/streaming/range-cleaner.ts`]: {
     compact: ['features/kv/agent/range-cleaner.test.ts', 'with a compaction after each'],
+    // Few seeds drop a keyspace that has rows.
+    dropKeyspace: [
+      'features/kv/agent/range-cleaner.test.ts',
+      'only rows of keyspaces that are not',
+    ],
   },
   [`${KV}/repair/round.ts`]: {
     compareFilters: [`${KV}/repair-round.medium.test.ts`, 'finds a row that only n3 lacks'],
@@ -184,10 +197,8 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
     mayHaveFencedRows: LOST_TOKEN,
     writeFencedRowsMarker: UNSTORED_TOKEN,
     addMarker: UNSTORED_TOKEN,
-    retryRestore: [
-      `${KV}/datacenter-fencing.test.ts`,
-      'replaces a row that all replicas have lost',
-    ],
+    retryRestore: LOST_ROW,
+    reportLostRowOverwritten: LOST_ROW,
     merge: [`${KV}/versioned-store.test.ts`, 'concurrent merges share one disk write'],
   },
   // These need a rare order of events.
@@ -206,6 +217,8 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
   },
   [`${KV}/requests/write-steps.ts`]: {
     runEscalated: [`${KV}/datacenter-fencing.test.ts`, 'only to rows that were never fenced'],
+    isSuperseded: LATE_RETRY,
+    completeSupersededWrite: LATE_RETRY,
   },
   [`${KV}/requests/steps.ts`]: {
     createReadAtAll: [
