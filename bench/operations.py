@@ -141,7 +141,8 @@ class Routine:
     def is_settled(self, count):
         """Whether three agents each list this many nodes, all up and none joining or leaving."""
         def is_settled_at(agent):
-            nodes = json.loads(self.run_command("status", "--json", agent=agent).stdout or "{}").get("nodes", [])
+            listed = json.loads(self.run_command("status", "--json", agent=agent).stdout or "{}").get("nodes", [])
+            nodes = [node for node in listed if node["state"] != "left"]
             return len(nodes) == count and all((node["liveness"], node["state"]) == ("up", "normal") for node in nodes)
 
         return all(map(is_settled_at, self.members[1:4]))
