@@ -37,7 +37,7 @@ export interface RingView {
   readonly history: readonly EncodedRecord[]
   /** Whether this node is still fetching earlier records from other members. */
   readonly isFetchingHistory: boolean
-  /** The changes that are blocked, with their reasons. */
+  /** The changes that are blocked, with their reasons. The first read may compute a plan. */
   readonly blockedChanges: readonly BlockedChange[]
   /** Whether a change waits for a majority of the voters to be present. */
   readonly frozen: boolean
@@ -126,6 +126,7 @@ export function createRingView(
 ): RingView {
   const { log, learner, bootstrap, acceptor, proposals, requests, recovery } = consensus
   const current = log.current ? peers.toDisplayedRecord(log.current) : null
+  let blockedChanges: readonly BlockedChange[] | undefined
   const views: PeerView[] = []
   for (const { hostId, ring, storeEpoch = null } of peers.all()) {
     if (ring === undefined) continue
@@ -140,7 +141,9 @@ export function createRingView(
     clusterId: log.clusterId,
     history: log.history,
     isFetchingHistory: learner.history.isFetching,
-    blockedChanges: proposals.blocked,
+    get blockedChanges() {
+      return (blockedChanges ??= proposals.listBlocked())
+    },
     frozen: proposals.hasLostQuorum,
     ...(recovery.isFenced && {
       recovery: { lost: recovery.lost, waitingFor: recovery.waitingFor },

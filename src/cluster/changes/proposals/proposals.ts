@@ -7,9 +7,13 @@
  * Waiting only avoids failed ballots; safety comes from the majority of voters. (Agreement among
  * all live members would not be safe in a partition: F could join through D and E while G joins
  * through A, B and C.)
+ *
+ * A plan can take seconds, because it allocates tokens. Only the nodes that act on it compute it as
+ * the requests arrive. Every other node plans when a report asks why a change is blocked.
  */
 import { createAdvice } from '../../../base/advice.js'
 import { assert } from '../../../base/assert.js'
+import { memoize } from '../../../base/cache.js'
 import { NEVER, type Millis } from '../../../base/machine.js'
 import type { Random } from '../../../base/random.js'
 import { getBackoffFactor } from '../../../base/timers.js'
@@ -30,7 +34,7 @@ import {
 } from '../../record/record.js'
 import type { RingSettings } from '../../ring-settings.js'
 import { collectAcksWithinLimit, hasMovesInFlight, type LocalAcks } from '../streaming/acks.js'
-import { isNonVoterInLargeRing, usesMemberGroups } from '../state/member-groups.js'
+import { usesMemberGroups } from '../state/member-groups.js'
 import { isProposalWithinLimit, type Ballot } from '../wire/message.js'
 import type { ProposalValidator } from './proposal-validator.js'
 import { RequestSelector, withoutBlocked, type PlannerAcks } from './request-selector.js'
@@ -65,16 +69,18 @@ interface ProposalContext {
   readonly agreement: VoterAgreement
 }
 
+interface UnplannedState {
+  readonly current: EncodedRecord
+  readonly pending: readonly ChangeRequest[]
+  readonly localAcks: LocalAcks
+  readonly now: Millis
+}
+
 /**
  * How often blocked requests are re-evaluated, since a node to be removed may have gone silent
  * meanwhile.
  */
 const RECHECK_INTERVAL_MS: Millis = 1000
-/**
- * A non-voter plans only to report why a change is blocked. In a large ring it first waits this
- * long, because most epochs are decided sooner.
- */
-const NON_VOTER_PLAN_DELAY_MS: Millis = 5000
 /**
  * A plan takes time for each member, so a voter of a large ring does not plan again for every
  * acknowledgement. With 10,000 members it plans twice a second.
@@ -116,11 +122,11 @@ export class Proposals {
    * on every message.
    */
   private recheckAt: Millis = 0
-  /** Since when there have been requests or movements in this epoch. */
-  private busySince: Millis = NEVER
   /** Until this time only a deadline causes a new plan, not a message. */
   private throttledUntil: Millis = 0
-  /** Blocked changes with their reasons; at most one for each movement and each request. */
+  /** The state at the last tick, if this node did not plan for it. */
+  private unplanned: UnplannedState | undefined
+  /** The changes that this node's last plan left blocked; at most one per movement and request. */
   blocked: readonly BlockedChange[] = []
 
   constructor(self: HostId, deps: ProposalsDeps, settings: RingSettings, gossipPeriod: Millis) {
@@ -144,6 +150,23 @@ export class Proposals {
     return this.quorumLost
   }
 
+  /** Returns the blocked changes for a report, which may take a plan. It changes no state. */
+  listBlocked(): readonly BlockedChange[] {
+    return this.unplanned === undefined ? this.blocked : this.planForReport(this.unplanned)
+  }
+
+  private readonly planForReport = memoize((state: UnplannedState): readonly BlockedChange[] => {
+    const { current, pending, localAcks, now } = state
+    const { acks, omittedMoves } = collectAcksWithinLimit(current, this.deps.peers, localAcks)
+    const selector = new RequestSelector(this.self, this.deps)
+    for (;;) {
+      const selection = selector.select(current, pending, this.withAbsent(acks, current), now)
+      if (selection.kind === 'retry') continue
+      const blocked = [...omittedMoves.map(blockOversizedMove), ...selection.blocked]
+      return this.quorumLost ? addQuorumWaits(selection.proposable, blocked) : blocked
+    }
+  })
+
   /** Plans the next record, and proposes it once gossip has converged. */
   tick(current: EncodedRecord, localAcks: LocalAcks, canVote: boolean, now: Millis): void {
     if (now < Math.min(this.throttledUntil, this.dueAt)) {
@@ -159,26 +182,18 @@ export class Proposals {
     this.recheckAt = now + RECHECK_INTERVAL_MS
     const pending = this.deps.requests.refreshPending(current.record, now)
     this.blocked = []
+    this.unplanned = undefined
+    if (!this.actsOnPlans(current.record)) return this.observe({ current, pending, localAcks, now })
     const { peers } = this.deps
     const { acks: received, omittedMoves } = collectAcksWithinLimit(current, peers, localAcks)
     const hasWork =
       pending.length + received.streamed.length > 0 ||
       hasMovesInFlight(current.record) ||
       canImproveVoters(current.record)
-    this.busySince = hasWork ? Math.min(this.busySince, now) : NEVER
     if (!hasWork) return this.tickIdle(current, mayPropose, now)
-    if (this.shouldDelayPlan(current.record, now)) {
-      this.dueAt = this.recheckAt
-      return
-    }
     if (usesMemberGroups(current.record))
       this.throttledUntil = now + current.record.members.length * PLAN_INTERVAL_PER_MEMBER_MS
-    const acks = withDownMembers(
-      received,
-      current.record,
-      (hostId) =>
-        hostId !== this.self && (!peers.isPresent(hostId) || peers.hasUnusableDisk(hostId)),
-    )
+    const acks = this.withAbsent(received, current)
     const agreement = measureAgreement(current, pending, this.self, peers)
     if (agreement.fingerprint !== this.agreementFingerprint) {
       this.agreementFingerprint = agreement.fingerprint
@@ -195,8 +210,7 @@ export class Proposals {
     const { present, needed, agreeing } = agreement
     const isQuorumLost = present.length < needed
     this.updateQuorumState(isQuorumLost, current, agreement)
-    if (isQuorumLost)
-      this.blocked = [...this.blocked, ...blockForLostQuorum(proposable, this.blocked)]
+    if (isQuorumLost) this.blocked = addQuorumWaits(proposable, this.blocked)
     if (!mayPropose || this.deps.proposer.isBallotInFlight || agreeing < needed) return
     // A plan advances movements before it decides requests, so an automatic removal could ban a
     // target that has returned. Without the applied epochs, no movement passes its barrier.
@@ -207,13 +221,28 @@ export class Proposals {
     this.proposeInTurn({ current, acks: usedAcks, proposable, agreement }, now)
   }
 
-  /** A node with requests of its own never delays, because an operator may be waiting on it. */
-  private shouldDelayPlan(record: RingRecord, now: Millis): boolean {
-    return (
-      now < this.busySince + NON_VOTER_PLAN_DELAY_MS &&
-      isNonVoterInLargeRing(record, this.self) &&
-      this.deps.requests.local.undecided.length === 0
-    )
+  /** Voters propose, and the author of a removal merges it with the removals that it waits for. */
+  private actsOnPlans(record: RingRecord): boolean {
+    const { undecided } = this.deps.requests.local
+    return isVoter(record, this.self) || undecided.some(({ change }) => change.kind === 'remove')
+  }
+
+  /** Keeps the state for reports, and notes whether the changes lack a majority of the voters. */
+  private observe(state: UnplannedState): void {
+    const { current, pending, now } = state
+    if (pending.length === 0 && !hasMovesInFlight(current.record))
+      return this.tickIdle(current, false, now)
+    this.unplanned = state
+    if (pending.length > 0) this.dueAt = this.recheckAt
+    const quorum = getQuorumStatus(current.record, this.self, this.deps.peers)
+    this.updateQuorumState(quorum.present.length < quorum.needed, current, quorum)
+  }
+
+  /** Adds the members that must not become voters to a plan's inputs. */
+  private withAbsent(acks: PlannerAcks, { record }: EncodedRecord): PlannerAcks {
+    const { peers } = this.deps
+    const isAbsent = (id: HostId): boolean => !peers.isPresent(id) || peers.hasUnusableDisk(id)
+    return withDownMembers(acks, record, (id) => id !== this.self && isAbsent(id))
   }
 
   /** Proposes when it is this voter's turn. A majority of the voters must have the same record. */
@@ -373,9 +402,9 @@ export class Proposals {
     this.lastReportedLaggards = ''
     this.dueAt = NEVER
     this.recheckAt = 0
-    this.busySince = NEVER
     this.throttledUntil = 0
     this.selector.reset()
+    this.unplanned = undefined
     this.blocked = []
   }
 
@@ -440,11 +469,12 @@ function blockOversizedMove({ id }: Move): BlockedChange {
   return { id, why, missing: [], ...createAdvice(createCommandStep('to undo it', 'cancel', id)) }
 }
 
-/** Reports the requests that are not blocked otherwise as waiting for a majority of the voters. */
-function blockForLostQuorum(
+/** Adds the requests that are not blocked otherwise, as waiting for a majority of the voters. */
+function addQuorumWaits(
   proposable: readonly ChangeRequest[],
   blocked: readonly BlockedChange[],
 ): readonly BlockedChange[] {
-  const unblocked = withoutBlocked(proposable, blocked)
-  return unblocked.map(({ id }) => ({ id, why: 'waits for a majority of the voters', missing: [] }))
+  const why = 'waits for a majority of the voters'
+  const waiting = withoutBlocked(proposable, blocked).map(({ id }) => ({ id, why, missing: [] }))
+  return [...blocked, ...waiting]
 }

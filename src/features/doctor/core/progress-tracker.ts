@@ -83,16 +83,17 @@ function addTimes(
 
 /** A movement advances when it enters a stage, a node finishes its part, or rows arrive. */
 function listMovePositions(
-  { current, blockedChanges }: RingView,
+  ring: RingView,
   getView: () => GossipView,
 ): (readonly [string, Position])[] {
+  const { current } = ring
   if (current === null || current.record.moves.length === 0) return []
   const view = getView()
   const streams = listStreamProgress(view)
   const storeKinds = getStoreKinds(view)
   const reportDelayMs = computeInformingPeriod(view.members.length)
   return current.record.moves.map(({ id, since }) => {
-    const { reason, missing = [] } = blockedChanges.find((each) => each.id === id) ?? {}
+    const { reason, missing = [] } = ring.blockedChanges.find((each) => each.id === id) ?? {}
     const received = streams
       .filter(({ move }) => toMoveId(move) === id)
       .map(({ fraction, bytes }) => `${fraction}:${bytes}`)

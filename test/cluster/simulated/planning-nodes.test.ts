@@ -1,0 +1,41 @@
+/** Tests which nodes run the planner, which takes long because it allocates tokens. */
+import { afterEach, expect, jest, test } from '@jest/globals'
+import { RequestSelector } from '../../../src/cluster/changes/proposals/request-selector.js'
+import { isVoter } from '../../../src/cluster/record/record.js'
+import { nth } from '../../gossip/simulated/cluster-helpers.js'
+import {
+  bootstrapCluster,
+  createShopKeyspace,
+  getRingRecord,
+  getRingView,
+  startJoiningHost,
+} from './ring-helpers.js'
+
+afterEach(() => {
+  jest.restoreAllMocks()
+})
+
+test.each([3, 52])(
+  'while a join to %i members is blocked only voters plan, and any node that is asked gives their reason',
+  (size) => {
+    const { world, hosts } = bootstrapCluster(size, { seed: 1 })
+    createShopKeyspace(world, hosts, 1)
+    const record = getRingRecord(nth(hosts, 0))
+    const [voter, ...others] = hosts.toSorted(
+      (a, b) => Number(isVoter(record, b.hostId)) - Number(isVoter(record, a.hostId)),
+    )
+    // A joiner takes ranges from some of these, which have no other replica.
+    for (const host of others.slice(-Math.floor(size / 2))) world.crash(host)
+    world.run(15_000)
+    const select = jest.spyOn(RequestSelector.prototype, 'select')
+    startJoiningHost(world, 'joiner')
+    world.run(15_000)
+    const planners = new Set(select.mock.contexts.map((each) => Reflect.get(Object(each), 'self')))
+    const liveVoters = world.live.filter(({ hostId }) => isVoter(record, hostId))
+    expect(planners).toEqual(new Set(liveVoters.map(({ hostId }) => hostId)))
+
+    const { blockedChanges } = getRingView(voter ?? nth(hosts, 0))
+    expect(blockedChanges.map(({ reason }) => reason?.code)).toEqual(['wait.nodes-down'])
+    for (const host of world.live) expect(getRingView(host).blockedChanges).toEqual(blockedChanges)
+  },
+)
