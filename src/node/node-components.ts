@@ -104,6 +104,7 @@ export function createComponents(
     discarded: expected.filter((hostId) => !gossip.missing.has(hostId)),
     clusterIdentity: gossip.clusterIdentity,
     highWaterMarks,
+    localHealth: gossip.health,
     random: random.fork('chain'),
   }
   const locks = {

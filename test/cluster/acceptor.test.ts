@@ -143,7 +143,7 @@ test('no sequence of messages trips an assertion of the acceptor, whatever vote 
   const property = fc.property(restored, steps, (vote, sequence) => {
     const outbox = new RingOutbox()
     const acceptor = new RingAcceptor(outbox, { ...NOTHING_RESTORED, vote })
-    const deps = { outbox, peers: createPeers(), acceptor }
+    const deps = { outbox, peers: createPeers(), acceptor, localHealth: { multiplier: 1 } }
     const check = new StaleDiskCheck(hostIdFor('n3'), deps, 1000, NOTHING_RESTORED)
     for (const step of sequence) {
       if (step.kind === 'prepare')

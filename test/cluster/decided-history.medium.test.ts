@@ -137,6 +137,7 @@ function restartConsensus(record: EncodedRecord, changeRequests: readonly Change
     gossipPeriod,
     restored,
     highWaterMarks,
+    localHealth: { multiplier: 1 },
     random: Random.from(1),
   }
   const consensus = new RingConsensus(options, outbox, createPeers())

@@ -7,6 +7,7 @@
 import { type Millis, NEVER } from '../../../base/machine.js'
 import { getBackoffFactor, RetryTimer } from '../../../base/timers.js'
 import type { HostId } from '../../../gossip/identity.js'
+import type { LocalHealth } from '../../../gossip/probes/local-health.js'
 import type { EncodedRecord } from '../../record/record-codec.js'
 import {
   findRingMember,
@@ -46,6 +47,7 @@ interface StaleDiskCheckDeps {
   readonly outbox: RingOutbox
   readonly peers: Peers
   readonly acceptor: RingAcceptor
+  readonly localHealth: Pick<LocalHealth, 'multiplier'>
 }
 
 export class StaleDiskCheck {
@@ -53,6 +55,7 @@ export class StaleDiskCheck {
   private readonly outbox: RingOutbox
   private readonly peers: Peers
   private readonly acceptor: RingAcceptor
+  private readonly localHealth: StaleDiskCheckDeps['localHealth']
 
   private readonly voterTimer: RetryTimer
   /** The members that have answered the stale-disk check since startup. */
@@ -78,6 +81,7 @@ export class StaleDiskCheck {
     this.outbox = deps.outbox
     this.peers = deps.peers
     this.acceptor = deps.acceptor
+    this.localHealth = deps.localHealth
     // A node that never had a record cannot have lost a vote.
     this.voterCheck = record === null ? 'answered' : 'waiting'
     this.voterTimer = new RetryTimer(timeout, this.isDone ? NEVER : 0)
@@ -157,7 +161,7 @@ export class StaleDiskCheck {
     const isNewRound = this.voterTimer.isDue(now)
     if (isNewRound) {
       const lateRounds = Math.max(0, this.voterRounds++ - MAX_STALE_CHECK_ROUNDS)
-      this.voterTimer.restart(now, getBackoffFactor(lateRounds))
+      this.voterTimer.restart(now, this.computeRoundFactor(lateRounds))
     }
     const listDue = (members: readonly RecordMember[], isRound: boolean): RecordMember[] =>
       members.filter(({ hostId }) => isRound || peers.hasComeUpSince(hostId, this.lastTickAt))
@@ -171,11 +175,16 @@ export class StaleDiskCheck {
     this.lastTickAt = now
   }
 
+  /** A node that is slow itself waits longer, because its peers' replies may only be queued. */
+  private computeRoundFactor(lateRounds: number): number {
+    return getBackoffFactor(lateRounds) * this.localHealth.multiplier
+  }
+
   /** Until the check in this datacenter is needed, only schedules the next look at that. */
   private beginDatacenterRound(record: RingRecord, now: Millis): void {
     if (this.datacenterRounds > 0 || this.needsDatacenterCheck(record)) this.datacenterRounds++
     const lateRounds = Math.max(0, this.datacenterRounds - MAX_STALE_CHECK_ROUNDS)
-    this.datacenterTimer.restart(now, getBackoffFactor(lateRounds))
+    this.datacenterTimer.restart(now, this.computeRoundFactor(lateRounds))
     this.lastDatacenterTimeoutAt = now
   }
 
