@@ -13,6 +13,7 @@
  * A record's `settled` lists its recent
  * decisions, back to the epoch `horizon`.
  */
+import { memoize } from '../../../base/cache.js'
 import type { HostId } from '../../../gossip/identity.js'
 import {
   ANY_EPOCH,
@@ -51,9 +52,10 @@ export function isMoveAbort({ author, change }: ChangeRequest, move: string): bo
  * and that entry in the record shows all nodes that the request has ended. If the movement has
  * started meanwhile, it is rolled back.
  */
-export function createRequestCancellation({ id, author, base }: ChangeRequest): ChangeRequest {
-  return createChangeRequest(author, base, 0, { kind: 'cancel', move: id })
-}
+export const createRequestCancellation = memoize(
+  ({ id, author, base }: ChangeRequest): ChangeRequest =>
+    createChangeRequest(author, base, 0, { kind: 'cancel', move: id }),
+)
 
 /** Whether the record lists the request's cancellation as decided. */
 export function isCancelled(request: ChangeRequest, { settled }: RingRecord): boolean {
