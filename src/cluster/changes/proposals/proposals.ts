@@ -8,8 +8,8 @@
  * all live members would not be safe in a partition: F could join through D and E while G joins
  * through A, B and C.)
  *
- * A plan can take seconds, because it allocates tokens. Only the nodes that act on it compute it as
- * the requests arrive. Every other node plans when a report asks why a change is blocked.
+ * A plan can take seconds, because it allocates tokens. A node therefore plans only when it acts on
+ * the result, or when a report asks why a change is blocked.
  */
 import { createAdvice } from '../../../base/advice.js'
 import { assert } from '../../../base/assert.js'
@@ -158,7 +158,7 @@ export class Proposals {
   private readonly planForReport = memoize((state: UnplannedState): readonly BlockedChange[] => {
     const { current, pending, localAcks, now } = state
     const { acks, omittedMoves } = collectAcksWithinLimit(current, this.deps.peers, localAcks)
-    const selector = new RequestSelector(this.self, this.deps)
+    const selector = this.selector.copy()
     for (;;) {
       const selection = selector.select(current, pending, this.withAbsent(acks, current), now)
       if (selection.kind === 'retry') continue
@@ -183,14 +183,15 @@ export class Proposals {
     const pending = this.deps.requests.refreshPending(current.record, now)
     this.blocked = []
     this.unplanned = undefined
-    if (!this.actsOnPlans(current.record)) return this.observe({ current, pending, localAcks, now })
+    const state = { current, pending, localAcks, now }
+    if (!this.actsOnPlans(current.record)) return this.observe(state)
     const { peers } = this.deps
     const { acks: received, omittedMoves } = collectAcksWithinLimit(current, peers, localAcks)
-    const hasWork =
-      pending.length + received.streamed.length > 0 ||
+    const hasOtherWork =
+      received.streamed.length > 0 ||
       hasMovesInFlight(current.record) ||
       canImproveVoters(current.record)
-    if (!hasWork) return this.tickIdle(current, mayPropose, now)
+    if (pending.length === 0 && !hasOtherWork) return this.tickIdle(current, mayPropose, now)
     if (usesMemberGroups(current.record))
       this.throttledUntil = now + current.record.members.length * PLAN_INTERVAL_PER_MEMBER_MS
     const acks = this.withAbsent(received, current)
@@ -199,6 +200,7 @@ export class Proposals {
       this.agreementFingerprint = agreement.fingerprint
       this.stableSince = now
     }
+    if (!hasOtherWork && this.awaitsTurnForJoins(state, agreement)) return this.observe(state)
     const selection = this.selector.select(current, pending, acks, now)
     if (selection.kind === 'retry') return this.scheduleReplan(now)
     const { proposable } = selection
@@ -227,13 +229,26 @@ export class Proposals {
     return isVoter(record, this.self) || undecided.some(({ change }) => change.kind === 'remove')
   }
 
+  /**
+   * Whether only joins are pending, and this voter cannot propose them yet. Each further join would
+   * make a plan obsolete.
+   */
+  private awaitsTurnForJoins(state: UnplannedState, agreement: VoterAgreement): boolean {
+    const { current, pending, now } = state
+    if (pending.some(({ change }) => change.kind !== 'join')) return false
+    if (this.neededSince === NEVER) this.neededSince = now
+    const due =
+      this.computeReadyAt(current, agreement) + this.computeTurnDelay(current, agreement.present)
+    return this.deps.proposer.isBallotInFlight || !this.checkDue(due, now)
+  }
+
   /** Keeps the state for reports, and notes whether the changes lack a majority of the voters. */
   private observe(state: UnplannedState): void {
     const { current, pending, now } = state
     if (pending.length === 0 && !hasMovesInFlight(current.record))
       return this.tickIdle(current, false, now)
     this.unplanned = state
-    if (pending.length > 0) this.dueAt = this.recheckAt
+    if (pending.length > 0) this.dueAt = Math.min(this.dueAt, this.recheckAt)
     const quorum = getQuorumStatus(current.record, this.self, this.deps.peers)
     this.updateQuorumState(quorum.present.length < quorum.needed, current, quorum)
   }
@@ -262,23 +277,32 @@ export class Proposals {
     }
   }
 
+  /** Returns how long the voters' states must stay the same before requests are proposed. */
+  private computeDebounceWindow(record: RingRecord): Millis {
+    const rounds = estimateGossipRounds(getRingVoters(record).length)
+    return this.gossipPeriod * this.settings.stableRounds * rounds
+  }
+
+  /** Returns when the first voter may propose the requests. */
+  private computeReadyAt({ record }: EncodedRecord, { laggards }: VoterAgreement): Millis {
+    const window = this.computeDebounceWindow(record)
+    // Neither a stuck voter nor a steady stream of requests may block the ring. At the deadline, an
+    // agreeing majority proceeds.
+    const deadline = this.neededSince + window * this.settings.stragglerWindows
+    if (laggards.length > 0) return deadline
+    return Math.max(Math.min(this.stableSince + window, deadline), this.neededSince)
+  }
+
   /** Proposes the requests once the voters' states have not changed for one debounce window. */
   private proposeWhenStable(
-    { current, acks, proposable, agreement: { laggards } }: ProposalContext,
+    { current, acks, proposable, agreement }: ProposalContext,
     turn: Millis,
     now: Millis,
   ): void {
-    const { stableRounds, stragglerWindows } = this.settings
-    const window =
-      this.gossipPeriod * stableRounds * estimateGossipRounds(getRingVoters(current.record).length)
-    // Neither a stuck voter nor a steady stream of requests may block the ring. At the deadline, an
-    // agreeing majority proceeds.
-    const deadline = this.neededSince + window * stragglerWindows
+    if (!this.checkDue(this.computeReadyAt(current, agreement) + turn, now)) return
+    const window = this.computeDebounceWindow(current.record)
+    const { laggards } = agreement
     const allAgree = laggards.length === 0
-    const ready = allAgree
-      ? Math.max(Math.min(this.stableSince + window, deadline), this.neededSince)
-      : deadline
-    if (!this.checkDue(ready + turn, now)) return
     if (!allAgree) this.reportLaggards(current, laggards)
     const requests = allAgree ? proposable : this.filterDisseminated(proposable, window, now)
     // One window later the remaining requests are old enough, so schedule a tick for them.

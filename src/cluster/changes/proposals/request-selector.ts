@@ -79,6 +79,13 @@ export class RequestSelector {
     this.deps = deps
   }
 
+  /** Returns a selector that knows of the same objections, and whose use does not affect this one. */
+  copy(): RequestSelector {
+    const copy = new RequestSelector(this.self, this.deps)
+    for (const [id, backoff] of this.objectionBackoffs) copy.objectionBackoffs.set(id, backoff)
+    return copy
+  }
+
   select(
     encoded: EncodedRecord,
     pending: readonly ChangeRequest[],

@@ -9,6 +9,7 @@ import {
   getRingRecord,
   getRingView,
   startJoiningHost,
+  waitForRingRecord,
 } from './ring-helpers.js'
 
 afterEach(() => {
@@ -39,3 +40,18 @@ test.each([3, 52])(
     for (const host of world.live) expect(getRingView(host).blockedChanges).toEqual(blockedChanges)
   },
 )
+
+test('joins that arrive within one debounce window are planned only together', () => {
+  const { world, hosts } = bootstrapCluster(9, { seed: 1 })
+  createShopKeyspace(world, hosts)
+  const select = jest.spyOn(RequestSelector.prototype, 'select')
+  for (const name of ['j1', 'j2', 'j3', 'j4']) {
+    startJoiningHost(world, name)
+    world.run(300)
+  }
+  waitForRingRecord(world, hosts, ({ members }) => members.length === 13)
+  const planned = select.mock.calls
+    .filter(([{ record }]) => record.members.length === 9)
+    .map(([, pending]) => pending.length)
+  expect(new Set(planned)).toEqual(new Set([4]))
+})
