@@ -70,10 +70,12 @@ test.each(CONDITIONS)(
 )
 
 test.each(CONDITIONS)(
-  '99 agents $condition keep to the same bounds while no range moves, and lose no row',
+  '99 agents $condition do bounded work in each step that moves no range, and lose no row',
   async ({ isStarved }) => {
     const fleet = createFleet(99, isStarved)
     await runStableSteps(fleet, 99)
+    const start = { messages: 800, connections: 150, scans: 150, metadataUpdates: 13 * 99 }
+    expectWithin(await cutPower(fleet), start)
     expect(await countMissingRows(fleet)).toBe(0)
   },
   600_000,
