@@ -30,11 +30,8 @@ interface AckedWrite {
   readonly record: RingRecord
 }
 
-/** Whether a replica must have a write. */
-type IsRequired = (
-  id: HostId,
-  row: { write: AckedWrite; rowKey: Uint8Array; replicas: readonly HostId[] },
-) => boolean
+/** Whether a replica must have a write, given all replicas of its row. */
+type IsRequired = (id: HostId, replicas: readonly HostId[], write: AckedWrite) => boolean
 
 export interface RunningDisks {
   readonly live: readonly HostId[]
@@ -76,8 +73,7 @@ export class MissedWriteChecks {
     const reported = new Set(
       disks.live.flatMap((hostId) => disks.getRowStore(hostId).missedWrites.reportedReplicas),
     )
-    const isUnreported: IsRequired = (id, { rowKey }) =>
-      !reported.has(id) && !hasReportedLoss(disks.getRowStore(id), rowKey)
+    const isUnreported = (id: HostId): boolean => !reported.has(id)
     return this.findMisses(record, disks, isUnreported, exemptions).map(
       (what) => `${what}, and no node reports it`,
     )
@@ -89,7 +85,7 @@ export class MissedWriteChecks {
    */
   findOverdueMisses(record: RingRecord, disks: RunningDisks): string[] {
     const { live } = disks
-    return this.findMisses(record, disks, (id, { replicas, write: { coordinator, hints } }) => {
+    return this.findMisses(record, disks, (id, replicas, { coordinator, hints }) => {
       if (disks.getRowStore(coordinator).missedWrites.hasLostHints(hints, id)) return false
       const liveReplicas = replicas.filter((replica) => live.includes(replica))
       return liveReplicas.includes(id) && liveReplicas.length >= majority(replicas.length)
@@ -110,12 +106,13 @@ export class MissedWriteChecks {
       const rowKey = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(write.key))
       const replicas = listReadReplicas(record, rowKey)
       for (const id of replicas) {
-        if (!wasSentWrite(id, write, rowKey) || !isRequired(id, { write, rowKey, replicas }))
-          continue
+        if (!wasSentWrite(id, write, rowKey) || !isRequired(id, replicas, write)) continue
         if (disks.getRowStore(id).hasSeenVersion(rowKey, write.version)) continue
         const exemption =
           findWriteExemption(write, rowKey, replicas, disks) ??
-          findReplicaExemption(id, write, rowKey, disks)
+          findReplicaExemption(id, write, rowKey, disks) ??
+          // A report does not end the wait of a polled check.
+          (exemptions && findLossExemption(id, write, rowKey, disks))
         if (exemption !== undefined) exemptions?.allow(exemption)
         else found.add(`${id} lacks a write of ${write.key} that ${write.coordinator} acknowledged`)
       }
@@ -132,13 +129,21 @@ function listReadReplicas(record: RingRecord, rowKey: Uint8Array): HostId[] {
   return findReplicaPlan(record, rowKey)?.reads.members.map(({ id }) => id) ?? []
 }
 
-/** Whether a node lacks a row because a disk has lost it, and reports a loss in its segment. */
-function hasReportedLoss(rows: RowStore, rowKey: Uint8Array): boolean {
-  if (!rows.wasLost(rowKey) && !rows.wasStreamedWithout(rowKey)) return false
+/** Excuses a replica that lacks a write because a disk has lost it, and reports a loss in its segment. */
+function findLossExemption(
+  id: HostId,
+  { version }: AckedWrite,
+  rowKey: Uint8Array,
+  { live, getRowStore }: RunningDisks,
+): string | undefined {
+  const rows = getRowStore(id)
+  const origins = rows.wasStreamedWithout(rowKey) ? [id, ...live] : [id]
+  if (!origins.some((hostId) => getRowStore(hostId).hasLost(rowKey, version))) return undefined
   const { keyspace, token } = assertDefined(decodeRowLocation(rowKey), 'the location of a row')
-  return rows.missedWrites.segmentsWithMissingRows.some(
+  const isReported = rows.missedWrites.segmentsWithMissingRows.some(
     (segment) => segment.keyspace === keyspace && rangeContains(segment.range, token),
   )
+  return isReported ? 'a replica reports a lost write as missing rows' : undefined
 }
 
 function wasSentWrite(id: HostId, { record }: AckedWrite, rowKey: Uint8Array): boolean {

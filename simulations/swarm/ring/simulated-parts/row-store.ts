@@ -281,6 +281,12 @@ export class RowStore {
     return this.corruptedVersions.has(keyToString(key))
   }
 
+  /** Whether this disk had the given version, or a newer one, and lost it. */
+  hasLost(key: Uint8Array, version: Uint8Array): boolean {
+    const lost = this.lostRows.get(keyToString(key))
+    return lost !== undefined && compareBytes(lost.value, version) >= 0
+  }
+
   /** Whether this disk has ever lost the row. */
   wasLost(key: Uint8Array): boolean {
     return this.lostRows.has(keyToString(key))
