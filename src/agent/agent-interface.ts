@@ -108,9 +108,9 @@ export interface AgentCore {
   /** @deprecated Use `joinToken`. */
   joinCode(): Promise<string>
   /**
-   * Stops the agent. `leave` and `drain` first notify the other nodes and release all locks: their
-   * signals abort, and the work that they protect has one second to finish. A further call with
-   * `now` skips that wait.
+   * Stops the agent. `drain` announces that it goes down, and `leave` that it leaves gossip. Both
+   * release all locks: their signals abort, and the work that they protect has one second to
+   * finish. `now` announces nothing, like a crash, and ends that wait if a stop is in progress.
    *
    * @param how defaults to `drain`
    */
