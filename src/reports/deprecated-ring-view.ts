@@ -43,15 +43,15 @@ export interface RingViewWithAliases extends RingView {
   readonly downSince?: ReadonlyMap<HostId, MonotonicMillis>
 }
 
-/** Extends the view in place, because a copy would compute its `blockedChanges`. */
 export function addDeprecatedAliases(view: RingView, wallTime: WallTime): RingViewWithAliases {
   const localRequests = view.localRequests.map(addRequestAliases)
   const pendingRequests = view.pendingRequests.map(addRequestAliases)
-  const aliases = {
+  return {
+    ...view,
     localRequests,
     pendingRequests,
     founders: view.initialMembers,
-    holds: [],
+    holds: view.blockedChanges,
     standings: view.requestStatuses,
     own: localRequests,
     intents: pendingRequests,
@@ -65,9 +65,6 @@ export function addDeprecatedAliases(view: RingView, wallTime: WallTime): RingVi
       Array.from(view.autoReplaceFrom ?? [], ([hostId, at]) => [hostId, wallTime.toMonotonic(at)]),
     ),
   }
-  return Object.defineProperty(Object.assign(view, aliases), 'holds', {
-    get: () => view.blockedChanges,
-  })
 }
 
 function addRequestAliases(request: ChangeRequest): RequestWithAliases {

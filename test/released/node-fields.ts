@@ -92,8 +92,8 @@ class Cluster {
   }
 
   /** Lets the last change take effect, and reads every node once per second. */
-  run(): void {
-    for (const end = this.now + PHASE_MS; this.now < end; this.now += STEP_MS)
+  run(duration = PHASE_MS): void {
+    for (const end = this.now + duration; this.now < end; this.now += STEP_MS)
       for (const [address, node] of this.nodes) {
         if (node.wakeAt <= this.now) this.call(address, () => node.wake(this.now))
         if (this.now % 1000 !== 0) continue
@@ -122,8 +122,8 @@ class Cluster {
   }
 }
 
-/** Returns sorted paths such as `record.record.locks.since` and `event(member.up).hostId`. */
-export function listNodeFields(build: Build): string[] {
+/** Returns a ring of three with a keyspace, a setting and a lock. */
+function createCluster(build: Build): Cluster {
   const cluster = new Cluster(build)
   for (const number of [1, 2, 3]) cluster.start(number)
   cluster.run()
@@ -138,6 +138,22 @@ export function listNodeFields(build: Build): string[] {
   for (const wish of changes) cluster.command(1, { kind: 'intend', wish })
   cluster.command(1, { kind: 'lock.acquire', claims: [{ claim: 1, name: 'nightly', note: '' }] })
   cluster.run()
+  return cluster
+}
+
+/** Nodes crash before the join of the fourth is decided, so that it waits for them. */
+function listFieldsOfBlockedJoin(build: Build, crashed: readonly number[]): string[] {
+  const cluster = createCluster(build)
+  cluster.start(4)
+  cluster.run(5 * STEP_MS)
+  for (const number of crashed) cluster.crash(number)
+  cluster.run()
+  return [...cluster.paths]
+}
+
+/** Returns sorted paths such as `record.record.locks.since` and `event(member.up).hostId`. */
+export function listNodeFields(build: Build): string[] {
+  const cluster = createCluster(build)
   // No host streams rows, so this join stays in progress.
   cluster.start(4)
   cluster.run()
@@ -148,5 +164,6 @@ export function listNodeFields(build: Build): string[] {
   cluster.run()
   for (const number of [1, 2]) cluster.crash(number)
   cluster.run()
-  return [...cluster.paths].sort()
+  const blocked = [[4], [2, 3]].flatMap((crashed) => listFieldsOfBlockedJoin(build, crashed))
+  return [...new Set([...cluster.paths, ...blocked])].sort()
 }
