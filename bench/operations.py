@@ -111,7 +111,10 @@ class Routine:
 
     def run_command(self, *words, agent=None):
         command = [*self.executable, *words, "--api", (agent or self.members[1]).api]
-        return subprocess.run(command, capture_output=True, text=True, check=False)
+        try:
+            return subprocess.run(command, capture_output=True, text=True, check=False, timeout=STEP_LIMIT_S)
+        except subprocess.TimeoutExpired:
+            return subprocess.CompletedProcess(command, returncode=1, stdout="")
 
     def succeeds(self, *words, agent=None):
         return self.run_command(*words, agent=agent).returncode == 0
