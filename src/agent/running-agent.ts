@@ -527,7 +527,7 @@ export class RunningAgent implements AgentCore, Host {
       features,
       view: () => this.network.connectivity.view(),
       record: () => this.node.namedRecord,
-      ring: () => this.node.ringView(),
+      ring: () => this.node.lazyRingView(),
       notInRingFinding: () => this.joinStatus.findReasonNotInRing(),
       evidence: (hostId) => this.node.evidence(hostId),
       getConnectResult: (hostId) => this.network.connectivity.getConnectResult(hostId),

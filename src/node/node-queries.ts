@@ -15,7 +15,7 @@ import type { EncodedRecord } from '../cluster/record/record-codec.js'
 import type { RecordMember } from '../cluster/record/record.js'
 import { addDeprecatedAliases, type RingViewWithAliases } from '../reports/deprecated-ring-view.js'
 import { resolveKnownRing } from '../reports/known-ring.js'
-import { createRingView } from '../reports/ring-view.js'
+import { createRingView, type RingView } from '../reports/ring-view.js'
 import { createClusterStatus, type ClusterStatus } from '../reports/status.js'
 
 /** The queries of a `Node`. */
@@ -251,8 +251,15 @@ export abstract class NodeQueries {
 
   /** Returns this node's view of ring consensus, including blocked changes and their reasons. */
   ringView(): RingViewWithAliases {
-    const { wallTime } = this.gossip
-    return addDeprecatedAliases(createRingView(this.consensus, this.peers, wallTime), wallTime)
+    return addDeprecatedAliases(this.lazyRingView(), this.gossip.wallTime)
+  }
+
+  /**
+   * Like `ringView`, but computes `blockedChanges` only when it is first read, because that may take
+   * a plan. Do not keep the view across steps of the node.
+   */
+  lazyRingView(): RingView {
+    return createRingView(this.consensus, this.peers, this.gossip.wallTime)
   }
 
   /** Returns the seed addresses, and which of them have responded. */

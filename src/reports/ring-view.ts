@@ -37,7 +37,7 @@ export interface RingView {
   readonly history: readonly EncodedRecord[]
   /** Whether this node is still fetching earlier records from other members. */
   readonly isFetchingHistory: boolean
-  /** The changes that are blocked, with their reasons. The first read may compute a plan. */
+  /** The changes that are blocked, with their reasons. */
   readonly blockedChanges: readonly BlockedChange[]
   /** Whether a change waits for a majority of the voters to be present. */
   readonly frozen: boolean

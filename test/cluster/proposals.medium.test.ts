@@ -90,7 +90,16 @@ function createVoter(
   const acceptor = { hasAccepted: () => false }
   const settings = withDefaults(ringSettings, {})
   const validator = new ProposalValidator({ peers, requests }, settings)
-  const deps = { outbox, peers, requests, acceptor, proposer, validator, random: Random.from(1) }
+  const deps = {
+    outbox,
+    peers,
+    requests,
+    acceptor,
+    proposer,
+    validator,
+    staleDiskCheck: { hasWaitedForVoters: true },
+    random: Random.from(1),
+  }
   return { ...deps, proposals: new Proposals(hostIdFor('n1'), deps, settings, 200) }
 }
 

@@ -22,11 +22,15 @@ function listTickTimes(multiplier: number): number[] {
   })
 }
 
-test.each([2, 9])(
-  'a restarted node that is slow by a factor of %i stretches all rounds of its stale-disk check by that factor',
+test.each([1, 2, 9])(
+  'a restarted node that is slow by a factor of %i stretches the first rounds of its stale-disk check by that factor',
   (multiplier) => {
-    const healthy = listTickTimes(1)
-    expect(healthy.slice(0, 3)).toEqual([0, TIMEOUT_MS, 2 * TIMEOUT_MS])
-    expect(listTickTimes(multiplier)).toEqual(healthy.map((time) => time * multiplier))
+    const round = multiplier * TIMEOUT_MS
+    expect(listTickTimes(multiplier).slice(0, 4)).toEqual([0, round, 2 * round, 3 * round])
   },
 )
+
+test('slowness and backoff do not multiply each other in the stale-disk check', () => {
+  const times = listTickTimes(9)
+  expect(times).toEqual(times.map((_, round) => round * 9 * TIMEOUT_MS))
+})

@@ -26,7 +26,7 @@ export async function createJoinToken(components: AgentComponents): Promise<stri
     cluster,
     seeds,
     key,
-    ring: node.ringView().clusterId || undefined,
+    ring: node.lazyRingView().clusterId || undefined,
     kv: configuration.kv,
   })
 }

@@ -108,13 +108,13 @@ export class JoinStatus {
   findReasonNotInRing(): Finding | undefined {
     const { bootstrapObstacle } = this.components
     if (this.node.record === undefined && bootstrapObstacle !== undefined) return bootstrapObstacle
-    return checkNotJoined(this.node.view(monotonic()), this.node.ringView())
+    return checkNotJoined(this.node.view(monotonic()), this.node.lazyRingView())
   }
 
   explainNoRing(): Finding | undefined {
     if (this.node.record !== undefined) return undefined
     const view = this.deps.connectivity.view()
-    const ring = this.node.ringView()
+    const ring = this.node.lazyRingView()
     const [finding] = [...checkForeignSeeds(view, ring), ...checkMissingRing(view, ring)]
     return this.findReasonNotInRing() ?? finding ?? explainMissingRing(view, ring)
   }

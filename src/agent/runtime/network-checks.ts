@@ -91,7 +91,7 @@ function createConnectivityMonitor(
     sleep: (delayMs) => scopes.node.sleep(delayMs),
     canSendTo: (to) => transport.datagrams.canSendTo(to),
     isRejectedBy: async (seed) =>
-      node.ringView().foreignRings.some(({ from }) => from === seed) ||
+      node.lazyRingView().foreignRings.some(({ from }) => from === seed) ||
       ((await encryption?.waitIfRejectedBy(seed)) ?? false),
     routesToSelf: (seed) => routesToSelf(seed, configuration.cluster, transport),
     respondsOverUdp: (seed) => respondsOverUdp(seed, configuration.cluster, transport.datagrams),

@@ -88,7 +88,7 @@ export class Shutdown {
         const previous = getPreviousMembership(node.namedRecord?.record, node.self, (hostId) =>
           node.addressOf(hostId),
         )
-        const isFenced = node.ringView().recovery?.lost.includes(node.self) === true
+        const isFenced = node.lazyRingView().recovery?.lost.includes(node.self) === true
         this.stopWithError(
           isFenced
             ? createFencedError(configuration, previous)

@@ -13,7 +13,7 @@
  */
 import { createAdvice } from '../../../base/advice.js'
 import { assert } from '../../../base/assert.js'
-import { memoize } from '../../../base/cache.js'
+import { getOrCompute } from '../../../base/cache.js'
 import { NEVER, type Millis } from '../../../base/machine.js'
 import type { Random } from '../../../base/random.js'
 import { getBackoffFactor } from '../../../base/timers.js'
@@ -41,6 +41,7 @@ import { RequestSelector, withoutBlocked, type PlannerAcks } from './request-sel
 import type { ChangeRequests } from '../requests/requests.js'
 import { findAutoRemovalToRollBack } from '../rules/auto-replace.js'
 import type { RingAcceptor } from '../paxos/ring-acceptor.js'
+import type { StaleDiskCheck } from '../stale-disks/stale-disk-check.js'
 import type { RingDeps } from '../state/ring-deps.js'
 import type { RingProposer } from '../paxos/ring-proposer.js'
 import { type Proposal, type LostBallot } from '../paxos/ring-proposer.js'
@@ -56,6 +57,7 @@ import {
 interface ProposalsDeps extends RingDeps {
   readonly requests: ChangeRequests
   readonly acceptor: Pick<RingAcceptor, 'hasAccepted'>
+  readonly staleDiskCheck: Pick<StaleDiskCheck, 'hasWaitedForVoters'>
   readonly proposer: RingProposer
   readonly validator: ProposalValidator
   readonly random: Random
@@ -90,6 +92,9 @@ const PLAN_INTERVAL_PER_MEMBER_MS: Millis = 0.05
 const REPLAN_DELAY_MS: Millis = 20
 /** The backoff between ballots stops growing after this many consecutive failures. */
 const MAX_BACKOFF_STEPS = 6
+
+/** Outside the node, because a query must not change the node's state. */
+const reportCache = new WeakMap<UnplannedState, readonly BlockedChange[]>()
 
 export class Proposals {
   private readonly self: HostId
@@ -152,20 +157,27 @@ export class Proposals {
 
   /** Returns the blocked changes for a report, which may take a plan. It changes no state. */
   listBlocked(): readonly BlockedChange[] {
-    return this.unplanned === undefined ? this.blocked : this.planForReport(this.unplanned)
+    if (this.unplanned === undefined) return this.blocked
+    return getOrCompute(reportCache, this.unplanned, (state) => this.planForReport(state))
   }
 
-  private readonly planForReport = memoize((state: UnplannedState): readonly BlockedChange[] => {
-    const { current, pending, localAcks, now } = state
+  private planForReport({
+    current,
+    pending,
+    localAcks,
+    now,
+  }: UnplannedState): readonly BlockedChange[] {
     const { acks, omittedMoves } = collectAcksWithinLimit(current, this.deps.peers, localAcks)
     const selector = this.selector.copy()
-    for (;;) {
+    // Each retry sets at least one request aside.
+    for (let retries = 0; retries <= pending.length; retries++) {
       const selection = selector.select(current, pending, this.withAbsent(acks, current), now)
       if (selection.kind === 'retry') continue
       const blocked = [...omittedMoves.map(blockOversizedMove), ...selection.blocked]
       return this.quorumLost ? addQuorumWaits(selection.proposable, blocked) : blocked
     }
-  })
+    return []
+  }
 
   /** Plans the next record, and proposes it once gossip has converged. */
   tick(current: EncodedRecord, localAcks: LocalAcks, canVote: boolean, now: Millis): void {
@@ -182,6 +194,7 @@ export class Proposals {
     this.recheckAt = now + RECHECK_INTERVAL_MS
     const pending = this.deps.requests.refreshPending(current.record, now)
     this.blocked = []
+    const wasUnplanned = this.unplanned !== undefined
     this.unplanned = undefined
     const state = { current, pending, localAcks, now }
     if (!this.actsOnPlans(current.record)) return this.observe(state)
@@ -214,6 +227,9 @@ export class Proposals {
     this.updateQuorumState(isQuorumLost, current, agreement)
     if (isQuorumLost) this.blocked = addQuorumWaits(proposable, this.blocked)
     if (!mayPropose || this.deps.proposer.isBallotInFlight || agreeing < needed) return
+    // Planning a batch takes long. Its ballot needs a current clock, and must yield to one that has
+    // begun meanwhile.
+    if (wasUnplanned && proposable.length > 1) return this.scheduleReplan(now)
     // A plan advances movements before it decides requests, so an automatic removal could ban a
     // target that has returned. Without the applied epochs, no movement passes its barrier.
     const rollsBack = proposable.some(
@@ -236,6 +252,7 @@ export class Proposals {
   private awaitsTurnForJoins(state: UnplannedState, agreement: VoterAgreement): boolean {
     const { current, pending, now } = state
     if (pending.some(({ change }) => change.kind !== 'join')) return false
+    if (!this.selector.hasCandidate(current, pending, now)) return false
     if (this.neededSince === NEVER) this.neededSince = now
     const due =
       this.computeReadyAt(current, agreement) + this.computeTurnDelay(current, agreement.present)
@@ -249,6 +266,8 @@ export class Proposals {
       return this.tickIdle(current, false, now)
     this.unplanned = state
     if (pending.length > 0) this.dueAt = Math.min(this.dueAt, this.recheckAt)
+    // A node that has just started has not seen the voters yet.
+    if (!this.deps.staleDiskCheck.hasWaitedForVoters) return
     const quorum = getQuorumStatus(current.record, this.self, this.deps.peers)
     this.updateQuorumState(quorum.present.length < quorum.needed, current, quorum)
   }

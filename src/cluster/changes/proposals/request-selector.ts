@@ -117,6 +117,12 @@ export class RequestSelector {
     return { kind: 'selected', proposable, blocked: [...waiting, ...withheld] }
   }
 
+  /** Whether any request may be proposable, as far as that is known without a plan. */
+  hasCandidate({ record }: EncodedRecord, pending: readonly ChangeRequest[], now: Millis): boolean {
+    this.forgetObsoleteObstacles(pending)
+    return withoutBlocked(pending, this.findWithheld(pending, record, now)).length > 0
+  }
+
   private forgetObsoleteObstacles(pending: readonly ChangeRequest[]): void {
     const { presenceRevision } = this.deps.peers
     // A withdrawn request may have been what made other requests infeasible.

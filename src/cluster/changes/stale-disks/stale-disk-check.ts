@@ -177,7 +177,7 @@ export class StaleDiskCheck {
 
   /** A node that is slow itself waits longer, because its peers' replies may only be queued. */
   private computeRoundFactor(lateRounds: number): number {
-    return getBackoffFactor(lateRounds) * this.localHealth.multiplier
+    return Math.max(getBackoffFactor(lateRounds), this.localHealth.multiplier)
   }
 
   /** Until the check in this datacenter is needed, only schedules the next look at that. */
