@@ -194,7 +194,7 @@ export class Proposals {
     this.recheckAt = now + RECHECK_INTERVAL_MS
     const pending = this.deps.requests.refreshPending(current.record, now)
     this.blocked = []
-    const wasUnplanned = this.unplanned !== undefined
+    const isFirstPlan = this.unplanned !== undefined || this.neededSince === NEVER
     this.unplanned = undefined
     const state = { current, pending, localAcks, now }
     if (!this.actsOnPlans(current.record)) return this.observe(state)
@@ -229,7 +229,7 @@ export class Proposals {
     if (!mayPropose || this.deps.proposer.isBallotInFlight || agreeing < needed) return
     // Planning a batch takes long. Its ballot needs a current clock, and must yield to one that has
     // begun meanwhile.
-    if (wasUnplanned && proposable.length > 1) return this.scheduleReplan(now)
+    if (isFirstPlan && proposable.length > 1) return this.scheduleReplan(now)
     // A plan advances movements before it decides requests, so an automatic removal could ban a
     // target that has returned. Without the applied epochs, no movement passes its barrier.
     const rollsBack = proposable.some(
