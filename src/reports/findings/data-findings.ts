@@ -185,7 +185,7 @@ export const DATA_FINDINGS = {
       downMs > 0
         ? `${node} missed writes while it was down or rejected them, for ${formatDuration(downMs)}, starting ${formatDuration(sinceMs)} ago`
         : `${node} missed a write during a ring change ${formatDuration(sinceMs)} ago`,
-    impact: 'Reads at QUORUM are correct. Reads at ONE may be stale.',
+    impact: 'Reads at QUORUM see all writes at QUORUM. Reads at ONE may be stale.',
     runbook: {
       examples: [{ node: 'n3', sinceMs: 600_000, downMs: 300_000 }],
       background:

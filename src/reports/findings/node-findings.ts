@@ -77,11 +77,13 @@ export const NODE_FINDINGS = {
         'those ranges to other nodes unless ' +
         '[`autoReplace`](replace.md#remove-dead-nodes-automatically) is on.',
       check:
-        '`murmur explain n3` shows whether the process exited or stopped responding, and when.',
+        '`murmur explain n3` shows whether the process exited or stopped responding, and when. ' +
+        'If it is only paused (state `T` in `ps`), `kill -CONT PID` is enough.',
       fix: [
         { do: 'start', nodes: ['n3'] },
         { do: 'reconnect', nodes: ['n3'], when: 'running' },
-        'If n3 is permanently lost, [start a replacement](replace.md#replace-a-dead-node): ' +
+        'If n3 is permanently lost, [start a replacement](replace.md#replace-a-dead-node) ' +
+          'with the same `--dc` and `--rack`: ' +
           '`murmur agent --replace n3 --join TOKEN --data-dir EMPTY-DIR`',
         'As a last resort, run `murmur remove n3`. Data stored only on n3 is lost, and n3 ' +
           'cannot rejoin with its disk',

@@ -537,8 +537,8 @@ export const RING_FINDINGS = {
     impact: 'The ring stays as it is meanwhile.',
     runbook: {
       background:
-        'The change waits for a blocked movement, for a node that is down, or for [space in the ' +
-        'ring record](limits.md).',
+        'The change usually waits for a blocked movement, for a node that is down or whose disk is ' +
+        'failing or stale, or for [space in the ring record](limits.md).',
       check: '`murmur moves` shows what it waits for.',
       fix: [
         'If the change waits for a node that is down, start that node. If the node is lost, ' +
