@@ -779,3 +779,54 @@ test('replicas that have purged a tombstone do not miss it once their purge wate
   expect(counts['lost logs repaired']).toBe(2)
   expect(counts['tombstones purged']).toBeGreaterThan(0)
 })
+
+/** Shrunk from seed 100666: n1 must recover a segment whose purge watermark its peer keeps raising. */
+test('a node with a stale disk recovers while other repairs are requested continuously, seed 100666', async () => {
+  const scenario: RingScenario = {
+    name: 'ring-100666',
+    initialSize: 3,
+    nodes: [
+      createNodeSpec('n1'),
+      ...['n2', 'n3'].map((name) => ({ ...createNodeSpec(name), rack: 'rack3' })),
+      ...Object.entries({
+        n4: 'rack1',
+        n5: 'rack3',
+        n6: 'rack2',
+        n7: 'rack2',
+        n8: 'rack3',
+        n9: 'rack2',
+      }).map(([name, rack]) => ({ ...createSpareSpec(name), rack })),
+    ],
+    links: [{ link: { delay: { kind: 'uniform', from: 20, to: 120 }, loss: 0 } }],
+    tokens: 1,
+    replicationFactor: 3,
+    load: { clients: 6, keys: 12, pause: 40, fencing: false, deletions: 2 },
+    maxRowLatency: 1000,
+    maxWriteLatency: 200,
+    steps: [
+      { at: 0, action: { kind: 'lag', from: ['n1'], to: ['n2', 'n3'], by: 1500, span: 8674 } },
+      { at: 2160, action: { kind: 'crash', nodes: ['n3'] } },
+      { at: 3160, action: { kind: 'start', nodes: ['n3'] } },
+      { at: 4277, action: { kind: 'slow disk', nodes: ['n1', 'n2'], maxLatency: 400, span: 4000 } },
+      { at: 4484, action: { kind: 'crash', nodes: ['n3'] } },
+      { at: 4584, action: { kind: 'start', nodes: ['n3'] } },
+      { at: 5512, action: { kind: 'stall', nodes: ['n2'], span: 1500 } },
+      { at: 6256, action: { kind: 'stall', nodes: ['n2'], span: 4000 } },
+      {
+        at: 7865,
+        action: { kind: 'request', by: 'n1', request: { kind: 'alter', replicationFactor: 2 } },
+      },
+      { at: 10_826, action: { kind: 'start', nodes: ['n3'] } },
+    ],
+    faultPhase: 8674,
+    repairInterval: 400,
+    finalRowFaults: [
+      { kind: 'restore rows', node: 'n1' },
+      { kind: 'restore rows', node: 'n1' },
+    ],
+  }
+  const { violations, counts } = await runRing(scenario, 100_666)
+  expect(violations).toEqual([])
+  expect(counts['stale disks detected']).toBe(2)
+  expect(counts['lost logs repaired']).toBe(2)
+})

@@ -186,3 +186,24 @@ test('a dispute that arrives during a round gets the next round, after the minim
   schedule.onRoundEnded(other, CLEAN_RESULT, 2 * MINUTE_MS)
   expect(schedule.takeNext(3 * MINUTE_MS)).toBeUndefined()
 })
+
+test('a recovery takes one round per segment, although recovered segments become urgent again', () => {
+  const recovered = new Set<unknown>()
+  const schedule = new RepairSchedule({
+    untilLeavesRing,
+    self: hostIdFor('n1'),
+    isPresent: () => true,
+    // Rounds that other replicas lead keep the watermarks of the remaining segments ahead.
+    getPurgeWatermark: (segment) => (recovered.has(segment) ? 1 : 2),
+  })
+  schedule.updateRing(record, 1, 0)
+  schedule.startRecovery()
+  for (let round = 0; round < schedule.segments.length; round++) {
+    const segment = assertDefined(schedule.takeNext(0), 'a segment')
+    recovered.add(segment)
+    schedule.markRecovered(segment)
+    schedule.onRoundEnded(segment, CLEAN_RESULT, 0)
+    schedule.expedite()
+  }
+  expect(schedule.endRecovery(record.epoch)).toBe(true)
+})

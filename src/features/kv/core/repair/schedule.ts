@@ -325,11 +325,17 @@ function markUrgent(state: SegmentState): void {
   state.awaitsCleanup = false
 }
 
+/**
+ * Segments with lost rows come first, then urgent ones, then the lowest purge watermark. Rounds that
+ * other replicas lead raise the watermark of a segment without ending its recovery, so by watermark
+ * alone it might never get its turn.
+ */
 function hasHigherPriority(
   state: SegmentState,
   watermark: Millis,
   best: { readonly state: SegmentState; readonly watermark: Millis },
 ): boolean {
+  if (state.isRecovering !== best.state.isRecovering) return state.isRecovering
   if (state.urgent !== best.state.urgent) return state.urgent
   return watermark < best.watermark
 }
