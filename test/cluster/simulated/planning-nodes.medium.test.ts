@@ -31,7 +31,8 @@ test.each([3, 52])(
     const select = jest.spyOn(RequestSelector.prototype, 'select')
     startJoiningHost(world, 'joiner')
     world.run(15_000)
-    const planners = new Set(select.mock.contexts.map((each) => Reflect.get(Object(each), 'self')))
+    const getOwner = (selector: unknown): unknown => Reflect.get(Object(selector), 'self')
+    const planners = new Set(select.mock.contexts.map(getOwner))
     const liveVoters = world.live.filter(({ hostId }) => isVoter(record, hostId))
     expect(planners).toEqual(new Set(liveVoters.map(({ hostId }) => hostId)))
 

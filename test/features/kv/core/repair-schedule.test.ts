@@ -198,7 +198,8 @@ test('a recovery takes one round per segment, although recovered segments become
   })
   schedule.updateRing(record, 1, 0)
   schedule.startRecovery()
-  for (let round = 0; round < schedule.segments.length; round++) {
+  const segmentCount = schedule.segments.length
+  for (let round = 0; round < segmentCount; round++) {
     const segment = assertDefined(schedule.takeNext(0), 'a segment')
     recovered.add(segment)
     schedule.markRecovered(segment)
