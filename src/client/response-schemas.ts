@@ -500,7 +500,7 @@ const gossip = v.looseObject({
   ),
   overload: described(
     v.optional(v.number()),
-    'The [lateness of acks](detection.md#under-overload) in ms, or 0 if the cluster is not ' +
+    'The [lateness of responses](detection.md#under-overload) in ms, or 0 if the cluster is not ' +
       'overloaded.',
   ),
   differing: described(

@@ -97,7 +97,7 @@ export interface GossipView {
   readonly phiThreshold?: number
   /** For a regular member, once its suspicion is confirmed. */
   readonly toleratedSilence?: ToleratedSilence
-  /** By how much the acks of several members are late, or 0 if the cluster is not overloaded. */
+  /** By how much several members respond late, or 0 if the cluster is not overloaded. */
   readonly overload?: Millis
   /** Wall clocks that differ from the median by more than a minute, sorted by host ID. */
   readonly clocks: readonly ClockView[]

@@ -99,3 +99,31 @@ test.each([
     expect(detector.extraTime(120_000) > 0).toBe(isOverloaded)
   },
 )
+
+test.each([
+  { size: 12, lastsMs: 6000 },
+  { size: 100, lastsMs: 25_000 },
+  { size: 1000, lastsMs: 30_000 },
+])('among $size members, late responses count for $lastsMs ms', ({ size, lastsMs }) => {
+  const detector = recordRise(createDetector(size), [700, 700, 700])
+  expect([detector.extraTime(lastsMs), detector.extraTime(lastsMs + 1)]).toEqual([500, 0])
+})
+
+test.each([
+  { silence: 1000, gossipInterval: 200, extraTime: 0 },
+  { silence: 2500, gossipInterval: 200, extraTime: 1500 },
+  { silence: 2500, gossipInterval: 2200, extraTime: 0 },
+])(
+  'refutations after $silence ms, with rounds every $gossipInterval ms, are an overload of $extraTime ms',
+  ({ silence, gossipInterval, extraTime }) => {
+    const detector = createDetector()
+    for (const member of [1, 2, 3]) detector.recordRefutation(member, silence, gossipInterval, 0)
+    expect(detector.extraTime(0)).toBe(extraTime)
+  },
+)
+
+test('a member that is late with both an ack and a refutation counts once', () => {
+  const detector = recordRise(createDetector(), [700, 700])
+  for (const member of [1, 2]) detector.recordRefutation(member, 3000, 200, 0)
+  expect(detector.extraTime(0)).toBe(0)
+})

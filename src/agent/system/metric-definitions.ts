@@ -50,7 +50,7 @@ const CLUSTER = {
     'Local health score: 0 is healthy; higher values lengthen the tolerated silence.',
   ),
   overload_seconds: gauge(
-    'By how much the acks of several members are late; 0 if the cluster is not overloaded.',
+    'By how much the responses of several members are late; 0 if the cluster is not overloaded.',
   ),
   differing_views: gauge("Live members whose membership view differs from this agent's."),
   services: gauge('Service instances in the cluster.', 'service', 'state'),

@@ -16,12 +16,13 @@ import { assert } from '../../base/assert.js'
 import type { Millis } from '../../base/machine.js'
 import type { BaselineSwitches } from '../baseline.js'
 import type { Counters } from '../counters.js'
-import type { RumorQueue } from '../dissemination/rumors.js'
+import type { GossipRounds, RumorQueue } from '../dissemination/rumors.js'
 import { isGossipOnly, type HostId, type Incarnation } from '../identity.js'
 import type { MemberTransitions } from '../membership/member-transitions.js'
 import { isGone, isPresent, supersedes } from '../precedence.js'
 import type { MonitoredPeers } from '../probes/monitored-peers.js'
 import type { LocalHealth, IsolationGuard } from '../probes/local-health.js'
+import type { OverloadDetector } from '../probes/overload.js'
 import type { VerificationPurpose } from '../probes/pending-pings.js'
 import type { Probe, Prober } from '../probes/prober.js'
 import type { RttEstimator } from '../probes/round-trip.js'
@@ -51,11 +52,13 @@ interface FailureDetectorDeps {
   readonly transitions: MemberTransitions
   readonly unverifiedMembers: UnverifiedMembers
   readonly rumors: RumorQueue
+  readonly rounds: GossipRounds
   readonly suspicions: Suspicions
   readonly silences: SilenceHistory
   readonly prober: Prober
   readonly monitoredPeers: MonitoredPeers
   readonly rtt: RttEstimator
+  readonly overload: OverloadDetector
   readonly health: LocalHealth
   readonly isolation: IsolationGuard
   readonly counters: Counters
@@ -276,7 +279,10 @@ export class FailureDetector {
   ): void {
     if (this.members.state(index) !== 'alive') this.deps.counters.add('revived')
     this.monitoredPeers.getAccrual(index)?.resetSilence(now)
-    this.deps.silences.endSilence(index, now)
+    const { silences, overload, rounds } = this.deps
+    const silence = silences.endSilence(index, now)
+    if (this.suspicions.has(index))
+      overload.recordRefutation(index, silence, rounds.getInterval(now), now)
     this.suspicions.clear(index)
     this.deps.transitions.markAlive(index, incarnation, now, detail)
   }

@@ -35,7 +35,7 @@ export interface SilenceConditions {
   readonly accusers: number
   /** The member's recent silences, averaged over all heartbeat periods (`silence-history.ts`). */
   readonly meanSilence: Millis
-  /** The rise of round trips above their long-term level (`../probes/overload.ts`). */
+  /** By how much several members respond later than usual (`../probes/overload.ts`). */
   readonly roundTripRise: Millis
   /** This node's local health score. */
   readonly healthScore: number

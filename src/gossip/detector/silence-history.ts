@@ -59,16 +59,20 @@ export class SilenceHistory {
     if (this.silentSince.size > Math.max(1, present * SHARED_FRACTION)) this.lastSharedAt = since
   }
 
-  /** Records that a suspected or down member is alive. */
-  endSilence(index: MemberIndex, now: Millis): void {
+  /**
+   * Records that a suspected or down member is alive.
+   * @returns the length of the silence, or 0 if it is not learned
+   */
+  endSilence(index: MemberIndex, now: Millis): Millis {
     this.dropOutages(now)
     const since = this.silentSince.get(index)
-    if (since === undefined) return
+    if (since === undefined) return 0
     this.silentSince.delete(index)
-    if (since <= this.lastSharedAt) return
+    if (since <= this.lastSharedAt) return 0
     const duration = now - this.pausedFor - since
     const silences = [...this.listRecent(index, now), { duration, endedAt: now }]
     this.silences.set(index, silences.slice(-this.settings.phiWindow))
+    return duration
   }
 
   /** The member's recent silences, averaged over all heartbeat periods of the window. */

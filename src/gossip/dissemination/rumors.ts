@@ -257,7 +257,7 @@ const MAX_URGENT_ROUNDS_PER_SECOND = 5
  */
 const MAX_POSTPONEMENT_MS: Millis = 2000
 
-/** In an overload, the interval of rounds grows by this multiple of the acks' lateness. */
+/** In an overload, the interval of rounds grows by this multiple of the responses' lateness. */
 const OVERLOAD_FACTOR = 3
 
 /** How long a baseline keeps gossiping to a down member, as memberlist does. */
@@ -352,6 +352,12 @@ export class GossipRounds {
     this.lastRoundAt = now - settings.gossipPeriod + phase
   }
 
+  /** The time between two rounds that are not urgent. */
+  getInterval(now: Millis): Millis {
+    const delay = OVERLOAD_FACTOR * this.overload.extraTime(now)
+    return this.settings.gossipPeriod + Math.min(MAX_POSTPONEMENT_MS, delay)
+  }
+
   /** Schedules a round if rumors are pending and there is another member to send them to. */
   scheduleRound(now: Millis): void {
     if (this.rumors.urgentRounds > 0 && !this.urgentLimiter.refillAndCheck(now))
@@ -359,10 +365,9 @@ export class GossipRounds {
     const urgent = this.rumors.urgentRounds > 0
     if ((this.nextRoundAt !== NEVER && !urgent) || !this.rumors.needsRound) return
     if (this.members.presentOthers === 0) return
-    const { gossipPeriod } = this.settings
     const gap = urgent
-      ? Math.min(URGENT_ROUND_INTERVAL_MS, gossipPeriod)
-      : gossipPeriod + Math.min(MAX_POSTPONEMENT_MS, OVERLOAD_FACTOR * this.overload.extraTime(now))
+      ? Math.min(URGENT_ROUND_INTERVAL_MS, this.settings.gossipPeriod)
+      : this.getInterval(now)
     const ticks = this.settings.fixedRounds
       ? Math.max(1, Math.ceil((now - this.lastRoundAt) / gap))
       : 1

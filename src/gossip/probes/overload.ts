@@ -1,9 +1,14 @@
 /**
- * Detects that the cluster is overloaded: the round trips of several members have risen above their
- * own long-term level. Local health covers a node that is slow itself. But the nodes that still have
- * time can keep the slow ones saturated with gossip, and then suspect them, which causes more of it.
+ * Detects that the cluster is overloaded: several members respond later than usual. Local health
+ * covers a node that is slow itself. But the nodes that still have time can keep the slow ones
+ * saturated with gossip, and then suspect them, which causes more of it.
  *
- * A distant or permanently slow member is no sign of overload, because its level is high too.
+ * A response is the ack of a ping or the refutation of a suspicion. A node pings only a few members
+ * per second, so in a large cluster it may miss the slow ones. It hears every refutation.
+ *
+ * An ack is compared with the member's long-term level, so a distant or permanently slow member is no
+ * sign of overload. A refutation is compared with the current gossip interval, so the slower gossip
+ * of an overload does not prolong that overload.
  */
 import { BoundedMap } from '../../base/bounded-map.js'
 import type { Millis } from '../../base/machine.js'
@@ -23,18 +28,23 @@ interface Level {
   readonly updatedAt: Millis
 }
 
-interface LateAck {
+interface LateResponse {
   readonly lateness: Millis
   readonly receivedAt: Millis
 }
 
-/** A late ack counts for this long, which is two heartbeats by default. */
-const WINDOW_MS: Millis = 6000
+/** A late response counts while this node pings about half the members, within the limits below. */
+const WINDOW_PER_MEMBER_MS: Millis = 250
+/** Two heartbeats by default. */
+const MIN_WINDOW_MS: Millis = 6000
+const MAX_WINDOW_MS: Millis = 30_000
+/** A refutation normally follows its suspicion within this many gossip rounds. */
+const REFUTATION_ROUNDS = 5
 /** The time constant with which a level follows longer round trips. */
 const LEVEL_RISE_MS: Millis = 30_000
 /** This many members must be late, or both others in a cluster of three. */
 const MIN_LATE_MEMBERS = 3
-const MAX_LATE_ACKS = 16
+const MAX_LATE_RESPONSES = 16
 const MAX_DATACENTERS = 64
 
 export class OverloadDetector {
@@ -44,8 +54,8 @@ export class OverloadDetector {
   private readonly levels: Map<MemberIndex, Level>
   /** Stands in for the level of a member that has not been measured yet. */
   private readonly datacenterLevels = new BoundedMap<string, Level>(MAX_DATACENTERS)
-  /** The members whose latest ack was late. */
-  private readonly lateAcks = new BoundedMap<MemberIndex, LateAck>(MAX_LATE_ACKS)
+  /** The members that responded late, and have not acked promptly since. */
+  private readonly lateResponses = new BoundedMap<MemberIndex, LateResponse>(MAX_LATE_RESPONSES)
 
   constructor(settings: OverloadSettings, members: MemberTable) {
     this.settings = settings
@@ -61,16 +71,31 @@ export class OverloadDetector {
     this.levels.set(index, updateLevel(level, roundTrip, now))
     const rise = roundTrip - (level?.roundTrip ?? roundTrip)
     const lateness = rise - this.settings.initialProbeTimeout
-    this.lateAcks.delete(index)
-    if (lateness > 0) this.lateAcks.set(index, { lateness, receivedAt: now })
+    if (lateness > 0) this.recordLateResponse(index, lateness, now)
+    else this.lateResponses.delete(index)
   }
 
-  /** By how much the latest acks of several members were late, or 0 if there is no overload. */
+  /** @param silence the time from the suspicion to its refutation */
+  recordRefutation(index: MemberIndex, silence: Millis, gossipInterval: Millis, now: Millis): void {
+    const lateness = silence - REFUTATION_ROUNDS * gossipInterval
+    if (lateness > 0) this.recordLateResponse(index, lateness, now)
+  }
+
+  private recordLateResponse(index: MemberIndex, lateness: Millis, now: Millis): void {
+    this.lateResponses.delete(index)
+    this.lateResponses.set(index, { lateness, receivedAt: now })
+  }
+
+  /** By how much the latest responses of several members were late, or 0 if there is no overload. */
   extraTime(now: Millis): Millis {
     const needed = Math.min(MIN_LATE_MEMBERS, Math.max(2, this.members.presentOthers))
-    if (this.lateAcks.size < needed) return 0
-    const latenesses = [...this.lateAcks.values()]
-      .filter(({ receivedAt }) => now - receivedAt <= WINDOW_MS)
+    if (this.lateResponses.size < needed) return 0
+    const window = Math.min(
+      MAX_WINDOW_MS,
+      Math.max(MIN_WINDOW_MS, WINDOW_PER_MEMBER_MS * this.members.present),
+    )
+    const latenesses = [...this.lateResponses.values()]
+      .filter(({ receivedAt }) => now - receivedAt <= window)
       .map(({ lateness }) => lateness)
       .sort((a, b) => b - a)
     return Math.min(this.settings.slowMemberTimeout, latenesses[needed - 1] ?? 0)

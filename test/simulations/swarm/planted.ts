@@ -247,7 +247,7 @@ export const gossipBugs: readonly PlantedBug[] = [
       // Late acks would also make the nodes wait longer.
       {
         file: 'gossip/probes/overload.ts',
-        right: `if (lateness > 0) this.lateAcks.set(index, { lateness, receivedAt: now })`,
+        right: `this.lateResponses.set(index, { lateness, receivedAt: now })`,
         wrong: ``,
       },
     ],
@@ -256,14 +256,14 @@ export const gossipBugs: readonly PlantedBug[] = [
     bug: 'the overload detector is stuck at 4 s',
     seed: 4,
     file: 'gossip/probes/overload.ts',
-    right: `if (this.lateAcks.size < needed) return 0`,
+    right: `if (this.lateResponses.size < needed) return 0`,
     wrong: `if (needed > 0) return 4000`,
   },
   {
     bug: 'the overload detector is stuck at 500 ms',
     seed: 34,
     file: 'gossip/probes/overload.ts',
-    right: `if (this.lateAcks.size < needed) return 0`,
+    right: `if (this.lateResponses.size < needed) return 0`,
     wrong: `if (needed > 0) return 500`,
   },
   {

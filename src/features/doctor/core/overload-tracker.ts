@@ -16,7 +16,7 @@ export class OverloadTracker {
   private calmSamples = 0
   private lateness: Millis = 0
 
-  /** @param lateness by how much the acks of several members are late now, or 0 */
+  /** @param lateness by how much the responses of several members are late now, or 0 */
   addSample(lateness: Millis): void {
     if (lateness > 0) {
       this.overloadedSamples++
