@@ -7,8 +7,8 @@
  * per second, so in a large cluster it may miss the slow ones. It hears every refutation.
  *
  * An ack is compared with the member's long-term level, so a distant or permanently slow member is no
- * sign of overload. A refutation is compared with the current gossip interval, so the slower gossip
- * of an overload does not prolong that overload.
+ * sign of overload. A refutation is compared with the current gossip interval. Otherwise the slower
+ * gossip of an overload would make refutations later, and so increase that overload.
  */
 import { BoundedMap } from '../../base/bounded-map.js'
 import type { Millis } from '../../base/machine.js'

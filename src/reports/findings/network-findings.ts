@@ -244,10 +244,10 @@ export const NETWORK_FINDINGS = {
     summary: 'several members keep responding later than usual',
     critical: false,
     cause: ({ latenessMs }) =>
-      `Several members have answered the probes of this agent late for a minute or more, most recently by ${latenessMs} ms`,
+      `Several members have responded late for a minute or more, most recently by ${latenessMs} ms`,
     impact: 'Gossip spreads more slowly, and a dead host is marked down later.',
     steps: () => [
-      "Check the CPU load of the agents' hosts, including this one, and whether the network between them is congested",
+      "Check the CPU load of the agents' hosts, including this one, and whether the network between them is congested or loses packets",
     ],
     runbook: {
       examples: [{ latenessMs: 800 }],
