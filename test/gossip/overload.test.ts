@@ -102,7 +102,7 @@ test.each([
 
 test.each([
   { size: 12, lastsMs: 6000 },
-  { size: 100, lastsMs: 25_000 },
+  { size: 100, lastsMs: 20_000 },
   { size: 1000, lastsMs: 30_000 },
 ])('among $size members, late responses count for $lastsMs ms', ({ size, lastsMs }) => {
   const detector = recordRise(createDetector(size), [700, 700, 700])

@@ -33,8 +33,8 @@ interface LateResponse {
   readonly receivedAt: Millis
 }
 
-/** A late response counts while this node pings about half the members, within the limits below. */
-const WINDOW_PER_MEMBER_MS: Millis = 250
+/** A late response counts for longer in a larger cluster, where this node pings each member less often. */
+const WINDOW_PER_MEMBER_MS: Millis = 200
 /** Two heartbeats by default. */
 const MIN_WINDOW_MS: Millis = 6000
 const MAX_WINDOW_MS: Millis = 30_000
