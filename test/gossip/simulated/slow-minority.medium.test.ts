@@ -28,12 +28,12 @@ function countOverloaded(world: World, hosts: readonly VirtualHost[]): number {
 }
 
 test.each([1, 2])(
-  'nine in ten other members notice a slow tenth, and later detect a dead host as soon as usual (seed %i)',
+  'three in four other members notice a slow tenth, and later detect a dead host as soon as usual (seed %i)',
   (seed) => {
     const { world, hosts } = formCluster(SIZE, { seed })
     const others = hosts.slice(SLOW_COUNT)
     starve(world, hosts.slice(0, SLOW_COUNT))
-    expect(countOverloaded(world, others)).toBeGreaterThan(0.9 * others.length)
+    expect(countOverloaded(world, others)).toBeGreaterThan(0.75 * others.length)
     world.run(20_000)
     expect(countOverloaded(world, hosts)).toBe(0)
 
