@@ -41,8 +41,8 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   planner: () => runScript('large-rings/planner'),
   'large-rings': () => runScript('large-rings/join', '100', '1000', '3000', '--after', '0'),
   async 'agent-cost'() {
-    await runScript('large-rings/agent-cost', '1000', '16')
-    await runScript('large-rings/agent-cost', '300', '256')
+    await runScript('large-rings/agent-cost', '500', '16')
+    await runScript('large-rings/agent-cost', '100', '256')
   },
   rates: () => runScript('requests', 'rates'),
   // The client of the locks is an agent in the benchmark's own process.

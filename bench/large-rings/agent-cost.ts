@@ -150,7 +150,7 @@ function replay(recording: Recording): void {
 
 // As in an agent.
 setSha256Implementation((bytes) => createHash('sha256').update(bytes).digest())
-const [script = '', members = '1000', tokens = '16'] = process.argv.slice(1)
+const [script = '', members = '500', tokens = '16'] = process.argv.slice(1)
 // oxlint-disable-next-line typescript/no-unsafe-argument -- the parent process has serialized it
 if (members === 'replay') replay(deserialize(readFileSync(0)))
 else
