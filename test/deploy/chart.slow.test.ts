@@ -55,7 +55,8 @@ testWithKubernetes(
     const child = spawn('bash', args, { env, timeout: SCRIPTS_TIMEOUT_MS, killSignal: 'SIGKILL' })
     const { code, out, err } = await waitForExit(child)
     rmSync(WORK, { recursive: true })
-    expect(code === 0 ? '' : `exit code ${code}\n${out}${err}`).toBe('')
+    // The error comes first, because a log may keep only the start of a long failure.
+    expect(code === 0 ? '' : `exit code ${code}\n${err}${out}`).toBe('')
   },
   SCRIPTS_TIMEOUT_MS + 2 * TEST_TIMEOUT_MS,
 )

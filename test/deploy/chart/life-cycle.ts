@@ -14,7 +14,7 @@ import { Client } from '../../../src/client/index.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { waitForExit } from '../../harness/live-cluster.js'
 import { buildCommit, LAST_RELEASE } from '../../harness/release-builds.js'
-import { until } from '../../harness/until.js'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
 import { Kubelet, STORAGE_CLASS, provisionVolumes } from './kubelet.js'
 import { NAMESPACE, callKubernetes, listObjects } from './kubernetes.js'
 import type { Claim, Pod, StatefulSet } from './kubernetes.js'
@@ -25,6 +25,8 @@ const CONTROLLERS =
   'statefulset,job,serviceaccount,resourcequota,persistentvolume-binder,pvc-protection,garbagecollector,disruption'
 const STATEFUL_SETS = '/apis/apps/v1/namespaces/default/statefulsets'
 const ROWS_PER_STEP = 20
+/** On a busy machine, a replica may pause for longer than the default timeout. */
+const ROW_OPTIONS = { level: 'ALL', timeout: 30_000 } as const
 /** An observation makes every agent or the API server work. */
 const OBSERVATION_PAUSE_MS = 500
 
@@ -70,6 +72,7 @@ function connect(): Client {
   return new Client({
     agents: [`http://${kubelet.getPod('orders-a-0').sandbox.address}:7980`],
     token,
+    timeout: TEST_TIMEOUT_MS,
   })
 }
 
@@ -81,6 +84,12 @@ async function listHostIds(): Promise<Map<string, string>> {
 async function listPartitions(): Promise<number[]> {
   const sets = await listObjects<StatefulSet>(STATEFUL_SETS)
   return sets.map(({ spec }) => spec.updateStrategy.rollingUpdate.partition)
+}
+
+/** What the hooks and Helm read. It lags behind the pods' own state. */
+async function listReadyReplicas(): Promise<number[]> {
+  const sets = await listObjects<StatefulSet>(STATEFUL_SETS)
+  return sets.map(({ status }) => status.readyReplicas ?? 0)
 }
 
 /** A failed observation is repeated, because a request to a busy agent may time out. */
@@ -99,6 +108,7 @@ async function waitUntilHealthy(): Promise<void> {
     () => kubelet.pods.map(({ pod, isServing }) => isServing && pod.metadata.name).sort(),
     names,
   )
+  await waitUntilEqual(listReadyReplicas, [podsPerRack, podsPerRack, podsPerRack])
   await waitUntilEqual(
     async () => {
       const { nodes, settled } = await connect().status()
@@ -122,9 +132,9 @@ async function waitUntilHealthy(): Promise<void> {
 async function verifyAndWriteRows(prefix: string): Promise<void> {
   const client = connect()
   for (const [key, value] of rows)
-    assert.equal((await client.get('shop', key, { level: 'ALL' })).value, value)
+    assert.equal((await client.get('shop', key, ROW_OPTIONS)).value, value)
   for (let i = 0; i < ROWS_PER_STEP; i++) {
-    await client.put('shop', `${prefix}-${i}`, `value-${i}`, { level: 'ALL' })
+    await client.put('shop', `${prefix}-${i}`, `value-${i}`, ROW_OPTIONS)
     rows.set(`${prefix}-${i}`, `value-${i}`)
   }
 }
@@ -287,10 +297,7 @@ async function repairCrashLoopByChangingSetting(): Promise<void> {
   await rollOut(
     async () => {
       await kubelet.getPod('orders-b-0').kill()
-      await waitUntilEqual(async () => {
-        const sets = await listObjects<StatefulSet>(STATEFUL_SETS)
-        return sets.map(({ status }) => status.readyReplicas ?? 0)
-      }, [2, 1, 2])
+      await waitUntilEqual(listReadyReplicas, [2, 1, 2])
       await upgrade(change, 1)
       for (const pod of oldPods)
         await until(() => pod.isFinished || sleep(OBSERVATION_PAUSE_MS, false))
@@ -382,7 +389,7 @@ try {
   await runStep(uninstall)
 } catch (error) {
   process.exitCode = 1
-  console.log('FAILED', error, JSON.stringify(lastObservation))
+  console.error('FAILED', error, JSON.stringify(lastObservation))
   await Promise.all(kubelet.pods.map((pod) => pod.kill()))
   console.log(kubelet.logs.slice(-12).join('\n'))
 }

@@ -26,6 +26,15 @@ function runShell(script: string, ...args: readonly string[]): void {
   execFileSync('sh', ['-ec', script, 'sh', ...args])
 }
 
+/** The group may be gone: Node reaps all exited children before it reports the first exit. */
+function signalGroup(id: number, signal: NodeJS.Signals): void {
+  try {
+    process.kill(-id, signal)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error
+  }
+}
+
 export function createPodNetwork(): void {
   runShell(`mkdir -p ${ROOT} /run/secrets; ip link add pods type bridge
     ip address add ${GATEWAY}/24 dev pods; ip link set pods up`)
@@ -117,7 +126,7 @@ export class PodSandbox {
       exit: waitForExit(child),
       kill(signal) {
         const isRunning = child.exitCode === null && child.signalCode === null
-        if (isRunning && child.pid !== undefined) process.kill(-child.pid, signal)
+        if (isRunning && child.pid !== undefined) signalGroup(child.pid, signal)
       },
     }
   }
