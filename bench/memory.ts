@@ -1,6 +1,9 @@
 /**
- * Measures the peak resident memory of agents under load. Each load gets three fresh agents with
- * `--kv`, and goes through the first of them. Linux only.
+ * Measures the peak memory of agents under load. Each load gets three fresh agents with `--kv`, and
+ * goes through the first of them. Linux only.
+ *
+ * Resident memory includes the tables that LevelDB has mapped, which grow with the data and which the
+ * kernel can reclaim. Anonymous memory does not include them.
  *
  *   node --import tsx bench/memory.ts
  */
@@ -23,6 +26,8 @@ const RESPONSE_TIMEOUT_MS = 45_000
 /** How long the readers stall after the last response has begun. */
 const STALL_MS = 5000
 const LIMITED_HEAP = '--max-old-space-size=150'
+/** The kernel keeps no peak of anonymous memory, so it is sampled. */
+const SAMPLE_INTERVAL_MS = 20
 
 interface Load {
   readonly label: string
@@ -106,12 +111,17 @@ async function stallReads(cluster: VoterCluster, readers: number, writers: numbe
 for (const { label, nodeOptions, run } of LOADS) {
   process.env['NODE_OPTIONS'] = nodeOptions
   const cluster = new VoterCluster(['--kv'])
+  const readHighest = (field: string): number =>
+    Math.round(Math.max(...cluster.names.map((name) => readMemoryMib(cluster.pid(name), field))))
   try {
     await cluster.start()
     await createBenchKeyspace(cluster)
-    await run(cluster)
-    const peaks = cluster.names.map((name) => readMemoryMib(cluster.pid(name), 'VmHWM'))
-    console.log(`${label}: ${Math.max(...peaks).toFixed(0)} MiB`)
+    const samples: number[] = []
+    const sampler = setInterval(() => samples.push(readHighest('RssAnon')), SAMPLE_INTERVAL_MS)
+    await run(cluster).finally(() => clearInterval(sampler))
+    console.log(
+      `${label}: ${readHighest('VmHWM')} MiB resident, ${Math.max(...samples)} MiB anonymous`,
+    )
   } finally {
     await cluster.close()
   }

@@ -83,7 +83,7 @@ test('a pod that fails its startup or liveness probe is killed within 10 seconds
   expect(probes).toEqual(['startup', 'liveness'])
 })
 
-test('the memory request covers the measured peak, and limits exceed it by at least 50%', () => {
+test('the memory request covers the measured peak of anonymous memory, and limits exceed it by at least 50%', () => {
   const [, section = ''] = /^## Memory under load\n([^]*?)(?=^## |(?![^]))/m.exec(
     read('docs/benchmarks.md'),
   ) ?? ['']
