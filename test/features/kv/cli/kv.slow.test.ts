@@ -162,8 +162,9 @@ test.each([
 
 test('import starts no further batches after a failure', async () => {
   const file = join(folder, 'long.csv')
-  // Five batches, of which four are in flight at a time.
-  writeFileSync(file, Array.from({ length: 2500 }, (_, i) => `k${i},1\n`).join(''))
+  // Five batches of one row each, of which four are in flight at a time.
+  const value = 'v'.repeat(500_000)
+  writeFileSync(file, Array.from({ length: 5 }, (_, i) => `k${i},${value}\n`).join(''))
   const row = { keyspace: 'shop', level: 'QUORUM', stamp: '1.0@a', seen: '1.0', missed: [] }
   const pendingResponses: (() => void)[] = []
   let firstBatchSocket: Socket | undefined
@@ -188,7 +189,36 @@ test('import starts no further batches after a failure', async () => {
       await sleep(200)
     },
   )
-  expect(new Set(startedBatches)).toEqual(new Set(['k0', 'k500', 'k1000', 'k1500']))
+  expect(new Set(startedBatches)).toEqual(new Set(['k0', 'k1', 'k2', 'k3']))
+})
+
+test('import sends one full batch at a time to an agent that responds late', async () => {
+  const file = join(folder, 'late.csv')
+  writeFileSync(file, Array.from({ length: 2500 }, (_, i) => `k${i},1\n`).join(''))
+  const row = { keyspace: 'shop', level: 'QUORUM', stamp: '1.0@a', seen: '1.0', missed: [] }
+  const now = performance.now.bind(performance)
+  let clockOffsetMs = 0
+  let inFlight = 0
+  const counts: number[] = []
+  const clock = jest.spyOn(performance, 'now').mockImplementation(() => now() + clockOffsetMs)
+  await withServer(
+    withBody((body, response) => {
+      const { put, get } = v.parse(batchSchema, JSON.parse(body))
+      const results = (get ?? put?.map(([key]) => key) ?? []).map((key) => ({ ...row, key }))
+      if (get !== undefined) return void response.end(JSON.stringify({ results }))
+      counts.push(++inFlight)
+      // The pause lets a concurrent batch arrive.
+      void sleep(50).then(() => {
+        clockOffsetMs += 2000
+        inFlight--
+        return response.end(JSON.stringify({ results }))
+      })
+    }),
+    async (api) => {
+      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], new FakeContext())).toBe(0)
+    },
+  ).finally(() => clock.mockRestore())
+  expect(counts).toEqual([1, 1, 1, 1, 1])
 })
 
 test('import gives up on an unresponsive agent after two minutes', async () => {

@@ -6,7 +6,7 @@ import type { FileRow, RowsFile } from './rows-file.js'
  * rows individually, `MAX_BATCHES_IN_FLIGHT` batches use half of its limit on concurrent
  * operations.
  */
-const MAX_BATCH_ROWS = 500
+export const MAX_BATCH_ROWS = 500
 /** The limit for a request's JSON body. An agent accepts 1 MiB. */
 const MAX_REQUEST_BYTES = 900 * 1024
 

@@ -17,11 +17,12 @@ import { resolveTargetUrl } from '../../../../cli/client/target.js'
 import type { CommandContext } from '../../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../../cli/failure.js'
 import { createProgress } from '../../../../cli/terminal/progress.js'
-import { batchRows, encodeForBatch, fitsInBatch } from './batches.js'
+import { MAX_BATCH_ROWS, batchRows, encodeForBatch, fitsInBatch } from './batches.js'
 import { DistinctKeyCounter } from './distinct-keys.js'
 import { isTransientError, type FailedRow } from './failed-rows.js'
 import type { KvOptions } from './options.js'
 import type { FileRow, RowsFile } from './rows-file.js'
+import { SendWindow } from './send-window.js'
 
 /** Keeps memory use within 4 MiB and leaves the cluster capacity for other clients. */
 const MAX_BATCHES_IN_FLIGHT = 4
@@ -82,6 +83,12 @@ export class BulkLoader {
   private supportsEncoding = false
   /** The batches in flight, by their keys. At most `MAX_BATCHES_IN_FLIGHT` entries. */
   private readonly inFlight = new Map<ReadonlySet<string>, Promise<void>>()
+  private readonly window = new SendWindow({
+    minRows: MAX_BATCH_ROWS,
+    maxRows: MAX_BATCHES_IN_FLIGHT * MAX_BATCH_ROWS,
+    // Leaves time for the rows that a grown window adds.
+    maxLatency: ROW_TIMEOUT_MS / MAX_BATCHES_IN_FLIGHT,
+  })
 
   constructor(keyspace: string, options: KvOptions, context: CommandContext) {
     this.keyspace = keyspace
@@ -119,7 +126,9 @@ export class BulkLoader {
       await forEachBatch(first.value, batches, async (batch) => {
         for (const { key } of batch) keys.add(key)
         await this.afterSameKeys(batch, async () => {
-          await this.sendWithRetries(batch, operation, onResult)
+          await this.window.sendBatch(batch.length, () =>
+            this.sendWithRetries(batch, operation, onResult),
+          )
           await onBatchDone(batch)
         })
         rowsDone += batch.length
@@ -191,7 +200,8 @@ export class BulkLoader {
     const { operation, onResult, attempts, lastResponseAt } = run
     const timestamp = group[0]?.timestamp
     const rows = group.map(({ row }) => row)
-    const request = (): Promise<readonly RowResult[]> => this.send(rows, operation, timestamp)
+    const request = (): Promise<readonly RowResult[]> =>
+      this.window.measure(rows.length, () => this.send(rows, operation, timestamp))
     const results = await this.attempt(request, attempts, lastResponseAt)
     if (results.length > 0) run.lastResponseAt = performance.now()
     for (const [i, row] of rows.entries()) {
