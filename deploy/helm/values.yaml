@@ -38,7 +38,7 @@ storage:
   size: 10Gi
   class: ''
   retention: { whenScaled: Retain, whenDeleted: Retain }
-# The memory request covers an agent under load, because the kubelet first evicts pods that exceed their request.
+# The memory request covers an agent's anonymous memory under load, because the kubelet first evicts pods that exceed their request.
 # A lower memory limit also lowers the request.
 # Node uses half of the memory limit for its heap; see Sizing in docs/production.md.
 resources:

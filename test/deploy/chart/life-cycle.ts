@@ -14,7 +14,7 @@ import { Client } from '../../../src/client/index.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { waitForExit } from '../../harness/live-cluster.js'
 import { buildCommit, LAST_RELEASE } from '../../harness/release-builds.js'
-import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
+import { until } from '../../harness/until.js'
 import { Kubelet, STORAGE_CLASS, provisionVolumes } from './kubelet.js'
 import { NAMESPACE, callKubernetes, listObjects } from './kubernetes.js'
 import type { Claim, Pod, StatefulSet } from './kubernetes.js'
@@ -27,6 +27,7 @@ const STATEFUL_SETS = '/apis/apps/v1/namespaces/default/statefulsets'
 const ROWS_PER_STEP = 20
 /** On a busy machine, a replica may pause for longer than the default timeout. */
 const ROW_OPTIONS = { level: 'ALL', timeout: 30_000 } as const
+const REQUEST_TIMEOUT_MS = 60_000
 /** An observation makes every agent or the API server work. */
 const OBSERVATION_PAUSE_MS = 500
 
@@ -72,7 +73,7 @@ function connect(): Client {
   return new Client({
     agents: [`http://${kubelet.getPod('orders-a-0').sandbox.address}:7980`],
     token,
-    timeout: TEST_TIMEOUT_MS,
+    timeout: REQUEST_TIMEOUT_MS,
   })
 }
 
