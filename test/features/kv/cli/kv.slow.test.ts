@@ -192,7 +192,7 @@ test('import starts no further batches after a failure', async () => {
   expect(new Set(startedBatches)).toEqual(new Set(['k0', 'k1', 'k2', 'k3']))
 })
 
-test('import sends one full batch at a time to an agent that responds late', async () => {
+test('import sends one full batch at a time to an agent that responds late, although it answers retries promptly', async () => {
   const file = join(folder, 'late.csv')
   writeFileSync(file, Array.from({ length: 2500 }, (_, i) => `k${i},1\n`).join(''))
   const row = { keyspace: 'shop', level: 'QUORUM', stamp: '1.0@a', seen: '1.0', missed: [] }
@@ -202,16 +202,18 @@ test('import sends one full batch at a time to an agent that responds late', asy
   const counts: number[] = []
   const clock = jest.spyOn(performance, 'now').mockImplementation(() => now() + clockOffsetMs)
   await withServer(
-    withBody((body, response) => {
+    withBody((body, response, request) => {
       const { put, get } = v.parse(batchSchema, JSON.parse(body))
       const results = (get ?? put?.map(([key]) => key) ?? []).map((key) => ({ ...row, key }))
-      if (get !== undefined) return void response.end(JSON.stringify({ results }))
+      const isRetry = request.url?.includes('stamp=') === true
+      if (get !== undefined || isRetry) return void response.end(JSON.stringify({ results }))
       counts.push(++inFlight)
       // The pause lets a concurrent batch arrive.
       void sleep(50).then(() => {
         clockOffsetMs += 2000
         inFlight--
-        return response.end(JSON.stringify({ results }))
+        const error = { code: 'kv.timeout', message: '', stamp: row.stamp }
+        return response.end(JSON.stringify({ results: results.map(() => ({ error })) }))
       })
     }),
     async (api) => {

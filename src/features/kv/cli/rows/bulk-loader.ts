@@ -200,9 +200,10 @@ export class BulkLoader {
     const { operation, onResult, attempts, lastResponseAt } = run
     const timestamp = group[0]?.timestamp
     const rows = group.map(({ row }) => row)
-    const request = (): Promise<readonly RowResult[]> =>
-      this.window.measure(rows.length, () => this.send(rows, operation, timestamp))
-    const results = await this.attempt(request, attempts, lastResponseAt)
+    const request = (): Promise<readonly RowResult[]> => this.send(rows, operation, timestamp)
+    // Retries go in small requests, whose latency says nothing about that of a whole batch.
+    const measured = attempts === 1 ? () => this.window.measure(rows.length, request) : request
+    const results = await this.attempt(measured, attempts, lastResponseAt)
     if (results.length > 0) run.lastResponseAt = performance.now()
     for (const [i, row] of rows.entries()) {
       const result = results[i]

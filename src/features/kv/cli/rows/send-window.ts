@@ -52,7 +52,7 @@ export class SendWindow {
     }
   }
 
-  /** Makes one request of a batch, and adjusts the window to its latency. */
+  /** Makes the first request of a batch, and adjusts the window to its latency. */
   async measure<T>(rows: number, request: () => Promise<T>): Promise<T> {
     const { minRows, maxRows, maxLatency } = this.limits
     const sentAt = performance.now()
