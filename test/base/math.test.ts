@@ -113,10 +113,36 @@ test('ln and exp are increasing over steps larger than their error', () => {
   )
 })
 
-test.each([[0], [-1], [NaN], [Infinity]])('ln(%d) throws', (x) => {
-  expect(() => ln(x)).toThrow('ln(')
+test.each([
+  [0, -Infinity],
+  [Infinity, Infinity],
+  [-1, NaN],
+  [NaN, NaN],
+])('ln(%d) is %d, like Math.log', (x, expected) => {
+  expect(ln(x)).toBe(expected)
 })
 
-test.each([[700.1], [-700.1], [NaN]])('exp(%d) throws', (x) => {
-  expect(() => exp(x)).toThrow('exp(')
+test.each([
+  [-Infinity, 0],
+  [-746, 0],
+  [710, Infinity],
+  [Infinity, Infinity],
+  [NaN, NaN],
+])('exp(%d) is %d, like Math.exp', (x, expected) => {
+  expect(exp(x)).toBe(expected)
+})
+
+test('exp of any number is within its error of Math.exp, or of the smallest double', () => {
+  const anyExponent = fc.oneof(
+    fc.double({ noNaN: true }),
+    fc.integer({ min: -750_000, max: 715_000 }).map((thousandths) => thousandths / 1000),
+  )
+  fc.assert(
+    fc.property(anyExponent, (x) => {
+      const expected = Math.exp(x)
+      const error = exp(x) === expected ? 0 : Math.abs(exp(x) - expected)
+      expect(error).toBeLessThanOrEqual(EXP_ERROR * expected + Number.MIN_VALUE)
+    }),
+    { numRuns: sample(10_000, 1000) },
+  )
 })

@@ -127,3 +127,16 @@ test('a member that is late with both an ack and a refutation counts once', () =
   for (const member of [1, 2]) detector.recordRefutation(member, 3000, 200, 0)
   expect(detector.extraTime(0)).toBe(0)
 })
+
+test('members that return after an absence of up to ten years count as late once, and then set their level', () => {
+  const tenYears = 10 * 365 * 86_400_000
+  fc.assert(
+    fc.property(fc.integer({ min: 3_600_000, max: tenYears }), (absence) => {
+      const detector = recordRise(createDetector(), [0, 0, 0])
+      for (const member of [1, 2, 3]) detector.recordAck(member, 1200, absence)
+      expect(detector.extraTime(absence)).toBe(1000)
+      for (const member of [1, 2, 3]) detector.recordAck(member, 1200, absence)
+      expect(detector.extraTime(absence)).toBe(0)
+    }),
+  )
+})

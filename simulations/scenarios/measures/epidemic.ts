@@ -50,7 +50,7 @@ export function computeEpidemicCurve({
     for (let round = 0; round < rounds; round++) {
       senders += newlyInformed[step - 1 - round * stepsPerPeriod] ?? 0
     }
-    const remaining = susceptible * exp(-Math.min(700, fanout * senders))
+    const remaining = susceptible * exp(-fanout * senders)
     newlyInformed.push(susceptible - remaining)
     susceptible = remaining
     curve.push({ after: step * delay, share: 1 - (susceptible * nodes) / (nodes - 1) })

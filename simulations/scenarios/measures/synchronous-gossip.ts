@@ -65,5 +65,5 @@ export function computeExpectedRounds(model: SynchronousModel): number {
 
 /** Unlike `**`, this gives the same result on every machine. */
 function power(base: number, exponent: number): number {
-  return base <= 0 ? 0 : exp(Math.max(-700, exponent * ln(base)))
+  return base <= 0 ? 0 : exp(exponent * ln(base))
 }
