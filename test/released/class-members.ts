@@ -3,21 +3,27 @@ import { readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import ts from 'typescript'
 
-/** A public or protected instance member of an exported class that can be extended. */
+/** A public or protected member of an exported class. */
 export interface ClassMember {
   /** The names under which the class is exported. */
   readonly exportNames: readonly string[]
+  /** The name of a static member starts with `static:`. */
   readonly name: string
   readonly isDeprecated: boolean
+  /** Whether `@internal` keeps it out of the published types and the library reference. */
+  readonly isInternal: boolean
+  /** Whether the library reference shows a description, and the version that added it. */
+  readonly isDocumented: boolean
   /**
    * The functions that would see an override: `this#put` for a method of the class itself, and
-   * `src/agent/driver.ts#run` for any other.
+   * `src/agent/driver.ts#run` for any other. A class with a private constructor has none.
    */
   readonly readers: Set<string>
 }
 
 interface ExportedClass {
   readonly type: ts.Type
+  readonly isExtensible: boolean
   /** The class and its base classes. */
   readonly lineage: readonly ts.Symbol[]
   readonly members: ReadonlyMap<string, ClassMember>
@@ -46,9 +52,9 @@ export function listClassMembers(
     const isThis = receiver.kind === ts.SyntaxKind.ThisKeyword
     const owner = isThis ? 'this' : relative(root, receiver.getSourceFile().fileName)
     const reader = `${owner}#${getFunctionName(receiver)}`
-    const candidates = classes.filter(({ members }) => {
+    const candidates = classes.filter(({ members, isExtensible }) => {
       const member = members.get(name)
-      return member !== undefined && isWanted(member, reader)
+      return isExtensible && member !== undefined && isWanted(member, reader)
     })
     if (candidates.length === 0) return
     const type = checker.getApparentType(checker.getTypeAtLocation(receiver).getNonNullableType())
@@ -71,6 +77,13 @@ export function listClassMembers(
   return classes.flatMap(({ members }) => [...members.values()])
 }
 
+/** Returns the lines of `members-*.txt`. An internal member is no promise, so it has no line. */
+export function formatPublishedMembers(members: readonly ClassMember[]): string[] {
+  return members
+    .filter(({ isInternal }) => !isInternal)
+    .map(({ exportNames, name, readers }) => [`${exportNames[0]}.${name}`, ...readers].join(' '))
+}
+
 function listEntryFiles(root: string): string[] {
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
     exports: Record<string, { default: string }>
@@ -80,7 +93,7 @@ function listEntryFiles(root: string): string[] {
   )
 }
 
-/** Returns the exported classes whose constructor is not private, with their exported names. */
+/** Returns the exported classes, with their exported names. */
 function findClasses(program: ts.Program, entries: readonly string[]): Map<ts.Symbol, string[]> {
   const checker = program.getTypeChecker()
   const classes = new Map<ts.Symbol, string[]>()
@@ -90,7 +103,7 @@ function findClasses(program: ts.Program, entries: readonly string[]): Map<ts.Sy
     if (module === undefined) throw new Error(`The entry point ${entry} is missing.`)
     for (const exported of checker.getExportsOfModule(module)) {
       const [signature] = checker.getTypeOfSymbol(exported).getConstructSignatures()
-      if (signature === undefined || isPrivate(signature.declaration)) continue
+      if (signature === undefined) continue
       const { symbol } = signature.getReturnType()
       classes.set(symbol, [...(classes.get(symbol) ?? []), exported.name])
     }
@@ -105,16 +118,31 @@ function describeClass(
 ): ExportedClass {
   const checker = program.getTypeChecker()
   const type = checker.getDeclaredTypeOfSymbol(symbol)
+  const staticSide = checker.getTypeOfSymbol(symbol)
+  const properties = [
+    ...type.getProperties().map((each) => [each.name, each] as const),
+    ...staticSide.getProperties().map((each) => [`static:${each.name}`, each] as const),
+  ]
   const members = new Map<string, ClassMember>()
-  for (const property of type.getProperties()) {
-    const { name, valueDeclaration } = property
+  for (const [name, property] of properties) {
+    const { valueDeclaration, declarations = [] } = property
     const isOurs = valueDeclaration?.getSourceFile().isDeclarationFile === false
     // The compiler's name for a member that is keyed by a symbol differs from run to run.
-    if (!isOurs || isPrivate(valueDeclaration) || name.startsWith('__@')) continue
-    const isDeprecated = property.getJsDocTags().some((tag) => tag.name === 'deprecated')
-    members.set(name, { exportNames, name, isDeprecated, readers: new Set() })
+    if (!isOurs || isPrivate(valueDeclaration) || property.name.startsWith('__@')) continue
+    const tags = property.getJsDocTags().map((tag) => tag.name)
+    const isDeprecated = tags.includes('deprecated')
+    const hasDescription = property.getDocumentationComment(checker).length > 0
+    members.set(name, {
+      exportNames,
+      name,
+      isDeprecated,
+      isInternal: declarations.every((each) => ts.isInternalDeclaration(each)),
+      isDocumented: hasDescription && tags.includes('since') && !isDeprecated,
+      readers: new Set(),
+    })
   }
-  return { type, lineage: listLineage(checker, symbol), members }
+  const isExtensible = !isPrivate(staticSide.getConstructSignatures()[0]?.declaration)
+  return { type, isExtensible, lineage: listLineage(checker, symbol), members }
 }
 
 function listLineage(checker: ts.TypeChecker, symbol: ts.Symbol): ts.Symbol[] {
@@ -124,6 +152,8 @@ function listLineage(checker: ts.TypeChecker, symbol: ts.Symbol): ts.Symbol[] {
 
 function isPrivate(declaration: ts.Declaration | undefined): boolean {
   if (declaration === undefined) return false
+  const name = ts.getNameOfDeclaration(declaration)
+  if (name !== undefined && ts.isPrivateIdentifier(name)) return true
   return (ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.Private) !== 0
 }
 

@@ -1,9 +1,8 @@
 /**
- * Prints `members-*.txt` for the checkout in the first argument. Each line has a member of an
- * exported class, and then the functions that read it.
+ * Prints `members-*.txt` for the checkout in the first argument. Each line has a published member of
+ * an exported class, and then the functions that read it.
  */
 import { resolve } from 'node:path'
-import { listClassMembers } from './class-members.js'
+import { formatPublishedMembers, listClassMembers } from './class-members.js'
 
-for (const { exportNames, name, readers } of listClassMembers(resolve(process.argv[2] ?? '.')))
-  console.log([`${exportNames[0]}.${name}`, ...readers].join(' '))
+console.log(formatPublishedMembers(listClassMembers(resolve(process.argv[2] ?? '.'))).join('\n'))
