@@ -2,6 +2,7 @@
  * The interface between the agent's kernel and its features. The kernel calls a `Feature`, and the
  * feature uses the kernel through `Host`. `src/features/list.ts` lists the features.
  */
+import type { AdvisedRejection } from '../base/advice.js'
 import type { Address, Machine } from '../base/machine.js'
 import type { Service } from '../base/rpc.js'
 import type { Node, NodeCommand, NodeEvent } from '../node/node.js'
@@ -25,6 +26,7 @@ import type { KeyOwners } from './key-owners.js'
 import type { ListeningAddress } from './net/listening-address.js'
 import type { TransportCipher } from './net/transport-cipher.js'
 import type { AgentTransport } from './net/transport.js'
+import type { AgentClock } from './system/clock.js'
 import type { Counter, MetricReporter } from './system/counter.js'
 import type { Scope } from './system/scope.js'
 import type { ReservedKey } from '../base/metadata-keys.js'
@@ -93,23 +95,25 @@ export interface ListenContext extends StartupContext {
   readonly host: Promise<Host>
 }
 
-/** The running agent, as a feature sees it. Its `scope` closes just before the node stops. */
-export interface Host extends StartupContext {
-  readonly options: AgentOptions
+/**
+ * What a feature can use on any platform, and therefore in the simulator. Its `scope` closes just
+ * before the node stops.
+ */
+export interface CoreHost extends StartupContext {
+  readonly clock: AgentClock
   /** Closes last, after the sockets. The agent waits a few seconds for its tasks. */
   readonly storageScope: Scope
   readonly address: Address
   /** For reading only. All input must go through `command`. */
   readonly node: Node
-  readonly transport: AgentTransport
-  readonly sources: AgentSources
-  readonly owners: KeyOwners
   /** The problems that this agent gossips about itself. */
   readonly findings: LocalFindings
   readonly isStopping: boolean
+  /** Submits a command to the node. Returns the rejection, if any. */
+  submitCommand(command: NodeCommand): AdvisedRejection | undefined
   /**
-   * Submits a command to the node. Returns the reason if it is rejected, otherwise undefined.
-   * Applications call this too, so it rejects reserved metadata keys; `sources.command` does not.
+   * Like `submitCommand`, but returns the rejection as text. Applications call this too, so it
+   * rejects reserved metadata keys.
    */
   command(command: NodeCommand): string | undefined
   /** Sets or deletes a metadata entry of this node. Returns the reason if it is rejected. */
@@ -121,6 +125,14 @@ export interface Host extends StartupContext {
     details: EventDetails[Name],
     about?: { readonly name: string; readonly hostId: HostId },
   ): void
+}
+
+/** The agent of a real process, as a feature sees it. */
+export interface Host extends CoreHost {
+  readonly options: AgentOptions
+  readonly transport: AgentTransport
+  readonly sources: AgentSources
+  readonly owners: KeyOwners
   /** Why this agent has no ring; undefined if it has one. */
   explainNoRing(): Finding | undefined
   /** Call when the application needs a ring. If none forms soon, the agent logs advice. */

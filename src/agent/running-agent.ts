@@ -1,190 +1,90 @@
 /**
- * A running agent: connects the node to its sockets and its disk, and passes its events to the
- * journal, the features and the parts in `runtime/`. It only relays the node's decisions. Liveness
- * is decided in the node, never here.
+ * The agent of a real process: the assembly on the system's platform, and the parts that need more
+ * than a platform supplies. Those are seed lookups, network probes, the files of the data directory,
+ * the API and the shutdown.
  */
 import { resolve } from 'node:path'
-import {
-  createAdvice,
-  formatRejection,
-  type AdvisedRejection,
-  type AdvisedStep,
-} from '../base/advice.js'
 import { describeValue } from '../base/describe-value.js'
-import type { Address, Millis } from '../base/machine.js'
+import type { Address } from '../base/machine.js'
 import type { MessageText } from '../base/message.js'
-import {
-  API_METADATA_KEY,
-  BUILD_METADATA_KEY,
-  INTERNAL_ADDRESS_METADATA_KEY,
-  SCHEME_METADATA_KEY,
-  SETTINGS_METADATA_KEY,
-  checkApplicationKey,
-  type ReservedKey,
-} from '../base/metadata-keys.js'
-import { toSentence } from '../base/sentence.js'
 import { warnOnce } from '../client/warn-once.js'
 import { getCustomSettings, type CustomSettings } from '../cluster/cluster-settings.js'
-import { isLockEvent } from '../locks/lock-event.js'
-import type { Node, NodeCommand, NodeEvent } from '../node/node.js'
-import { listMoveParts } from '../cluster/record/batch.js'
-import { PREVIOUS_RELEASE_LEVEL } from '../cluster/record/features.js'
-import { encodeBuild } from '../reports/build-info.js'
+import type { LockEvent } from '../locks/lock-event.js'
+import type { NodeEvent } from '../node/node.js'
 import { createFinding, type Finding } from '../reports/finding.js'
-import { encodeFindings } from '../reports/findings-metadata.js'
-import { addClusterFlags, isStartAgentStep } from '../reports/start-flags.js'
-import { checkUpgradePath } from '../reports/upgrade-path.js'
-import type { SafeStop } from '../stops/safe-stop.js'
-import { STOP_SERVICE } from '../stops/stop-messages.js'
 import type { HostId } from '../gossip/identity.js'
 import { describeConflicts } from './configuration/conflicts.js'
 import type { Ring } from '../ring/ring.js'
 import type { AgentCore, AgentOptions } from './agent-interface.js'
-import { encodeApiAddress } from './api/api-metadata.js'
 import type { StopMode } from './api/sources.js'
 import { collectTrafficCounters } from './api/traffic.js'
-import type { Configuration } from './configuration/configuration.js'
+import { AgentAssembly } from './assembly.js'
 import { LiveSettings } from './configuration/live-settings.js'
 import { getManagedKeyringPath } from './configuration/managed-keyring.js'
 import { renderForOrigins } from './configuration/origins.js'
-import { encodeUniformSettings } from './configuration/uniform-settings.js'
 import { STATE_LOG_ZEROED, STATE_LOST } from './disk/lost-state.js'
 import { ManifestWriter } from './disk/manifest-writer.js'
-import { Driver } from './driver.js'
-import { EventLogger } from './events/event-logger.js'
 import { suggestEventName } from './events/event-names.js'
-import {
-  EVENT_DEFINITIONS,
-  isEvent,
-  toEventPayload,
-  type AgentEvent,
-  type EventDetails,
-  type EventName,
-} from './events/events.js'
-import { Journal, type AgentEventListener } from './events/journal.js'
-import { silentLog, type Log } from './events/log.js'
-import type { AgentSources, DataPlaneHooks, FeatureState, Host } from './feature.js'
-import { watchDiskConfirmation } from './health/disk-confirmation.js'
+import { isEvent, type AgentEvent, type EventName } from './events/events.js'
+import type { AgentEventListener } from './events/journal.js'
+import { silentLog } from './events/log.js'
+import type { AgentSources, Host } from './feature.js'
 import { startListenerWatchdog } from './health/listener-watchdog.js'
-import { LocalFindings } from './health/local-findings.js'
-import { reportLogFileProblems } from './health/log-file-finding.js'
 import { createNoRingAdvisor } from './health/no-ring-advice.js'
-import { createPauseReporter } from './health/process-pauses.js'
 import { isUnauthenticatedApi } from './health/unauthenticated-api.js'
-import { watchWallClock } from './health/wall-clock-watch.js'
-import { reportRejection } from './joining/rejection.js'
 import { KeyOwners, type ProgramNode } from './key-owners.js'
-import { InternalAddresses } from './net/internal-addresses.js'
-import { retireStaleConnections } from './net/stale-connections.js'
 import type { AgentTransport } from './net/transport.js'
+import { createWriteFailureError } from './process/fatal.js'
 import type { AgentComponents } from './runtime/components.js'
 import { createJoinToken } from './runtime/create-join-token.js'
-import { createSafeStop } from './runtime/create-safe-stop.js'
 import { JoinStatus } from './runtime/join-status.js'
 import { NetworkChecks } from './runtime/network-checks.js'
-import { NodeStorage } from './runtime/node-storage.js'
 import { SeedContact } from './runtime/seed-contact.js'
 import { Shutdown } from './runtime/shutdown.js'
-import { VoteReporter } from './runtime/vote-reporter.js'
-import { monotonic, wallTime } from './system/clock.js'
+import { SystemPlatform } from './runtime/system-platform.js'
+import { monotonic } from './system/clock.js'
 import { deferred } from './system/deferred.js'
-import { getLocalBuild, getVersion } from './system/release.js'
 import { NO_WAIT, type Scope } from './system/scope.js'
 
-export class RunningAgent implements AgentCore, Host {
+export class RunningAgent extends AgentAssembly<AgentComponents> implements AgentCore, Host {
   readonly name: string
-  readonly address: Address
   readonly api: Address
-  readonly node: Node
   readonly now = monotonic
-  readonly configuration: Configuration
   readonly options: AgentOptions
-  readonly log: Log
   readonly transport: AgentTransport
-  readonly scope: Scope
-  readonly storageScope: Scope
   readonly sources: AgentSources
   readonly owners: KeyOwners
-  readonly findings: LocalFindings
   readonly expectRing: () => void
   readonly ready: Promise<void>
   readonly joined: Promise<void>
   readonly ended: Promise<void>
-  private readonly components: AgentComponents
-  private readonly driver: Driver<NodeCommand, NodeEvent>
-  private readonly journal: Journal
-  private readonly storage: NodeStorage
+  private readonly system: SystemPlatform
   private readonly manifest: ManifestWriter
   /** Runs lookups and diagnoses that a stop does not wait for. */
   private readonly background: Scope
   private readonly network: NetworkChecks
-  private readonly internalAddresses: InternalAddresses
   private readonly seeds: SeedContact
   private readonly joinStatus: JoinStatus
   private readonly shutdown: Shutdown
-  private readonly safeStop: SafeStop
-  private readonly votes: VoteReporter
-  private readonly recordPause: (durationMs: Millis) => void
-  private readonly logEvent: AgentEventListener
   private readonly becameReady = deferred<undefined>()
   private startedAt = monotonic()
-  /** The range movements in the last announced ring record. Bounded by the record. */
-  private lastMoveIds: readonly string[] = []
-  private hasWarnedOfUpgrade = false
 
   constructor(components: AgentComponents) {
-    const { configuration, scopes, node, transport, name, address, log } = components
-    this.components = components
-    this.configuration = configuration
+    const system = new SystemPlatform(components)
+    super(components, system)
+    const { configuration, scopes, node, log } = components
+    this.system = system
+    this.name = components.name
+    this.api = components.api?.address ?? ''
     this.options = components.options
-    this.log = log
-    this.transport = transport
-    this.scope = scopes.features
-    this.storageScope = scopes.storage
+    this.transport = components.transport
     this.background = scopes.node.child(NO_WAIT)
     this.owners = new KeyOwners(node, () => this.findHook('getMemberUrls')?.())
-    this.node = node
-    this.name = name
-    this.address = address
-    this.api = components.api?.address ?? ''
-    const localNode = {
-      name,
-      get hostId() {
-        return node.self
-      },
-    }
-    this.journal = new Journal(localNode, wallTime)
-    this.logEvent = new EventLogger(log, scopes.node).write
-    this.findings = new LocalFindings(
-      scopes.node,
-      (command) => this.submitCommand(command)?.reason,
-      (found) =>
-        encodeFindings(
-          found.map((each) => this.adaptFindingSteps(each)),
-          node.record?.record.features,
-        ),
-    )
-    this.votes = new VoteReporter(node, (key, value) => this.publish(key, value))
-    this.recordPause = createPauseReporter(scopes.node, this.findings, monotonic)
-    this.driver = new Driver(components.machine, {
-      send: (to, bytes) => transport.datagrams.send(to, bytes),
-      stream: (to, bytes, hold) => transport.streams.send(to, bytes, hold),
-      persist: (ticket, key, bytes) => this.storage.store.persist(ticket, key, bytes),
-      event: (event) => this.onEvent(event),
-    })
-    this.storage = new NodeStorage(components, {
-      findings: this.findings,
-      onStored: (ticket, ok) => this.driver.stored(ticket, ok),
-      onFatalError: (error) => this.shutdown.stopWithError(error),
-    })
     const flags = {
       openApi: isUnauthenticatedApi(this.api, configuration),
       ownKeys: components.encryption !== undefined && this.hasManagedKeyring,
     }
     this.manifest = new ManifestWriter({ configuration, node, log, scope: scopes.storage, flags })
-    log.onGap((lines) => this.emit('log.dropped', { lines }))
-    reportLogFileProblems(log, this.findings)
-    this.internalAddresses = new InternalAddresses(configuration.dc, transport.endpoints)
     this.network = new NetworkChecks(components, this.background, this.findings)
     this.expectRing = createNoRingAdvisor(scopes.node, {
       explainNoRing: () => this.explainNoRing(),
@@ -197,20 +97,15 @@ export class RunningAgent implements AgentCore, Host {
       seeds: this.seeds,
       isStopping: () => this.isStopping,
       getUptimeMs: () => monotonic() - this.startedAt,
-      getReplicaState: () => this.dataPlane?.replicaState,
+      getReplicaState: () => this.replicaState,
       isStalled: () => this.dataPlane?.isStalled === true,
     })
     this.shutdown = this.createShutdown()
-    this.safeStop = createSafeStop(this, () => this.findHook('peerRpc'))
     this.sources = this.createApiSources()
     this.ready = this.becameReady.promise
     this.joined = this.joinStatus.joined.promise
     this.ended = this.shutdown.ended
-    scopes.node.defer(() => this.driver.stop())
-  }
-
-  get isStopping(): boolean {
-    return this.shutdown.isStopping
+    scopes.node.defer(() => system.driver.stop())
   }
 
   /** Changes if an ephemeral agent rejoins as a new member. */
@@ -218,30 +113,19 @@ export class RunningAgent implements AgentCore, Host {
     return this.node.self
   }
 
-  /** Call once the features are open. */
-  start(): void {
-    const { transport, api, encryption, internalAddress } = this.components
+  override start(): void {
+    const { transport, encryption } = this.components
+    const { driver, store } = this.system
     this.startedAt = monotonic()
-    this.storageScope.deferTask(() => this.storage.store.close())
+    this.storageScope.deferTask(() => store.close())
     transport.setReceiver({
-      receive: (from, bytes, via) => this.driver.receive(from, bytes, via),
+      receive: (from, bytes, via) => driver.receive(from, bytes, via),
       closed: (peer, why) => {
         this.network.tcpLinks.handleFailedConnection(peer)
-        this.driver.closed(peer, why)
+        driver.closed(peer, why)
       },
     })
-    // Published first, so that it fits into the datagram in which this node introduces itself.
-    if (internalAddress !== undefined)
-      this.publish(INTERNAL_ADDRESS_METADATA_KEY, Buffer.from(internalAddress))
-    this.dataPlane?.connect()
-    this.findHook('peerRpc')?.serve(STOP_SERVICE, this.safeStop)
-    // Publish the scheme first, so that no peer sees the API address without it.
-    if (api?.certificate !== undefined) this.publish(SCHEME_METADATA_KEY, Buffer.from('https'))
-    const apiAddress = encodeApiAddress(this.api, this.address)
-    if (apiAddress !== null) this.publish(API_METADATA_KEY, apiAddress)
-    this.publish(BUILD_METADATA_KEY, encodeBuild(getLocalBuild()))
-    this.publish(SETTINGS_METADATA_KEY, encodeUniformSettings(this.configuration))
-    for (const state of this.components.features.states) state.start?.()
+    super.start()
     this.reportStartupFindings()
     encryption?.start(this)
     this.startWatchers()
@@ -263,25 +147,8 @@ export class RunningAgent implements AgentCore, Host {
     else if (opened.hasZeroedTail) this.findings.report(STATE_LOG_ZEROED)
   }
 
-  command(command: NodeCommand): string | undefined {
-    const reserved = command.kind === 'publish' ? checkApplicationKey(command.key) : undefined
-    if (reserved !== undefined) return reserved
-    const rejection = this.submitCommand(command)
-    return rejection && formatRejection(rejection)
-  }
-
-  publish(key: ReservedKey, value: Uint8Array | null): string | undefined {
-    return this.submitCommand({ kind: 'publish', key, value })?.reason
-  }
-
-  private submitCommand(command: NodeCommand): AdvisedRejection | undefined {
-    for (const effect of this.driver.command(command))
-      if (effect.kind === 'event' && effect.event.kind === 'command.refused') return effect.event
-    return undefined
-  }
-
-  subscribe(listener: AgentEventListener): () => void {
-    return this.journal.subscribe(validateListener(listener))
+  override subscribe(listener: AgentEventListener): () => void {
+    return super.subscribe(validateListener(listener))
   }
 
   on<Name extends EventName>(event: Name, listener: (entry: AgentEvent<Name>) => void): () => void {
@@ -335,7 +202,7 @@ export class RunningAgent implements AgentCore, Host {
     else log.say('info', message)
   }
 
-  /** Watches the sockets, the certificate, the tokens file and the wall clock. */
+  /** Watches the sockets, the certificate and the tokens file. */
   private startWatchers(): void {
     const { access, api, features, scopes, transport } = this.components
     const { findings } = this
@@ -353,8 +220,6 @@ export class RunningAgent implements AgentCore, Host {
       onReopened: (address) => this.emit('address.opened', { address }),
     })
     this.network.start()
-    watchDiskConfirmation(scopes.node, this.joinStatus, this.findings)
-    watchWallClock(scopes.node, (wall) => this.command({ kind: 'clock', wall }))
   }
 
   /** Makes clients send new work to other nodes, and resolves once they have had time to do so. */
@@ -362,94 +227,42 @@ export class RunningAgent implements AgentCore, Host {
     return this.shutdown.withdraw()
   }
 
-  private get dataPlane(): DataPlaneHooks | undefined {
-    return this.findHook('dataPlane')
-  }
-
-  /** Returns a hook that at most one feature provides. */
-  private findHook<Name extends keyof FeatureState>(name: Name): FeatureState[Name] | undefined {
-    return this.components.features.states.find((state) => state[name] !== undefined)?.[name]
-  }
-
-  private onEvent(nodeEvent: NodeEvent): void {
-    // Lock events are too frequent for the journal.
-    if (isLockEvent(nodeEvent)) return this.notifyFeatures(nodeEvent)
-    const event =
-      'steps' in nodeEvent ? { ...nodeEvent, steps: this.adaptSteps(nodeEvent.steps) } : nodeEvent
-    const payload = toEventPayload(event)
-    const affectedMoves = event.kind === 'ring.changed' ? this.updateAffectedMoves() : []
-    this.journal.emit(
-      affectedMoves.length === 0
-        ? payload
-        : { ...payload, details: { ...payload.details, moves: affectedMoves } },
-      this.logEvent,
-    )
-    // Features may respond to the event with a request, which must take the new route.
-    this.internalAddresses.handleEvent(event, this.node.table)
-    retireStaleConnections(event, this.transport.streams)
-    this.notifyFeatures(event)
+  protected override handleEvent(event: Exclude<NodeEvent, LockEvent>): void {
+    super.handleEvent(event)
     this.network.handleEvent(event)
-    reportRejection(event, this.hostId, () => this.node.record?.record, this.findings)
     this.shutdown.handleEvent(event)
     switch (event.kind) {
       case 'gossip.started':
         this.manifest.update(event.self)
         this.markDirectoryIfLeft()
         this.emitReady(event.self.generation)
-        this.warnOfUnsupportedUpgrade()
         break
       case 'self.reborn':
         this.manifest.update(event.self)
         break
       case 'ring.changed':
-        this.findings.republish()
-        this.warnOfUnsupportedUpgrade()
         this.markDirectoryIfLeft()
         this.manifest.update()
         this.joinStatus.resolveJoinedIfDue()
-        break
-      case 'ring.voted':
-        this.votes.report(event)
         break
       case 'member.up':
         // The member may have restarted at another address.
         this.manifest.update()
         this.joinStatus.handleMemberUp(event.member.hostId)
         break
-      case 'node.stalled':
-        this.recordPause(event.millis)
-        break
       case 'store.failed':
-        this.storage.handleStoreFailed(event.key)
+        this.stopIfNotStarted(event.key)
         break
       default:
     }
   }
 
-  /**
-   * Adapts the commands in advice to this cluster's configuration. The expensive member view is
-   * built only for steps that start an agent.
-   */
-  private adaptSteps(steps: readonly AdvisedStep[]): readonly AdvisedStep[] {
-    return steps.some(isStartAgentStep)
-      ? addClusterFlags(steps, this.node.view(monotonic()))
-      : steps
-  }
-
-  private adaptFindingSteps(finding: Finding): Finding {
-    const steps = this.adaptSteps(finding.steps)
-    return steps === finding.steps ? finding : { ...finding, ...createAdvice(...steps) }
-  }
-
-  /** Returns the range movements that the new ring record starts, advances or ends. */
-  private updateAffectedMoves(): readonly string[] {
-    const before = this.lastMoveIds
-    this.lastMoveIds = listMoveParts(this.node.record?.record ?? { moves: [] }).map(({ id }) => id)
-    return [...new Set([...before, ...this.lastMoveIds])]
-  }
-
-  private notifyFeatures(event: NodeEvent): void {
-    for (const state of this.components.features.states) state.onEvent?.(event)
+  /** The node cannot start gossiping without a stored generation. */
+  private stopIfNotStarted(unwrittenKey: string): void {
+    if (this.node.view(monotonic()).started) return
+    const failure = this.system.diagnoseWriteFailure()
+    const { dataDir } = this.configuration
+    this.shutdown.stopWithError(createWriteFailureError(dataDir, unwrittenKey, failure))
   }
 
   /** Deferred, so that `agent.ready` follows this node's own `member.up` from the same step. */
@@ -462,29 +275,9 @@ export class RunningAgent implements AgentCore, Host {
     })
   }
 
-  emit<Name extends EventName>(
-    event: Name,
-    details: EventDetails[Name],
-    about = this.journal.localNode,
-  ): void {
-    const { level } = EVENT_DEFINITIONS[event]
-    this.journal.emit({ level, event, about, details }, this.logEvent)
-  }
-
   /** Whether the keyring is the one in the data directory. */
   private get hasManagedKeyring(): boolean {
     return this.configuration.keyring === getManagedKeyringPath(this.configuration.dataDir)
-  }
-
-  private warnOfUnsupportedUpgrade(): void {
-    const record = this.node.record?.record
-    if (this.hasWarnedOfUpgrade || record === undefined) return
-    // The view of a large cluster is expensive to build.
-    if (record.features >= PREVIOUS_RELEASE_LEVEL) return
-    for (const { what, next } of checkUpgradePath(this.node.view(this.now()), record)) {
-      this.hasWarnedOfUpgrade = true
-      this.log.say('warn', `${toSentence(what)} ${next}`)
-    }
   }
 
   /** If this node has left the ring for good, marks its data directory as no longer needed. */
@@ -496,7 +289,7 @@ export class RunningAgent implements AgentCore, Host {
   private createSeedContact(): SeedContact {
     return new SeedContact(this.components, {
       scope: this.background,
-      command: (command) => this.driver.command(command),
+      command: (command) => this.submitCommand(command),
       emit: this.emit.bind(this),
       isStopping: () => this.isStopping,
       onResolved: (addresses) => {
@@ -511,7 +304,10 @@ export class RunningAgent implements AgentCore, Host {
       command: (command) => this.submitCommand(command),
       emit: this.emit.bind(this),
       hasLeftRing: () => this.joinStatus.hasLeftRing,
-      onStopping: () => this.seeds.lookup.stop(),
+      onStopping: () => {
+        this.isStopping = true
+        this.seeds.lookup.stop()
+      },
       onStopped: (error) => {
         this.becameReady.reject(error)
         this.joinStatus.joined.reject(error)
@@ -549,7 +345,7 @@ export class RunningAgent implements AgentCore, Host {
         ...collectTrafficCounters(
           transport.datagrams,
           transport.streams,
-          this.storage.store,
+          this.system.store,
           this.log,
         ),
         ...(this.dataPlane?.counters ?? []),
@@ -565,7 +361,7 @@ export class RunningAgent implements AgentCore, Host {
       keyring: configuration.keyring === '' ? undefined : resolve(configuration.keyring),
       ownKeys: this.hasManagedKeyring,
       tokensFile: configuration.tokensFile === '' ? undefined : resolve(configuration.tokensFile),
-      release: getVersion(),
+      release: this.components.build.version,
       uptime: () => (monotonic() - this.startedAt) / 1000,
     }
   }

@@ -9,7 +9,7 @@ import { splitAddress } from '../base/address.js'
 import { describeSteps } from '../base/advice.js'
 import { assert } from '../base/assert.js'
 import { errorMessage } from '../base/error-details.js'
-import type { Address, Millis } from '../base/machine.js'
+import type { Address } from '../base/machine.js'
 import { command, msg, setting, type MessageText } from '../base/message.js'
 import { Node } from '../node/node.js'
 import { setSha256Implementation } from '../cluster/record/digest.js'
@@ -75,14 +75,12 @@ import { maintainHealthFile } from './process/health-file.js'
 import { checkServer, prepareGracefulShutdown, type HttpServer } from './process/server-shutdown.js'
 import { stopOnSignals } from './process/signals.js'
 import { RunningAgent } from './running-agent.js'
-import type { AgentScopes } from './runtime/components.js'
+import { createScopes, type AgentScopes } from './runtime/components.js'
 import { machineClock, readBothClocks } from './system/clock.js'
 import { deferred } from './system/deferred.js'
 import { createSystemRandom, sha256 } from './system/entropy.js'
+import { getLocalBuild } from './system/release.js'
 import { NO_WAIT, Scope } from './system/scope.js'
-
-/** How long to wait for the last writes of the node and its features. */
-const FLUSH_TIMEOUT_MS: Millis = 5000
 
 /**
  * Starts an agent with the given features, and adds their facades to it.
@@ -142,7 +140,7 @@ class AgentStartup {
     this.resolver = options.resolver ?? systemResolver
     this.log = log
     this.logIdentity = logIdentity
-    this.scopes = createScopes(log, () => this.hasStarted)
+    this.scopes = createScopes(createRootScope(log, () => this.hasStarted))
   }
 
   async run(entries: readonly FeatureEntry[], requested: Configuration): Promise<AgentCore> {
@@ -187,6 +185,7 @@ class AgentStartup {
     const agent = new RunningAgent({
       ...self,
       configuration,
+      build: getLocalBuild(),
       options,
       log,
       resolver,
@@ -312,23 +311,14 @@ function addFacade(agent: RunningAgent, facade: object): void {
   Object.defineProperties(agent, Object.getOwnPropertyDescriptors(facade))
 }
 
-/** Creates the stages of the agent's teardown. The last one closes first. */
-function createScopes(log: Log, hasStarted: () => boolean): AgentScopes {
+function createRootScope(log: Log, hasStarted: () => boolean): Scope {
   const root: Scope = new Scope(machineClock, (error) => {
     const cause = errorMessage(error)
     if (!root.isClosed) log.say('error', `A background task failed: ${cause}`)
     else if (hasStarted()) log.say('error', `Error during shutdown: ${cause}`)
     else log.say('warn', `Cleanup after the failed start also failed: ${cause}`)
   })
-  return {
-    root,
-    files: root.child(),
-    // A component that hangs, such as a custom storage engine, must not block the shutdown.
-    storage: root.child(FLUSH_TIMEOUT_MS),
-    node: root.child(),
-    features: root.child(),
-    listeners: root.child(),
-  }
+  return root
 }
 
 /** Opens the API, and then the ports of the features. Their requests wait for `host`. */

@@ -7,7 +7,7 @@ import { Driver } from '../agent/driver.js'
 import { watchWallClock } from '../agent/health/wall-clock-watch.js'
 import { SeedLookup, systemResolver } from '../agent/net/seeds.js'
 import type { AgentTransport } from '../agent/net/transport.js'
-import { readBothClocks } from '../agent/system/clock.js'
+import { machineClock, readBothClocks } from '../agent/system/clock.js'
 import { deferred, within } from '../agent/system/deferred.js'
 import { assertDefined } from '../base/assert.js'
 import type { Address, Millis } from '../base/machine.js'
@@ -90,7 +90,9 @@ export class RunningMembership extends EventEmitter<MembershipEvents> implements
       event: (event) => this.handleEvent(event),
     })
     this.seeds = this.createSeedLookup(deps)
-    watchWallClock(this.scope, (time) => this.driver.command({ kind: 'clock', wall: time }))
+    watchWallClock(this.scope, machineClock, (time) =>
+      this.driver.command({ kind: 'clock', wall: time }),
+    )
   }
 
   /** Starts gossiping. No event is emitted before the caller has had a chance to add listeners. */

@@ -98,10 +98,12 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
     'simulations/engine',
     'simulations/swarm/ring',
   ],
-  // The ring swarm loads the key-value store and the store library, and follows the doctor's advice.
+  // The ring swarm runs agents with the key-value store or the store library, and follows the
+  // doctor's advice.
   'simulations/swarm/ring': [
     ...CORE_LAYERS,
     'simulations',
+    'src/agent',
     'src/features/kv/core',
     'src/client',
     'src/store',

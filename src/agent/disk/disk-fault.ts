@@ -83,6 +83,17 @@ export function describeDiskRemedy(error: unknown, directory: string): string {
   return fault === undefined ? 'Check the disk and its permissions' : DISK_FAULTS[fault].remedy
 }
 
+/** A failed write of the node's state. */
+export interface WriteFailure {
+  readonly cause: unknown
+  /** See `describeDiskError`. */
+  readonly error: string
+  /** See `describeDiskRemedy`. */
+  readonly remedy: string
+  /** Whether the disk has lost writes that it had acknowledged. */
+  readonly isStateLost: boolean
+}
+
 /** Inspects the nearest existing ancestor if the directory itself could not be created. */
 function inspectFileSystem(directory: string): FileSystemState | undefined {
   let path = resolve(directory)

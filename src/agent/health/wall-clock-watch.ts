@@ -1,6 +1,6 @@
 /** Detects when the wall clock is set, or drifts from the monotonic clock. */
 import type { Millis } from '../../base/machine.js'
-import { readBothClocks } from '../system/clock.js'
+import { readBothClocks, type AgentClock } from '../system/clock.js'
 import type { Scope } from '../system/scope.js'
 
 const CHECK_INTERVAL_MS: Millis = 1000
@@ -8,12 +8,16 @@ const CHECK_INTERVAL_MS: Millis = 1000
 const MIN_STEP_MS: Millis = 20
 
 /** @param onStep receives the new wall time, in epoch milliseconds */
-export function watchWallClock(scope: Scope, onStep: (wall: number) => void): void {
+export function watchWallClock(
+  scope: Scope,
+  clock: AgentClock,
+  onStep: (wall: number) => void,
+): void {
   const getOffset = ({ wall, now }: ReturnType<typeof readBothClocks>): Millis => wall - now
   /** The wall clock's offset from the monotonic clock at the last report. */
-  let offset = getOffset(readBothClocks())
+  let offset = getOffset(readBothClocks(clock))
   scope.every(CHECK_INTERVAL_MS, () => {
-    const clocks = readBothClocks()
+    const clocks = readBothClocks(clock)
     if (Math.abs(getOffset(clocks) - offset) < MIN_STEP_MS) return
     offset = getOffset(clocks)
     onStep(Math.round(clocks.wall))

@@ -7,7 +7,10 @@ import { INTERNAL_ADDRESS_METADATA_KEY } from '../../base/metadata-keys.js'
 import type { NodeEvent } from '../../node/node.js'
 import type { StreamTransport } from './streams.js'
 
-export function retireStaleConnections(event: NodeEvent, streams: StreamTransport): void {
+export function retireStaleConnections(
+  event: NodeEvent,
+  streams: Pick<StreamTransport, 'retireConnections'>,
+): void {
   if (
     event.kind === 'member.up' ||
     (event.kind === 'member.facts' && event.keys.includes(INTERNAL_ADDRESS_METADATA_KEY))

@@ -4,7 +4,7 @@ import type { NodeEvent } from '../../node/node.js'
 import type { Identity } from '../../gossip/identity.js'
 import { adviseFreshStart, type PreviousMembership } from '../configuration/rejoin-advice.js'
 import type { Configuration } from '../configuration/configuration.js'
-import { describeDiskError, describeDiskRemedy } from '../disk/disk-fault.js'
+import type { WriteFailure } from '../disk/disk-fault.js'
 import { OperatorError } from '../failure.js'
 
 export function createFatalError(
@@ -87,12 +87,12 @@ function formatTime(time: number): string {
 export function createWriteFailureError(
   dataDir: string,
   key: string,
-  cause: unknown,
+  { cause, error, remedy }: WriteFailure,
 ): OperatorError {
   return new OperatorError(
     'data.unwritable',
-    `Writing ${key} to the data directory ${dataDir} failed (${describeDiskError(cause, dataDir)}).`,
-    `${describeDiskRemedy(cause, dataDir)}, then restart the agent.`,
+    `Writing ${key} to the data directory ${dataDir} failed (${error}).`,
+    `${remedy}, then restart the agent.`,
     cause,
   )
 }

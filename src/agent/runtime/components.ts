@@ -1,6 +1,7 @@
-/** The open components that `start.ts` hands to a running agent. */
-import type { Address } from '../../base/machine.js'
+/** The open components from which an agent is assembled. */
+import type { Address, Millis } from '../../base/machine.js'
 import type { Node } from '../../node/node.js'
+import type { BuildInfo } from '../../reports/build-info.js'
 import type { Finding } from '../../reports/finding.js'
 import type { AgentOptions } from '../agent-interface.js'
 import type { AccessControl } from '../api/api-security.js'
@@ -8,11 +9,15 @@ import type { Api } from '../api/server.js'
 import type { Configuration } from '../configuration/configuration.js'
 import type { OpenedDataDirectory } from '../disk/data-directory.js'
 import type { Log } from '../events/log.js'
-import type { NodeMachine, TransportEncryption } from '../feature.js'
+import type { FeatureSet, NodeMachine, TransportEncryption } from '../feature.js'
 import type { LoadedFeatures } from '../loaded-features.js'
 import type { Resolver } from '../net/seeds.js'
 import type { AgentTransport } from '../net/transport.js'
 import type { Scope } from '../system/scope.js'
+
+/** How long to wait for the last writes of the node and its features. */
+const FLUSH_TIMEOUT_MS: Millis = 5000
+
 /** The agent's scope, and its children in the order in which they close. */
 export interface AgentScopes {
   readonly root: Scope
@@ -27,21 +32,44 @@ export interface AgentScopes {
   readonly files: Scope
 }
 
-export interface AgentComponents {
+/** Creates the stages of the agent's teardown. The last one closes first. */
+export function createScopes(root: Scope): AgentScopes {
+  return {
+    root,
+    files: root.child(),
+    // A component that hangs, such as a custom storage engine, must not block the shutdown.
+    storage: root.child(FLUSH_TIMEOUT_MS),
+    node: root.child(),
+    features: root.child(),
+    listeners: root.child(),
+  }
+}
+
+/** The components that an agent has on any platform. */
+export interface CoreComponents {
   readonly configuration: Configuration
-  readonly options: AgentOptions
+  readonly build: BuildInfo
+  readonly log: Log
   readonly scopes: AgentScopes
-  readonly features: LoadedFeatures
+  readonly features: Pick<FeatureSet, 'states'>
   readonly node: Node
-  /** The node itself, or a feature's wrapper around it. */
-  readonly machine: NodeMachine
   readonly name: string
   readonly address: Address
+  /** The address for members of the same datacenter, if it differs. */
+  readonly internalAddress: Address | undefined
+  /** It serves HTTPS if it has a certificate. */
+  readonly api: { readonly address: Address; readonly certificate?: object | undefined } | undefined
+}
+
+/** The components that `start.ts` opens for a real process. */
+export interface AgentComponents extends CoreComponents {
+  readonly options: AgentOptions
+  readonly features: LoadedFeatures
+  /** The node itself, or a feature's wrapper around it. */
+  readonly machine: NodeMachine
   /** Undefined if authentication is disabled. */
   readonly access: AccessControl | undefined
   readonly api: Api | undefined
-  /** The address for members of the same datacenter, if it differs. */
-  readonly internalAddress: Address | undefined
   readonly transport: AgentTransport
   readonly opened: OpenedDataDirectory
   /**
@@ -51,6 +79,5 @@ export interface AgentComponents {
   readonly bootstrapObstacle: Finding | undefined
   /** Undefined if there is no keyring. */
   readonly encryption: TransportEncryption | undefined
-  readonly log: Log
   readonly resolver: Resolver
 }

@@ -6,12 +6,7 @@ import type { Millis } from '../../base/machine.js'
 import { RING_METADATA_KEY } from '../../base/metadata-keys.js'
 import { toSentence } from '../../base/sentence.js'
 import type { Node } from '../../node/node.js'
-import {
-  findBannedNode,
-  findRingMember,
-  isTieBreaker,
-  type BannedNode,
-} from '../../cluster/record/record.js'
+import { findBannedNode, findRingMember, type BannedNode } from '../../cluster/record/record.js'
 import type { Finding } from '../../reports/finding.js'
 import {
   checkForeignSeeds,
@@ -41,7 +36,7 @@ export interface JoinStatusDeps {
   readonly seeds: SeedContact
   readonly isStopping: () => boolean
   readonly getUptimeMs: () => Millis
-  /** Returns undefined without a data plane. */
+  /** Returns undefined if this node is no replica. */
   readonly getReplicaState: () => ReplicaState | undefined
   /** Whether the disk of the rows hangs, which decides readiness in any state. */
   readonly isStalled: () => boolean
@@ -82,6 +77,7 @@ export class JoinStatus {
     const record = node.record?.record
     const isMember = record !== undefined && findRingMember(record, this.node.self) !== undefined
     const outside = this.deps.findings.get('node.outside')
+    const replicaState = this.deps.getReplicaState()
     return computeReadiness({
       isStopping: this.deps.isStopping(),
       hasStarted: node.running,
@@ -93,15 +89,8 @@ export class JoinStatus {
       uptimeMs: this.deps.getUptimeMs(),
       isInLockGrace: node.isInLockGrace(monotonic()),
       isTakingItsPlace: this.isJoining || node.isTakingOver,
-      replicaState: this.replicaState && (this.deps.isStalled() ? 'stalled' : this.replicaState),
+      replicaState: replicaState && (this.deps.isStalled() ? 'stalled' : replicaState),
     })
-  }
-
-  /** Undefined if this node is no replica: it has no data plane, or no share of a ring. */
-  get replicaState(): ReplicaState | undefined {
-    const record = this.node.record?.record
-    const member = record && findRingMember(record, this.node.self)
-    return member === undefined || isTieBreaker(member) ? undefined : this.deps.getReplicaState()
   }
 
   /** Returns the reason, if any, why this agent has not joined an existing ring. */

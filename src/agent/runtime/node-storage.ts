@@ -1,85 +1,63 @@
-/** Stores the node's state, and reports a disk that fails or stalls. */
+/** Passes the results of the node's writes on, and reports a disk that fails or stalls. */
 import type { Ticket } from '../../base/machine.js'
 import { createFinding, type FindingEvidence } from '../../reports/finding.js'
-import { describeDiskError, describeDiskRemedy } from '../disk/disk-fault.js'
 import { STATE_LOST } from '../disk/lost-state.js'
-import { StateLostError } from '../disk/state-database.js'
-import { StateStore } from '../disk/state-store.js'
-import type { OperatorError } from '../failure.js'
 import type { LocalFindings } from '../health/local-findings.js'
+import type { Platform } from '../platform.js'
 import { createWriteFailureError } from '../process/fatal.js'
-import { monotonic } from '../system/clock.js'
-import type { AgentComponents } from './components.js'
+import type { CoreComponents } from './components.js'
 
 /** Advice for disk failures while the agent is running. */
 const DISK_ADVICE =
   'Check free space, inodes and permissions. The agent recovers without a restart.'
 
-export interface NodeStorageDeps {
-  readonly findings: LocalFindings
-  /** Passes the result of a write to the node. */
-  readonly onStored: (ticket: Ticket, ok: boolean) => void
-  readonly onFatalError: (error: OperatorError) => void
-}
-
 export class NodeStorage {
-  readonly store: StateStore
-  private readonly components: AgentComponents
-  private readonly deps: NodeStorageDeps
+  private readonly components: CoreComponents
+  private readonly platform: Platform
+  private readonly findings: LocalFindings
 
-  constructor(components: AgentComponents, deps: NodeStorageDeps) {
+  constructor(components: CoreComponents, platform: Platform, findings: LocalFindings) {
     this.components = components
-    this.deps = deps
-    this.store = new StateStore(
-      components.opened.database,
-      (ticket, ok) => this.handleWriteResult(ticket, ok),
-      () => components.scopes.storage.spawn(() => this.handleStall()),
-    )
+    this.platform = platform
+    this.findings = findings
   }
 
   /** Handles the node's event `store.failed`. */
-  handleStoreFailed(key: string): void {
+  logFailedWrite(key: string): void {
     const { configuration, log, node } = this.components
-    const { lastFailure } = this.store
-    const error = createWriteFailureError(configuration.dataDir, key, lastFailure)
-    const { started } = node.view(monotonic())
-    const canRecover = started && !(lastFailure instanceof StateLostError)
+    const failure = this.platform.diagnoseWriteFailure()
+    const error = createWriteFailureError(configuration.dataDir, key, failure)
+    const canRecover = node.view(this.platform.clock.now()).started && !failure.isStateLost
     log.say('error', `${error.message} ${canRecover ? DISK_ADVICE : error.next}`)
-    // The node cannot start gossiping without a stored generation.
-    if (!started) this.deps.onFatalError(error)
   }
 
   /**
    * The finding must be set before the node stops voting, and cleared after it resumes. Peers treat
    * a non-voting node without it as having a stale disk, and replace it.
    */
-  private handleWriteResult(ticket: Ticket, ok: boolean): void {
+  handleWriteResult(ticket: Ticket, ok: boolean): void {
     if (!ok) this.reportFailedWrite()
-    this.deps.onStored(ticket, ok)
-    if (ok && !this.components.node.hasVoteWriteFailed) this.deps.findings.clear('disk.failing')
+    this.platform.stored(ticket, ok)
+    if (ok && !this.components.node.hasVoteWriteFailed) this.findings.clear('disk.failing')
   }
 
-  private reportFailedWrite(): void {
-    const { dataDir } = this.components.configuration
-    const { lastFailure } = this.store
-    const isLost = lastFailure instanceof StateLostError
-    if (isLost) this.deps.findings.report(STATE_LOST)
-    this.reportDiskFailure({
-      error: describeDiskError(lastFailure, dataDir),
-      remedy: isLost
-        ? 'Check the disk, and restart the agent'
-        : describeDiskRemedy(lastFailure, dataDir),
-    })
-  }
-
-  private handleStall(): void {
+  handleStall(): void {
     this.reportDiskFailure({ error: 'no response for 10 s' })
     const problem = 'The disk of the data directory has not responded for 10 s.'
     this.components.log.say('error', `${problem} ${DISK_ADVICE}`)
   }
 
+  private reportFailedWrite(): void {
+    const { error, remedy, isStateLost } = this.platform.diagnoseWriteFailure()
+    if (isStateLost) this.findings.report(STATE_LOST)
+    this.reportDiskFailure({
+      error,
+      remedy: isStateLost ? 'Check the disk, and restart the agent' : remedy,
+    })
+  }
+
   private reportDiskFailure(evidence: FindingEvidence['disk.failing']): void {
-    this.deps.findings.report(createFinding('disk.failing', evidence))
-    this.deps.findings.flush()
+    this.findings.report(createFinding('disk.failing', evidence))
+    this.findings.flush()
   }
 }

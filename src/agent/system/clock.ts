@@ -6,6 +6,12 @@
 import type { Millis, MonotonicMillis, WallMillis } from '../../base/machine.js'
 import type { ScheduleTimer, ServiceClock } from '../../base/timers.js'
 
+/** The clocks and timers of an agent: the system's, or the simulator's. */
+export interface AgentClock extends ServiceClock {
+  /** Epoch milliseconds. */
+  wall(): WallMillis
+}
+
 /** Monotonic milliseconds, with microsecond resolution. */
 export function monotonic(): MonotonicMillis {
   return Math.round(performance.now() * 1000) / 1000
@@ -31,14 +37,17 @@ const MAX_READ_GAP_MS: Millis = 0.2
  * Reads both clocks at nearly the same instant. Retries if the process was paused in between, which
  * would look like a clock offset.
  */
-export function readBothClocks(): { readonly wall: number; readonly now: Millis } {
-  let now = monotonic()
-  let wall = wallTime()
+export function readBothClocks(clock = machineClock): {
+  readonly wall: number
+  readonly now: Millis
+} {
+  let now = clock.now()
+  let wall = clock.wall()
   for (let tries = 0; tries < 10; tries++) {
-    const after = monotonic()
+    const after = clock.now()
     if (after - now <= MAX_READ_GAP_MS) break
     now = after
-    wall = wallTime()
+    wall = clock.wall()
   }
   return { wall, now }
 }
@@ -54,8 +63,9 @@ export const startTimer: ScheduleTimer = (delayMs, callback) => {
 }
 
 /** The real clock and timers, for asynchronous code. */
-export const machineClock: ServiceClock = {
+export const machineClock: AgentClock = {
   now: monotonic,
+  wall: wallTime,
   after: startTimer,
   sleep: (delayMs, stop) =>
     new Promise<void>((resolve) => {

@@ -1,0 +1,294 @@
+/**
+ * Puts an agent together: connects its node to the journal, the findings, safe stops, the reports
+ * that it publishes and the features. Real and simulated agents run this class, each on its
+ * `Platform`. It only relays the node's decisions. Liveness is decided in the node, never here.
+ */
+import {
+  createAdvice,
+  formatRejection,
+  type AdvisedRejection,
+  type AdvisedStep,
+} from '../base/advice.js'
+import type { Address, Millis } from '../base/machine.js'
+import {
+  API_METADATA_KEY,
+  BUILD_METADATA_KEY,
+  INTERNAL_ADDRESS_METADATA_KEY,
+  SCHEME_METADATA_KEY,
+  SETTINGS_METADATA_KEY,
+  checkApplicationKey,
+  type ReservedKey,
+} from '../base/metadata-keys.js'
+import { RpcError } from '../base/rpc.js'
+import { toSentence } from '../base/sentence.js'
+import { listMoveParts } from '../cluster/record/batch.js'
+import { PREVIOUS_RELEASE_LEVEL } from '../cluster/record/features.js'
+import { findRingMember, isTieBreaker } from '../cluster/record/record.js'
+import { isLockEvent, type LockEvent } from '../locks/lock-event.js'
+import type { Node, NodeCommand, NodeEvent } from '../node/node.js'
+import { encodeBuild } from '../reports/build-info.js'
+import type { Finding } from '../reports/finding.js'
+import { encodeFindings } from '../reports/findings-metadata.js'
+import type { ReplicaState } from '../reports/replica-state.js'
+import { addClusterFlags, isStartAgentStep } from '../reports/start-flags.js'
+import { checkUpgradePath } from '../reports/upgrade-path.js'
+import { SafeStop } from '../stops/safe-stop.js'
+import { STOP_SERVICE } from '../stops/stop-messages.js'
+import { encodeApiAddress } from './api/api-metadata.js'
+import type { Configuration } from './configuration/configuration.js'
+import { encodeUniformSettings } from './configuration/uniform-settings.js'
+import { EventLogger } from './events/event-logger.js'
+import {
+  EVENT_DEFINITIONS,
+  toEventPayload,
+  type EventDetails,
+  type EventName,
+} from './events/events.js'
+import { Journal, type AgentEventListener } from './events/journal.js'
+import type { Log } from './events/log.js'
+import type { CoreHost, DataPlaneHooks, FeatureState } from './feature.js'
+import { watchDiskConfirmation } from './health/disk-confirmation.js'
+import { LocalFindings } from './health/local-findings.js'
+import { reportLogFileProblems } from './health/log-file-finding.js'
+import { createPauseReporter } from './health/process-pauses.js'
+import { watchWallClock } from './health/wall-clock-watch.js'
+import { reportRejection } from './joining/rejection.js'
+import { InternalAddresses } from './net/internal-addresses.js'
+import { retireStaleConnections } from './net/stale-connections.js'
+import type { Platform } from './platform.js'
+import type { CoreComponents } from './runtime/components.js'
+import { NodeStorage } from './runtime/node-storage.js'
+import { VoteReporter } from './runtime/vote-reporter.js'
+import type { AgentClock } from './system/clock.js'
+import type { Scope } from './system/scope.js'
+
+export class AgentAssembly<Components extends CoreComponents = CoreComponents> implements CoreHost {
+  readonly configuration: Configuration
+  readonly log: Log
+  readonly clock: AgentClock
+  readonly scope: Scope
+  readonly storageScope: Scope
+  readonly address: Address
+  readonly node: Node
+  readonly journal: Journal
+  readonly findings: LocalFindings
+  readonly safeStop: SafeStop
+  /** Set by whatever stops the agent, as soon as it begins. */
+  isStopping = false
+  protected readonly components: Components
+  private readonly platform: Platform
+  private readonly storage: NodeStorage
+  private readonly internalAddresses: InternalAddresses
+  private readonly votes: VoteReporter
+  private readonly recordPause: (durationMs: Millis) => void
+  private readonly logEvent: AgentEventListener
+  /** The range movements in the last announced ring record. Bounded by the record. */
+  private lastMoveIds: readonly string[] = []
+  private hasWarnedOfUpgrade = false
+
+  constructor(components: Components, platform: Platform) {
+    const { configuration, scopes, node, name, log } = components
+    const { clock } = platform
+    this.components = components
+    this.platform = platform
+    this.configuration = configuration
+    this.log = log
+    this.clock = clock
+    this.scope = scopes.features
+    this.storageScope = scopes.storage
+    this.address = components.address
+    this.node = node
+    const localNode = {
+      name,
+      get hostId() {
+        return node.self
+      },
+    }
+    this.journal = new Journal(localNode, () => clock.wall())
+    this.logEvent = new EventLogger(log, scopes.node).write
+    this.findings = new LocalFindings(
+      scopes.node,
+      (command) => this.submitCommand(command)?.reason,
+      (found) =>
+        encodeFindings(
+          found.map((each) => this.adaptFindingSteps(each)),
+          node.record?.record.features,
+        ),
+    )
+    this.votes = new VoteReporter(node, (key, value) => this.publish(key, value))
+    this.recordPause = createPauseReporter(scopes.node, this.findings, () => clock.now())
+    this.storage = new NodeStorage(components, platform, this.findings)
+    this.internalAddresses = new InternalAddresses(configuration.dc, platform)
+    this.safeStop = this.createSafeStop()
+    platform.setListener({
+      onEvent: (event) => this.dispatchEvent(event),
+      onWriteResult: (ticket, ok) => this.storage.handleWriteResult(ticket, ok),
+      onWriteStalled: () => this.storage.handleStall(),
+    })
+    log.onGap((lines) => this.emit('log.dropped', { lines }))
+    reportLogFileProblems(log, this.findings)
+  }
+
+  /** Undefined if this node is no replica: it has no data plane, or no share of a ring. */
+  get replicaState(): ReplicaState | undefined {
+    const record = this.node.record?.record
+    const member = record && findRingMember(record, this.node.self)
+    return member === undefined || isTieBreaker(member) ? undefined : this.dataPlane?.replicaState
+  }
+
+  /** Call once the features are open, and before the node starts. */
+  start(): void {
+    const { api, build, features, internalAddress, scopes } = this.components
+    // Published first, so that it fits into the datagram in which this node introduces itself.
+    if (internalAddress !== undefined)
+      this.publish(INTERNAL_ADDRESS_METADATA_KEY, Buffer.from(internalAddress))
+    this.dataPlane?.connect()
+    this.findHook('peerRpc')?.serve(STOP_SERVICE, this.safeStop)
+    // Publish the scheme first, so that no peer sees the API address without it.
+    if (api?.certificate !== undefined) this.publish(SCHEME_METADATA_KEY, Buffer.from('https'))
+    const apiAddress = encodeApiAddress(api?.address ?? '', this.address)
+    if (apiAddress !== null) this.publish(API_METADATA_KEY, apiAddress)
+    this.publish(BUILD_METADATA_KEY, encodeBuild(build))
+    this.publish(SETTINGS_METADATA_KEY, encodeUniformSettings(this.configuration))
+    for (const state of features.states) state.start?.()
+    watchDiskConfirmation(scopes.node, this, this.findings)
+    watchWallClock(scopes.node, this.clock, (wall) => this.command({ kind: 'clock', wall }))
+  }
+
+  command(command: NodeCommand): string | undefined {
+    const reserved = command.kind === 'publish' ? checkApplicationKey(command.key) : undefined
+    if (reserved !== undefined) return reserved
+    const rejection = this.submitCommand(command)
+    return rejection && formatRejection(rejection)
+  }
+
+  publish(key: ReservedKey, value: Uint8Array | null): string | undefined {
+    return this.submitCommand({ kind: 'publish', key, value })?.reason
+  }
+
+  submitCommand(command: NodeCommand): AdvisedRejection | undefined {
+    for (const effect of this.platform.command(command))
+      if (effect.kind === 'event' && effect.event.kind === 'command.refused') return effect.event
+    return undefined
+  }
+
+  subscribe(listener: AgentEventListener): () => void {
+    return this.journal.subscribe(listener)
+  }
+
+  emit<Name extends EventName>(
+    event: Name,
+    details: EventDetails[Name],
+    about = this.journal.localNode,
+  ): void {
+    const { level } = EVENT_DEFINITIONS[event]
+    this.journal.emit({ level, event, about, details }, this.logEvent)
+  }
+
+  protected get dataPlane(): DataPlaneHooks | undefined {
+    return this.findHook('dataPlane')
+  }
+
+  /** Returns a hook that at most one feature provides. */
+  protected findHook<Name extends keyof FeatureState>(name: Name): FeatureState[Name] | undefined {
+    return this.components.features.states.find((state) => state[name] !== undefined)?.[name]
+  }
+
+  /** Passes an event to the journal and the components. */
+  protected handleEvent(event: Exclude<NodeEvent, LockEvent>): void {
+    const payload = toEventPayload(event)
+    const affectedMoves = event.kind === 'ring.changed' ? this.updateAffectedMoves() : []
+    this.journal.emit(
+      affectedMoves.length === 0
+        ? payload
+        : { ...payload, details: { ...payload.details, moves: affectedMoves } },
+      this.logEvent,
+    )
+    // Features may respond to the event with a request, which must take the new route.
+    this.internalAddresses.handleEvent(event, this.node.table)
+    retireStaleConnections(event, this.platform)
+    this.notifyFeatures(event)
+    reportRejection(event, this.node.self, () => this.node.record?.record, this.findings)
+    switch (event.kind) {
+      case 'gossip.started':
+        this.warnOfUnsupportedUpgrade()
+        break
+      case 'ring.changed':
+        this.findings.republish()
+        this.warnOfUnsupportedUpgrade()
+        break
+      case 'ring.voted':
+        this.votes.report(event)
+        break
+      case 'node.stalled':
+        this.recordPause(event.millis)
+        break
+      case 'store.failed':
+        this.storage.logFailedWrite(event.key)
+        break
+      default:
+    }
+  }
+
+  private dispatchEvent(event: NodeEvent): void {
+    // Lock events are too frequent for the journal.
+    if (isLockEvent(event)) this.notifyFeatures(event)
+    else
+      this.handleEvent('steps' in event ? { ...event, steps: this.adaptSteps(event.steps) } : event)
+  }
+
+  /**
+   * Adapts the commands in advice to this cluster's configuration. The expensive member view is
+   * built only for steps that start an agent.
+   */
+  private adaptSteps(steps: readonly AdvisedStep[]): readonly AdvisedStep[] {
+    return steps.some(isStartAgentStep)
+      ? addClusterFlags(steps, this.node.view(this.clock.now()))
+      : steps
+  }
+
+  private adaptFindingSteps(finding: Finding): Finding {
+    const steps = this.adaptSteps(finding.steps)
+    return steps === finding.steps ? finding : { ...finding, ...createAdvice(...steps) }
+  }
+
+  /** Returns the range movements that the new ring record starts, advances or ends. */
+  private updateAffectedMoves(): readonly string[] {
+    const before = this.lastMoveIds
+    this.lastMoveIds = listMoveParts(this.node.record?.record ?? { moves: [] }).map(({ id }) => id)
+    return [...new Set([...before, ...this.lastMoveIds])]
+  }
+
+  private notifyFeatures(event: NodeEvent): void {
+    for (const state of this.components.features.states) state.onEvent?.(event)
+  }
+
+  private warnOfUnsupportedUpgrade(): void {
+    const record = this.node.record?.record
+    if (this.hasWarnedOfUpgrade || record === undefined) return
+    // The view of a large cluster is expensive to build.
+    if (record.features >= PREVIOUS_RELEASE_LEVEL) return
+    for (const { what, next } of checkUpgradePath(this.node.view(this.clock.now()), record)) {
+      this.hasWarnedOfUpgrade = true
+      this.log.say('warn', `${toSentence(what)} ${next}`)
+    }
+  }
+
+  private createSafeStop(): SafeStop {
+    const { node, clock } = this
+    return new SafeStop({
+      self: () => node.self,
+      view: () => node.view(clock.now()),
+      ring: () => node.lazyRingView(),
+      recent: () => ({
+        now: clock.wall(),
+        evidence: (hostId) => node.evidence(hostId),
+        lockTtl: this.configuration.lockTtl,
+      }),
+      isStopping: () => this.isStopping,
+      call: (...request) =>
+        this.findHook('peerRpc')?.call(...request) ??
+        Promise.reject(new RpcError('closed', 'there is no transport')),
+    })
+  }
+}

@@ -1,0 +1,67 @@
+/** The platform of a real agent: the system's clocks, its sockets and its state database. */
+import { assertDefined } from '../../base/assert.js'
+import type { Address, Effect, Ticket } from '../../base/machine.js'
+import type { NodeCommand, NodeEvent } from '../../node/node.js'
+import { describeDiskError, describeDiskRemedy, type WriteFailure } from '../disk/disk-fault.js'
+import { StateLostError } from '../disk/state-database.js'
+import { StateStore } from '../disk/state-store.js'
+import { Driver } from '../driver.js'
+import type { Platform, PlatformListener } from '../platform.js'
+import { machineClock } from '../system/clock.js'
+import type { AgentComponents } from './components.js'
+
+export class SystemPlatform implements Platform {
+  readonly clock = machineClock
+  readonly driver: Driver<NodeCommand, NodeEvent>
+  readonly store: StateStore
+  private readonly components: AgentComponents
+  private listener: PlatformListener | undefined
+
+  constructor(components: AgentComponents) {
+    const { machine, opened, scopes, transport } = components
+    const getListener = (): PlatformListener => assertDefined(this.listener, 'a listener')
+    this.components = components
+    this.driver = new Driver(machine, {
+      send: (to, bytes) => transport.datagrams.send(to, bytes),
+      stream: (to, bytes, hold) => transport.streams.send(to, bytes, hold),
+      persist: (ticket, key, bytes) => this.store.persist(ticket, key, bytes),
+      event: (event) => getListener().onEvent(event),
+    })
+    this.store = new StateStore(
+      opened.database,
+      (ticket, ok) => getListener().onWriteResult(ticket, ok),
+      () => scopes.storage.spawn(() => getListener().onWriteStalled()),
+    )
+  }
+
+  setListener(listener: PlatformListener): void {
+    this.listener = listener
+  }
+
+  command(command: NodeCommand): readonly Effect<NodeEvent>[] {
+    return this.driver.command(command)
+  }
+
+  stored(ticket: Ticket, ok: boolean): void {
+    this.driver.stored(ticket, ok)
+  }
+
+  diagnoseWriteFailure(): WriteFailure {
+    const { dataDir } = this.components.configuration
+    const cause = this.store.lastFailure
+    return {
+      cause,
+      error: describeDiskError(cause, dataDir),
+      remedy: describeDiskRemedy(cause, dataDir),
+      isStateLost: cause instanceof StateLostError,
+    }
+  }
+
+  setRoute(address: Address, route: Address | undefined): void {
+    this.components.transport.endpoints.setRoute(address, route)
+  }
+
+  retireConnections(address: Address): void {
+    this.components.transport.streams.retireConnections(address)
+  }
+}
