@@ -1,9 +1,9 @@
 /**
- * The process environment of a simulated data plane: a clock, timers and RPC. The data plane is
- * async code, so its calls into the node are deferred to the node's next step.
+ * The process environment of a simulated agent: clocks, timers and RPC. What async code sends is
+ * deferred to the node's next step.
  */
+import type { AgentClock } from '../../../../src/agent/system/clock.js'
 import type { Address, Millis } from '../../../../src/base/machine.js'
-import type { ServiceClock } from '../../../../src/base/timers.js'
 import { encodeDataFrame } from './frames.js'
 import { TimerQueue, type NodeEffects } from './timer-queue.js'
 import { VirtualRpc } from './virtual-rpc.js'
@@ -11,12 +11,14 @@ import { VirtualRpc } from './virtual-rpc.js'
 export type StepAction = (step: NodeEffects, now: Millis) => void
 
 export class VirtualProcess {
-  readonly time: ServiceClock
+  readonly time: AgentClock
   readonly rpc: VirtualRpc
   /** The timers, which are discarded when the host crashes. */
   readonly timers = new TimerQueue()
   /** The time of the current step. */
   now: Millis
+  /** The wall clock's reading, less `now`. */
+  wallOffset: Millis = 0
   /**
    * Signals that async code can resume. The simulator then drains the microtask queue and calls
    * `flush`.
@@ -34,6 +36,7 @@ export class VirtualProcess {
     this.markRunnable = markRunnable
     this.time = {
       now: () => this.now,
+      wall: () => Math.floor(this.now + this.wallOffset),
       sleep: (delay, stop) =>
         new Promise<void>((resolve) => {
           const cancelTimer = this.after(delay, () => {

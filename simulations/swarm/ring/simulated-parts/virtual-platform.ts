@@ -1,0 +1,120 @@
+/**
+ * The simulator's platform for an agent. It collects the node's effects, which the simulator
+ * performs at the end of the step, and passes the events to the agent at once, as `Driver` does.
+ */
+import type { WriteFailure } from '../../../../src/agent/disk/disk-fault.js'
+import { DISK_STALL_TIMEOUT_MS } from '../../../../src/agent/disk/state-store.js'
+import type { Platform, PlatformListener } from '../../../../src/agent/platform.js'
+import type { AgentClock } from '../../../../src/agent/system/clock.js'
+import { at } from '../../../../src/base/assert.js'
+import type { Address, Effect, Ticket } from '../../../../src/base/machine.js'
+import type { Node, NodeCommand, NodeEvent } from '../../../../src/node/node.js'
+import type { NodeEffects } from './timer-queue.js'
+import type { VirtualProcess } from './virtual-process.js'
+
+type Effects = readonly Effect<NodeEvent>[]
+
+export class VirtualPlatform implements Platform {
+  readonly clock: AgentClock
+  /** The simulated network has one address per host, so this is only recorded. Bounded by them. */
+  readonly routes = new Map<Address, Address | undefined>()
+  /** How often the connections to each host were replaced. Simulated ones never become stale. */
+  readonly retirements = new Map<Address, number>()
+  /** What `diagnoseWriteFailure` finds. */
+  writeFailure: WriteFailure = {
+    cause: undefined,
+    error: 'simulated failure',
+    remedy: 'Check the disk',
+    isStateLost: false,
+  }
+  private readonly node: Pick<Node, 'command' | 'stored'>
+  private readonly process: VirtualProcess
+  private listener: PlatformListener | undefined
+  /** The effects since the last step ended. */
+  private effects: NodeEffects = []
+  /** How many of them the listener has been told of. */
+  private dispatched = 0
+  private isDispatching = false
+  private newestWrite: Ticket | undefined
+  /** Set while a write is pending. */
+  private cancelStallTimer: (() => void) | undefined
+
+  constructor(node: Pick<Node, 'command' | 'stored'>, process: VirtualProcess) {
+    this.node = node
+    this.process = process
+    this.clock = process.time
+  }
+
+  get hasEffects(): boolean {
+    return this.effects.length > 0
+  }
+
+  setListener(listener: PlatformListener): void {
+    this.listener = listener
+  }
+
+  command(command: NodeCommand): Effects {
+    const effects = this.node.command(command, this.process.now)
+    this.perform(effects)
+    // Outside a step, only a flush passes the effects to the simulator.
+    this.process.markRunnable()
+    return effects
+  }
+
+  stored(ticket: Ticket, ok: boolean): void {
+    this.perform(this.node.stored(ticket, ok, this.process.now))
+  }
+
+  diagnoseWriteFailure(): WriteFailure {
+    return this.writeFailure
+  }
+
+  setRoute(address: Address, route: Address | undefined): void {
+    this.routes.set(address, route)
+  }
+
+  retireConnections(address: Address): void {
+    this.retirements.set(address, (this.retirements.get(address) ?? 0) + 1)
+  }
+
+  /** Called when the simulated disk has completed a write. Writes complete in order. */
+  completeWrite(ticket: Ticket, ok: boolean): void {
+    this.cancelStallTimer?.()
+    this.cancelStallTimer = undefined
+    if (ticket !== this.newestWrite) this.startStallTimer()
+    this.listener?.onWriteResult(ticket, ok)
+  }
+
+  /** Adds effects to the current step. Those of a command that an event causes follow them. */
+  perform(effects: Effects): void {
+    for (const effect of effects) this.effects.push(effect)
+    if (this.isDispatching) return
+    this.isDispatching = true
+    while (this.dispatched < this.effects.length) this.dispatch(at(this.effects, this.dispatched++))
+    this.isDispatching = false
+  }
+
+  /** Ends the current step, and returns its effects. */
+  takeEffects(): Effects {
+    const { effects } = this
+    this.effects = []
+    this.dispatched = 0
+    return effects
+  }
+
+  private dispatch(effect: Effect<NodeEvent>): void {
+    if (effect.kind === 'persist') {
+      this.newestWrite = effect.ticket
+      this.startStallTimer()
+    } else if (effect.kind === 'event') {
+      this.listener?.onEvent(effect.event)
+      this.process.markRunnable()
+    }
+  }
+
+  private startStallTimer(): void {
+    this.cancelStallTimer ??= this.clock.after(DISK_STALL_TIMEOUT_MS, () =>
+      this.listener?.onWriteStalled(),
+    )
+  }
+}
