@@ -48,6 +48,13 @@ export interface Planted<File = unknown> {
   plant(file: File): unknown
 }
 
+/** The simplest solution that ignores a chapter's idea. If it passed, the reader could skip the text. */
+export interface Omission<File = unknown> extends Planted<File> {
+  readonly idea: string
+  /** The heading under which the chapter explains the idea. The check in `breaks` points to it. */
+  readonly section: string
+}
+
 export interface ChapterPart<File = unknown> {
   /** Routes messages. It replaces an earlier module of this name, whose checks still apply. */
   readonly name: string
@@ -76,6 +83,7 @@ export interface Chapter<File = unknown> {
   readonly file: string
   readonly part?: ChapterPart<File>
   readonly checks: readonly AnyCheck[]
+  readonly omission: Omission<File>
   readonly planted: readonly Planted<File>[]
 }
 

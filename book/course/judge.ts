@@ -1,5 +1,5 @@
 /** Runs the checks of a chapter against an implementation. */
-import type { AnyCheck, Subject, Verdict } from './chapter.js'
+import type { AnyCheck, Chapter, Subject, Verdict } from './chapter.js'
 import { Crash, Mistake } from './given/cluster.js'
 
 export interface Judged {
@@ -43,6 +43,12 @@ export function linesOf(judged: Judged, written: ReadonlySet<number>): string[] 
   return isFailure(judged, written)
     ? [`  FAIL  ${line}`, `        ${check.question}`]
     : [`  later ${line}`, `        (chapter ${check.until} fixes this)`]
+}
+
+/** Returns a pointer to the text if this check is the one that needs the chapter's idea. */
+export function pointToText({ number, omission }: Chapter, { promise }: AnyCheck): string[] {
+  if (!promise.startsWith(omission.breaks)) return []
+  return [`        See "${omission.section}" in chapter ${number}.`]
 }
 
 /** A check that a later chapter fixes is not a failure until that chapter is written. */

@@ -35,7 +35,7 @@ import { Processes } from './processes.js'
 import { addDeploymentFiles, getReleaseFolder, writeRelease } from './release.js'
 import { reportOf, SEED } from './report.js'
 import { unseeded } from './seeded.js'
-import { chapters, mine, ours, shownFor } from './subjects.js'
+import { chapters, mine, ours, shownAs, shownFor } from './subjects.js'
 
 const HELP = `npm run mine -- start            create mine/, with one example module
 npm run mine -- start CHAPTER    add the chapter's TypeScript skeleton to mine/
@@ -335,7 +335,7 @@ async function check(
   if (as === 'mine')
     for (const line of unusedIn(readNodeFile(), adaptChapters(begun), adaptChapters(all)))
       print(line)
-  const subject = as === 'mine' ? await mine() : await shownFor(last)
+  const subject = as === 'mine' ? await mine() : await shownAs(as, last)
   const differs = recipes.length > 0 ? unseeded(subject) : undefined
   if (differs !== undefined) {
     print(differs)

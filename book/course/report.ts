@@ -3,7 +3,7 @@ import type { Chapter, Subject } from './chapter.js'
 import { diagram } from './diagram.js'
 import type { Cluster, MakeCluster, Message } from './given/cluster.js'
 import { namesIn } from './given/ring.js'
-import { isFailure, judge, linesOf, type Judged } from './judge.js'
+import { isFailure, judge, linesOf, pointToText, type Judged } from './judge.js'
 
 /** The seed of every run in the book, so that all readers see the same numbers. */
 export const SEED = 7
@@ -35,7 +35,8 @@ export async function reportOf(
     for (const line of more) say?.(line)
   }
   const written = new Set(all.map(({ number }) => number))
-  for (const { number, title, checks, part } of checkedFor(last, all)) {
+  for (const chapter of checkedFor(last, all)) {
+    const { number, title, checks, part } = chapter
     add(`${number} ${title}`)
     for (const check of checks) {
       const watched = watching(subject)
@@ -46,6 +47,7 @@ export async function reportOf(
         if (!isFailure(judged, written)) continue
         failures++
         if (judged.verdict.hasCrashed) return { lines, failures }
+        add(...pointToText(chapter, check))
         const { at = Infinity, node } = judged.verdict
         if (show) add(...diagram(named(watched.last(), part?.name), at, node))
       }

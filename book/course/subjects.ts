@@ -59,6 +59,11 @@ export async function planted(of: number, bug: Planted): Promise<Written> {
   return writtenBy(all, files.set(last, bug.plant(files.get(last))))
 }
 
+/** What `--as` names: the chapter's omission for `naive`, and otherwise the book's solution. */
+export function shownAs(name: string, chapter: Chapter): Promise<Written> {
+  return name === 'naive' ? planted(chapter.number, chapter.omission) : shownFor(chapter)
+}
+
 /** The book's solution in the legacy layout of `mine/`. */
 export async function earlier(upTo: number): Promise<Written> {
   const all = inEarlierForm(await chapters()).filter(({ number }) => number <= upTo)

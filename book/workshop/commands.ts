@@ -3,7 +3,7 @@ import { runCli } from '../../src/cli/run.js'
 import type { Output } from '../../src/cli/command-context.js'
 import { figureOf } from '../course/figure.js'
 import { reportOf } from '../course/report.js'
-import { chapters, shownFor, solution } from '../course/subjects.js'
+import { chapters, shownAs, solution } from '../course/subjects.js'
 import { answer, type Answer } from './answer.js'
 import { root } from './book.js'
 
@@ -19,15 +19,21 @@ export async function perform(line: string): Promise<Answer> {
   throw new Error(`${line}: the book shows only \`${LESSON} ...\` and \`${MURMUR} ...\``)
 }
 
-/** Handles `CHAPTER --as solution`: checks the book's solution, and draws the chapter's figure. */
+/**
+ * Handles `CHAPTER --as solution`, which also draws the chapter's figure, and `CHAPTER --as naive`,
+ * which checks the solution that omits the chapter's idea.
+ */
 async function checked([number, ...how]: readonly string[]): Promise<Answer> {
   const all = await chapters()
   const last = all.find((chapter) => String(chapter.number) === number)
-  if (last === undefined || how.join(' ') !== '--as solution')
-    throw new Error(`${MINE} ${String(number)}: record a chapter with --as solution`)
-  const { lines } = await reportOf(last, [last], await shownFor(last))
+  const as = /^--as (solution|naive)$/.exec(how.join(' '))?.[1]
+  if (last === undefined || as === undefined)
+    throw new Error(`${MINE} ${String(number)}: record a chapter with --as solution or --as naive`)
+  const { lines } = await reportOf(last, [last], await shownAs(as, last))
+  const text = `${lines.join('\n')}\n`
+  if (as === 'naive') return { text }
   const svg = await figureOf(last, await solution(last.number))
-  return { text: `${lines.join('\n')}\n`, figure: { name: `mine-${last.number}.svg`, svg } }
+  return { text, figure: { name: `mine-${last.number}.svg`, svg } }
 }
 
 function words(text: string): string[] {

@@ -1,10 +1,11 @@
 /**
  * Tests each course chapter: the complete solution passes the checks with the output shown in the
- * book, each planted bug fails the expected check, and the skeleton fails each new check. The
- * checks also run against each intermediate solution and the production node.
+ * book, the omission of the chapter's idea and each planted bug fail the expected check, and the
+ * skeleton fails each new check. The checks also run against each intermediate solution and the
+ * production node.
  */
 import { describe, expect, test } from '@jest/globals'
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import type { AnyCheck, Chapter, Subject } from '../../book/course/chapter.js'
 import { FILES, inEarlierForm } from '../../book/course/earlier/form.js'
 import { figureOf } from '../../book/course/figure.js'
@@ -22,6 +23,7 @@ import {
   skeleton,
   solution,
 } from '../../book/course/subjects.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { sample } from '../harness/soak.js'
 import { isLargeClusterCheck } from './large-cluster.js'
 
@@ -116,13 +118,19 @@ test('the part list grows with each chapter and never restores a replaced part',
   ])
 })
 
+/** Returns the headings of a chapter's page. */
+function listHeadings(number: number): string[] {
+  const page = readdirSync('book/src').find((name) => name.startsWith(`${number}-`))
+  return readFileSync(`book/src/${String(page)}`, 'utf8').match(/(?<=^##+ ).+/gm) ?? []
+}
+
 /** Results for the complete solution, cached by check description. */
 const solutionResults = new Map<string, readonly Judged[]>()
 
 describe.each(
   allChapters.map((chapter) => [`${chapter.number} ${chapter.title}`, chapter] as const),
 )('%s', (_, chapter) => {
-  const { number, checks, planted: bugs, part } = chapter
+  const { number, checks, omission, planted: bugs, part } = chapter
   const currentChecks = checks.filter(
     (check) => (check.until ?? number) <= number && !isLargeClusterCheck(check),
   )
@@ -136,6 +144,21 @@ describe.each(
     const recorded = readFileSync(`book/src/outputs/mine-${number}.txt`, 'utf8').split('\n')
     expect(recorded).toEqual([command, ...lines, ''])
     expect(failures).toBe(0)
+  })
+
+  test(`a solution without the idea fails, and is sent to the text: ${omission.idea}`, async () => {
+    const [check, ...others] = currentChecks.filter(({ promise }) =>
+      promise.startsWith(omission.breaks),
+    )
+    expect(others).toEqual([])
+    const narrowed = { ...chapter, checks: [assertDefined(check, omission.breaks)] }
+    const { lines } = await reportOf(narrowed, [narrowed], await planted(number, omission))
+    const [, result, question, pointer] = lines
+    // An exception would fail any check, whether or not that needs the idea.
+    expect(result).toMatch(/^ {2}FAIL (?!.*: it threw ")/)
+    expect(question?.trim()).toBe(check?.question)
+    expect(pointer).toContain(omission.section)
+    expect(listHeadings(number)).toContain(omission.section)
   })
 
   test.each(bugs.map((bug) => [bug.bug, bug] as const))(

@@ -154,6 +154,13 @@ export const chapter = chapterOf<typeof solution>({
       },
     ),
   ],
+  omission: {
+    idea: 'the workload decides the design',
+    section: 'Two workloads',
+    bug: 'one design serves both applications',
+    breaks: 'the theatre: two buyers',
+    plant: (file) => ({ ...file, theatre: file.shop }),
+  },
   planted: [
     {
       bug: 'the shop has a leader',
@@ -164,11 +171,6 @@ export const chapter = chapterOf<typeof solution>({
       bug: 'the shop has a table',
       breaks: 'the shop: the busiest',
       plant: (file) => ({ ...file, shop: file.theatre }),
-    },
-    {
-      bug: 'the theatre has no leader',
-      breaks: 'the theatre: two buyers',
-      plant: (file) => ({ ...file, theatre: file.shop }),
     },
     {
       bug: 'the theatre has a ring',

@@ -168,6 +168,15 @@ export const chapter = chapterOf<typeof solution>({
     createObjectiveCheck('balance', 'data on the fullest node relative to the mean', 2),
     separatesDesigns,
   ],
+  omission: {
+    idea: 'objectives must tell designs apart',
+    section: 'Service level objectives',
+    bug: 'every objective is trivially met',
+    breaks: 'the objectives separate',
+    plant: () => ({
+      slos: { notice: 1e6, alarms: 1e6, back: 1e6, bytes: 1e6, growth: 1e6, balance: 1e6 },
+    }),
+  },
   planted: [
     {
       bug: 'no node may have more data than the mean',
@@ -178,13 +187,6 @@ export const chapter = chapterOf<typeof solution>({
       bug: 'a crash must be detected instantly',
       breaks: 'notice',
       plant: ({ slos }) => ({ slos: { ...slos, notice: 0 } }),
-    },
-    {
-      bug: 'every objective is trivially met',
-      breaks: 'the objectives separate',
-      plant: () => ({
-        slos: { notice: 1e6, alarms: 1e6, back: 1e6, bytes: 1e6, growth: 1e6, balance: 1e6 },
-      }),
     },
   ],
 })

@@ -21,27 +21,29 @@ export const chapter = chapterOf<typeof solution>({
     { ...falseAlarms, until: 18 },
     { ...price, until: 18 },
   ],
-  planted: [
-    {
-      bug: 'a silent peer is reported down every second',
-      breaks: 'every node detects a crash',
-      plant: ({ Heartbeat }) => ({
-        Heartbeat: class extends Heartbeat {
-          private readonly silent = new Set<Address>()
+  omission: {
+    idea: 'a module turns inputs into one event for each change',
+    section: 'Modules',
+    bug: 'a silent peer is reported down every second',
+    breaks: 'every node detects a crash',
+    plant: ({ Heartbeat }) => ({
+      Heartbeat: class extends Heartbeat {
+        private readonly silent = new Set<Address>()
 
-          override due(now: Millis): void {
-            const { tell } = this
-            for (const peer of this.silent) tell({ kind: 'down', peer })
-            this.tell = (told) => {
-              if (told.kind === 'down') this.silent.add(told.peer)
-              tell(told)
-            }
-            super.due(now)
-            this.tell = tell
+        override due(now: Millis): void {
+          const { tell } = this
+          for (const peer of this.silent) tell({ kind: 'down', peer })
+          this.tell = (told) => {
+            if (told.kind === 'down') this.silent.add(told.peer)
+            tell(told)
           }
-        },
-      }),
-    },
+          super.due(now)
+          this.tell = tell
+        }
+      },
+    }),
+  },
+  planted: [
     {
       bug: 'a peer that was down is never marked up again',
       breaks: 'a node that paused',

@@ -159,20 +159,22 @@ export const chapter = chapterOf<typeof solution>({
     make: ({ Operator }, start) => new Operator(start),
   },
   checks: [passesContract, continuesPositions, reportsStatus, rejectsUnknownCommand],
+  omission: {
+    idea: 'callers rely on the contract of an interface, not only on its types',
+    section: 'The write-ahead log',
+    bug: 'the log is a plain array, whose indexes are the positions',
+    breaks: 'the log passes',
+    plant: (file) => ({
+      ...file,
+      Log: class extends file.Log {
+        override async trim(before: number): Promise<void> {
+          await super.trim(before)
+          this.first = 0
+        }
+      },
+    }),
+  },
   planted: [
-    {
-      bug: 'a log that was trimmed counts from 0 again',
-      breaks: 'the log passes',
-      plant: (file) => ({
-        ...file,
-        Log: class extends file.Log {
-          override async trim(before: number): Promise<void> {
-            await super.trim(before)
-            this.first = 0
-          }
-        },
-      }),
-    },
     {
       bug: 'a closed log throws instead of rejecting',
       breaks: 'the log passes',

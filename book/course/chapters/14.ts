@@ -192,15 +192,17 @@ export const chapter = chapterOf<typeof solution>({
   title: 'Membership state and incarnation numbers',
   file: 'precedence',
   checks: [converges, appliesUpdates, isTotalOrder],
+  omission: {
+    idea: 'version numbers decide which update wins, not the order of arrival',
+    section: 'Incarnations and generations',
+    bug: 'the last update to arrive wins',
+    breaks: 'every order and repetition',
+    plant: (file) => ({
+      ...file,
+      merge: (table: Table, incoming: Rumor) => new Map(table).set(incoming.member, incoming),
+    }),
+  },
   planted: [
-    {
-      bug: 'the last update to arrive wins',
-      breaks: 'every order and repetition',
-      plant: (file) => ({
-        ...file,
-        merge: (table: Table, incoming: Rumor) => new Map(table).set(incoming.member, incoming),
-      }),
-    },
     {
       bug: 'the worst state wins, even after a refutation',
       breaks: 'suspicions, refutations',

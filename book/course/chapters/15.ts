@@ -204,12 +204,14 @@ export const chapter = chapterOf<typeof solution>({
   title: 'Moving a range safely',
   file: 'stages',
   checks: [fromOldToNew, noneMissed, isCancellable, toleratesFailure],
+  omission: {
+    idea: 'a range moves in stages whose quorums overlap',
+    section: 'Why switching in one step loses writes',
+    bug: 'the range moves in one step',
+    breaks: 'no read misses',
+    plant: withStages((stages) => [...stages.slice(0, 1), ...stages.slice(-1)]),
+  },
   planted: [
-    {
-      bug: 'the range moves in one step',
-      breaks: 'no read misses',
-      plant: withStages((stages) => [...stages.slice(0, 1), ...stages.slice(-1)]),
-    },
     {
       bug: 'the new replicas are written only once they are read',
       breaks: 'no read misses',

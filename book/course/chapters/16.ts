@@ -1,7 +1,7 @@
 /** Chapter 16: the reader's checker must pass a correct Paxos, and detect three planted bugs. */
 import type * as solution from '../solution/checker.js'
 import { chapterOf, type Check } from '../chapter.js'
-import { clusterOf } from '../given/cluster.js'
+import { clusterOf, type Cluster, type MakeCluster } from '../given/cluster.js'
 import type { Part, Start } from '../given/node.js'
 import { acceptorRestart, randomFaults } from '../rings.js'
 import { Ballot } from '../solution/ballot.js'
@@ -65,7 +65,21 @@ const passesCorrectRuns: Check = {
   },
 }
 
-function createDetectionCheck(bug: string, Module: Make, question: string): Check {
+/** After the partition, all nodes adopt one more ring, so their final states agree. */
+function withLaterEpoch(cluster: MakeCluster, seed: number): Cluster {
+  const nodes = acceptorRestart(cluster, seed)
+  nodes.run(3000)
+  nodes.ask('n3', 'ballot', 'change', nodes.names.map(nodes.addressOf).join(','))
+  nodes.run(2000)
+  return nodes
+}
+
+function createDetectionCheck(
+  bug: string,
+  Module: Make,
+  question: string,
+  scenario = acceptorRestart,
+): Check {
   return {
     promise: `it detects ${bug}`,
     question,
@@ -76,7 +90,7 @@ function createDetectionCheck(bug: string, Module: Make, question: string): Chec
       let violations = 0
       let run = 0
       for (; run < RUNS && violations < VIOLATIONS; run++) {
-        const { told } = acceptorRestart(cluster, seed * 1000 + run)
+        const { told } = scenario(cluster, seed * 1000 + run)
         const said = checkRings(told).wrong
         const there = truth(told).wrong
         if (there !== undefined) violations++
@@ -110,6 +124,7 @@ export const chapter = chapterOf<typeof solution>({
       'a proposer that ignores what was accepted',
       IgnoresAccepted,
       'Does a later epoch hide what was wrong in an earlier one?',
+      withLaterEpoch,
     ),
     createDetectionCheck(
       'a node that counts itself twice',
@@ -117,6 +132,19 @@ export const chapter = chapterOf<typeof solution>({
       'Is the second ring of an epoch compared with the first, or does it replace it?',
     ),
   ],
+  omission: {
+    idea: 'an invariant must hold throughout the history, not only at its end',
+    section: 'Checking a history',
+    bug: 'only the final rings of the nodes are compared',
+    breaks: 'it detects a proposer',
+    plant: ({ checkRings }) => ({
+      checkRings: (told: readonly solution.HistoryEntry[]): solution.Finding => {
+        const rings = told.filter(({ event }) => event.kind === 'ring')
+        const finalRings = new Map(rings.map((each) => [each.by, each]))
+        return { ...checkRings([...finalRings.values()]), epochs: checkRings(told).epochs }
+      },
+    }),
+  },
   planted: [
     {
       bug: 'a node is compared only with itself',

@@ -2,6 +2,7 @@
 import type * as solution from '../solution/facts.js'
 import { chapterOf, type Check } from '../chapter.js'
 import type { Cluster } from '../given/cluster.js'
+import type { Start } from '../given/node.js'
 import { hashOf } from '../solution/facts.js'
 
 const ROUND = 1000
@@ -157,6 +158,34 @@ export const chapter = chapterOf<typeof solution>({
     make: ({ Facts }, start) => new Facts(start),
   },
   checks: [spreads, forwardsRumors, repairs, keepsOrder, isCheapAtRest],
+  omission: {
+    idea: 'every node forwards what it learns',
+    section: 'Rumor spreading',
+    bug: 'the owner sends each update to all peers, and nobody forwards it',
+    breaks: 'with all replies lost',
+    plant: ({ Facts }) => ({
+      Facts: class extends Facts {
+        private readonly everyone: readonly string[]
+
+        constructor(start: Start) {
+          super(start)
+          this.everyone = start.peers
+        }
+
+        override command(words: readonly string[]): void {
+          super.command(words)
+          const updates = [...this.rumors.keys()].map((name) => this.encodeFact(name))
+          for (const peer of this.everyone) this.send(peer, 'answer', ...updates)
+          this.rumors.clear()
+        }
+
+        override receive(from: string, words: readonly string[]): void {
+          super.receive(from, words)
+          this.rumors.clear()
+        }
+      },
+    }),
+  },
   planted: [
     {
       bug: 'rumors are not forwarded',

@@ -4,6 +4,7 @@ import type * as solution from '../solution/swim.js'
 import { chapterOf, type Check } from '../chapter.js'
 import type { Part } from '../given/node.js'
 import { agreesWithItself, falseAlarms, findsDeath, price, returns } from '../liveness.js'
+import { Heartbeat } from '../solution/heartbeat.js'
 
 const healsPartition: Check = {
   promise: 'a partition of 20 s heals within 30 s',
@@ -39,6 +40,13 @@ export const chapter = chapterOf<typeof solution>({
     make: ({ Swim }, start) => new Swim(start),
   },
   checks: [findsDeath, falseAlarms, price, returns, healsPartition, agreesWithItself],
+  omission: {
+    idea: 'probes and suspicion replace heartbeats to everyone',
+    section: 'Failure detection with probes and suspicion',
+    bug: 'the heartbeats of chapter 12 are kept',
+    breaks: price.promise,
+    plant: () => ({ Swim: Heartbeat }),
+  },
   planted: [
     {
       bug: 'a node that is declared dead does not refute it',

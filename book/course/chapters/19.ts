@@ -148,6 +148,19 @@ export const chapter = chapterOf<typeof solution>({
     returns,
     price,
   ],
+  omission: {
+    idea: 'a node that hears nobody suspects itself',
+    section: 'Local health',
+    bug: 'isolation is never assumed',
+    breaks: 'two of 20 nodes are isolated',
+    plant: ({ LocalHealth }) => ({
+      LocalHealth: class extends LocalHealth {
+        protected override isolatedTime(): number {
+          return 0
+        }
+      },
+    }),
+  },
   planted: [
     {
       bug: 'the clock resumes without a grace period',
@@ -170,17 +183,6 @@ export const chapter = chapterOf<typeof solution>({
         LocalHealth: class extends LocalHealth {
           protected override schedule(): void {
             this.wakeAt = this.inner.wakeAt
-          }
-        },
-      }),
-    },
-    {
-      bug: 'isolation is never assumed',
-      breaks: 'two of 20 nodes are isolated',
-      plant: ({ LocalHealth }) => ({
-        LocalHealth: class extends LocalHealth {
-          protected override isolatedTime(): number {
-            return 0
           }
         },
       }),

@@ -133,6 +133,19 @@ export const chapter = chapterOf<typeof solution>({
     make: ({ Members }, start) => new Members(start, (own) => new Facts(own)),
   },
   checks: [joins, withoutSeeds, restarts, staysAway],
+  omission: {
+    idea: 'each restart begins a new generation',
+    section: 'Restarting with a new generation',
+    bug: 'every start uses the same generation',
+    breaks: 'after a rolling restart',
+    plant: ({ Members }) => ({
+      Members: class extends Members {
+        constructor(...[start, createGossip]: ConstructorParameters<typeof Members>) {
+          super({ ...start, disk: new Map() }, createGossip)
+        }
+      },
+    }),
+  },
   planted: [
     {
       bug: 'a generation is announced before it is durable',
@@ -165,17 +178,6 @@ export const chapter = chapterOf<typeof solution>({
           protected override learn(told: NodeEvent): void {
             super.learn(told)
             this.table = new Map([...this.table].filter(([, { state }]) => state !== 'left'))
-          }
-        },
-      }),
-    },
-    {
-      bug: 'the generation is not restored',
-      breaks: 'after a rolling restart',
-      plant: ({ Members }) => ({
-        Members: class extends Members {
-          constructor(...[start, createGossip]: ConstructorParameters<typeof Members>) {
-            super({ ...start, disk: new Map() }, createGossip)
           }
         },
       }),

@@ -136,6 +136,21 @@ export const chapter = chapterOf<typeof solution>({
   title: 'Consistent hashing with racks',
   file: 'ring',
   checks: [even, owners, replicas],
+  omission: {
+    idea: 'replicas are spread over racks',
+    section: 'Rack-aware replica placement',
+    bug: 'racks are ignored',
+    breaks: 'each key has the same replicas',
+    plant: (file) => ({
+      ...file,
+      replicasOf: (ring: readonly solution.RingEntry[], place: number, replicationFactor: number) =>
+        file.replicasOf(
+          ring.map((post) => ({ ...post, rack: '' })),
+          place,
+          replicationFactor,
+        ),
+    }),
+  },
   planted: [
     {
       bug: 'tokens are sorted as strings',
@@ -182,23 +197,6 @@ export const chapter = chapterOf<typeof solution>({
           place: number,
           replicationFactor: number,
         ) => file.replicasOf(ring, place + 1, replicationFactor),
-      }),
-    },
-    {
-      bug: 'racks are ignored',
-      breaks: 'each key has the same replicas',
-      plant: (file) => ({
-        ...file,
-        replicasOf: (
-          ring: readonly solution.RingEntry[],
-          place: number,
-          replicationFactor: number,
-        ) =>
-          file.replicasOf(
-            ring.map((post) => ({ ...post, rack: '' })),
-            place,
-            replicationFactor,
-          ),
       }),
     },
   ],

@@ -212,6 +212,23 @@ export const chapter = chapterOf<typeof solution>({
   title: 'Raft log replication',
   file: 'replica',
   checks: [inOrder, overwritten, behind, oldTerm, slowDisk, randomFaults],
+  omission: {
+    idea: 'a leader must have every committed entry, and followers must match its log',
+    section: 'The election restriction',
+    bug: 'any node may lead, and followers append whatever it sends',
+    breaks: 'a node that has missed',
+    plant: ({ Replica }) => ({
+      Replica: class extends Replica {
+        override isFit(): boolean {
+          return true
+        }
+
+        protected override matchesLog({ length }: { length: number }): boolean {
+          return this.election.entries.length >= length
+        }
+      },
+    }),
+  },
   planted: [
     {
       bug: 'any candidate gets a vote',

@@ -152,6 +152,19 @@ export const chapter = chapterOf<typeof solution>({
   title: 'Token allocation and rebalancing',
   file: 'balance',
   checks: [joins, leaves, moves],
+  omission: {
+    idea: 'tokens are chosen to even out the ring',
+    section: 'Token allocation',
+    bug: 'tokens are random',
+    breaks: 'twelve nodes join',
+    plant: (file) => ({
+      ...file,
+      tokensFor: (members: readonly Member[]) => {
+        const random = Random.from(members.length)
+        return Array.from({ length: 16 }, () => random.bits())
+      },
+    }),
+  },
   planted: [
     {
       bug: 'tokens do not wrap around',
@@ -180,17 +193,6 @@ export const chapter = chapterOf<typeof solution>({
           members.length === 0
             ? file.tokensFor(members)
             : members.flatMap(({ tokens }) => tokens.slice(0, 1)),
-      }),
-    },
-    {
-      bug: 'tokens are random',
-      breaks: 'twelve nodes join',
-      plant: (file) => ({
-        ...file,
-        tokensFor: (members: readonly Member[]) => {
-          const random = Random.from(members.length)
-          return Array.from({ length: 16 }, () => random.bits())
-        },
       }),
     },
     {

@@ -116,17 +116,19 @@ export const chapter = chapterOf<typeof solution>({
   title: 'Planning topology changes',
   file: 'plan',
   checks: [appliesRequests, rebalances, ignoresOutdated, isDeterministic],
+  omission: {
+    idea: 'the plan depends on the requests alone',
+    section: 'Change requests and a deterministic planner',
+    bug: 'requests are applied in their order of arrival',
+    breaks: 'the same requests',
+    plant: (file) => ({
+      nextRing: (ring: Ring, requests: ChangeRequests): Ring | undefined => {
+        const each = [...requests].map((request) => file.nextRing(ring, new Map([request])))
+        return each.find((next) => next !== undefined)
+      },
+    }),
+  },
   planted: [
-    {
-      bug: 'requests are applied in their order of arrival',
-      breaks: 'the same requests',
-      plant: (file) => ({
-        nextRing: (ring: Ring, requests: ChangeRequests): Ring | undefined => {
-          const each = [...requests].map((request) => file.nextRing(ring, new Map([request])))
-          return each.find((next) => next !== undefined)
-        },
-      }),
-    },
     {
       bug: 'the remaining nodes are not rebalanced',
       breaks: 'after one of four',

@@ -130,6 +130,19 @@ export const chapter = chapterOf<typeof solution>({
     needsMajority,
     decidesAfterRestart,
   ],
+  omission: {
+    idea: 'a proposer adopts the ring that may already have been chosen',
+    section: 'Paxos, once per epoch',
+    bug: 'each proposer asks a majority to accept its own ring',
+    breaks: 'one ring per epoch when the promises',
+    plant: ({ Ballot }) => ({
+      Ballot: class extends Ballot {
+        override receive(...[from, words, now]: Received): void {
+          super.receive(from, words[0] === 'promise' ? words.slice(0, 3) : words, now)
+        }
+      },
+    }),
+  },
   planted: [
     {
       bug: 'an acceptor does not save its state',

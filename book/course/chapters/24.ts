@@ -181,6 +181,26 @@ const convergesUnderFaults: Check = {
   },
 }
 
+/** Only n1 knows of its request, and the epoch for which it first proposes is decided without it. */
+const retriesLostProposal: Check = {
+  promise: 'a request whose proposal loses to another ring is applied in a later epoch',
+  question: 'Paxos has chosen a ring without this request. What makes its node plan again?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const nodes = cluster(5, seed)
+    const remaining = ['n1', 'n2', 'n3']
+    nodes.fault({ kind: 'crash', nodes: ['n4'] })
+    nodes.fault({ kind: 'partition', sides: [['n1']], span: 4000 })
+    requestChange(nodes, 'n1', 'leave', nodes.addressOf('n4'))
+    requestChange(nodes, 'n5', 'leave')
+    nodes.run(19_000)
+    const mismatch = findMismatch(nodes, remaining, remaining)
+    const saw =
+      mismatch === undefined ? 'both are applied' : `two of five should be removed, but ${mismatch}`
+    return { ok: mismatch === undefined, saw, at: nodes.now, node: 'n1' }
+  },
+}
+
 export const chapter = chapterOf<typeof solution>({
   number: 24,
   title: 'Concurrent joins and leaves',
@@ -198,7 +218,31 @@ export const chapter = chapterOf<typeof solution>({
     removesCrashedNode,
     appliesOnce,
     convergesUnderFaults,
+    retriesLostProposal,
   ],
+  omission: {
+    idea: 'nodes keep proposing until the ring matches the requests',
+    section: 'A reconciliation loop',
+    bug: 'each request is proposed once, and then forgotten',
+    breaks: 'a request whose proposal loses',
+    plant: ({ Joining }) => ({
+      Joining: class extends Joining {
+        constructor(...[start, ballot]: ConstructorParameters<typeof Joining>) {
+          const proposed = new Set<string>()
+          super(start, {
+            propose: (next, now) => {
+              const requests = Object.entries(next.granted)
+                .filter(([node, { number }]) => number !== this.ring.granted[node]?.number)
+                .map(([node, { number }]) => `${node} ${number}`)
+              const isRepeat = requests.length > 0 && requests.every((each) => proposed.has(each))
+              if (!isRepeat) ballot.propose(next, now)
+              for (const request of requests) proposed.add(request)
+            },
+          })
+        }
+      },
+    }),
+  },
   planted: [
     {
       bug: 'requests gossiped by other nodes are ignored',

@@ -165,6 +165,19 @@ export const chapter = chapterOf<typeof solution>({
     waitsForDisks,
     checksEpoch,
   ],
+  omission: {
+    idea: 'every read quorum overlaps every write quorum',
+    section: 'Quorums',
+    bug: 'one response is a quorum',
+    breaks: 'acknowledged writes survive',
+    plant: ({ Rows }) => ({
+      Rows: class extends Rows {
+        override isEnough(): boolean {
+          return true
+        }
+      },
+    }),
+  },
   planted: [
     {
       bug: "the timestamp is the coordinator's clock",
@@ -184,17 +197,6 @@ export const chapter = chapterOf<typeof solution>({
         Rows: class extends Rows {
           override keep(row: Row, then?: () => void): void {
             if (isNewer(row, this.rows.get(row.key))) super.keep(row, then)
-          }
-        },
-      }),
-    },
-    {
-      bug: 'one response is a quorum',
-      breaks: 'acknowledged writes survive',
-      plant: ({ Rows }) => ({
-        Rows: class extends Rows {
-          override isEnough(): boolean {
-            return true
           }
         },
       }),

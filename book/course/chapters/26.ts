@@ -127,6 +127,19 @@ export const chapter = chapterOf<typeof solution>({
     make: ({ Streaming }, start, { rows }) => new Streaming(start, rows as Rows),
   },
   checks: [movesAllRows, readsQuorumOfSources, checksEpoch, streamsOnlyNewRanges],
+  omission: {
+    idea: 'a new replica reads a quorum of the old ones',
+    section: 'Streaming from a quorum',
+    bug: 'streaming ends when one source has finished',
+    breaks: 'no row is lost if the first source',
+    plant: ({ Streaming }) => ({
+      Streaming: class extends Streaming {
+        protected override hasEnoughSources(): boolean {
+          return true
+        }
+      },
+    }),
+  },
   planted: [
     {
       bug: 'streaming ends after the first page',
@@ -134,17 +147,6 @@ export const chapter = chapterOf<typeof solution>({
       plant: ({ Streaming }) => ({
         Streaming: class extends Streaming {
           protected override isLastPage(): boolean {
-            return true
-          }
-        },
-      }),
-    },
-    {
-      bug: 'streaming ends when one source has finished',
-      breaks: 'no row is lost if the first source',
-      plant: ({ Streaming }) => ({
-        Streaming: class extends Streaming {
-          protected override hasEnoughSources(): boolean {
             return true
           }
         },

@@ -213,19 +213,21 @@ export const chapter = chapterOf<typeof solution>({
     waitsForOldReplicas,
     restartsMove,
   ],
+  omission: {
+    idea: 'a barrier separates each stage of a move from the next',
+    section: 'Rebalancing in stages',
+    bug: 'the ring changes in one step',
+    breaks: 'all ranges move',
+    plant: (file) => ({
+      ...file,
+      Moving: class extends file.Moving {
+        override propose(next: Ring, now: number): void {
+          this.ballot.propose(next, now)
+        }
+      },
+    }),
+  },
   planted: [
-    {
-      bug: 'the ring changes in one step',
-      breaks: 'all ranges move',
-      plant: (file) => ({
-        ...file,
-        Moving: class extends file.Moving {
-          override propose(next: Ring, now: number): void {
-            this.ballot.propose(next, now)
-          }
-        },
-      }),
-    },
     {
       bug: 'a restarted move streams from the targets of the abandoned one',
       breaks: 'a move that waits',

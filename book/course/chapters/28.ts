@@ -4,7 +4,7 @@ import type * as solution from '../solution/repair.js'
 import type { Rows } from '../solution/rows.js'
 import { chapterOf, type Check, type Verdict } from '../chapter.js'
 import type { Cluster, MakeCluster } from '../given/cluster.js'
-import type { Row } from '../given/row.js'
+import { packed, type Row } from '../given/row.js'
 
 /** Longer than a request lives, so that no retry of a write reaches the restarted replica. */
 const DOWNTIME_MS = 10_000
@@ -249,6 +249,20 @@ export const chapter = chapterOf<typeof solution>({
     respectsPlacement,
     resolvesTies,
   ],
+  omission: {
+    idea: 'replicas find their differences by comparing hashes',
+    section: 'Anti-entropy with a Merkle tree',
+    bug: 'replicas whose rows differ exchange all of them',
+    breaks: 'repairing 5',
+    plant: ({ Repair }) => ({
+      Repair: class extends Repair {
+        protected override compareChildren(peer: Address): void {
+          const rows = this.getSharedRows(peer, '')
+          for (const row of rows) this.send(peer, 'row', packed(row))
+        }
+      },
+    }),
+  },
   planted: [
     {
       bug: 'no hints are recorded',

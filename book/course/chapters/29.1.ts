@@ -91,19 +91,21 @@ export const chapter = chapterOf<typeof solution>({
   title: 'Fencing tokens',
   file: 'shard',
   checks: [nothingLost],
+  omission: {
+    idea: 'the resource rejects a former leader',
+    section: 'Why a lease needs a fencing token',
+    bug: 'the shard accepts every token',
+    breaks: 'no update is lost',
+    plant: (file) => ({
+      ...file,
+      Shard: class extends file.Shard {
+        protected override admits(): boolean {
+          return true
+        }
+      },
+    }),
+  },
   planted: [
-    {
-      bug: 'the shard accepts every token',
-      breaks: 'no update is lost',
-      plant: (file) => ({
-        ...file,
-        Shard: class extends file.Shard {
-          protected override admits(): boolean {
-            return true
-          }
-        },
-      }),
-    },
     {
       bug: 'reads are not fenced',
       breaks: 'no update is lost',

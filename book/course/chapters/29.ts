@@ -300,6 +300,20 @@ export const chapter = chapterOf<typeof solution>({
     survivesVoterChange,
     followsTable,
   ],
+  omission: {
+    idea: 'a vote binds the voter until the lease has ended',
+    section: 'Leases and clocks',
+    bug: 'a majority elects a leader at any time',
+    breaks: 'leases never overlap',
+    plant: plantInVoter(
+      (Voter) =>
+        class extends Voter {
+          override isFree(): boolean {
+            return true
+          }
+        },
+    ),
+  },
   planted: [
     {
       bug: 'a voter responds before its vote is durable',

@@ -8,6 +8,7 @@ import { Random } from '../../../src/base/random.js'
 import type { ContractFixture } from '../../../src/features/kv/core/contract/case.js'
 import type * as solution from '../solution/io.js'
 import { chapterOf, type Check, type Verdict } from '../chapter.js'
+import { Mistake } from '../given/cluster.js'
 import { keepsContract } from '../contract.js'
 import type { Wal } from '../given/log.js'
 import { answerOf } from '../waiting.js'
@@ -58,6 +59,13 @@ const recoversTornWrite: Check<Promise<Verdict>> = {
         for await (const { record } of log.read(0)) found.push(Buffer.from(record).toString())
         return found.join(' ')
       }
+      const reopen = (): Wal => {
+        try {
+          return new DiskLog(copy)
+        } catch (thrown) {
+          throw new Mistake(`after a torn append, the log does not open: ${String(thrown)}`)
+        }
+      }
       const log = new DiskLog(path)
       await log.append([Buffer.from('a')])
       const before = readFileSync(path).length
@@ -66,10 +74,10 @@ const recoversTornWrite: Check<Promise<Verdict>> = {
       let right = 0
       for (let length = before; length <= whole.length; length++) {
         writeFileSync(copy, whole.subarray(0, length))
-        const next = new DiskLog(copy)
+        const next = reopen()
         const kept = await readRecords(next)
         await next.append([Buffer.from('d')])
-        const then = await readRecords(new DiskLog(copy))
+        const then = await readRecords(reopen())
         const isIntact = kept === 'a' || kept === 'a b c'
         if (isIntact && then === `${kept} d` && (length < whole.length || kept === 'a b c')) right++
       }
@@ -263,21 +271,23 @@ export const chapter = chapterOf<typeof solution>({
     authenticates,
     usesFreshNonces,
   ],
+  omission: {
+    idea: 'a crash can interrupt any write',
+    section: 'A write-ahead log on disk',
+    bug: 'a new line is appended after a torn one',
+    breaks: 'a torn append',
+    plant: (file) => ({
+      ...file,
+      DiskLog: class extends file.DiskLog {
+        constructor(path: string) {
+          const text = existsSync(path) ? readFileSync(path) : Buffer.of()
+          super(path)
+          if (text.length > 0) writeFileSync(path, text)
+        }
+      },
+    }),
+  },
   planted: [
-    {
-      bug: 'a new line is appended after a torn one',
-      breaks: 'a torn append',
-      plant: (file) => ({
-        ...file,
-        DiskLog: class extends file.DiskLog {
-          constructor(path: string) {
-            const text = existsSync(path) ? readFileSync(path) : Buffer.of()
-            super(path)
-            if (text.length > 0) writeFileSync(path, text)
-          }
-        },
-      }),
-    },
     {
       bug: 'the log is overwritten in place',
       breaks: 'compaction replaces',

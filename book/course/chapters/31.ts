@@ -116,6 +116,30 @@ const survivesPartition: Check = {
   },
 }
 
+const waitsOutShortOutage: Check = {
+  promise: 'a node that is down for 15 s stays in the ring, and one that stays down is removed',
+  question: 'The node was only restarting. What does its removal cost, and what does waiting cost?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const nodes = cluster(4, seed)
+    nodes.run(5000)
+    nodes.fault({ kind: 'crash', nodes: ['n2'] })
+    nodes.run(15_000)
+    nodes.fault({ kind: 'start', nodes: ['n2'] })
+    nodes.run(20_000)
+    const early = nodes.told.find(({ event }) => event.kind === 'ring' && event.epoch > 0)
+    if (early !== undefined)
+      return { ok: false, saw: 'the short outage changed the ring', at: early.at, node: early.by }
+    nodes.fault({ kind: 'crash', nodes: ['n2'] })
+    nodes.run(40_000)
+    const { count } = countNodesWithRing(nodes, ['n1', 'n3', 'n4'])
+    return {
+      ok: count === 3,
+      saw: `it stayed, and after the long outage ${count} of 3 have a ring without it`,
+    }
+  },
+}
+
 export const chapter = chapterOf<typeof solution>({
   number: 31,
   title: 'Automatic recovery from node loss',
@@ -125,7 +149,33 @@ export const chapter = chapterOf<typeof solution>({
     line: 'recovery: new Recovery(start, rows)',
     make: ({ Recovery }, start, { rows }) => new Recovery(start, rows as Rows),
   },
-  checks: [checkRecovery(3), checkRecovery(8), checkRecovery(64), survivesPartition],
+  checks: [
+    checkRecovery(3),
+    checkRecovery(8),
+    checkRecovery(64),
+    waitsOutShortOutage,
+    survivesPartition,
+  ],
+  omission: {
+    idea: 'a removal needs more evidence than a failure detector gives',
+    section: 'From failure detection to removal',
+    bug: 'a member is removed as soon as a majority sees it as down',
+    breaks: 'a node that is down for 15 s',
+    plant: ({ Recovery }) => ({
+      Recovery: class extends Recovery {
+        private ticks = 0
+
+        /** Each tick appears to last longer than the removal timeout. */
+        override due(now: Millis): void {
+          const { pass } = this
+          this.pass = (part, words) => pass(part, words, now)
+          super.due(++this.ticks * 60_000)
+          this.pass = pass
+          this.wakeAt = now + 1000
+        }
+      },
+    }),
+  },
   planted: [
     {
       bug: 'the report of one node is enough for a removal',

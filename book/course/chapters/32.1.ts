@@ -142,19 +142,21 @@ export const chapter = chapterOf<typeof solution>({
   title: 'The client API: retries and idempotency keys',
   file: 'orders',
   checks: [appliesOnce, recordsRejections, backsOff, interoperates],
+  omission: {
+    idea: 'an idempotency key makes a retry safe',
+    section: 'Idempotency keys',
+    bug: 'the server records no outcome',
+    breaks: 'each order takes',
+    plant: (file) => ({
+      ...file,
+      Till: class extends file.Till {
+        protected override recordOutcome(): void {
+          // Each message is a new order.
+        }
+      },
+    }),
+  },
   planted: [
-    {
-      bug: 'the server records no outcome',
-      breaks: 'each order takes',
-      plant: (file) => ({
-        ...file,
-        Till: class extends file.Till {
-          protected override recordOutcome(): void {
-            // Each message is a new order.
-          }
-        },
-      }),
-    },
     {
       bug: 'the idempotency key does not include the client',
       breaks: 'each order takes',

@@ -291,6 +291,34 @@ export const chapter = chapterOf<typeof solution>({
     failsOver,
     keepsNewestRing,
   ],
+  omission: {
+    idea: 'a watch resumes from the last revision that the client has',
+    section: 'Watches',
+    bug: 'a watch delivers only the changes that happen while it is open',
+    breaks: 'watches deliver every',
+    plant: (file) => ({
+      ...file,
+      ConfigServer: class extends file.ConfigServer {
+        private latest = 0
+
+        protected override apply(put: Put): 'applied' | 'conflict' {
+          const outcome = super.apply(put)
+          if (outcome === 'applied') this.latest++
+          return outcome
+        }
+
+        protected override handleWatch(client: Address): void {
+          super.handleWatch(client, this.latest)
+        }
+      },
+      ConfigClient: class extends file.ConfigClient {
+        protected override handleChanges(server: Address, changes: readonly Change[]): void {
+          this.revision = Math.max(this.revision, (changes[0]?.revision ?? 0) - 1)
+          super.handleChanges(server, changes)
+        }
+      },
+    }),
+  },
   planted: [
     {
       bug: 'the precondition is not checked when a put is applied',

@@ -214,16 +214,18 @@ export const chapter = chapterOf<typeof solution>({
     make: ({ Changes }, start, { rows }) => new Changes(start, rows as Rows),
   },
   checks: [isIdempotent, checksPrecondition, reversesChange, previewsChange, rejectsInvalid],
+  omission: {
+    idea: 'a change names the version that its sender saw',
+    section: 'Preconditions',
+    bug: 'the precondition is ignored',
+    breaks: 'a delayed retry',
+    plant: ignoreField('seen'),
+  },
   planted: [
     {
       bug: 'an unknown field is ignored',
       breaks: 'invalid and unsafe',
       plant: ignoreField('preview'),
-    },
-    {
-      bug: 'the precondition is ignored',
-      breaks: 'a delayed retry',
-      plant: ignoreField('seen'),
     },
     {
       bug: 'the target does not check the version of a forwarded change',

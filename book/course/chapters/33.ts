@@ -203,6 +203,19 @@ export const chapter = chapterOf<typeof solution>({
     make: ({ Monitor }, start, { rows }) => new Monitor(start, rows as Rows),
   },
   checks: [reportsMetrics, upgradesUnderLoad, raisesLevelSafely, haltsOnFailures],
+  omission: {
+    idea: 'each step of an upgrade waits for the cluster to be healthy',
+    section: 'The steps of a rolling upgrade',
+    bug: 'each node is replaced as soon as the previous one responds',
+    breaks: 'five nodes are upgraded',
+    plant: (file) => ({
+      ...file,
+      nextAction: (seen: readonly ObservedNode[]): UpgradeAction | undefined => {
+        const next = seen.find(({ metrics }) => metrics?.program !== 2)
+        return next?.metrics && { replace: next.name }
+      },
+    }),
+  },
   planted: [
     {
       bug: 'failures on the canary are ignored',

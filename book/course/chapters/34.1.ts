@@ -160,6 +160,22 @@ export const chapter = chapterOf<typeof solution>({
   title: 'Latency and alerting',
   file: 'alerts',
   checks: [percentiles, pagesInTime, ignoresTransients],
+  omission: {
+    idea: 'a percentile shows the slow requests that a mean hides',
+    section: 'Latency percentiles',
+    bug: 'the alert uses the mean',
+    breaks: 'a node that is slow',
+    plant: (file) => ({
+      ...file,
+      shouldPage: (minutes: readonly Minute[]) =>
+        file.shouldPage(
+          minutes.map(({ writes, ...rest }) => ({
+            ...rest,
+            writes: [writes.reduce((a, b) => a + b) / writes.length],
+          })),
+        ),
+    }),
+  },
   planted: [
     {
       bug: 'failed writes are left out',
@@ -168,20 +184,6 @@ export const chapter = chapterOf<typeof solution>({
         ...file,
         percentile: (writes: readonly Millis[], fraction: number) =>
           file.percentile(writes.filter(Number.isFinite), fraction),
-      }),
-    },
-    {
-      bug: 'the alert uses the mean',
-      breaks: 'a node that is slow',
-      plant: (file) => ({
-        ...file,
-        shouldPage: (minutes: readonly Minute[]) =>
-          file.shouldPage(
-            minutes.map(({ writes, ...rest }) => ({
-              ...rest,
-              writes: [writes.reduce((a, b) => a + b) / writes.length],
-            })),
-          ),
       }),
     },
     {

@@ -114,6 +114,16 @@ export const chapter = chapterOf<typeof solution>({
   title: 'Diagnosing failures',
   file: 'doctor',
   checks: [diagnosesProcesses, diagnosesNetwork],
+  omission: {
+    idea: 'the counters at both ends of a link locate a network fault',
+    section: 'Observability from both ends of a link',
+    bug: 'each report is read on its own',
+    breaks: 'network faults',
+    plant: ({ diagnose }) => ({
+      diagnose: (reports: readonly Report[]) =>
+        reports.map((report) => diagnose([report])).find((found) => found !== undefined),
+    }),
+  },
   planted: [
     {
       bug: 'blocked inbound traffic is diagnosed as blocked outbound traffic',

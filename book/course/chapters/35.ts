@@ -75,12 +75,14 @@ export const chapter = chapterOf<typeof solution>({
   title: 'Fault injection',
   file: 'faults',
   checks: [holdsForReader, holdsForReference, detectsPlantedBug],
+  omission: {
+    idea: 'a test must be able to fail',
+    section: 'Fault injection in a deterministic simulator',
+    bug: 'the property cannot fail',
+    breaks: 'it detects',
+    plant: (file) => ({ ...file, findViolation: () => undefined }),
+  },
   planted: [
-    {
-      bug: 'the property cannot fail',
-      breaks: 'it detects',
-      plant: (file) => ({ ...file, findViolation: () => undefined }),
-    },
     {
       bug: 'the fault has no effect',
       breaks: 'your property holds',
