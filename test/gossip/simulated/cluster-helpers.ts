@@ -6,6 +6,7 @@ import { assertDefined } from '../../../src/base/assert.js'
 import type { NodeEvent } from '../../../src/node/node.js'
 import type { GossipView, MemberView } from '../../../src/gossip/view.js'
 import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { SentMessage } from '../../../simulations/engine/network.js'
 import { World, type WorldOptions } from '../../../simulations/engine/world.js'
 
 export type NodeEventKind = NodeEvent['kind']
@@ -31,6 +32,21 @@ export function formCluster(count: number, options: WorldOptions, idleMs = 5000)
   if (elapsedMs === undefined) throw new Error(`seed ${options.seed}: ${count} did not form`)
   world.run(idleMs)
   return { world, hosts }
+}
+
+/** Runs until the end of the step that sends a matching message, which is then still in flight. */
+export function runUntilSent(world: World, matches: (sent: SentMessage) => boolean): void {
+  const { network } = world
+  const { onSent } = network
+  const matching: SentMessage[] = []
+  network.onSent = (sent) => {
+    onSent?.(sent)
+    if (matches(sent)) matching.push(sent)
+  }
+  const deadline = world.now + 60_000
+  while (matching.length === 0 && world.now < deadline) world.run(deadline - world.now, 1)
+  network.onSent = onSent
+  assertDefined(matching[0], 'a matching message within a minute')
 }
 
 export function getGossipView(world: World, host: VirtualHost): GossipView {

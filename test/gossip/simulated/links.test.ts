@@ -3,6 +3,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../../src/base/random.js'
+import { createProtocolSettings } from '../../../src/gossip/settings.js'
 import type { World } from '../../../simulations/engine/world.js'
 import {
   listMarkedDown,
@@ -13,6 +14,25 @@ import {
   hasGossipConverged,
 } from './cluster-helpers.js'
 
+/**
+ * The messages per second that a node may send: those that its probes cost on average, and a gossip
+ * round in every period. Rounds run only while rumors are pending, which is about half the time at
+ * 30 % loss. The unused rounds exceed the random variation of the probes several times.
+ */
+function computeMessageLimit(loss: number): number {
+  const settings = createProtocolSettings('lan')
+  const delivered = 1 - loss
+  const probes =
+    1000 / settings.probePeriod + (1000 * settings.monitoredPeers) / settings.monitorPeriod
+  const pingAndAck = 1 + delivered
+  const tcpPingAndAck = 2
+  // A relay that receives the ping-req pings the target, and then forwards the ack or sends a nack.
+  const perRelay = 1 + delivered * (pingAndAck + 1)
+  const retry = tcpPingAndAck + settings.indirectProbes * perRelay
+  const perProbe = pingAndAck + (1 - delivered * delivered) * retry
+  return probes * perProbe + (1000 * settings.gossipFanout) / settings.gossipPeriod
+}
+
 describe.each([
   { loss: 0.1, seed: 1 },
   { loss: 0.2, seed: 2 },
@@ -21,16 +41,17 @@ describe.each([
   const { world, hosts } = formCluster(12, { seed })
   world.network.links.link = { ...world.network.links.link, loss }
   const since = world.now
-  const before = countPackets(world)
+  let messages = 0
+  world.network.onSent = () => messages++
   world.run(20_000)
-  const sent = countPackets(world) - before
+  const messageRate = messages / hosts.length / 20
 
   test('no live node is marked down', () => {
     expect(listMarkedDown(world, since)).toEqual([])
   })
 
-  test('each node sends fewer than 25 packets per second', () => {
-    expect(sent / hosts.length / 20).toBeLessThan(25)
+  test('a node sends no more messages than its probes and gossip rounds account for', () => {
+    expect(messageRate).toBeLessThan(computeMessageLimit(loss))
   })
 
   test('a crash is still detected', () => {

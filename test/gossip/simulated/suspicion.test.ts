@@ -17,38 +17,50 @@ import {
   findEvents,
   getGossipView,
   hasGossipConverged,
+  runUntilSent,
 } from './cluster-helpers.js'
 
-describe.each(seeds(1, 2, 3))('a member that pauses for 1.8 s (seed %i)', (seed) => {
-  const { world, hosts } = formCluster(12, { seed })
-  const paused = nth(hosts, 4)
-  const since = world.now
-  world.stall(paused, 1800)
-  world.run(1810)
-  const selfView = findMemberView(world, paused, paused.hostId)
-  world.run(4000)
-
-  test('is suspected by several nodes', () => {
-    const suspicions = findEvents(world, 'member.suspect', since)
-    expect(suspicions.length).toBeGreaterThan(1)
-    expect(new Set(suspicions.map(({ event }) => event.member.name))).toEqual(new Set(['n5']))
-  })
-
-  test('refutes the suspicion immediately after resuming', () => {
-    expect(selfView?.incarnation).toBe(1)
-    const refuted = findEvents(world, 'member.refuted', since)
-    expect(refuted.map(({ event }) => [event.member.name, event.incarnation])).toEqual(
-      refuted.map(() => ['n5', 1]),
+// Nobody may notice a pause that begins at another time. This probe fails after 0.45 s, and a suspicion
+// among twelve members lasts at least 1.5 s, so the pause ends between the two.
+describe.each(seeds(1, 2, 3))(
+  'a member that pauses for 1.8 s just as it is probed (seed %i)',
+  (seed) => {
+    const { world, hosts } = formCluster(12, { seed })
+    const paused = nth(hosts, 4)
+    runUntilSent(
+      world,
+      (sent) => sent.to === paused.address && sent.via === 'datagram' && isKind('ping', sent),
     )
-    expect(refuted).toHaveLength(findEvents(world, 'member.suspect', since).length)
-  })
+    const since = world.now
+    world.stall(paused, 1800)
+    world.run(1810)
+    const selfView = findMemberView(world, paused, paused.hostId)
+    world.run(4000)
 
-  test('is never marked down, and views converge again', () => {
-    expect(findEvents(world, 'member.down', since)).toEqual([])
-    expect(listObservedStates(world, hosts, paused)).toEqual(Array.from({ length: 11 }, () => 'up'))
-    expect(listDistinctDigests(world)).toHaveLength(1)
-  })
-})
+    test('is suspected by several nodes', () => {
+      const suspicions = findEvents(world, 'member.suspect', since)
+      expect(suspicions.length).toBeGreaterThan(1)
+      expect(new Set(suspicions.map(({ event }) => event.member.name))).toEqual(new Set(['n5']))
+    })
+
+    test('refutes the suspicion immediately after resuming', () => {
+      expect(selfView?.incarnation).toBe(1)
+      const refuted = findEvents(world, 'member.refuted', since)
+      expect(refuted.map(({ event }) => [event.member.name, event.incarnation])).toEqual(
+        refuted.map(() => ['n5', 1]),
+      )
+      expect(refuted).toHaveLength(findEvents(world, 'member.suspect', since).length)
+    })
+
+    test('is never marked down, and views converge again', () => {
+      expect(findEvents(world, 'member.down', since)).toEqual([])
+      expect(listObservedStates(world, hosts, paused)).toEqual(
+        Array.from({ length: 11 }, () => 'up'),
+      )
+      expect(listDistinctDigests(world)).toHaveLength(1)
+    })
+  },
+)
 
 test('a node whose outgoing packets are lost learns of its suspicion from incoming pings (seed 4)', () => {
   const { world, hosts } = formCluster(8, { seed: 4 })
