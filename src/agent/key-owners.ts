@@ -9,7 +9,7 @@ import type { HostId } from '../gossip/identity.js'
 import { getPlacement, type Placement } from '../ring/placement.js'
 import type { Ring } from '../ring/ring.js'
 import { describeValue } from '../base/describe-value.js'
-import { warnOnce } from '../client/warn-once.js'
+import { warnOnce } from '../base/warn-once.js'
 import { tokenOf } from '../ring/token.js'
 import { monotonic } from './system/clock.js'
 

@@ -1,7 +1,7 @@
 /** Validates and converts the path parameters and bodies of requests. */
 import { describeValue } from '../base/describe-value.js'
 import { ClientError } from './client-error.js'
-import { warnOnce } from './warn-once.js'
+import { warnOnce } from '../base/warn-once.js'
 import type { RouteDeclaration } from './route-declaration.js'
 import { routes, type Route } from './routes.js'
 

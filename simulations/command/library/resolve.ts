@@ -7,7 +7,7 @@ import {
   suggestName,
   type SettingProblem,
 } from '../../../src/base/settings.js'
-import { warnOnce } from '../../../src/client/warn-once.js'
+import { warnOnce } from '../../../src/base/warn-once.js'
 import {
   createProtocolSettings,
   gossipSettings,

@@ -7,7 +7,7 @@ import type { Millis } from '../../../base/machine.js'
 import { RpcError } from '../../../base/rpc.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { monotonic } from '../../../agent/system/clock.js'
-import { warnOnce } from '../../../client/warn-once.js'
+import { warnOnce } from '../../../base/warn-once.js'
 import type { ShareReply } from './share-messages.js'
 import { ShareError } from './share-error.js'
 

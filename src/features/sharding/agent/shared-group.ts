@@ -13,7 +13,7 @@ import type { ProgramNode } from '../../../agent/key-owners.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import { Condition, within } from '../../../agent/system/deferred.js'
 import { describeValue } from '../../../base/describe-value.js'
-import { warnOnce } from '../../../client/warn-once.js'
+import { warnOnce } from '../../../base/warn-once.js'
 import { errorMessage } from '../../../base/error-details.js'
 import type { AgentLocks } from '../../locks/agent/locks.js'
 import {
