@@ -1,6 +1,5 @@
 /** Finds the nodes that own a key, for applications that partition their work by the ring. */
 import { findClosestName } from '../base/closest-name.js'
-import { encodeUtf8 } from '../base/utf8.js'
 import { findKeyspace, parseKeyspace, type Keyspace } from '../cluster/keyspace.js'
 import type { Node } from '../node/node.js'
 import type { EncodedRecord } from '../cluster/record/record-codec.js'
@@ -8,8 +7,6 @@ import { toEndpoint, type Endpoint } from '../reports/endpoints.js'
 import type { HostId } from '../gossip/identity.js'
 import { getPlacement, type Placement } from '../ring/placement.js'
 import type { Ring } from '../ring/ring.js'
-import { describeValue } from '../base/describe-value.js'
-import { warnOnce } from '../base/warn-once.js'
 import { tokenOf } from '../ring/token.js'
 import { monotonic } from './system/clock.js'
 
@@ -76,11 +73,6 @@ export class KeyOwners {
    * @throws {RangeError} for an unknown keyspace
    */
   findOwners(key: string | Uint8Array, keyspace?: string): readonly ProgramNode[] {
-    if (typeof key.length !== 'number')
-      warnOnce(
-        'key',
-        `A key must be a string or a Uint8Array, not ${describeValue(key)}. All such keys map to the same owner.`,
-      )
     const { ring, nodes, defaultPlacement, unhealthy } = this.refreshCache()
     const rank = ({ hostId, liveness }: ProgramNode): number =>
       LIVENESS_RANK[liveness] + (unhealthy.has(hostId) ? 0.5 : 0)
@@ -89,7 +81,7 @@ export class KeyOwners {
         ? defaultPlacement
         : getPlacement(ring, this.resolveKeyspace(ring, keyspace).replication)
     return placement
-      .replicasOf(tokenOf(typeof key === 'string' ? encodeUtf8(key) : key))
+      .replicasOf(tokenOf(key))
       .flatMap(({ id }) => nodes.get(id) ?? [])
       .sort((a, b) => rank(a) - rank(b))
   }

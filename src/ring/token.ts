@@ -4,7 +4,9 @@
  * only for that conversion.
  */
 import { at } from '../base/assert.js'
+import { describeValue } from '../base/describe-value.js'
 import { encodeUtf8, utf8Length, writeUtf8 } from '../base/utf8.js'
+import { warnOnce } from '../base/warn-once.js'
 import { murmur3Into } from './murmur3.js'
 
 /** A position on the ring, from -2^63 to 2^63-1, as two 32-bit halves. */
@@ -38,12 +40,32 @@ export function tokenOf(key: Uint8Array | string): Token {
  */
 export function tokenInto(out: Int32Array, key: Uint8Array | string): void {
   if (typeof key === 'string') hashText(out, key)
-  else murmur3Into(out, key)
+  else hashBytes(out, key)
   if (key.length === 0) out[0] = -0x80000000
   else if (out[0] === -0x80000000 && out[1] === 0) {
     out[0] = 0x7fffffff
     out[1] = -1
   }
+}
+
+/**
+ * Every public function that places a key ends up here if the key is no string. A value of another
+ * type keeps its token, because converting it would move the keys of existing applications.
+ */
+function hashBytes(out: Int32Array, key: Uint8Array): void {
+  if (!isUint8Array(key))
+    warnOnce(
+      'key',
+      `A key must be a string or a Uint8Array, not ${describeValue(key)}. Such keys can all map to the same owner.`,
+    )
+  murmur3Into(out, key)
+}
+
+/** Also recognizes the arrays of other realms, such as a test runner's. */
+function isUint8Array(value: unknown): boolean {
+  return (
+    value instanceof Uint8Array || Object.prototype.toString.call(value) === '[object Uint8Array]'
+  )
 }
 
 function hashText(out: Int32Array, key: string): void {
