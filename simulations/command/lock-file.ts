@@ -30,7 +30,12 @@ export type LockFileResult =
   | { readonly kind: 'invalid'; readonly problems: readonly FileProblem[] }
 
 const lockActions = [
-  v.strictObject({ kind: v.literal('graceful restart'), nodes: names, span }),
+  v.strictObject({ kind: v.picklist(['graceful restart', 'suspend']), nodes: names, span }),
+  v.strictObject({
+    kind: v.literal('wall clock step'),
+    nodes: names,
+    by: v.pipe(v.number(), v.finite()),
+  }),
   v.strictObject({ kind: v.literal('lose ring'), survivor: name, span }),
   v.strictObject({
     kind: v.picklist(['new generation', 'reconfigure', 'force voters']),
@@ -120,6 +125,8 @@ function listStepNodes({ action }: { readonly action: LockFault }, index: number
 function listActionNodes(action: LockFault): NodeReference[] {
   switch (action.kind) {
     case 'graceful restart':
+    case 'suspend':
+    case 'wall clock step':
     case 'new generation':
     case 'reconfigure':
     case 'force voters':

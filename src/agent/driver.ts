@@ -29,7 +29,7 @@ export interface EffectHandlers<Event> {
   event(event: Event): void
 }
 
-/** Runs a state machine in real time, on the clock of `performance.now()`. */
+/** Runs a state machine in real time, on the clock of `performance.now()` plus any suspends. */
 export class Driver<Command, Event> {
   private readonly machine: Machine<Command, Event>
   private readonly handlers: EffectHandlers<Event>

@@ -144,8 +144,8 @@ class Recording {
 
   /** A paused process has not noticed yet that its lease has expired. Returns whether it has. */
   endLeaseIfExpired({ node, clock, hostId }: VirtualLockHost): boolean {
-    const now = clock.at(toMicros(assertDefined(this.world, 'a started world').now))
-    const isExpired = node?.locks['proposer']['lease'].hasExpired(now) === true
+    const uptime = clock.at(toMicros(assertDefined(this.world, 'a started world').now))
+    const isExpired = node?.locks['proposer']['lease'].hasExpired(node.clock.read(uptime)) === true
     if (isExpired) this.endLease(this.getAgent(hostId), false)
     return isExpired
   }

@@ -26,6 +26,7 @@ export const ZERO_LOCK_COUNTS = {
   'crashes reported': 0,
   'agents restarted': 0,
   'agents drained': 0,
+  'hosts suspended': 0,
   /** Agents that continued with a new generation. */
   'agents in a new generation': 0,
   /** Restarts with a stale disk. */

@@ -34,6 +34,13 @@ export type LockFault =
   | Disturbance
   /** These agents release their locks, exit, and restart after `span`. */
   | { readonly kind: 'graceful restart'; readonly nodes: readonly string[]; readonly span: Millis }
+  /**
+   * The hosts of these agents are suspended for `span`: they lose all messages, and their monotonic
+   * clocks stand still.
+   */
+  | { readonly kind: 'suspend'; readonly nodes: readonly string[]; readonly span: Millis }
+  /** The wall clocks by which these agents detect a suspend are set forward or back. */
+  | { readonly kind: 'wall clock step'; readonly nodes: readonly string[]; readonly by: Millis }
   /** These agents were declared dead and continue with a new generation. */
   | { readonly kind: 'new generation'; readonly nodes: readonly string[] }
   /** These agents become the voters. Ignored while a reconfiguration is in progress. */

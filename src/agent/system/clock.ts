@@ -4,7 +4,9 @@
  */
 // oxlint-disable murmur/scoped -- scopes are built on these timers
 import type { Millis, MonotonicMillis, WallMillis } from '../../base/machine.js'
+import { SuspendCounter } from '../../base/suspend-counter.js'
 import type { ScheduleTimer, ServiceClock } from '../../base/timers.js'
+import { readUptime } from './uptime.js'
 
 /** The clocks and timers of an agent: the system's, or the simulator's. */
 export interface AgentClock extends ServiceClock {
@@ -12,9 +14,16 @@ export interface AgentClock extends ServiceClock {
   wall(): WallMillis
 }
 
-/** Monotonic milliseconds, with microsecond resolution. */
+const suspends = process.platform === 'linux' ? new SuspendCounter(readUptime) : undefined
+
+/**
+ * Monotonic milliseconds, with microsecond resolution. Includes the time for which the host was
+ * suspended, because other hosts count that time against this agent's lease. Node's timers do not
+ * include it on Linux, so they fire late after a suspend.
+ */
 export function monotonic(): MonotonicMillis {
-  return Math.round(performance.now() * 1000) / 1000
+  const now = performance.now()
+  return Math.round((now + (suspends?.count(now, wallTime()) ?? 0)) * 1000) / 1000
 }
 
 /** Epoch milliseconds. */

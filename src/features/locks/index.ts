@@ -6,6 +6,7 @@ import { isLockEvent, type LockEvent } from '../../locks/lock-event.js'
 import { createFinding } from '../../reports/finding.js'
 import { collectSelfReportedFindings } from '../../reports/findings-metadata.js'
 import { lead, type LeadOptions, type LeaderRun } from './agent/lead.js'
+import { createLeaseWatch } from './agent/lease-watch.js'
 import { createLockHandlers } from './agent/lock-routes.js'
 import { createLockReportHandlers } from './agent/lock-reports.js'
 import { AgentLocks, type LockOptions } from './agent/locks.js'
@@ -85,6 +86,7 @@ function openLocks(host: Host): LocksState {
       ),
     warn: (text) => host.log.say('warn', text),
   })
+  const watchLease = createLeaseWatch(locks)
   const releaseOnExit = new ReleaseOnExit(() =>
     node
       .createExitMessages()
@@ -112,6 +114,7 @@ function openLocks(host: Host): LocksState {
     if (event.kind === 'lock.granted') {
       if (locks.hasClients || host.configuration.keepLocks) releaseOnExit.disable()
       else releaseOnExit.handleGrant()
+      watchLease()
     }
     locks.handleEvent(event)
     if (event.kind !== 'lock.lost' || host.isStopping) return

@@ -269,4 +269,11 @@ export const lockBugs: readonly PlantedBug[] = [
     right: `const names = limitPage(registers.listNames(after, '', MAX_REGISTERS_PER_PAGE))`,
     wrong: `const names = limitPage(registers.listNames(isValueRegisterName(after) ? '\\u0002' : after, '', MAX_REGISTERS_PER_PAGE))`,
   },
+  {
+    bug: 'the clock of a lease does not count a suspend',
+    seed: 290,
+    file: 'base/suspend-counter.ts',
+    right: `      this.suspendedMs = total`,
+    wrong: `      this.suspendedMs = 0`,
+  },
 ]

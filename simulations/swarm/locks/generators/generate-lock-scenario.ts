@@ -15,6 +15,7 @@ import {
   withMidBallotRestart,
   withRingLoss,
   withRotatingPartition,
+  withSuspends,
 } from './lock-scenario-variants.js'
 
 const FAULT_KINDS = [
@@ -84,6 +85,7 @@ const SEED_CLASSES = {
   /** The release-on-exit helper releases the locks of most crashed agents. */
   releaseOnExit: { modulus: 8, remainder: 5 },
   ringLoss: { modulus: 16, remainder: 7 },
+  suspends: { modulus: 16, remainder: 2 },
   midBallotRestart: { modulus: 32, remainder: 27 },
   delayedReplies: { modulus: 64, remainder: 43 },
 } as const
@@ -124,6 +126,7 @@ export function generateLockScenario(seed: number): LockScenario {
   }
   if (isInClass(seed, 'manyWriters')) return withManyWriters(scenario)
   if (isInClass(seed, 'ringLoss')) return withRingLoss(random.fork('end'), scenario)
+  if (isInClass(seed, 'suspends')) return withSuspends(random.fork('suspends'), scenario)
   if (isInClass(seed, 'midBallotRestart'))
     return withMidBallotRestart(random.fork('cut short'), scenario)
   if (isInClass(seed, 'delayedReplies')) return withDelayedReplies(random.fork('belated'), scenario)

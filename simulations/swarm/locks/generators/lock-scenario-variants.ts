@@ -39,6 +39,27 @@ export function withRingLoss(random: Random, scenario: LockScenario): LockScenar
 }
 
 /**
+ * Suspends one host after another, mostly for longer than a lease, and steps their wall clocks. One
+ * lock is held for long, so that its holder is among them.
+ */
+export function withSuspends(random: Random, scenario: LockScenario): LockScenario {
+  const { agents } = scenario
+  const turnMs = 4 * LOCK_TTL_MS
+  const faultPhase = Math.max(scenario.faultPhase, agents.length * turnMs)
+  const added = agents.flatMap((name, turn): LockStep[] => {
+    const at = turn * turnMs + random.between(0, LOCK_TTL_MS)
+    const span = random.pick([0.1, 1, 3, 3]) * LOCK_TTL_MS * random.between(0.5, 1)
+    const by = random.pick([-1, 1]) * random.pick([span, 3_600_000])
+    return [
+      { at, action: { kind: 'suspend', nodes: [name], span } },
+      { at: random.between(0, faultPhase), action: { kind: 'wall clock step', nodes: [name], by } },
+    ]
+  })
+  const steps = [...scenario.steps, ...added].sort((a, b) => a.at - b.at)
+  return { ...scenario, load: createSingleLockLoad(10 * LOCK_TTL_MS), steps, faultPhase }
+}
+
+/**
  * Restarts an agent when only one voter has received the last message of its first ballot. The
  * voters are partitioned from each other until the restarted agent has sent its request, so no
  * other ballot intervenes, and the agent picks the same ballot number before and after the restart.

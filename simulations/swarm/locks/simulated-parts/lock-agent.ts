@@ -13,6 +13,7 @@ import type {
 import type { LockCommand, LockEvent } from '../../../../src/locks/lock-event.js'
 import { Locks, type LocksOptions } from '../../../../src/locks/lock-subsystem.js'
 import type { LockVoters } from '../../../../src/cluster/record/record.js'
+import { SuspendableClock } from './suspendable-clock.js'
 
 export type LockInput =
   | LockCommand
@@ -36,27 +37,31 @@ type Effects = readonly Effect<LockEvent>[]
 
 export class LockAgent implements Machine<LockInput, LockEvent> {
   readonly locks: Locks
+  readonly clock: SuspendableClock
   private readonly options: LockAgentOptions
   private generation: number
 
   constructor(options: LockAgentOptions, now: Millis) {
     this.options = options
+    this.clock = new SuspendableClock(now)
     this.locks = new Locks(options, now)
     this.generation = options.generation
     this.locks.setGeneration(this.generation, now)
   }
 
   get wakeAt(): Millis {
-    return this.locks.wakeAt
+    return this.clock.toUptime(this.locks.wakeAt)
   }
 
-  receive(from: Address, bytes: Uint8Array, _via: Channel, now: Millis): Effects {
+  receive(from: Address, bytes: Uint8Array, _via: Channel, uptime: Millis): Effects {
+    const now = this.clock.read(uptime)
     if (this.locks.receive(from, bytes, now).kind === 'newer-configuration')
       this.options.onOutdatedConfiguration()
     return this.collectEffects(now)
   }
 
-  command(command: LockInput, now: Millis): Effects {
+  command(command: LockInput, uptime: Millis): Effects {
+    const now = this.clock.read(uptime)
     if (command.kind === 'reconfigure')
       this.locks.reconfigure(command.configuration, now, this.options.ring)
     else if (command.kind === 'new generation') this.locks.setGeneration(++this.generation, now)
@@ -64,7 +69,8 @@ export class LockAgent implements Machine<LockInput, LockEvent> {
     return this.collectEffects(now)
   }
 
-  stored(ticket: Ticket, ok: boolean, now: Millis): Effects {
+  stored(ticket: Ticket, ok: boolean, uptime: Millis): Effects {
+    const now = this.clock.read(uptime)
     this.locks.stored(ticket, ok, now)
     return this.collectEffects(now)
   }
@@ -74,7 +80,8 @@ export class LockAgent implements Machine<LockInput, LockEvent> {
     return []
   }
 
-  wake(now: Millis): Effects {
+  wake(uptime: Millis): Effects {
+    const now = this.clock.read(uptime)
     return this.collectEffects(now)
   }
 

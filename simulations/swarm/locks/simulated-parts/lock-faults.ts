@@ -3,6 +3,7 @@ import type { Millis } from '../../../../src/base/machine.js'
 import { restoreLocks } from '../../../../src/locks/stored-locks.js'
 import { CLIENT_STOP_MS } from '../../../../src/locks/timing.js'
 import { majority } from '../../../../src/cluster/record/record.js'
+import { toMicros } from '../../../engine/clock.js'
 import { injectDisturbance, type Disturbance } from '../../../engine/disturbance.js'
 import type { LockHarness } from '../lock-harness.js'
 import type { LockFault } from '../lock-scenario.js'
@@ -20,6 +21,12 @@ export function injectLockFault(harness: LockHarness, fault: LockFault): void {
   switch (fault.kind) {
     case 'graceful restart':
       for (const name of fault.nodes) restartGracefully(harness, world.host(name), fault.span)
+      return
+    case 'suspend':
+      for (const name of fault.nodes) suspend(harness, world.host(name), fault.span)
+      return
+    case 'wall clock step':
+      for (const name of fault.nodes) world.host(name).node?.clock.stepWallClock(fault.by)
       return
     case 'new generation':
       checks.count('agents in a new generation')
@@ -93,6 +100,23 @@ function restartAfterDiskHang(
       if (world.host(name).node !== undefined)
         disturb(harness, { kind: 'restart', nodes: [name], disk: 'kept' })
     })
+}
+
+function suspend(harness: LockHarness, host: VirtualLockHost, span: Millis): void {
+  const { world, checks, scenario } = harness
+  const { node, name, clock } = host
+  if (node === undefined || !world.isAwake(host)) return
+  checks.count('hosts suspended')
+  const readUptime = (): Millis => clock.at(toMicros(world.now))
+  const suspendedAt = readUptime()
+  // Scheduled before the pause, so that it precedes the agent's first step.
+  world.after(span, () => {
+    node.clock.resume(suspendedAt, readUptime())
+    world.updateTimer(host)
+  })
+  world.stall(host, span)
+  const others = scenario.agents.filter((each) => each !== name)
+  disturb(harness, { kind: 'cut', from: others, to: [name], span })
 }
 
 function restartGracefully(harness: LockHarness, host: VirtualLockHost, downtime: Millis): void {

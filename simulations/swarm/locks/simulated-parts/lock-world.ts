@@ -207,11 +207,11 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    */
   canSendHeartbeat(host: VirtualLockHost): boolean {
     const { node, clock } = host
-    const now = clock.at(toMicros(this.now))
+    const uptime = clock.at(toMicros(this.now))
     return (
       node !== undefined &&
       this.isAwake(host) &&
-      node.locks.heldUntil >= now + CLIENT_HEARTBEAT_TIMEOUT_MS
+      node.locks.heldUntil >= node.clock.read(uptime) + CLIENT_HEARTBEAT_TIMEOUT_MS
     )
   }
 

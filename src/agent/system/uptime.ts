@@ -1,0 +1,36 @@
+/**
+ * Reads the one clock of Node.js that counts a suspend on Linux. In libuv, `uv_hrtime` is
+ * CLOCK_MONOTONIC there, which stands still, and `uv_uptime` reads /proc/uptime, which does not.
+ *
+ * Other systems need none of this: `uv_hrtime` is `mach_continuous_time` on macOS and the
+ * performance counter on Windows, and both keep counting. On macOS, the uptime would even mislead,
+ * because libuv derives it from the wall clock.
+ */
+import { uptime } from 'node:os'
+import { hrtime } from 'node:process'
+import type { Millis } from '../../base/machine.js'
+import type { UptimeReading } from '../../base/suspend-counter.js'
+
+/** /proc/uptime shows hundredths of a second. */
+const FINE_RESOLUTION_MS: Millis = 10
+/** Where /proc/uptime is hidden, libuv returns the whole seconds of CLOCK_BOOTTIME. */
+const COARSE_RESOLUTION_MS: Millis = 1000
+/** A reading that takes longer was interrupted, and is repeated. */
+const MAX_READ_MS: Millis = 2
+const MAX_READS = 10
+
+export function readUptime(): UptimeReading {
+  for (let reads = 1; ; reads++) {
+    const before = readMonotonic()
+    const seconds = uptime()
+    const after = readMonotonic()
+    if (after - before > MAX_READ_MS && reads < MAX_READS) continue
+    const step = Number.isInteger(seconds) ? COARSE_RESOLUTION_MS : FINE_RESOLUTION_MS
+    return { lead: seconds * 1000 - after, resolution: step + MAX_READ_MS }
+  }
+}
+
+/** Not `performance.now()`, which the tests of an application often replace. */
+function readMonotonic(): Millis {
+  return Number(hrtime.bigint()) / 1e6
+}
