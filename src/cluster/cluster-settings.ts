@@ -69,7 +69,7 @@ export const clusterSettings = {
     default: 600,
     min: 1,
     max: 604800,
-    why: 'How long the ring must be unchanged before a pass starts.',
+    why: 'How long ownership must be unchanged before a pass starts.',
   },
   balanceKeyspace: {
     kind: 'text',

@@ -82,8 +82,8 @@ export class RecordChainChecks {
   private readonly votes = new Map<string, Uint8Array | undefined>()
   /** When the first voter accepted a record, by its bytes; bounded by the ballots of one epoch. */
   private readonly accepted = new Map<string, Millis>()
-  /** When the last record was agreed on. */
-  private changedAt: Millis = 0
+  /** When the last record was agreed on that changed any tokens, or followed one with a movement. */
+  private ownershipChangedAt: Millis = 0
 
   constructor(hosts: () => readonly VirtualHost[], observer: ChainObserver) {
     this.hosts = hosts
@@ -180,7 +180,7 @@ export class RecordChainChecks {
     this.checkAgreedRecord(host, parent, encoded)
     this.countMovements(parent.record, record)
     this.accepted.clear()
-    this.changedAt = this.observer.now()
+    if (changesOwnership(parent.record, record)) this.ownershipChangedAt = this.observer.now()
   }
 
   /** Checks a record that extends the current chain. */
@@ -203,7 +203,7 @@ export class RecordChainChecks {
     const unrequested = this.requestCheck.findViolations(record, {
       parent: parent.record,
       hosts: this.hosts(),
-      unchangedFor: now - this.changedAt,
+      unchangedFor: now - this.ownershipChangedAt,
       getDowntime: (hostId) =>
         Math.max(
           now - (this.lastStepAt.get(hostId) ?? 0),
@@ -343,4 +343,10 @@ function restoreRingKeys(
   })
   const stored = restoreRing(new Map(entries))
   return stored.kind === 'restored' ? stored.ring : undefined
+}
+
+function changesOwnership(parent: RingRecord, record: RingRecord): boolean {
+  const formatTokens = ({ members }: RingRecord): string =>
+    JSON.stringify(members.map(({ hostId, tokens }) => [hostId, tokens]))
+  return parent.moves.length > 0 || formatTokens(parent) !== formatTokens(record)
 }

@@ -17,7 +17,7 @@ const MAX_OBSERVATION_SKEW_MS: Millis = 60_000
 export interface ChangeContext {
   readonly parent: RingRecord
   readonly hosts: readonly VirtualHost[]
-  /** The time since the parent was agreed on. */
+  /** The time since the last change of ownership. */
   readonly unchangedFor: Millis
   /** The time since a node last took a step, or for which an outage has kept it from the voters. */
   readonly getDowntime: (hostId: HostId) => Millis
