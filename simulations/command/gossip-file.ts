@@ -170,7 +170,7 @@ function buildScenario(
   defaultName: string,
   random: Random,
 ): Scenario {
-  const { name = defaultName, settled, dnsLag, cores, links, recoveryPhase } = file
+  const { name = defaultName, settled, dnsLag, skipsIdleTime, cores, links, recoveryPhase } = file
   const { profile = 'lan', chosen } = resolveFileSettings(file)
   const churns = file.steps.flatMap(({ at, fault }) =>
     fault.kind === 'churn' ? [{ at, churn: fault }] : [],
@@ -196,6 +196,7 @@ function buildScenario(
     nodes,
     settled,
     ...(dnsLag !== undefined && { dnsLag }),
+    ...(skipsIdleTime !== undefined && { skipsIdleTime }),
     ...(cores !== undefined && { cores }),
     links,
     settings,

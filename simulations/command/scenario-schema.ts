@@ -101,6 +101,12 @@ export const gossipScenarioSchema = v.strictObject({
       ),
     ),
   ),
+  skipsIdleTime: v.exactOptional(
+    v.pipe(
+      v.boolean('must be true or false'),
+      v.description('Whether time jumps ahead between steps while the nodes only probe.'),
+    ),
+  ),
   cores: v.exactOptional(
     v.pipe(
       cores,

@@ -79,6 +79,8 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   private readonly driver: ProcessDriver<M, C, E>
   /** The cores of the hosts that have none of their own; undefined if CPU time is unlimited. */
   private processor: Processor | undefined
+  /** When the last of the messages sent so far arrives. */
+  private lastArrivalAt: Micros = 0
 
   constructor(options: KernelOptions<M, E>) {
     this.options = options
@@ -86,12 +88,14 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
     const defaultLink = { ...FAULT_FREE_LINK, ...options.link }
     const links = new Links(this.random.fork('network'), defaultLink, options.links)
     this.network = new Network(links, {
-      deliver: (time, via, toIndex, from, bytes) =>
+      deliver: (time, via, toIndex, from, bytes) => {
+        this.lastArrivalAt = Math.max(this.lastArrivalAt, time)
         this.scheduler.schedule(time, () => {
           // The address may have moved to another host while the message was in flight.
           const host = this.network.owner(toIndex)
           if (host !== undefined) this.driver.deliver(host, from, bytes, via)
-        }),
+        })
+      },
       close: (time, host, peer, why) =>
         this.driver.scheduleInput(host, time, { kind: 'closed', peer, why }),
     })
@@ -340,6 +344,30 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
       await this.runAsync(interval)
     }
     return this.now - start
+  }
+
+  /** Whether no message or disk write is in flight, or has been for this long. */
+  protected isSilentFor(duration: Millis): boolean {
+    const since = this.timeAfter(-duration)
+    return this.lastArrivalAt < since && this.hosts.every((host) => host.lastWriteDoneAt < since)
+  }
+
+  /** The hosts whose processes are running and not paused. */
+  protected get awake(): VirtualHost<M>[] {
+    return this.live.filter(({ pausedUntil }) => pausedUntil <= this.scheduler.now)
+  }
+
+  /**
+   * Advances virtual time without running the tasks in between, which then run late.
+   * @param adjust changes the deadlines of each machine that is awake, given its new time
+   */
+  protected jump(duration: Millis, adjust?: (node: M, now: Millis) => void): void {
+    const { awake, scheduler } = this
+    scheduler.advanceTo(this.timeAfter(duration))
+    for (const host of awake) {
+      adjust?.(assertDefined(host.node, 'a running node'), host.clock.at(scheduler.now))
+      this.driver.resetTimer(host)
+    }
   }
 
   private timeAfter(duration: Millis): Micros {

@@ -62,6 +62,10 @@ export class LibraryNode extends Node {
     return this.takeApplicationEvents(this.machine.wake(now))
   }
 
+  override skipProbes(duration: Millis, now: Millis): void {
+    this.machine.gossip.skipProbes(duration, now)
+  }
+
   override get wakeAt(): Millis {
     return this.machine.wakeAt
   }

@@ -56,6 +56,8 @@ export interface Scenario {
   readonly faultPhase: Millis
   /** The duration of the recovery phase, by whose end all live nodes must agree. */
   readonly recoveryPhase: Millis
+  /** Whether time jumps ahead between steps while the nodes only probe, see `idle-time.ts`. */
+  readonly skipsIdleTime?: boolean
 }
 
 export function getClusterSize({ nodes }: Pick<Scenario, 'nodes'>): number {
@@ -67,6 +69,15 @@ export function getFaultPhaseEnd({ steps, faultPhase }: Scenario): Millis {
     (end, { at, fault }) => Math.max(end, at + getFaultDuration(fault)),
     faultPhase,
   )
+}
+
+/** The times at which a node starts, a fault begins or ends, or the fault phase ends, in order. */
+export function listStepTimes({ nodes, steps, faultPhase }: Scenario): Millis[] {
+  return [
+    ...nodes.map(({ startAt }) => startAt ?? 0),
+    ...steps.flatMap(({ at, fault }) => [at, at + getFaultDuration(fault)]),
+    faultPhase,
+  ].sort((a, b) => a - b)
 }
 
 /** Only CPU contention may be permanent: the nodes must converge despite it. */

@@ -22,15 +22,15 @@ export class VirtualScheduler {
     return this.tasks.nextTime <= time
   }
 
-  /** Advances to the time of the earliest task, and runs it. */
+  /** Runs the earliest task, at its time or, if a jump has passed that, now. */
   runNextTask(): void {
-    this.nowMicros = this.tasks.nextTime
+    this.nowMicros = Math.max(this.nowMicros, this.tasks.nextTime)
     const task = this.tasks.pop()
     task()
   }
 
-  /** Advances to `time`. The caller must have run all tasks up to that time. */
+  /** Advances to `time`, if that is still ahead. Earlier tasks that have not run will run late. */
   advanceTo(time: Micros): void {
-    this.nowMicros = time
+    this.nowMicros = Math.max(this.nowMicros, time)
   }
 }

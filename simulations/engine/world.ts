@@ -8,6 +8,7 @@ import { Node } from '../../src/node/node.js'
 import type { NodeCommand, NodeEvent } from '../../src/node/node.js'
 import type { NodeOptions } from '../../src/node/node-components.js'
 import type { BaselineSwitches } from '../../src/gossip/baseline.js'
+import type { QueueStats } from '../../src/gossip/gossip.js'
 import { restoreGossipState } from '../../src/gossip/table/persisted-state.js'
 import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
 import {
@@ -52,6 +53,17 @@ const GENERATION_PERSIST_MS: Millis = 5
 const EVENTS_PER_START = 2
 
 const SEED_COUNT = 3
+
+/** A node with a fast disk has responded to a message by then. */
+const MAX_RESPONSE_TIME_MS: Millis = 10
+
+/** The queues of gossip whose entries wait for a response, or for a timeout of seconds. */
+const BUSY_QUEUES: ReadonlySet<string> = new Set([
+  'probes',
+  'suspicions',
+  'verdicts passed on',
+  'crashes',
+])
 
 export class World extends Kernel<Node, NodeCommand, NodeEvent> {
   private readonly dns: SimulatedDns | undefined
@@ -135,6 +147,20 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
     this.drive(host, (node, now) =>
       node.command({ kind: 'clock', wall: START_WALL_TIME_MS + now + offset }, now),
     )
+  }
+
+  /** Whether nothing is in flight, and no node is judging a member. See `idle-time.ts`. */
+  get isIdle(): boolean {
+    const isBusy = ({ name, length }: QueueStats): boolean => length > 0 && BUSY_QUEUES.has(name)
+    return (
+      this.isSilentFor(MAX_RESPONSE_TIME_MS) &&
+      !this.awake.some(({ node }) => node?.queues().some(isBusy) === true)
+    )
+  }
+
+  /** Jumps ahead in an idle cluster, whose nodes leave out the probes of that time. */
+  skip(duration: Millis): void {
+    this.jump(duration, (node, now) => node.skipProbes(duration, now))
   }
 
   /** Returns the current addresses of a host's seeds, which by default are the first other hosts. */

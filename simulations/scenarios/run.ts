@@ -11,7 +11,13 @@ import { Inspector } from '../checkers/inspector.js'
 import { gossipChecks } from '../checkers/properties.js'
 import { RunTally, type RunCounts } from '../checkers/tally.js'
 import { injectFault } from '../engine/fault.js'
-import { getClusterSize, getFaultPhaseEnd, type Scenario } from '../engine/scenario.js'
+import { skipIdleTime } from '../engine/idle-time.js'
+import {
+  getClusterSize,
+  getFaultPhaseEnd,
+  listStepTimes,
+  type Scenario,
+} from '../engine/scenario.js'
 import { World } from '../engine/world.js'
 
 export interface RunOptions {
@@ -133,7 +139,8 @@ export class GossipRun {
     const hasElapsed = world.run(Math.min(span, checkAt - world.now), maxEvents)
     if (!hasElapsed || world.now < checkAt) return true
     this.checkConvergence()
-    this.nextCheckAt = world.now + CHECK_INTERVAL_MS
+    const skippedChecks = Math.floor((world.now - checkAt) / CHECK_INTERVAL_MS)
+    this.nextCheckAt = checkAt + (1 + skippedChecks) * CHECK_INTERVAL_MS
     if (world.now >= this.end && this.end < this.latestEnd && this.options.overtime?.isNeeded())
       this.end += CHECK_INTERVAL_MS
     return world.now < this.end && this.shouldContinue()
@@ -168,6 +175,8 @@ export class GossipRun {
       this.scheduleAt(startAt, () => injectFault(world, { kind: 'start', nodes: [name] }))
     }
     for (const { at, fault } of scenario.steps) this.scheduleAt(at, () => injectFault(world, fault))
+    const times = scenario.skipsIdleTime === true ? listStepTimes(scenario) : []
+    for (const [i, end] of times.entries()) skipIdleTime(world, times[i - 1] ?? 0, end)
   }
 
   /** Calls `callback` at the given time, or immediately if that has passed. */

@@ -309,6 +309,14 @@ export class Node
     return this.gossip.preloadMembers(source instanceof Node ? source.gossip : source, now)
   }
 
+  /**
+   * See `Gossip.skipProbes`.
+   * @internal
+   */
+  skipProbes(duration: Millis, now: Millis): void {
+    this.gossip.skipProbes(duration, now)
+  }
+
   get wakeAt(): Millis {
     return Math.min(this.gossip.wakeAt, this.consensusWakeAt, this.locksWakeAt)
   }

@@ -86,6 +86,24 @@ export class OverloadDetector {
     this.lateResponses.set(index, { lateness, receivedAt: now })
   }
 
+  /**
+   * Keeps the levels of present members and their datacenters as fresh as their acks would have.
+   * @internal
+   */
+  skipProbes(duration: Millis): void {
+    const renew = (level: Level): Level => ({ ...level, updatedAt: level.updatedAt + duration })
+    const datacenters = new Set<string>()
+    for (const [index, level] of this.levels) {
+      if (!this.members.isPresent(index)) continue
+      this.levels.set(index, renew(level))
+      datacenters.add(this.members.identity(index).dc)
+    }
+    for (const dc of datacenters) {
+      const level = this.datacenterLevels.get(dc)
+      if (level !== undefined) this.datacenterLevels.set(dc, renew(level))
+    }
+  }
+
   /** By how much the latest responses of several members were late, or 0 if there is no overload. */
   extraTime(now: Millis): Millis {
     const needed = Math.min(MIN_LATE_MEMBERS, Math.max(2, this.members.presentOthers))
