@@ -2,6 +2,7 @@
  * Schemas of the faults in scenario files. Editors and docs/scenarios.md show these descriptions.
  */
 import * as v from 'valibot'
+import { LONG_SPAN_KINDS } from '../swarm/long-spans.js'
 import {
   cores,
   describedVariant,
@@ -167,3 +168,10 @@ export const faults = [...disturbances, ...commandSteps] as const
 
 /** Used to suggest a correction for a mistyped kind. */
 export const FAULT_KIND_NAMES: readonly string[] = faults.map(({ entries }) => entries.kind.literal)
+
+/** See `LongSpan`. */
+export const longSpan = v.strictObject({
+  kind: v.picklist(LONG_SPAN_KINDS, `must be one of ${LONG_SPAN_KINDS.join(', ')}`),
+  nodes: names,
+  span,
+})

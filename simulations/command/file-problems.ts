@@ -2,6 +2,7 @@
 import * as v from 'valibot'
 import { findClosestName } from '../../src/base/closest-name.js'
 import type { Fault } from '../engine/fault.js'
+import type { LongSpan } from '../swarm/long-spans.js'
 import type { PlannedNode } from '../engine/scenario.js'
 import { isNodeListField, type Locations } from './locations.js'
 
@@ -97,4 +98,9 @@ export function listFaultNodes(fault: Fault): NodeReference[] {
     default:
       return toNodeReferences('nodes', fault.nodes)
   }
+}
+
+export function listLongSpanNodes({ nodes }: Pick<LongSpan, 'nodes'>, index: number) {
+  const references = nodes.map((node, i): NodeReference => [`nodes.${i}`, node])
+  return { path: `longSpans.${index}`, names: references }
 }

@@ -8,6 +8,7 @@ import { MAX_LOCK_VOTERS } from '../../src/cluster/record/record.js'
 import { LOCK_ALIASES, TranslatedDocument } from './deprecated-names.js'
 import {
   listFaultNodes,
+  listLongSpanNodes,
   toFileProblem,
   validateNodeNames,
   type FileProblem,
@@ -23,7 +24,7 @@ import {
   span,
   integerInRange,
 } from './common-schema.js'
-import { disturbances } from './fault-schema.js'
+import { disturbances, longSpan } from './fault-schema.js'
 
 export type LockFileResult =
   | { readonly kind: 'locks'; readonly locks: LockScenario }
@@ -81,6 +82,7 @@ const lockScenarioSchema = v.strictObject({
     [],
   ),
   faultPhase: span,
+  longSpans: v.exactOptional(v.array(longSpan, 'must be a list of spans')),
 })
 
 export function isLockScenario(value: unknown): boolean {
@@ -103,7 +105,8 @@ function validateScenario(value: unknown, defaultName: string): LockFileResult {
       problems: parsed.issues.map((issue) => toFileProblem(issue, LOCK_ACTION_KINDS)),
     }
   const { name: title = defaultName, agents, voters, steps, ...rest } = parsed.output
-  const problems = [...validateNodeNames(agents.map(toPlannedNode), steps.map(listStepNodes))]
+  const references = [...steps.map(listStepNodes), ...(rest.longSpans ?? []).map(listLongSpanNodes)]
+  const problems = [...validateNodeNames(agents.map(toPlannedNode), references)]
   if (voters > agents.length)
     problems.push({
       path: 'voters',

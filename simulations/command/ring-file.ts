@@ -6,6 +6,7 @@ import type { RingAction, RingScenario } from '../swarm/ring/ring-scenario.js'
 import { hasField, RING_ALIASES, TranslatedDocument } from './deprecated-names.js'
 import {
   listFaultNodes,
+  listLongSpanNodes,
   toFileProblem,
   validateNodeNames,
   type FileProblem,
@@ -66,6 +67,7 @@ function validateNodeReferences({
   deadNode,
   prelude,
   policies,
+  longSpans = [],
 }: RingScenarioFile): FileProblem[] {
   const stepReferences = steps.map(({ action }, i) => ({
     path: `steps.${i}.action`,
@@ -86,6 +88,7 @@ function validateNodeReferences({
     nodes,
     [
       ...stepReferences,
+      ...longSpans.map(listLongSpanNodes),
       { path: 'deadNode', names: deadNodeReferences },
       { path: 'prelude', names: preludeReferences },
       { path: 'policies.outage', names: outageReferences },

@@ -7,7 +7,7 @@ import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { MOVEMENTS, REPLICA_FAULTS } from '../swarm/ring/drills/combinations.js'
 import { DRILL_EPISODES } from '../swarm/ring/drills/drill-plan.js'
 import { cores, links, name, names, scenarioName, span, integerInRange } from './common-schema.js'
-import { faults, FAULT_KIND_NAMES } from './fault-schema.js'
+import { faults, FAULT_KIND_NAMES, longSpan } from './fault-schema.js'
 import { plannedNode } from './scenario-schema.js'
 
 const flag = v.boolean('must be true or false')
@@ -232,6 +232,16 @@ export const ringScenarioSchema = v.strictObject({
   failover: v.exactOptional(flag),
   /** Whether a datacenter is lost for good and removed at the very end. */
   removesDatacenter: v.exactOptional(flag),
+  /** Absences, partitions, pauses and quiet stretches that follow the checks of the rows. */
+  longSpans: v.exactOptional(
+    v.array(
+      v.strictObject({
+        ...longSpan.entries,
+        request: v.exactOptional(v.variant('kind', requests)),
+      }),
+      'must be a list of spans',
+    ),
+  ),
   /** The number of gossip-only members that join at the very end. */
   gossipOnlyMembers: v.exactOptional(integerInRange(1, 1000)),
   /** Whether crashed nodes stay dead in the recovery phase. */

@@ -2,6 +2,8 @@
  * Coverage counters of a lock simulation. If a counter stays 0 across a whole swarm, the swarm has
  * not tested that case.
  */
+import { INITIAL_LONG_SPAN_COUNTS } from '../long-spans.js'
+
 export const ZERO_LOCK_COUNTS = {
   grants: 0,
   'locks released': 0,
@@ -46,6 +48,7 @@ export const ZERO_LOCK_COUNTS = {
   'register writes': 0,
   /** Writes that lost their compare-and-set. */
   'register conflicts': 0,
+  ...INITIAL_LONG_SPAN_COUNTS,
 } as const
 
 export type LockCount = keyof typeof ZERO_LOCK_COUNTS

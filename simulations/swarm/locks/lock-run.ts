@@ -12,6 +12,7 @@ import type { LockCounts } from './lock-counts.js'
 import { injectLockFault } from './simulated-parts/lock-faults.js'
 import { hasStaleDisk, LockHarness } from './lock-harness.js'
 import { checkLockLiveness } from './checkers/lock-liveness.js'
+import { runLongSpans } from './long-span-phase.js'
 import type { LockScenario } from './lock-scenario.js'
 
 export interface LockOutcome {
@@ -39,6 +40,7 @@ export function runLockScenario(
   transcript?.listen(world, () => harness.hasViolations)
   startAgents(harness)
   const nodeMillis = runFaultPhase(harness)
+  runLongSpans(harness)
   const servedAfter = harness.hasViolations ? null : checkLockLiveness(harness)
   for (const host of world.live) if (hasStaleDisk(host)) checks.count('stale lock voters')
   return {

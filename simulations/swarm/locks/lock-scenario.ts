@@ -6,6 +6,7 @@
 import type { Millis } from '../../../src/base/machine.js'
 import type { Disturbance } from '../../engine/disturbance.js'
 import type { Link } from '../../engine/links.js'
+import type { LongSpan } from '../long-spans.js'
 
 export interface LockLoad {
   /** Number of clients per agent. */
@@ -86,6 +87,8 @@ export interface LockScenario {
   readonly steps: readonly LockStep[]
   /** Duration of the phase in which faults are injected. */
   readonly faultPhase: Millis
+  /** These follow the fault phase, one after another. */
+  readonly longSpans?: readonly LongSpan[]
 }
 
 /**

@@ -2,7 +2,10 @@
  * Coverage counters for a ring-change run. A count that stays 0 across a whole swarm means that the
  * case was never tested.
  */
+import { INITIAL_LONG_SPAN_COUNTS } from '../long-spans.js'
+
 export const INITIAL_RING_COUNTS = {
+  ...INITIAL_LONG_SPAN_COUNTS,
   'ballots won': 0,
   'ballots lost': 0,
   'catch-ups': 0,

@@ -20,6 +20,7 @@ import {
 import { checkBesideMembers } from './checkers/member-checks.js'
 import { checkNewAddress } from './checkers/new-address-check.js'
 import { checkHealed, sampleOutage, scheduleBystanderCheck } from './checkers/outage-checks.js'
+import { runLongSpans } from './long-span-phase.js'
 import {
   checkPoliciesFinish,
   checkProgressWithDeadNode,
@@ -32,6 +33,7 @@ import { RingOperator } from './simulated-parts/ring-operator.js'
 import {
   performAction,
   type RingAction,
+  type RingLongSpan,
   type RingScenario,
   type RingStep,
 } from './ring-scenario.js'
@@ -138,7 +140,8 @@ export class RingRun {
   private async recoverAndVerify(): Promise<Millis | null> {
     const { cluster, operator } = this
     const { world, checks, clients } = cluster
-    const { deadNode, staysDead, failover, removesDatacenter, gossipOnlyMembers } = cluster.scenario
+    const { deadNode, staysDead, failover, removesDatacenter, gossipOnlyMembers, longSpans } =
+      cluster.scenario
     if (deadNode !== undefined) await checkProgressWithDeadNode(cluster, deadNode)
     if (staysDead === true) await checkWaitsForDeadNodes(cluster, operator)
 
@@ -155,7 +158,18 @@ export class RingRun {
     }
     if (removesDatacenter === true) await checkDatacenterRemoval(cluster)
     if (gossipOnlyMembers !== undefined) await checkBesideMembers(cluster, gossipOnlyMembers)
+    if (longSpans !== undefined) await this.verifyAfterLongSpans(longSpans)
     return recovery.after
+  }
+
+  private async verifyAfterLongSpans(longSpans: readonly RingLongSpan[]): Promise<void> {
+    const { cluster, operator } = this
+    if (!cluster.isFullyConverged || !cluster.hasAllQuorums) return
+    await runLongSpans(cluster, longSpans)
+    if (cluster.shouldStop) return
+    const recovery = await runRecoveryPhase(cluster, operator)
+    if (recovery.kind === 'converged') await this.verifyRows()
+    if (recovery.kind === 'quorum lost') await this.verifySurvivingRanges()
   }
 
   /** Reads all rows, then checks snapshots and repair. */

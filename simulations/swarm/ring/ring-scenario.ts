@@ -12,6 +12,7 @@ import { injectFault, type Fault } from '../../engine/fault.js'
 import type { LinkOverride } from '../../engine/links.js'
 import type { PlannedNode } from '../../engine/scenario.js'
 import type { World } from '../../engine/world.js'
+import type { LongSpan } from '../long-spans.js'
 import type { Drill } from './drills/drill-plan.js'
 import type { Workload } from './simulated-parts/workload.js'
 import { KEYSPACE } from './keyspace.js'
@@ -141,6 +142,11 @@ export interface OutageExpectations {
   readonly bystander?: { readonly node: string; readonly removedBy: Millis }
 }
 
+export interface RingLongSpan extends LongSpan {
+  /** Requested just before the span, so that the change may have to wait for its end. */
+  readonly request?: OperatorRequest
+}
+
 export interface RingScenario {
   readonly name: string
   /** The number of nodes, from the start of `nodes`, that bootstrap the ring. */
@@ -191,6 +197,8 @@ export interface RingScenario {
   readonly failover?: boolean
   /** Whether a datacenter is lost for good and removed, once everything else is checked. */
   readonly removesDatacenter?: boolean
+  /** Once the rows are checked, these follow each other under load, and the checks are repeated. */
+  readonly longSpans?: readonly RingLongSpan[]
   /** The number of gossip-only members that join the ring once its rows are checked. */
   readonly gossipOnlyMembers?: number
   /** Whether the operator relies only on the doctor's advice in the recovery phase. */

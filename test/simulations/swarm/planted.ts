@@ -111,7 +111,6 @@ export const gossipBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'anti-entropy omits one metadata key',
-    seed: 83,
     file: 'gossip/wire/metadata-set.ts',
     right: `if (entry.version > version)`,
     wrong: `if (entry.version > version && entry.key !== 'b')`,
@@ -329,5 +328,12 @@ export const gossipBugs: readonly PlantedBug[] = [
     file: 'gossip/membership/member-transitions.ts',
     right: `this.emitStateEvent(index, 'down', [])`,
     wrong: ``,
+  },
+  {
+    bug: 'the age of an ack after an absence of six hours is out of the range of exp',
+    seed: 3,
+    file: 'base/math.ts',
+    right: `if (x < MIN_EXPONENT) return 0`,
+    wrong: `if (x < -700) throw new RangeError('exp')`,
   },
 ]

@@ -15,6 +15,7 @@ import type { PlannedNode, Scenario } from '../../../engine/scenario.js'
 import { addChurn } from './draw-churn.js'
 import { makeDnsDeployment } from './draw-dns.js'
 import { makeLasting } from './draw-lasting.js'
+import { planLongSpans } from './draw-long-spans.js'
 import { planOutage } from './draw-outage.js'
 import { makeTimed } from './draw-timed.js'
 import { drawRefusals } from './draw-refusals.js'
@@ -55,6 +56,8 @@ const DNS_SHARE = 0.06
 const SEEDS_PER_OUTAGE = 10
 /** `makeLasting` replaces the nodes and faults of every seed that ends in this digit. */
 const LASTING_DIGIT = 4
+/** Every seed that ends in this digit has long spans in place of other faults. */
+const LONG_SPANS_DIGIT = 3
 
 export function findOutage(seed: number): OutageChoices | undefined {
   const position = seed / SEEDS_PER_OUTAGE
@@ -84,6 +87,10 @@ export function drawScenario(seed: number): Scenario {
     return { ...scenario, ...plan, links: drawLinks(random.fork('links'), plan.nodes) }
   }
   if (seed % 10 === LASTING_DIGIT) return makeLasting(random.fork('lasting'), scenario)
+  if (seed % 10 === LONG_SPANS_DIGIT) {
+    const plan = planLongSpans(random.fork('long spans'), scenario.settings)
+    return { ...scenario, ...plan, links: drawLinks(random.fork('links'), plan.nodes) }
+  }
   const theme = random.fork('theme')
   const drawn = theme.between(0, 1)
   if (drawn < TIMED_SHARE) return makeTimed(theme, scenario)

@@ -7,6 +7,7 @@
  */
 import type { Millis } from '../../../../src/base/machine.js'
 import { Random } from '../../../../src/base/random.js'
+import { drawLongSpans } from '../../long-spans.js'
 import type { LockFault, LockScenario, LockStep, ValueLoad } from '../lock-scenario.js'
 import {
   LOCK_TTL_MS,
@@ -98,7 +99,16 @@ type RareFault = (typeof RARE_FAULTS)[number] | 'none'
 
 const NO_VALUE_LOAD: ValueLoad = { writers: 0, pause: 0 }
 
+const LONG_SPANS_ONE_IN = 8
+
 export function generateLockScenario(seed: number): LockScenario {
+  const scenario = generateFaultPhase(seed)
+  const random = Random.from(seed).fork('long spans')
+  if (random.int(LONG_SPANS_ONE_IN) > 0) return scenario
+  return { ...scenario, longSpans: drawLongSpans(random, scenario.agents) }
+}
+
+function generateFaultPhase(seed: number): LockScenario {
   const random = Random.from(seed).fork('lock scenario')
   const profile = random.pick([ALL_FAULTS_PROFILE, LEASE_EXPIRY_PROFILE, RECONFIGURATION_PROFILE])
   const count = random.pick([2, 3, 3, 3, 4, 4, 5, MAX_AGENTS])

@@ -103,6 +103,17 @@ export class SimulatedLockClients {
     for (const client of waiting) this.cancelRequest(client)
   }
 
+  /** Like `stop`, but only until `resume`. The clients of a paused agent cancel when it wakes. */
+  suspend(): void {
+    this.pauses.suspend()
+    for (const client of this.clients.values())
+      this.world.whenAwake(client.host, client.startCount, 0, () => this.cancelRequest(client))
+  }
+
+  resume(): void {
+    this.pauses.resume()
+  }
+
   /** Requests each of these locks once, at the end of a run. */
   requestFinalLocks(host: VirtualLockHost, names: readonly string[], durationMs: Millis = 1): void {
     this.requestLocks(host, names, true, durationMs)

@@ -186,6 +186,17 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
     })
   }
 
+  /** Whether no agent has a lease, which a jump would end for want of renewals. */
+  get isIdle(): boolean {
+    const now = toMicros(this.now)
+    return this.awake.every(({ node, clock }) => (node?.locks.heldUntil ?? 0) <= clock.at(now))
+  }
+
+  /** Jumps ahead, see `idle-time.ts`. Messages in flight arrive that much later. */
+  skip(duration: Millis): void {
+    this.jump(duration)
+  }
+
   /** Whether a process is running and has handled its due timers. */
   isAwake({ node, pausedUntil, hasBacklog, dueAt }: VirtualLockHost): boolean {
     const now = toMicros(this.now)

@@ -62,6 +62,15 @@ export class ValueWriters {
     this.pauses.stop()
   }
 
+  /** Like `stop`, but only until `resume`. */
+  suspend(): void {
+    this.pauses.suspend()
+  }
+
+  resume(): void {
+    this.pauses.resume()
+  }
+
   /** Schedules one write from this agent, at the end of a run. */
   requestFinalWrite(host: VirtualLockHost): void {
     if (this.load.writers === 0) return

@@ -22,6 +22,7 @@ import { withRemoteStreaming } from './draw-remote-streaming.js'
 import { withRepair } from './draw-repair.js'
 import { withOperationalFaults } from './draw-operational-faults.js'
 import { withLateWrites } from './draw-late-writes.js'
+import { withLongSpans } from './draw-long-spans.js'
 import { withLostNode } from './draw-lost-node.js'
 import { withExternalStores } from './draw-external-stores.js'
 import { drawRowFaults } from './draw-row-faults.js'
@@ -118,6 +119,7 @@ function withExtensions(general: RingScenario, random: Random): RingScenario {
   scenario = withDatacenterFaults(scenario, random)
   scenario = withWeightChanges(scenario, random.fork('weights'))
   scenario = withGossipOnlyMembers(scenario, random.fork('gossip-only members'))
+  scenario = withLongSpans(scenario, random.fork('long spans'))
   const followsAdvice = random.fork('advice').int(FOLLOW_DOCTOR_ONE_IN) === 0
   return followsAdvice ? { ...scenario, followsAdvice } : scenario
 }

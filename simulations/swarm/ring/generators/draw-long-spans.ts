@@ -1,0 +1,32 @@
+/** Adds long spans to the end of some ring-change scenarios. */
+import type { Random } from '../../../../src/base/random.js'
+import { drawLongSpans } from '../../long-spans.js'
+import type { OperatorRequest, RingScenario } from '../ring-scenario.js'
+
+/** The latency of the fastest disks that a scenario draws. */
+const FAST_DISK_MS = 4
+
+export function withLongSpans(scenario: RingScenario, random: Random): RingScenario {
+  if (!hasIdleMoments(scenario) || !canRepeatChecks(scenario)) return scenario
+  const names = scenario.nodes.slice(0, scenario.initialSize).map(({ name }) => name)
+  const longSpans = drawLongSpans(random, names).map((longSpan) => {
+    const requests: OperatorRequest[] = [
+      { kind: 'rebalance' },
+      { kind: 'decommission', node: random.pick(names), force: false },
+    ]
+    return random.int(2) === 0 ? longSpan : { ...longSpan, request: random.pick(requests) }
+  })
+  return { ...scenario, longSpans }
+}
+
+/** With slow disks or a slow link, some periodic request is always in flight, so time cannot jump. */
+function hasIdleMoments({ maxRowLatency, engine, links }: RingScenario): boolean {
+  return maxRowLatency <= FAST_DISK_MS && engine === undefined && links.length === 1
+}
+
+/** The final checks of the other scenarios kill nodes for good, or damage their rows. */
+function canRepeatChecks(scenario: RingScenario): boolean {
+  const { failover, removesDatacenter, gossipOnlyMembers, finalRowFaults } = scenario
+  const finalChecks = [failover, removesDatacenter, gossipOnlyMembers, finalRowFaults]
+  return finalChecks.every((check) => check === undefined)
+}
