@@ -19,11 +19,15 @@ interface PortPool {
   readonly blockSize: number
 }
 
-// `fetch` refuses port 10,080. The recorded data in test/released uses ports 20,000 to
-// 27,038, and benchmarks use ports from 30,000.
+// `fetch` refuses port 10,080. Benchmarks use ports from 30,000.
 const CLUSTER_POOL: PortPool = { start: 11_000, end: 20_000, blockSize: 150 }
 const SINGLE_POOL: PortPool = { start: 27_100, end: 30_000, blockSize: 2 }
 const RELEASED_PORTS_LOCK = 26_099
+
+/** Each archive in test/released uses the first hundred ports of one thousand, from 20,000 on. */
+function isReleasedPort(port: number): boolean {
+  return port >= 20_000 && port % 1000 < 100
+}
 
 /**
  * Reserves 149 consecutive ports, and returns the first. That is enough for a local cluster, and
@@ -54,6 +58,7 @@ async function reserveBlock({ start, end, blockSize }: PortPool): Promise<number
   const offset = randomInt(blockCount)
   for (let i = 0; i < blockCount; i++) {
     const lockPort = start + ((offset + i) % blockCount) * blockSize
+    if (isReleasedPort(lockPort)) continue
     const lock = await tryLock(lockPort)
     if (lock === undefined) continue
     const ports = Array.from({ length: blockSize - 1 }, (_, index) => lockPort + 1 + index)

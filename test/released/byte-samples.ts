@@ -1,5 +1,5 @@
 /**
- * Encoded samples of what levels 4 to 8 send or store, and `../decoders/formats.ts` does not
+ * Encoded samples of what levels 4 to 9 send or store, and `../decoders/formats.ts` does not
  * draw. The sample names are the keys of `bytes-*.json`, so they are frozen.
  */
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
@@ -11,12 +11,13 @@ import { createChangeRequest, encodeChangeRequests } from '../../src/cluster/cha
 import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.js'
 import {
   encodeDatacenters,
+  encodeMemberAddresses,
   encodeRecoveryFence,
   ringKeys,
 } from '../../src/cluster/changes/wire/durable-ring.js'
 import { encodeLoad } from '../../src/cluster/changes/wire/load-metadata.js'
 import { createVoterPostponement } from '../../src/cluster/plan/join-retry.js'
-import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
+import { encodeOrThrow, MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
 import { REASON_VALUES } from '../../src/cluster/record/reason.js'
 import { encodeBuild } from '../../src/reports/build-info.js'
 import { encodeFindings } from '../../src/reports/findings-metadata.js'
@@ -24,7 +25,11 @@ import { encodeReplicaState, REPLICA_STATES } from '../../src/reports/replica-st
 import { encodeStoreStatus } from '../../src/reports/store-metadata.js'
 import { encodeVotes } from '../../src/reports/vote-metadata.js'
 import * as channels from '../../src/features/channels/agent/channel-codec.js'
-import { CatchUpRequest } from '../../src/features/kv/core/repair/catch-up.js'
+import {
+  CatchUpRequest,
+  HINT_NOTICE_METHOD,
+  HintNotice,
+} from '../../src/features/kv/core/repair/catch-up.js'
 import * as hints from '../../src/features/kv/core/repair/hint-batch-codec.js'
 import { encodeRepairResponse } from '../../src/features/kv/core/repair/repair-messages.js'
 import { DigestReads } from '../../src/features/kv/core/requests/digest-reads.js'
@@ -34,6 +39,7 @@ import { PREFILL_STATUS_METHOD } from '../../src/features/kv/core/streaming/pref
 import * as streaming from '../../src/features/kv/core/streaming/streaming-codec.js'
 import { STREAM_DIFFERENCES_METHOD } from '../../src/features/kv/core/streaming/streaming-source.js'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
+import * as stops from '../../src/stops/stop-messages.js'
 import { encodeMessage as encodeStoreMessage } from '../../src/store/peer-messages.js'
 import { encodeMessage as encodeGossipMessage } from '../gossip/arbitrary.js'
 import { toHex } from './fixtures.js'
@@ -180,6 +186,35 @@ const messages: Readonly<Record<string, Uint8Array | null | undefined>> = {
     { epoch: 300, digestPrefix: 0xfedcba98, proposer: hostB, isVerified: false, isAccepted: true },
   ]),
   'changed settings': encodeUniformSettings(configurationOf({ profile: 'wan', gossipPeriod: 123 })),
+  'hint notice': HintNotice.encode({ holder: hostA }),
+  'last addresses': encodeMemberAddresses([
+    { hostId: hostA, address: '10.0.0.1:7946' },
+    { hostId: hostB, address: '[fd00::2]:7947' },
+  ]),
+  'ping of a safe stop': encodeOrThrow(stops.PingRequest, { to: hostB }),
+  'request to confirm a stop': encodeOrThrow(stops.ConfirmRequest, {
+    to: hostB,
+    from: hostA,
+    intendsToStop: true,
+    peers: [hostA, hostB],
+  }),
+  ...Object.fromEntries(
+    (['replica', 'ringVoter', 'lockVoter'] as const).map((role) => [
+      `stop confirmed by a ${role}`,
+      encodeOrThrow(stops.ConfirmReply, {
+        kind: 'confirmed',
+        epoch: 300,
+        roles: { replica: false, ringVoter: false, lockVoter: false, [role]: true },
+        missed: [hostA],
+      }),
+    ]),
+  ),
+  ...Object.fromEntries(
+    (['stopping', 'unstable'] as const).map((reason) => [
+      `stop declined as ${reason}`,
+      encodeOrThrow(stops.ConfirmReply, { kind: 'declined', reason }),
+    ]),
+  ),
   ...Object.fromEntries(
     REPLICA_STATES.map((state) => [`replica state ${state}`, encodeReplicaState(state)]),
   ),
@@ -261,11 +296,13 @@ export const byteSamples: Readonly<Record<string, string>> = {
   ),
   ...texts,
   'RPC methods': methods.join(' '),
+  'RPC methods of level 9': [stops.CONFIRM_METHOD, stops.PING_METHOD, HINT_NOTICE_METHOD].join(' '),
   'record size limit': String(MAX_RECORD_BYTES),
   ...Object.fromEntries(
     [...RESERVED_METADATA_KEYS].map(([name, role]) => [`metadata key ${name}`, role]),
   ),
   'stored key of the removed datacenters': ringKeys.removedDatacenters,
+  'stored key of the last addresses': ringKeys.lastAddresses,
   // A record stores the values of a reason by position.
   ...Object.fromEntries(
     Object.entries(REASON_VALUES).map(([code, values]) => [

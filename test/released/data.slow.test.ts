@@ -24,6 +24,7 @@ const LEVEL_NAMES: Readonly<Record<number, string>> = {
   6: 'six',
   7: 'seven',
   8: 'eight',
+  9: 'nine',
 }
 /** The longest wait for replicas that the API accepts. */
 const READ_TIMEOUT_MS = 30_000

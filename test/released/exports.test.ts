@@ -3,6 +3,7 @@ import { expect, test } from '@jest/globals'
 import * as level3 from './exports-1ad6ef40.js'
 import * as level2 from './exports-62f1bdf.js'
 import * as level8 from './exports-691f3849.js'
+import * as level9 from './exports-a37075624.js'
 import * as level5 from './exports-b1117093.js'
 import * as level4 from './exports-c9db32be.js'
 import * as level1 from './exports-da68b56.js'
@@ -18,6 +19,7 @@ test.each<[build: string, exports: object]>([
   ['ec7a2f0c', level6],
   ['ed50286d', level7],
   ['691f3849', level8],
+  ['a37075624', level9],
 ])('the package defines every value that %s exported', (_, exports) => {
   const entries = Object.entries(exports)
   expect(entries.length).toBeGreaterThan(40)

@@ -12,6 +12,7 @@ export const RELEASED_BUILDS = [
   'ec7a2f0c',
   'ed50286d',
   '691f3849',
+  'a37075624',
 ] as const
 
 export function readFixture(name: string): string {
@@ -87,4 +88,5 @@ export const INTERRUPTED_MOVEMENTS = [
   { build: 'ec7a2f0c', command: ['local', 'add'], stage: 'prepare' },
   { build: 'ed50286d', command: ['local', 'add'], stage: 'read-new' },
   { build: '691f3849', command: ['local', 'add'], stage: 'prepare' },
+  { build: 'a37075624', command: ['local', 'add'], stage: 'read-new' },
 ] as const

@@ -29,7 +29,11 @@ const DEPENDENT_SEEDS: Readonly<Partial<Record<string, number>>> = {
   balanceKeyspace: 39,
 }
 /** `bytes.test.ts` covers these. */
-const MESSAGE_FEATURES: readonly string[] = ['splitBatches'] satisfies RingFeature[]
+const MESSAGE_FEATURES: readonly string[] = [
+  'splitBatches',
+  'confirmedStops',
+  'hintNotices',
+] satisfies RingFeature[]
 
 const histories = RELEASED_BUILDS.slice(FIRST_FROZEN_LEVEL - 1).flatMap((build) =>
   readJsonLines<PlannerHistory>(`planner-${build}.jsonl.gz`),

@@ -58,12 +58,23 @@ const LEVEL_8_RECORDING = {
   bootstrapStep: 34,
   traceHash: '718a7c832e1f71e4',
 }
+const LEVEL_9_RECORDING = {
+  file: 'test/released/recording-a37075624.rec',
+  release: '0.6.0',
+  hostId: '4682d4c5-5c38-420a-882b-d313544626a1',
+  began: '2026-12-31T12:15:10.744Z',
+  steps: 49,
+  receivedMessages: 18,
+  bootstrapStep: 34,
+  traceHash: '6fa9766214a215f2',
+}
 const RECORDINGS = [
   LEVEL_4_RECORDING,
   LEVEL_5_RECORDING,
   LEVEL_6_RECORDING,
   LEVEL_7_RECORDING,
   LEVEL_8_RECORDING,
+  LEVEL_9_RECORDING,
 ]
 
 async function replay(

@@ -31,7 +31,7 @@ const RELEASED_RESULTS: readonly string[] = [
   ...['viewSizes', 'mostTables', 'steadyBytesPerSecond', 'bytesPerSecond', 'mostBytesPerSecond'],
   ...['detectionCoverage', 'departureCoverage', 'arrivalCoverage', 'factCoverage'],
   ...['partitionCoverage', 'wholeCoverage', ...listSpreadColumns('partition')],
-  ...['traceHash', 'violation', 'repeat'],
+  ...['traceHash', 'violation', 'repeat', 'runMs'],
 ]
 
 /** @param settings the names that `--set` gives, in its order */

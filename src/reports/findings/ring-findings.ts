@@ -518,14 +518,16 @@ export const RING_FINDINGS = {
     summary: 'a rolling upgrade has started from a feature level that is too old',
     critical: false,
     cause: ({ level }) =>
-      `The ring is at feature level ${level}, but a rolling upgrade is supported only from version 0.5.0 at level ${PREVIOUS_RELEASE_LEVEL}`,
+      `The ring is at feature level ${level}, but a rolling upgrade is supported only from version 0.6.0 at level ${PREVIOUS_RELEASE_LEVEL}`,
     impact: 'Ring changes can stall, and requests can fail, until all agents are upgraded.',
     steps: ({ nodes }) => [
-      manualStep(`Upgrade ${formatList(nodes)} now, and request no ring change until then`),
+      manualStep(
+        `Upgrade ${formatList(nodes)} directly to the newest version now, and request no ring change until then`,
+      ),
       UPGRADE_STEP,
     ],
     runbook: {
-      examples: [{ level: 7, nodes: ['n2', 'n3'] }],
+      examples: [{ level: 8, nodes: ['n2', 'n3'] }],
       check: '`murmur status --versions` shows which agents still need the [upgrade](upgrade.md).',
     },
   }),

@@ -188,13 +188,19 @@ function toKeyedEntries(value: unknown): readonly (readonly [string, unknown])[]
   })
 }
 
-test.each(['62f1bdf', '1ad6ef40', 'c9db32be', 'b1117093', 'ec7a2f0c', 'ed50286d', '691f3849'])(
-  'the API has every route, parameter and field of %s',
-  async (build) => {
-    const text = await readFile(`test/released/openapi-${build}.json`, 'utf8')
-    expect(findBreakingChanges(JSON.parse(text), rawDocument)).toEqual([])
-  },
-)
+test.each([
+  '62f1bdf',
+  '1ad6ef40',
+  'c9db32be',
+  'b1117093',
+  'ec7a2f0c',
+  'ed50286d',
+  '691f3849',
+  'a37075624',
+])('the API has every route, parameter and field of %s', async (build) => {
+  const text = await readFile(`test/released/openapi-${build}.json`, 'utf8')
+  expect(findBreakingChanges(JSON.parse(text), rawDocument)).toEqual([])
+})
 
 test('the comparison with a released API reports a missing route', () => {
   expect(

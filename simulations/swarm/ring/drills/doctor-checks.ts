@@ -17,13 +17,7 @@ import { getFindings } from './agent-verdicts.js'
 import { describeRequest, findKeyPerRange, listRequests, type Probes } from './probes.js'
 
 /** These findings say nothing about what works, so they count as none. */
-const HARMLESS_CODES = new Set([
-  ...LAYOUT_CODES,
-  'ring.uneven',
-  'data.uneven',
-  'clock.differs',
-  'upgrade.unsupported',
-])
+const HARMLESS_CODES = new Set([...LAYOUT_CODES, 'ring.uneven', 'data.uneven', 'clock.differs'])
 /** A voter that is slower than the majority can miss a ballot, but not this many. */
 const MAX_BALLOTS = 3
 

@@ -70,11 +70,12 @@ export class AdviceFollower {
   }
 }
 
-/** These findings are ignored: they concern the machines and keyspaces that the scenario chose. */
+/** These findings are ignored: they concern the machines, builds and keyspaces that the scenario chose. */
 export const LAYOUT_CODES: ReadonlySet<string | undefined> = new Set([
   'datacenter.unused',
   'keyspace.few-nodes',
   'rack.small',
+  'upgrade.unsupported',
 ])
 
 /** Steps that apply only after a long wait never become due in a run of a few minutes. */

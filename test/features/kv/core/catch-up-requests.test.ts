@@ -11,7 +11,7 @@ import {
 import { assertDefined } from '../../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import type { NodeEvent } from '../../../../src/node/node.js'
-import { PREVIOUS_RELEASE_LEVEL } from '../../../../src/cluster/record/features.js'
+import { FEATURE_LEVELS } from '../../../../src/cluster/record/features.js'
 import { hostIdFor } from '../../../cluster/fixture.js'
 import type { DataCluster } from './data-cluster/data-cluster.js'
 import { nameOf } from './data-cluster/gossip.js'
@@ -136,11 +136,12 @@ test.each(['its metadata arrives', 'it goes down'])(
   },
 )
 
-test('an agent of the previous release gets no notice', async () => {
+test('an agent below the feature level of hint notices gets no notice', async () => {
   const cluster = await startCluster(5)
   const { target, holder } = await missWrite(cluster)
   const { record } = cluster.ring
-  const members = record.members.map((each) => ({ ...each, features: PREVIOUS_RELEASE_LEVEL }))
+  const features = FEATURE_LEVELS.hintNotices - 1
+  const members = record.members.map((each) => ({ ...each, features }))
   cluster.setRecords({ ...cluster.ring, record: { ...record, members } })
   cluster.getNode(holder).services.handleEvent(createEvent('member.up', target))
   await cluster.advance(1000)

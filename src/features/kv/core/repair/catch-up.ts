@@ -45,7 +45,7 @@ import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
 import { defineWireFormat } from '../wire-format.js'
 
 const PENDING_HINTS_METHOD = 'hints/left'
-const HINT_NOTICE_METHOD = 'hints/held'
+export const HINT_NOTICE_METHOD = 'hints/held'
 const POLL_INTERVAL_MS = 1000
 const CALL_OPTIONS = { timeout: 5000 }
 const MAX_CONCURRENT_POLLS = 16
