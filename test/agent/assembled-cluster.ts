@@ -1,0 +1,182 @@
+/** Simulated agents that run the kernel's assembly, with a feature that records its calls. */
+import type { VirtualHost } from '../../simulations/engine/host.js'
+import { World } from '../../simulations/engine/world.js'
+import {
+  VirtualAgent,
+  type VirtualAgentOptions,
+} from '../../simulations/swarm/ring/simulated-parts/virtual-agent.js'
+import {
+  flushAgent,
+  VirtualPromises,
+} from '../../simulations/swarm/ring/simulated-parts/virtual-promises.js'
+import type { EmittedEvent, LogLevel } from '../../src/agent/events/event-types.js'
+import type { Log } from '../../src/agent/events/log.js'
+import type { FeatureState } from '../../src/agent/feature.js'
+import { assertDefined } from '../../src/base/assert.js'
+import type { Millis } from '../../src/base/machine.js'
+import { unknownMethodError, unknownStreamError } from '../../src/base/rpc.js'
+import type { NodeOptions } from '../../src/node/node-components.js'
+import type { GossipView, MemberView } from '../../src/gossip/view.js'
+import type { Finding } from '../../src/reports/finding.js'
+import type { LogFileProblem } from '../../src/reports/findings/node-findings.js'
+import { decodeMemberFindings } from '../../src/reports/findings-metadata.js'
+import type { ReplicaState } from '../../src/reports/replica-state.js'
+
+const TIMEOUT_MS: Millis = 30_000
+
+type Overrides = Partial<NodeOptions> & Omit<VirtualAgentOptions, 'startCount' | 'markRunnable'>
+
+class RecordingLog implements Log {
+  readonly dropped = 0
+  readonly events: EmittedEvent[] = []
+  /** The levels of the messages. */
+  readonly levels: LogLevel[] = []
+  reportGap: ((lines: number) => void) | undefined
+  reportProblem: ((problem: LogFileProblem | undefined) => void) | undefined
+  readonly writes = (): boolean => true
+  readonly event: Log['event'] = (entry) => this.events.push(entry)
+  readonly say: Log['say'] = (level) => this.levels.push(level)
+  readonly onGap: Log['onGap'] = (listener) => (this.reportGap = listener)
+  readonly close = (): Promise<void> => Promise.resolve()
+
+  onFileProblem(listener: RecordingLog['reportProblem']): void {
+    this.reportProblem = listener
+  }
+}
+
+class RecordingAgent extends VirtualAgent {
+  readonly log: RecordingLog
+  /** The hooks that the assembly has called on the feature, and the kinds of the events. */
+  readonly calls: string[] = []
+  /** The state of the feature's data plane. */
+  rows: ReplicaState = 'serving'
+  viewCount = 0
+
+  constructor(options: NodeOptions & VirtualAgentOptions, now: Millis) {
+    const log = new RecordingLog()
+    super(options, { ...options, log }, now)
+    this.log = log
+    this.startAgent([createRecordingFeature(this)])
+  }
+
+  override view(now: Millis): GossipView {
+    this.viewCount++
+    return super.view(now)
+  }
+}
+
+export class AssembledCluster {
+  readonly world: World
+  /** Options by host name, for its next start. */
+  private readonly overrides = new Map<string, Overrides>()
+  private readonly promises = new VirtualPromises()
+
+  /** @param size the number of agents that form the ring */
+  constructor(size: number) {
+    this.world = new World({
+      seed: 1,
+      expect: size,
+      tokens: 2,
+      make: (options, now, host) => this.createAgent(options, now, host),
+    })
+    this.world.drainPromises = () => this.promises.drain()
+  }
+
+  /** Starts the agents n1, n2 and so on, and waits until all have the ring. */
+  static async form(size: number, overrides: Overrides = {}): Promise<AssembledCluster> {
+    const cluster = new AssembledCluster(size)
+    for (let i = 1; i <= size; i++) cluster.start(`n${i}`, overrides)
+    await cluster.waitForRing(size)
+    return cluster
+  }
+
+  /** Starts an agent, on a new host unless there is one with this name. */
+  start(name: string, overrides: Overrides = {}): RecordingAgent {
+    const { world } = this
+    const host = world.hosts.find((each) => each.name === name) ?? world.add(name)
+    this.overrides.set(name, overrides)
+    world.start(host, world.seedsOf(host))
+    return this.agent(name)
+  }
+
+  agent(name: string): RecordingAgent {
+    const { node } = this.world.host(name)
+    if (node instanceof RecordingAgent) return node
+    throw new Error(`${name} is not running`)
+  }
+
+  /** Returns what n1 knows about a member. */
+  member(name: string): MemberView {
+    const { members } = this.agent('n1').view(this.world.now)
+    return assertDefined(
+      members.find((each) => each.name === name),
+      `the member ${name}`,
+    )
+  }
+
+  /** Waits until n1 has a member's finding with this code, and returns it. */
+  async waitForFinding(name: string, code: string): Promise<Finding<string>> {
+    const find = () => decodeMemberFindings(this.member(name)).find((each) => each.code === code)
+    await this.waitFor(() => find() !== undefined)
+    return assertDefined(find(), code)
+  }
+
+  listFindingCodes(name: string): string[] {
+    return decodeMemberFindings(this.member(name)).map(({ code }) => code)
+  }
+
+  /** Waits until every running agent has a ring of this size without movements, and knows all. */
+  waitForRing(size: number): Promise<void> {
+    const { world } = this
+    return this.waitFor(() =>
+      world.live.every(
+        ({ node }) =>
+          node?.record?.record.members.length === size &&
+          node.record.record.moves.length === 0 &&
+          world.live.every(({ hostId }) => node.isPresent(hostId)),
+      ),
+    )
+  }
+
+  /** @throws if the condition does not hold in time */
+  async waitFor(condition: () => boolean): Promise<void> {
+    if ((await this.world.runAsyncUntil(condition, TIMEOUT_MS, 100)) === undefined)
+      throw new Error(`timed out: ${condition.toString()}`)
+  }
+
+  private createAgent(options: NodeOptions, now: Millis, host: VirtualHost): RecordingAgent {
+    const { name, startCount } = host
+    const markRunnable = (): void =>
+      this.promises.markRunnable(name, () => flushAgent(this.world, host))
+    return new RecordingAgent(
+      { ...options, ...this.overrides.get(name), startCount, markRunnable },
+      now,
+    )
+  }
+}
+
+function createRecordingFeature(agent: RecordingAgent): FeatureState {
+  return {
+    start: () => agent.calls.push('start'),
+    onEvent: ({ kind }) => agent.calls.push(kind),
+    dataPlane: {
+      isExternal: false,
+      isSnapshotRunning: false,
+      cleanedEpoch: 0,
+      counters: [],
+      get replicaState() {
+        return agent.rows
+      },
+      setStreamingRate: () => undefined,
+      connect: () => agent.calls.push('connect'),
+      serve: (_, service) =>
+        agent.process.rpc.serve({
+          answer: (method, ...rest) =>
+            service.answer?.(method, ...rest) ?? Promise.reject(unknownMethodError(method)),
+          stream: (method) => {
+            throw unknownStreamError(method)
+          },
+        }),
+    },
+  }
+}

@@ -1,0 +1,244 @@
+/**
+ * The behaviour that each connection of the agent's assembly brings about, in simulated agents.
+ * `npm run soak -- wiring` checks that one of these tests fails without each statement.
+ */
+import { expect, test } from '@jest/globals'
+import { getMemberApiAddress } from '../../src/agent/api/api-metadata.js'
+import { findMemberSettings } from '../../src/agent/configuration/uniform-settings.js'
+import type { EmittedEvent } from '../../src/agent/events/event-types.js'
+import {
+  BUILD_METADATA_KEY,
+  findMetadataValue,
+  SCHEME_METADATA_KEY,
+  SETTINGS_METADATA_KEY,
+} from '../../src/base/metadata-keys.js'
+import { PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
+import { findBuild } from '../../src/reports/build-info.js'
+import { createFinding } from '../../src/reports/finding.js'
+import { hasReported } from '../../src/reports/findings-metadata.js'
+import { collectVotes } from '../../src/reports/vote-metadata.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import { AssembledCluster } from './assembled-cluster.js'
+
+const SETTING_CHANGE = { kind: 'configure', name: 'app.color', value: 'blue' } as const
+const TOO_LARGE = new Uint8Array(1_000_000)
+
+test('a peer learns the API address, the scheme, the build and the settings of an agent', async () => {
+  const api = { address: '0.0.0.0:8443', certificate: {} }
+  const cluster = await AssembledCluster.form(2, { api, configuration: { profile: 'wan' } })
+  await cluster.world.runAsync(2000)
+  const member = cluster.member('n2')
+  expect(getMemberApiAddress(member)).toBe(member.address.replace('7946', '8443'))
+  expect(String(Buffer.from(findMetadataValue(member.facts, SCHEME_METADATA_KEY) ?? []))).toBe(
+    'https',
+  )
+  expect(findBuild(member)).toMatchObject({ version: '1.0.0' })
+  expect(findMemberSettings(member)?.profile).toBe('wan')
+})
+
+test('a member is reached at its internal address, and over new connections once it is up again', async () => {
+  const cluster = await AssembledCluster.form(2, { internalAddress: '192.168.0.2:7946' })
+  const { world } = cluster
+  const { address } = world.host('n2')
+  const { routes, retirements } = cluster.agent('n1').platform
+  expect(routes.get(address)).toBe('192.168.0.2:7946')
+
+  world.crash(world.host('n2'))
+  retirements.clear()
+  cluster.start('n2')
+  await cluster.waitFor(() => retirements.has(address))
+  expect([...retirements.keys()]).toEqual([address])
+})
+
+test('a feature is started before the node, and receives the lock events that the journal omits', async () => {
+  const cluster = await AssembledCluster.form(1)
+  const { calls, assembly } = cluster.agent('n1')
+  assembly.command({ kind: 'lock.look', query: 1, name: 'a' })
+  await cluster.waitFor(() => calls.some((kind) => kind.startsWith('lock.')))
+  const order = ['connect', 'start', 'gossip.started', 'ring.changed']
+  expect(calls.filter((call) => order.includes(call))).toEqual(order)
+  expect([...assembly.journal.counts.keys()].filter((kind) => kind.startsWith('lock.'))).toEqual([])
+})
+
+test('a rejected command returns its reason, and an application cannot set a reserved key', async () => {
+  const { assembly } = (await AssembledCluster.form(1)).agent('n1')
+  const publish = (key: string, value: Uint8Array) =>
+    assembly.command({ kind: 'publish', key, value })
+  expect(publish('color', new Uint8Array(1))).toBeUndefined()
+  expect(publish('color', TOO_LARGE)).toEqual(expect.any(String))
+  expect(publish(BUILD_METADATA_KEY, new Uint8Array(1))).toEqual(expect.any(String))
+  expect(assembly.publish(SETTINGS_METADATA_KEY, TOO_LARGE)).toEqual(expect.any(String))
+})
+
+test('subscribers and the log get the same events, with the wall time', async () => {
+  const cluster = await AssembledCluster.form(1)
+  const { assembly, log, self } = cluster.agent('n1')
+  const events: EmittedEvent[] = []
+  assembly.subscribe((entry) => events.push(entry))
+  log.events.length = 0
+  log.reportGap?.(7)
+  const time = new Date(assembly.clock.wall()).toISOString()
+  expect(events).toMatchObject([
+    { event: 'log.dropped', hostId: self, time, details: { lines: 7 } },
+  ])
+  expect(log.events).toEqual(events)
+})
+
+test('ring.changed names a range movement when it starts and when it ends', async () => {
+  const cluster = await AssembledCluster.form(1, { keepsData: true })
+  const agent = cluster.agent('n1')
+  const replication = networkTopologyStrategy({ dc1: 1 })
+  agent.assembly.command({ kind: 'intend', change: { kind: 'create', name: 'ks', replication } })
+  await cluster.world.runAsync(1000)
+  const getMoves = () => agent.record?.record.moves.map(({ id }) => id) ?? []
+  const getNamed = () =>
+    agent.log.events.findLast(({ event }) => event === 'ring.changed')?.details['moves']
+  // The joiner has no data plane that streams, so its movement lasts until it is cancelled.
+  cluster.start('n2', { expect: 0, keepsData: true })
+  await cluster.waitFor(() => getMoves().length > 0)
+  const [id = ''] = getMoves()
+  expect(getNamed()).toEqual([id])
+
+  agent.assembly.command({ kind: 'intend', change: { kind: 'cancel', move: id } })
+  await cluster.waitFor(() => getMoves().length === 0)
+  expect(getNamed()).toEqual([id])
+})
+
+test('a peer learns how the voters voted', async () => {
+  const cluster = await AssembledCluster.form(2)
+  const agent = cluster.agent('n1')
+  agent.assembly.command({ kind: 'intend', change: SETTING_CHANGE })
+  await cluster.world.runAsync(5000)
+  const votes = collectVotes(agent.ringView().history, agent.view(cluster.world.now).members)
+  expect(votes.at(-1)?.acceptedBy.toSorted()).toEqual(['n1', 'n2'])
+})
+
+test('an agent that is paused three times reports node.stalled', async () => {
+  const cluster = await AssembledCluster.form(2)
+  for (let i = 0; i < 3; i++) {
+    cluster.world.stall(cluster.world.host('n2'), 2500)
+    await cluster.world.runAsync(3000)
+  }
+  expect((await cluster.waitForFinding('n2', 'node.stalled')).evidence).toMatchObject({ pauses: 3 })
+})
+
+test('the node learns that the wall clock was set', async () => {
+  const cluster = await AssembledCluster.form(1)
+  const { world } = cluster
+  const agent = cluster.agent('n1')
+  world.setClock(world.host('n1'), 3_600_000)
+  await world.runAsync(1500)
+  expect(Math.abs(agent.time(agent.process.now) - agent.assembly.clock.wall())).toBeLessThan(5)
+})
+
+test('a failing log file is reported until it works again', async () => {
+  const cluster = await AssembledCluster.form(1)
+  const { log } = cluster.agent('n1')
+  log.reportProblem?.({ action: 'write', path: 'agent.log', error: 'disk full' })
+  await cluster.waitForFinding('n1', 'log.unwritable')
+  log.reportProblem?.(undefined)
+  await cluster.world.runAsync(1000)
+  expect(cluster.listFindingCodes('n1')).toEqual([])
+})
+
+/** Makes n2 write its vote on a ring change to a disk in the given state. */
+async function voteWithDisk(diskMode: 'fails' | 'hangs', isStateLost = false) {
+  const cluster = await AssembledCluster.form(3)
+  const { platform, assembly } = cluster.agent('n2')
+  platform.writeFailure = { ...platform.writeFailure, isStateLost }
+  cluster.world.host('n2').diskMode = diskMode
+  assembly.command({ kind: 'intend', change: SETTING_CHANGE })
+  return cluster
+}
+
+test('a failed write is logged, and reported in the same step and until the disk works again', async () => {
+  const cluster = await voteWithDisk('fails')
+  const agent = cluster.agent('n2')
+  await cluster.waitFor(() => agent.calls.includes('store.failed'))
+  const self = agent.view(cluster.world.now).members.find((member) => member.self)
+  expect(self && hasReported(self, 'disk.failing')).toBe(true)
+  expect(agent.log.levels).toContain('error')
+
+  cluster.world.host('n2').diskMode = 'works'
+  await cluster.waitFor(() => agent.assembly.findings.get('disk.failing') === undefined)
+})
+
+test('a write that shows a loss of state is reported as state.lost', async () => {
+  const cluster = await voteWithDisk('fails', true)
+  expect((await cluster.waitForFinding('n2', 'state.lost')).evidence).toEqual({ isCertain: true })
+})
+
+test('a disk that hangs is logged and reported', async () => {
+  const cluster = await voteWithDisk('hangs')
+  await cluster.waitForFinding('n2', 'disk.failing')
+  expect(cluster.agent('n2').log.levels).toEqual(['error'])
+})
+
+test('a replica whose disk stays unconfirmed reports it', async () => {
+  const cluster = await AssembledCluster.form(1)
+  cluster.agent('n1').rows = 'unconfirmed'
+  await cluster.world.runAsync(11_000)
+  expect(cluster.listFindingCodes('n1')).toEqual(['rows.unconfirmed'])
+})
+
+test('an agent whose join is rejected reports node.outside', async () => {
+  const cluster = await AssembledCluster.form(1)
+  cluster.start('n2', { expect: 0, replaces: 'nobody' })
+  await cluster.world.runAsync(1000)
+  const { evidence } = await cluster.waitForFinding('n2', 'node.outside')
+  expect(evidence).toMatchObject({ reason: 'rejected' })
+})
+
+test('a ring change clears node.outside on a member, and builds no view of all members', async () => {
+  const cluster = await AssembledCluster.form(1)
+  const agent = cluster.agent('n1')
+  const { findings } = agent.assembly
+  findings.report(createFinding('node.outside', { reason: 'rejected', detail: 'no room' }))
+  const { viewCount } = agent
+  agent.assembly.command({ kind: 'intend', change: SETTING_CHANGE })
+  await cluster.waitFor(() => findings.get('node.outside') === undefined)
+  expect(agent.viewCount).toBe(viewCount)
+})
+
+test('advice to start an agent names the current members as seeds, in events and in findings', async () => {
+  const cluster = await AssembledCluster.form(1)
+  const { assembly, platform, log } = cluster.agent('n1')
+  const listAddresses = () => cluster.world.hosts.map(({ address }) => address)
+  const steps = [{ do: 'join' } as const]
+  const event = { kind: 'ring.refused', wish: 'found', reason: 'too large', steps } as const
+  platform.perform([{ kind: 'event', event }])
+  expect(JSON.stringify(log.events.at(-1)?.details)).toContain(listAddresses().join())
+
+  assembly.findings.report(createFinding('rows.old-disk', {}, steps))
+  await cluster.waitForFinding('n1', 'rows.old-disk')
+  cluster.start('n2', { expect: 0 })
+  await cluster.waitForRing(2)
+  await cluster.world.runAsync(1000)
+  const finding = await cluster.waitForFinding('n1', 'rows.old-disk')
+  expect(finding.steps).toMatchObject([{ do: 'join', seeds: listAddresses() }])
+})
+
+test('an agent warns once if it starts in, or joins, a ring that is too old to upgrade from', async () => {
+  const cluster = await AssembledCluster.form(2, { features: PREVIOUS_RELEASE_LEVEL - 1 })
+  cluster.world.crash(cluster.world.host('n2'))
+  const upgraded = cluster.start('n2')
+  await cluster.waitFor(() => upgraded.calls.includes('gossip.started'))
+  expect(upgraded.log.levels).toEqual(['warn'])
+
+  const joiner = cluster.start('n3', { expect: 0 })
+  await cluster.waitForRing(3)
+  expect([upgraded.log.levels, joiner.log.levels]).toEqual([['warn'], ['warn']])
+})
+
+test('of three agents, one may stop safely, and no second while the first is stopping', async () => {
+  const cluster = await AssembledCluster.form(3)
+  await cluster.world.runAsync(20_000)
+  const verdicts: boolean[] = []
+  for (const [index, name] of ['n1', 'n2'].entries()) {
+    cluster.world.drive(cluster.world.host(name), (_, now) =>
+      cluster.agent(name).requestSafeStop((isApproved) => verdicts.push(isApproved), now),
+    )
+    await cluster.waitFor(() => verdicts.length > index)
+  }
+  expect(verdicts).toEqual([true, false])
+})
