@@ -19,6 +19,7 @@ const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fr
   ring        the same for ring changes, while clients write and read
   locks       the same for locks
   planted     every planted bug is found by its seed or stored scenario, or by a new search
+  wiring      a test or the type check fails without each statement of the agent's assembly
   decoders    30,000 malformed inputs for each decoder, with limits on time and memory
   long        the tests outside CI (*.soak.ts): other projects' clients, the Debian package
   samples     property tests with new seeds, and the full size of tests that CI only samples
@@ -82,6 +83,7 @@ const parts = {
     what: () => 'every bug',
     args: () => [JEST, 'test/simulations/swarm/planted'],
   },
+  wiring: singleRunPart('test/wiring/run.ts'),
   decoders: { rounds: 1, what: () => 'all', args: () => [JEST, 'test/decoders'] },
   long: { rounds: 1, what: () => 'all', args: () => [JEST, '[.]soak[.]ts$'] },
   samples: { rounds: 1, what: () => 'all', args: () => [JEST, ...SAMPLED_TESTS] },

@@ -19,7 +19,7 @@ const MAX_CATCH_UP_TICKS = 64
 
 /**
  * Performs a machine's effects. In an agent, messages go to `net/transport.ts`, writes to
- * `disk/state-store.ts`, and events to `running-agent.ts`. A handler must not re-enter the driver
+ * `disk/state-store.ts`, and events to `assembly.ts`. A handler must not re-enter the driver
  * synchronously, except through `command`.
  */
 export interface EffectHandlers<Event> {
