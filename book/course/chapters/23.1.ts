@@ -1,9 +1,10 @@
 /** Checks for chapter 23.1: the planner applies each request once, and is deterministic. */
 import { Random } from '../../../src/base/random.js'
 import { getImbalance } from '../../../src/ring/imbalance.js'
-import { getPlacement } from '../../../src/ring/placement.js'
+import { getPlacement, type Placement } from '../../../src/ring/placement.js'
 import { simpleStrategy } from '../../../src/ring/replication.js'
-import { chapterOf, type Check } from '../chapter.js'
+import { computeTransfers, totalTransferFraction } from '../../../src/ring/transfer.js'
+import { chapterOf, type Check, type Subject } from '../chapter.js'
 import {
   firstRing,
   namesOf,
@@ -11,72 +12,114 @@ import {
   type ChangeRequest,
   type ChangeRequests,
 } from '../given/agreed.js'
+import { Mistake } from '../given/cluster.js'
+import { tokensFor } from '../solution/balance.js'
 import type * as solution from '../solution/plan.js'
 import { shippedRing } from './21.js'
 
 const CASE_COUNT = 100
 
+type Request = readonly [node: string, to: ChangeRequest['to'], number: number]
+
+function plan({ file }: Subject, ring: Ring, ...requests: readonly Request[]): Ring | undefined {
+  const { nextRing } = file('plan') as typeof solution
+  return nextRing(ring, new Map(requests.map(([node, to, number]) => [node, { to, number }])))
+}
+
+/** Plans requests of which at least one is pending. */
+function planChange(subject: Subject, ring: Ring, ...requests: readonly Request[]): Ring {
+  const next = plan(subject, ring, ...requests)
+  if (next === undefined) throw new Mistake('there is no next ring')
+  return next
+}
+
+const FOUR_NODES = firstRing(['n1', 'n2', 'n3', 'n4'])
+
+const placementOf = ({ members }: Ring): Placement =>
+  getPlacement(shippedRing(members), simpleStrategy(1))
+
 const appliesRequests: Check = {
   promise: 'one ring applies three requests: n2 leaves, n6 and n7 join',
-  question: 'What should each of the five fields of the new ring contain?',
+  question: 'What should the fields `epoch`, `members`, `old` and `stage` contain?',
   shipped: false,
-  run: ({ file }) => {
-    const { nextRing } = file('plan') as typeof solution
+  run: (subject) => {
     const ring = firstRing(['n1', 'n2', 'n3', 'n4', 'n5'])
-    const requests = new Map<string, ChangeRequest>([
-      ['n7', { to: 'in', number: 1 }],
-      ['n2', { to: 'out', number: 1 }],
-      ['n6', { to: 'in', number: 1 }],
-    ])
-    const next = nextRing(ring, requests)
-    if (next === undefined) return { ok: false, saw: 'there is no next ring' }
+    const next = planChange(subject, ring, ['n7', 'in', 1], ['n2', 'out', 1], ['n6', 'in', 1])
     const members = namesOf(next.members.filter(({ tokens }) => tokens.length > 0)).sort()
-    const granted = Object.keys(next.granted).sort()
-    const saw = `epoch ${next.epoch} has ${members.join(' ')}, had ${next.old.length} members, grants ${granted.join(' ')}, and is ${next.stage}`
-    const wanted = 'epoch 1 has n1 n3 n4 n5 n6 n7, had 5 members, grants n2 n6 n7, and is settled'
-    return { ok: saw === wanted, saw }
+    const saw = `epoch ${next.epoch} has ${members.join(' ')}, had ${next.old.length} members, and is ${next.stage}`
+    if (saw !== 'epoch 1 has n1 n3 n4 n5 n6 n7, had 5 members, and is settled')
+      return { ok: false, saw }
+    if (plan(subject, ring, ['n1', 'in', 1], ['n6', 'out', 1]) !== undefined)
+      return { ok: false, saw: 'requests that change nothing produced a new ring' }
+    if (plan(subject, firstRing(['n1']), ['n1', 'out', 1])?.members.length === 0)
+      return { ok: false, saw: 'the last member was removed' }
+    return { ok: true, saw }
   },
 }
 
 const rebalances: Check = {
   promise: 'after one of four nodes leaves, no node owns more than 1.1 times the mean',
-  question: 'All its ranges fall to the same neighbour. Which function rebalances them?',
+  question: 'Which nodes inherit its ranges?',
   shipped: false,
-  run: ({ file }) => {
-    const { nextRing } = file('plan') as typeof solution
-    const requests = new Map<string, ChangeRequest>([['n2', { to: 'out', number: 1 }]])
-    const next = nextRing(firstRing(['n1', 'n2', 'n3', 'n4']), requests)
-    if (next === undefined) return { ok: false, saw: 'there is no next ring' }
-    const imbalance = getImbalance(getPlacement(shippedRing(next.members), simpleStrategy(1)))
+  run: (subject) => {
+    const imbalance = getImbalance(placementOf(planChange(subject, FOUR_NODES, ['n2', 'out', 1])))
     return { ok: imbalance <= 1.1, saw: imbalance.toFixed(2) }
   },
 }
 
-const ignoresOutdated: Check = {
-  promise: 'an outdated request to leave does not remove a node that has rejoined',
-  question: 'The ring is newer than the request. Which field of the ring shows that?',
+/** How to combine the two is the reader's decision. The check reports the data that it moves. */
+const replacesNode: Check = {
+  promise: 'after n2 leaves and n5 joins in one plan, no node owns more than 1.2 times the mean',
+  question: 'Is the ring balanced after the last thing that your planner does to it?',
   shipped: false,
-  run: ({ file }) => {
-    const { nextRing } = file('plan') as typeof solution
-    const of = (node: string, to: ChangeRequest['to'], number: number): ChangeRequests =>
-      new Map([[node, { to, number }]])
-    let ring = firstRing(['n1', 'n2', 'n3', 'n4', 'n5', 'n6'])
-    for (const requests of [of('n6', 'out', 1), of('n6', 'in', 2), of('n7', 'in', 1)]) {
-      const next = nextRing(ring, requests)
-      if (next === undefined) return { ok: false, saw: 'a pending request was not applied' }
-      ring = next
-    }
-    if (nextRing(ring, of('n1', 'in', 1)) !== undefined)
-      return { ok: false, saw: 'a request to join from a member produced a new ring' }
-    const ok = nextRing(ring, of('n6', 'out', 1)) === undefined
-    return { ok, saw: ok ? 'no new ring' : 'n6 was removed again' }
+  run: (subject) => {
+    const after = placementOf(planChange(subject, FOUR_NODES, ['n2', 'out', 1], ['n5', 'in', 1]))
+    const imbalance = getImbalance(after)
+    const moved = totalTransferFraction(computeTransfers(placementOf(FOUR_NODES), after))
+    const saw = `${imbalance.toFixed(2)}, and ${(100 * moved).toFixed(0)} % of the keys move`
+    return { ok: imbalance <= 1.2, saw }
   },
 }
 
-/** Returns excerpts of two strings from their first difference. */
-function showDifference(one = '', other = ''): string {
-  const index = Array.from(one).findIndex((letter, i) => letter !== other[i])
-  return `${one.slice(index, index + 20)} and ${other.slice(index, index + 20)}`
+const ignoresOutdated: Check = {
+  promise: 'an outdated request does not undo a later one',
+  question: 'The ring is newer than the request. What could it record to show that?',
+  shipped: false,
+  run: (subject) => {
+    const staleLeave: Request = ['n6', 'out', 1]
+    const staleJoin: Request = ['n7', 'in', 1]
+    const history: Request[] = [staleLeave, ['n6', 'in', 2], staleJoin, ['n7', 'out', 2]]
+    let ring = firstRing(['n1', 'n2', 'n3', 'n4', 'n5', 'n6'])
+    for (const request of history) ring = planChange(subject, ring, request)
+    // An outdated request must also have no effect when it is planned together with a pending one.
+    const later = planChange(subject, ring, staleLeave, staleJoin, ['n8', 'in', 1])
+    for (const each of [ring, later]) {
+      const members = namesOf((plan(subject, each, staleLeave, staleJoin) ?? each).members)
+      if (!members.includes('n6'))
+        return { ok: false, saw: 'n6 left and rejoined, and was removed again' }
+      if (members.includes('n7'))
+        return { ok: false, saw: 'n7 joined and left, and was added again' }
+    }
+    if (plan(subject, later, staleLeave, staleJoin) !== undefined)
+      return { ok: false, saw: 'outdated requests produced a new ring' }
+    // Later chapters read these entries.
+    const granted = ['n6', 'n7', 'n8']
+      .map((node) => {
+        const last = later.granted[node]
+        return last === undefined ? `nothing for ${node}` : `${node} ${last.to} ${last.number}`
+      })
+      .join(', ')
+    return { ok: granted === 'n6 in 2, n7 out 2, n8 in 1', saw: `\`granted\` has ${granted}` }
+  },
+}
+
+/** Names the first field whose encoding differs between two rings, if any does. */
+function findDifferentField(one: Ring | undefined, other: Ring | undefined): string | undefined {
+  if (JSON.stringify(one) === JSON.stringify(other)) return undefined
+  const field = (['members', 'granted'] as const).find(
+    (name) => JSON.stringify(one?.[name]) !== JSON.stringify(other?.[name]),
+  )
+  return field === undefined ? 'rings' : `\`${field}\``
 }
 
 const isDeterministic: Check = {
@@ -98,13 +141,11 @@ const isDeterministic: Check = {
         ])
       const [first, second] = [0, 1].map(() => {
         random.shuffle(requests)
-        return JSON.stringify(nextRing(ring, new Map(requests)))
+        return nextRing(ring, new Map(requests))
       })
-      if (first !== second)
-        return {
-          ok: false,
-          saw: `the same six requests gave two rings: ${showDifference(first, second)}`,
-        }
+      const field = findDifferentField(first, second)
+      if (field !== undefined)
+        return { ok: false, saw: `two orders of arrival gave different ${field}` }
       if (first !== undefined) granted++
     }
     return { ok: granted > CASE_COUNT / 2, saw: `${CASE_COUNT} cases, ${granted} with a next ring` }
@@ -115,20 +156,49 @@ export const chapter = chapterOf<typeof solution>({
   number: 23.1,
   title: 'Planning topology changes',
   file: 'plan',
-  checks: [appliesRequests, rebalances, ignoresOutdated, isDeterministic],
+  checks: [appliesRequests, rebalances, replacesNode, ignoresOutdated, isDeterministic],
+  // The text has the reader write this version first, and shows its output.
   omission: {
-    idea: 'the plan depends on the requests alone',
-    section: 'Change requests and a deterministic planner',
-    bug: 'requests are applied in their order of arrival',
+    idea: 'the plan depends on the requests, not on when and in which order they arrived',
+    section: 'The same plan on every node',
+    bug: 'each request is compared with the member list, in the order of arrival',
     breaks: 'the same requests',
-    plant: (file) => ({
+    plant: () => ({
       nextRing: (ring: Ring, requests: ChangeRequests): Ring | undefined => {
-        const each = [...requests].map((request) => file.nextRing(ring, new Map([request])))
-        return each.find((next) => next !== undefined)
+        let { members } = ring
+        for (const [name, { to }] of requests) {
+          const isMember = namesOf(members).includes(name)
+          if (to === 'out' && isMember && members.length > 1)
+            members = members.filter((member) => member.name !== name)
+          if (to === 'in' && !isMember)
+            members = [...members, { name, rack: '', tokens: tokensFor(members) }]
+        }
+        if (members === ring.members) return undefined
+        return { ...ring, epoch: ring.epoch + 1, members, old: ring.members, stage: 'settled' }
       },
     }),
   },
   planted: [
+    {
+      bug: 'requests are applied in their order of arrival',
+      breaks: 'the same requests',
+      plant: (file) => ({
+        nextRing: (ring: Ring, requests: ChangeRequests): Ring | undefined => {
+          const each = [...requests].map((request) => file.nextRing(ring, new Map([request])))
+          return each.find((next) => next !== undefined)
+        },
+      }),
+    },
+    {
+      bug: 'an outdated request overwrites its entry in `granted`',
+      breaks: 'an outdated request',
+      plant: (file) => ({
+        nextRing: (ring: Ring, requests: ChangeRequests): Ring | undefined => {
+          const next = file.nextRing(ring, requests)
+          return next && { ...next, granted: { ...next.granted, ...Object.fromEntries(requests) } }
+        },
+      }),
+    },
     {
       bug: 'the remaining nodes are not rebalanced',
       breaks: 'after one of four',

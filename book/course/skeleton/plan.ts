@@ -4,11 +4,9 @@ import type { Ring, ChangeRequests } from '../given/agreed.js'
 // ANCHOR: plan
 /** Returns the ring with all pending requests applied, or undefined if there is nothing to do. */
 export function nextRing(_ring: Ring, _requests: ChangeRequests): Ring | undefined {
-  // 1. Find the pending requests.
-  // 2. Sort them by address, because their order of arrival differs between nodes.
-  // 3. Remove the leaving nodes, and rebalance the others with `rebalance`.
-  // 4. Add the joining nodes, with tokens from `tokensFor`.
-  // 5. Record the applied requests in `granted`.
+  // 1. Remove the members that ask to be out, and add the nodes that ask to be in.
+  // 2. Return the next ring, if anything has changed.
+  // The checks will show what this first version lacks.
   return undefined
 }
 // ANCHOR_END: plan

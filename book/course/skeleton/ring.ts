@@ -25,8 +25,7 @@ export function tokenOf(_key: string): Token {
 
 /** Returns all tokens in ascending order. The result does not depend on the order of `members`. */
 export function ringOf(_members: readonly Member[]): RingEntry[] {
-  // 2. Make one entry per token, and sort them. If two nodes have the same token, the lower name
-  //    keeps it.
+  // 2. Make one entry per token, and sort them.
   return []
 }
 
@@ -36,9 +35,8 @@ export function replicasOf(
   _position: Token,
   _replicationFactor: number,
 ): string[] {
-  // 3. Start at the first token at or after the position, wrapping around.
-  // 4. Walk clockwise, and take each node at most once, until there are enough.
-  // 5. Skip racks that already have a replica, unless there are fewer racks than replicas.
+  // 3. Start at the first token at or after the position, and walk clockwise.
+  //    Take every entry at first. The checks will show which ones to skip.
   return []
 }
 // ANCHOR_END: ring

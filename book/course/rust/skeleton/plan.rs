@@ -11,11 +11,9 @@ fn main() {
 // ANCHOR: plan
 /// Returns the ring with all pending requests applied, or `None` if there is nothing to do.
 fn next_ring(ring: &Ring, requests: &ChangeRequests) -> Option<Ring> {
-    // 1. Find the pending requests.
-    // 2. Sort them by address, because their order of arrival differs between nodes.
-    // 3. Remove the leaving nodes, and rebalance the others with `rebalance`.
-    // 4. Add the joining nodes, with tokens from `tokens_for`.
-    // 5. Record the applied requests in `granted`.
+    // 1. Remove the members that ask to be out, and add the nodes that ask to be in.
+    // 2. Return the next ring, if anything has changed.
+    // The checks will show what this first version lacks.
     None
 }
 // ANCHOR_END: plan

@@ -16,16 +16,14 @@ fn token_of(key: &str) -> Token {
 
 /// Returns all tokens in ascending order. The result does not depend on the order of `members`.
 fn ring_of(members: &[Member]) -> Vec<RingEntry> {
-    // 2. Make one entry per token, and sort them. If two nodes have the same token, the lower name
-    //    keeps it.
+    // 2. Make one entry per token, and sort them.
     Vec::new()
 }
 
 /// Returns the replicas of a position, primary first. `rf` is the replication factor.
 fn replicas_of(ring: &[RingEntry], position: Token, rf: usize) -> Vec<String> {
-    // 3. Start at the first token at or after the position, wrapping around.
-    // 4. Walk clockwise, and take each node at most once, until there are enough.
-    // 5. Skip racks that already have a replica, unless there are fewer racks than replicas.
+    // 3. Start at the first token at or after the position, and walk clockwise.
+    //    Take every entry at first. The checks will show which ones to skip.
     Vec::new()
 }
 // ANCHOR_END: ring
