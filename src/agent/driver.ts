@@ -7,7 +7,8 @@
 import { forEachDeferringErrors } from '../base/for-all.js'
 import { NEVER, type Address, type Channel, type Effect } from '../base/machine.js'
 import type { StreamCloseReason, StreamHoldMode, Machine, Millis, Ticket } from '../base/machine.js'
-import { MAX_TIMER_MS, monotonic } from './system/clock.js'
+import { MAX_TIMER_MS } from '../base/timers.js'
+import { monotonic } from './system/clock.js'
 
 /**
  * A timer that fires later than this indicates a pause. Datagrams that would have moved the

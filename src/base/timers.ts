@@ -11,6 +11,9 @@ import { type Millis, NEVER } from './machine.js'
  */
 export type ScheduleTimer = (delay: Millis, callback: () => void) => () => void
 
+/** The maximum delay of a Node timer, about 24 days. A longer one would fire immediately. */
+export const MAX_TIMER_MS: Millis = 2 ** 31 - 1
+
 /** A cancellation signal for asynchronous work. */
 export class StopSignal {
   private stopped = false

@@ -3,6 +3,7 @@
  * schema.
  */
 import * as v from 'valibot'
+import { MAX_TIMER_MS } from '../base/timers.js'
 import { isAgentLocalError, type AgentPool } from './agent-pool.js'
 import { ClientError } from './client-error.js'
 import { validatePathParams } from './request-validation.js'
@@ -22,8 +23,6 @@ import type { Route } from './routes.js'
  * replicas.
  */
 const DEFAULT_TIMEOUT_MS = 10_000
-/** A timer with a longer delay fires immediately. */
-const MAX_TIMER_MS = 2 ** 31 - 1
 
 const BATCH_ROUTE = 'POST /v1/kv/:keyspace'
 type BatchRoute = typeof BATCH_ROUTE

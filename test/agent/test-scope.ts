@@ -1,5 +1,6 @@
 /** A scope for testing one component on its own. */
-import { MAX_TIMER_MS, machineClock, startTimer } from '../../src/agent/system/clock.js'
+import { machineClock, startTimer } from '../../src/agent/system/clock.js'
+import { MAX_TIMER_MS } from '../../src/base/timers.js'
 import { NO_WAIT, Scope } from '../../src/agent/system/scope.js'
 import type { ScheduleTimer, ServiceClock } from '../../src/base/timers.js'
 

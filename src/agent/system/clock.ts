@@ -5,7 +5,7 @@
 // oxlint-disable murmur/scoped -- scopes are built on these timers
 import type { Millis, MonotonicMillis, WallMillis } from '../../base/machine.js'
 import { SuspendCounter } from '../../base/suspend-counter.js'
-import type { ScheduleTimer, ServiceClock } from '../../base/timers.js'
+import { MAX_TIMER_MS, type ScheduleTimer, type ServiceClock } from '../../base/timers.js'
 import { readUptime } from './uptime.js'
 
 /** The clocks and timers of an agent: the system's, or the simulator's. */
@@ -88,6 +88,3 @@ export const machineClock: AgentClock = {
       })
     }),
 }
-
-/** The maximum delay of a Node timer, about 24 days. A longer one would fire immediately. */
-export const MAX_TIMER_MS: Millis = 0x7fffffff

@@ -7,6 +7,7 @@
  */
 import type { Millis } from '../../../base/machine.js'
 import { RpcError, ServiceRejection, unknownMethodError, type Service } from '../../../base/rpc.js'
+import { MAX_TIMER_MS } from '../../../base/timers.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { ApplicationRpc } from './application-rpc.js'
 import {
@@ -17,7 +18,6 @@ import {
   SEND_METHOD_PREFIX,
   SERVICE_PREFIX,
 } from './channel-codec.js'
-import { MAX_TIMER_MS } from '../../../agent/system/clock.js'
 
 export const RELAY_SERVICE_PREFIX = 'channel-relay'
 const FORWARD_METHOD = `${RELAY_SERVICE_PREFIX}/forward`
