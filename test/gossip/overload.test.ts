@@ -3,6 +3,7 @@ import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { OverloadDetector } from '../../src/gossip/probes/overload.js'
 import { MemberTable } from '../../src/gossip/table/members.js'
+import { anySpan, forAll } from '../harness/spans.js'
 import { createTestIdentity } from './fixture.js'
 
 const settings = { initialProbeTimeout: 200, slowMemberTimeout: 20_000 }
@@ -139,4 +140,17 @@ test('members that return after an absence of up to ten years count as late once
       expect(detector.extraTime(absence)).toBe(0)
     }),
   )
+})
+
+test('after any round trips and any absences, the extra time is within slowMemberTimeout', () => {
+  const ack = fc.record({ member: fc.integer({ min: 1, max: 4 }), gap: anySpan, delay: anySpan })
+  forAll(fc.array(ack, { size: 'medium' }), (acks) => {
+    const detector = createDetector()
+    let now = 0
+    for (const { member, gap, delay } of acks) {
+      detector.recordAck(member, delay, (now += gap))
+      expect(detector.extraTime(now)).toBeGreaterThanOrEqual(0)
+      expect(detector.extraTime(now)).toBeLessThanOrEqual(settings.slowMemberTimeout)
+    }
+  })
 })
