@@ -3,6 +3,7 @@
  * signal, and an application may pass its shutdown signal to hundreds of calls, so all calls share
  * one listener.
  */
+import { MAX_TIMER_MS } from '../base/timers.js'
 
 /** The subscribers of one signal. Bounded by the calls in flight. */
 interface Listeners {
@@ -48,7 +49,12 @@ export function abortableSleep(millis: number, signal: AbortSignal | undefined):
       unsubscribe?.()
       resolve()
     }
-    const timer = setTimeout(end, millis)
+    let timer: ReturnType<typeof setTimeout>
+    const wait = (remainingMs: number): void => {
+      const next = remainingMs > MAX_TIMER_MS ? () => wait(remainingMs - MAX_TIMER_MS) : end
+      timer = setTimeout(next, Math.min(remainingMs, MAX_TIMER_MS))
+    }
+    wait(millis)
     const unsubscribe = signal && onAbort(signal, end)
   })
 }
