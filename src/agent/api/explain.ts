@@ -2,6 +2,7 @@
 import { toApiStep } from '../../base/advice.js'
 import type { Evidence, GossipView, ToleratedSilence } from '../../gossip/view.js'
 import type { HostId } from '../../gossip/identity.js'
+import { formatIsoTime } from '../events/iso-time.js'
 import type { AgentSources } from '../feature.js'
 import { wallTime } from '../system/clock.js'
 import { resolveNode, type KnownNode } from './resolve-node.js'
@@ -67,9 +68,9 @@ export function createExplanation(
     node: name,
     hostId,
     verdict: gone ?? liveness,
-    since: since === null ? null : new Date(since).toISOString(),
+    since: since === null ? null : formatIsoTime(since),
     evidence: evidence.map(({ time, kind, by, phi, detail }) => {
-      return { time: new Date(time).toISOString(), kind, by, phi, detail }
+      return { time: formatIsoTime(time), kind, by, phi, detail }
     }),
     next,
   }

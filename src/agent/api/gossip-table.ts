@@ -6,6 +6,7 @@ import type { PeerView, RingView } from '../../reports/ring-view.js'
 import { readUtf8 } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Evidence, MetadataEntryView, GossipView, MemberView } from '../../gossip/view.js'
+import { formatIsoTime } from '../events/iso-time.js'
 
 const PRINTABLE = /^[^\p{Cc}]*$/u
 
@@ -57,7 +58,7 @@ function toMemberJson(member: MemberView, peer: PeerView | undefined) {
   return {
     ...rest,
     ring: ring === undefined ? null : { epoch: ring.epoch, digest: ring.digest },
-    since: new Date(since).toISOString(),
+    since: formatIsoTime(since),
     facts: facts.map(toMetadataJson),
   }
 }

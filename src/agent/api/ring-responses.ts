@@ -18,6 +18,7 @@ import { describeBalance } from '../../reports/balance.js'
 import { createClusterStatus } from '../../reports/status.js'
 import { resolveKnownRing } from '../../reports/known-ring.js'
 import type { MemberView } from '../../gossip/view.js'
+import { formatIsoTime } from '../events/iso-time.js'
 import { getMemberApiAddress } from './api-metadata.js'
 import { errorResponse } from './error-response.js'
 import type { createCriticalCounter } from './ring-reports.js'
@@ -60,7 +61,7 @@ export function serveStatus(
  */
 function getMemberDetails(member: MemberView | undefined) {
   return {
-    since: member === undefined ? null : new Date(member.since).toISOString(),
+    since: member === undefined ? null : formatIsoTime(member.since),
     api: (member && getMemberApiAddress(member)) ?? null,
   }
 }

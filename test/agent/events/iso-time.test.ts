@@ -11,3 +11,8 @@ test('formatIsoTime equals toISOString for every valid time', () => {
     }),
   )
 })
+
+test('a time beyond the range of a Date is formatted as the nearest end of that range', () => {
+  expect(formatIsoTime(Number.MAX_SAFE_INTEGER)).toBe('+275760-09-13T00:00:00.000Z')
+  expect(formatIsoTime(-Infinity)).toBe('-271821-04-20T00:00:00.000Z')
+})

@@ -2,6 +2,7 @@
  * `GET /v1/databases/NAME`: the history of a database's PostgreSQL primaries, with the current
  * liveness of their hosts.
  */
+import { formatIsoTime } from '../../../agent/events/iso-time.js'
 import { groupBy } from '../../../base/group-by.js'
 import {
   formatDatabaseName,
@@ -87,5 +88,5 @@ function toTermResponse(
 }
 
 function toIsoString(time: number): string {
-  return new Date(time).toISOString()
+  return formatIsoTime(time)
 }

@@ -3,6 +3,7 @@
  * of one lock.
  */
 import type { ServerResponse } from 'node:http'
+import { formatIsoTime } from '../../../agent/events/iso-time.js'
 import { findMatchingNodes } from '../../../gossip/member-status.js'
 import type { Millis } from '../../../base/machine.js'
 import type { DeepReadonly, KnownFields } from '../../../client/response-types.js'
@@ -116,7 +117,7 @@ function toHeldLock(lock: ListedLock, record: RingRecord | undefined): HeldLock 
   const { hostId, name, since, note } = describeHolder(lock.holder, record)
   const { token, waiting } = lock
   const holder = { hostId, name }
-  return { name: lock.name, token, holder, since: new Date(since).toISOString(), note, waiting }
+  return { name: lock.name, token, holder, since: formatIsoTime(since), note, waiting }
 }
 
 function isHeldBy({ holder }: HeldLock, nameOrHostId: string): boolean {

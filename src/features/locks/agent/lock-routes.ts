@@ -1,6 +1,7 @@
 /** The routes through which API clients acquire and release locks, and the lines of their streams. */
 import { randomUUID } from 'node:crypto'
 import type { ServerResponse } from 'node:http'
+import { formatIsoTime } from '../../../agent/events/iso-time.js'
 import type { Millis } from '../../../base/machine.js'
 import { LockError, type LockHolder } from './lock-error.js'
 import { validateLockName, type LockOptions, type AgentLocks } from './locks.js'
@@ -255,7 +256,7 @@ function formatWaitingLine({ code, holder }: LockError): string {
 
 /** `since` is null if the time of acquisition is not known yet. */
 export function toHolderJson({ hostId, name, since, note }: LockHolder) {
-  return { hostId, name, since: since === 0 ? null : new Date(since).toISOString(), note }
+  return { hostId, name, since: since === 0 ? null : formatIsoTime(since), note }
 }
 
 const STATUS_BY_ERROR_CODE: Readonly<Record<string, number>> = {
