@@ -10,7 +10,7 @@ import {
   truncatedList,
   struct,
   text,
-  varint,
+  roundedVarint,
   type Codec,
   type Infer,
 } from '../base/codec.js'
@@ -40,7 +40,7 @@ const MAX_ENTRY_BYTES =
  */
 const MINUTE_MS: Millis = 60_000
 const minutes = mapCodec(
-  varint,
+  roundedVarint,
   (time: Millis) => Math.floor(time / MINUTE_MS),
   (count) => count * MINUTE_MS,
 )
@@ -63,7 +63,7 @@ const KeyspaceProgress = struct({
   keyspace: text(MAX_LABEL_BYTES),
   watermark: watermarkCodec,
   /** The number of tombstones that are still stored. */
-  marks: varint,
+  marks: roundedVarint,
   /** The members that hold back the watermark. */
   waitsFor: truncatedList(hostId, MAX_AWAITED_MEMBERS),
 })
@@ -85,7 +85,7 @@ const RepairMetadata = struct({
    * a row for which there was no space for a hint.
    */
   hints: truncatedList(
-    struct({ hostId, count: varint, lastUnhintedMissAt: minutes }),
+    struct({ hostId, count: roundedVarint, lastUnhintedMissAt: minutes }),
     MAX_HINTED_MEMBERS,
   ),
 })

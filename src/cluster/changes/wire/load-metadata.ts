@@ -4,7 +4,7 @@
  * Republished only after a change of more than 10 %.
  */
 import { LOAD_METADATA_KEY, findMetadataValue } from '../../../base/metadata-keys.js'
-import { decodePrefix, encodeToBytes, list, pair, u32, varint } from '../../../base/codec.js'
+import { decodePrefix, encodeToBytes, list, pair, u32, roundedVarint } from '../../../base/codec.js'
 import { encodeUtf8 } from '../../../base/utf8.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { MemberView } from '../../../gossip/view.js'
@@ -20,10 +20,10 @@ const MAX_LISTED_KEYSPACES = 16
 const MAX_LOAD_VALUE_BYTES = 256
 
 /** Older agents publish only the total, and ignore the list that follows it. */
-const LoadWithKeyspaces = pair(varint, list(pair(u32, varint), MAX_LISTED_KEYSPACES))
+const LoadWithKeyspaces = pair(roundedVarint, list(pair(u32, roundedVarint), MAX_LISTED_KEYSPACES))
 
 /** Agents of level 6 ignore the space that follows the list. */
-const LoadWithSpace = pair(LoadWithKeyspaces, varint)
+const LoadWithSpace = pair(LoadWithKeyspaces, roundedVarint)
 
 /** Bytes by `hashKeyspace`. */
 export type KeyspaceSizes = ReadonlyMap<number, number>
@@ -76,7 +76,7 @@ export function encodeLoad(
       MAX_LOAD_VALUE_BYTES,
     )
   return keyspaces === undefined || keyspaces.size === 0
-    ? encodeToBytes(varint, bytes, MAX_LOAD_VALUE_BYTES)
+    ? encodeToBytes(roundedVarint, bytes, MAX_LOAD_VALUE_BYTES)
     : encodeToBytes(LoadWithKeyspaces, [bytes, [...keyspaces]], MAX_LOAD_VALUE_BYTES)
 }
 
@@ -94,7 +94,7 @@ export function getMemberLoads({
 }
 
 export function decodeLoad(value: Uint8Array | null | undefined): MemberLoad | undefined {
-  const bytes = value ? decodePrefix(varint, value) : undefined
+  const bytes = value ? decodePrefix(roundedVarint, value) : undefined
   if (!value || bytes === undefined) return undefined
   const keyspaces = new Map(decodePrefix(LoadWithKeyspaces, value)?.[1])
   const streamingSpace = decodePrefix(LoadWithSpace, value)?.[1]
@@ -104,5 +104,5 @@ export function decodeLoad(value: Uint8Array | null | undefined): MemberLoad | u
 /** Returns the data size in bytes that a member publishes, or null if it publishes none. */
 export function getMemberLoad({ facts }: Pick<MemberView, 'facts'>): number | null {
   const value = findMetadataValue(facts, LOAD_METADATA_KEY)
-  return (value && decodePrefix(varint, value)) ?? null
+  return (value && decodePrefix(roundedVarint, value)) ?? null
 }

@@ -19,7 +19,7 @@ import {
   list,
   struct,
   text,
-  varint,
+  roundedVarint,
   type Codec,
   type Infer,
 } from '../../../base/codec.js'
@@ -43,7 +43,7 @@ const MAX_ENCODED_BYTES = 16_384
 
 /** A number or null, written as the number plus one, or 0. */
 const nullableVarint = mapCodec(
-  varint,
+  roundedVarint,
   (value: number | null) => (value === null ? 0 : value + 1),
   (raw) => (raw === 0 ? null : raw - 1),
 )
@@ -51,16 +51,16 @@ const nullableVarint = mapCodec(
 /** The progress of one movement's stream to this node. `move` is the movement's ID. */
 const ProgressCodec = struct({
   move: text(128),
-  ranges: varint,
-  rangesDone: varint,
+  ranges: roundedVarint,
+  rangesDone: roundedVarint,
   /** The fraction of rows received, 0..1, encoded in thousandths. */
   fraction: mapCodec(
-    varint,
-    (value: number) => Math.round(value * 1000),
+    roundedVarint,
+    (value: number) => value * 1000,
     (raw) => raw / 1000,
   ),
   /** Bytes of rows received since this process started streaming. */
-  bytes: varint,
+  bytes: roundedVarint,
   /** Both are estimated from `fraction`; null before any rows have arrived. */
   bytesLeft: nullableVarint,
   secondsLeft: nullableVarint,

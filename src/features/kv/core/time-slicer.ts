@@ -11,6 +11,8 @@ const TIME_SLICE_MS = 1
  * While clients are being served, each time slice is followed by a pause this many times as long.
  */
 const PAUSE_TO_WORK_RATIO = 9
+/** A slice that seems to take longer includes a pause of the process, which is not work. */
+const MAX_COUNTED_WORK_MS = 1000
 
 export class TimeSlicer {
   /** Work time since the last pause. */
@@ -32,7 +34,7 @@ export class TimeSlicer {
       let now = from
       for (; next < items.length && now - from < TIME_SLICE_MS; now = this.time.now())
         callback(at(items, next++))
-      this.workedMs += now - from
+      this.workedMs += Math.min(now - from, MAX_COUNTED_WORK_MS)
       if (this.workedMs >= TIME_SLICE_MS) await this.pause()
     }
   }

@@ -37,6 +37,8 @@ export const MAX_FORWARD_TARGETS = 64
 const HOST_ID_BYTES = 16
 /** An upper bound on the flags, lengths and numbers around one request or reply. */
 const FRAMING_BYTES = 16
+/** The longest varint for an index below `MAX_ROWS_PER_BATCH`. */
+const ROW_INDEX_BYTES = 2
 
 const ForwardRequest = struct({
   method: choice(
@@ -84,11 +86,11 @@ export function encodeSplitBatch(requests: readonly ReplicaRequest[]): Uint8Arra
     batch.map((row) => getOrCompute(indexes, row, () => indexes.size)),
   )
   const batch = encodeRequest({ ...at(requests, 0), batch: [...indexes.keys()] })
-  return encodeToBytes(
-    SplitBatch,
-    { selections, batch },
-    batch.length + indexes.size * FRAMING_BYTES,
+  const selectionBytes = selections.reduce(
+    (sum, { length }) => sum + FRAMING_BYTES + length * ROW_INDEX_BYTES,
+    0,
   )
+  return encodeToBytes(SplitBatch, { selections, batch }, selectionBytes + batch.length)
 }
 
 /** Returns a function that gives the request for a target, or undefined if it is malformed. */
