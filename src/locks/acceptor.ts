@@ -21,13 +21,14 @@ import type { HostId } from '../gossip/identity.js'
 import type { LockVoters } from '../cluster/record/record.js'
 import { listHeldLocks, inspectLock } from './acceptor-reports.js'
 import { AcceptorStorage } from './acceptor-storage.js'
-import type {
-  LockReply,
-  LockRequest,
-  LockRequestByKind,
-  LockBodyByKind,
-  LockMessage,
-  LockBody,
+import {
+  SENT_BALLOT_LIMIT,
+  type LockReply,
+  type LockRequest,
+  type LockRequestByKind,
+  type LockBodyByKind,
+  type LockMessage,
+  type LockBody,
 } from './lock-message.js'
 import type { Requester, LockOutbox, LockTransport } from './lock-outbox.js'
 import { LockRegisters } from './lock-registers.js'
@@ -600,7 +601,8 @@ export class LockAcceptor {
     this.leaseGraceEnd = now + MAX_SESSION_TTL_MS
     // An acceptor that survives the recovery knows how far the earlier ballots went.
     const used = Math.max(this.storage.status.ceiling, this.registers.highest)
-    const ceiling = Math.max(used, resets * BALLOTS_PER_RESET, this.computeClockBallot(now))
+    const firstBallot = Math.min(resets * BALLOTS_PER_RESET, SENT_BALLOT_LIMIT)
+    const ceiling = Math.max(used, firstBallot, this.computeClockBallot(now))
     this.registers.clear(ceiling)
     this.storage.updateStatus({ resets, hasCompleteState: false, ceiling })
   }

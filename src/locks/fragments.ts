@@ -223,7 +223,7 @@ export class FragmentTransport {
       encodeToBytes(
         FragmentAck,
         { messageId, packetNumber, bitmap },
-        this.maxPayloadBytes + FRAGMENT_HEADER_BYTES,
+        bitmap.length + FRAGMENT_HEADER_BYTES,
       ),
     )
     if (partial === undefined || !isComplete) return undefined

@@ -12,6 +12,7 @@ import {
   withHeader,
   list,
   nullable,
+  roundedVarint,
   decodeBytes,
   struct,
   text,
@@ -37,8 +38,12 @@ import {
 export const LOCK_MAGIC = 0x4c
 const VERSION = 1
 
-/** A ballot number. Its successor must still be a safe integer. */
-const ballot = checked(varint, (read) => read < Number.MAX_SAFE_INTEGER)
+/**
+ * Exclusive upper bound for the ballots in a message. A receiver counts on from them and stores the
+ * result, so the bound is far below the largest varint.
+ */
+export const SENT_BALLOT_LIMIT = 2 ** 53 - 2 ** 48
+const ballot = checked(varint, (read) => read < SENT_BALLOT_LIMIT)
 /** A position in the sorted lock names: a name, or '' for the start. */
 const nameCursor = text(MAX_LOCK_NAME_BYTES)
 
@@ -48,12 +53,12 @@ const flooredTime: Codec<Millis> = {
   write: (out, time) => {
     // Round first, because the floating-point product may be just below the exact integer.
     const micros = Math.round(time * MICROS_PER_MS)
-    out.varint(micros / MICROS_PER_MS > time ? micros - 1 : micros)
+    roundedVarint.write(out, micros / MICROS_PER_MS > time ? micros - 1 : micros)
   },
   read: (from) => from.varint() / MICROS_PER_MS,
 }
 /** A remaining duration, rounded up to milliseconds, so that the receiver never acts too early. */
-const ceiledDuration: Codec<Millis> = mapCodec(varint, Math.ceil, (time) => time)
+const ceiledDuration: Codec<Millis> = mapCodec(roundedVarint, Math.ceil, (time) => time)
 
 const LockHeader = struct({
   sender: hostId,
@@ -100,24 +105,24 @@ const LockReply = union({
     name: lockName,
     ballot,
     promised: flag,
-    highestPromised: varint,
+    highestPromised: ballot,
     /** The ballot in which `value` was accepted. */
-    acceptedBallot: varint,
+    acceptedBallot: ballot,
     value: LockValue,
     /** Whether this voter has revoked the holder's session, or has seen a later one of its host. */
     isHolderRevoked: flag,
   },
   /** Also promises the next ballot to the proposer. */
   accepted: { name: lockName, ballot, hasWaiters: flag },
-  nack: { name: lockName, ballot, highestPromised: varint },
+  nack: { name: lockName, ballot, highestPromised: ballot },
 })
 export type LockReply = Infer<typeof LockReply>
 
 /** One register in a state transfer to a new voter. */
 const TransferredRegister = struct({
   name: lockName,
-  promised: varint,
-  acceptedBallot: varint,
+  promised: ballot,
+  acceptedBallot: ballot,
   value: LockValue,
 })
 export type TransferredRegister = Infer<typeof TransferredRegister>
@@ -172,7 +177,7 @@ const LockBody = union({
      */
     isVoting: flag,
     /** All ballots up to this one count as promised, for every name. */
-    minPromised: varint,
+    minPromised: ballot,
     registers: list(TransferredRegister, MAX_LOCK_LIST_ITEMS),
     hasMore: flag,
   },
@@ -200,7 +205,7 @@ const LockBody = union({
      * The ballot in which the value was accepted, or 0 if the value may be inherited from an
      * earlier configuration.
      */
-    acceptedBallot: varint,
+    acceptedBallot: ballot,
     /** Null if the register still has the token `knownToken`. */
     value: nullable(LockValue),
   },

@@ -1,5 +1,5 @@
 /** The metadata entry in which an agent publishes the state and address of its external store. */
-import { choice, decodePrefix, encodeToBytes, struct, text } from '../base/codec.js'
+import { choice, decodePrefix, encodeToBytes, struct, textTruncatedToBytes } from '../base/codec.js'
 import {
   EXTERNAL_STORE_METADATA_KEY,
   findMetadataValue,
@@ -20,7 +20,7 @@ const MAX_ENTRY_BYTES = 512
 
 const StoreStatusCodec = struct({
   state: choice(...STORE_STATES),
-  address: text(MAX_ADDRESS_BYTES),
+  address: textTruncatedToBytes(MAX_ADDRESS_BYTES),
 })
 
 export function encodeStoreStatus({ state, address }: StoreStatus): Uint8Array {

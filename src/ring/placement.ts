@@ -54,7 +54,7 @@ export class Placement {
    * walk.
    */
   private readonly replicasNeeded: Int32Array
-  private readonly rackRepeatsLeft: Int32Array
+  private readonly rackRepeatsLeft: Float64Array
   private walk = 0
   private cachedTable: Uint16Array | undefined
 
@@ -69,7 +69,7 @@ export class Placement {
     this.memberLastWalk = new Float64Array(ring.members.length)
     this.rackLastWalk = new Float64Array(layout.racks)
     this.replicasNeeded = new Int32Array(this.quotas.length)
-    this.rackRepeatsLeft = new Int32Array(this.quotas.length)
+    this.rackRepeatsLeft = new Float64Array(this.quotas.length)
   }
 
   /** Returns the replicas of a key, primary first as in Cassandra. Empty if the ring is empty. */

@@ -180,7 +180,8 @@ function interleave(counts: readonly number[], offset: (index: number) => number
 function separateRepeats(turns: readonly number[], minDistance: number): readonly number[] {
   const order = [...turns]
   const isNear = (turn: number, position: number): boolean => {
-    for (let back = 1; back <= minDistance; back++) if (order[position - back] === turn) return true
+    const farthest = Math.min(minDistance, position)
+    for (let back = 1; back <= farthest; back++) if (order[position - back] === turn) return true
     return false
   }
   for (let position = 1; position < order.length; position++) {

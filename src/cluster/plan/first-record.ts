@@ -9,13 +9,13 @@ import { Ring } from '../../ring/ring.js'
 import type { JoiningNode } from '../change-request.js'
 import { encodeRecord, type EncodedRecord } from '../record/record-codec.js'
 import { NO_DIGEST } from '../record/digest.js'
-import { type RingRecord } from '../record/record.js'
+import { MAX_TOKENS_PER_MEMBER, type RingRecord } from '../record/record.js'
 import { updateCommittee } from './committee.js'
 import { planLockVoters } from './lock-voters.js'
 import { getAllocationReplication, getAllocationRules, toRingMember } from './layout.js'
 import { createJoiningMember } from './membership.js'
-import { checkTokensFit } from './record-size.js'
-import type { OperationRejection } from './step.js'
+import { checkTokensFit, FEWER_TOKENS_ADVICE } from './record-size.js'
+import { rejectWithReason, type OperationRejection } from './step.js'
 import { MAX_FEATURE_LEVEL } from '../record/features.js'
 import { withReasons } from '../record/record-reasons.js'
 
@@ -23,6 +23,8 @@ import { withReasons } from '../record/record-reasons.js'
 export function checkFirstRecordSize(
   initialMembers: readonly JoiningNode[],
 ): OperationRejection | undefined {
+  if (initialMembers.some((node) => node.tokens > MAX_TOKENS_PER_MEMBER))
+    return rejectWithReason({ code: 'record.list-full', list: 'members' }, FEWER_TOKENS_ADVICE)
   const tokens = initialMembers.reduce((sum, node) => sum + node.tokens, 0)
   const features = initialMembers.reduce(
     (min, node) => Math.min(min, node.features),

@@ -43,7 +43,7 @@ export function hasSpaceForAcks(
   return recordBytes + ackBytes + PROPOSAL_OVERHEAD_BYTES <= getUsableBytes(record)
 }
 
-const FEWER_TOKENS_ADVICE = msg`Start new nodes with a lower ${setting('tokens')}; the default is ${DEFAULT_TOKENS}.`
+export const FEWER_TOKENS_ADVICE = msg`Start new nodes with a lower ${setting('tokens')}; the default is ${DEFAULT_TOKENS}.`
 
 export const RESET_SETTINGS_ADVICE = msg`Remove unused settings with ${commandText('config reset NAME')}.`
 

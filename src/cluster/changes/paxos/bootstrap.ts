@@ -24,7 +24,7 @@ import { checkFirstRecordSize, createFirstRecord } from '../../plan/first-record
 import { rejectOperation, type OperationRejection } from '../../plan/step.js'
 import type { RecordMember } from '../../record/record.js'
 import { decodeRecord, type EncodedRecord } from '../../record/record-codec.js'
-import { sameBytes } from '../../record/fields.js'
+import { nextCount, sameBytes } from '../../record/fields.js'
 import type { RecordDigest } from '../../record/digest.js'
 import type { RingOutbox } from '../state/ring-outbox.js'
 import type { RingEvidence } from './ring-evidence.js'
@@ -287,7 +287,7 @@ export class RingBootstrap {
 
   /** The higher attempt number keeps this node from computing the same record itself. */
   private rejectRecord({ digest, record }: EncodedRecord): void {
-    const attempt = Math.max(this.vote.attempt, record.attempt + 1)
+    const attempt = Math.max(this.vote.attempt, nextCount(record.attempt))
     const rejected = [...this.vote.rejected, digest].slice(-MAX_REJECTED_BOOTSTRAPS)
     this.persistVote({ ...this.vote, rejected, attempt })
   }

@@ -12,6 +12,7 @@ import { parseClusterSettings } from '../../cluster-settings.js'
 import { repeatsMove } from '../../plan/supersession.js'
 import { findMoveParts } from '../../record/batch.js'
 import { withCurrentNames } from '../../record/current-names.js'
+import { nextCount } from '../../record/fields.js'
 import type { EncodedRecord } from '../../record/record-codec.js'
 import type { Move, RingRecord } from '../../record/record.js'
 import {
@@ -66,7 +67,7 @@ export function submitChange(
     for (const other of pending.all)
       if (isContradictedBy(other, change, current, self)) cancelRequest(context, other, record, now)
   // Order the request after all known conflicting ones, even if this agent's clock is behind.
-  const timestamp = Math.max(time, ...conflicting.map((other) => other.stamp + 1))
+  const timestamp = Math.max(time, ...conflicting.map((other) => nextCount(other.stamp)))
   const requests = expandChange(change, record).map((each) =>
     createChangeRequest(self, record.epoch, timestamp, each),
   )

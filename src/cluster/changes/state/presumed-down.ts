@@ -6,6 +6,7 @@
 import type { RingDeps } from './ring-deps.js'
 import type { Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
+import { MAX_RECORD_MEMBERS } from '../../record/record.js'
 import { encodeHostIds, ringKeys } from '../wire/durable-ring.js'
 
 /** The list shrinks whenever a member reappears, so writes are rate-limited. */
@@ -19,7 +20,8 @@ export class PresumedDownStore {
 
   constructor(deps: RingDeps, discarded: readonly HostId[], stored: readonly HostId[]) {
     this.deps = deps
-    this.hostIds = discarded
+    // Gossip may have known more members than a ring, and so the stored list, can hold.
+    this.hostIds = discarded.slice(0, MAX_RECORD_MEMBERS)
     this.stored = stored
   }
 

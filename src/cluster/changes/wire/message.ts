@@ -66,6 +66,12 @@ const records = list(blob(MAX_RECORD_BYTES), MAX_MESSAGE_RECORDS)
 export const Ballot = struct({ round: count, proposer: hostId })
 export type Ballot = Infer<typeof Ballot>
 
+/**
+ * A ballot that its receiver may have to outbid. The receiver stores its own, higher round, so this
+ * one is far below the largest `count`.
+ */
+const CompetingBallot = checked(Ballot, ({ round }) => round < 2 ** 47)
+
 export const AcceptedRecord = struct({
   ballot: Ballot,
   /** An encoded ring record. */
@@ -90,21 +96,25 @@ const RingMessageBody = union({
   fetchRecords: { epoch: count, digest },
   /** Response to `fetchRecords`, oldest first. Empty if there is nothing newer. */
   records: { records },
-  prepare: { ballot: Ballot },
+  prepare: { ballot: CompetingBallot },
   promise: { ballot: Ballot, accepted: nullable(AcceptedRecord) },
   /**
    * With `inputs`, a validation request: the voter only checks the value for objections (see
    * `toValidationBallot`). Without, the Paxos accept, for a value that a majority has validated in
    * this or an earlier ballot.
    */
-  accept: { ballot: Ballot, value: blob(MAX_RECORD_BYTES), inputs: nullable(PlannerInputs) },
+  accept: {
+    ballot: CompetingBallot,
+    value: blob(MAX_RECORD_BYTES),
+    inputs: nullable(PlannerInputs),
+  },
   accepted: { ballot: Ballot },
   /**
    * The voter has promised the ballot `promised` and accepts nothing lower. In reply to a
    * validation request, a `promised` equal to the proposer's own ballot means that the voter has no
    * objection.
    */
-  nack: { ballot: Ballot, promised: Ballot },
+  nack: { ballot: Ballot, promised: CompetingBallot },
   objection: { ballot: Ballot, reason: textTruncatedToBytes(MAX_REASON_BYTES) },
   bootstrapRequest: { value: blob(MAX_RECORD_BYTES) },
   bootstrapVote: { digest },
@@ -136,7 +146,7 @@ const RingMessageBody = union({
   /** `records`, each as a delta against the previous one, and the first against `base`. */
   recordDeltas: { base: digest, deltas: list(RecordDelta, MAX_MESSAGE_RECORDS) },
   /** `accept`, with the value as a delta against the record in the header. */
-  acceptDelta: { ballot: Ballot, delta: RecordDelta, inputs: nullable(PlannerInputs) },
+  acceptDelta: { ballot: CompetingBallot, delta: RecordDelta, inputs: nullable(PlannerInputs) },
   /** `promise`, with the accepted value as a delta against the record in the header. */
   promiseDelta: { ballot: Ballot, acceptedBallot: Ballot, delta: RecordDelta },
   /** Stands for a body with this digest and size, which the receiver fetches in chunks. */
