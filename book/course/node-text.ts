@@ -64,7 +64,7 @@ function isUsed(text: string, { part }: Chapter): boolean {
 }
 
 /** Whether a module of one of the chapters in `by` replaces this chapter's module. */
-function isReplaced({ number, part }: Chapter, by: readonly Chapter[]): boolean {
+export function isReplaced({ number, part }: Chapter, by: readonly Chapter[]): boolean {
   const later = by.filter((each) => each.number > number)
   return later.some((each) => part && [each.part?.name, each.part?.instead].includes(part.name))
 }

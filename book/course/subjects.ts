@@ -7,6 +7,7 @@ import { FormerNames, withCurrentKeys } from './former-names.js'
 import { clusterOf, Mistake } from './given/cluster.js'
 import type { Part, Parts, Start } from './given/node.js'
 import { shipped } from './given/shipped.js'
+import { isReplaced } from './node-text.js'
 
 type Files = ReadonlyMap<string, unknown>
 
@@ -36,12 +37,9 @@ export async function solutionOf(
   return writtenBy(selected, new Map([...(await filesOf(selected, 'solution')), ...replaced]))
 }
 
-/** The complete solution, or the solution as of this chapter if its module is later replaced. */
-export async function shownFor({ number, part }: Chapter): Promise<Written> {
-  const isReplaced = (await chapters()).some(
-    (later) => later.part?.instead !== undefined && later.part.instead === part?.name,
-  )
-  return solution(isReplaced ? number : Infinity)
+/** The complete solution, or that as of this chapter if its module is later replaced or wrapped. */
+export async function shownFor(chapter: Chapter): Promise<Written> {
+  return solution(isReplaced(chapter, await chapters()) ? chapter.number : Infinity)
 }
 
 /** The solutions of all earlier chapters, with the skeleton of this one. */

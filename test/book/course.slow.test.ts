@@ -12,7 +12,13 @@ import { figureOf } from '../../book/course/figure.js'
 import { Journal } from '../../book/course/given/journal.js'
 import { judge, type Judged } from '../../book/course/judge.js'
 import { reportOf, SEED } from '../../book/course/report.js'
-import { isLacking, unusedIn, withoutParts, withPart } from '../../book/course/node-text.js'
+import {
+  isLacking,
+  isReplaced,
+  unusedIn,
+  withoutParts,
+  withPart,
+} from '../../book/course/node-text.js'
 import { Log } from '../../book/course/solution/interfaces.js'
 import {
   chapters,
@@ -130,14 +136,13 @@ const solutionResults = new Map<string, readonly Judged[]>()
 describe.each(
   allChapters.map((chapter) => [`${chapter.number} ${chapter.title}`, chapter] as const),
 )('%s', (_, chapter) => {
-  const { number, checks, omission, planted: bugs, part } = chapter
+  const { number, checks, omission, planted: bugs } = chapter
   const currentChecks = checks.filter(
     (check) => (check.until ?? number) <= number && !isLargeClusterCheck(check),
   )
 
   test('the complete solution passes and prints the recorded output', async () => {
-    const isReplaced = allChapters.some((later) => part && later.part?.instead === part.name)
-    const known = isReplaced ? undefined : solutionResults
+    const known = isReplaced(chapter, allChapters) ? undefined : solutionResults
     const subject = await shownFor(chapter)
     const { lines, failures } = await reportOf(chapter, [chapter], subject, { known })
     const command = `$ npm run mine -- ${number} --as solution`

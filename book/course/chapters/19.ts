@@ -1,11 +1,83 @@
-/** Chapter 19: local health around the SWIM detector of chapter 18. */
-import type { Address, Millis } from '../../../src/base/machine.js'
+/** Chapter 19: phi accrual and local health around the SWIM detector of chapter 18. */
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import type * as solution from '../solution/health.js'
-import { chapterOf, type Check } from '../chapter.js'
+import { chapterOf, type Check, type Planted } from '../chapter.js'
 import { Part } from '../given/node.js'
 import { falseAlarms, findsDeath, price, returns } from '../liveness.js'
+import { askPhi, measureDetection, measurePauses, pauseRepeatedly, runPauses } from '../pauses.js'
+import { PAUSING, STEADY } from '../pauses.js'
 import { Swim } from '../solution/swim.js'
+
+const describeDetection = (time: Millis): string =>
+  time === Infinity ? 'not detected everywhere' : `detected after ${(time / 1000).toFixed(1)} s`
+
+const adaptsToEachMember: Check = {
+  promise: "n3 pauses repeatedly and is soon tolerated, yet n7's crash is detected within 11 s",
+  question: 'No fixed timeout suits both. What has each of them done before?',
+  shipped: true,
+  run: ({ cluster }, seed) => {
+    const { falsePositives, detectionTime } = measurePauses(runPauses(cluster, seed))
+    return {
+      ok: falsePositives === 0 && detectionTime <= 11_000,
+      saw: `${falsePositives} false positives, ${describeDetection(detectionTime)}`,
+    }
+  },
+}
+
+const reportsPhi: Check = {
+  promise: 'the same silence gives a member that has paused before a lower phi than a steady one',
+  question: 'Phi divides the silence by an estimate. Does each member have its own?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const nodes = cluster(8, seed)
+    pauseRepeatedly(nodes, 50_000)
+    nodes.run(60_000)
+    const responding = askPhi(nodes, STEADY)
+    if (responding !== 0) return { ok: false, saw: `a responding member has phi ${responding}` }
+    nodes.fault({ kind: 'outage', nodes: [PAUSING, STEADY] })
+    nodes.run(15_000)
+    const pausing = askPhi(nodes, PAUSING)
+    const steady = askPhi(nodes, STEADY)
+    return {
+      ok: pausing > 0 && 1.5 * pausing < steady,
+      saw: `${pausing.toFixed(1)} and ${steady.toFixed(1)} after 15 s`,
+    }
+  },
+}
+
+const forgetsPauses: Check = {
+  promise: 'three minutes after its last pause, a crash of n3 is detected within 11 s',
+  question: 'The member is steady again. When do its old silences stop counting?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const nodes = cluster(5, seed)
+    pauseRepeatedly(nodes, 80_000)
+    nodes.run(260_000)
+    nodes.fault({ kind: 'outage', nodes: [PAUSING] })
+    nodes.run(30_000)
+    const time = measureDetection(nodes, PAUSING, 260_000)
+    return { ok: time <= 11_000, saw: describeDetection(time) }
+  },
+}
+
+const ignoresOutages: Check = {
+  promise: 'a node returns after a minute, and its next crash is detected within 11 s',
+  question: 'Does a minute without power say anything about how long a running process pauses?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const nodes = cluster(5, seed)
+    nodes.run(5000)
+    nodes.fault({ kind: 'outage', nodes: ['n2'] })
+    nodes.run(60_000)
+    nodes.fault({ kind: 'restart', nodes: ['n2'], disk: 'kept' })
+    nodes.run(15_000)
+    nodes.fault({ kind: 'outage', nodes: ['n2'] })
+    nodes.run(30_000)
+    const time = measureDetection(nodes, 'n2', 80_000)
+    return { ok: time <= 11_000, saw: describeDetection(time) }
+  },
+}
 
 const STOPPED = ['n3', 'n4']
 
@@ -58,32 +130,32 @@ const lastOfThree: Check = {
   },
 }
 
-/** A minimal detector: declares a peer down after 5 s of silence on its own clock. */
-class Listener extends Part {
-  private readonly heard = new Map<Address, Millis>()
-
-  override wakeAt = 0
-
-  override receive(from: Address, _words: readonly string[], now: Millis): void {
-    this.heard.set(from, now)
-  }
-
-  override due(now: Millis): void {
-    for (const [peer, last] of this.heard)
-      if (now - last >= 5000) {
-        this.heard.delete(peer)
-        this.tell({ kind: 'down', peer })
-      }
-    this.wakeAt = now + 100
-  }
-}
-
 const EARLY = 'n2'
 const LATE = 'n3'
 const DEAD = 'n4'
 const SILENCE = 20_000
 const END = 28_000
 const REFUTATION = 31_000
+
+/** Stands in for SWIM: suspects two peers as the isolation begins, and lets them refute that. */
+class Accuser extends Part {
+  private readonly suspects = new Set<Address>()
+
+  override wakeAt = SILENCE
+
+  override receive(peer: Address): void {
+    if (this.suspects.delete(peer)) this.tell({ kind: 'up', peer })
+  }
+
+  override due(now: Millis): void {
+    if (now < this.wakeAt) return
+    this.wakeAt = NEVER
+    for (const peer of [LATE, DEAD]) {
+      this.suspects.add(peer)
+      this.tell({ kind: 'down', peer })
+    }
+  }
+}
 
 /**
  * The peers that send at a given time. After the silence one resumes at once, and one 3 s later.
@@ -100,24 +172,24 @@ function listSenders(now: Millis): readonly Address[] {
  */
 const awaitsRefutations: Check = {
   promise: 'after 8 s of isolation, a node waits 3 s for refutations',
-  question: 'The first message ends the silence. When may the inner clock resume?',
+  question: 'The first message ends the silence. When may the clock resume?',
   shipped: false,
   run: ({ file }, seed) => {
     const { LocalHealth } = file('health') as typeof solution
     const peers = [EARLY, LATE, DEAD]
     const given = { self: 'n1', peers, founders: ['n1', ...peers], program: 1, disk: new Map() }
-    const doubt = new LocalHealth({ ...given, random: Random.from(seed), now: 0 }, new Listener())
+    const health = new LocalHealth({ ...given, random: Random.from(seed), now: 0 }, new Accuser())
     const downs = new Map<Address, Millis>()
     let now = 0
-    doubt.tell = (told) => {
+    health.tell = (told) => {
       if (told.kind === 'down') downs.set(told.peer, now)
     }
     for (; now < 60_000; now += 20) {
       const senders = listSenders(now)
       // One message every 500 ms, round-robin.
       const from = now % 500 === 0 ? senders[(now / 500) % senders.length] : undefined
-      if (from !== undefined) doubt.receive(from, [], now)
-      if (now >= doubt.wakeAt) doubt.due(now)
+      if (from !== undefined) health.receive(from, [], now)
+      if (now >= health.wakeAt) health.due(now)
     }
     const wrong = downs.get(EARLY) ?? downs.get(LATE)
     if (wrong !== undefined) {
@@ -130,9 +202,35 @@ const awaitsRefutations: Check = {
   },
 }
 
+type Solution = typeof solution
+
+/** Plants a bug in the class `PhiAccrual`. */
+function withAccrual(
+  extend: (base: Solution['PhiAccrual']) => Solution['PhiAccrual'],
+): Planted<Solution>['plant'] {
+  return ({ LocalHealth, PhiAccrual }) => ({
+    LocalHealth: class extends LocalHealth {
+      protected override accrual = new (extend(PhiAccrual))()
+    },
+  })
+}
+
+/** Replaces the silence that the solution tolerates, at its threshold of 8, by a function of it. */
+export function withTimeout(replace: (learned: Millis) => Millis): Planted<Solution>['plant'] {
+  const factor = 8 * Math.LN10
+  return withAccrual(
+    (base) =>
+      class extends base {
+        protected override estimate(peer: Address, now: Millis): Millis {
+          return replace(factor * super.estimate(peer, now)) / factor
+        }
+      },
+  )
+}
+
 export const chapter = chapterOf<typeof solution>({
   number: 19,
-  title: 'Fewer false positives: local health',
+  title: 'Phi accrual and local health',
   file: 'health',
   part: {
     name: 'swim',
@@ -141,6 +239,10 @@ export const chapter = chapterOf<typeof solution>({
   },
   checks: [
     findsDeath,
+    adaptsToEachMember,
+    reportsPhi,
+    forgetsPauses,
+    ignoresOutages,
     toleratesIsolation,
     awaitsRefutations,
     lastOfThree,
@@ -163,6 +265,46 @@ export const chapter = chapterOf<typeof solution>({
   },
   planted: [
     {
+      bug: 'all members share one history',
+      breaks: 'n3 pauses repeatedly',
+      plant: withAccrual(
+        (base) =>
+          class extends base {
+            protected override learn(_peer: Address, duration: Millis, now: Millis): void {
+              super.learn('', duration, now)
+            }
+
+            protected override listRecent(_peer: Address, now: Millis) {
+              return super.listRecent('', now)
+            }
+          },
+      ),
+    },
+    {
+      bug: 'silences are never forgotten',
+      breaks: 'three minutes after',
+      plant: withAccrual(
+        (base) =>
+          class extends base {
+            protected override listRecent(peer: Address) {
+              return super.listRecent(peer, 0)
+            }
+          },
+      ),
+    },
+    {
+      bug: 'an outage is learned like a pause',
+      breaks: 'a node returns after a minute',
+      plant: withAccrual(
+        (base) =>
+          class extends base {
+            protected override learn(peer: Address, duration: Millis, now: Millis): void {
+              super.learn(peer, Math.min(duration, 20_000), now)
+            }
+          },
+      ),
+    },
+    {
       bug: 'the clock resumes without a grace period',
       breaks: 'after 8 s of isolation',
       plant: ({ LocalHealth }) => ({
@@ -177,12 +319,12 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'the inner deadline is not converted to real time',
+      bug: 'the deadline is not converted to real time',
       breaks: 'two of 20 nodes are isolated',
       plant: ({ LocalHealth }) => ({
         LocalHealth: class extends LocalHealth {
           protected override schedule(): void {
-            this.wakeAt = this.inner.wakeAt
+            this.wakeAt = this.deadline
           }
         },
       }),

@@ -1,10 +1,15 @@
 /** Figures of chapters 17 to 20. */
 import type { Millis } from '../../../src/base/machine.js'
+import type { Series } from '../../../simulations/lessons/plot.js'
 import { listOf } from '../chapters/20.js'
 import type { Cluster } from '../given/cluster.js'
 import type { NodeEvent } from '../given/node.js'
-import { Swim } from '../solution/swim.js'
+import { askPhi, PAUSING, runPauses, STEADY } from '../pauses.js'
 import { counted, curves, type Figures } from './draw.js'
+
+const SAMPLE_MS = 500
+/** The phi of a dead member grows without limit, so the plot cuts it off. */
+const MAX_PHI = 18
 
 function timesOf({ told }: Cluster, isIt: (event: NodeEvent) => boolean): Millis[] {
   return told.filter(({ event }) => isIt(event)).map(({ at }) => at)
@@ -39,29 +44,26 @@ export const ofMembers: Figures = {
   },
 
   19: ({ cluster }, seed) => {
-    const sick = ['n3', 'n4']
-    const alone = cluster(20, seed, { parts: (start) => ({ swim: new Swim(start) }) })
-    const runs = Object.entries({ 'with local health': cluster(20, seed), 'SWIM alone': alone })
+    const samples: { at: number; name: string; phi: number }[] = []
+    const nodes = runPauses(cluster, seed, (running, span) => {
+      for (let left = span; left > 0; left -= SAMPLE_MS) {
+        running.run(SAMPLE_MS)
+        for (const name of [PAUSING, STEADY]) {
+          const phi = Math.min(MAX_PHI, askPhi(running, name) || 0)
+          samples.push({ at: running.now / 1000, name, phi })
+        }
+      }
+    })
+    const curveOf = (member: string, habit: string): Series => ({
+      name: `${member} ${habit}`,
+      points: samples.filter(({ name }) => name === member).map(({ at, phi }) => [at, phi]),
+    })
+    const verdicts = nodes.told.filter(({ by, event }) => by === 'n1' && event.kind === 'down')
     return curves(
-      'False positives about healthy nodes, while two others are isolated for 8 s of every 10',
-      ['seconds', 'false positives'],
-      runs.map(([name, nodes]) => {
-        nodes.run(20_000)
-        nodes.fault({
-          kind: 'intermittent stall',
-          nodes: sick,
-          stop: 8000,
-          run: 2000,
-          span: 60_000,
-          scope: 'sockets',
-        })
-        nodes.run(60_000)
-        const times = timesOf(
-          nodes,
-          (event) => event.kind === 'down' && !sick.map(nodes.addressOf).includes(event.peer),
-        )
-        return counted(name, times, 20_000, nodes.now)
-      }),
+      'The phi of two members as n1 computes it, and the times at which n1 marks one down',
+      ['seconds', 'phi'],
+      [curveOf(PAUSING, 'pauses'), curveOf(STEADY, 'crashes')],
+      verdicts.map(({ at }) => ({ x: at / 1000, label: 'down' })),
     )
   },
 

@@ -7,6 +7,7 @@ import { Part, type Start } from '../given/node.js'
 
 // ANCHOR: swim
 export class Swim extends Part {
+  protected suspicionTimeout: Millis = 5000
   private nextProbeAt: Millis
   private relayAt = NEVER
 
@@ -14,6 +15,11 @@ export class Swim extends Part {
     super()
     // Keep each member's state (alive, suspect or dead) and its incarnation.
     this.wakeAt = this.nextProbeAt = now + random.between(0, 1000)
+  }
+
+  /** `timeout MS` sets the suspicion timeout. Chapter 19 uses it. */
+  override command([word, value]: readonly string[]): void {
+    if (word === 'timeout') this.suspicionTimeout = Number(value)
   }
 
   override receive(_from: Address, _words: readonly string[], _now: Millis): void {
@@ -26,7 +32,7 @@ export class Swim extends Part {
     // 1. Once a second, ping the next member of a shuffled list.
     if (now >= this.nextProbeAt) this.nextProbeAt = now + 1000
     // 3. Without an ack after 300 ms, ask three other members to ping the target.
-    // 4. Without an ack after 950 ms, suspect it. Declare it dead five seconds later.
+    // 4. Without an ack after 950 ms, suspect it. Declare it dead after `suspicionTimeout`.
     this.wakeAt = Math.min(this.nextProbeAt, this.relayAt)
   }
 }

@@ -1,82 +1,160 @@
 /**
- * Local health for any failure detector that uses timeouts. While this node has received nothing
- * for an improbably long time, the detector's clock stops, so that it suspects no other node.
+ * Phi accrual and local health around SWIM. SWIM only raises suspicions, and phi decides how long
+ * each suspect may stay silent. While this node receives nothing, the clock of both stops.
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
-import { Part, type Start } from '../given/node.js'
-
-/** The threshold: a silence that occurs by chance once in 10^PHI times counts as isolation. */
-const PHI = 3
-/** The mean interval between messages is a moving average over about this many samples. */
-const AVERAGE_SAMPLES = 30
-/** The longest time for which the clock stops. After that, the other nodes are presumed dead. */
-const MAX_ISOLATION_MS = 20_000
-/** How long the clock stays stopped after a silence, so that refutations can arrive. */
-const REFUTATION_GRACE_MS = 3000
-
-// ANCHOR: timeout
-/**
- * Returns the length of silence at which phi reaches PHI. With random arrivals at a mean interval
- * of `gap`, a silence longer than t has the probability e^(-t / gap).
- */
-function silenceTimeout(gap: Millis): Millis {
-  return PHI * Math.LN10 * gap
-}
-// ANCHOR_END: timeout
+import { Part, type NodeEvent, type Start } from '../given/node.js'
 
 // ANCHOR: health
+/** A suspect is marked down when its phi reaches this value. */
+const THRESHOLD = 8
+/** The estimate for a member without recent silences. Its phi reaches 8 after 5.5 seconds. */
+const BASE_ESTIMATE_MS = 300
+/** How long a silence is remembered after its end. */
+const WINDOW_MS = 60_000
+/** The share of each remembered silence that is added to the estimate. */
+const HISTORY_WEIGHT = 1 / 30
+/** A longer silence is an outage, and is not learned. */
+const MAX_LEARNED_MS = 20_000
+
+/** The node assumes that it is isolated after receiving nothing for this long. */
+const ISOLATION_TIMEOUT_MS = 3000
+/** The longest time for which the clock stops. After that, the other nodes are presumed dead. */
+const MAX_ISOLATION_MS = 20_000
+/** How long the clock stays stopped after an isolation, so that refutations can arrive. */
+const REFUTATION_GRACE_MS = 3000
+
+interface Suspect {
+  readonly since: Millis
+  readonly estimate: Millis
+}
+
+interface Silence {
+  readonly duration: Millis
+  readonly endedAt: Millis
+}
+
+export class PhiAccrual {
+  private readonly suspects = new Map<Address, Suspect>()
+  /** When the phi of each suspect reaches the threshold. One that is down has no deadline. */
+  private readonly deadlines = new Map<Address, Millis>()
+  private readonly history = new Map<Address, Silence[]>()
+
+  get wakeAt(): Millis {
+    return Math.min(...this.deadlines.values())
+  }
+
+  // ANCHOR: phi
+  beginSilence(peer: Address, now: Millis): void {
+    const estimate = this.estimate(peer, now)
+    this.suspects.set(peer, { since: now, estimate })
+    this.deadlines.set(peer, now + THRESHOLD * estimate * Math.LN10)
+  }
+
+  phi(peer: Address, now: Millis): number {
+    const suspect = this.suspects.get(peer)
+    return suspect === undefined ? 0 : (now - suspect.since) / (suspect.estimate * Math.LN10)
+  }
+
+  protected estimate(peer: Address, now: Millis): Millis {
+    const total = this.listRecent(peer, now).reduce((sum, { duration }) => sum + duration, 0)
+    return BASE_ESTIMATE_MS + HISTORY_WEIGHT * total
+  }
+  // ANCHOR_END: phi
+
+  /** Returns whether to emit `up`: the peer was marked down, or is new. */
+  endSilence(peer: Address, now: Millis): boolean {
+    const suspect = this.suspects.get(peer)
+    if (suspect !== undefined) this.learn(peer, now - suspect.since, now)
+    this.suspects.delete(peer)
+    return !this.deadlines.delete(peer)
+  }
+
+  /** Returns the suspects whose phi has reached the threshold, each once per silence. */
+  takeOverdue(now: Millis): Address[] {
+    const overdue = [...this.deadlines].filter(([, at]) => now >= at).map(([peer]) => peer)
+    for (const peer of overdue) this.deadlines.delete(peer)
+    return overdue
+  }
+
+  protected learn(peer: Address, duration: Millis, now: Millis): void {
+    if (duration > MAX_LEARNED_MS) return
+    this.history.set(peer, [...this.listRecent(peer, now), { duration, endedAt: now }])
+  }
+
+  protected listRecent(peer: Address, now: Millis): Silence[] {
+    return this.history.get(peer)?.filter(({ endedAt }) => now - endedAt < WINDOW_MS) ?? []
+  }
+}
+
 export class LocalHealth extends Part {
   protected readonly inner: Part
-  /** The total time for which the inner module's clock has been stopped. */
+  protected accrual = new PhiAccrual()
+  /** The total time for which the clock has been stopped. */
   protected stoppedTime = 0
-  /** The inner module's clock, which never goes back. */
+  /** The clock of `inner` and `accrual`, which never goes back. */
   private time: Millis
   private lastMessageAt: Millis
-  private gap = 500
 
   constructor({ now }: Start, inner: Part) {
     super()
     this.inner = inner
     this.time = this.lastMessageAt = now
-    this.wakeAt = inner.wakeAt
     inner.send = (...message) => this.send(...message)
-    inner.tell = (told) => this.tell(told)
     inner.save = (...text) => this.save(...text)
+    inner.tell = (event) => this.onInnerEvent(event)
+    inner.command(['timeout', '0'], now)
+    this.wakeAt = inner.wakeAt
   }
 
   override receive(from: Address, words: readonly string[], now: Millis): void {
     const isolated = this.isolatedTime(now)
     if (isolated > 0) this.stoppedTime += isolated + REFUTATION_GRACE_MS
-    else this.gap += (now - this.lastMessageAt - this.gap) / AVERAGE_SAMPLES
     this.lastMessageAt = now
     this.inner.receive(from, words, this.advanceClock(now))
     this.schedule()
   }
 
   override due(now: Millis): void {
-    // Rounding must not put the time before the inner deadline, or it would be due forever.
-    this.inner.due(Math.max(this.inner.wakeAt, this.advanceClock(now)))
+    // Rounding must not put the time before the deadline, or it would be due forever.
+    this.time = Math.max(this.advanceClock(now), this.deadline)
+    if (this.time >= this.inner.wakeAt) this.inner.due(this.time)
+    for (const peer of this.accrual.takeOverdue(this.time)) this.tell({ kind: 'down', peer })
     this.schedule()
   }
 
+  /** `phi PEER` responds with that member's current phi. */
+  override command([word, peer = '']: readonly string[], now: Millis): void {
+    if (word !== 'phi') return
+    this.tell({ kind: 'answer', text: String(this.accrual.phi(peer, this.advanceClock(now))) })
+  }
+
+  /** With a timeout of 0, SWIM's `down` is only a suspicion, and its `up` a refutation. */
+  private onInnerEvent(event: NodeEvent): void {
+    if (event.kind === 'down') this.accrual.beginSilence(event.peer, this.time)
+    else if (event.kind !== 'up' || this.accrual.endSilence(event.peer, this.time)) this.tell(event)
+  }
+
+  // ANCHOR: isolated
   private advanceClock(now: Millis): Millis {
     return (this.time = Math.max(this.time, now - this.stoppedTime - this.isolatedTime(now)))
   }
 
-  // ANCHOR: isolated
-  /** How much of the current silence is attributed to this node's own isolation. */
+  /** How much of the time since the last message is attributed to this node's own isolation. */
   protected isolatedTime(now: Millis): Millis {
-    return Math.min(
-      MAX_ISOLATION_MS,
-      Math.max(0, now - this.lastMessageAt - silenceTimeout(this.gap)),
-    )
+    return Math.min(MAX_ISOLATION_MS, Math.max(0, now - this.lastMessageAt - ISOLATION_TIMEOUT_MS))
   }
   // ANCHOR_END: isolated
 
-  /** Converts the inner module's deadline to real time. */
+  /** The next deadline, on the clock that stops. */
+  protected get deadline(): Millis {
+    return Math.min(this.inner.wakeAt, this.accrual.wakeAt)
+  }
+
+  /** Converts the next deadline to real time. */
   protected schedule(): void {
-    const deadline = this.inner.wakeAt + this.stoppedTime
-    this.wakeAt = this.isolatedTime(deadline) === 0 ? deadline : deadline + MAX_ISOLATION_MS
+    const real = this.deadline + this.stoppedTime
+    this.wakeAt = this.isolatedTime(real) === 0 ? real : real + MAX_ISOLATION_MS
   }
 }
 // ANCHOR_END: health

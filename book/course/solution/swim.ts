@@ -25,6 +25,7 @@ export class Swim extends Part {
   private readonly transmissionsLeft = new Map<Address, number>()
   /** When each suspect will be declared dead. */
   private readonly suspicionDeadlines = new Map<Address, Millis>()
+  private suspicionTimeout: Millis = 5000
   private order: Address[] = []
   private probe = NO_PROBE
   private nextProbeAt: Millis
@@ -35,6 +36,11 @@ export class Swim extends Part {
     this.random = random
     for (const each of [self, ...peers]) this.states.set(each, ALIVE)
     this.wakeAt = this.nextProbeAt = now + random.between(0, 1000)
+  }
+
+  /** `timeout MS` sets the suspicion timeout. Chapter 19 uses it. */
+  override command([word, value]: readonly string[]): void {
+    if (word === 'timeout') this.suspicionTimeout = Number(value)
   }
 
   override receive(from: Address, words: readonly string[], now: Millis): void {
@@ -104,7 +110,7 @@ export class Swim extends Part {
     this.states.set(member, state)
     this.transmissionsLeft.set(member, MAX_TRANSMISSIONS)
     this.suspicionDeadlines.delete(member)
-    if (state % 3 === SUSPECT) this.suspicionDeadlines.set(member, now + 5000)
+    if (state % 3 === SUSPECT) this.suspicionDeadlines.set(member, now + this.suspicionTimeout)
     const wasUp = (before + 3) % 3 !== DEAD
     const isUp = state % 3 !== DEAD
     if (wasUp !== isUp) this.tell({ kind: isUp ? 'up' : 'down', peer: member })

@@ -13,6 +13,7 @@ struct Swim {
     // Keep each member's state (alive, suspect or dead) and its incarnation.
     // Take a `BTreeMap`: the order of a `HashMap` is random.
     next: Millis,
+    suspicion_timeout: Millis,
     relay_at: Millis,
 }
 
@@ -20,6 +21,7 @@ impl Swim {
     fn new(mut start: Start) -> Self {
         Self {
             next: start.now + start.random.between(0.0, 1000.0),
+            suspicion_timeout: 5000.0,
             relay_at: NEVER,
         }
     }
@@ -28,6 +30,13 @@ impl Swim {
 impl Part for Swim {
     fn wake_at(&self) -> Millis {
         self.next.min(self.relay_at)
+    }
+
+    /// `timeout MS` sets the suspicion timeout. Chapter 19 uses it.
+    fn command(&mut self, _out: &mut Out, words: &[&str], _now: Millis) {
+        if let ["timeout", value] = words {
+            self.suspicion_timeout = value.parse().expect("a timeout is a number");
+        }
     }
 
     fn receive(&mut self, out: &mut Out, from: &str, words: &[&str], now: Millis) {
@@ -42,7 +51,7 @@ impl Part for Swim {
             self.next = now + 1000.0;
         }
         // 3. No ack after 300 ms: ask three others to ping it.
-        // 4. No ack after 950 ms: suspect it; five seconds later it is dead: `Event::Down`.
+        // 4. No ack after 950 ms: suspect it. After `suspicion_timeout` it is dead: `Event::Down`.
     }
 }
 // ANCHOR_END: swim

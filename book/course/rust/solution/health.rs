@@ -1,50 +1,118 @@
-//! Local health: wraps a failure detector, and stops its clock while this node has received nothing
-//! for an improbably long time, so that it suspects no other node.
+//! Phi accrual and local health around SWIM. SWIM only raises suspicions, and phi decides how long
+//! each suspect may stay silent. While this node receives nothing, the clock of both stops.
 
+use std::collections::BTreeMap;
 use std::f64::consts::LN_10;
 
-use part::{Inner, Millis, Out, Part, Start};
+use part::{Address, Event, Inner, Millis, NEVER, Out, Part, Start};
 
 fn main() {
     part::serve(LocalHealth::new)
 }
 
 // ANCHOR: health
-/// A silence with a probability of 10^-PHI counts as isolation.
-const PHI: f64 = 3.0;
-/// The number of samples in the moving average of the message interval.
-const AVERAGE_SAMPLES: f64 = 30.0;
-/// The longest time for which the clock stops.
+/// A suspect is marked down when its phi reaches this value.
+const THRESHOLD: f64 = 8.0;
+/// The estimate for a member without recent silences. Its phi reaches 8 after 5.5 seconds.
+const BASE_ESTIMATE_MS: Millis = 300.0;
+/// How long a silence is remembered after its end.
+const WINDOW_MS: Millis = 60_000.0;
+/// The share of each remembered silence that is added to the estimate.
+const HISTORY_WEIGHT: f64 = 1.0 / 30.0;
+/// A longer silence is an outage, and is not learned.
+const MAX_LEARNED_MS: Millis = 20_000.0;
+
+/// The node assumes that it is isolated after receiving nothing for this long.
+const ISOLATION_TIMEOUT_MS: Millis = 3000.0;
+/// The longest time for which the clock stops. After that, the other nodes are presumed dead.
 const MAX_ISOLATION_MS: Millis = 20_000.0;
-/// The grace period for refutations after a silence.
+/// How long the clock stays stopped after an isolation, so that refutations can arrive.
 const REFUTATION_GRACE_MS: Millis = 3000.0;
 
-// ANCHOR: timeout
-/// The length of silence at which PHI is reached. With random arrivals, a silence longer than t has
-/// the probability e^(-t / gap).
-fn silence_timeout(gap: Millis) -> Millis {
-    PHI * LN_10 * gap
+struct Suspect {
+    since: Millis,
+    estimate: Millis,
 }
-// ANCHOR_END: timeout
+
+struct Silence {
+    duration: Millis,
+    ended_at: Millis,
+}
+
+#[derive(Default)]
+struct PhiAccrual {
+    suspects: BTreeMap<Address, Suspect>,
+    /// When the phi of each suspect reaches the threshold. One that is down has no deadline.
+    deadlines: BTreeMap<Address, Millis>,
+    history: BTreeMap<Address, Vec<Silence>>,
+}
+
+impl PhiAccrual {
+    fn wake_at(&self) -> Millis {
+        self.deadlines.values().copied().fold(NEVER, Millis::min)
+    }
+
+    // ANCHOR: phi
+    fn begin_silence(&mut self, peer: &str, now: Millis) {
+        let (since, estimate) = (now, self.estimate(peer, now));
+        let deadline = since + THRESHOLD * estimate * LN_10;
+        self.deadlines.insert(peer.into(), deadline);
+        self.suspects
+            .insert(peer.into(), Suspect { since, estimate });
+    }
+
+    fn phi(&self, peer: &str, now: Millis) -> f64 {
+        let suspect = self.suspects.get(peer);
+        suspect.map_or(0.0, |it| (now - it.since) / (it.estimate * LN_10))
+    }
+
+    fn estimate(&mut self, peer: &str, now: Millis) -> Millis {
+        let silences = self.history.entry(peer.into()).or_default();
+        silences.retain(|silence| now - silence.ended_at < WINDOW_MS);
+        let total: Millis = silences.iter().map(|silence| silence.duration).sum();
+        BASE_ESTIMATE_MS + HISTORY_WEIGHT * total
+    }
+    // ANCHOR_END: phi
+
+    /// Returns whether to emit `Up`: the peer was marked down, or is new.
+    fn end_silence(&mut self, peer: &str, now: Millis) -> bool {
+        if let Some(suspect) = self.suspects.remove(peer) {
+            let (duration, ended_at) = (now - suspect.since, now);
+            if duration <= MAX_LEARNED_MS {
+                let silences = self.history.entry(peer.into()).or_default();
+                silences.push(Silence { duration, ended_at });
+            }
+        }
+        self.deadlines.remove(peer).is_none()
+    }
+
+    /// Returns the suspects whose phi has reached the threshold, each once per silence.
+    fn take_overdue(&mut self, now: Millis) -> Vec<Address> {
+        let overdue = self.deadlines.iter().filter(|(_, at)| now >= **at);
+        let overdue = overdue.map(|(peer, _)| peer.clone()).collect();
+        self.deadlines.retain(|_, at| now < *at);
+        overdue
+    }
+}
 
 struct LocalHealth {
     inner: Inner,
-    /// The total time for which the inner clock has been stopped.
-    stopped_time: Millis,
-    /// The inner clock, which never goes back.
+    accrual: PhiAccrual,
+    /// The clock of `inner` and `accrual`, which never goes back.
     time: Millis,
+    /// The total time for which the clock has been stopped.
+    stopped_time: Millis,
     last_message_at: Millis,
-    gap: Millis,
 }
 
 impl Part for LocalHealth {
-    /// Converts the inner module's deadline to real time.
+    /// Converts the next deadline to real time.
     fn wake_at(&self) -> Millis {
-        let wanted = self.inner.wake_at() + self.stopped_time;
-        if self.isolated_time(wanted) > 0.0 {
-            wanted + MAX_ISOLATION_MS
+        let real = self.deadline() + self.stopped_time;
+        if self.isolated_time(real) > 0.0 {
+            real + MAX_ISOLATION_MS
         } else {
-            wanted
+            real
         }
     }
 
@@ -52,49 +120,79 @@ impl Part for LocalHealth {
         let isolated_time = self.isolated_time(now);
         if isolated_time > 0.0 {
             self.stopped_time += isolated_time + REFUTATION_GRACE_MS;
-        } else {
-            self.gap += (now - self.last_message_at - self.gap) / AVERAGE_SAMPLES;
         }
         self.last_message_at = now;
-        let time = self.clock(now);
-        self.inner.receive(out, from, words, time);
+        self.advance_clock(now);
+        self.inner.receive(out, from, words, self.time);
+        self.on_inner_events(out);
     }
 
     fn due(&mut self, out: &mut Out, now: Millis) {
-        // Rounding must not put the time before the inner deadline.
-        let time = self.clock(now).max(self.inner.wake_at());
-        self.inner.due(out, time);
+        self.advance_clock(now);
+        // Rounding must not put the time before the deadline, or it would be due forever.
+        self.time = self.time.max(self.deadline());
+        if self.time >= self.inner.wake_at() {
+            self.inner.due(out, self.time);
+        }
+        self.on_inner_events(out);
+        for peer in self.accrual.take_overdue(self.time) {
+            out.tell(Event::Down(peer));
+        }
     }
 
-    fn saved(&mut self, out: &mut Out, key: &str, now: Millis) {
-        let time = self.clock(now);
-        self.inner.saved(out, key, time);
+    /// `phi PEER` responds with that member's current phi.
+    fn command(&mut self, out: &mut Out, words: &[&str], now: Millis) {
+        if let ["phi", peer] = words {
+            self.advance_clock(now);
+            out.tell(Event::Answer(self.accrual.phi(peer, self.time).to_string()));
+        }
+    }
+
+    fn saved(&mut self, out: &mut Out, key: &str, _now: Millis) {
+        self.inner.saved(out, key, self.time);
+        self.on_inner_events(out);
     }
 }
 
 impl LocalHealth {
     fn new(start: Start) -> Self {
+        let mut inner = Inner::new(&start);
+        inner.command(&mut Out::default(), &["timeout", "0"], start.now);
         Self {
-            inner: Inner::new(&start),
-            stopped_time: 0.0,
+            inner,
+            accrual: PhiAccrual::default(),
             time: start.now,
+            stopped_time: 0.0,
             last_message_at: start.now,
-            gap: 500.0,
         }
     }
 
-    fn clock(&mut self, now: Millis) -> Millis {
-        self.time = self
-            .time
-            .max(now - self.stopped_time - self.isolated_time(now));
-        self.time
+    /// With a timeout of 0, SWIM's `Down` is only a suspicion, and its `Up` a refutation.
+    fn on_inner_events(&mut self, out: &mut Out) {
+        for event in out.take_events() {
+            match &event {
+                Event::Down(peer) => self.accrual.begin_silence(peer, self.time),
+                Event::Up(peer) if !self.accrual.end_silence(peer, self.time) => {}
+                _ => out.tell(event),
+            }
+        }
     }
 
     // ANCHOR: isolated
-    /// How much of the current silence is attributed to this node's isolation.
+    fn advance_clock(&mut self, now: Millis) {
+        let running = now - self.stopped_time - self.isolated_time(now);
+        self.time = self.time.max(running);
+    }
+
+    /// How much of the time since the last message is attributed to this node's own isolation.
     fn isolated_time(&self, now: Millis) -> Millis {
-        (now - self.last_message_at - silence_timeout(self.gap)).clamp(0.0, MAX_ISOLATION_MS)
+        (now - self.last_message_at - ISOLATION_TIMEOUT_MS).clamp(0.0, MAX_ISOLATION_MS)
     }
     // ANCHOR_END: isolated
+
+    /// The next deadline, on the clock that stops.
+    fn deadline(&self) -> Millis {
+        self.inner.wake_at().min(self.accrual.wake_at())
+    }
 }
 // ANCHOR_END: health

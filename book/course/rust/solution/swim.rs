@@ -65,6 +65,7 @@ struct Swim {
     order: Vec<Address>,
     probe: Option<Probe>,
     next: Millis,
+    suspicion_timeout: Millis,
 }
 
 impl Part for Swim {
@@ -72,6 +73,13 @@ impl Part for Swim {
         let of_probe = self.probe.iter().flat_map(|p| [p.relay_at, p.end_at]);
         let deadlines = self.suspicion_deadlines.values().copied().chain(of_probe);
         deadlines.fold(self.next, Millis::min)
+    }
+
+    /// `timeout MS` sets the suspicion timeout. Chapter 19 uses it.
+    fn command(&mut self, _out: &mut Out, words: &[&str], _now: Millis) {
+        if let ["timeout", value] = words {
+            self.suspicion_timeout = value.parse().expect("a timeout is a number");
+        }
     }
 
     fn receive(&mut self, out: &mut Out, from: &str, words: &[&str], now: Millis) {
@@ -119,6 +127,7 @@ impl Swim {
         let members = start.peers.into_iter().chain([start.me.clone()]);
         Self {
             next: start.now + start.random.between(0.0, 1000.0),
+            suspicion_timeout: 5000.0,
             me: start.me,
             random: start.random,
             states: members.map(|member| (member, Update::default())).collect(),
@@ -168,7 +177,8 @@ impl Swim {
             .insert(member.into(), MAX_TRANSMISSIONS);
         self.suspicion_deadlines.remove(member);
         if update.state == State::Suspect {
-            self.suspicion_deadlines.insert(member.into(), now + 5000.0);
+            let deadline = now + self.suspicion_timeout;
+            self.suspicion_deadlines.insert(member.into(), deadline);
         }
         let is_live = |update: Update| update.state != State::Dead;
         match (before.is_some_and(is_live), is_live(update)) {

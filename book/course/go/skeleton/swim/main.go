@@ -2,7 +2,11 @@
 // suspicion with refutation, and updates piggybacked on the probes.
 package main
 
-import "mine/part"
+import (
+	"strconv"
+
+	"mine/part"
+)
 
 func main() { part.Serve(NewSwim) }
 
@@ -10,15 +14,25 @@ type Swim struct {
 	part.Base
 	// Keep each member's state (alive, suspect or dead) and its incarnation.
 	// If that is a map, range over part.Keys of it: its iteration order is random.
-	next    part.Millis
-	relayAt part.Millis
+	next             part.Millis
+	relayAt          part.Millis
+	suspicionTimeout part.Millis
 }
 
 func NewSwim(start part.Start) *Swim {
-	return &Swim{next: start.Now + 1000*start.Random.Float64(), relayAt: part.Never}
+	return &Swim{next: start.Now + 1000*start.Random.Float64(), relayAt: part.Never, suspicionTimeout: 5000}
 }
 
 func (s *Swim) WakeAt() part.Millis { return min(s.next, s.relayAt) }
+
+// Command handles `timeout MS`, which sets the suspicion timeout. Chapter 19 uses it.
+func (s *Swim) Command(_ *part.Out, words []string, _ part.Millis) {
+	if len(words) == 2 && words[0] == "timeout" {
+		if timeout, err := strconv.ParseFloat(words[1], 64); err == nil {
+			s.suspicionTimeout = timeout
+		}
+	}
+}
 
 func (s *Swim) Receive(out *part.Out, from string, words []string, now part.Millis) {
 	// 2. Answer a ping with an ack.
@@ -32,5 +46,5 @@ func (s *Swim) Due(out *part.Out, now part.Millis) {
 		s.next = now + 1000
 	}
 	// 3. No ack after 300 ms: ask three others to ping it.
-	// 4. No ack after 950 ms: suspect it; five seconds later it is dead: out.Tell(part.Down{Peer: it}).
+	// 4. No ack after 950 ms: suspect it. After suspicionTimeout it is dead: out.Tell(part.Down{Peer: it}).
 }

@@ -1,9 +1,11 @@
-// LocalHealth wraps a failure detector, and stops its clock while this node has received nothing for an
-// improbably long time, so that it suspects no other node.
+// Health is phi accrual and local health around SWIM. SWIM only raises suspicions, and phi decides
+// how long each suspect may stay silent. While this node receives nothing, the clock of both stops.
 package main
 
 import (
+	"fmt"
 	"math"
+	"slices"
 
 	"mine/part"
 )
@@ -11,65 +13,174 @@ import (
 func main() { part.Serve(NewLocalHealth) }
 
 const (
-	phi     = 3      // a silence with a probability of 10^-phi counts as isolation
-	memory  = 30     // samples in the moving average of the message interval
-	most    = 20_000 // the longest time for which the clock stops
-	respite = 3000   // grace period for refutations after a silence
+	threshold     = 8        // a suspect is marked down when its phi reaches this value
+	baseEstimate  = 300      // the estimate for a member without recent silences
+	window        = 60_000   // how long a silence is remembered after its end
+	historyWeight = 1.0 / 30 // the share of each remembered silence that is added to the estimate
+	maxLearned    = 20_000   // a longer silence is an outage, and is not learned
+
+	isolationTimeout = 3000   // the node assumes that it is isolated after this long without a message
+	maxIsolation     = 20_000 // the longest time for which the clock stops
+	refutationGrace  = 3000   // how long the clock stays stopped after an isolation
 )
 
-// threshold returns the length of silence at which phi is reached. With random arrivals, a silence
-// longer than t has the probability e^(-t / gap).
-func threshold(gap part.Millis) part.Millis { return phi * math.Ln10 * gap }
+type suspect struct{ since, estimate part.Millis }
+
+type silence struct{ duration, endedAt part.Millis }
+
+type PhiAccrual struct {
+	suspects map[string]suspect
+	// deadlines holds when the phi of each suspect reaches the threshold. One that is down has none.
+	deadlines map[string]part.Millis
+	history   map[string][]silence
+}
+
+func NewPhiAccrual() *PhiAccrual {
+	return &PhiAccrual{map[string]suspect{}, map[string]part.Millis{}, map[string][]silence{}}
+}
+
+func (a *PhiAccrual) WakeAt() part.Millis {
+	earliest := part.Never
+	for _, deadline := range a.deadlines {
+		earliest = min(earliest, deadline)
+	}
+	return earliest
+}
+
+func (a *PhiAccrual) BeginSilence(peer string, now part.Millis) {
+	estimate := a.estimate(peer, now)
+	a.suspects[peer] = suspect{since: now, estimate: estimate}
+	a.deadlines[peer] = now + threshold*estimate*math.Ln10
+}
+
+// EndSilence returns whether to emit Up: the peer was marked down, or is new.
+func (a *PhiAccrual) EndSilence(peer string, now part.Millis) bool {
+	if it, ok := a.suspects[peer]; ok && now-it.since <= maxLearned {
+		a.history[peer] = append(a.history[peer], silence{duration: now - it.since, endedAt: now})
+	}
+	_, hadDeadline := a.deadlines[peer]
+	delete(a.suspects, peer)
+	delete(a.deadlines, peer)
+	return !hadDeadline
+}
+
+// TakeOverdue returns the suspects whose phi has reached the threshold, each once per silence.
+func (a *PhiAccrual) TakeOverdue(now part.Millis) (overdue []string) {
+	for _, peer := range part.Keys(a.deadlines) {
+		if now >= a.deadlines[peer] {
+			delete(a.deadlines, peer)
+			overdue = append(overdue, peer)
+		}
+	}
+	return overdue
+}
+
+func (a *PhiAccrual) Phi(peer string, now part.Millis) float64 {
+	if it, ok := a.suspects[peer]; ok {
+		return (now - it.since) / (it.estimate * math.Ln10)
+	}
+	return 0
+}
+
+func (a *PhiAccrual) estimate(peer string, now part.Millis) part.Millis {
+	isOld := func(it silence) bool { return now-it.endedAt >= window }
+	a.history[peer] = slices.DeleteFunc(a.history[peer], isOld)
+	total := 0.0
+	for _, it := range a.history[peer] {
+		total += it.duration
+	}
+	return baseEstimate + historyWeight*total
+}
 
 type LocalHealth struct {
 	part.Base
-	inner part.Part
-	// lost is the total time for which the inner clock has been stopped.
-	lost part.Millis
-	// time is the inner clock, which never goes back.
-	time    part.Millis
-	heardAt part.Millis
-	gap     part.Millis
+	inner   part.Part
+	accrual *PhiAccrual
+	// time is the clock of inner and accrual, which never goes back.
+	time part.Millis
+	// stoppedTime is the total time for which that clock has been stopped.
+	stoppedTime   part.Millis
+	lastMessageAt part.Millis
 }
 
 func NewLocalHealth(start part.Start) *LocalHealth {
-	return &LocalHealth{inner: part.Inner(start), time: start.Now, heardAt: start.Now, gap: 500}
+	inner := part.Inner(start)
+	inner.Command(&part.Out{}, []string{"timeout", "0"}, start.Now)
+	return &LocalHealth{inner: inner, accrual: NewPhiAccrual(), time: start.Now, lastMessageAt: start.Now}
 }
 
-// WakeAt converts the inner module's deadline to real time.
-func (d *LocalHealth) WakeAt() part.Millis {
-	wanted := d.inner.WakeAt() + d.lost
-	if d.doubted(wanted) > 0 {
-		return wanted + most
+// WakeAt converts the next deadline to real time.
+func (h *LocalHealth) WakeAt() part.Millis {
+	wakeAt := h.deadline() + h.stoppedTime
+	if h.isolatedTime(wakeAt) > 0 {
+		return wakeAt + maxIsolation
 	}
-	return wanted
+	return wakeAt
 }
 
-func (d *LocalHealth) Receive(out *part.Out, from string, words []string, now part.Millis) {
-	if doubted := d.doubted(now); doubted > 0 {
-		d.lost += doubted + respite
-	} else {
-		d.gap += (now - d.heardAt - d.gap) / memory
+func (h *LocalHealth) Receive(out *part.Out, from string, words []string, now part.Millis) {
+	if isolated := h.isolatedTime(now); isolated > 0 {
+		h.stoppedTime += isolated + refutationGrace
 	}
-	d.heardAt = now
-	d.inner.Receive(out, from, words, d.clock(now))
+	h.lastMessageAt = now
+	h.advanceClock(now)
+	h.inner.Receive(out, from, words, h.time)
+	h.onInnerEvents(out)
 }
 
-func (d *LocalHealth) Due(out *part.Out, now part.Millis) {
-	// Rounding must not put the time before the inner deadline.
-	d.inner.Due(out, max(d.inner.WakeAt(), d.clock(now)))
+func (h *LocalHealth) Due(out *part.Out, now part.Millis) {
+	h.advanceClock(now)
+	// Rounding must not put the time before the deadline, or it would be due forever.
+	h.time = max(h.time, h.deadline())
+	if h.time >= h.inner.WakeAt() {
+		h.inner.Due(out, h.time)
+	}
+	h.onInnerEvents(out)
+	for _, peer := range h.accrual.TakeOverdue(h.time) {
+		out.Tell(part.Down{Peer: peer})
+	}
 }
 
-func (d *LocalHealth) Saved(out *part.Out, key string, now part.Millis) {
-	d.inner.Saved(out, key, d.clock(now))
+// Command handles `phi PEER`, and responds with the current phi of that member.
+func (h *LocalHealth) Command(out *part.Out, words []string, now part.Millis) {
+	if len(words) == 2 && words[0] == "phi" {
+		h.advanceClock(now)
+		out.Tell(part.Answer{Text: fmt.Sprint(h.accrual.Phi(words[1], h.time))})
+	}
 }
 
-func (d *LocalHealth) clock(now part.Millis) part.Millis {
-	d.time = max(d.time, now-d.lost-d.doubted(now))
-	return d.time
+func (h *LocalHealth) Saved(out *part.Out, key string, _ part.Millis) {
+	h.inner.Saved(out, key, h.time)
+	h.onInnerEvents(out)
 }
 
-// doubted returns how much of the current silence is attributed to this node's isolation.
-func (d *LocalHealth) doubted(now part.Millis) part.Millis {
-	return min(most, max(0, now-d.heardAt-threshold(d.gap)))
+// onInnerEvents filters the events of SWIM. With a timeout of 0, its Down is only a suspicion, and
+// its Up a refutation.
+func (h *LocalHealth) onInnerEvents(out *part.Out) {
+	for _, event := range out.TakeEvents() {
+		switch event := event.(type) {
+		case part.Down:
+			h.accrual.BeginSilence(event.Peer, h.time)
+		case part.Up:
+			if h.accrual.EndSilence(event.Peer, h.time) {
+				out.Tell(event)
+			}
+		default:
+			out.Tell(event)
+		}
+	}
+}
+
+func (h *LocalHealth) advanceClock(now part.Millis) {
+	h.time = max(h.time, now-h.stoppedTime-h.isolatedTime(now))
+}
+
+// isolatedTime returns how much of the time since the last message is attributed to isolation.
+func (h *LocalHealth) isolatedTime(now part.Millis) part.Millis {
+	return min(maxIsolation, max(0, now-h.lastMessageAt-isolationTimeout))
+}
+
+// deadline returns the next deadline, on the clock that stops.
+func (h *LocalHealth) deadline() part.Millis {
+	return min(h.inner.WakeAt(), h.accrual.WakeAt())
 }

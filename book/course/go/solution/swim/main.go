@@ -50,6 +50,8 @@ type Swim struct {
 	order []string
 	probe probe
 	next  part.Millis
+
+	suspicionTimeout part.Millis
 }
 
 func NewSwim(start part.Start) *Swim {
@@ -65,6 +67,8 @@ func NewSwim(start part.Start) *Swim {
 		until:  map[string]part.Millis{},
 		probe:  noProbe,
 		next:   start.Now + 1000*start.Random.Float64(),
+
+		suspicionTimeout: 5000,
 	}
 }
 
@@ -74,6 +78,15 @@ func (s *Swim) WakeAt() part.Millis {
 		least = min(least, end)
 	}
 	return least
+}
+
+// Command handles `timeout MS`, which sets the suspicion timeout. Chapter 19 uses it.
+func (s *Swim) Command(_ *part.Out, words []string, _ part.Millis) {
+	if len(words) == 2 && words[0] == "timeout" {
+		if timeout, err := strconv.ParseFloat(words[1], 64); err == nil {
+			s.suspicionTimeout = timeout
+		}
+	}
 }
 
 func (s *Swim) Receive(out *part.Out, from string, words []string, now part.Millis) {
@@ -154,7 +167,7 @@ func (s *Swim) learn(out *part.Out, member string, heard claim, now part.Millis)
 	s.news[member] = rides
 	delete(s.until, member)
 	if heard.state() == suspect {
-		s.until[member] = now + 5000
+		s.until[member] = now + s.suspicionTimeout
 	}
 	switch was, is := known && before.state() != dead, heard.state() != dead; {
 	case is && !was:
