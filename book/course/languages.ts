@@ -9,7 +9,7 @@ import type { Recipe } from './given/program.js'
 import { classOf } from './node-text.js'
 
 /** The chapters whose file may be an external program. */
-export const BY_LINES = [11, 12, 13, 17, 18, 19, 20, 21, 22, 22.1, 23, 23.1, 25, 29]
+export const BY_LINES = [11, 12, 13, 17, 18, 19, 20, 21, 22, 22.1, 23, 23.1, 25, 29, 34, 35]
 
 /** The stubs of files that export anything but the class of a plain module of the node. */
 const STUBS: Readonly<Record<string, Stub>> = {
@@ -56,6 +56,12 @@ export type Rows = InstanceType<typeof Rows>
 `,
   },
   lease: { exports: '{ Lease, Voter }', adapter: 'leaseProgram' },
+  doctor: { exports: '{ diagnose }', adapter: 'doctorProgram', from: 'doctor-adapter' },
+  faults: {
+    exports: '[injectFault, findViolation]',
+    adapter: 'faultsProgram',
+    from: 'faults-adapter',
+  },
 }
 
 interface Stub {

@@ -45,10 +45,10 @@ npm run mine -- compare CHAPTER  check your node, the book's solution and the re
 npm run mine -- draw CHAPTER     draw the chapter's figure from your code, as mine/CHAPTER.svg
 npm run mine -- take CHAPTER     copy the book's solution for each file that mine/ lacks
 npm run mine -- start CHAPTER --in rust
-                                 add the skeleton of chapter 11, 13, 17 to 23.1, 25 or 29 in
-                                 Rust; 17 to 20 also have --in go, and take accepts --in too
+                                 add the skeleton of chapter 11, 12, 13, 17 to 23.1, 25, 29, 34 or
+                                 35 in Rust; 17 to 20 also have --in go, and take accepts --in too
 npm run mine -- start CHAPTER --run COMMAND...
-                                 use a program in any language for chapter 12 or one of those
+                                 use a program in any language for one of those chapters
 npm run mine -- renew            move files of the legacy layout (chapter 23 on) to mine/earlier/,
                                  and replace them with the book's solution
 npm run mine -- up 5             run your node as five real processes, which accept commands

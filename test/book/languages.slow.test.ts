@@ -11,6 +11,7 @@ import type { AnyCheck, Chapter, Subject } from '../../book/course/chapter.js'
 import { balanceProgram, ballotProgram, ringProgram } from '../../book/course/given/adapters.js'
 import { chosen, firstRing, listed } from '../../book/course/given/agreed.js'
 import { clusterOf, Crash } from '../../book/course/given/cluster.js'
+import { faultsProgram } from '../../book/course/given/faults-adapter.js'
 import { interfacesProgram } from '../../book/course/given/interfaces-adapter.js'
 import { Part, type Start } from '../../book/course/given/node.js'
 import { planProgram } from '../../book/course/given/plan-adapter.js'
@@ -165,6 +166,32 @@ describe('an external program used as a course part', () => {
     writeFileSync(join(folder, `${++scripts}.sh`), `read line; echo '${line}'; read line`)
     const { nextRing } = planProgram({ folder, run: `sh ${scripts}.sh` }, [tokensFor, rebalance])
     expect(() => nextRing(firstRing(['n1']), new Map())).toThrow(form)
+  })
+
+  test.each(['melt n1 5', 'cut n1 5', 'cut n9 5 n1', 'drift n1 -5 2', 'stall n1 5 0 0'])(
+    'names the valid faults if it responds to `call inject` with "return %s"',
+    (words) => {
+      writeFileSync(join(folder, `${++scripts}.sh`), `read line; echo return ${words}; read line`)
+      const [injectFault] = faultsProgram({ folder, run: `sh ${scripts}.sh` })
+      const nodes = clusterOf(() => ({}))(2, SEED)
+      expect(() => injectFault(nodes, Random.from(SEED))).toThrow('`cut NODES SPAN FROM`')
+    },
+  )
+
+  test('injects each documented fault of chapter 35', () => {
+    const words = 'cut n1 9 n2,n3 lag n1 9 n2 4 stall n1,n2 9 2 1 drift n3 9 1.5 duplicate n1 9 1 7'
+    writeFileSync(join(folder, `${++scripts}.sh`), `read line; echo return ${words}; read line`)
+    const [injectFault] = faultsProgram({ folder, run: `sh ${scripts}.sh` })
+    const faults: unknown[] = []
+    const nodes = clusterOf(() => ({}))(3, SEED)
+    injectFault({ ...nodes, fault: (fault) => faults.push(fault) }, Random.from(SEED))
+    expect(faults).toEqual([
+      { kind: 'cut', from: ['n2', 'n3'], to: ['n1'], span: 9 },
+      { kind: 'lag', from: ['n2'], to: ['n1'], by: 4, span: 9 },
+      { kind: 'intermittent stall', nodes: ['n1', 'n2'], stop: 2, run: 1, span: 9 },
+      { kind: 'drift', nodes: ['n3'], rate: 1.5, span: 9 },
+      { kind: 'duplicate', nodes: ['n1'], share: 1, late: 7, span: 9 },
+    ])
   })
 
   test.each(['return 0', 'return 0 0g', 'return x 00'])(

@@ -1,6 +1,6 @@
 /**
- * Runs the checks of chapters 11, 13, 21 to 23.1, 25 and 29 against the Rust programs: each
- * solution passes, each skeleton fails, and a solution with one mistake fails the check that is
+ * Runs the checks of chapters 11 to 13, 21 to 23.1, 25, 29, 34 and 35 against the Rust programs:
+ * each solution passes, each skeleton fails, and a solution with one mistake fails the check that is
  * meant to find it.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
@@ -12,6 +12,8 @@ import { balanceProgram, ballotProgram } from '../../book/course/given/adapters.
 import { leaseProgram, ringProgram } from '../../book/course/given/adapters.js'
 import { listed, ringAt, ringIn, type Ring } from '../../book/course/given/agreed.js'
 import { clusterOf } from '../../book/course/given/cluster.js'
+import { doctorProgram } from '../../book/course/given/doctor-adapter.js'
+import { faultsProgram } from '../../book/course/given/faults-adapter.js'
 import { interfacesProgram } from '../../book/course/given/interfaces-adapter.js'
 import { planProgram } from '../../book/course/given/plan-adapter.js'
 import { built, endPrograms, program, type Recipe } from '../../book/course/given/program.js'
@@ -37,6 +39,13 @@ const CASES = [
     mistake: 'no node may have more data than the mean',
     edit: ['balance: 1.1', 'balance: 1.0'],
     breaks: 'balance',
+  },
+  {
+    file: 'heartbeat',
+    load: (recipe: Recipe) => ({ Heartbeat: program(recipe) }),
+    mistake: 'a peer that resumes is not marked up',
+    edit: ['out.tell(Event::Up(from.into()));', '_ = out;'],
+    breaks: 'a node that paused',
   },
   {
     file: 'interfaces',
@@ -102,6 +111,23 @@ const CASES = [
     mistake: 'a renewal lowers the highest token',
     edit: ['self.voted.highest.max(token)', 'token'],
     breaks: 'the voter grants and rejects',
+  },
+  {
+    file: 'doctor',
+    load: doctorProgram,
+    mistake: 'a partition is reported with its larger side',
+    edit: ['near.len() < far.len()', 'near.len() > far.len()'],
+    breaks: 'network faults',
+  },
+  {
+    file: 'faults',
+    load: (recipe: Recipe) => {
+      const [injectFault, findViolation] = faultsProgram(recipe)
+      return { injectFault, findViolation }
+    },
+    mistake: 'the property examines only the final state',
+    edit: ['it.at > now - CALM_MS', 'it.at > now + CALM_MS'],
+    breaks: 'it detects a false alarm',
   },
 ] as const
 
@@ -179,10 +205,11 @@ describeIfInstalled('the core chapters in Rust', () => {
   })
 
   describe.each(CASES)('$file', ({ file, load, mistake, breaks }) => {
-    const { number, checks } = assertDefined(
+    const { number, checks: allChecks } = assertDefined(
       allChapters.find((each) => each.file === file),
       file,
     )
+    const checks = allChecks.filter(({ until }) => until === undefined)
 
     /** Runs checks on the book's TypeScript solution, with this chapter's file replaced. */
     async function check(variant: string, selected = checks): Promise<Judged[]> {

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 pub mod balance;
+pub mod doctor;
 pub mod election;
+pub mod faults;
 mod former;
 mod lines;
 pub mod placement;
