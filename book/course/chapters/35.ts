@@ -50,39 +50,72 @@ const holdsForReference: Check = {
   run: ({ file }, seed) => runSeeds(file('faults') as typeof solution, shipped, seed),
 }
 
-/** Plants a bug: the cluster's `up` events are dropped. */
-function withoutUpEvents(cluster: MakeCluster): MakeCluster {
-  return (...how) => {
-    const nodes = cluster(...how)
-    const without = (): Cluster['told'] => nodes.told.filter(({ event }) => event.kind !== 'up')
-    return Object.defineProperty(Object.create(nodes) as Cluster, 'told', { get: without })
+/** Plants a bug in the events that the property sees. */
+function withEvents(nodes: Cluster, change: (nodes: Cluster) => Cluster['told']): Cluster {
+  const get = (): Cluster['told'] => change(nodes)
+  return Object.defineProperty(Object.create(nodes) as Cluster, 'told', { get })
+}
+
+function dropUpEvents({ told }: Cluster): Cluster['told'] {
+  return told.filter(({ event }) => event.kind !== 'up')
+}
+
+/** Ten seconds before the end, n1 marks n2 down for a second. */
+function addFalseAlarm({ told, now, addressOf }: Cluster): Cluster['told'] {
+  const peer = addressOf('n2')
+  const alarm = [
+    { at: now - 10_000, by: 'n1', event: { kind: 'down', peer } },
+    { at: now - 9000, by: 'n1', event: { kind: 'up', peer } },
+  ] as const
+  return [...told, ...alarm].sort((a, b) => a.at - b.at)
+}
+
+/** Passes if the property reports a violation once the events are changed in this way. */
+function checkDetection(change: (nodes: Cluster) => Cluster['told']): Check['run'] {
+  return ({ file, cluster }, seed) => {
+    const faulty: MakeCluster = (...how) => withEvents(cluster(...how), change)
+    const { ok, saw } = runSeeds(file('faults') as typeof solution, faulty, seed)
+    const isDetected = !ok && saw.startsWith('run ')
+    return { ok: isDetected, saw: isDetected ? 'detected' : 'not detected' }
   }
 }
 
-const detectsPlantedBug: Check = {
+const detectsEndlessWait: Check = {
   promise: 'it detects a node that never marks a peer as up again',
   question: 'A property that cannot fail tests nothing. Does yours examine the events?',
   shipped: false,
-  run: ({ file, cluster }, seed) => {
-    const { ok, saw } = runSeeds(file('faults') as typeof solution, withoutUpEvents(cluster), seed)
-    const isDetected = !ok && saw.startsWith('run ')
-    return { ok: isDetected, saw: isDetected ? 'detected' : 'not detected' }
-  },
+  run: checkDetection(dropUpEvents),
+}
+
+const detectsFalseAlarm: Check = {
+  promise: 'it detects a false alarm that comes and goes long after the fault',
+  question: 'The final state is correct. Was every `down` on the way there true?',
+  shipped: false,
+  run: checkDetection(addFalseAlarm),
 }
 
 export const chapter = chapterOf<typeof solution>({
   number: 35,
   title: 'Fault injection',
   file: 'faults',
-  checks: [holdsForReader, holdsForReference, detectsPlantedBug],
+  checks: [holdsForReader, holdsForReference, detectsEndlessWait, detectsFalseAlarm],
   omission: {
     idea: 'a test must be able to fail',
     section: 'Fault injection in a deterministic simulator',
     bug: 'the property cannot fail',
-    breaks: 'it detects',
+    breaks: 'it detects a node',
     plant: (file) => ({ ...file, findViolation: () => undefined }),
   },
   planted: [
+    {
+      bug: 'the property examines only the final state',
+      breaks: 'it detects a false alarm',
+      plant: (file) => ({
+        ...file,
+        findViolation: (nodes: Cluster) =>
+          file.findViolation(Object.create(nodes, { now: { value: Infinity } }) as Cluster),
+      }),
+    },
     {
       bug: 'the fault has no effect',
       breaks: 'your property holds',

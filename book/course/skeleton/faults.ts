@@ -11,6 +11,7 @@ export function injectFault(_nodes: Cluster, _random: Random): void {
 /** Checks the property at the end of the run. */
 export function findViolation(_nodes: Cluster): string | undefined {
   // 2. Examine nodes.told. Describe a violation in one sentence, or return undefined.
+  // 3. Look for a false alarm long after the fault.
   return undefined
 }
 // ANCHOR_END: faults
