@@ -8,16 +8,16 @@ import { measurePauses, runPauses } from '../../book/course/pauses.js'
 import { SEED } from '../../book/course/report.js'
 import { planted } from '../../book/course/subjects.js'
 
-const CHECK = 'n3 pauses repeatedly'
-
 const createSubject = (timeout: (learned: number) => number): Promise<Subject> =>
-  planted(19, { bug: 'another timeout', breaks: CHECK, plant: withTimeout(timeout) })
+  planted(19, { ...chapter.omission, plant: withTimeout(timeout) })
 
 // A timeout above 11 s exceeds the check's limit on the detection time by itself.
 test.each([0, 2, 4, 6, 7, 8, 9, 10, 11])(
   'a fixed timeout of %d s fails the check with a pausing and a steady member',
   async (seconds) => {
-    const checks = chapter.checks.filter(({ promise }) => promise.startsWith(CHECK))
+    const checks = chapter.checks.filter(({ promise }) =>
+      promise.startsWith(chapter.omission.breaks),
+    )
     const judged = await judge(await createSubject(() => seconds * 1000), checks, SEED)
     expect(judged.map(({ verdict }) => verdict.ok)).toEqual([false])
   },

@@ -1,8 +1,9 @@
 /** Chapter 12: all-to-all heartbeats, which suffice for a small cluster on a reliable network. */
 import type { Address, Millis } from '../../../src/base/machine.js'
+import { Random } from '../../../src/base/random.js'
 import type * as solution from '../solution/heartbeat.js'
 import { chapterOf } from '../chapter.js'
-import type { Part } from '../given/node.js'
+import type { Part, Start } from '../given/node.js'
 import { agreesWithItself, falseAlarms, findsDeath, price, returns } from '../liveness.js'
 
 export const chapter = chapterOf<typeof solution>({
@@ -22,28 +23,42 @@ export const chapter = chapterOf<typeof solution>({
     { ...price, until: 18 },
   ],
   omission: {
-    idea: 'a module turns inputs into one event for each change',
-    section: 'Modules',
-    bug: 'a silent peer is reported down every second',
-    breaks: 'every node detects a crash',
-    plant: ({ Heartbeat }) => ({
-      Heartbeat: class extends Heartbeat {
-        private readonly silent = new Set<Address>()
-
-        override due(now: Millis): void {
-          const { tell } = this
-          for (const peer of this.silent) tell({ kind: 'down', peer })
-          this.tell = (told) => {
-            if (told.kind === 'down') this.silent.add(told.peer)
-            tell(told)
+    idea: 'all time and randomness are inputs, so a seed reproduces a run',
+    section: 'Deterministic simulation',
+    bug: 'the jitter comes from a generator that outlives the run',
+    breaks: 'the same seed',
+    plant: ({ Heartbeat }) => {
+      const random = Random.from(1)
+      return {
+        Heartbeat: class extends Heartbeat {
+          constructor(start: Start) {
+            super({ ...start, random })
           }
-          super.due(now)
-          this.tell = tell
-        }
-      },
-    }),
+        },
+      }
+    },
   },
   planted: [
+    {
+      bug: 'a silent peer is reported down every second',
+      breaks: 'every node detects a crash',
+      plant: ({ Heartbeat }) => ({
+        Heartbeat: class extends Heartbeat {
+          private readonly silent = new Set<Address>()
+
+          override due(now: Millis): void {
+            const { tell } = this
+            for (const peer of this.silent) tell({ kind: 'down', peer })
+            this.tell = (told) => {
+              if (told.kind === 'down') this.silent.add(told.peer)
+              tell(told)
+            }
+            super.due(now)
+            this.tell = tell
+          }
+        },
+      }),
+    },
     {
       bug: 'a peer that was down is never marked up again',
       breaks: 'a node that paused',

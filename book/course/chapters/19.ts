@@ -251,19 +251,24 @@ export const chapter = chapterOf<typeof solution>({
     price,
   ],
   omission: {
-    idea: 'a node that hears nobody suspects itself',
-    section: 'Local health',
-    bug: 'isolation is never assumed',
-    breaks: 'two of 20 nodes are isolated',
-    plant: ({ LocalHealth }) => ({
-      LocalHealth: class extends LocalHealth {
-        protected override isolatedTime(): number {
-          return 0
-        }
-      },
-    }),
+    idea: "phi judges a silence by the member's own history",
+    section: "Learning from a member's silences",
+    bug: 'every suspect gets the same timeout',
+    breaks: 'n3 pauses repeatedly',
+    plant: withTimeout(() => 5000),
   },
   planted: [
+    {
+      bug: 'isolation is never assumed',
+      breaks: 'two of 20 nodes are isolated',
+      plant: ({ LocalHealth }) => ({
+        LocalHealth: class extends LocalHealth {
+          protected override isolatedTime(): number {
+            return 0
+          }
+        },
+      }),
+    },
     {
       bug: 'all members share one history',
       breaks: 'n3 pauses repeatedly',
