@@ -1,14 +1,17 @@
-/** Tests that the seeds of CI draw every kind of long span, and that scenario files keep them. */
+/** Tests the long spans that the seeds of CI draw, their scenario files, and their one exemption. */
 import { expect, test } from '@jest/globals'
 import { Random } from '../../../src/base/random.js'
 import { parseLockScenario } from '../../../simulations/command/lock-file.js'
 import { parseRingScenario } from '../../../simulations/command/ring-file.js'
+import type { Scenario } from '../../../simulations/engine/scenario.js'
+import { runScenario } from '../../../simulations/scenarios/run.js'
 import { generateLockScenario } from '../../../simulations/swarm/locks/generators/generate-lock-scenario.js'
 import { drawLongSpans, LONG_SPAN_KINDS } from '../../../simulations/swarm/long-spans.js'
 import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.js'
 import { SEEDS_PER_SWARM } from './seed-counts.js'
 
 const HOUR_MS = 3_600_000
+const FORGOTTEN_MEMBER_EXEMPTION = 'a forgotten gossip-only member reports a departed agent as down'
 
 const listSeeds = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1)
 
@@ -44,3 +47,29 @@ test.each(SWARMS)('a $swarm file keeps its long spans, and rejects an unknown no
     problems: [{ path: 'longSpans.0.nodes.0' }],
   })
 })
+
+test.each([
+  { gossipOnly: true, isExempt: true },
+  { gossipOnly: false, isExempt: false },
+])(
+  'a member that is paused throughout a tombstone revives the departed agent as down only if it is gossip-only: $gossipOnly',
+  ({ gossipOnly, isExempt }) => {
+    const nodes = ['n1', 'n2', 'n3'].map((name) => ({ name, dc: 'dc1', rack: 'r1', startAt: 0 }))
+    const scenario: Scenario = {
+      name: 'missed leave',
+      nodes: nodes.map((node) => (node.name === 'n2' ? { ...node, gossipOnly } : node)),
+      links: [],
+      settings: { profile: 'lan', minTombstoneAge: HOUR_MS },
+      steps: [
+        { at: 10_000, fault: { kind: 'stall', nodes: ['n2'], span: 10 * HOUR_MS } },
+        { at: HOUR_MS, fault: { kind: 'leave', nodes: ['n3'] } },
+      ],
+      faultPhase: 0,
+      recoveryPhase: 60_000,
+      skipsIdleTime: true,
+    }
+    const { violations, excused } = runScenario(scenario, 1)
+    expect(violations).toEqual([])
+    expect(FORGOTTEN_MEMBER_EXEMPTION in excused).toBe(isExempt)
+  },
+)
