@@ -1,27 +1,18 @@
 /**
  * Detects that this process was paused or overloaded, by comparing the time of each input with the
- * deadline that it had requested. It then extends the deadlines of the other components, so that a
- * local pause is never taken for the failure of other members.
+ * deadline that it had requested. `../timers.ts` then extends the deadlines of the other components,
+ * so that a local pause is never taken for the failure of other members.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
 import type { BaselineSwitches } from '../baseline.js'
 import type { Counters } from '../counters.js'
 import type { AntiEntropy } from '../dissemination/anti-entropy.js'
-import type { MetadataFetches } from '../dissemination/metadata-fetches.js'
 import type { GossipRounds } from '../dissemination/rumors.js'
 import type { Outbox } from '../outbox.js'
-import type { LocalHealth, IsolationGuard } from '../probes/local-health.js'
-import type { MonitoredPeers } from '../probes/monitored-peers.js'
-import type { PendingPings } from '../probes/pending-pings.js'
-import type { Prober } from '../probes/prober.js'
-import type { ViewDebouncer } from '../probes/view-debouncer.js'
+import type { LocalHealth } from '../probes/local-health.js'
+import { LONG_PAUSE_MS } from '../probes/pending-pings.js'
 import type { ProtocolSettings } from '../protocol-settings.js'
-import type { AwaitedMembers } from '../table/awaited-members.js'
-import type { ClusterClock } from '../table/cluster-clock.js'
 import type { MemberTable } from '../table/members.js'
-import type { CrashDetector } from './crash-detector.js'
-import type { SilenceHistory } from './silence-history.js'
-import type { Suspicions } from './suspicions.js'
 
 /**
  * Lateness below this fraction of `pauseThreshold` is normal timer or garbage collection jitter,
@@ -36,30 +27,13 @@ const TOLERATED_LATENESS_FRACTION = 0.1
  */
 const OVERLOAD_BACKOFF_FACTOR = 10
 
-/**
- * A process that is short of CPU time pauses briefly and often, and the acks that wait meanwhile show
- * an overload. A longer pause has another cause, so their delay says nothing.
- */
-const LONG_PAUSE_MS: Millis = 1000
-
 type PauseDetectorSettings = Pick<ProtocolSettings, 'pauseThreshold'> & BaselineSwitches
 
 interface PauseDetectorDeps {
   readonly members: MemberTable
-  readonly awaited: AwaitedMembers
-  readonly clocks: ClusterClock
   readonly rounds: GossipRounds
-  readonly fetches: MetadataFetches
   readonly antiEntropy: AntiEntropy
   readonly health: LocalHealth
-  readonly isolation: IsolationGuard
-  readonly monitoredPeers: MonitoredPeers
-  readonly pendingPings: PendingPings
-  readonly prober: Prober
-  readonly viewDebouncer: ViewDebouncer
-  readonly suspicions: Suspicions
-  readonly silences: SilenceHistory
-  readonly crashDetector: CrashDetector
   readonly counters: Counters
   readonly outbox: Outbox
 }
@@ -96,35 +70,20 @@ export class PauseDetector {
   /**
    * Checks whether this node missed its own deadline. If so, it was paused or overloaded, and
    * timeouts during that period are no evidence against other members.
+   * @returns the length of that period, or 0 if there was none
    */
-  checkLateness(now: Millis): void {
+  checkLateness(now: Millis): Millis {
     const { antiEntropy, rounds, members, health, counters, outbox } = this.deps
     const lateness = now - this.dueAt
     const { pauseThreshold, noPauseDetection } = this.settings
-    if (lateness < pauseThreshold * TOLERATED_LATENESS_FRACTION || noPauseDetection) return
+    if (lateness < pauseThreshold * TOLERATED_LATENESS_FRACTION || noPauseDetection) return 0
     this.dueAt = now
-    this.compensateForPause(lateness)
     antiEntropy.postponeUntil(now + OVERLOAD_BACKOFF_FACTOR * lateness)
     rounds.postponeUntil(now + OVERLOAD_BACKOFF_FACTOR * lateness)
-    if (lateness < pauseThreshold) return
+    if (lateness < pauseThreshold) return lateness
     if (!members.isAlone) health.worsen(lateness > LONG_PAUSE_MS ? 2 : 1)
     counters.add('stalls')
     outbox.event({ kind: 'node.stalled', millis: lateness })
-  }
-
-  /** Extends all deadlines by a period in which this node could not receive messages. */
-  compensateForPause(duration: Millis): void {
-    this.deps.pendingPings.compensateForPause(duration)
-    if (duration > LONG_PAUSE_MS) this.deps.pendingPings.forgetSendTimes()
-    this.deps.prober.compensateForPause(duration)
-    this.deps.monitoredPeers.compensateForPause(duration)
-    this.deps.suspicions.compensateForPause(duration)
-    this.deps.silences.compensateForPause(duration)
-    this.deps.isolation.compensateForPause(duration)
-    this.deps.viewDebouncer.compensateForPause(duration)
-    this.deps.crashDetector.compensateForPause(duration)
-    this.deps.fetches.compensateForPause(duration)
-    this.deps.awaited.compensateForPause(duration)
-    this.deps.clocks.compensateForPause(duration)
+    return lateness
   }
 }

@@ -67,6 +67,12 @@ export interface PendingPing {
   readonly deadline: Millis
 }
 
+/**
+ * A process that is short of CPU time pauses briefly and often, and the acks that wait meanwhile show
+ * an overload. A longer pause has another cause, so their delay says nothing.
+ */
+export const LONG_PAUSE_MS: Millis = 1000
+
 export class PendingPings {
   private lastSeq: number
   /** By sequence number; bounded by `MAX_PENDING_PINGS`. */
@@ -97,10 +103,6 @@ export class PendingPings {
     const sentAt = this.recentSendTimes[seq % RECENT_PINGS]
     this.recentSendTimes[seq % RECENT_PINGS] = NEVER
     return sentAt === NEVER ? undefined : sentAt
-  }
-
-  forgetSendTimes(): void {
-    this.recentSendTimes.fill(NEVER)
   }
 
   get isFull(): boolean {
@@ -179,12 +181,13 @@ export class PendingPings {
     return sentAt
   }
 
-  /** Extends every deadline by the length of a pause of this process. */
+  /** Extends every deadline by a pause of this process. No round trip is measured across a long one. */
   compensateForPause(duration: Millis): void {
     for (const [seq, ping] of this.pending) {
       this.pending.set(seq, { ...ping, deadline: ping.deadline + duration })
     }
     this.earliestDeadline += duration
+    if (duration > LONG_PAUSE_MS) this.recentSendTimes.fill(NEVER)
   }
 
   get wakeAt(): Millis {

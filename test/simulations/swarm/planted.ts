@@ -235,8 +235,8 @@ export const gossipBugs: readonly PlantedBug[] = [
   {
     bug: 'a node that misses its own deadlines still trusts its timeouts',
     file: 'gossip/detector/pause-detector.ts',
-    right: `if (lateness < pauseThreshold * TOLERATED_LATENESS_FRACTION || noPauseDetection) return`,
-    wrong: `if (lateness < pauseThreshold) return`,
+    right: `if (lateness < pauseThreshold * TOLERATED_LATENESS_FRACTION || noPauseDetection) return 0`,
+    wrong: `if (lateness < pauseThreshold) return 0`,
     also: [
       {
         file: 'gossip/detector/pause-detector.ts',
