@@ -1,5 +1,5 @@
 /**
- * Bugs in the stores that need an order of events or a size that the swarm rarely or never
+ * Bugs in gossip and the stores that need an order of events or a size that the swarm rarely or never
  * draws. Each names the test that must fail with it.
  */
 import type { DirectedTest } from './directed-tests.js'
@@ -10,6 +10,44 @@ interface DirectedBug extends Omit<PlantedBug, 'seed' | 'scenarioFilter'> {
 }
 
 export const directedBugs: readonly DirectedBug[] = [
+  {
+    bug: 'a held report overwrites a later critical finding',
+    foundBy: ['gossip/simulated/held-metadata.test.ts', 'does not overwrite a critical finding'],
+    file: 'gossip/dissemination/node-metadata.ts',
+    right: `this.budget.held.delete(key)`,
+    wrong: ``,
+  },
+  {
+    bug: 'a down report is accepted regardless of an overload and of local health',
+    foundBy: [
+      'gossip/simulated/silence-inputs.test.ts',
+      'an overload delays the acceptance of a down report',
+    ],
+    file: 'gossip/detector/failure-detector.ts',
+    right: `size: 0, confirmations: 0 }`,
+    wrong: `size: 0, confirmations: 0, overload: 0, health: 0 }`,
+  },
+  {
+    bug: 'a refutation is compared with the normal gossip interval, so an overload feeds itself',
+    foundBy: ['gossip/simulated/silence-inputs.test.ts', 'do not prolong an overload'],
+    file: 'gossip/detector/failure-detector.ts',
+    right: `rounds.getInterval(now)`,
+    wrong: `rounds.getInterval(Infinity)`,
+  },
+  {
+    bug: 'the timers of suspicions are not shortened when an overload ends',
+    foundBy: ['gossip/simulated/silence-inputs.test.ts', 'is shortened when an overload ends'],
+    file: 'gossip/detector/silence-estimator.ts',
+    right: `shared.overload === overload`,
+    wrong: `true`,
+  },
+  {
+    bug: 'an overload never lengthens the tolerated silence',
+    foundBy: ['gossip/simulated/silence-inputs.test.ts', 'an overload lengthens a suspicion'],
+    file: 'gossip/detector/silence-estimator.ts',
+    right: `roundTripRise: overload.extraTime(now)`,
+    wrong: `roundTripRise: 0`,
+  },
   {
     bug: 'the epoch fence checks only the first row of a batch',
     foundBy: [
