@@ -41,7 +41,10 @@ export class ResurrectionCheck implements Check {
     const goneGeneration = tombstones.get(hostId) ?? 0
     if (isGone(after.state)) tombstones.set(hostId, Math.max(goneGeneration, generation))
     if (isGone(after.state) || generation > goneGeneration) return
-    if (!isPresent(after.state) && this.excusesDownEntry(host, after.identity, goneGeneration))
+    if (
+      !isPresent(after.state) &&
+      this.excusesDownEntry(host, after.identity, goneGeneration, before === null)
+    )
       return
     this.context.report(
       host,
@@ -49,11 +52,17 @@ export class ResurrectionCheck implements Check {
     )
   }
 
-  private excusesDownEntry(host: VirtualHost, identity: Identity, goneGeneration: number): boolean {
+  private excusesDownEntry(
+    host: VirtualHost,
+    identity: Identity,
+    goneGeneration: number,
+    wasDropped: boolean,
+  ): boolean {
     const { exemptions } = this.context
     if (host.hadStaleDisk && identity.generation < goneGeneration)
       return exemptions.allow('a node with a stale disk lists a departed member as down')
     return (
+      wasDropped &&
       this.hasUnawareGossipOnlyMember(identity) &&
       exemptions.allow('a forgotten gossip-only member reports a departed agent as down')
     )
