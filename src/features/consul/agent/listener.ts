@@ -11,6 +11,7 @@ import { isLoopback, joinAddress } from '../../../base/address.js'
 import type { Address } from '../../../base/machine.js'
 import { redactSecrets } from '../../../base/secrets.js'
 import { HttpResponse, sendResponse } from '../../../agent/api/http-response.js'
+import { formatIsoTime } from '../../../agent/events/iso-time.js'
 import type { AccessControl } from '../../../agent/api/api-security.js'
 import { ConnectionGate } from '../../../agent/api/connection-gate.js'
 import { closePort, closeServer, createServer } from '../../../agent/api/web-server.js'
@@ -117,8 +118,8 @@ function createStore(
         database,
         primary,
         before: before?.primary ?? null,
-        since: new Date(since).toISOString(),
-        silentSince: before?.heard ? new Date(before.heard).toISOString() : null,
+        since: formatIsoTime(since),
+        silentSince: before?.heard ? formatIsoTime(before.heard) : null,
       }),
   })
 }
