@@ -81,7 +81,7 @@ test('repeated one-second pauses get no node marked down (seed 6)', () => {
 // A missed heartbeat is excused only while no member has responded since it was expected. So the node
 // may suspect a peer once the isolation has ended, or if it begins between that time and the
 // heartbeat's probe. These are at most half a second apart, so here it begins after a longer gap.
-test('a node suspects no peer during three seconds of isolation, and marks none down afterwards (seed 8)', () => {
+test('a node that is isolated for three seconds from the start of a probe suspects no peer, and marks none down afterwards (seed 8)', () => {
   const { world, hosts } = formCluster(8, { seed: 8 })
   const isolated = nth(hosts, 3)
   let lastPingAt = Infinity
