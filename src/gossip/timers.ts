@@ -79,14 +79,14 @@ interface Waiting {
  * Visits the components in the order in which they run. Those that follow `isWake` run whenever the
  * node wakes, since not all of their work has a deadline.
  */
-function visitTimers(components: Components, pass: Pass): void {
+function visitTimers(components: Components, pass: TimerPass): void {
   visitProbes(components, pass)
   visitDetection(components, pass)
   visitDissemination(components, pass)
   visitTable(components, pass)
 }
 
-function visitProbes(components: Components, pass: Pass): void {
+function visitProbes(components: Components, pass: TimerPass): void {
   const { prober, brokenLinks, detector, localMember, pendingPings } = components
   const { now, isWake } = pass
   pass.visit(prober.wakeAt, prober)
@@ -101,7 +101,7 @@ function visitProbes(components: Components, pass: Pass): void {
   if (pass.visit(pendingPings.wakeAt, pendingPings)) expirePings(components, now)
 }
 
-function visitDetection(components: Components, pass: Pass): void {
+function visitDetection(components: Components, pass: TimerPass): void {
   const { suspicions, detector, crashDetector, unverifiedMembers, awaited } = components
   const { now, isWake } = pass
   if (pass.visit(suspicions.wakeAt, suspicions)) detector.wake(now)
@@ -113,7 +113,7 @@ function visitDetection(components: Components, pass: Pass): void {
   if (pass.visit(awaited.wakeAt, awaited)) reportAbsentMembers(components, now)
 }
 
-function visitDissemination(components: Components, pass: Pass): void {
+function visitDissemination(components: Components, pass: TimerPass): void {
   const { fetches, rounds, periodicSync, viewDebouncer, initialSync } = components
   const { now } = pass
   if (pass.visit(fetches.wakeAt, fetches)) fetchMetadata(components, now)
@@ -124,7 +124,7 @@ function visitDissemination(components: Components, pass: Pass): void {
   if (initialSync && pass.visit(initialSync.wakeAt)) initialSync.wake(now)
 }
 
-function visitTable(components: Components, pass: Pass): void {
+function visitTable(components: Components, pass: TimerPass): void {
   const { pastInstances, tombstones, clocks, members, store } = components
   const { now, isWake } = pass
   if (pass.visit(pastInstances.wakeAt)) dropPastInstances(components, now)
@@ -137,7 +137,7 @@ function visitTable(components: Components, pass: Pass): void {
 }
 
 /** One pass over the list. */
-class Pass {
+export class TimerPass {
   /** Whether the node's timer has fired. No other pass runs a task. */
   readonly isWake: boolean
   readonly now: Millis
@@ -169,18 +169,18 @@ class Pass {
 }
 
 export function findEarliestDeadline(components: Components): Millis {
-  const pass = new Pass(undefined, 0)
+  const pass = new TimerPass(undefined, 0)
   visitTimers(components, pass)
   return pass.earliestDeadline
 }
 
 export function runDueTasks(components: Components, now: Millis): void {
-  visitTimers(components, new Pass(now, 0))
+  visitTimers(components, new TimerPass(now, 0))
 }
 
 /** Extends the waits for other members by a time in which this node could not receive messages. */
 export function compensateForPause(components: Components, duration: Millis): void {
-  visitTimers(components, new Pass(undefined, duration))
+  visitTimers(components, new TimerPass(undefined, duration))
 }
 
 function expirePings({ pendingPings, replyHandler }: Components, now: Millis): void {
