@@ -1,6 +1,6 @@
 /**
  * The files that connect an agent's parts, and the tests that must notice each removal from them.
- * From Jest, those tests may use only `test`, `test.each` and `expect`.
+ * From Jest, those tests may use only what `test-thread.ts` exports.
  */
 export const ASSEMBLIES = [
   {

@@ -4,8 +4,10 @@
  */
 import { setImmediate } from 'node:timers/promises'
 import { parentPort } from 'node:worker_threads'
+import { ModuleMocker } from 'jest-mock'
 
 export { expect } from 'expect'
+export const jest = new ModuleMocker(globalThis)
 
 type TestBody = (...args: unknown[]) => unknown
 
@@ -17,6 +19,7 @@ interface RegisteredTest {
 }
 
 const tests: RegisteredTest[] = []
+const cleanups: (() => unknown)[] = []
 let current: RegisteredTest | undefined
 let removed: number | undefined
 
@@ -26,6 +29,11 @@ export function test(title: string, run: () => unknown): void {
 
 test.each = (rows: readonly unknown[]) => (title: string, run: TestBody) => {
   for (const row of rows) test(title, () => run(...[row].flat()))
+}
+
+/** The cleanup runs after the tests of all files. */
+export function afterEach(cleanup: () => unknown): void {
+  cleanups.push(cleanup)
 }
 
 export function isRemoved(index: number): boolean {
@@ -54,6 +62,7 @@ async function findFailure(): Promise<string | undefined> {
     } catch (error) {
       unhandled.push(error)
     }
+    for (const cleanup of cleanups) await cleanup()
     // Node.js reports an unhandled rejection only at the end of the tick.
     await setImmediate()
     if (unhandled.length > 0) return `${current.title}: ${String(unhandled[0])}`
