@@ -1,6 +1,6 @@
 /**
  * `npm run soak -- wiring`: removes each statement of the agent's assembly in turn, and demands that
- * a test or the type check fails. Arguments select the files whose path contains one of them.
+ * a test or the type check fails. Arguments select the removals whose FILE:LINE contains one of them.
  */
 import { build, type Plugin } from 'esbuild'
 import { once } from 'node:events'
@@ -19,14 +19,14 @@ const BUNDLE = resolve(`node_modules/.cache/murmuration/wiring-${process.pid}.mj
 const TIMEOUT_MS = 120_000
 
 const filters = process.argv.slice(2)
-const isSelected = (file: string): boolean =>
-  filters.length === 0 || filters.some((filter) => file.includes(filter))
+const isSelected = ({ file, line }: Removal): boolean =>
+  filters.length === 0 || filters.some((filter) => `${file}:${line}`.includes(filter))
 const read = (file: string): string => readFileSync(file, 'utf8')
 
 const undetected: Removal[] = []
 let total = 0
 for (const { files, tests } of ASSEMBLIES) {
-  const removals = files.filter(isSelected).flatMap((file) => listRemovals(file, read(file)))
+  const removals = files.flatMap((file) => listRemovals(file, read(file))).filter(isSelected)
   if (removals.length === 0) continue
   total += removals.length
   await bundle(tests, removals)
