@@ -64,6 +64,7 @@ const config = {
   ],
   ignoreBinaries: [
     'spin',
+    'pm2',
     'gcc',
     'prlimit',
     'mkfifo',

@@ -11,6 +11,7 @@ import { assert } from '../base/assert.js'
 import { errorMessage } from '../base/error-details.js'
 import type { Address } from '../base/machine.js'
 import { command, msg, setting, type MessageText } from '../base/message.js'
+import { warnOnce } from '../base/warn-once.js'
 import { Node } from '../node/node.js'
 import { setSha256Implementation } from '../cluster/record/digest.js'
 import type { Finding } from '../reports/finding.js'
@@ -21,6 +22,7 @@ import {
   createMessageStyle,
   isExplicitlySet,
   renderErrorForOrigins,
+  renderForOrigins,
 } from './configuration/origins.js'
 import { checkReplaceSetting } from './configuration/replace-setting.js'
 import { checkPlacementUnchanged, getNodeName } from './configuration/ring-placement.js'
@@ -60,6 +62,7 @@ import {
   withFreePort,
   type LocalPeers,
 } from './joining/local-discovery.js'
+import { describeGuess, isNamed, readLocalIdentity } from './joining/local-identity.js'
 import { LoadedFeatures } from './loaded-features.js'
 import {
   resolveAdvertisedAddress,
@@ -249,7 +252,7 @@ class AgentStartup {
     // could wait for one that never starts to bootstrap the ring.
     const localPeers =
       !bootstrap && usesLocalDiscovery(initial)
-        ? await discoverLocalPeers(initial.cluster, address)
+        ? await this.findLocalPeers(initial, opened, address)
         : undefined
     scopes.files.defer(() => localPeers?.unregister())
     const withSeeds = localPeers
@@ -262,6 +265,23 @@ class AgentStartup {
         })
       : withSeeds
     return { opened, configuration }
+  }
+
+  private async findLocalPeers(
+    configuration: Configuration,
+    opened: OpenedDataDirectory,
+    address: Address,
+  ): Promise<LocalPeers> {
+    const { origins, program } = configuration
+    const identity = await readLocalIdentity(configuration, opened)
+    const runsApplication = origins.usual === 'program' || program !== ''
+    if (runsApplication && !isNamed(identity)) logMessage(this.log, 'info', describeGuess(identity))
+    const peers = await discoverLocalPeers(identity, address)
+    if (peers.warning === undefined) return peers
+    const warning = renderForOrigins(origins, peers.warning)
+    if (this.log === silentLog) warnOnce('local peers', warning)
+    else this.log.say('warn', warning)
+    return peers
   }
 
   private checkSettingsAgainstState(

@@ -10,7 +10,9 @@ import {
   toConfiguration,
   type PublicConfiguration,
 } from '../agent/configuration/public-configuration.js'
+import { startAfterReload } from '../agent/process/module-reloads.js'
 import { startAgent } from '../agent/start.js'
+import { findCallingModule } from '../agent/system/calling-module.js'
 import type { ChannelsFacade } from '../features/channels/index.js'
 import { FEATURES } from '../features/list.js'
 import type { LocksFacade } from '../features/locks/index.js'
@@ -38,7 +40,8 @@ export interface Agent
 
 /**
  * Starts an agent in this process: binds its sockets, opens its data directory and, unless `api` is
- * `off`, serves the HTTP API.
+ * `off`, serves the HTTP API. If the calling module was reloaded and `bind` is not set, it first
+ * stops the agent that the module started before.
  *
  * @param settings any agent settings, or the result of `configurationOf` or `loadConfiguration`
  * @throws {RangeError} listing every invalid setting
@@ -60,6 +63,8 @@ export function runAgent<Text extends string>(
   options?: AgentOptions,
 ): Promise<Agent>
 export async function runAgent(settings: unknown, options: AgentOptions = {}): Promise<Agent> {
+  const configuration = toConfiguration(settings)
+  const start = () => startAgent(FEATURES, configuration, options)
   // oxlint-disable-next-line typescript/consistent-type-assertions -- features add their facades
-  return (await startAgent(FEATURES, toConfiguration(settings), options)) as Agent
+  return (await startAfterReload(configuration, findCallingModule(), start)) as Agent
 }

@@ -1,21 +1,30 @@
 /**
  * Lets several agents run on one machine without configuration. Each further agent takes the next
  * free ports and another data directory, and finds the others through registration files in the
- * user's home directory. Agents of other hosts or users are never contacted.
+ * user's home directory. Agents of other hosts or users are never contacted. `local-identity.ts`
+ * decides which of them belong together.
  */
-import { realpathSync } from 'node:fs'
-import { mkdir, readdir, rm } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { homedir, hostname } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
+import { msg, setting, type MessageText } from '../../base/message.js'
 import type { Configuration } from '../configuration/configuration.js'
+import { agentSettings } from '../configuration/settings.js'
 import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
 import { readJsonFile, replaceFile } from '../disk/atomic-file.js'
+import { readNodeManifest } from '../disk/node-manifest.js'
 import { OperatorError } from '../failure.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
 import { isExplicitlySet } from '../configuration/origins.js'
+import {
+  LocalIdentitySchema,
+  mayBeSameApplication,
+  selectPeers,
+  type LocalIdentity,
+} from './local-identity.js'
 // oxlint-disable-next-line murmur/scoped -- awaited by startup
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -38,8 +47,7 @@ const REGISTRATION_DELAY_MS: Millis = 50
 
 /** The contents of an agent's registration file. */
 const RegistrationSchema = v.object({
-  program: v.string(),
-  cluster: v.string(),
+  ...LocalIdentitySchema.entries,
   address: v.string(),
   pid: v.pipe(v.number(), v.integer(), v.minValue(1)),
   /** Epoch milliseconds. */
@@ -91,7 +99,11 @@ export async function withFreeDataDirectory<T>(
 
 function withInstanceNumber(base: Configuration, instance: number): Configuration {
   const name = base.name || `${hostname().slice(0, 56)}-${instance}`
-  return Object.freeze({ ...base, name, dataDir: `${base.dataDir}-${instance}` })
+  return Object.freeze({ ...base, name, dataDir: getNumberedPath(base.dataDir, instance) })
+}
+
+function getNumberedPath(dataDir: string, instance: number): string {
+  return instance === 1 ? dataDir : `${dataDir}-${instance}`
 }
 
 function hasErrorCode(error: unknown, code: string): boolean {
@@ -102,8 +114,10 @@ function hasErrorCode(error: unknown, code: string): boolean {
 export interface LocalPeers {
   /** Their addresses. */
   readonly seeds: readonly Address[]
-  /** Whether this agent started before all of them. */
+  /** Whether this agent may bootstrap: none of them has a ring, or started before it. */
   readonly isFirst: boolean
+  /** Set if an agent that is not among them may belong to this application all the same. */
+  readonly warning?: MessageText | undefined
   /** Deletes this agent's registration file. */
   unregister(): Promise<void>
 }
@@ -112,13 +126,15 @@ export interface LocalPeers {
  * Registers this agent and finds the others. If the home directory is inaccessible, the agent
  * starts alone.
  */
-export async function discoverLocalPeers(cluster: string, address: Address): Promise<LocalPeers> {
+export async function discoverLocalPeers(
+  identity: LocalIdentity,
+  address: Address,
+): Promise<LocalPeers> {
   const folder = join(homedir(), '.murmur', 'neighbours')
   const file = `${splitAddress(address)?.port ?? 0}.json`
-  const program = getMainScriptPath()
   try {
     await mkdir(folder, { recursive: true, mode: PRIVATE_DIRECTORY_MODE })
-    const registration = { program, cluster, address, pid: process.pid, since: Date.now() }
+    const registration = { ...identity, address, pid: process.pid, since: Date.now() }
     await replaceFile(join(folder, file), `${JSON.stringify(registration)}\n`)
     await sleep(REGISTRATION_DELAY_MS)
     const names = (await readdir(folder)).filter(
@@ -127,18 +143,46 @@ export async function discoverLocalPeers(cluster: string, address: Address): Pro
     const found = await Promise.all(
       names.slice(0, MAX_LOCAL_AGENTS).map((name) => readRegistration(folder, name)),
     )
-    const others = found.flatMap((each) => each ?? [])
-    const sameApplication = others.filter(
-      (each) => each.program === registration.program && each.cluster === cluster,
+    const others = await Promise.all(
+      found.flatMap((each) => (each ? [completeRegistration(each)] : [])),
+    )
+    const peers = selectPeers(identity, others)
+    const lookalike = others.find(
+      (each) => !peers.includes(each) && mayBeSameApplication(identity, each),
     )
     return {
-      seeds: sameApplication.map((each) => each.address),
-      isFirst: sameApplication.every((each) => isOlder(registration, each)),
+      seeds: peers.map((each) => each.address),
+      isFirst: peers.every((each) => each.hasRing !== true && isOlder(registration, each)),
+      warning: lookalike && describeLookalike(lookalike),
       unregister: () => rm(join(folder, file), { force: true }),
     }
   } catch {
     return { seeds: [], isFirst: true, unregister: () => Promise.resolve() }
   }
+}
+
+function describeLookalike({ address, pid, program }: Registration): MessageText {
+  return msg`The agent at ${address} (process ${pid}, ${program}) may be an instance of this
+    application, but is not taken as one. If their clusters are separate, each has its own leaders
+    and lock holders. Give each application its own working directory and its own
+    ${setting('cluster', 'NAME')}. A new name needs new data directories.`
+}
+
+/**
+ * Adds what the registration of version 0.6.0 or earlier lacks, if that agent has one of the
+ * numbered data directories in the working directory.
+ */
+async function completeRegistration(registration: Registration): Promise<Registration> {
+  if (registration.script !== undefined) return registration
+  for (let instance = 1; instance <= MAX_LOCAL_AGENTS; instance++) {
+    const directory = getNumberedPath(agentSettings.dataDir.default, instance)
+    const manifest = await readNodeManifest(directory)
+    if (manifest?.address !== registration.address) continue
+    const pid = await readFile(join(directory, 'agent.pid'), 'utf8').catch(() => '')
+    if (Number(pid) === registration.pid)
+      return { ...registration, dataParent: process.cwd(), hostId: manifest.hostId }
+  }
+  return registration
 }
 
 function isOlder(a: Registration, b: Registration): boolean {
@@ -169,14 +213,4 @@ async function isAlive({ address, pid }: Registration): Promise<boolean> {
     return false
   }
   return (await probeTcpPort(address)) === 'open'
-}
-
-/** Processes with the same main script count as the same application. */
-function getMainScriptPath(): string {
-  const path = process.argv[1] ?? ''
-  try {
-    return realpathSync(path)
-  } catch {
-    return path
-  }
 }

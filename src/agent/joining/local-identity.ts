@@ -1,0 +1,142 @@
+/**
+ * Decides which agents on this machine are instances of one application. An application names
+ * itself with the setting `cluster`. Without a name, the agent guesses from what launchers
+ * preserve: the working directory, the main script and the package around it.
+ */
+import { realpathSync } from 'node:fs'
+import { dirname, join, sep } from 'node:path'
+import * as v from 'valibot'
+import { msg, setting, type MessageText } from '../../base/message.js'
+import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.js'
+import type { Configuration } from '../configuration/configuration.js'
+import { isExplicitlySet } from '../configuration/origins.js'
+import { readJsonFile } from '../disk/atomic-file.js'
+import type { OpenedDataDirectory } from '../disk/data-directory.js'
+
+/** Part of a file format. Version 0.6.0 and earlier write and compare only the first two fields. */
+export const LocalIdentitySchema = v.object({
+  cluster: v.string(),
+  /** The real path of the process's main script. Under PM2, all applications have the same. */
+  program: v.string(),
+  /** The same path with its links unresolved, which stays the same when a link moves. */
+  script: v.optional(v.string()),
+  /**
+   * The name of the package around the application's script. Without one, the script that PM2 was
+   * asked to run, if any.
+   */
+  project: v.optional(v.string()),
+  /** The directory whose numbered data directories the agent shares with others, if it does. */
+  dataParent: v.optional(v.string()),
+  /** Whether the agent started without a ring and without stored peers. */
+  isNew: v.optional(v.boolean()),
+  hasRing: v.optional(v.boolean()),
+  /** Absent if the agent started without a stored identity. */
+  hostId: v.optional(v.string()),
+  /** The host IDs of its stored peers. */
+  peers: v.optional(v.array(v.string())),
+})
+
+export type LocalIdentity = v.InferOutput<typeof LocalIdentitySchema>
+
+const PackageSchema = v.object({ name: v.string() })
+
+export async function readLocalIdentity(
+  { cluster, ephemeral, origins }: Configuration,
+  { restored, restoredRing }: Pick<OpenedDataDirectory, 'restored' | 'restoredRing'>,
+): Promise<LocalIdentity> {
+  const script = process.argv[1] ?? ''
+  const pm2Script = process.env['pm_exec_path']
+  const hostId = restored?.hostId
+  const members = restored?.members.map(({ identity }) => identity.hostId) ?? []
+  const peers = members.filter((each) => each !== hostId)
+  const hasRing = restoredRing.record !== null
+  return {
+    cluster,
+    program: resolveLinks(script),
+    script,
+    project: (await findPackageName(pm2Script ?? script)) ?? pm2Script,
+    dataParent: ephemeral || isExplicitlySet(origins, 'dataDir') ? undefined : process.cwd(),
+    isNew: !hasRing && peers.length === 0,
+    hasRing,
+    hostId,
+    peers,
+  }
+}
+
+/**
+ * Returns those of the other agents that this one must take as seeds.
+ *
+ * Stored state comes first: it keeps together the agents that have met, and keeps apart the
+ * clusters that exist. So a name or a working directory only decides where a new agent belongs.
+ */
+export function selectPeers<T extends LocalIdentity>(self: LocalIdentity, all: readonly T[]): T[] {
+  const others = all.filter(({ cluster }) => cluster === self.cluster)
+  const closest = others.filter((other) => haveMet(self, other) || haveSameScript(self, other))
+  // If there are several clusters to choose from, a new agent joins that of its own script.
+  const needsCluster = self.isNew === true && closest.every(({ isNew }) => isNew)
+  return others.filter(
+    (other) =>
+      closest.includes(other) ||
+      (haveSameNameOrDirectory(self, other) && (needsCluster || other.isNew === true)),
+  )
+}
+
+/** Whether the user may expect two agents that are not peers to be in one cluster. */
+export function mayBeSameApplication(a: LocalIdentity, b: LocalIdentity): boolean {
+  return (
+    a.cluster === b.cluster &&
+    (isNamed(a) || areEqual(a.project, b.project) || areEqual(a.dataParent, b.dataParent))
+  )
+}
+
+export function isNamed({ cluster }: LocalIdentity): boolean {
+  return cluster !== DEFAULT_CLUSTER_NAME
+}
+
+/** Describes by what an application without a name is recognized. */
+export function describeGuess({ script = '', project, dataParent }: LocalIdentity): MessageText {
+  const directory = dataParent === undefined ? '' : ` or the working directory ${dataParent}`
+  const within = project === undefined ? '' : `, within ${project},`
+  return msg`Local processes with the main script ${script}${directory}${within} count as instances
+    of this application. To name it instead, set ${setting('cluster', 'NAME')}.`
+}
+
+function haveMet(a: LocalIdentity, b: LocalIdentity): boolean {
+  const knows = ({ peers = [] }: LocalIdentity, { hostId }: LocalIdentity): boolean =>
+    hostId !== undefined && peers.includes(hostId)
+  return knows(a, b) || knows(b, a)
+}
+
+function haveSameScript(a: LocalIdentity, b: LocalIdentity): boolean {
+  return (a.program === b.program || areEqual(a.script, b.script)) && !haveDifferentProjects(a, b)
+}
+
+function haveSameNameOrDirectory(a: LocalIdentity, b: LocalIdentity): boolean {
+  return isNamed(a) || (areEqual(a.dataParent, b.dataParent) && !haveDifferentProjects(a, b))
+}
+
+function haveDifferentProjects(a: LocalIdentity, b: LocalIdentity): boolean {
+  return a.project !== undefined && b.project !== undefined && a.project !== b.project
+}
+
+/** An unknown value equals nothing. */
+function areEqual(a: string | undefined, b: string | undefined): boolean {
+  return a !== undefined && a === b
+}
+
+/** A script in `node_modules`, such as a development server, belongs to the package that uses it. */
+async function findPackageName(script: string): Promise<string | undefined> {
+  const [start = ''] = `${dirname(script)}${sep}`.split(`${sep}node_modules${sep}`)
+  for (let directory = start; ; directory = dirname(directory)) {
+    const found = await readJsonFile(join(directory, 'package.json'), PackageSchema)
+    if (found !== undefined || directory === dirname(directory)) return found?.name
+  }
+}
+
+function resolveLinks(path: string): string {
+  try {
+    return realpathSync(path)
+  } catch {
+    return path
+  }
+}

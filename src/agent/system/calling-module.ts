@@ -1,0 +1,45 @@
+/** Identifies the module that called a function, from V8's call sites. */
+import { unescape } from 'node:querystring'
+import util from 'node:util'
+import * as v from 'valibot'
+
+/** Node.js 20 lacks this function. There, only a new URL or a changed source shows a reload. */
+const getCallSites: unknown = Reflect.get(util, 'getCallSites')
+const CallSitesSchema = v.array(v.object({ scriptId: v.string() }))
+
+export interface CallingModule {
+  /** Its path or URL, without the query that loaders add to bypass their cache. */
+  readonly file: string
+  /** Differs if the file was compiled again. V8 may reuse the compilation of an unchanged file. */
+  readonly evaluation: string
+}
+
+/** The frames of `findCallingModule` and of the function that wants to know its caller. */
+const OWN_FRAMES = 2
+
+/** Returns the module that called the caller of this function, or undefined if there is none. */
+export function findCallingModule(): CallingModule | undefined {
+  const { prepareStackTrace, stackTraceLimit } = Error
+  let site: NodeJS.CallSite | undefined
+  try {
+    Error.stackTraceLimit = OWN_FRAMES + 1
+    Error.prepareStackTrace = (_, sites) => void (site = sites[OWN_FRAMES])
+    void new Error().stack
+  } catch {
+    // `Error` is read-only under --frozen-intrinsics.
+  } finally {
+    Reflect.set(Error, 'prepareStackTrace', prepareStackTrace)
+    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
+  }
+  const url = site?.getScriptNameOrSourceURL()
+  if (!url) return undefined
+  const sites: unknown =
+    typeof getCallSites === 'function' ? Reflect.apply(getCallSites, util, [OWN_FRAMES + 1]) : []
+  const scriptId = v.is(CallSitesSchema, sites) ? sites[OWN_FRAMES]?.scriptId : undefined
+  const evaluation = [url, site?.getScriptHash(), scriptId].join(' ')
+  // A bundler may load a file by its path at first, and by its URL after an edit.
+  const file = url.startsWith('file:///')
+    ? unescape(new URL(url).pathname)
+    : url.replace(/\?.*/, '')
+  return { file, evaluation }
+}

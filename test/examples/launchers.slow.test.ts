@@ -1,0 +1,189 @@
+/** Runs the README's leader election under the launchers that applications use. */
+import { afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals'
+import { execFile, spawn, spawnSync, type ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs'
+import { rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join, resolve } from 'node:path'
+import { promisify } from 'node:util'
+import { ensureBuilt } from '../harness/built.js'
+import { until } from '../harness/until.js'
+
+const [, EXAMPLE = ''] =
+  /```ts\n(import \{ runAgent \}.*?)```/s.exec(readFileSync('README.md', 'utf8')) ?? []
+const NAME_SETTING = "cluster: 'shop', "
+/** In pieces, because the bundler of the tests would replace it by this file's URL. */
+const MODULE_URL = ['import', 'meta', 'url'].join('.')
+/** Each process appends its events to one journal, so their order is that of real time. */
+const NOTE = `
+  import { appendFileSync } from 'node:fs'
+  const note = (event, fields) => appendFileSync(process.env.HOME + '/journal',
+    JSON.stringify({ event, pid: process.pid, file: ${MODULE_URL}, ...fields }) + '\\n')
+`
+const OBSERVE_RING = `
+  const report = () => note('ring', { size: agent.ring().members.length })
+  agent.on('ring.changed', report)
+  report()
+`
+const OBSERVE_TERM = "note('leads'); signal.addEventListener('abort', () => note('ends'))"
+
+interface Entry {
+  readonly event: 'ring' | 'leads' | 'ends'
+  readonly pid: number
+  readonly file: string
+  readonly size?: number
+}
+
+const hasPm2 = spawnSync('sh', ['-c', 'command -v pm2']).status === 0
+const testWithPm2 = hasPm2 ? test : test.skip
+
+let home = ''
+let children: ChildProcess[] = []
+let hasDaemon = false
+
+beforeAll(ensureBuilt)
+
+beforeEach(() => {
+  home = mkdtempSync(join(tmpdir(), 'launch-'))
+  children = []
+  hasDaemon = false
+  write('journal', '')
+  mkdirSync(join(home, 'node_modules'))
+  symlinkSync(resolve('.'), join(home, 'node_modules/murmuration-cluster'))
+})
+
+afterEach(async () => {
+  if (hasDaemon) await pm2('kill')
+  await Promise.all(children.map((child) => stop(child, 'SIGKILL')))
+  rmSync(home, { recursive: true, force: true, maxRetries: 5 })
+})
+
+function write(name: string, text: string): string {
+  const path = join(home, name)
+  mkdirSync(dirname(path), { recursive: true })
+  writeFileSync(path, text)
+  return path
+}
+
+/** Writes a package with the README's example, which reports its ring and its terms. */
+function writeApplication(folder: string, name: string, isNamed: boolean): string {
+  expect(EXAMPLE).toContain(NAME_SETTING)
+  const code = EXAMPLE.replace(NAME_SETTING, isNamed ? NAME_SETTING : '')
+    .replace('await agent.lead', `${OBSERVE_RING}$&`)
+    .replace(/console\.log\(.*\)/, OBSERVE_TERM)
+  write(`${folder}/package.json`, JSON.stringify({ name }))
+  return write(`${folder}/leader.mjs`, NOTE + code)
+}
+
+/** Writes a release, points the link `current` at it, and returns its script's path by that link. */
+function deploy(release: string, isNamed: boolean): string {
+  writeApplication(`releases/${release}`, 'shop', isNamed)
+  rmSync(join(home, 'current'), { force: true })
+  symlinkSync(join(home, 'releases', release), join(home, 'current'))
+  return join(home, 'current/leader.mjs')
+}
+
+/** PM2 gets a home of its own, and neither looks for updates nor contacts its vendor. */
+async function pm2(...args: string[]): Promise<void> {
+  hasDaemon = true
+  const env = {
+    PATH: process.env['PATH'],
+    HOME: home,
+    PM2_HOME: join(home, 'pm2'),
+    PM2_DISABLE_VERSION_CHECK: 'true',
+    PM2_DISCRETE_MODE: 'true',
+    PM2_NO_INTERACTION: 'true',
+  }
+  await promisify(execFile)('pm2', args, { cwd: home, env })
+}
+
+function startNode(script: string, cwd = home): ChildProcess {
+  const env = { ...process.env, HOME: home }
+  const child = spawn(process.execPath, [script], { cwd, env, stdio: 'ignore' })
+  children.push(child)
+  return child
+}
+
+async function stop(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
+  if (child.kill(signal)) await once(child, 'exit')
+}
+
+function readJournal(event?: Entry['event']): Entry[] {
+  const lines = readFileSync(join(home, 'journal'), 'utf8').split('\n').slice(0, -1)
+  return lines
+    .map((line) => JSON.parse(line) as Entry)
+    .filter((entry) => event === undefined || entry.event === event)
+}
+
+const hasLed = (folder: string): boolean =>
+  readJournal('leads').some(({ file }) => file.includes(`/${folder}/`))
+
+const listRingSizes = (folder: string): number[] =>
+  readJournal('ring').flatMap(({ file, size = 0 }) => (file.includes(`/${folder}/`) ? [size] : []))
+
+function expectOneLeaderAtATime(): void {
+  const events = readJournal().flatMap(({ event }) => (event === 'ring' ? [] : [event]))
+  expect(events).toEqual(events.map((_, index) => (index % 2 === 0 ? 'leads' : 'ends')))
+}
+
+testWithPm2(
+  'under PM2, a reload behind a moved link passes the leadership to the new release',
+  async () => {
+    await pm2('start', deploy('old', true), '--instances', '2', '--kill-timeout', '20000')
+    await until(() => hasLed('old') && listRingSizes('old').includes(2))
+    deploy('new', true)
+    await pm2('reload', 'leader')
+    await until(() => hasLed('new'))
+    expectOneLeaderAtATime()
+    expect(listRingSizes('new')).not.toContain(1)
+  },
+)
+
+testWithPm2('under PM2, two applications without names each elect their own leader', async () => {
+  for (const name of ['shop', 'blog']) {
+    await pm2(
+      'start',
+      writeApplication(name, name, false),
+      '--name',
+      name,
+      '--cwd',
+      join(home, name),
+    )
+    await until(() => hasLed(name) || listRingSizes(name).includes(2))
+    expect(hasLed(name)).toBe(true)
+  }
+})
+
+test.each([
+  { isNamed: true, cwd: 'current', how: 'by its name, from another working directory' },
+  { isNamed: false, cwd: '.', how: 'without a name' },
+])('a new release behind a link joins the ring of the old one $how', async ({ isNamed, cwd }) => {
+  const start = (release: string): ChildProcess => {
+    const script = deploy(release, isNamed)
+    return startNode(isNamed ? 'leader.mjs' : script, join(home, cwd))
+  }
+  start('old')
+  await until(() => hasLed('old'))
+  start('new')
+  await until(() => listRingSizes('new').some((size) => size > 0))
+  expect(listRingSizes('new')).not.toContain(1)
+  expectOneLeaderAtATime()
+})
+
+test('a reloaded module replaces its agent, and the new code leads', async () => {
+  const script = writeApplication('shop', 'shop', true)
+  const server = `
+    let edit = 0
+    const load = () => void import('${script}?edit=' + edit++)
+    process.on('SIGUSR2', load)
+    load()`
+  const child = startNode(write('server.mjs', server))
+  for (const edit of [0, 1, 2]) {
+    if (edit > 0) child.kill('SIGUSR2')
+    await until(() => readJournal('leads').length > edit || listRingSizes('shop').includes(2))
+    expect(readJournal('leads').at(-1)?.file).toContain(`?edit=${edit}`)
+  }
+  expectOneLeaderAtATime()
+  expect(readdirSync(home).filter((name) => name.startsWith('murmur-data'))).toHaveLength(1)
+})
