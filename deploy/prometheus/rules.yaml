@@ -377,6 +377,16 @@ groups:
           runbook: docs/runbook.md#linkbroken
           agents: '{{ $value }}'
 
+      - alert: address.lost
+        expr: count by (cluster, node, grave) (murmur_findings{code="address.lost"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the address that an agent advertises does not lead to it'
+          runbook: docs/runbook.md#addresslost
+          agents: '{{ $value }}'
+
       - alert: address.family
         expr: count by (cluster, node, grave) (murmur_findings{code="address.family"})
         for: 5m

@@ -42,6 +42,7 @@ import { NetworkChecks } from './runtime/network-checks.js'
 import { SeedContact } from './runtime/seed-contact.js'
 import { Shutdown } from './runtime/shutdown.js'
 import { SystemPlatform } from './runtime/system-platform.js'
+import { watchAddress } from './runtime/watch-address.js'
 import { monotonic } from './system/clock.js'
 import { deferred } from './system/deferred.js'
 import { NO_WAIT, type Scope } from './system/scope.js'
@@ -67,6 +68,9 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
   private readonly joinStatus: JoinStatus
   private readonly shutdown: Shutdown
   private readonly becameReady = deferred<undefined>()
+  private readonly addressChange = deferred<Address>()
+  /** Resolves to the address that a restart would advertise, once the current one is lost. */
+  readonly newAddress = this.addressChange.promise
   private startedAt = monotonic()
 
   constructor(components: AgentComponents) {
@@ -220,6 +224,7 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
       onReopened: (address) => this.emit('address.opened', { address }),
     })
     this.network.start()
+    watchAddress(this.components, this.background, findings, (to) => this.addressChange.resolve(to))
   }
 
   /** Makes clients send new work to other nodes, and resolves once they have had time to do so. */

@@ -4,12 +4,14 @@
  * writes to a terminal, in which case it stops.
  */
 import winston from 'winston'
+import { assert } from '../base/assert.js'
 import { command, msg } from '../base/message.js'
 import { runAgent, type Agent } from './agent.js'
 import type { StopMode } from '../agent/api/sources.js'
 import type { Configuration, ConfigurationResult } from '../agent/configuration/configuration.js'
 import { getExitCode } from '../agent/process/exit-codes.js'
 import { OperatorError } from '../agent/failure.js'
+import { RunningAgent } from '../agent/running-agent.js'
 import { reloadWatchedFiles } from '../agent/system/file-watch.js'
 import { loadApplication, runApplication } from './application.js'
 import { logMessage, type Log } from '../agent/events/log.js'
@@ -85,10 +87,14 @@ export async function runAgentProcess(
     if (failure !== undefined) throw failure
     for (const warning of warnings) log.say('warn', warning)
     const application = program === '' ? undefined : await loadApplication(program)
-    const agent = await runAgent(configuration, { log, misread })
-    logIdentity.name = agent.name
-    logIdentity.hostId = agent.hostId
-    signals.setAgent(agent)
+    const start = async (): Promise<Agent> => {
+      const started = await runAgent(configuration, { log, misread })
+      logIdentity.name = started.name
+      logIdentity.hostId = started.hostId
+      signals.setAgent(started)
+      return started
+    }
+    const agent = await start()
     onStarted?.()
     if ((host.env['NOTIFY_SOCKET'] ?? '') !== '')
       scope.spawn(() =>
@@ -98,8 +104,11 @@ export async function runAgentProcess(
     // Bypasses the log, which is already closed if the application fails after the agent has
     // stopped.
     const reportLateFailure = (text: string): void => void host.stderr.write(`${text}\n`)
-    if (application !== undefined) await runApplication(application, agent, reportLateFailure)
-    await agent.ended
+    if (application === undefined) await followAddress(agent, start, signals, log)
+    else {
+      await runApplication(application, agent, reportLateFailure)
+      await agent.ended
+    }
     return 0
   } catch (error) {
     if (!(error instanceof OperatorError)) throw error
@@ -110,6 +119,27 @@ export async function runAgentProcess(
     signals.removeHandlers()
     await log.close()
     host.off(FILE_SIZE_SIGNAL, ignoreSignal)
+  }
+}
+
+/**
+ * Restarts the agent within this process whenever its address has changed, until it stops for
+ * another reason. An agent that an application holds cannot be replaced like this.
+ */
+async function followAddress(
+  first: Agent,
+  start: () => Promise<Agent>,
+  signals: { readonly isStopping: () => boolean },
+  log: Log,
+): Promise<void> {
+  for (let agent = first; ; agent = await start()) {
+    assert(agent instanceof RunningAgent, 'runAgent returns a RunningAgent')
+    const address = await Promise.race([agent.newAddress, agent.ended])
+    if (address === undefined || agent.isStopping) return agent.ended
+    log.say('info', `Restarting the agent to advertise ${address}.`)
+    await agent.stop('drain')
+    await agent.ended
+    if (signals.isStopping()) return
   }
 }
 
@@ -189,7 +219,12 @@ function handleSignals(host: ProcessHost, log: Log) {
   )
   for (const [signal, handler] of handlers) host.on(signal, handler)
   return {
-    setAgent: (started: Agent): void => void (agent = started),
+    isStopping: () => isStopping,
+    setAgent(started: Agent): void {
+      agent = started
+      // The signal arrived during a restart.
+      if (isStopping) void started.stop('drain')
+    },
     removeHandlers: () => handlers.forEach(([signal, handler]) => host.off(signal, handler)),
   }
 }

@@ -30,6 +30,8 @@ export interface ReadinessInputs {
   readonly banned: string | undefined
   /** If this node's join was rejected or cancelled, the reason. */
   readonly rejected: string | undefined
+  /** If the advertised address no longer leads to this node, the reason. */
+  readonly lostAddress: string | undefined
   /** Why the seeds have not led to a peer. Empty once a peer has been up, even if it is down now. */
   readonly seedProblems: readonly NotReadyReason[]
   /** Whether this node has a ring record, even one of which it is no member. */
@@ -68,6 +70,8 @@ const NODE_STATES: readonly NodeState[] = [
   { ready: false, match: (node) => when(node.isTakingItsPlace, 'ring.joining') },
   // Its clients would wait for its disk until their requests time out.
   { ready: false, match: (node) => when(node.replicaState === 'stalled', 'rows.stalled') },
+  // It still serves its local clients, as far as it can reach its peers.
+  { ready: true, match: (node) => withMessage('address.lost', node.lostAddress) },
   // These states may last until peers start or restart. An ordered start or a rollout gets to those
   // peers only once this node is ready. It still coordinates requests, and `murmur drain --if-safe`
   // keeps the replicas that are needed meanwhile from stopping.

@@ -14,6 +14,7 @@ import type { Configuration } from '../configuration/configuration.js'
 import { OperatorError } from '../failure.js'
 import { within } from '../system/deferred.js'
 import { canonicalAddress, getIpVersion, type HostAndPort } from './endpoints.js'
+import { preferLastingAddress, readIpv6Table } from './lasting-address.js'
 import type { Resolver } from './seeds.js'
 import { resolveHost, type BoundSockets } from './sockets.js'
 
@@ -66,10 +67,28 @@ export async function resolveAdvertisedAddress(
   // A wildcard host would send each peer to itself, so only its port is used.
   if (advertise !== '' && !isWildcard(host))
     return canonicalAddress(await resolveHost(host, 'advertise', bound.version), port)
-  const interfaces = Object.entries(networkInterfaces()).flatMap(([name, all = []]) =>
+  const deps = { interfaces: listInterfaces(), seeds, resolver, log }
+  const chosen = await chooseAdvertisedAddress({ ...bound, port }, deps)
+  const isChoiceOfIpv6 = isWildcard(bound.host) && bound.version === 6
+  return isChoiceOfIpv6 ? preferLastingAddress(chosen, port, await readIpv6Table()) : chosen
+}
+
+function listInterfaces(): NetworkInterface[] {
+  return Object.entries(networkInterfaces()).flatMap(([name, all = []]) =>
     all.map((each) => ({ ...each, name })),
   )
-  return chooseAdvertisedAddress({ ...bound, port }, { interfaces, seeds, resolver, log })
+}
+
+/** Whether an address is one that a host has even without a network. */
+export function isProvisionalAddress(host: string): boolean {
+  return isLoopback(host) || isLinkLocal(host)
+}
+
+/** Whether an address belongs to one of this host's container bridges or tunnels. */
+export function isVirtualAddress(host: string): boolean {
+  return listInterfaces().some(
+    ({ name, address }) => address === host && VIRTUAL_INTERFACE_PATTERN.test(name),
+  )
 }
 
 /**

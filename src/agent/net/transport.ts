@@ -24,7 +24,7 @@ export class AgentTransport {
   /** Bounded: one for UDP and one for TCP. */
   readonly listeners: readonly ListeningAddress[]
   private receiver: Receiver | undefined
-  private readonly bound: Pick<BoundSockets, 'host' | 'port'>
+  readonly bound: Pick<BoundSockets, 'host' | 'port' | 'version'>
 
   constructor(bound: BoundSockets) {
     this.bound = bound

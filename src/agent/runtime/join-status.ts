@@ -78,11 +78,13 @@ export class JoinStatus {
     const isMember = record !== undefined && findRingMember(record, this.node.self) !== undefined
     const outside = this.deps.findings.get('node.outside')
     const replicaState = this.deps.getReplicaState()
+    const lostAddress = this.deps.findings.get('address.lost')
     return computeReadiness({
       isStopping: this.deps.isStopping(),
       hasStarted: node.running,
       banned: this.banReason,
       rejected: outside && toSentence(outside.what),
+      lostAddress: lostAddress && toSentence(lostAddress.what),
       seedProblems: this.listSeedProblems(),
       hasRing: record !== undefined,
       ringSize: isMember ? record.members.length : 0,

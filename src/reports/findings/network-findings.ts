@@ -319,6 +319,34 @@ export const NETWORK_FINDINGS = {
     },
   }),
 
+  'address.lost': defineFinding<{
+    readonly address: Address
+    /** The address that a restart would advertise, or null if there is no usable one. */
+    readonly replacement: Address | null
+  }>({
+    summary: 'the address that an agent advertises does not lead to it',
+    critical: true,
+    cause: ({ address, replacement }) =>
+      `The advertised address ${address} does not lead to this host` +
+      (replacement === null ? '' : `, which now has the address ${replacement}`),
+    impact: 'Other agents cannot connect to this one, so requests that need it fail.',
+    steps: ({ replacement }) =>
+      replacement === null
+        ? [
+            'Restore the network connection of the host',
+            msg`If the host has a new address, correct ${setting('bind')} and ${setting('advertise')},
+              and restart the agent`,
+          ]
+        : ['Restart the process in which the agent runs'],
+    runbook: {
+      examples: [
+        { address: '10.0.0.3:7946', replacement: null },
+        { address: '10.0.0.3:7946', replacement: '10.0.0.33:7946' },
+      ],
+      check: '`ip address` shows the addresses of the host.',
+    },
+  }),
+
   'address.family': defineFinding<{
     /** The address of this agent. */
     readonly address: Address

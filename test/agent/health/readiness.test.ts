@@ -12,6 +12,7 @@ const VALUES: { readonly [Name in keyof ReadinessInputs]: readonly ReadinessInpu
   hasStarted: [true, false],
   banned: [undefined, 'Removed.'],
   rejected: [undefined, 'Wrong rack.'],
+  lostAddress: [undefined, 'Gone.'],
   seedProblems: [[], [{ code: 'seed.silent', message: 'A seed is silent.' }]],
   hasRing: [true, false],
   ringSize: [0, 1, 3],
@@ -45,7 +46,7 @@ const NOT_READY: readonly (readonly [string, (node: ReadinessInputs) => boolean]
 ]
 
 test('a node is ready unless a listed condition holds, and reports the first that does', () => {
-  expect(ALL_INPUTS).toHaveLength(10_240)
+  expect(ALL_INPUTS).toHaveLength(20_480)
   for (const node of ALL_INPUTS) {
     const [code] = NOT_READY.find(([, holds]) => holds(node)) ?? []
     const { ready, reasons } = computeReadiness(node)
@@ -55,9 +56,11 @@ test('a node is ready unless a listed condition holds, and reports the first tha
   }
 })
 
-test('a ready node warns exactly if it has no ring, serves no rows or has met no other member', () => {
+test('a ready node warns exactly if it has lost its address, has no ring, serves no rows or has met no other member', () => {
   for (const node of ALL_INPUTS.filter((each) => computeReadiness(each).ready)) {
-    const isImpaired = ![undefined, 'serving', 'store-down'].includes(node.replicaState)
+    const isImpaired =
+      node.lostAddress !== undefined ||
+      ![undefined, 'serving', 'store-down'].includes(node.replicaState)
     const mustWarn = !node.hasRing || isImpaired || (isAlone(node) && node.ringSize > 1)
     expect([node, computeReadiness(node).warnings !== undefined]).toEqual([node, mustWarn])
   }

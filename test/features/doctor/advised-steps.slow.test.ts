@@ -346,6 +346,7 @@ const CASES_BY_FINDING: Readonly<
   'udp.blocked': 'manual',
   'tcp.blocked': 'manual',
   'address.family': 'manual',
+  'address.lost': 'manual',
   'link.broken': 'manual',
   'member.unreached': 'manual',
   'cluster.overloaded': 'manual',

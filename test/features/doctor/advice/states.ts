@@ -582,6 +582,7 @@ const DESTRUCTIVE_ACTIONS = ['replace', 'join', 'murmur remove'] as const
 export const SELF_REPORTED_FINDINGS: readonly FindingCode[] = [
   ...(['bind.loopback', 'udp.blocked', 'node.stalled', 'api.open', 'address.shut'] as const),
   'address.family',
+  'address.lost',
   'tcp.blocked',
   'seed.http',
   'log.unwritable',

@@ -1,0 +1,33 @@
+/**
+ * Avoids IPv6 addresses that are about to expire. With privacy extensions, the kernel sends from a
+ * temporary address, which it replaces every day or so, and keeps a stable one beside it.
+ */
+import { readFile } from 'node:fs/promises'
+import { canonicalAddress } from './endpoints.js'
+
+/** IFA_F_TEMPORARY, IFA_F_DADFAILED, IFA_F_DEPRECATED and IFA_F_TENTATIVE of linux/if_addr.h. */
+const SHORT_LIVED_FLAGS = 0x01 | 0x08 | 0x20 | 0x40
+/** The hexadecimal digits of a /64 prefix. */
+const PREFIX_DIGITS = 16
+
+/** Returns Linux's table of IPv6 addresses, or '' on other systems. */
+export function readIpv6Table(): Promise<string> {
+  return readFile('/proc/net/if_inet6', 'utf8').catch(() => '')
+}
+
+/**
+ * Replaces a short-lived address by a stable one of the same interface and network, if there is one.
+ * @param table has the columns address, interface index, prefix length, scope, flags and interface
+ */
+export function preferLastingAddress(address: string, port: number, table: string): string {
+  const rows = [...table.matchAll(/^([\da-f]{32}) (\w+) \w+ \w+ (\w+)/gm)].map(
+    ([, digits = '', device, flags = '']) => ({
+      address: canonicalAddress(digits.replace(/.{4}(?!$)/g, '$&:'), port),
+      network: `${device} ${digits.slice(0, PREFIX_DIGITS)}`,
+      isLasting: (Number.parseInt(flags, 16) & SHORT_LIVED_FLAGS) === 0,
+    }),
+  )
+  const chosen = rows.find((row) => row.address === address)
+  if (chosen === undefined || chosen.isLasting) return address
+  return rows.find((row) => row.isLasting && row.network === chosen.network)?.address ?? address
+}
