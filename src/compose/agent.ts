@@ -10,6 +10,7 @@ import {
   toConfiguration,
   type PublicConfiguration,
 } from '../agent/configuration/public-configuration.js'
+import { usesDefaultBind } from '../agent/joining/local-discovery.js'
 import { startAfterReload } from '../agent/process/module-reloads.js'
 import { startAgent } from '../agent/start.js'
 import { findCallingModule } from '../agent/system/calling-module.js'
@@ -65,6 +66,9 @@ export function runAgent<Text extends string>(
 export async function runAgent(settings: unknown, options: AgentOptions = {}): Promise<Agent> {
   const configuration = toConfiguration(settings)
   const start = () => startAgent(FEATURES, configuration, options)
+  const starting = usesDefaultBind(configuration)
+    ? startAfterReload(configuration, findCallingModule(), start)
+    : start()
   // oxlint-disable-next-line typescript/consistent-type-assertions -- features add their facades
-  return (await startAfterReload(configuration, findCallingModule(), start)) as Agent
+  return (await starting) as Agent
 }

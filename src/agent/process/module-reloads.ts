@@ -12,7 +12,6 @@ import { warnOnce } from '../../base/warn-once.js'
 import type { AgentCore } from '../agent-interface.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { renderForOrigins } from '../configuration/origins.js'
-import { usesDefaultBind } from '../joining/local-discovery.js'
 import type { CallingModule } from '../system/calling-module.js'
 
 /** Shared with other versions of this library, so fields may only be added. */
@@ -33,7 +32,6 @@ export function startAfterReload(
   caller: CallingModule | undefined,
   start: () => Promise<AgentCore>,
 ): Promise<AgentCore> {
-  if (!usesDefaultBind(configuration)) return start()
   const { cluster, name, dataDir, origins } = configuration
   const key = JSON.stringify([cluster, name, resolve(dataDir)])
   const registry = getRegistry()

@@ -7,9 +7,11 @@
  * because libuv derives it from the wall clock.
  */
 import { uptime } from 'node:os'
-import { hrtime } from 'node:process'
 import type { Millis } from '../../base/machine.js'
 import type { UptimeReading } from '../../base/suspend-counter.js'
+
+/** Read at load time, before the fake timers of an application's tests can replace it. */
+const { hrtime } = process
 
 /** /proc/uptime shows hundredths of a second. */
 const FINE_RESOLUTION_MS: Millis = 10
