@@ -166,8 +166,8 @@ test.each([
   start('old')
   await until(() => hasLed('old'))
   start('new')
-  await until(() => listRingSizes('new').some((size) => size > 0))
-  expect(listRingSizes('new')).not.toContain(1)
+  await until(() => listRingSizes('new').includes(2) || hasLed('new'))
+  expect(listRingSizes('new')).toContain(2)
   expectOneLeaderAtATime()
 })
 

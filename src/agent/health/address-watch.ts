@@ -43,7 +43,8 @@ export class AddressWatch {
     const { address, findings, onLost } = this.deps
     if (await this.isValid()) {
       this.problem = undefined
-      return findings.clear('address.lost')
+      findings.clear('address.lost')
+      return
     }
     const replacement = await this.findReplacement()
     if (this.problem === undefined || this.problem.replacement !== replacement)

@@ -19,12 +19,14 @@ const OWN_FRAMES = 2
 
 /** Returns the module that called the caller of this function, or undefined if there is none. */
 export function findCallingModule(): CallingModule | undefined {
-  const { prepareStackTrace, stackTraceLimit } = Error
+  const prepareStackTrace: unknown = Reflect.get(Error, 'prepareStackTrace')
+  const { stackTraceLimit } = Error
   let site: NodeJS.CallSite | undefined
   try {
     Error.stackTraceLimit = OWN_FRAMES + 1
     Error.prepareStackTrace = (_, sites) => void (site = sites[OWN_FRAMES])
-    void new Error().stack
+    // Reading the stack makes V8 call that function.
+    Reflect.get(new Error(), 'stack')
   } catch {
     // `Error` is read-only under --frozen-intrinsics.
   } finally {

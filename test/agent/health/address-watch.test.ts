@@ -11,7 +11,10 @@ interface Surroundings {
   readonly isAlone?: boolean
 }
 
-const [OLD, NEW, PUBLIC, LOOPBACK] = ['10.0.0.3', '10.0.0.33', '203.0.113.5', '127.0.0.1']
+const OLD = '10.0.0.3'
+const NEW = '10.0.0.33'
+const PUBLIC = '203.0.113.5'
+const LOOPBACK = '127.0.0.1'
 
 function createWatch(host: string) {
   let now: Surroundings = { assigned: [] }
