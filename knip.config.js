@@ -64,7 +64,6 @@ const config = {
   ],
   ignoreBinaries: [
     'spin',
-    'pm2',
     'gcc',
     'prlimit',
     'mkfifo',
