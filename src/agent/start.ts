@@ -163,7 +163,7 @@ class AgentStartup {
       scope: scopes.listeners,
     })
 
-    const { opened, configuration } = await this.openState(initial, bootstrap, address)
+    const { opened, configuration, localPeers } = await this.openState(initial, bootstrap, address)
     this.checkSettingsAgainstState(configuration, address, opened)
     checkApiExposure(api?.address ?? '', configuration, opened)
 
@@ -208,6 +208,8 @@ class AgentStartup {
       if (feature.open !== undefined) features.setState(feature, await feature.open(agent))
     for (const { facade = {} } of features.states) addFacade(agent, facade)
     host.resolve(agent)
+    if (localPeers !== undefined)
+      agent.on('ring.changed', () => void localPeers.registerRing(agent.hostId))
     await this.launch(agent, configuration)
     return agent
   }
@@ -264,7 +266,7 @@ class AgentStartup {
           onKeyringCreated: removeOnFailure,
         })
       : withSeeds
-    return { opened, configuration }
+    return { opened, configuration, localPeers }
   }
 
   private async findLocalPeers(

@@ -6,7 +6,7 @@
  */
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { homedir, hostname } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
@@ -23,6 +23,7 @@ import {
   LocalIdentitySchema,
   mayBeSameApplication,
   selectPeers,
+  yieldsTo,
   type LocalIdentity,
 } from './local-identity.js'
 // oxlint-disable-next-line murmur/scoped -- awaited by startup
@@ -114,10 +115,12 @@ function hasErrorCode(error: unknown, code: string): boolean {
 export interface LocalPeers {
   /** Their addresses. */
   readonly seeds: readonly Address[]
-  /** Whether this agent may bootstrap: none of them has a ring, or started before it. */
+  /** Whether this agent may bootstrap: none of them has a ring, or is to bootstrap one first. */
   readonly isFirst: boolean
   /** Set if an agent that is not among them may belong to this application all the same. */
   readonly warning?: MessageText | undefined
+  /** Records that this agent has a ring, so that later agents join it. Never rejects. */
+  registerRing(hostId: string): Promise<void>
   /** Deletes this agent's registration file. */
   unregister(): Promise<void>
 }
@@ -129,13 +132,13 @@ export interface LocalPeers {
 export async function discoverLocalPeers(
   identity: LocalIdentity,
   address: Address,
+  folder = join(homedir(), '.murmur', 'neighbours'),
 ): Promise<LocalPeers> {
-  const folder = join(homedir(), '.murmur', 'neighbours')
   const file = `${splitAddress(address)?.port ?? 0}.json`
   try {
     await mkdir(folder, { recursive: true, mode: PRIVATE_DIRECTORY_MODE })
     const registration = { ...identity, address, pid: process.pid, since: Date.now() }
-    await replaceFile(join(folder, file), `${JSON.stringify(registration)}\n`)
+    const ownFile = await createRegistrationFile(join(folder, file), registration)
     await sleep(REGISTRATION_DELAY_MS)
     const names = (await readdir(folder)).filter(
       (name) => /^\d+\.json$/.test(name) && name !== file,
@@ -144,20 +147,50 @@ export async function discoverLocalPeers(
       names.slice(0, MAX_LOCAL_AGENTS).map((name) => readRegistration(folder, name)),
     )
     const others = await Promise.all(
-      found.flatMap((each) => (each ? [completeRegistration(each)] : [])),
+      found.flatMap((each) => (each ? [completeRegistration(each, identity)] : [])),
     )
-    const peers = selectPeers(identity, others)
+    const peers = selectPeers(
+      identity,
+      others.toSorted((a, b) => (isOlder(a, b) ? -1 : 1)),
+    )
     const lookalike = others.find(
       (each) => !peers.includes(each) && mayBeSameApplication(identity, each),
     )
     return {
       seeds: peers.map((each) => each.address),
-      isFirst: peers.every((each) => each.hasRing !== true && isOlder(registration, each)),
+      isFirst: peers.every(
+        (each) =>
+          each.hasRing !== true && (isOlder(registration, each) || !yieldsTo(identity, each)),
+      ),
       warning: lookalike && describeLookalike(lookalike),
-      unregister: () => rm(join(folder, file), { force: true }),
+      ...ownFile,
     }
   } catch {
-    return { seeds: [], isFirst: true, unregister: () => Promise.resolve() }
+    return { seeds: [], isFirst: true, registerRing: doNothing, unregister: doNothing }
+  }
+}
+
+function doNothing(): Promise<void> {
+  return Promise.resolve()
+}
+
+async function createRegistrationFile(
+  path: string,
+  registration: Registration,
+): Promise<Pick<LocalPeers, 'registerRing' | 'unregister'>> {
+  const write = (content: Registration) => replaceFile(path, `${JSON.stringify(content)}\n`)
+  await write(registration)
+  /** The file is rewritten at most once, and never after its deletion. */
+  let rewriting: Promise<void> | undefined
+  return {
+    registerRing: (hostId) =>
+      (rewriting ??= write({ ...registration, isNew: false, hasRing: true, hostId }).catch(
+        doNothing,
+      )),
+    unregister: async () => {
+      await (rewriting ??= doNothing())
+      await rm(path, { force: true })
+    },
   }
 }
 
@@ -172,15 +205,18 @@ function describeLookalike({ address, pid, program }: Registration): MessageText
  * Adds what the registration of version 0.6.0 or earlier lacks, if that agent has one of the
  * numbered data directories in the working directory.
  */
-async function completeRegistration(registration: Registration): Promise<Registration> {
+async function completeRegistration(
+  registration: Registration,
+  { dataParent = process.cwd() }: LocalIdentity,
+): Promise<Registration> {
   if (registration.script !== undefined) return registration
   for (let instance = 1; instance <= MAX_LOCAL_AGENTS; instance++) {
-    const directory = getNumberedPath(agentSettings.dataDir.default, instance)
+    const directory = resolve(dataParent, getNumberedPath(agentSettings.dataDir.default, instance))
     const manifest = await readNodeManifest(directory)
     if (manifest?.address !== registration.address) continue
     const pid = await readFile(join(directory, 'agent.pid'), 'utf8').catch(() => '')
     if (Number(pid) === registration.pid)
-      return { ...registration, dataParent: process.cwd(), hostId: manifest.hostId }
+      return { ...registration, dataParent, hostId: manifest.hostId, hasRing: manifest.hasRing }
   }
   return registration
 }

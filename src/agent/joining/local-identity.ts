@@ -4,7 +4,7 @@
  * preserve: the working directory, the main script and the package around it.
  */
 import { realpathSync } from 'node:fs'
-import { dirname, join, sep } from 'node:path'
+import { basename, dirname, join, sep } from 'node:path'
 import * as v from 'valibot'
 import { msg, setting, type MessageText } from '../../base/message.js'
 import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.js'
@@ -18,7 +18,7 @@ export const LocalIdentitySchema = v.object({
   cluster: v.string(),
   /** The real path of the process's main script. Under PM2, all applications have the same. */
   program: v.string(),
-  /** The same path with its links unresolved, which stays the same when a link moves. */
+  /** The application's script with its links unresolved, which stays the same when a link moves. */
   script: v.optional(v.string()),
   /**
    * The name of the package around the application's script. Without one, the script that PM2 was
@@ -27,10 +27,12 @@ export const LocalIdentitySchema = v.object({
   project: v.optional(v.string()),
   /** The directory whose numbered data directories the agent shares with others, if it does. */
   dataParent: v.optional(v.string()),
-  /** Whether the agent started without a ring and without stored peers. */
+  /** Whether the agent has no ring, and started without stored peers. */
   isNew: v.optional(v.boolean()),
   hasRing: v.optional(v.boolean()),
-  /** Absent if the agent started without a stored identity. */
+  /** The setting of that name. */
+  expect: v.optional(v.number()),
+  /** Absent while the agent has neither a stored identity nor a ring. */
   hostId: v.optional(v.string()),
   /** The host IDs of its stored peers. */
   peers: v.optional(v.array(v.string())),
@@ -38,47 +40,66 @@ export const LocalIdentitySchema = v.object({
 
 export type LocalIdentity = v.InferOutput<typeof LocalIdentitySchema>
 
+const PM2_CONTAINER_PATTERN = /^ProcessContainer\w*\.js$/
+
 const PackageSchema = v.object({ name: v.string() })
 
 export async function readLocalIdentity(
-  { cluster, ephemeral, origins }: Configuration,
+  { cluster, ephemeral, expect, origins }: Configuration,
   { restored, restoredRing }: Pick<OpenedDataDirectory, 'restored' | 'restoredRing'>,
 ): Promise<LocalIdentity> {
-  const script = process.argv[1] ?? ''
-  const pm2Script = process.env['pm_exec_path']
+  const main = process.argv[1] ?? ''
+  const script = findScript(main, process.env)
   const hostId = restored?.hostId
   const members = restored?.members.map(({ identity }) => identity.hostId) ?? []
   const peers = members.filter((each) => each !== hostId)
   const hasRing = restoredRing.record !== null
   return {
     cluster,
-    program: resolveLinks(script),
+    program: resolveLinks(main),
     script,
-    project: (await findPackageName(pm2Script ?? script)) ?? pm2Script,
+    project: (await findPackageName(script)) ?? (script === main ? undefined : script),
     dataParent: ephemeral || isExplicitlySet(origins, 'dataDir') ? undefined : process.cwd(),
     isNew: !hasRing && peers.length === 0,
     hasRing,
+    expect,
     hostId,
     peers,
   }
 }
 
+/** Child processes inherit PM2's variable, in which it may name npm or a shell. */
+export function findScript(main: string, env: NodeJS.ProcessEnv): string {
+  return isPm2Container(main) ? (env['pm_exec_path'] ?? main) : main
+}
+
 /**
  * Returns those of the other agents that this one must take as seeds.
  *
- * Stored state comes first: it keeps together the agents that have met, and keeps apart the
- * clusters that exist. So a name or a working directory only decides where a new agent belongs.
+ * Stored state and the script come first: they keep together the agents that have met, and keep
+ * apart the clusters that exist. A name or a working directory only decides where a new agent
+ * belongs, and leads it to one ring at most.
+ *
+ * @param all oldest first, so that new agents choose the same ring
  */
 export function selectPeers<T extends LocalIdentity>(self: LocalIdentity, all: readonly T[]): T[] {
   const others = all.filter(({ cluster }) => cluster === self.cluster)
-  const closest = others.filter((other) => haveMet(self, other) || haveSameScript(self, other))
-  // If there are several clusters to choose from, a new agent joins that of its own script.
-  const needsCluster = self.isNew === true && closest.every(({ isNew }) => isNew)
-  return others.filter(
-    (other) =>
-      closest.includes(other) ||
-      (haveSameNameOrDirectory(self, other) && (needsCluster || other.isNew === true)),
-  )
+  const closest = others.filter((other) => areClose(self, other))
+  if (![self, ...closest].every(({ isNew }) => isNew)) return closest
+  const related = others.filter((other) => haveSameNameOrDirectory(self, other))
+  const member = related.find(({ hasRing }) => hasRing)
+  const chosen =
+    member === undefined
+      ? // A released build does not register whether it has a ring or will bootstrap one.
+        related.filter(({ expect }) => expect !== undefined)
+      : related.filter((other) => other.hasRing === true && areClose(member, other))
+  return others.filter((other) => closest.includes(other) || chosen.includes(other))
+}
+
+/** Whether an agent must leave the bootstrap to a peer without a ring that started before it. */
+export function yieldsTo(self: LocalIdentity, older: LocalIdentity): boolean {
+  // Released builds yield to every older agent with their program, and rely on the same in return.
+  return older.expect === 1 || older.program === self.program
 }
 
 /** Whether the user may expect two agents that are not peers to be in one cluster. */
@@ -101,6 +122,10 @@ export function describeGuess({ script = '', project, dataParent }: LocalIdentit
     of this application. To name it instead, set ${setting('cluster', 'NAME')}.`
 }
 
+function areClose(a: LocalIdentity, b: LocalIdentity): boolean {
+  return haveMet(a, b) || haveSameScript(a, b)
+}
+
 function haveMet(a: LocalIdentity, b: LocalIdentity): boolean {
   const knows = ({ peers = [] }: LocalIdentity, { hostId }: LocalIdentity): boolean =>
     hostId !== undefined && peers.includes(hostId)
@@ -108,7 +133,14 @@ function haveMet(a: LocalIdentity, b: LocalIdentity): boolean {
 }
 
 function haveSameScript(a: LocalIdentity, b: LocalIdentity): boolean {
-  return (a.program === b.program || areEqual(a.script, b.script)) && !haveDifferentProjects(a, b)
+  // PM2's container is all that a released build registers, but tells nothing about other agents.
+  const isContainer = isPm2Container(a.program) && a.script !== undefined && b.script !== undefined
+  const haveSameProgram = a.program === b.program && !isContainer
+  return (haveSameProgram || areEqual(a.script, b.script)) && !haveDifferentProjects(a, b)
+}
+
+function isPm2Container(path: string): boolean {
+  return PM2_CONTAINER_PATTERN.test(basename(path))
 }
 
 function haveSameNameOrDirectory(a: LocalIdentity, b: LocalIdentity): boolean {

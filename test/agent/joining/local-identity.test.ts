@@ -1,15 +1,16 @@
 import { expect, test } from '@jest/globals'
 import {
+  findScript,
   mayBeSameApplication,
   selectPeers,
   type LocalIdentity,
 } from '../../../src/agent/joining/local-identity.js'
 
 function createAgent(script: string, fields: Partial<LocalIdentity> = {}): LocalIdentity {
-  return { cluster: 'murmuration', program: script, script, isNew: true, ...fields }
+  return { cluster: 'murmuration', program: script, script, isNew: true, expect: 1, ...fields }
 }
 
-const PM2 = '/pm2/container.js'
+const PM2 = '/pm2/lib/ProcessContainerFork.js'
 const SHOP = { cluster: 'shop' }
 const STORED = { isNew: false, hasRing: true }
 const released = (program: string): LocalIdentity => ({ cluster: 'murmuration', program })
@@ -20,7 +21,7 @@ const CASES: readonly (readonly [
   LocalIdentity,
   'peers' | 'warned' | 'apart',
 ])[] = [
-  ['one name', createAgent('/a', SHOP), createAgent('/b', { ...SHOP, ...STORED }), 'peers'],
+  ['one name', createAgent('/a', SHOP), createAgent('/b', SHOP), 'peers'],
   ['two names', createAgent('/a', SHOP), createAgent('/a', { cluster: 'blog' }), 'apart'],
   [
     'one script in two directories',
@@ -42,8 +43,8 @@ const CASES: readonly (readonly [
   ],
   [
     'two packages under PM2',
-    createAgent(PM2, { project: 'shop' }),
-    createAgent(PM2, { project: 'blog' }),
+    createAgent('/shop', { program: PM2, project: 'shop' }),
+    createAgent('/blog', { program: PM2, project: 'blog' }),
     'apart',
   ],
   [
@@ -76,6 +77,12 @@ const CASES: readonly (readonly [
     released(PM2),
     'peers',
   ],
+  [
+    'two scripts of one package under PM2',
+    createAgent('/web', { program: PM2, project: 'shop', dataParent: '/x' }),
+    createAgent('/worker', { program: PM2, project: 'shop', dataParent: '/y' }),
+    'warned',
+  ],
   ['two scripts, one of them on a released build', createAgent('/a'), released('/b'), 'apart'],
 ]
 
@@ -100,4 +107,26 @@ test('of two stored clusters with its name, a new agent joins that of its own sc
       [web, worker].flatMap((each) => each ?? []),
     ),
   ).toEqual([worker])
+})
+
+test('no agent takes seeds from two rings, or from an agent that is joining another', () => {
+  const web = createAgent('/web', { ...SHOP, ...STORED })
+  const worker = createAgent('/worker', { ...SHOP, ...STORED })
+  const all = [web, worker, createAgent('/web', SHOP)]
+  expect(selectPeers(createAgent('/worker', { ...SHOP, ...STORED }), all)).toEqual([worker])
+  expect(selectPeers(createAgent('/worker', SHOP), all)).toEqual([worker])
+  expect(selectPeers(createAgent('/cron', SHOP), all)).toEqual([web])
+})
+
+test('a released agent with another script is a peer only if it is known to have a ring', () => {
+  const other = { ...released('/b'), ...SHOP }
+  expect(selectPeers(createAgent('/a', SHOP), [other])).toEqual([])
+  expect(selectPeers(createAgent('/a', SHOP), [{ ...other, hasRing: true }])).toHaveLength(1)
+})
+
+test.each([
+  ['its container', PM2, '/shop/app.js', '/shop/app.js'],
+  ['npm', '/shop/app.js', '/usr/bin/npm', '/shop/app.js'],
+])('under PM2, the script of an application started by %s is its own', (_, main, path, script) => {
+  expect(findScript(main, { pm_exec_path: path })).toBe(script)
 })
