@@ -15,6 +15,12 @@ export interface AddressWatchDeps {
   readonly address: Address
   /** Whether this host has that IP address now, or undefined if that cannot be determined. */
   readonly isAssigned: (host: string) => Promise<boolean | undefined>
+  /** Whether an IP address is in the subnet that the advertised one had at startup. */
+  readonly isInSubnet: (host: string) => boolean
+  /** Whether the agent has itself chosen the address of a container bridge or a tunnel. */
+  readonly isVirtual: boolean
+  /** The source address of the route to the seeds, unless there is none or it is loopback. */
+  readonly findRouteSource: () => Promise<string | undefined>
   /** The IP addresses that the name in `advertise` has now. Undefined without a name or an answer. */
   readonly lookUpName: () => Promise<readonly string[] | undefined>
   /** The address that a restart would advertise, unless that is unknown or useless to other hosts. */
@@ -31,22 +37,27 @@ export class AddressWatch {
   private readonly host: string
   /** An address that this host has never had is one behind NAT. */
   private wasAssigned = false
+  /** Whether the address is a virtual one that the route to the seeds has never used. */
+  private isFallback: boolean
   /** The problem that the last checks have found, if any. */
   private problem: { readonly replacement: Address | undefined; checks: number } | undefined
 
   constructor(deps: AddressWatchDeps) {
     this.deps = deps
     this.host = splitValidAddress(deps.address)[0]
+    this.isFallback = deps.isVirtual
   }
 
   async check(): Promise<void> {
     const { address, findings, onLost } = this.deps
-    if (await this.isValid()) {
+    const isValid = await this.isValid()
+    const isSuperseded = await this.isSuperseded()
+    if (isValid && !isSuperseded) {
       this.problem = undefined
       findings.clear('address.lost')
       return
     }
-    const replacement = await this.findReplacement()
+    const replacement = await this.findReplacement(isSuperseded)
     if (this.problem === undefined || this.problem.replacement !== replacement)
       this.problem = { replacement, checks: 0 }
     // An address such as loopback will never start to work, so its replacement need not wait.
@@ -66,12 +77,25 @@ export class AddressWatch {
     return (await deps.lookUpName())?.includes(host) ?? true
   }
 
-  /** An agent that had an address of its own host moves only to another such address. */
-  private async findReplacement(): Promise<Address | undefined> {
+  /** Whether the address was only a fallback, and the seeds can now be reached from another. */
+  private async isSuperseded(): Promise<boolean> {
+    const source = this.isFallback ? await this.deps.findRouteSource() : undefined
+    if (source === this.host) this.isFallback = false
+    return this.isFallback && source !== undefined
+  }
+
+  /**
+   * An agent that had a usable address of its own host moves only within that subnet. An address on
+   * another network, such as a management network, would stay valid although no peer can reach it.
+   */
+  private async findReplacement(isSuperseded: boolean): Promise<Address | undefined> {
     const chosen = await this.deps.chooseAgain()
     if (chosen === undefined || chosen === this.deps.address) return undefined
     const [host] = splitValidAddress(chosen)
     if (isProvisionalAddress(host)) return undefined
-    return !this.wasAssigned || (await this.deps.isAssigned(host)) === true ? chosen : undefined
+    if (!this.wasAssigned) return chosen
+    const wasUsable = !isSuperseded && !isProvisionalAddress(this.host)
+    if (wasUsable && !this.deps.isInSubnet(host)) return undefined
+    return (await this.deps.isAssigned(host)) === true ? chosen : undefined
   }
 }

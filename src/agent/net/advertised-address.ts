@@ -5,7 +5,7 @@
  */
 import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
-import { isIPv4 } from 'node:net'
+import { BlockList, isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
@@ -91,6 +91,16 @@ export function isVirtualAddress(host: string): boolean {
   )
 }
 
+/** Returns a test for the subnet that a local address has now, which outlasts the address. */
+export function captureSubnet(host: string): (other: string) => boolean {
+  const toFamily = (address: string) => (isIPv4(address) ? 'ipv4' : 'ipv6')
+  const subnet = new BlockList()
+  for (const { address, cidr } of Object.values(networkInterfaces()).flatMap((all = []) => all))
+    if (address === host && cidr !== null)
+      subnet.addSubnet(host, Number(cidr.split('/')[1]), toFamily(host))
+  return (other) => subnet.check(other, toFamily(other))
+}
+
 /**
  * Returns the address at which members of the same datacenter should reach this agent, or undefined
  * if they use the advertised one.
@@ -143,9 +153,7 @@ export async function chooseAdvertisedAddress(
   const ofFamily = external.filter((each) => each.family === family)
   // IPv6 sockets also accept IPv4, but not the reverse.
   const candidates = ofFamily.length > 0 || bound.version === 4 ? ofFamily : external
-  const routeSource = await findSourceTowardsSeeds(seeds, resolver, bound.version, (host, port) =>
-    getIpVersion(host) > bound.version ? Promise.resolve(undefined) : findSource(host, port),
-  )
+  const routeSource = await findSourceTowardsSeeds(seeds, resolver, bound.version, findSource)
   // The route to a local seed is irrelevant to other hosts. Any other source is accepted, even if
   // the interface list lacks it, as for a card that just came up.
   const internalAddresses = interfaces
@@ -173,11 +181,11 @@ export async function chooseAdvertisedAddress(
  * Nothing is sent. A dual-stack agent prefers the IP version that more of its seeds have, because
  * a seed without an address of that version could not reply to the advertised address.
  */
-async function findSourceTowardsSeeds(
+export async function findSourceTowardsSeeds(
   seeds: readonly string[],
   resolver: Pick<Resolver, 'addresses'>,
   version: 4 | 6,
-  findSource: typeof findSourceAddress,
+  findSource = findSourceAddress,
 ): Promise<string | undefined> {
   const preferred = version === 6 ? await findCommonIpVersion(seeds, resolver) : undefined
   for (const seed of seeds) {
@@ -187,6 +195,7 @@ async function findSourceTowardsSeeds(
     const addresses = (await within(resolving, DNS_TIMEOUT_MS)) ?? []
     const rank = (address: string): number => (getIpVersion(address) === preferred ? 0 : 1)
     for (const address of addresses.toSorted((a, b) => rank(a) - rank(b))) {
+      if (getIpVersion(address) > version) continue
       const source = await findSource(address, parts.port)
       if (source !== undefined) return source
     }

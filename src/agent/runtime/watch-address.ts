@@ -8,6 +8,8 @@ import type { Address } from '../../base/machine.js'
 import { ADDRESS_CHECK_INTERVAL_MS, AddressWatch } from '../health/address-watch.js'
 import type { FindingReporter } from '../health/local-findings.js'
 import {
+  captureSubnet,
+  findSourceTowardsSeeds,
   isProvisionalAddress,
   isVirtualAddress,
   isWildcard,
@@ -40,6 +42,12 @@ export function watchAddress(
     address,
     findings,
     isAssigned,
+    isInSubnet: captureSubnet(getHost(address)),
+    isVirtual: !isGiven && isWildcard(bound.host) && isVirtualAddress(getHost(address)),
+    findRouteSource: async () => {
+      const source = await findSourceTowardsSeeds(configuration.seeds, resolver, bound.version)
+      return source === undefined || isProvisionalAddress(source) ? undefined : source
+    },
     lookUpName: async () =>
       isName ? await resolver.addresses(givenHost).catch(() => undefined) : undefined,
     chooseAgain: async () => {

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals'
 import { AddressWatch, CONFIRMING_CHECKS } from '../../../src/agent/health/address-watch.js'
+import { captureSubnet } from '../../../src/agent/net/advertised-address.js'
 import { preferLastingAddress } from '../../../src/agent/net/lasting-address.js'
 import type { Finding } from '../../../src/reports/finding.js'
 
@@ -9,11 +10,14 @@ interface Surroundings {
   readonly chosen?: string
   readonly named?: readonly string[]
   readonly isAlone?: boolean
+  /** The source address of the route to the seeds. */
+  readonly routed?: string | undefined
 }
 
 const OLD = '10.0.0.3'
 const NEW = '10.0.0.33'
 const PUBLIC = '203.0.113.5'
+const BRIDGE = '172.17.0.1'
 const LOOPBACK = '127.0.0.1'
 
 function createWatch(host: string) {
@@ -23,6 +27,9 @@ function createWatch(host: string) {
   const watch = new AddressWatch({
     address: `${host}:7946`,
     isAssigned: (each) => Promise.resolve([LOOPBACK, ...now.assigned].includes(each)),
+    isInSubnet: (each) => each.split('.')[0] === host.split('.')[0],
+    isVirtual: host === BRIDGE,
+    findRouteSource: () => Promise.resolve(now.routed),
     lookUpName: () => Promise.resolve(now.named),
     chooseAgain: () => Promise.resolve(now.chosen && `${now.chosen}:7946`),
     hasRemotePeers: () => now.isAlone !== true,
@@ -61,6 +68,7 @@ test.each<[string, string, Surroundings, readonly (string | undefined)[]]>([
   ['follows its name behind NAT', PUBLIC, { assigned: [OLD], chosen: NEW, named: [NEW] }, MOVES],
   ['reports the loss of the network', OLD, OFFLINE, IS_REPORTED],
   ['reports loopback while it has remote peers', LOOPBACK, OFFLINE, IS_REPORTED],
+  ['does not move to another network', OLD, { assigned: [PUBLIC], chosen: PUBLIC }, IS_REPORTED],
   ['reports the loss of a fixed address', OLD, { assigned: [NEW], chosen: OLD }, IS_REPORTED],
   [
     'does not follow its name to another host',
@@ -85,6 +93,17 @@ test.each<[string, string, Surroundings, readonly (string | undefined)[]]>([
   expect([...findings.keys()]).toEqual(expected.map(() => 'address.lost'))
 })
 
+test.each<[string, string | undefined, string | undefined, readonly string[]]>([
+  ['gives way once the route to the seeds uses another', undefined, NEW, MOVES],
+  ['stays without a route to any seed', undefined, undefined, STAYS],
+  ['stays if the route to the seeds has ever used it', BRIDGE, NEW, STAYS],
+])('the address of a container bridge %s', async (_, before, after, expected) => {
+  const { run, losses } = createWatch(BRIDGE)
+  await run({ assigned: [BRIDGE], chosen: BRIDGE, routed: before }, 1)
+  await run({ assigned: [BRIDGE, NEW], chosen: NEW, routed: after }, 10 * CONFIRMING_CHECKS)
+  expect(losses).toEqual(expected)
+})
+
 test('short losses of the address move nothing, however many there are', async () => {
   const { run, losses } = createWatch(OLD)
   for (let outage = 0; outage < 100; outage++) {
@@ -101,6 +120,10 @@ test('the finding ends when the address returns', async () => {
   expect(findings.size).toBe(1)
   await run(AT_OLD, 1)
   expect(findings.size).toBe(0)
+})
+
+test('the subnet of a local address is that of its interface', () => {
+  expect(['127.0.0.9', NEW, '::1'].map(captureSubnet(LOOPBACK))).toEqual([true, false, false])
 })
 
 test('a temporary IPv6 address gives way to a stable one of the same network', () => {
