@@ -5,11 +5,13 @@
  */
 import winston from 'winston'
 import { assert } from '../base/assert.js'
+import type { Address } from '../base/machine.js'
 import { command, msg } from '../base/message.js'
 import { runAgent, type Agent } from './agent.js'
 import type { StopMode } from '../agent/api/sources.js'
 import type { Configuration, ConfigurationResult } from '../agent/configuration/configuration.js'
 import { getExitCode } from '../agent/process/exit-codes.js'
+import { getRestartConfiguration } from '../agent/process/restart-configuration.js'
 import { OperatorError } from '../agent/failure.js'
 import { RunningAgent } from '../agent/running-agent.js'
 import { reloadWatchedFiles } from '../agent/system/file-watch.js'
@@ -87,14 +89,14 @@ export async function runAgentProcess(
     if (failure !== undefined) throw failure
     for (const warning of warnings) log.say('warn', warning)
     const application = program === '' ? undefined : await loadApplication(program)
-    const start = async (): Promise<Agent> => {
-      const started = await runAgent(configuration, { log, misread })
+    const start = async (settings: Configuration): Promise<Agent> => {
+      const started = await runAgent(settings, { log, misread })
       logIdentity.name = started.name
       logIdentity.hostId = started.hostId
       signals.setAgent(started)
       return started
     }
-    const agent = await start()
+    const agent = await start(configuration)
     onStarted?.()
     if ((host.env['NOTIFY_SOCKET'] ?? '') !== '')
       scope.spawn(() =>
@@ -128,19 +130,27 @@ export async function runAgentProcess(
  */
 async function followAddress(
   first: Agent,
-  start: () => Promise<Agent>,
+  start: (configuration: Configuration) => Promise<Agent>,
   signals: { readonly isStopping: () => boolean },
   log: Log,
 ): Promise<void> {
-  for (let agent = first; ; agent = await start()) {
+  for (let agent = first; ;) {
     assert(agent instanceof RunningAgent, 'runAgent returns a RunningAgent')
     const address = await Promise.race([agent.newAddress, agent.ended])
     if (address === undefined || agent.isStopping) return agent.ended
     log.say('info', `Restarting the agent to advertise ${address}.`)
+    const configuration = getRestartConfiguration(agent.configuration, listOtherMembers(agent))
     await agent.stop('drain')
     await agent.ended
     if (signals.isStopping()) return
+    agent = await start(configuration)
   }
+}
+
+/** Includes members that are down, as all are for an agent that has lost its address. */
+function listOtherMembers({ node }: RunningAgent): Address[] {
+  const others = node.record?.record.members.filter(({ hostId }) => hostId !== node.self) ?? []
+  return others.map((member) => node.getLastKnownAddress(member))
 }
 
 /**

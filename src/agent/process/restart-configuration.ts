@@ -1,0 +1,28 @@
+/** Derives the settings with which an agent restarts itself from those with which it runs. */
+import type { Address } from '../../base/machine.js'
+import type { Configuration } from '../configuration/configuration.js'
+
+const MAX_ADDED_SEEDS = 8
+
+/**
+ * Leaves out `new` and `join`, whose effects the running configuration contains already. An
+ * ephemeral agent forgets its ring, so it must join the other members instead of bootstrapping alone.
+ *
+ * @param others the addresses of the other members of its ring
+ */
+export function getRestartConfiguration(
+  running: Configuration,
+  others: readonly Address[],
+): Configuration {
+  const { ephemeral, expect, origins, seeds } = running
+  const added = ephemeral ? others.slice(0, MAX_ADDED_SEEDS) : []
+  return Object.freeze({
+    ...running,
+    new: false,
+    join: '',
+    expect: expect === 1 && added.length > 0 ? 0 : expect,
+    seeds: [...new Set([...seeds, ...added])],
+    // Local discovery would replace seeds that do not count as set.
+    origins: { ...origins, of: { seeds: origins.usual, ...origins.of } },
+  })
+}

@@ -1,0 +1,28 @@
+import { expect, test } from '@jest/globals'
+import { isExplicitlySet } from '../../../src/agent/configuration/origins.js'
+import { toConfiguration } from '../../../src/agent/configuration/public-configuration.js'
+import { getRestartConfiguration } from '../../../src/agent/process/restart-configuration.js'
+
+const PEER = '10.0.0.2:7946'
+
+test.each([{ new: true }, { expect: 1 }, { join: '/deleted/token' }])(
+  'an ephemeral agent started with %j restarts as a joiner of its ring',
+  (settings) => {
+    const restart = getRestartConfiguration(toConfiguration({ ephemeral: true, ...settings }), [
+      PEER,
+    ])
+    expect(restart).toMatchObject({ new: false, join: '', expect: 0, seeds: [PEER] })
+    expect(isExplicitlySet(restart.origins, 'seeds')).toBe(true)
+  },
+)
+
+test.each([
+  { expected: 1, others: [] },
+  { expected: 3, others: [PEER] },
+])(
+  'a restart keeps an expect of $expected with the other members $others',
+  ({ expected, others }) => {
+    const running = toConfiguration({ ephemeral: true, expect: expected })
+    expect(getRestartConfiguration(running, others).expect).toBe(expected)
+  },
+)
