@@ -5,7 +5,8 @@
  *
  * The host's uptime counts a suspend, and nobody can set it. But it is coarse, and too slow to read
  * for every message. The wall clock is cheap and counts a suspend too, but it can be set. So a step
- * of the wall clock only prompts a reading of the uptime, and the uptime decides.
+ * of the wall clock only prompts a reading of the uptime, and the uptime decides, up to the size of
+ * that step.
  */
 import type { Millis } from './machine.js'
 
@@ -23,6 +24,8 @@ const MIN_WALL_STEP_MS: Millis = 10
 export class SuspendCounter {
   private readonly readUptime: () => UptimeReading
   private readonly first: UptimeReading
+  /** The lead without any suspend. */
+  private baseLead: Millis
   /** The wall clock minus the monotonic clock when the uptime was last read. */
   private wallOffset: Millis | undefined
   private suspendedMs: Millis = 0
@@ -30,6 +33,7 @@ export class SuspendCounter {
   constructor(readUptime: () => UptimeReading) {
     this.readUptime = readUptime
     this.first = readUptime()
+    this.baseLead = this.first.lead
   }
 
   /**
@@ -43,9 +47,15 @@ export class SuspendCounter {
     const offset = wall - now
     if (this.wallOffset !== undefined && Math.abs(offset - this.wallOffset) < MIN_WALL_STEP_MS)
       return this.suspendedMs
+    const step = Math.max(0, offset - (this.wallOffset ?? offset))
     this.wallOffset = offset
     const { lead, resolution } = this.readUptime()
-    const total = lead - this.first.lead
+    const increase = lead - this.baseLead - this.suspendedMs
+    const tolerance = 2 * (Math.max(resolution, this.first.resolution) + MIN_WALL_STEP_MS)
+    // No suspend explains this, so the uptime has changed its source, as it can in a container.
+    if (increase > step + tolerance) this.baseLead += increase - step
+    else if (increase < -tolerance) this.baseLead += increase
+    const total = lead - this.baseLead
     // A fine clock looks coarse whenever it shows a round number, so the finer resolution applies.
     if (total - this.suspendedMs > Math.min(resolution, this.first.resolution))
       this.suspendedMs = total

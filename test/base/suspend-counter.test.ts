@@ -6,10 +6,10 @@ const MONTH_MS = 30 * 24 * 3_600_000
 
 /** A Linux host, whose uptime is rounded down to `resolution`. */
 function createHost(resolution: number, bootedAgoMs: number) {
-  const host = { monotonic: 0, suspended: 0, wallSteps: 0, uptimeReads: 0 }
+  const host = { monotonic: 0, suspended: 0, wallSteps: 0, uptimeReads: 0, uptimeShift: 0 }
   const counter = new SuspendCounter(() => {
     host.uptimeReads++
-    const uptime = bootedAgoMs + host.monotonic + host.suspended
+    const uptime = bootedAgoMs + host.uptimeShift + host.monotonic + host.suspended
     return { lead: uptime - (uptime % resolution) - host.monotonic, resolution }
   })
   const count = (): number =>
@@ -54,6 +54,16 @@ test('steps of the wall clock alone count as no time at all', () => {
     }
   })
   fc.assert(property, { seed: 1 })
+})
+
+test.each([MONTH_MS, -MONTH_MS])('an uptime that jumps by %d ms counts as no suspend', (shift) => {
+  const { host, count } = createHost(10, 2 * MONTH_MS)
+  host.uptimeShift = shift
+  host.wallSteps += 50
+  const counted = count()
+  expect(counted).toBeLessThanOrEqual(50)
+  host.suspended += 5000
+  expect(count()).toBe(counted + 5000)
 })
 
 test('a month without a suspend or a step of the wall clock needs no reading of the uptime', () => {
