@@ -39,6 +39,8 @@ export function startAfterReload(
   const outdated = alike.filter((each) => isReload(each.caller, caller))
   if (outdated.length < alike.length)
     warnOnce('several agents', renderForOrigins(origins, SEVERAL_AGENTS_WARNING))
+  if (outdated.length > 0)
+    warnOnce('replaced agent', renderForOrigins(origins, REPLACEMENT_WARNING))
   const starting = Promise.all(outdated.map((each) => each.stop())).then(start)
   const entry: StartedAgent = {
     key,
@@ -54,6 +56,9 @@ export function startAfterReload(
 const SEVERAL_AGENTS_WARNING = msg`This process starts another agent with the same settings, which
   becomes a member of its own. If a module was reloaded, keep the first agent on globalThis instead.
   To run several agents on purpose, give each a ${setting('name')}.`
+
+const REPLACEMENT_WARNING = msg`The module that started an agent was loaded again, so that agent stops
+  and a new one replaces it. To run several agents on purpose, give each a ${setting('name')}.`
 
 function isReload(before: CallingModule | undefined, now: CallingModule | undefined): boolean {
   return before !== undefined && before.file === now?.file && before.evaluation !== now.evaluation

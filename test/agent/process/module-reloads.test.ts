@@ -1,0 +1,16 @@
+import { expect, jest, test } from '@jest/globals'
+import { toConfiguration } from '../../../src/agent/configuration/public-configuration.js'
+import { startAfterReload } from '../../../src/agent/process/module-reloads.js'
+
+test('reloads of a module that replace its agent cause one warning', async () => {
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+  const failure = new Error('no agent is needed')
+  const starts = ['1', '2', '3'].map((evaluation) =>
+    startAfterReload(toConfiguration({}), { file: '/node.mjs', evaluation }, () =>
+      Promise.reject(failure),
+    ),
+  )
+  await Promise.allSettled(starts)
+  expect(warn).toHaveBeenCalledTimes(1)
+  warn.mockRestore()
+})
