@@ -4,7 +4,7 @@
  * preserve: the working directory, the main script and the package around it.
  */
 import { realpathSync } from 'node:fs'
-import { basename, dirname, join, sep } from 'node:path'
+import { basename, dirname, join, relative, sep } from 'node:path'
 import * as v from 'valibot'
 import { msg, setting, type MessageText } from '../../base/message.js'
 import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.js'
@@ -25,6 +25,8 @@ export const LocalIdentitySchema = v.object({
    * asked to run, if any.
    */
   project: v.optional(v.string()),
+  /** The script's path within its package, which stays the same from release to release. */
+  entry: v.optional(v.string()),
   /** The directory whose numbered data directories the agent shares with others, if it does. */
   dataParent: v.optional(v.string()),
   /** Whether the agent has no ring, and started without stored peers. */
@@ -50,6 +52,7 @@ export async function readLocalIdentity(
 ): Promise<LocalIdentity> {
   const main = process.argv[1] ?? ''
   const script = findScript(main, process.env)
+  const found = await findPackage(script)
   const hostId = restored?.hostId
   const members = restored?.members.map(({ identity }) => identity.hostId) ?? []
   const peers = members.filter((each) => each !== hostId)
@@ -58,7 +61,8 @@ export async function readLocalIdentity(
     cluster,
     program: resolveLinks(main),
     script,
-    project: (await findPackageName(script)) ?? (script === main ? undefined : script),
+    project: found?.name ?? (script === main ? undefined : script),
+    entry: found && relative(found.directory, script),
     dataParent: ephemeral || isExplicitlySet(origins, 'dataDir') ? undefined : process.cwd(),
     isNew: !hasRing && peers.length === 0,
     hasRing,
@@ -133,9 +137,10 @@ function haveMet(a: LocalIdentity, b: LocalIdentity): boolean {
 }
 
 function haveSameScript(a: LocalIdentity, b: LocalIdentity): boolean {
-  // PM2's container is all that a released build registers, but tells nothing about other agents.
+  // PM2's container is all that a released build registers. Among other agents, it is the same
+  // program only if it runs the same script of a package.
   const isContainer = isPm2Container(a.program) && a.script !== undefined && b.script !== undefined
-  const haveSameProgram = a.program === b.program && !isContainer
+  const haveSameProgram = a.program === b.program && (!isContainer || areEqual(a.entry, b.entry))
   return (haveSameProgram || areEqual(a.script, b.script)) && !haveDifferentProjects(a, b)
 }
 
@@ -157,11 +162,14 @@ function areEqual(a: string | undefined, b: string | undefined): boolean {
 }
 
 /** A script in `node_modules`, such as a development server, belongs to the package that uses it. */
-async function findPackageName(script: string): Promise<string | undefined> {
+async function findPackage(
+  script: string,
+): Promise<{ name: string; directory: string } | undefined> {
   const [start = ''] = `${dirname(script)}${sep}`.split(`${sep}node_modules${sep}`)
   for (let directory = start; ; directory = dirname(directory)) {
     const found = await readJsonFile(join(directory, 'package.json'), PackageSchema)
-    if (found !== undefined || directory === dirname(directory)) return found?.name
+    if (found !== undefined) return { name: found.name, directory }
+    if (directory === dirname(directory)) return undefined
   }
 }
 

@@ -79,8 +79,20 @@ const CASES: readonly (readonly [
   ],
   [
     'two scripts of one package under PM2',
-    createAgent('/web', { program: PM2, project: 'shop', dataParent: '/x' }),
-    createAgent('/worker', { program: PM2, project: 'shop', dataParent: '/y' }),
+    createAgent('/web', { program: PM2, project: 'shop', entry: 'web', dataParent: '/x' }),
+    createAgent('/worker', { program: PM2, project: 'shop', entry: 'worker', dataParent: '/y' }),
+    'warned',
+  ],
+  [
+    'one script in two releases of a package under PM2',
+    createAgent('/1/web', { program: PM2, project: 'shop', entry: 'web', dataParent: '/1' }),
+    createAgent('/2/web', { program: PM2, project: 'shop', entry: 'web', dataParent: '/2' }),
+    'peers',
+  ],
+  [
+    'one script in two checkouts of a package',
+    createAgent('/1/web', { project: 'shop', entry: 'web', dataParent: '/1' }),
+    createAgent('/2/web', { project: 'shop', entry: 'web', dataParent: '/2' }),
     'warned',
   ],
   ['two scripts, one of them on a released build', createAgent('/a'), released('/b'), 'apart'],
