@@ -23,8 +23,12 @@
 
   // src/base/math.ts
   var LN2 = 0.6931471805599453;
+  var MIN_EXPONENT = -746;
+  var MAX_EXPONENT = 710;
   function ln(x) {
-    assert(x > 0 && Number.isFinite(x), "ln(x) needs x > 0");
+    if (x === 0) return -Infinity;
+    if (x === Infinity) return Infinity;
+    if (x < 0) return NaN;
     let power = 0;
     let mantissa = x;
     while (mantissa > 1.4142135623730951) {
@@ -42,7 +46,8 @@
     return power * LN2 + 2 * z * sum;
   }
   function exp(x) {
-    assert(x >= -700 && x <= 700, "exp(x) needs -700..700");
+    if (x < MIN_EXPONENT) return 0;
+    if (x > MAX_EXPONENT) return Infinity;
     const power = Math.round(x / LN2);
     const rest = x - power * LN2;
     let sum = 1;
@@ -1542,15 +1547,15 @@
     hasTaskBy(time) {
       return this.tasks.nextTime <= time;
     }
-    /** Advances to the time of the earliest task, and runs it. */
+    /** Runs the earliest task, at its time or, if a jump has passed that, now. */
     runNextTask() {
-      this.nowMicros = this.tasks.nextTime;
+      this.nowMicros = Math.max(this.nowMicros, this.tasks.nextTime);
       const task = this.tasks.pop();
       task();
     }
-    /** Advances to `time`. The caller must have run all tasks up to that time. */
+    /** Advances to `time`, if that is still ahead. Earlier tasks that have not run will run late. */
     advanceTo(time) {
-      this.nowMicros = time;
+      this.nowMicros = Math.max(this.nowMicros, time);
     }
   };
 
@@ -1621,16 +1626,21 @@
     driver;
     /** The cores of the hosts that have none of their own; undefined if CPU time is unlimited. */
     processor;
+    /** When the last of the messages sent so far arrives. */
+    lastArrivalAt = 0;
     constructor(options) {
       this.options = options;
       this.random = Random.from(options.seed);
       const defaultLink = { ...FAULT_FREE_LINK, ...options.link };
       const links = new Links(this.random.fork("network"), defaultLink, options.links);
       this.network = new Network(links, {
-        deliver: (time, via, toIndex, from, bytes) => this.scheduler.schedule(time, () => {
-          const host = this.network.owner(toIndex);
-          if (host !== void 0) this.driver.deliver(host, from, bytes, via);
-        }),
+        deliver: (time, via, toIndex, from, bytes) => {
+          this.lastArrivalAt = Math.max(this.lastArrivalAt, time);
+          this.scheduler.schedule(time, () => {
+            const host = this.network.owner(toIndex);
+            if (host !== void 0) this.driver.deliver(host, from, bytes, via);
+          });
+        },
         close: (time, host, peer, why) => this.driver.scheduleInput(host, time, { kind: "closed", peer, why })
       });
       this.driver = new ProcessDriver({
@@ -1834,6 +1844,27 @@
         await this.runAsync(interval);
       }
       return this.now - start;
+    }
+    /** Whether no message or disk write is in flight, or has been for this long. */
+    isSilentFor(duration) {
+      const since = this.timeAfter(-duration);
+      return this.lastArrivalAt < since && this.hosts.every((host) => host.lastWriteDoneAt < since);
+    }
+    /** The hosts whose processes are running and not paused. */
+    get awake() {
+      return this.live.filter(({ pausedUntil }) => pausedUntil <= this.scheduler.now);
+    }
+    /**
+     * Advances virtual time without running the tasks in between, which then run late.
+     * @param adjust changes the deadlines of each machine that is awake, given its new time
+     */
+    jump(duration, adjust) {
+      const { awake, scheduler } = this;
+      scheduler.advanceTo(this.timeAfter(duration));
+      for (const host of awake) {
+        adjust?.(assertDefined(host.node, "a running node"), host.clock.at(scheduler.now));
+        this.driver.resetTimer(host);
+      }
     }
     timeAfter(duration) {
       return this.scheduler.now + toMicros(duration);
@@ -2157,7 +2188,11 @@
       read: (reader) => fromWire(codec.read(reader))
     };
   }
-  var roundedVarint = mapCodec(varint, Math.round, (value) => value);
+  var roundedVarint = mapCodec(
+    varint,
+    (value) => value > 0 ? Math.min(Math.round(value), MAX_VARINT) : 0,
+    (value) => value
+  );
 
   // src/base/describe-value.ts
   function describeValue(value) {

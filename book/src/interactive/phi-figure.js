@@ -1,23 +1,13 @@
 "use strict";
 (() => {
-  // src/base/assert.ts
-  var Bug = class extends Error {
-    name = "Bug";
-  };
-  function assert(condition, invariant) {
-    if (!condition) throw new Bug(`assertion failed: ${invariant}`);
-  }
-  function at(list, index) {
-    const value = list[index];
-    if (value === void 0)
-      throw new Bug(`index ${index} is out of bounds for length ${list.length}`);
-    return value;
-  }
-
   // src/base/math.ts
   var LN2 = 0.6931471805599453;
+  var MIN_EXPONENT = -746;
+  var MAX_EXPONENT = 710;
   function ln(x2) {
-    assert(x2 > 0 && Number.isFinite(x2), "ln(x) needs x > 0");
+    if (x2 === 0) return -Infinity;
+    if (x2 === Infinity) return Infinity;
+    if (x2 < 0) return NaN;
     let power = 0;
     let mantissa = x2;
     while (mantissa > 1.4142135623730951) {
@@ -35,7 +25,8 @@
     return power * LN2 + 2 * z * sum;
   }
   function exp(x2) {
-    assert(x2 >= -700 && x2 <= 700, "exp(x) needs -700..700");
+    if (x2 < MIN_EXPONENT) return 0;
+    if (x2 > MAX_EXPONENT) return Infinity;
     const power = Math.round(x2 / LN2);
     const rest = x2 - power * LN2;
     let sum = 1;
@@ -43,6 +34,20 @@
     const step = power < 0 ? 0.5 : 2;
     for (let i = Math.abs(power); i > 0; i--) sum *= step;
     return sum;
+  }
+
+  // src/base/assert.ts
+  var Bug = class extends Error {
+    name = "Bug";
+  };
+  function assert(condition, invariant) {
+    if (!condition) throw new Bug(`assertion failed: ${invariant}`);
+  }
+  function at(list, index) {
+    const value = list[index];
+    if (value === void 0)
+      throw new Bug(`index ${index} is out of bounds for length ${list.length}`);
+    return value;
   }
 
   // src/base/random.ts
