@@ -367,7 +367,8 @@ function selectStarted(until: readonly Chapter[]): readonly Chapter[] {
  */
 function startStallWarning(): () => void {
   const hint =
-    'No progress for a minute. Is there an endless loop in mine/? Press Ctrl-C to stop.\n'
+    'No progress for a minute. Compiling or a busy machine can take that long.\n' +
+    'Otherwise there may be an endless loop in mine/. Press Ctrl-C to stop.\n'
   const wait = `
     const speak = () => require('fs').writeSync(2, ${JSON.stringify(hint)})
     let timer = setTimeout(speak, 60_000)

@@ -203,7 +203,7 @@ const survivesRackLoss: Check = {
 const fitsAnyCluster: Check = {
   promise: 'in any cluster, a key is on as many nodes and racks as possible',
   question:
-    'There are fewer racks, or fewer nodes, than replicas. What is the best that you can do?',
+    'Does each replica get a new node and a new rack? What should happen if either runs out?',
   shipped: false,
   run: (subject, seed) => {
     const empty: Topology = { members: [], replicationFactor: 3, positions: [0] }
