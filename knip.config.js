@@ -25,6 +25,7 @@ const config = {
     'test/end-to-end/*.ts',
     'test/simulations/swarm/{thread,coverage-thread,record-call}.ts',
     'test/wiring/{run,test-thread}.ts',
+    'test/book/alternatives/*.ts',
     'test/deploy/chart/life-cycle.ts',
     'test/agent/process/http-instance.ts',
     'test/features/channels/socket-instance.ts',
