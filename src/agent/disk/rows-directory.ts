@@ -37,7 +37,7 @@ const STALE_MARKER_FILE = 'rows-are-earlier'
 /** Versions up to 0.4.0 wrote the time that repair had to reach instead, and no marker of lost rows. */
 const LOSS_RECORDED = '0\n'
 
-interface StaleDiskMarker {
+export interface StaleDiskMarker {
   /** Whether the rows that the disk lacked have been marked as lost. */
   readonly isLossRecorded: boolean
   /** Why the marker cannot be read, if it cannot. */

@@ -6,10 +6,10 @@ import { createKvRoutes } from './agent/routes.js'
 export const feature: Feature<KvState> = {
   async open(host) {
     if (host.configuration.externalData) {
-      const { openExternalDataPlane } = await import('./agent/external-data-plane.js')
+      const { openExternalDataPlane } = await import('./agent/open-external.js')
       return openExternalDataPlane(host)
     }
-    const { openEmbeddedDataPlane } = await import('./agent/rows-data-plane.js')
+    const { openEmbeddedDataPlane } = await import('./agent/open-embedded.js')
     return openEmbeddedDataPlane(host)
   },
 

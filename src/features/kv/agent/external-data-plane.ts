@@ -1,11 +1,11 @@
 /**
  * The data plane for an external store (`--external-data`). In addition to range movements, the agent
  * runs anti-entropy repair between that store and the other replicas, as it does for the embedded
- * store. This module is loaded only with `--external-data`.
+ * store. Real and simulated agents run this assembly, each on its own platform.
  */
 import { ExternalStore, ExternalStoreView } from '../core/repair/external-store.js'
-import type { KvState, RowStores } from './kv-sources.js'
-import { machineClock } from '../../../agent/system/clock.js'
+import type { DataPlaneHost, ExternalPlatform } from './data-plane-platform.js'
+import type { KvState } from './kv-sources.js'
 import { RepairNow } from '../core/repair/repair-now.js'
 import { RepairService, type RepairResponder } from '../core/repair/repair-service.js'
 import {
@@ -15,12 +15,10 @@ import {
   startStreamingReports,
 } from './metadata-reports.js'
 import { Repairer } from '../core/repair/repairer.js'
-import { createNodeRpc } from '../../common/agent/rpc/node-rpc.js'
 import { ServiceRouter } from '../../common/core/rpc/service-router.js'
-import type { DataPlaneHooks, Host } from '../../../agent/feature.js'
+import type { CoreHost, DataPlaneHooks } from '../../../agent/feature.js'
 import type { Counter } from '../../../agent/system/counter.js'
 import type { Service } from '../../../base/rpc.js'
-import type { NodeEvent } from '../../../node/node.js'
 import type { ReplicaState } from '../../../reports/replica-state.js'
 import { StoreConnection } from './store-connection.js'
 import { encodeStoreStatus } from '../../../reports/store-metadata.js'
@@ -35,36 +33,28 @@ import { redactSecrets, stripUrl } from '../../../base/secrets.js'
  */
 const MAX_SEGMENTED_BYTES = 128 * 2 ** 30
 
-export async function openExternalDataPlane(host: Host): Promise<KvState> {
-  // The connection reports changes only once it has been opened and is in use.
-  const connection = await StoreConnection.open(host.configuration.dataDir, (): void =>
-    dataPlane.publishStoreStatus(),
-  )
-  const dataPlane = new ExternalDataPlane(host, connection)
-  return { stores: dataPlane.stores, onEvent: (event) => dataPlane.handleEvent(event), dataPlane }
-}
+type ExternalHost = DataPlaneHost & Pick<CoreHost, 'node'>
 
 /** Connects an external store and its repair to the agent. It closes with the storage scope. */
-class ExternalDataPlane implements DataPlaneHooks {
+export class ExternalDataPlane implements DataPlaneHooks {
   readonly isExternal = true
   readonly isSnapshotRunning = false
-  private readonly host: Host
-  private readonly connection: StoreConnection
+  readonly connection: StoreConnection
+  readonly store: ExternalStore
+  readonly repairer: Repairer
+  private readonly host: ExternalHost
   private readonly clusterView: ExternalStoreView
-  private readonly store: ExternalStore
-  private readonly repairer: Repairer
   private readonly repairNow: RepairNow
   private readonly router = new ServiceRouter()
   /** Until `connect`, the node is not running, and takes no commands. */
   private isConnected = false
   private loadReporter: LoadReporter | undefined
 
-  constructor(host: Host, connection: StoreConnection) {
-    const { configuration, node, transport, address, storageScope } = host
+  constructor(host: ExternalHost, platform: ExternalPlatform) {
+    const { configuration, node, storageScope } = host
     this.host = host
-    this.connection = connection
-    const rpc = createNodeRpc(node, transport, configuration.cluster, address)
-    transport.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
+    this.connection = new StoreConnection(platform.identityFile, () => this.publishStoreStatus())
+    const rpc = platform.openRpc()
     this.clusterView = new ExternalStoreView(node, node.self, configuration.dc)
     this.store = this.createStore()
     const { replica } = this.store
@@ -79,9 +69,10 @@ class ExternalDataPlane implements DataPlaneHooks {
       store: { readWatermarks: () => Promise.resolve(replica.watermarks) },
       responder,
       // Repair halves any segment that takes too long, as it may if the size is unknown or capped.
-      getStoredBytes: () => Math.min(connection.bytes ?? 0, MAX_SEGMENTED_BYTES),
+      getStoredBytes: () => Math.min(this.connection.bytes ?? 0, MAX_SEGMENTED_BYTES),
       isBusy: () => false,
-      time: machineClock,
+      time: host.clock,
+      times: platform.repairTimes,
     })
     this.repairNow = new RepairNow({ rpc, cluster: this.clusterView, repairer: this.repairer })
     this.serve('repair', new RepairService(responder))
@@ -93,11 +84,15 @@ class ExternalDataPlane implements DataPlaneHooks {
     })
   }
 
-  get stores(): RowStores {
+  get state(): KvState {
     return {
-      externalStore: this.store.replica,
-      storeConnection: this.connection,
-      triggerRepair: (name) => this.repairNow.triggerRepair(name),
+      dataPlane: this,
+      onEvent: (event) => this.store.handleEvent(event),
+      stores: {
+        externalStore: this.store.replica,
+        storeConnection: this.connection,
+        triggerRepair: (name) => this.repairNow.triggerRepair(name),
+      },
     }
   }
 
@@ -133,11 +128,7 @@ class ExternalDataPlane implements DataPlaneHooks {
     publishStoreKind(host, 'own')
   }
 
-  handleEvent(event: NodeEvent): void {
-    this.store.handleEvent(event)
-  }
-
-  publishStoreStatus(): void {
+  private publishStoreStatus(): void {
     if (!this.isConnected) return
     const { connection } = this
     this.host.publish(STORE_STATUS_METADATA_KEY, encodeStoreStatus(connection.status))
@@ -153,7 +144,7 @@ class ExternalDataPlane implements DataPlaneHooks {
   }
 
   private listStreams(): StreamProgress[] {
-    const { copies } = this.host.sources.ring()
+    const { copies } = this.host.node.lazyRingView()
     return this.connection.progress.streams
       .filter(({ move }) => copies.some((copy) => copy.move === move))
       .map(({ error, ...stream }) => ({
@@ -171,11 +162,11 @@ class ExternalDataPlane implements DataPlaneHooks {
     return new ExternalStore({
       cluster: this.clusterView,
       sendCommand: (command) => {
-        if (this.isConnected) host.sources.command(command)
+        if (this.isConnected) host.submitCommand(command)
       },
       segments: () => this.repairer.segments,
       onReconnected: (peer) => this.repairer.onReplicaReturned(peer),
-      wallTime: Date.now,
+      wallTime: () => host.clock.wall(),
       after: (delayMs, callback) => host.storageScope.after(delayMs, callback),
     })
   }

@@ -11,8 +11,6 @@
 import type { ServerResponse } from 'node:http'
 import type { Millis } from '../../../base/machine.js'
 import { msg, setting } from '../../../base/message.js'
-import { MoveNotifier } from '../../../cluster/changes/streaming/move-notifier.js'
-import { monotonic } from '../../../agent/system/clock.js'
 import { deferred, within } from '../../../agent/system/deferred.js'
 import { HttpResponse, ALREADY_SENT } from '../../../agent/api/http-response.js'
 import type { Handlers } from '../../../agent/api/route-handler.js'
@@ -20,7 +18,7 @@ import { StreamSet } from '../../../agent/api/stream-set.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
 import type { KvSources } from './kv-sources.js'
 import type { StoreReport } from './store-connection.js'
-import { toStoreTask, type StoreOrder } from './store-tasks.js'
+import { subscribeToStoreOrders, toStoreTask } from './store-tasks.js'
 import { adviseOnChangedStore } from '../../common/core/diagnosis/member-advice.js'
 import { assessOutage } from '../../../reports/outage.js'
 import { addClusterFlags } from '../../../reports/start-flags.js'
@@ -31,8 +29,6 @@ const EPOCH_PERSIST_TIMEOUT_MS: Millis = 5000
 export const MAX_STORE_SUBSCRIBERS = 16
 /** Send buffer limit per subscriber. It is large because the initial list of tasks can be long. */
 const MAX_UNSENT_BYTES = 4 * 1024 * 1024
-/** How often to check whether any task must be sent again. */
-const TASK_POLL_INTERVAL_MS: Millis = 5000
 
 export function createExternalStoreHandlers(sources: KvSources) {
   const stores = new StreamSet(sources.scope, MAX_UNSENT_BYTES, MAX_STORE_SUBSCRIBERS)
@@ -83,29 +79,12 @@ function streamStoreTasks(
   sources: KvSources,
   includeRepair: boolean,
 ): void {
-  const moves = new MoveNotifier()
-  const send = (order: StoreOrder): void => {
+  let unsubscribe = (): void => undefined
+  stores.openStream(response, ': range movements of this node\n\n', () => unsubscribe())
+  unsubscribe = subscribeToStoreOrders(sources, includeRepair, (order) => {
     const { kind, ...data } = toStoreTask(order, sources)
     stores.write(response, `event: ${kind}\ndata: ${JSON.stringify(data)}\n\n`)
-  }
-  const sendUpdates = (): void => {
-    const cleanedEpoch = sources.dataPlane()?.cleanedEpoch ?? 0
-    moves.takeNotifications(sources.ring(), cleanedEpoch, monotonic()).forEach(send)
-  }
-  const stopPolling = sources.scope.every(TASK_POLL_INTERVAL_MS, sendUpdates)
-  const unsubscribe = sources.journal.subscribe(({ event }) => {
-    if (event.startsWith('ring.')) sendUpdates()
   })
-  const disconnect = sources.storeConnection?.connect()
-  let unsubscribeFromRepair: (() => void) | undefined
-  stores.openStream(response, ': range movements of this node\n\n', () => {
-    stopPolling()
-    unsubscribe()
-    unsubscribeFromRepair?.()
-    disconnect?.()
-  })
-  sendUpdates()
-  if (includeRepair) unsubscribeFromRepair = sources.externalStore?.subscribe(send)
 }
 
 function acknowledgeStreaming(sources: KvSources, move: string): HttpResponse {

@@ -3,15 +3,17 @@
  * because the evidence does not last until the next start: LevelDB deletes a corrupt log on opening,
  * and repair overwrites the watermarks that revealed a loss.
  */
-import { existsSync, readFileSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
-import { join } from 'node:path'
 import { createFinding, describeFinding, type Finding } from '../../../reports/finding.js'
-import { replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.js'
 import type { Log } from '../../../agent/events/log.js'
 import type { FindingReporter, LocalFindings } from '../../../agent/health/local-findings.js'
 
-const MARKER_FILE = 'rows-were-lost'
+export interface LossMarker {
+  /** Returns the cause that was written; undefined if there is no marker. */
+  read(): string | undefined
+  /** Resolves once the marker is durable. */
+  write(cause: string): Promise<void>
+  remove(): Promise<void>
+}
 
 type LossSource = 'log' | 'engine' | 'repair'
 /** The marker file holds one of these sources, or else the name of the corrupt log. */
@@ -20,7 +22,7 @@ const NAMED_SOURCES: readonly LossSource[] = ['engine', 'repair']
 type Findings = FindingReporter & Pick<LocalFindings, 'flush'>
 
 export class LostRowsTracker {
-  private readonly directory: string
+  private readonly marker: LossMarker
   private readonly log: Log['say']
   private readonly mustAwaitRepair: () => boolean
   private findings: Findings | undefined
@@ -31,8 +33,8 @@ export class LostRowsTracker {
   private unrepaired: LossSource | undefined
 
   /** @param mustAwaitRepair whether a loss keeps this node out of quorums in the current ring */
-  constructor(directory: string, log: Log['say'], mustAwaitRepair: () => boolean) {
-    this.directory = directory
+  constructor(marker: LossMarker, log: Log['say'], mustAwaitRepair: () => boolean) {
+    this.marker = marker
     this.log = log
     this.mustAwaitRepair = mustAwaitRepair
   }
@@ -80,10 +82,11 @@ export class LostRowsTracker {
    * @param repairAll repairs all rows from scratch, and resolves to whether it completed
    */
   start(findings: Findings, repairAll: () => Promise<boolean>): void {
-    const path = join(this.directory, MARKER_FILE)
+    const cause = this.marker.read()
     this.findings = findings
     this.repairAll = repairAll
-    if (existsSync(path)) this.track(readMarkerSource(path), repairAll())
+    if (cause !== undefined)
+      this.track(NAMED_SOURCES.find((source) => source === cause) ?? 'log', repairAll())
   }
 
   /** Call after a ring change, which can decide whether the node counts in quorums. */
@@ -113,7 +116,7 @@ export class LostRowsTracker {
         this.findings?.report(createFinding('rows.lost', { detectedBy: source, isBlocked: false }))
         // Peers already see that this node serves again, and the finding must not contradict that.
         this.findings?.flush()
-        await this.changeMarker((path) => rm(path))
+        await this.changeMarker(() => this.marker.remove())
       })
       .catch(() => undefined)
   }
@@ -123,25 +126,12 @@ export class LostRowsTracker {
   }
 
   private writeMarker(cause: string): Promise<void> {
-    return this.changeMarker(async (path) => {
-      await replaceFile(path, `${cause}\n`)
-      await syncDirectory(this.directory)
-    })
+    return this.changeMarker(() => this.marker.write(cause))
   }
 
-  private changeMarker(change: (path: string) => Promise<void>): Promise<void> {
-    const done = this.lastMarkerChange.then(() => change(join(this.directory, MARKER_FILE)))
+  private changeMarker(change: () => Promise<void>): Promise<void> {
+    const done = this.lastMarkerChange.then(change)
     this.lastMarkerChange = done.catch(() => undefined)
     return done
-  }
-}
-
-function readMarkerSource(path: string): LossSource {
-  try {
-    const cause = readFileSync(path, 'utf8').trim()
-    return NAMED_SOURCES.find((source) => source === cause) ?? 'log'
-  } catch {
-    // The marker's existence is what matters, even if it is unreadable.
-    return 'log'
   }
 }

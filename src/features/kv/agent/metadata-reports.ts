@@ -25,12 +25,12 @@ import {
 } from '../../../cluster/changes/wire/load-metadata.js'
 import { getKeyspaceLabel, type RecordKeyspace } from '../../../cluster/record/record.js'
 import { encodeRepairMetadata, type RepairMetadata } from '../../../reports/repair-metadata.js'
-import type { Host } from '../../../agent/feature.js'
 import type { Scope } from '../../../agent/system/scope.js'
 import { getKeyspaceSpan } from '../core/row.js'
+import type { DataPlaneHost } from './data-plane-platform.js'
 
 type Publish = (key: ReservedKey, value: Uint8Array) => void
-type ReportingHost = Pick<Host, 'storageScope' | 'publish' | 'log'>
+type ReportingHost = Pick<DataPlaneHost, 'storageScope' | 'publish' | 'log'>
 
 const REPAIR_REPORT_INTERVAL_MS = 5000
 

@@ -4,9 +4,8 @@
  */
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { startTimer, wallTime } from '../../../agent/system/clock.js'
 import { readJsonFile, replaceFile } from '../../../agent/disk/atomic-file.js'
-import { MissedLog } from '../core/requests/missed-log.js'
+import type { StoredMisses } from '../core/requests/missed-log.js'
 
 const FILE_NAME = 'missed.json'
 
@@ -25,17 +24,11 @@ const MissedFileSchema = v.object({
   ),
 })
 
-/**
- * Opens the log. An unreadable file counts as empty, because it only informs operators and holds no
- * rows.
- */
-export async function openMissedLog(directory: string): Promise<MissedLog> {
-  const path = join(directory, FILE_NAME)
-  const log = new MissedLog((await readJsonFile(path, MissedFileSchema)) ?? { missed: [] }, {
-    write: (stored) => replaceFile(path, `${JSON.stringify(stored)}\n`),
-    after: startTimer,
-    wallTime,
-  })
-  await log.waitForWrite()
-  return log
+/** An unreadable file counts as empty, because it only informs operators and holds no rows. */
+export async function readMissedFile(directory: string): Promise<StoredMisses> {
+  return (await readJsonFile(join(directory, FILE_NAME), MissedFileSchema)) ?? { missed: [] }
+}
+
+export function writeMissedFile(directory: string, stored: StoredMisses): Promise<void> {
+  return replaceFile(join(directory, FILE_NAME), `${JSON.stringify(stored)}\n`)
 }

@@ -5,22 +5,22 @@
  * belongs to another node. It is rejected, because quorums would count its responses for rows that
  * it does not have.
  */
-import { join } from 'node:path'
-import * as v from 'valibot'
-import { readFileIfExists, replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.js'
-import { OperatorError } from '../../../agent/failure.js'
-import { tryParseJson } from '../../../base/json.js'
 import type { StoreStatus } from '../../../base/store-status.js'
 import type { StoreProgress } from '../../../client/client.js'
 
-const STORE_FILE = 'store.json'
 const NO_PROGRESS: StoreProgress = { streams: [], behind: [] }
 
-const StoreIdentitySchema = v.object({
-  id: v.nullable(v.string()),
-  address: v.nullable(v.string()),
-})
-type StoreIdentity = v.InferOutput<typeof StoreIdentitySchema>
+export interface StoreIdentity {
+  readonly id: string | null
+  readonly address: string | null
+}
+
+export interface StoreIdentityFile {
+  /** The content of the file when the agent started. */
+  readonly stored: StoreIdentity
+  /** Resolves once the identity is durable. */
+  write(identity: StoreIdentity): Promise<void>
+}
 
 /** What a store may report about itself. */
 export interface StoreReport {
@@ -36,7 +36,7 @@ export class StoreConnection {
   bytes: number | undefined
   /** The last report of progress. It ends with the connection. */
   progress: StoreProgress = NO_PROGRESS
-  private readonly directory: string
+  private readonly file: StoreIdentityFile
   private readonly onChange: () => void
   private identity: StoreIdentity
   private persisted: StoreIdentity
@@ -44,26 +44,11 @@ export class StoreConnection {
   private lastWrite: Promise<unknown> = Promise.resolve()
   private subscriptions = 0
 
-  /**
-   * @param onChange called when `status` or `bytes` may have changed
-   * @throws {OperatorError} data.damaged
-   */
-  static async open(directory: string, onChange: () => void): Promise<StoreConnection> {
-    const path = join(directory, STORE_FILE)
-    const content = await readFileIfExists(path)
-    const stored = content ? tryParseJson(content.toString()) : { id: null, address: null }
-    if (v.is(StoreIdentitySchema, stored)) return new StoreConnection(directory, stored, onChange)
-    throw new OperatorError(
-      'data.damaged',
-      `The file ${path}, which holds the ID of the external store, is corrupt.`,
-      'Check that the store still has its data, and then delete the file.',
-    )
-  }
-
-  private constructor(directory: string, identity: StoreIdentity, onChange: () => void) {
-    this.directory = directory
-    this.identity = identity
-    this.persisted = identity
+  /** @param onChange called when `status` or `bytes` may have changed */
+  constructor(file: StoreIdentityFile, onChange: () => void) {
+    this.file = file
+    this.identity = file.stored
+    this.persisted = file.stored
     this.onChange = onChange
   }
 
@@ -100,10 +85,9 @@ export class StoreConnection {
   }
 
   private async persist(): Promise<void> {
-    const { identity, persisted, directory } = this
+    const { identity, persisted } = this
     if (identity.id === persisted.id && identity.address === persisted.address) return
-    await replaceFile(join(directory, STORE_FILE), `${JSON.stringify(identity)}\n`)
-    await syncDirectory(directory)
+    await this.file.write(identity)
     this.persisted = identity
   }
 }

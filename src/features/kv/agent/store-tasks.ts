@@ -1,4 +1,4 @@
-/** Converts what an agent asks of its external store to the tasks of `GET /v1/moves/events`. */
+/** What an agent asks of its external store, and its form in `GET /v1/moves/events`. */
 import {
   createPeerLookup,
   formatRangeBounds,
@@ -6,12 +6,55 @@ import {
   toStreamingResponse,
   type PeerSources,
 } from '../../../agent/api/streaming-responses.js'
+import type { Millis } from '../../../base/machine.js'
 import type { DataPlaneTask } from '../../../client/client.js'
 import type { DeepReadonly } from '../../../client/response-types.js'
-import type { MoveNotification } from '../../../cluster/changes/streaming/move-notifier.js'
+import {
+  MoveNotifier,
+  type MoveNotification,
+} from '../../../cluster/changes/streaming/move-notifier.js'
 import type { StoreRepairOrder } from '../core/repair/store-replica.js'
+import type { KvSources } from './kv-sources.js'
 
 export type StoreOrder = MoveNotification | StoreRepairOrder
+
+/** How often to check whether any task must be sent again. */
+const TASK_POLL_INTERVAL_MS: Millis = 5000
+
+type OrderSources = Pick<
+  KvSources,
+  'scope' | 'journal' | 'ring' | 'dataPlane' | 'storeConnection' | 'externalStore'
+>
+
+/**
+ * Sends the pending orders, and then each new one. Meanwhile the store counts as connected.
+ * @param includeRepair whether the store takes part in repair
+ * @returns a function that ends the subscription
+ */
+export function subscribeToStoreOrders(
+  sources: OrderSources,
+  includeRepair: boolean,
+  send: (order: StoreOrder) => void,
+): () => void {
+  const moves = new MoveNotifier()
+  const sendUpdates = (): void => {
+    const cleanedEpoch = sources.dataPlane()?.cleanedEpoch ?? 0
+    moves.takeNotifications(sources.ring(), cleanedEpoch, sources.scope.now()).forEach(send)
+  }
+  const stopPolling = sources.scope.every(TASK_POLL_INTERVAL_MS, sendUpdates)
+  const unsubscribe = sources.journal.subscribe(({ event }) => {
+    if (event.startsWith('ring.')) sendUpdates()
+  })
+  const disconnect = sources.storeConnection?.connect()
+  sendUpdates()
+  const unsubscribeFromRepair = includeRepair ? sources.externalStore?.subscribe(send) : undefined
+  return () => {
+    stopPolling()
+    unsubscribe()
+    unsubscribeFromRepair?.()
+    disconnect?.()
+  }
+}
 
 export function toStoreTask(order: StoreOrder, sources: PeerSources): DeepReadonly<DataPlaneTask> {
   switch (order.kind) {

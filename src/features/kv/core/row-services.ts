@@ -75,7 +75,7 @@ export interface RowServicesDeps extends DiskMonitorDeps {
    * repair rounds begun before a restart are rejected.
    */
   readonly sessionId: number
-  readonly repairTimes?: RepairTimes
+  readonly repairTimes?: RepairTimes | undefined
   /** Returns the total size of the rows in bytes. */
   readonly getStoredBytes: () => number
   /** Pauses streaming before the disk is full. */
@@ -285,7 +285,7 @@ export class RowServices {
     const { repairTimes, getStoredBytes } = this.deps
     return new Repairer({
       ...common,
-      ...(repairTimes && { times: repairTimes }),
+      times: repairTimes,
       responder: this.repairReplica,
       getStoredBytes,
       isBusy: () => this.keyValue.isBusy,

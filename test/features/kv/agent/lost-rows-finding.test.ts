@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import type { FindingReporter } from '../../../../src/agent/health/local-findings.js'
 import { deferred } from '../../../../src/agent/system/deferred.js'
 import { createFinding } from '../../../../src/reports/finding.js'
+import { createLossMarkerFile } from '../../../../src/features/kv/agent/loss-marker-file.js'
 import { LostRowsTracker } from '../../../../src/features/kv/agent/lost-rows.js'
 import { until } from '../../../harness/until.js'
 
@@ -19,7 +20,11 @@ afterEach(() => rmSync(directory, { recursive: true }))
 
 test('rows.lost follows the ring, and ends as a warning', async () => {
   let mustAwaitRepair = true
-  const tracker = new LostRowsTracker(directory, jest.fn(), () => mustAwaitRepair)
+  const tracker = new LostRowsTracker(
+    createLossMarkerFile(directory),
+    jest.fn(),
+    () => mustAwaitRepair,
+  )
   const report = jest.fn<FindingReporter['report']>()
   const repair = deferred<boolean>()
   tracker.start({ report, clear: jest.fn(), flush: jest.fn() }, () => repair.promise)
@@ -40,7 +45,7 @@ test('a loss that repair has found is recovered again after a restart', async ()
   }
   const repairAll = jest.fn(() => deferred<boolean>().promise)
   const start = (): LostRowsTracker => {
-    const tracker = new LostRowsTracker(directory, jest.fn(), () => true)
+    const tracker = new LostRowsTracker(createLossMarkerFile(directory), jest.fn(), () => true)
     tracker.start(findings, repairAll)
     return tracker
   }

@@ -3,8 +3,9 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openMissedLog } from '../../../../src/features/kv/agent/missed-file.js'
-import type { MissedLog } from '../../../../src/features/kv/core/requests/missed-log.js'
+import { startTimer, wallTime } from '../../../../src/agent/system/clock.js'
+import { readMissedFile, writeMissedFile } from '../../../../src/features/kv/agent/missed-file.js'
+import { MissedLog } from '../../../../src/features/kv/core/requests/missed-log.js'
 import type { NodeCommand } from '../../../../src/node/node.js'
 
 let directory = ''
@@ -16,7 +17,12 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 async function openLog(): Promise<{ log: MissedLog; commands: NodeCommand[] }> {
-  const log = await openMissedLog(directory)
+  const log = new MissedLog(await readMissedFile(directory), {
+    write: (stored) => writeMissedFile(directory, stored),
+    after: startTimer,
+    wallTime,
+  })
+  await log.waitForWrite()
   const commands: NodeCommand[] = []
   log.connect((command) => commands.push(command))
   return { log, commands }

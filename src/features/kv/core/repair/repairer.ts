@@ -61,7 +61,7 @@ export interface RepairTimes {
   readonly barrierLag: Millis
 }
 
-const DEFAULT_TIMES: RepairTimes = {
+export const DEFAULT_REPAIR_TIMES: RepairTimes = {
   pollInterval: 1000,
   startupGrace: 1500,
   pause: 1000,
@@ -78,7 +78,7 @@ export interface RepairerDeps {
   /** Whether clients are being served, in which case repair pauses between rounds. */
   readonly isBusy: () => boolean
   readonly time: WorkerClock
-  readonly times?: RepairTimes
+  readonly times?: RepairTimes | undefined
 }
 
 export class Repairer implements RepairControl {
@@ -118,7 +118,7 @@ export class Repairer implements RepairControl {
   constructor(deps: RepairerDeps) {
     this.deps = deps
     this.time = deps.time
-    this.times = deps.times ?? DEFAULT_TIMES
+    this.times = deps.times ?? DEFAULT_REPAIR_TIMES
     const { cluster } = deps
     this.schedule = new RepairSchedule({
       self: cluster.self,

@@ -1,0 +1,121 @@
+/** Opens the embedded data plane on a real disk. This module is loaded only with `--kv`. */
+import { join } from 'node:path'
+import {
+  adviseFreshStart,
+  getPreviousMembership,
+} from '../../../agent/configuration/rejoin-advice.js'
+import { getFreeBytes } from '../../../agent/disk/free-space.js'
+import {
+  getRowsDirectory,
+  readStaleDiskMarker,
+  withRowsLostCondition,
+  writeStaleDiskMarker,
+} from '../../../agent/disk/rows-directory.js'
+import { OperatorError } from '../../../agent/failure.js'
+import type { Host } from '../../../agent/feature.js'
+import type { AdvisedStep } from '../../../base/advice.js'
+import { StorageError } from '../../../base/storage.js'
+import { hasFeature } from '../../../cluster/record/features.js'
+import type { DiskListeners, RowDisk } from './data-plane-platform.js'
+import type { KvState } from './kv-sources.js'
+import { loadEngine } from './load-engine.js'
+import { createLossMarkerFile } from './loss-marker-file.js'
+import { readMissedFile, writeMissedFile } from './missed-file.js'
+import { createNodePlatform } from './node-platform.js'
+import { openStorage, type AgentStorage } from './open-storage.js'
+import { EmbeddedDataPlane } from './rows-data-plane.js'
+import { openStreamingLog } from './streaming-log.js'
+
+const MIB = 1024 * 1024
+
+/**
+ * @throws {OperatorError} rows.locked, rows.damaged, rows.full, rows.failed, rows.missing,
+ *   rows.other-engine
+ */
+export async function openEmbeddedDataPlane(host: Host): Promise<KvState> {
+  const { configuration, node, storageScope } = host
+  const membership = getPreviousMembership(node.record?.record, node.self, (hostId) =>
+    node.addressOf(hostId),
+  )
+  const rebuildSteps = adviseFreshStart(configuration, membership)
+  let disk: FileDisk | undefined
+  try {
+    const dataPlane = await EmbeddedDataPlane.open(host, {
+      ...createNodePlatform(host),
+      lossMarker: createLossMarkerFile(configuration.dataDir),
+      openDisk: async (listeners) => (disk = await openDisk(host, listeners, rebuildSteps)),
+      getFreeBytes: () => getFreeBytes(getRowsDirectory(configuration.dataDir)),
+    })
+    disk?.startChecksumMigration(storageScope.signal)
+    return dataPlane.state
+  } catch (error) {
+    if (!(error instanceof StorageError)) throw error
+    const { kind, message, next } = error
+    const steps = kind === 'damaged' ? withRowsLostCondition(rebuildSteps) : next
+    throw new OperatorError(`rows.${kind}`, message, steps, error)
+  }
+}
+
+interface FileDisk extends RowDisk {
+  /**
+   * Adds checksums to legacy rows in the background. If the disk is full or corrupt, the next start
+   * resumes the migration.
+   */
+  startChecksumMigration(signal: AbortSignal): void
+}
+
+/** Opens the row store and the streaming log, or neither. */
+async function openDisk(
+  host: Host,
+  listeners: DiskListeners,
+  rebuildSteps: readonly AdvisedStep[],
+): Promise<FileDisk> {
+  const { dataDir, minFreeDisk } = host.configuration
+  const storage = await openRows(host, listeners, rebuildSteps)
+  const { wal, journal } = await openStreamingLog(
+    join(dataDir, 'copies'),
+    minFreeDisk * MIB,
+    (text) => host.log.say('warn', text),
+  ).catch(async (error: unknown) => {
+    await storage.close()
+    throw error
+  })
+  let checksumMigration: Promise<unknown> | undefined
+  return {
+    storage,
+    journal,
+    storedMisses: await readMissedFile(dataDir),
+    staleMarker: await readStaleDiskMarker(dataDir),
+    writeMisses: (stored) => writeMissedFile(dataDir, stored),
+    writeStaleMarker: () => writeStaleDiskMarker(dataDir),
+    probe: () => storage.probe(),
+    measureSize: (span) => storage.size(span),
+    startChecksumMigration(signal) {
+      checksumMigration = storage.addChecksums(signal).catch(() => undefined)
+    },
+    async close() {
+      await checksumMigration
+      await storage.close().finally(() => wal.close())
+    },
+  }
+}
+
+async function openRows(
+  { configuration, node, options }: Host,
+  { onWriteResult, ...listeners }: DiskListeners,
+  rebuildSteps: readonly AdvisedStep[],
+): Promise<AgentStorage> {
+  const { dataDir, minFreeDisk, storage: name } = configuration
+  const { storage: open } = options
+  const suppliedEngine = open && { name: name || '(supplied by the application)', open }
+  const engine = suppliedEngine ?? (name === '' ? undefined : await loadEngine(name))
+  const storageOptions = {
+    ...listeners,
+    heard: onWriteResult,
+    directory: getRowsDirectory(dataDir),
+    reserve: minFreeDisk * MIB,
+    rebuildSteps,
+    mayPreallocateLog: () => hasFeature(node.record?.record.features ?? 0, 'logPreallocation'),
+  }
+  return openStorage(storageOptions, engine)
+}
