@@ -32,16 +32,12 @@ const listHintCalls = ({ network }: DataCluster) =>
 async function startProcess(cluster: DataCluster, name: string): Promise<void> {
   cluster.restart(name)
   cluster.gossip.publish(hostIdFor(name), CAUGHT_UP_METADATA_KEY, null)
-  cluster.gossip.publish(hostIdFor(name), STORE_KIND_METADATA_KEY, encodeUtf8('kv'))
   const node = cluster.getNode(name)
   Object.assign(node.membership, {
     keeps: () => 'kv',
     isCurrent: (hostId: string) => isCaughtUp(cluster, nameOf(hostId)),
   })
   await node.startRowServices()
-  node.missedLog.connect((command) => {
-    if (command.kind === 'publish') cluster.gossip.publish(node.hostId, command.key, command.value)
-  })
   node.services.handleEvent(GOSSIP_STARTED)
 }
 

@@ -17,6 +17,7 @@ import { ALL_ROWS, encodeRowEntry } from '../../../../src/features/kv/core/row.j
 import { hostIdFor } from '../../../cluster/fixture.js'
 import { describeResult } from './data-cluster/clients.js'
 import type { DataCluster } from './data-cluster/data-cluster.js'
+import type { DataNode } from './data-cluster/data-node.js'
 import { START_TIME } from './data-cluster/gossip.js'
 import { startWithRowServices } from './data-cluster/layouts.js'
 import {
@@ -64,8 +65,12 @@ function loseRows(cluster: DataCluster, name: string): () => boolean {
   return () => isRecovered
 }
 
+function listFindings({ findings }: DataNode): string[] {
+  return findings.map(({ code, grave }) => (grave ? `critical ${code}` : code))
+}
+
 function startRepair(cluster: DataCluster): void {
-  for (const name of REPLICAS) cluster.getNode(name).services.repairer.start()
+  for (const name of REPLICAS) cluster.getNode(name).startRepair()
 }
 
 test.each([-10, 0.2, 10, 59, 90])(
@@ -123,7 +128,7 @@ test.each([{ dc1: 1 }, { dc1: 1, dc2: 1 }])(
     cluster.gossip.down.add('n3')
     cleanUp('n4')
     const isRecovered = loseRows(cluster, 'n1')
-    cluster.getNode('n1').services.repairer.start()
+    cluster.getNode('n1').startRepair()
     expect(await cluster.runUntil(isRecovered, MINUTE_MS)).toBe(false)
     cleanUp('n2')
     expect(await cluster.runUntil(isRecovered, MINUTE_MS)).toBe(true)
@@ -154,13 +159,13 @@ test('a replica in which repair finds a stale disk counts in no quorum until it 
   await node.store.updateWatermarks([ALL_ROWS], () => ({ writeBarrier: 1, purgeWatermark: 1 }))
 
   for (const name of REPLICAS) cluster.getNode(name).services.repairer.triggerRepair()
-  await cluster.runUntil(() => node.detectedLosses.length > 0, MINUTE_MS)
+  await cluster.runUntil(() => node.findings.length > 0, MINUTE_MS)
   expect(getGossipedState(cluster, 'n3')).toBe('lost-rows')
   await cluster.runUntil(() => getGossipedState(cluster, 'n3') === 'serving', MINUTE_MS)
   expect(await node.readRows()).toHaveLength(rows.length)
   await repairAll(cluster)
-  expect([node.detectedLosses, getGossipedState(cluster, 'n3')]).toEqual([
-    ['stale-disk'],
+  expect([listFindings(node), getGossipedState(cluster, 'n3')]).toEqual([
+    ['critical rows.lost', 'critical rows.old-disk', 'rows.lost'],
     'serving',
   ])
 })
@@ -176,9 +181,9 @@ test('two replicas that each lose a row keep serving, and have it back within se
   expect(await cluster.runUntil(hasStoppedServing, 5000)).toBe(false)
   for (const node of nodes) {
     expect(await node.readRows()).toHaveLength(rows.length)
-    expect(new Set(node.detectedLosses)).toEqual(new Set(['missing-rows']))
+    expect(new Set(listFindings(node))).toEqual(new Set(['rows.lost']))
   }
-  expect(cluster.getNode('n3').detectedLosses).toEqual([])
+  expect(cluster.getNode('n3').findings).toEqual([])
 })
 
 /** Resolves to the number of rows, or to undefined if the snapshot is refused or fails. */
@@ -441,10 +446,10 @@ test('of two replicas, the one that has lost rows does not make the other delete
   publishCleanup(cluster)
   const rows = createRows(cluster, 1)
   await storeRows(cluster, ['n2'], rows)
-  const { store, services } = cluster.getNode('n1')
+  const { store } = cluster.getNode('n1')
   await store.updateWatermarks([ALL_ROWS], () => ({ writeBarrier: 2, purgeWatermark: 2 }))
   const isRecovered = loseRows(cluster, 'n1')
-  services.repairer.start()
+  cluster.getNode('n1').startRepair()
   expect(await cluster.runUntil(isRecovered, MINUTE_MS)).toBe(true)
   const values = (await cluster.getNode('n1').readRows()).map(({ value }) => value.join())
   expect(values.sort()).toEqual(rows.map(({ value }) => value.join()).sort())

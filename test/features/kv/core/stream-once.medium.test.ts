@@ -143,7 +143,7 @@ test('retiring a datacenter fetches only the rows that the others lack', async (
 
 test('the limit between datacenters slows remote sources, but not local ones', async () => {
   const interDcRate = 1000
-  const settings = { interDcRate, parallel: 1 }
+  const settings = { streamInterDcThroughput: interDcRate / 2 ** 20, streamConcurrency: 1 }
   const cluster = await startWithRowServices({ dc1: 3, dc2: 1 }, { dc1: 2 }, settings)
   const rows = createRows(60, 2000, 20, cluster.keyspace)
   await storeRows(cluster, DC1, rows)

@@ -1,19 +1,30 @@
 /** One process of a `DataCluster`: the product's classes, on the cluster's network and clock. */
-import { createHash } from 'node:crypto'
+import {
+  configurationOf,
+  type Configuration,
+} from '../../../../../src/agent/configuration/configuration.js'
+import { Scope } from '../../../../../src/agent/system/scope.js'
 import { assertDefined } from '../../../../../src/base/assert.js'
+import { NEVER, type Millis } from '../../../../../src/base/machine.js'
 import type { Rpc } from '../../../../../src/base/rpc.js'
 import type { Entry, Storage } from '../../../../../src/base/storage.js'
 import type { ServiceClock } from '../../../../../src/base/timers.js'
 import { ServiceRouter } from '../../../../../src/features/common/core/rpc/service-router.js'
+import type {
+  DataPlaneHost,
+  EmbeddedPlatform,
+} from '../../../../../src/features/kv/agent/data-plane-platform.js'
+import { EmbeddedDataPlane } from '../../../../../src/features/kv/agent/rows-data-plane.js'
 import { ClusterView } from '../../../../../src/features/kv/core/cluster-view.js'
-import { Hints } from '../../../../../src/features/kv/core/repair/hints.js'
+import { DEFAULT_REPAIR_TIMES } from '../../../../../src/features/kv/core/repair/repairer.js'
+import type { Hints } from '../../../../../src/features/kv/core/repair/hints.js'
 import { KeyValue } from '../../../../../src/features/kv/core/requests/key-value.js'
-import { MissedLog } from '../../../../../src/features/kv/core/requests/missed-log.js'
-import { RowServices } from '../../../../../src/features/kv/core/row-services.js'
+import type { MissedLog } from '../../../../../src/features/kv/core/requests/missed-log.js'
+import type { RowServices } from '../../../../../src/features/kv/core/row-services.js'
 import { ALL_ROWS } from '../../../../../src/features/kv/core/row.js'
 import { VersionedStore } from '../../../../../src/features/kv/core/store/versioned-store.js'
-import type { RangeStreamerSettings } from '../../../../../src/features/kv/core/streaming/range-streamer.js'
 import { StreamingJournal } from '../../../../../src/features/kv/core/streaming/streaming-journal.js'
+import type { Finding } from '../../../../../src/reports/finding.js'
 import { hostIdFor } from '../../../../cluster/fixture.js'
 import { MemoryWal } from '../memory-fixtures.js'
 import type { DataCluster } from './data-cluster.js'
@@ -21,24 +32,29 @@ import { nameOf, type Membership } from './gossip.js'
 
 const ignore = (): undefined => undefined
 
+const UNTHROTTLED = { streamThroughput: 0, streamPeerThroughput: 0, streamInterDcThroughput: 0 }
+const CONFIGURATION = { ...configurationOf({ dataDir: 'data' }), ...UNTHROTTLED }
+const FREE_BYTES = 100e9
+
 /** At first it only serves requests, so that no background work adds calls or repairs a row. */
 export class DataNode {
   readonly name: string
   readonly hostId: string
   readonly dc: string
   readonly membership: Membership
-  readonly view: ClusterView
+  view: ClusterView
   readonly storage: Storage
   readonly store: VersionedStore
   kv: KeyValue
   /** Whether it has reported the end of its streaming. */
   hasStreamed = false
-  /** What repair has found, in order. */
-  readonly detectedLosses: ('stale-disk' | 'missing-rows')[] = []
+  /** The findings that it has reported about itself, in order. */
+  readonly findings: Finding[] = []
   private readonly cluster: DataCluster
   readonly clock: ServiceClock
   private readonly rpc: Rpc
-  private rowServices?: { services: RowServices; hints: Hints; missedLog: MissedLog }
+  private dataPlane: EmbeddedDataPlane | undefined
+  private repairPollInterval: Millis = NEVER
 
   constructor(cluster: DataCluster, name: string, dc: string) {
     const { time, network, gossip, conditions } = cluster
@@ -83,53 +99,91 @@ export class DataNode {
   }
 
   get services(): RowServices {
-    return assertDefined(this.rowServices, 'started row services').services
+    return assertDefined(this.dataPlane, 'started row services').services
   }
 
   get hints(): Hints {
-    return assertDefined(this.rowServices, 'started row services').hints
+    return assertDefined(this.dataPlane, 'started row services').deps.hints
   }
 
   get missedLog(): MissedLog {
-    return assertDefined(this.rowServices, 'started row services').missedLog
+    return assertDefined(this.dataPlane, 'started row services').deps.missedLog
   }
 
-  /** Replaces `kv` with all services of an agent's store: also streaming, hints and repair. */
-  async startRowServices(settings: Partial<RangeStreamerSettings> = {}): Promise<void> {
-    const { clock, storage, view } = this
-    const wallTime = (): number => view.time(clock.now())
-    const hints = await Hints.open(storage, { pause: () => clock.sleep(1), time: wallTime })
-    const logFile = { write: () => Promise.resolve(), after: clock.after, wallTime }
-    const missedLog = new MissedLog({ missed: [] }, logFile)
-    const services = new RowServices({
-      cluster: view,
-      rawStorage: storage,
-      store: this.store,
-      hints,
-      journal: await StreamingJournal.open(new MemoryWal()),
-      missedLog,
-      rpc: this.rpc,
-      settings: { rate: 0, linkRate: 0, parallel: 4, ...settings },
-      time: clock,
-      hash: () => createHash('sha256'),
-      sessionId: 1,
-      getStoredBytes: () => 0,
-      sendCommand: (command) => {
-        if (command.kind === 'copied') this.hasStreamed = true
-        if (command.kind === 'publish')
-          this.cluster.gossip.publish(this.hostId, command.key, command.value)
-      },
-      log: ignore,
-      onStaleDisk: () => this.detectedLosses.push('stale-disk'),
-      onRowsMissing: () => this.detectedLosses.push('missing-rows'),
-    })
-    this.kv = services.keyValue
-    this.rowServices = { services, hints, missedLog }
+  /**
+   * Replaces `kv` and `view` with those of an agent's data plane, which also streams and
+   * delivers hints. It leads no repair round until `startRepair`.
+   */
+  async startRowServices(settings: Partial<Configuration> = {}): Promise<void> {
+    const dataPlane = await EmbeddedDataPlane.open(this.createHost(settings), this.createPlatform())
+    this.dataPlane = dataPlane
+    this.kv = dataPlane.services.keyValue
+    this.view = dataPlane.deps.clusterView
+    dataPlane.connect()
+  }
+
+  startRepair(): void {
+    this.repairPollInterval = DEFAULT_REPAIR_TIMES.pollInterval
+    this.services.repairer.start()
   }
 
   async readRows(): Promise<Entry[]> {
     const rows: Entry[] = []
     for await (const batch of this.storage.scan(ALL_ROWS)) rows.push(...batch)
     return rows
+  }
+
+  private createHost(settings: Partial<Configuration>): DataPlaneHost {
+    const { clock, hostId, membership } = this
+    const publish = (key: string, value: Uint8Array | null): string | undefined => {
+      this.cluster.gossip.publish(hostId, key, value)
+      return undefined
+    }
+    return {
+      configuration: { ...CONFIGURATION, dc: this.dc, ...settings },
+      node: Object.assign(membership, { self: hostId }),
+      clock: { ...clock, wall: () => membership.time(clock.now()) },
+      storageScope: new Scope(clock, (error) => {
+        throw error
+      }),
+      findings: { report: (finding) => this.findings.push(finding), clear: ignore, flush: ignore },
+      log: { say: ignore },
+      emit: ignore,
+      publish,
+      submitCommand: (command) => {
+        if (command.kind === 'copied') this.hasStreamed = true
+        if (command.kind === 'publish') publish(command.key, command.value)
+        return undefined
+      },
+    }
+  }
+
+  private createPlatform(): EmbeddedPlatform {
+    const done = (): Promise<undefined> => Promise.resolve(undefined)
+    const getPollInterval = (): Millis => this.repairPollInterval
+    return {
+      openRpc: () => this.rpc,
+      openDisk: async () => ({
+        storage: this.storage,
+        journal: await StreamingJournal.open(new MemoryWal()),
+        storedMisses: { missed: [] },
+        staleMarker: undefined,
+        writeMisses: done,
+        writeStaleMarker: done,
+        probe: done,
+        measureSize: done,
+        close: done,
+      }),
+      lossMarker: { read: ignore, write: done, remove: done },
+      getFreeBytes: () => Promise.resolve(FREE_BYTES),
+      // This store waits for no timer, so a test can fill it while virtual time stands still.
+      instruments: { createStore: () => this.store },
+      repairTimes: {
+        ...DEFAULT_REPAIR_TIMES,
+        get pollInterval() {
+          return getPollInterval()
+        },
+      },
+    }
   }
 }

@@ -1,8 +1,8 @@
 /** The layouts of a `DataCluster` that several test files use. */
+import type { Configuration } from '../../../../../src/agent/configuration/configuration.js'
 import { createFirstRecord } from '../../../../../src/cluster/plan/first-record.js'
 import { MAX_FEATURE_LEVEL } from '../../../../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../../../../src/cluster/record/record-codec.js'
-import type { RangeStreamerSettings } from '../../../../../src/features/kv/core/streaming/range-streamer.js'
 import { networkTopologyStrategy } from '../../../../../src/ring/replication.js'
 import { applyChanges, bootstrapRing, createJoiningNode } from '../../../../cluster/fixture.js'
 import type { Conditions } from './conditions.js'
@@ -54,7 +54,7 @@ export async function startDatacenters(
 export async function startWithRowServices(
   sizes: CountByDatacenter,
   factors: CountByDatacenter,
-  settings?: Partial<RangeStreamerSettings>,
+  settings?: Partial<Configuration>,
   conditions?: Conditions,
 ): Promise<DataCluster> {
   const members = Object.entries(sizes)
