@@ -16,6 +16,8 @@ import { SimulatedClients } from './simulated-parts/clients.js'
 import { DataNode, type DataNodeOptions } from './simulated-parts/data-node.js'
 import { hasVoterQuorum, isSalvageable } from './simulated-parts/operator-cleanup.js'
 import {
+  createRepairTimes,
+  NO_REPAIR,
   REALISTIC_BARRIER_LAGS_MS,
   SHORT_BARRIER_LAGS_MS,
 } from './simulated-parts/repair-rounds.js'
@@ -33,6 +35,8 @@ const SUPERVISOR_RESTART_MS: Millis = 1000
 const IDLE_REPAIR_INTERVAL_MS: Millis = 10_000
 /** A short grace period before obsolete ranges are deleted exposes premature deletions. */
 const CLEANUP_DELAY_MS: Millis = 1000
+/** In MiB per second. Mostly 0 (unlimited), because these runs have few rows. */
+const STREAMING_RATES = [0, 0, 1000 / 2 ** 20]
 
 export class RingCluster {
   readonly scenario: RingScenario
@@ -234,19 +238,29 @@ export class RingCluster {
   private createDataPlaneOptions(host: VirtualHost): DataNodeOptions {
     const { checks, scenario } = this
     const { repairInterval, storeFailureInterval } = scenario
+    const random = this.random.fork(`${host.name} ${host.startCount}`)
+    const getRepairInterval =
+      repairInterval === undefined
+        ? undefined
+        : (): Millis => (this.isIdle ? IDLE_REPAIR_INTERVAL_MS : repairInterval)
+    const barrierLags = scenario.drill ? REALISTIC_BARRIER_LAGS_MS : SHORT_BARRIER_LAGS_MS
     return {
       startCount: host.startCount,
+      configuration: {
+        streamThroughput: random.fork('pace').pick(STREAMING_RATES),
+        streamPeerThroughput: 0,
+        streamInterDcThroughput: random.fork('link pace').pick(STREAMING_RATES),
+      },
       rows: checks.getRowStore(host.hostId),
       latency: () => Math.max(scenario.maxRowLatency, host.maxExtraWriteLatency),
       engine: scenario.engine ?? {},
-      random: this.random.fork(`${host.name} ${host.startCount}`),
-      repairInterval:
-        repairInterval === undefined
-          ? undefined
-          : () => (this.isIdle ? IDLE_REPAIR_INTERVAL_MS : repairInterval),
-      barrierLags: scenario.drill ? REALISTIC_BARRIER_LAGS_MS : SHORT_BARRIER_LAGS_MS,
+      random,
+      repairInterval: getRepairInterval,
+      repairTimes: getRepairInterval
+        ? createRepairTimes(random.fork('times'), getRepairInterval, barrierLags)
+        : NO_REPAIR,
       externalStore:
-        storeFailureInterval === undefined
+        storeFailureInterval === undefined || repairInterval === undefined
           ? undefined
           : {
               failureInterval: () => (this.isRecoveryPhase ? undefined : storeFailureInterval),
@@ -254,7 +268,6 @@ export class RingCluster {
               versions: this.storeVersions,
             },
       count: (name, amount) => checks.count(name, amount),
-      publishesReports: scenario.drill !== undefined && !checks.isEphemeral,
       isRepairHeld: () => this.isRepairHeld,
       onLostRowsRepaired: () => checks.lostLogs.onRepaired(host),
       onStaleDisk: () => checks.lostLogs.onStaleDisk(host),

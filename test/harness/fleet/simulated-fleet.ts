@@ -190,7 +190,6 @@ export class SimulatedFleet {
   }
 
   private handleEvent(host: VirtualHost, event: NodeEvent): void {
-    if (host.node instanceof FleetAgent) host.node.report(event)
     const view = this.views.get(host.name)
     if (event.kind === 'member.facts') this.metadataUpdates++
     if (event.kind === 'member.up') view?.add(event.member.name)

@@ -52,7 +52,6 @@ export const ringBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'an online recovery does not wait for the other survivors',
-    seed: 121,
     scenarioFilter: ({ removesDatacenter }) => removesDatacenter === true,
     file: 'cluster/changes/recovery/online-recovery.ts',
     right: `unconfirmed.length === 0 && this.isSurvivor(this.self)`,
@@ -88,7 +87,6 @@ export const ringBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'new replicas are read before streaming has finished',
-    seed: 4,
     file: 'cluster/plan/barriers.ts',
     right: `!acks.hasStreamed(streamId, hostId)`,
     wrong: `!acks.hasStreamed(streamId, hostId) && acks.getAppliedEpoch(hostId) < 0`,

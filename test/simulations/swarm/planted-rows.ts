@@ -3,12 +3,18 @@
  * They are applied only to test bundles.
  */
 import type { PlantedBug } from './planted.js'
-import { forwardsWrites, hasHangingDisk, hasPermanentlyDeadNode } from './scenario-filters.js'
+import {
+  fillsDisk,
+  forwardsWrites,
+  hasHangingDisk,
+  hasPermanentlyDeadNode,
+} from './scenario-filters.js'
 
 export const rowRequestBugs: readonly PlantedBug[] = [
   {
     bug: 'a write is acknowledged although the disk rejected it',
-    seed: 17,
+    seed: 18,
+    scenarioFilter: fillsDisk,
     file: 'features/kv/core/requests/replica.ts',
     right: `return this.complete(ticket, createRejection(reason))`,
     wrong: `return this.complete(ticket, { kind: 'written' })`,

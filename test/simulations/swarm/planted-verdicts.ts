@@ -16,7 +16,6 @@ export const verdictBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a node that intends to stop confirms the stop of another',
-    seed: 15,
     scenarioFilter: ({ drill }) => drill !== undefined,
     file: 'stops/safe-stop.ts',
     right: `this.intentions.has(intention) ? this.decide(replies) : [YIELDED]`,

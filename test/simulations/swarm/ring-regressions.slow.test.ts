@@ -674,8 +674,9 @@ test('an ephemeral node whose join is rolled back joins under a new host ID', as
     nodes: [...ephemeralRing.nodes, { ...createNodeSpec('n6'), startAt: null }],
     faultPhase: 60_000,
     steps: [
-      { at: 0, action: { kind: 'disk hang', nodes: ['n6'], span: 30_000 } },
       { at: 0, action: { kind: 'start', nodes: ['n6'] } },
+      // An ephemeral node streams nothing, so only its late confirmations keep the join pending.
+      { at: 100, action: { kind: 'slow disk', nodes: ['n6'], maxLatency: 20_000, span: 15_000 } },
       { at: 5000, action: { kind: 'crash', nodes: ['n4'] } },
     ],
   }
@@ -704,9 +705,10 @@ test("the doctor's advice ends the pending join of a node that restarted on a st
     maxWriteLatency: 0,
     steps: [
       { at: 11_264, action: { kind: 'start', nodes: ['n5'] } },
-      { at: 11_824, action: { kind: 'restart', nodes: ['n5'], disk: 'old' } },
+      // Half a second after n5 has opened its slow disk.
+      { at: 13_287, action: { kind: 'restart', nodes: ['n5'], disk: 'old' } },
     ],
-    faultPhase: 12_824,
+    faultPhase: 18_287,
     followsAdvice: true,
   }
   const run = new RingRun(scenario, 11_152)

@@ -42,8 +42,8 @@ test.each<[string, number, readonly RingStep[]]>([
     'a cancellation',
     0.5,
     [
-      // The hung disk keeps the movement from completing before it is cancelled.
-      { at: 1900, action: { kind: 'disk hang', nodes: ['n3'], span: 8000 } },
+      // The hung disks keep the movement from completing before it is cancelled.
+      { at: 1900, action: { kind: 'disk hang', nodes: ['n1', 'n3', 'n4', 'n5'], span: 8000 } },
       reweight(2000, 'n1', 0.25),
       // A cancel does nothing before its agent has seen the movement.
       ...Array.from({ length: 40 }, (_, i) => requestAt(2200 + 200 * i, 'n5', { kind: 'cancel' })),

@@ -18,16 +18,17 @@ export class LostLogChecks {
     this.context = context
   }
 
-  /** Rolls a stopped host's rows back to their backup, and marks them as an agent does. */
+  /** Rolls a stopped host's rows back to their backup, as a corrupt log of its engine does. */
   loseLog(host: VirtualHost): void {
     const { context } = this
     context.counts['logs lost']++
     context.getRowStore(host.hostId).restoreBackup()
+    context.getRowStore(host.hostId).hasCorruptLog = true
     context.history.recordReplicaLoss()
     this.markLost(host)
   }
 
-  /** Marks the rows as an agent does, and checks that a disk which is reported as stale really is. */
+  /** Checks that a disk which is reported as stale really is. */
   onStaleDisk(host: VirtualHost): void {
     const { context } = this
     context.counts['stale disks detected']++

@@ -33,14 +33,22 @@ export class AdviceFollower {
       if (node === undefined && startCount > 0) this.lostForGood.add(hostId)
   }
 
-  /** The findings that still require action, critical ones first. */
-  get openFindings(): readonly Finding<string>[] {
+  private get findings(): readonly Finding<string>[] {
     const { world } = this
     const { node } = this.operator?.host ?? {}
     if (node === undefined) return []
-    const found = diagnose(node.view(world.now), node.ringView(), node.time(world.now))
-    const actionable = found.filter(
-      ({ code, steps }) => !LAYOUT_CODES.has(code) && steps.some(isActionable),
+    return diagnose(node.view(world.now), node.ringView(), node.time(world.now))
+  }
+
+  get hasRowWarnings(): boolean {
+    return this.findings.some(isRowWarning)
+  }
+
+  /** The findings that still require action, critical ones first. */
+  get openFindings(): readonly Finding<string>[] {
+    const actionable = this.findings.filter(
+      (each) =>
+        !LAYOUT_CODES.has(each.code) && !isRowWarning(each) && each.steps.some(isActionable),
     )
     return actionable.sort((a, b) => Number(b.grave) - Number(a.grave))
   }
@@ -77,6 +85,11 @@ export const LAYOUT_CODES: ReadonlySet<string | undefined> = new Set([
   'rack.small',
   'upgrade.unsupported',
 ])
+
+/** A warning of corrupt or lost rows that is not critical stays for a day, whatever the operator does. */
+function isRowWarning({ code, grave }: Finding<string>): boolean {
+  return !grave && (code === 'rows.damaged' || code === 'rows.lost')
+}
 
 /** Steps that apply only after a long wait never become due in a run of a few minutes. */
 function isActionable({ do: action, when }: Finding['steps'][number]): boolean {

@@ -2,13 +2,11 @@
  * Tracks a host's missed-write log (the replicas that may lack writes) across restarts, for the
  * checks.
  */
-import type { Millis } from '../../../../src/base/machine.js'
 import {
-  MissedLog,
-  type StoredMisses,
-} from '../../../../src/features/kv/core/requests/missed-log.js'
-import type { ServiceClock } from '../../../../src/base/timers.js'
-import type { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
+  MISSED_WRITES_METADATA_KEY,
+  REPAIR_METADATA_KEY,
+} from '../../../../src/base/metadata-keys.js'
+import type { StoredMisses } from '../../../../src/features/kv/core/requests/missed-log.js'
 import {
   decodeForwardRequest,
   FORWARD_METHOD,
@@ -22,25 +20,16 @@ import {
 } from '../../../../src/features/kv/core/requests/request-codec.js'
 import type { Hints } from '../../../../src/features/kv/core/repair/hints.js'
 import type { Rpc } from '../../../../src/base/rpc.js'
-import type { NodeCommand } from '../../../../src/node/node.js'
+import type { Node } from '../../../../src/node/node.js'
 import type { HostId } from '../../../../src/gossip/identity.js'
 import type { Range } from '../../../../src/ring/range.js'
 import type { ObservedDataPlane } from './observed-data-plane.js'
 import { decodeMissedWrites } from '../../../../src/reports/missed-writes-metadata.js'
-
-interface TrackedHost {
-  /** The clock and the timers of the host. */
-  readonly process: { readonly now: Millis; readonly time: Pick<ServiceClock, 'after'> }
-  readonly cluster: Pick<ClusterView, 'self' | 'time'>
-  readonly plane: Pick<ObservedDataPlane, 'hasHeldRequests'>
-  readonly sendCommand: (command: NodeCommand) => void
-}
+import { decodeRepairMetadata } from '../../../../src/reports/repair-metadata.js'
 
 export class SimulatedMissedWriteTracker {
   /** The log as stored on disk. */
   stored: StoredMisses = { missed: [] }
-  /** The log as published in gossip. */
-  gossiped: Uint8Array | null = null
   /**
    * Replicas whose missed writes a crash of this host may have left unrecorded: a response was
    * outstanding, or the entry was not yet on disk; bounded by the hosts.
@@ -60,49 +49,28 @@ export class SimulatedMissedWriteTracker {
   /** With an external store, lists the replicas that it or its agent reports as behind. */
   listStoreReports: (() => readonly HostId[]) | undefined
 
-  /** The replicas that the agent has last published as behind, on behalf of its external store. */
-  publishedByStore: readonly HostId[] = []
-
   /** The hints of the running process. */
   hints: Hints | undefined
   /** The hints of each earlier process, as they were when it ended; bounded by the restarts. */
   readonly earlierHints: Hints[] = []
 
-  private lastProcess: Pick<TrackedHost, 'plane' | 'cluster'> | undefined
+  /** The coordinator and replica of the latest process. */
+  plane: Pick<ObservedDataPlane, 'hasHeldRequests'> | undefined
+  /** The node of the latest process, whose metadata has the reports. */
+  node: Pick<Node, 'self' | 'getMemberMetadata'> | undefined
 
-  /**
-   * Opens the log after the host starts.
-   * @param write resolves when the disk has accepted the file
-   */
-  openLog(host: TrackedHost, write: () => Promise<void>): MissedLog {
-    const { process, cluster, sendCommand } = host
-    this.handleRestart()
-    this.lastProcess = host
-    const log = new MissedLog(this.stored, {
-      write: async (stored) => {
-        await write()
-        this.stored = stored
-      },
-      after: process.time.after,
-      wallTime: () => cluster.time(process.now),
-    })
-    log.connect((nodeCommand) => {
-      if (nodeCommand.kind === 'publish') this.gossiped = nodeCommand.value
-      sendCommand(nodeCommand)
-    })
-    return log
-  }
-
-  private handleRestart(): void {
+  /** Call when a host with the embedded store starts. */
+  handleRestart(node: Node): void {
     // The local replica was deferring requests, possibly including local writes, until it had
     // validated its disk and had a ring record.
-    if (this.lastProcess?.plane.hasHeldRequests === true)
-      this.unrecorded.add(this.lastProcess.cluster.self)
+    if (this.node !== undefined && this.plane?.hasHeldRequests === true)
+      this.unrecorded.add(this.node.self)
     for (const [hostId, count] of this.pendingWrites) if (count > 0) this.unrecorded.add(hostId)
     const stored = new Set(this.stored.missed.map(({ hostId }) => hostId))
     for (const hostId of this.reportedReplicas) if (!stored.has(hostId)) this.unrecorded.add(hostId)
     this.pendingWrites.clear()
-    this.gossiped = null
+    this.node = node
+    this.plane = undefined
     this.segmentsWithMissingRows = []
     if (this.hints !== undefined) this.earlierHints.push(this.hints)
     this.hints = undefined
@@ -113,7 +81,8 @@ export class SimulatedMissedWriteTracker {
    * @param behind the replicas that it knew to have missed writes
    */
   recordStoreExit(behind: readonly HostId[]): void {
-    const published = this.publishedByStore
+    const report = this.readMetadata(REPAIR_METADATA_KEY)
+    const published = report ? decodeRepairMetadata(report).hints.map(({ hostId }) => hostId) : []
     for (const hostId of behind) if (!published.includes(hostId)) this.unrecorded.add(hostId)
     for (const [hostId, count] of this.pendingWrites) if (count > 0) this.unrecorded.add(hostId)
     this.pendingWrites = new Map()
@@ -132,9 +101,8 @@ export class SimulatedMissedWriteTracker {
   /** The replicas that the node reports as possibly missing rows. */
   get reportedReplicas(): readonly HostId[] {
     if (this.listStoreReports !== undefined) return this.listStoreReports()
-    return this.gossiped === null
-      ? []
-      : decodeMissedWrites(this.gossiped).map(({ hostId }) => hostId)
+    const report = this.readMetadata(MISSED_WRITES_METADATA_KEY)
+    return report ? decodeMissedWrites(report).map(({ hostId }) => hostId) : []
   }
 
   get hasPendingWrites(): boolean {
@@ -162,6 +130,10 @@ export class SimulatedMissedWriteTracker {
     } finally {
       pendingWrites.set(hostId, (pendingWrites.get(hostId) ?? 0) - 1)
     }
+  }
+
+  private readMetadata(key: string): Uint8Array | undefined {
+    return this.node?.getMemberMetadata(this.node.self, key)
   }
 }
 

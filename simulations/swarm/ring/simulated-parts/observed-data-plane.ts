@@ -16,11 +16,14 @@ export interface ObservedPut extends PutRequest {
   readonly onAttempt?: (stamp: RowTimestamp) => void
 }
 
+type Effects = ReturnType<DataPlane<ReplyCallback>['close']>
 type Tail<All extends readonly unknown[]> = All extends [unknown, ...infer Rest] ? Rest : never
 
 export class ObservedDataPlane extends DataPlane<ReplyCallback> {
   /** Called when a replica rejects a request because it has a newer ring record. */
   onStale: () => void = () => undefined
+  /** Called when a request or response reveals that another node has a newer ring record. */
+  onBehind: () => void = () => undefined
 
   override encodeWrite(
     request: ObservedPut,
@@ -39,5 +42,10 @@ export class ObservedDataPlane extends DataPlane<ReplyCallback> {
   ): ReturnType<DataPlane<ReplyCallback>['handleReply']> {
     if (reply.answer.kind === 'stale') this.onStale()
     return super.handleReply(call, reply, now)
+  }
+
+  protected override translateEffects(effects: Effects): Effects {
+    for (const { kind } of effects) if (kind === 'behind') this.onBehind()
+    return super.translateEffects(effects)
   }
 }

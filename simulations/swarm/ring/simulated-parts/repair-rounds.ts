@@ -4,7 +4,7 @@
  * long.
  */
 import { at } from '../../../../src/base/assert.js'
-import type { Millis } from '../../../../src/base/machine.js'
+import { NEVER, type Millis } from '../../../../src/base/machine.js'
 import type { Random } from '../../../../src/base/random.js'
 import type { Repairer, RepairTimes } from '../../../../src/features/kv/core/repair/repairer.js'
 import type { ServiceClock } from '../../../../src/base/timers.js'
@@ -21,6 +21,14 @@ export const SHORT_BARRIER_LAGS_MS: readonly Millis[] = [0, 20, 200, 2000]
 export const REALISTIC_BARRIER_LAGS_MS: readonly Millis[] = [4000, 8000]
 /** How long a node waits before repairing after a peer comes up. */
 const PEER_UP_DELAY_CHOICES_MS: readonly Millis[] = [0, 0, 1500]
+
+/** The timings of a run without repair, in which only hints and reads deliver missed writes. */
+export const NO_REPAIR: RepairTimes = {
+  pollInterval: NEVER,
+  startupGrace: 0,
+  pause: 0,
+  barrierLag: 0,
+}
 
 /** The length of a token in a storage key. */
 const TOKEN_BYTES = 8

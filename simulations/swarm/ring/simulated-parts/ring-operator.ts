@@ -43,7 +43,10 @@ export class RingOperator {
     const isHealthy = (): boolean => adviceFollower.openFindings.length === 0
     for (let i = 0; i < MAX_FINDINGS_FOLLOWED; i++) {
       await adviceFollower.followNextFinding()
-      if (await cluster.waitFor(isHealthy, ADVICE_TIMEOUT_MS, ADVICE_POLL_MS)) return
+      if (!(await cluster.waitFor(isHealthy, ADVICE_TIMEOUT_MS, ADVICE_POLL_MS))) continue
+      if (adviceFollower.hasRowWarnings)
+        cluster.checks.exemptions.allow('no advice ends a warning of corrupt or lost rows')
+      return
     }
     const [finding] = adviceFollower.openFindings
     if (finding !== undefined && cluster.hasAllQuorums)

@@ -83,8 +83,7 @@ export function applyRowFault(world: World, stores: RowFaultTarget, action: RowF
         for (const entry of getStore(name).listRestampedRows(action.oneIn, action.by)) {
           stores.onRowRestamped(entry.key, entry.value)
           const { node } = world.host(name)
-          if (node instanceof DataNode) node.applyReplicaWrite(entry)
-          else {
+          if (!(node instanceof DataNode && node.applyReplicaWrite(entry))) {
             getStore(name).merge(entry)
             // A store holds no timestamp above its stored upper bound. Deleting the bound makes it
             // rescan all rows, as on a disk from an older release.

@@ -2,16 +2,19 @@
  * The simulated disk that holds a host's rows and survives its crashes. An agent's storage changes
  * rows through `write`. An external store uses `merge` and `drop` instead.
  */
+import type { StaleDiskMarker } from '../../../../src/agent/disk/rows-directory.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { compareBytes } from '../../../../src/base/byte-order.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import type { StoreState } from '../../../../src/base/store-status.js'
 import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.js'
+import type { StoreIdentity } from '../../../../src/features/kv/agent/store-connection.js'
 import {
   findRejectingFence,
   withPresentedToken,
 } from '../../../../src/features/kv/core/store/row-fence.js'
 import {
+  ALL_ROWS,
   decodeRowEntry,
   encodeRowEntry,
   decodeRowLocation,
@@ -106,9 +109,17 @@ export class RowStore {
   extraSyncMs: Millis = 0
   /** The time until which writes hang. */
   hangsUntil: Millis = 0
-  /** Whether the disk is marked as having lost acknowledged rows, which repair has yet to restore. */
+  /** The free space that the agent measures. A disk-full fault does not change it. */
+  freeBytes = 100e9
+  /** Whether the next start finds that the engine's log has lost writes. */
+  hasCorruptLog = false
+  /** The agent's files. A backup has none of them. */
+  lossMarker: string | undefined
+  staleMarker: StaleDiskMarker | undefined
+  storeIdentity: StoreIdentity = { id: null, address: null }
+  /** Whether the disk has lost acknowledged rows that its agent must know of, and has yet to repair. */
   hasLostRows = false
-  /** Whether that mark is due to a stale disk. */
+  /** Whether that loss is due to a stale disk. */
   isRepairingStaleDisk = false
   /** Set while a drill keeps an external store down, or its agent rejects it for its new ID. */
   storeOutage: Exclude<StoreState, 'up'> | undefined
@@ -154,6 +165,17 @@ export class RowStore {
       .filter(([keyString]) => keyString >= first && (end === null || keyString < end))
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([, { key, value }]) => ({ key, value }))
+  }
+
+  /** The bytes of the rows in a span, or of all rows. An engine estimates them without a scan. */
+  measure({ from, to }: Span = ALL_ROWS): number {
+    const first = keyToString(from)
+    const end = to && keyToString(to)
+    let bytes = 0
+    for (const [keyString, { key, value }] of this.rows)
+      if (keyString >= first && (end === null || keyString < end))
+        bytes += key.length + value.length
+    return bytes
   }
 
   /**

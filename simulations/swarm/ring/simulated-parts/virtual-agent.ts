@@ -20,6 +20,7 @@ import type {
   Ticket,
 } from '../../../../src/base/machine.js'
 import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
+import { ServiceRouter } from '../../../../src/features/common/core/rpc/service-router.js'
 import type { NodeOptions } from '../../../../src/node/node-components.js'
 import { Node, type NodeCommand, type NodeEvent } from '../../../../src/node/node.js'
 import { STOP_SERVICE } from '../../../../src/stops/stop-messages.js'
@@ -38,7 +39,8 @@ const RPC_IDS_PER_PROCESS = 2 ** 32
 
 /** Not the real build, or each commit would change the gossiped bytes, and with them every run. */
 const BUILD = { version: '1.0.0', commit: '0123abcd' }
-const DEFAULT_CONFIGURATION = configurationOf({ dataDir: 'data' })
+/** The path is absolute, because advice quotes it, and a run must not depend on the working directory. */
+const DEFAULT_CONFIGURATION = configurationOf({ dataDir: '/simulated/agents' })
 
 export interface VirtualAgentOptions extends Partial<
   Pick<CoreComponents, 'log' | 'api' | 'internalAddress'>
@@ -96,7 +98,11 @@ export class VirtualAgent extends Node {
   startAgent(features: readonly FeatureState[]): void {
     const peerRpc: PeerRpc = {
       serve: (prefix, service) => {
-        for (const { dataPlane } of features) dataPlane?.serve(prefix, service)
+        const dataPlane = features.find((each) => each.dataPlane)?.dataPlane
+        if (dataPlane !== undefined) return dataPlane.serve(prefix, service)
+        const router = new ServiceRouter()
+        router.add(prefix, service)
+        this.process.rpc.serve(router)
       },
       call: (to, method, body, timeout) =>
         this.process.rpc.ask(to, method, body, { timeout, lane: STOP_SERVICE }),

@@ -28,14 +28,17 @@ const SCAN_BATCH_ROWS = 4
 /** Resolves after the disk latency. */
 export type DiskDelay = () => Promise<unknown>
 
-interface StorageObserver {
+export interface StorageObserver {
   count(
     what: 'writes on a full disk' | 'corrupt rows restored' | 'purge watermarks raised',
     appended?: number,
   ): void
   /** Called when a purge watermark rises. */
   onWatermarkRaised(): void
+  /** Called with the number of rows that a scan has read. */
   onScanned(rows: number): void
+  /** Called after a write that succeeded, or that found the disk full. */
+  onWriteResult?(error: StorageError | undefined): void
 }
 
 /** Models a storage engine that is slower or more restrictive than the embedded one. */
@@ -97,13 +100,16 @@ export class VirtualStorage implements Storage {
     if (this.rows.diskFullFaults > 0) {
       this.observer.count('writes on a full disk')
       failedWrites.set(this.rows, changes)
-      throw createDiskFullError()
+      const error = createDiskFullError()
+      this.observer.onWriteResult?.(error)
+      throw error
     }
     if (changes.some(({ key }) => key.length > this.keyBytes))
       throw new StorageError('failed', 'A key is too long.', 'Write shorter keys.')
     this.applyFailedWrite()
     const raisesAny = changes.some((change) => this.raisesWatermark(change))
     this.observer.count('corrupt rows restored', this.rows.write(changes))
+    this.observer.onWriteResult?.(undefined)
     if (!raisesAny) return
     this.observer.count('purge watermarks raised')
     this.observer.onWatermarkRaised()

@@ -97,7 +97,7 @@ const SELF_DETECTION_TESTS: Readonly<Record<string, readonly FindingCode[]>> = {
   'test/features/services/agents.slow.test.ts': ['service.failing'],
   'test/agent/operator-mistakes.slow.test.ts': ['rows.old-disk', 'state.lost'],
   'test/features/kv/agent/corrupt-rows.test.ts': ['rows.damaged'],
-  'simulations/swarm/ring/simulated-parts/simulated-row-services.ts': ['rows.lost'],
+  'test/features/kv/agent/lost-rows-finding.test.ts': ['rows.lost'],
 }
 
 test('every self-reported finding has a test in which an agent detects it', () => {

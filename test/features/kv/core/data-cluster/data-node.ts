@@ -33,7 +33,7 @@ import { nameOf, type Membership } from './gossip.js'
 const ignore = (): undefined => undefined
 
 const UNTHROTTLED = { streamThroughput: 0, streamPeerThroughput: 0, streamInterDcThroughput: 0 }
-const CONFIGURATION = { ...configurationOf({ dataDir: 'data' }), ...UNTHROTTLED }
+const CONFIGURATION = { ...configurationOf({ dataDir: '/simulated/agents' }), ...UNTHROTTLED }
 const FREE_BYTES = 100e9
 
 /** At first it only serves requests, so that no background work adds calls or repairs a row. */

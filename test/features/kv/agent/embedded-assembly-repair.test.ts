@@ -1,0 +1,82 @@
+/** Tests how the embedded data plane's assembly connects repair and lost rows, in simulated agents. */
+import { afterEach, expect, jest, test } from '@jest/globals'
+import { silentLog } from '../../../../src/agent/events/log.js'
+import { REPLICA_STATE_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
+import { assertDefined } from '../../../../src/base/assert.js'
+import { locateRow } from '../../../../simulations/swarm/ring/checkers/data-loss.js'
+import { AssembledRing } from './assembled-ring.js'
+
+const WITH_REPAIR = { initialSize: 3, repairInterval: 500 }
+
+afterEach(() => void jest.restoreAllMocks())
+
+/** Waits until repair has covered the present for the row `cart` on n2. */
+async function awaitRepair(ring: AssembledRing): Promise<void> {
+  const now = ring.agent('n2').time(ring.world.now)
+  const { key } = assertDefined(
+    ring.checks.newest && locateRow(ring.checks.newest, 'cart'),
+    'a row',
+  )
+  await ring.until(() => ring.disk('n2').watermarks.at(key).purgeWatermark > now)
+}
+
+test('background repair restores a row that a disk has lost, and the agent warns of it', async () => {
+  const ring = await AssembledRing.start(WITH_REPAIR)
+  await ring.request('write', 'cart', 'ALL')
+  await awaitRepair(ring)
+  expect(ring.disk('n2').loseRows(1)).toBe(1)
+  await ring.until(() => ring.finding('n2', 'rows.lost') === 'warning')
+  await ring.until(() => ring.disk('n2').measure() > 0)
+  await ring.until(() => ring.repairReport('n2')?.keyspaces.length === 1)
+  expect(ring.checks.counts['replicas with lost rows']).toBeGreaterThan(0)
+})
+
+test('rows.lost is critical from a corrupt log until repair has restored the rows', async () => {
+  const ring = await AssembledRing.start(WITH_REPAIR)
+  await ring.request('write', 'cart', 'ALL')
+  ring.isRepairHeld = true
+  ring.restart('n2', () => ring.checks.lostLogs.loseLog(ring.host('n2')))
+  await ring.until(() => ring.finding('n2', 'rows.lost') === 'critical')
+  await ring.until(() => ring.text('n2', REPLICA_STATE_METADATA_KEY) === 'lost-rows')
+  ring.isRepairHeld = false
+  await ring.until(() => ring.finding('n2', 'rows.lost') === 'warning')
+  expect(ring.disk('n2').lossMarker).toBeUndefined()
+  expect(ring.disk('n2').measure()).toBe(ring.disk('n1').measure())
+})
+
+test('rows.lost becomes critical when the only member gets a peer', async () => {
+  const ring = await AssembledRing.start({ initialSize: 1 })
+  ring.restart('n1', () => (ring.disk('n1').hasCorruptLog = true))
+  await ring.advance(1000)
+  expect(ring.finding('n1', 'rows.lost')).toBe('warning')
+  ring.startHost(ring.host('n2'))
+  await ring.until(() => ring.finding('n1', 'rows.lost') === 'critical')
+})
+
+test('a stale disk is logged and repaired, and is reported even after a restart', async () => {
+  const ring = await AssembledRing.start(WITH_REPAIR)
+  const say = jest.spyOn(silentLog, 'say')
+  await awaitRepair(ring)
+  ring.disk('n2').takeBackup()
+  await ring.request('write', 'cart', 'ALL')
+  await awaitRepair(ring)
+  ring.restart('n2', () => ring.disk('n2').restoreBackup())
+  await ring.until(() => ring.finding('n2', 'rows.old-disk') === 'critical')
+  expect(say.mock.calls.filter(([level]) => level === 'error')).toHaveLength(1)
+  await ring.until(() => ring.checks.counts['lost logs repaired'] === 1)
+
+  ring.restart('n2')
+  await ring.advance(1000)
+  expect(ring.finding('n2', 'rows.old-disk')).toBe('critical')
+  expect(ring.finding('n2', 'rows.lost')).toBeUndefined()
+})
+
+test('the stale marker of version 0.4.0 starts the recovery of lost rows', async () => {
+  const ring = await AssembledRing.start()
+  ring.restart('n2', () => (ring.disk('n2').staleMarker = { isLossRecorded: false }))
+  await ring.until(() => ring.text('n2', REPLICA_STATE_METADATA_KEY) === 'lost-rows')
+  expect(ring.disk('n2')).toMatchObject({
+    lossMarker: 'repair',
+    staleMarker: { isLossRecorded: true },
+  })
+})

@@ -1,0 +1,121 @@
+/** Tests each connection of the external data plane's assembly, in simulated agents. */
+import { afterEach, expect, jest, test } from '@jest/globals'
+import { assertDefined } from '../../../../src/base/assert.js'
+import {
+  CAUGHT_UP_METADATA_KEY,
+  LOAD_METADATA_KEY,
+  REPLICA_STATE_METADATA_KEY,
+  STORE_KIND_METADATA_KEY,
+  STORE_STATUS_METADATA_KEY,
+  STREAMING_METADATA_KEY,
+} from '../../../../src/base/metadata-keys.js'
+import { decodeLoad } from '../../../../src/cluster/changes/wire/load-metadata.js'
+import { decodeStreamProgress } from '../../../../src/cluster/changes/wire/streaming-metadata.js'
+import { encodeStoreStatus } from '../../../../src/reports/store-metadata.js'
+import type { StoreState } from '../../../../src/base/store-status.js'
+import { AssembledRing } from './assembled-ring.js'
+
+/** The stores do not fail by themselves within a test. */
+const EXTERNAL = { repairInterval: 500, storeFailureInterval: 1e9 }
+
+afterEach(() => void jest.restoreAllMocks())
+
+function getPlane(ring: AssembledRing, name: string) {
+  return assertDefined(ring.agent(name).storeRoutes, 'an external store').plane
+}
+
+function expectStatus(ring: AssembledRing, name: string, state: StoreState): void {
+  const expected = encodeStoreStatus({ state, address: ring.host(name).hostId })
+  expect([...(ring.metadata(name, STORE_STATUS_METADATA_KEY) ?? [])]).toEqual([...expected])
+}
+
+function stopStore(ring: AssembledRing, name: string, outage: 'down' | 'rejected'): void {
+  ring.disk(name).storeOutage = outage
+  ring.call(name, ({ storeRoutes }) => storeRoutes?.stopStore())
+}
+
+test('an agent publishes the kind, state and status of its store before it gossips', async () => {
+  const ring = await AssembledRing.start({ ...EXTERNAL, initialSize: 1 })
+  stopStore(ring, 'n1', 'down')
+  ring.host('n1').diskMode = 'hangs'
+  ring.restart('n1')
+  expect(ring.text('n1', STORE_KIND_METADATA_KEY)).toBe('own')
+  expect(ring.text('n1', REPLICA_STATE_METADATA_KEY)).toBeDefined()
+  expectStatus(ring, 'n1', 'down')
+})
+
+test.each(['down', 'rejected'] as const)(
+  'a store is reported as %s until it is back',
+  async (outage) => {
+    const ring = await AssembledRing.start({ ...EXTERNAL, initialSize: 1 })
+    expectStatus(ring, 'n1', 'up')
+    stopStore(ring, 'n1', outage)
+    expectStatus(ring, 'n1', outage)
+    ring.disk('n1').storeOutage = undefined
+    await ring.until(() => getPlane(ring, 'n1').connection.status.state === 'up')
+    expectStatus(ring, 'n1', 'up')
+  },
+)
+
+test('the size that a store reports is published at once', async () => {
+  const ring = await AssembledRing.start({ ...EXTERNAL, initialSize: 1 })
+  ring.call('n1', () => getPlane(ring, 'n1').connection.accept({ bytes: 5e9 }))
+  expect(decodeLoad(ring.metadata('n1', LOAD_METADATA_KEY))?.bytes).toBe(5e9)
+})
+
+test('background repair catches up a store that has missed a write', async () => {
+  const ring = await AssembledRing.start({ ...EXTERNAL, initialSize: 3 })
+  const isCaughtUp = (): boolean => ring.metadata('n2', CAUGHT_UP_METADATA_KEY) !== undefined
+  await ring.until(isCaughtUp)
+  stopStore(ring, 'n2', 'down')
+  expect(await ring.request('write', 'cart', 'QUORUM')).toBe(true)
+  expect(isCaughtUp()).toBe(false)
+  ring.disk('n2').storeOutage = undefined
+  await ring.until(isCaughtUp)
+  expect(ring.disk('n2').measure()).toBe(ring.disk('n1').measure())
+})
+
+test('an agent publishes its repair progress, and the replicas that its store reports as behind', async () => {
+  const ring = await AssembledRing.start(EXTERNAL)
+  const { hostId } = ring.host('n2')
+  await ring.until(() => ring.metadata('n1', CAUGHT_UP_METADATA_KEY) !== undefined)
+  ring.agent('n1').storeRoutes?.reportProgress({ streams: [], behind: [hostId] })
+  await ring.until(() => ring.repairReport('n1')?.hints.length === 1)
+  expect(ring.repairReport('n1')).toMatchObject({ keyspaces: [{}], hints: [{ hostId }] })
+})
+
+test('a request to repair now reaches the other agents', async () => {
+  const ring = await AssembledRing.start(EXTERNAL)
+  const { triggerRepair } = getPlane(ring, 'n1').state.stores
+  await ring.until(() => ring.metadata('n1', CAUGHT_UP_METADATA_KEY) !== undefined)
+  const onResult = jest.fn()
+  ring.call('n1', () => triggerRepair?.().then(onResult))
+  await ring.advance(100)
+  const notified = ['n1', 'n2'].map((name) => ring.host(name).hostId)
+  expect(onResult).toHaveBeenCalledWith({ notified, unreachable: [] })
+})
+
+test('the streaming progress of a store is published', async () => {
+  const ring = await AssembledRing.start(EXTERNAL)
+  await ring.request('write', 'cart', 'QUORUM')
+  ring.startHost(ring.host('n3'))
+  ring.agent('n3').assembly.subscribe(({ event }) => {
+    if (event === 'ring.copy') ring.disk('n3').diskFullFaults = 1
+  })
+  await ring.until(() => ring.metadata('n3', STREAMING_METADATA_KEY) !== undefined)
+  const progress = assertDefined(ring.metadata('n3', STREAMING_METADATA_KEY), 'progress')
+  expect(decodeStreamProgress(progress)).toMatchObject([{ move: ring.checks.newest?.moves[0]?.id }])
+})
+
+test('a stop ends repair and closes the connections', async () => {
+  const ring = await AssembledRing.start({ ...EXTERNAL, initialSize: 1 })
+  const close = jest.spyOn(ring.agent('n1').process.rpc, 'close')
+  const countRounds = (): number => getPlane(ring, 'n1').repairer.counts.rounds
+  await ring.until(() => countRounds() > 0)
+  ring.call('n1', ({ assembly }) => assembly.storageScope.close())
+  await ring.advance(5000)
+  const rounds = countRounds()
+  await ring.advance(10_000)
+  expect(countRounds()).toBe(rounds)
+  expect(close).toHaveBeenCalledTimes(1)
+})
