@@ -7,4 +7,15 @@ export const ASSEMBLIES = [
     files: ['src/agent/assembly.ts', 'src/agent/runtime/node-storage.ts'],
     tests: ['test/agent/assembly.test.ts'],
   },
+  {
+    files: ['src/features/kv/agent/rows-data-plane.ts'],
+    tests: [
+      'test/features/kv/agent/embedded-assembly.test.ts',
+      'test/features/kv/agent/embedded-assembly-repair.test.ts',
+    ],
+  },
+  {
+    files: ['src/features/kv/agent/external-data-plane.ts'],
+    tests: ['test/features/kv/agent/external-assembly.test.ts'],
+  },
 ]

@@ -129,7 +129,6 @@ export class ExternalDataPlane implements DataPlaneHooks {
   }
 
   private publishStoreStatus(): void {
-    if (!this.isConnected) return
     const { connection } = this
     this.host.publish(STORE_STATUS_METADATA_KEY, encodeStoreStatus(connection.status))
     if (connection.bytes !== undefined) this.loadReporter?.publishIfChanged(connection.bytes)

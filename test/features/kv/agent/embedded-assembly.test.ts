@@ -3,6 +3,7 @@
  * repair and lost rows.
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
+import { silentLog } from '../../../../src/agent/events/log.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import {
   LOAD_METADATA_KEY,
@@ -12,6 +13,7 @@ import {
   STREAMING_METADATA_KEY,
 } from '../../../../src/base/metadata-keys.js'
 import { decodeLoad } from '../../../../src/cluster/changes/wire/load-metadata.js'
+import { EmbeddedDataPlane } from '../../../../src/features/kv/agent/rows-data-plane.js'
 import { decodeMissedWrites } from '../../../../src/reports/missed-writes-metadata.js'
 import { AssembledRing } from './assembled-ring.js'
 
@@ -82,13 +84,52 @@ test('a stop flushes the hints, and records that none was lost', async () => {
   await ring.until(() => isClosed)
   expect(ring.disk('n1').missedWrites.stored.stopped).toBe(true)
   expect(close).toHaveBeenCalledTimes(1)
+
+  // The next process may lose hints again, so it must erase that record before it serves.
+  ring.restart('n1', () => (ring.disk('n1').extraSyncMs = 500))
+  await ring.until(() => ring.agent('n1').embedded !== undefined)
+  expect(ring.disk('n1').missedWrites.stored.stopped).not.toBe(true)
 })
 
-test('a full disk is reported until it has space, even without writes', async () => {
+test('the disk is closed if its hints cannot be read', async () => {
+  const ring = await AssembledRing.start({ initialSize: 1 })
+  const { host, platform, disk } = getPlane(ring, 'n1').deps
+  const error = new Error('unreadable')
+  jest.spyOn(disk.storage, 'scan').mockImplementation(() => {
+    throw error
+  })
+  const close = jest.fn(() => Promise.resolve())
+  const openDisk = () => Promise.resolve({ ...disk, close })
+  await expect(EmbeddedDataPlane.open(host, { ...platform, openDisk })).rejects.toBe(error)
+  expect(close).toHaveBeenCalledTimes(1)
+})
+
+test('a new streaming rate reaches the services in bytes per second', async () => {
+  const plane = getPlane(await AssembledRing.start({ initialSize: 1 }), 'n1')
+  const setRate = jest.spyOn(plane.services, 'setStreamingRate')
+  plane.setStreamingRate(3)
+  expect(setRate).toHaveBeenCalledWith(3 * 2 ** 20)
+})
+
+test('a peer can call a service that was added to the data plane', async () => {
+  const ring = await AssembledRing.start()
+  getPlane(ring, 'n2').serve('echo', { answer: (_, body) => Promise.resolve(body) })
+  const { address } = ring.host('n2')
+  const replies: number[] = []
+  ring.call('n1', async ({ process }) => {
+    replies.push(...(await process.rpc.ask(address, 'echo/', Uint8Array.of(7), { timeout: 1000 })))
+  })
+  await ring.advance(100)
+  expect(replies).toEqual([7])
+})
+
+test('a full disk is logged, and reported until it has space, even without writes', async () => {
   const ring = await AssembledRing.start({ initialSize: 1 })
   const isReported = (): boolean => ring.finding('n1', 'rows.refused') !== undefined
+  const say = jest.spyOn(silentLog, 'say')
   ring.disk('n1').diskFullFaults = 1
   await ring.until(isReported)
+  expect(say).toHaveBeenCalledTimes(1)
   expect(getPlane(ring, 'n1').replicaState).toBe('rejecting-writes')
   ring.disk('n1').diskFullFaults = 0
   await ring.until(() => !isReported())
@@ -125,8 +166,10 @@ test('a disk with little space is reported, and streaming to it waits', async ()
   await ring.until(() => ring.finding('n3', 'disk.low') !== undefined)
   expect(disk.measure()).toBe(0)
 
+  const say = jest.spyOn(silentLog, 'say')
   disk.freeBytes = freeBytes
   await ring.until(() => ring.members.length === 3 && ring.isConverged())
   expect(streamed).toHaveBeenCalledTimes(1)
+  expect(say.mock.calls.map(([level]) => level)).toContain('info')
   expect(disk.measure()).toBe(ring.disk('n1').measure())
 })

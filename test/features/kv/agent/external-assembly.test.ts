@@ -1,5 +1,6 @@
 /** Tests each connection of the external data plane's assembly, in simulated agents. */
 import { afterEach, expect, jest, test } from '@jest/globals'
+import { locateRow } from '../../../../simulations/swarm/ring/checkers/data-loss.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import {
   CAUGHT_UP_METADATA_KEY,
@@ -73,6 +74,29 @@ test('background repair catches up a store that has missed a write', async () =>
   ring.disk('n2').storeOutage = undefined
   await ring.until(isCaughtUp)
   expect(ring.disk('n2').measure()).toBe(ring.disk('n1').measure())
+})
+
+test('the other agents take part in repair, so that its watermark passes the present', async () => {
+  const ring = await AssembledRing.start(EXTERNAL)
+  const now = ring.agent('n1').time(ring.world.now)
+  const { key } = assertDefined(
+    ring.checks.newest && locateRow(ring.checks.newest, 'cart'),
+    'a row',
+  )
+  const getWatermark = () => getPlane(ring, 'n1').store.replica.watermarks.at(key).purgeWatermark
+  await ring.until(() => getWatermark() > now)
+  expect(ring.checks.violations).toEqual([])
+})
+
+test('repair is told when the store of another agent has reconnected', async () => {
+  const ring = await AssembledRing.start(EXTERNAL)
+  stopStore(ring, 'n2', 'down')
+  await ring.advance(2000)
+  const onReturned = jest.spyOn(getPlane(ring, 'n1').repairer, 'onReplicaReturned')
+  ring.disk('n2').storeOutage = undefined
+  await ring.until(() => getPlane(ring, 'n2').connection.status.state === 'up')
+  await ring.advance(1000)
+  expect(onReturned).toHaveBeenCalledWith(ring.host('n2').hostId)
 })
 
 test('an agent publishes its repair progress, and the replicas that its store reports as behind', async () => {
