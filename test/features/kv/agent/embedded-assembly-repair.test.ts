@@ -3,6 +3,7 @@ import { afterEach, expect, jest, test } from '@jest/globals'
 import { silentLog } from '../../../../src/agent/events/log.js'
 import { REPLICA_STATE_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
 import { assertDefined } from '../../../../src/base/assert.js'
+import { StorageError } from '../../../../src/base/storage.js'
 import { locateRow } from '../../../../simulations/swarm/ring/checkers/data-loss.js'
 import { AssembledRing } from './assembled-ring.js'
 
@@ -79,4 +80,30 @@ test('the stale marker of version 0.4.0 starts the recovery of lost rows', async
     lossMarker: 'repair',
     staleMarker: { isLossRecorded: true },
   })
+})
+
+test('a failure to mark a stale disk is logged with its cause', async () => {
+  const ring = await AssembledRing.start()
+  const say = jest.spyOn(silentLog, 'say')
+  const failingMarker = {
+    get: () => ({ isLossRecorded: false }),
+    set: () => {
+      throw new Error('EROFS')
+    },
+  }
+  ring.restart('n2', () => Object.defineProperty(ring.disk('n2'), 'staleMarker', failingMarker))
+  await ring.advance(1000)
+  expect(say).toHaveBeenCalledWith('warn', expect.stringContaining('EROFS'))
+})
+
+test('the advice for a damaged disk names the current address of a member that has moved', async () => {
+  const ring = await AssembledRing.start()
+  const address = '10.9.9.9:7946'
+  ring.restart('n1', () => ring.world.move(ring.host('n1'), address))
+  await ring.until(() => ring.agent('n2').addressOf(ring.host('n1').hostId) === address)
+  const say = jest.spyOn(silentLog, 'say')
+  const { deps } = assertDefined(ring.agent('n2').embedded, 'an open data plane')
+  ring.call('n2', () => deps.health.onWriteResult(new StorageError('damaged', 'bad block', '')))
+  await ring.until(() => say.mock.calls.length > 0)
+  expect(JSON.stringify(say.mock.calls)).toContain(address)
 })
