@@ -21,8 +21,8 @@ export const LocalIdentitySchema = v.object({
   /** The application's script with its links unresolved, which stays the same when a link moves. */
   script: v.optional(v.string()),
   /**
-   * The name of the package around the application's script. Without one, the script that PM2 was
-   * asked to run, if any.
+   * The name of the package around the application's script. Without one, the file name of the script
+   * that PM2 was asked to run, if any.
    */
   project: v.optional(v.string()),
   /** The script's path within its package, which stays the same from release to release. */
@@ -61,7 +61,7 @@ export async function readLocalIdentity(
     cluster,
     program: resolveLinks(main),
     script,
-    project: found?.name ?? (script === main ? undefined : script),
+    project: found?.name ?? (script === main ? undefined : basename(script)),
     entry: found && relative(found.directory, script),
     dataParent: ephemeral || isExplicitlySet(origins, 'dataDir') ? undefined : process.cwd(),
     isNew: !hasRing && peers.length === 0,
@@ -94,8 +94,7 @@ export function selectPeers<T extends LocalIdentity>(self: LocalIdentity, all: r
   const member = related.find(({ hasRing }) => hasRing)
   const chosen =
     member === undefined
-      ? // A released build does not register whether it has a ring or will bootstrap one.
-        related.filter(({ expect }) => expect !== undefined)
+      ? related.filter((other) => canBootstrapTogether(self, other))
       : related.filter((other) => other.hasRing === true && areClose(member, other))
   return others.filter((other) => closest.includes(other) || chosen.includes(other))
 }
@@ -103,7 +102,7 @@ export function selectPeers<T extends LocalIdentity>(self: LocalIdentity, all: r
 /** Whether an agent must leave the bootstrap to a peer without a ring that started before it. */
 export function yieldsTo(self: LocalIdentity, older: LocalIdentity): boolean {
   // Released builds yield to every older agent with their program, and rely on the same in return.
-  return older.expect === 1 || older.program === self.program
+  return older.expect === 1 || (older.program === self.program && haveSameScript(self, older))
 }
 
 /** Whether the user may expect two agents that are not peers to be in one cluster. */
@@ -124,6 +123,14 @@ export function describeGuess({ script = '', project, dataParent }: LocalIdentit
   const within = project === undefined ? '' : `, within ${project},`
   return msg`Local processes with the main script ${script}${directory}${within} count as instances
     of this application. To name it instead, set ${setting('cluster', 'NAME')}.`
+}
+
+/**
+ * With two values of `expect`, each side could bootstrap a ring of its own. A released build does not
+ * register that setting.
+ */
+function canBootstrapTogether(a: LocalIdentity, b: LocalIdentity): boolean {
+  return b.expect !== undefined && (a.expect === b.expect || a.expect === 0 || b.expect === 0)
 }
 
 function areClose(a: LocalIdentity, b: LocalIdentity): boolean {

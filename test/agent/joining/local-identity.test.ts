@@ -3,6 +3,7 @@ import {
   findScript,
   mayBeSameApplication,
   selectPeers,
+  yieldsTo,
   type LocalIdentity,
 } from '../../../src/agent/joining/local-identity.js'
 
@@ -22,6 +23,12 @@ const CASES: readonly (readonly [
   'peers' | 'warned' | 'apart',
 ])[] = [
   ['one name', createAgent('/a', SHOP), createAgent('/b', SHOP), 'peers'],
+  [
+    'one name and two initial sizes',
+    createAgent('/a', SHOP),
+    createAgent('/b', { ...SHOP, expect: 3 }),
+    'warned',
+  ],
   ['two names', createAgent('/a', SHOP), createAgent('/a', { cluster: 'blog' }), 'apart'],
   [
     'one script in two directories',
@@ -141,4 +148,11 @@ test.each([
   ['npm', '/shop/app.js', '/usr/bin/npm', '/shop/app.js'],
 ])('under PM2, the script of an application started by %s is its own', (_, main, path, script) => {
   expect(findScript(main, { pm_exec_path: path })).toBe(script)
+})
+
+test('under PM2, an agent leaves the bootstrap to an older one without expect only if it runs the same script', () => {
+  const self = createAgent('/worker', { program: PM2 })
+  expect(yieldsTo(self, createAgent('/web', { program: PM2, expect: 0 }))).toBe(false)
+  expect(yieldsTo(self, createAgent('/worker', { program: PM2, expect: 0 }))).toBe(true)
+  expect(yieldsTo(self, released(PM2))).toBe(true)
 })
