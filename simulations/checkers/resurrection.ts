@@ -43,7 +43,12 @@ export class ResurrectionCheck implements Check {
     if (isGone(after.state) || generation > goneGeneration) return
     if (
       !isPresent(after.state) &&
-      this.excusesDownEntry(host, after.identity, goneGeneration, before === null)
+      this.excusesDownEntry(
+        host,
+        after.identity,
+        goneGeneration,
+        before === null || !isGone(before.state),
+      )
     )
       return
     this.context.report(
