@@ -64,11 +64,8 @@ import {
 } from './joining/local-discovery.js'
 import { describeGuess, isNamed, readLocalIdentity } from './joining/local-identity.js'
 import { LoadedFeatures } from './loaded-features.js'
-import {
-  resolveAdvertisedAddress,
-  resolveInternalAddress,
-  splitValidAddress,
-} from './net/advertised-address.js'
+import { resolveInternalAddress, splitValidAddress } from './net/advertised-address.js'
+import { resolveLastingAddress } from './net/lasting-address.js'
 import { identifyNodeAt, queryPeersForIdentity } from './net/identity-check.js'
 import { systemResolver } from './net/seeds.js'
 import { bindSockets, type BoundSockets } from './net/sockets.js'
@@ -218,7 +215,7 @@ class AgentStartup {
     const bound = await bindNodeSockets(configuration)
     const transport = new AgentTransport(bound)
     this.scopes.node.defer(() => transport.close())
-    const address = await resolveAdvertisedAddress(configuration, bound, this.resolver, (text) =>
+    const address = await resolveLastingAddress(configuration, bound, this.resolver, (text) =>
       logMessage(this.log, 'info', text),
     )
     const internalAddress = await resolveInternalAddress(configuration, bound, address)

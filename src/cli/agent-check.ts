@@ -9,11 +9,8 @@ import { escapeText } from '../base/escape-text.js'
 import { errorMessage } from '../base/error-details.js'
 import { OperatorError } from '../agent/failure.js'
 import { getIpVersion } from '../agent/net/endpoints.js'
-import {
-  resolveAdvertisedAddress,
-  resolveInternalAddress,
-  splitValidAddress,
-} from '../agent/net/advertised-address.js'
+import { resolveInternalAddress, splitValidAddress } from '../agent/net/advertised-address.js'
+import { resolveLastingAddress } from '../agent/net/lasting-address.js'
 import { resolveSeed, systemResolver, type Resolver } from '../agent/net/seeds.js'
 import { resolveHost } from '../agent/net/sockets.js'
 import { usesDefaultBind } from '../agent/joining/local-discovery.js'
@@ -60,7 +57,7 @@ export async function checkAgent(
   const [host, port] = splitValidAddress(bind)
   const numeric = await resolveHost(host, 'bind')
   const bound = { host: numeric, port, version: getIpVersion(numeric) }
-  const address = await resolveAdvertisedAddress(configuration, bound, resolver, (text) =>
+  const address = await resolveLastingAddress(configuration, bound, resolver, (text) =>
     notes.push(String(text)),
   )
   const internal = await resolveInternalAddress(configuration, bound, address)

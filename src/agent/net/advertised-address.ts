@@ -14,7 +14,6 @@ import type { Configuration } from '../configuration/configuration.js'
 import { OperatorError } from '../failure.js'
 import { within } from '../system/deferred.js'
 import { canonicalAddress, getIpVersion, type HostAndPort } from './endpoints.js'
-import { preferLastingAddress, readIpv6Table } from './lasting-address.js'
 import type { Resolver } from './seeds.js'
 import { resolveHost, type BoundSockets } from './sockets.js'
 
@@ -68,9 +67,7 @@ export async function resolveAdvertisedAddress(
   if (advertise !== '' && !isWildcard(host))
     return canonicalAddress(await resolveHost(host, 'advertise', bound.version), port)
   const deps = { interfaces: listInterfaces(), seeds, resolver, log }
-  const chosen = await chooseAdvertisedAddress({ ...bound, port }, deps)
-  const isChoiceOfIpv6 = isWildcard(bound.host) && bound.version === 6
-  return isChoiceOfIpv6 ? preferLastingAddress(chosen, port, await readIpv6Table()) : chosen
+  return chooseAdvertisedAddress({ ...bound, port }, deps)
 }
 
 function listInterfaces(): NetworkInterface[] {

@@ -3,6 +3,8 @@
  * temporary address, which it replaces every day or so, and keeps a stable one beside it.
  */
 import { readFile } from 'node:fs/promises'
+import type { Address } from '../../base/machine.js'
+import { isWildcard, resolveAdvertisedAddress, splitValidAddress } from './advertised-address.js'
 import { canonicalAddress } from './endpoints.js'
 
 /** IFA_F_TEMPORARY, IFA_F_DADFAILED, IFA_F_DEPRECATED and IFA_F_TENTATIVE of linux/if_addr.h. */
@@ -10,8 +12,22 @@ const SHORT_LIVED_FLAGS = 0x01 | 0x08 | 0x20 | 0x40
 /** The hexadecimal digits of a /64 prefix. */
 const PREFIX_DIGITS = 16
 
+/**
+ * Like `resolveAdvertisedAddress`, but an IPv6 address that the agent chooses is a lasting one. The
+ * library for membership alone does without this, because it reads no files.
+ */
+export async function resolveLastingAddress(
+  ...args: Parameters<typeof resolveAdvertisedAddress>
+): Promise<Address> {
+  const [{ advertise }, bound] = args
+  const address = await resolveAdvertisedAddress(...args)
+  const isGiven = advertise !== '' && !isWildcard(splitValidAddress(advertise)[0])
+  if (isGiven || !isWildcard(bound.host) || bound.version !== 6) return address
+  return preferLastingAddress(address, splitValidAddress(address)[1], await readIpv6Table())
+}
+
 /** Returns Linux's table of IPv6 addresses, or '' on other systems. */
-export function readIpv6Table(): Promise<string> {
+function readIpv6Table(): Promise<string> {
   return readFile('/proc/net/if_inet6', 'utf8').catch(() => '')
 }
 

@@ -13,9 +13,9 @@ import {
   isProvisionalAddress,
   isVirtualAddress,
   isWildcard,
-  resolveAdvertisedAddress,
   splitValidAddress,
 } from '../net/advertised-address.js'
+import { resolveLastingAddress } from '../net/lasting-address.js'
 import { getIpVersion } from '../net/endpoints.js'
 import { monotonic } from '../system/clock.js'
 import type { Scope } from '../system/scope.js'
@@ -51,7 +51,7 @@ export function watchAddress(
     lookUpName: async () =>
       isName ? await resolver.addresses(givenHost).catch(() => undefined) : undefined,
     chooseAgain: async () => {
-      const choosing = resolveAdvertisedAddress(configuration, bound, resolver, () => undefined)
+      const choosing = resolveLastingAddress(configuration, bound, resolver, () => undefined)
       const chosen = await choosing.catch(() => undefined)
       return chosen !== undefined && !isGiven && isVirtualAddress(getHost(chosen))
         ? undefined
