@@ -11,6 +11,7 @@ import type { HostId } from '../../../../src/gossip/identity.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import type { World } from '../../../engine/world.js'
 import { SimulatedOperator } from './advised-operator.js'
+import { VirtualAgent } from './virtual-agent.js'
 import { removeDatacenters } from '../datacenter-removal/removal-episode.js'
 
 export class AdviceFollower {
@@ -98,19 +99,26 @@ function isActionable({ do: action, when }: Finding['steps'][number]): boolean {
 
 /**
  * Two manual fixes are needed after the fault phase: to correct the clocks, and to restart a
- * replacement as an additional node if the member that it was to replace has been removed.
+ * replacement as an additional node if it was rejected, or if the member that it was to replace has
+ * been removed.
  */
 function applyManualFixes(world: World): void {
   for (const host of world.hosts) if (host.startCount > 0) world.setClock(host, 0)
   for (const host of world.live) {
     const { members = [], banned = [] } = host.node?.record?.record ?? {}
     const isTargetGone = banned.some(({ name, hostId }) => [name, hostId].includes(host.replaces))
-    if (!isTargetGone || [...members, ...banned].some(({ hostId }) => hostId === host.hostId))
+    const cannotReplace = isTargetGone || isRejectedReplacement(host)
+    if (!cannotReplace || [...members, ...banned].some(({ hostId }) => hostId === host.hostId))
       continue
     world.crash(host)
     host.replaces = ''
     world.start(host, world.seedsOf(host))
   }
+}
+
+function isRejectedReplacement({ node, replaces }: VirtualHost): boolean {
+  if (replaces === '' || !(node instanceof VirtualAgent)) return false
+  return node.assembly.findings.get('node.outside') !== undefined
 }
 
 /**
