@@ -116,6 +116,11 @@ const survivesPartition: Check = {
   },
 }
 
+/**
+ * Phi accrual learns from the short outage, and would take about twice as long to detect the next.
+ * Chapter 19 promises detection within 11 s again three minutes later. The removal timeout and two
+ * ticks add 22 s, which leaves 7 of the 40 s for gossip and Paxos.
+ */
 const waitsOutShortOutage: Check = {
   promise: 'a node that is down for 15 s stays in the ring, and one that stays down is removed',
   question: 'The node was only restarting. What does its removal cost, and what does waiting cost?',
@@ -126,7 +131,7 @@ const waitsOutShortOutage: Check = {
     nodes.fault({ kind: 'crash', nodes: ['n2'] })
     nodes.run(15_000)
     nodes.fault({ kind: 'start', nodes: ['n2'] })
-    nodes.run(20_000)
+    nodes.run(180_000)
     const early = nodes.told.find(({ event }) => event.kind === 'ring' && event.epoch > 0)
     if (early !== undefined)
       return { ok: false, saw: 'the short outage changed the ring', at: early.at, node: early.by }
