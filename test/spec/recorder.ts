@@ -190,7 +190,8 @@ let recording = new Recording()
 
 /** Returns the trace of a seed, or undefined if its scenario is outside the specification. */
 export function recordTrace(seed: number): Trace | undefined {
-  const scenario = generateLockScenario(seed)
+  // A ballot that comes from the clock would exceed Promela's 32 bits after two hours.
+  const scenario = { ...generateLockScenario(seed), longSpans: [] }
   const isSafe = hasAccurateClocks(scenario) && hasNoStaleDisks(scenario)
   if (!isSafe || scenario.register.writers > 0) return undefined
   recording = new Recording()
