@@ -22,7 +22,7 @@ const NOTE = `
     JSON.stringify({ event, pid: process.pid, file: ${MODULE_URL}, ...fields }) + '\\n')
 `
 const OBSERVE_RING = `
-  const report = () => note('ring', { size: agent.ring().members.length })
+  const report = (event) => note('ring', { ...event?.details, size: agent.ring().members.length })
   agent.on('ring.changed', report)
   report()
 `
@@ -33,6 +33,8 @@ interface Entry {
   readonly pid: number
   readonly file: string
   readonly size?: number
+  readonly epoch?: number
+  readonly digest?: string
 }
 
 const hasPm2 = spawnSync('sh', ['-c', 'command -v pm2']).status === 0
@@ -136,7 +138,8 @@ testWithPm2(
     await pm2('reload', 'leader')
     await until(() => hasLed('new'))
     expectOneLeaderAtATime()
-    expect(listRingSizes('new')).not.toContain(1)
+    const firstRecords = readJournal('ring').filter(({ epoch }) => epoch === 1)
+    expect(new Set(firstRecords.map(({ digest }) => digest)).size).toBe(1)
   },
 )
 
