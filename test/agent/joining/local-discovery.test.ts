@@ -47,7 +47,6 @@ test('a registration that is being rewritten does not outlive its agent', async 
 
 test.each([
   { script: '/other', expected: 0, isFirst: true },
-  { script: '/other', expected: 3, isFirst: true },
   { script: '/other', expected: 1, isFirst: false },
   { script: '/app', expected: 0, isFirst: false },
 ])(
@@ -57,6 +56,11 @@ test.each([
     expect(await register('/app')).toMatchObject({ seeds: [older.address], isFirst })
   },
 )
+
+test('an agent that bootstraps alone takes no seed from another script that expects three', async () => {
+  await register('/other', { expect: 3 })
+  expect(await register('/app')).toMatchObject({ seeds: [], isFirst: true })
+})
 
 test.each([true, false])(
   'a released agent in the working directory is joined if its manifest has a ring: %s',
