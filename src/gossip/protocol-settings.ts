@@ -402,8 +402,8 @@ export const protocolSettings = {
     min: 1024,
     max: 1048576,
     why:
-      'Maximum size of the metadata that one node publishes, keys included. On agents, a deleted key ' +
-      'counts until a restart.',
+      'Maximum size of the metadata that one node publishes, keys included. Once deleted keys fill it, ' +
+      'the node discards them by starting a new generation, and keeps its locks.',
   },
   inlineMetadataBytes: {
     kind: 'number',

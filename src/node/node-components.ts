@@ -93,6 +93,7 @@ export function createComponents(
   const consensusOptions = {
     self,
     lockTtl: ttl,
+    pastInstanceRetention: gossip.pastInstances.retention,
     settings: toRingSettings(options.ringSettings),
     gossipPeriod: settings.gossipPeriod,
     bootstrapExpect: tokens === 0 ? 0 : (options.expect ?? 0),

@@ -56,6 +56,7 @@ export type NodeCommand = GossipCommand | RingCommand | LockCommand
 /** The events that a node emits to its host, which turns them into the public agent events. */
 export type NodeEvent = GossipEvent | RingEvent | LockEvent
 
+type PublishCommand = Extract<GossipCommand, { readonly kind: 'publish' }>
 type Effects = readonly Effect<NodeEvent>[]
 
 const RESERVED_TOKENS_KEY_REJECTION: Effect<NodeEvent> = {
@@ -106,6 +107,11 @@ export class Node
    * Whether this ephemeral node was removed from the cluster while it was paused or partitioned.
    */
   private isBanned = false
+  /**
+   * Whether the generation that is starting only discards deleted keys. The lock sessions then go on
+   * under the earlier one, which the lock voters never compare with gossip's.
+   */
+  private isCompactingMetadata = false
   /**
    * When the lock lease of the previous host ID ended. Holders are notified of the loss only after
    * the identity has changed.
@@ -204,7 +210,7 @@ export class Node
       case 'publish': {
         if (command.key === TOKENS_METADATA_KEY) return [RESERVED_TOKENS_KEY_REJECTION]
         const isTakenOver = this.consensus.takeOverUpdate(command.key, command.value)
-        return this.runConsensus(isTakenOver ? [] : this.gossip.command(command, now), now)
+        return this.runConsensus(isTakenOver ? [] : this.publishMetadata(command, now), now)
       }
       case 'intend':
         return this.runConsensus(this.requestChange(getRequestedChange(command), now), now)
@@ -224,14 +230,24 @@ export class Node
     }
   }
 
+  /** Discards the deleted keys first, if only they keep the entry from fitting into the quota. */
+  private publishMetadata(command: PublishCommand, now: Millis): Effects {
+    const { gossip } = this
+    const deletedKeys = gossip.nodeMetadata.findKeysToDiscard(command.key, command.value)
+    if (deletedKeys.size === 0) return gossip.command(command, now)
+    this.isCompactingMetadata ||= gossip.running
+    return [...gossip.compactMetadata(deletedKeys, now), ...gossip.command(command, now)]
+  }
+
   private start(command: GossipCommand, now: Millis): Effects {
     const publish = (key: string, value: Uint8Array): Effects =>
       this.gossip.command({ kind: 'publish', key, value }, now)
+    // The mark comes first, so that the node's first message carries it however many tokens follow.
     const published = [
-      ...publish(TOKENS_METADATA_KEY, generateInitialTokens(this.self, this.options.tokens)),
       ...(this.options.ephemeral === true
         ? publish(EPHEMERAL_METADATA_KEY, new Uint8Array(0))
         : []),
+      ...publish(TOKENS_METADATA_KEY, generateInitialTokens(this.self, this.options.tokens)),
     ]
     return this.runConsensus([...published, ...this.gossip.command(command, now)], now)
   }
@@ -437,7 +453,8 @@ export class Node
         case 'self.reborn':
           this.consensus.start()
           this.peers.refreshPeer(this.self)
-          this.locks.setGeneration(event.self.generation, now)
+          if (!this.isCompactingMetadata) this.locks.setGeneration(event.self.generation, now)
+          this.isCompactingMetadata = false
           this.locksWakeAt = this.locks.wakeAt
           break
         case 'self.banned':
@@ -492,6 +509,7 @@ export class Node
     this.tickets.startNewIdentity()
     this.propagatedRecord = undefined
     this.isBanned = false
+    this.isCompactingMetadata = false
     const published = metadata.flatMap(({ key, value }) =>
       this.gossip.command({ kind: 'publish', key, value }, now),
     )

@@ -112,6 +112,16 @@ export class NodeMetadata {
     this.emitChange(SELF, key)
   }
 
+  /** Returns this node's deleted keys if an entry fits into the quota only without them, else none. */
+  findKeysToDiscard(key: string, value: Uint8Array | null): ReadonlySet<string> {
+    const entries = withMetadataEntry(this.localEntries, { key, version: 0, value })
+    if (value === null || this.checkQuota(entries, key) === undefined) return new Set()
+    const existing = entries.filter((entry) => entry.value !== null)
+    const problem = this.validateEntry(key, value) ?? this.checkQuota(existing, key)
+    const deleted = entries.filter((entry) => entry.value === null)
+    return new Set(problem === undefined ? deleted.map((entry) => entry.key) : [])
+  }
+
   /** This node's latest entries, including those that wait for the budget. */
   get localEntries(): MetadataSet {
     let entries = this.members.metadata(SELF)

@@ -21,7 +21,7 @@ export const EXPIRED_TOMBSTONE_AGE_MS: Millis = protocolSettings.minTombstoneAge
 
 export class PastInstances {
   /** How long a past instance stays in the table. */
-  private readonly retention: Millis
+  readonly retention: Millis
   private readonly members: MemberTable
   /** When a scan first found each entry retired. */
   private readonly retiredAt: Map<MemberIndex, Millis>

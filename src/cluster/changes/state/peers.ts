@@ -146,6 +146,8 @@ export class Peers {
    * members.
    */
   ephemeral: ReadonlySet<HostId>
+  /** The members that are down, and have published that they are ephemeral. */
+  readonly downEphemeral: Set<HostId>
   private readonly startedAt: Millis
   readonly downtime: DowntimeTracker
   readonly lastAddresses = new LastAddresses()
@@ -173,6 +175,7 @@ export class Peers {
     this.peersWithRequests = untilForgotten.createMap()
     this.peersAwaitingBootstrap = untilForgotten.createMap()
     this.changedHostIds = untilForgotten.createSet()
+    this.downEphemeral = untilForgotten.createSet()
     this.untilStateChange = untilForgotten.createNested()
     this.directAcks = this.untilStateChange.createMap()
     this.directVoterStates = this.untilStateChange.createMap()
@@ -474,8 +477,12 @@ export class Peers {
       peer,
       peer.bootstrapOffer !== undefined && peer.ring === undefined,
     )
-    if (!this.ephemeral.has(hostId) && findMetadataEntry(metadata, EPHEMERAL_METADATA_KEY))
-      this.ephemeralRevision++
+    const isEphemeral = findMetadataEntry(metadata, EPHEMERAL_METADATA_KEY) !== undefined
+    if (isEphemeral && !this.ephemeral.has(hostId)) this.ephemeralRevision++
+    if (isEphemeral && this.members.state(hostId) === 'down') {
+      this.downEphemeral.add(hostId)
+      this.revision++
+    } else this.downEphemeral.delete(hostId)
     if (peer.ring !== undefined) this.changedHostIds.add(hostId)
     if (!hasNoRingData) this.peers.set(hostId, peer)
     else if (!this.peers.delete(hostId)) return

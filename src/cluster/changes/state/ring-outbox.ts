@@ -7,6 +7,7 @@
  * components therefore need no failure handling: a failing disk looks like a slow one.
  */
 import { NEVER, type Address, type Millis, type Ticket } from '../../../base/machine.js'
+import type { GossipCommand } from '../../../gossip/command.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { RingMessageBody } from '../wire/message.js'
 import type { RingEvent } from '../../ring-event.js'
@@ -40,8 +41,8 @@ export type RingTask =
   | { readonly kind: 'store.failed'; readonly key: string }
   /** Publishes a gossip metadata entry; null deletes it. */
   | { readonly kind: 'publish'; readonly key: string; readonly value: Uint8Array | null }
-  /** Notifies gossip that the record bans a host ID. */
-  | { readonly kind: 'ban'; readonly hostId: HostId; readonly as: 'removed' | 'replaced' }
+  /** Notifies gossip that the record bans a host ID, or that a dead node is to be forgotten. */
+  | Extract<GossipCommand, { readonly kind: 'ban' }>
   /** A recovery has removed this node, which must stop. */
   | { readonly kind: 'removed' }
 
@@ -97,7 +98,7 @@ export class RingOutbox {
     this.tasks.push({ kind: 'publish', key, value })
   }
 
-  ban(hostId: HostId, as: 'removed' | 'replaced'): void {
+  ban(hostId: HostId, as: 'removed' | 'replaced' | 'left'): void {
     this.tasks.push({ kind: 'ban', hostId, as })
   }
 

@@ -1,5 +1,6 @@
 /** Findings about nodes in gossip that have not joined this ring, or were permanently removed. */
 import type { AdvisedStep } from '../../../base/advice.js'
+import { EPHEMERAL_METADATA_KEY } from '../../../base/metadata-keys.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { MemberView } from '../../../gossip/view.js'
 import { getJoiningNode } from '../../../cluster/change-request.js'
@@ -30,13 +31,20 @@ export function checkNonMembers(assessment: RingAssessment): Finding[] {
     progress.isNodeCatchingUp(hostId)
   return view.members
     .filter(({ gone, hostId }) => gone === null && findRingMember(record, hostId) === undefined)
-    .filter((member) => member.liveness === 'down' || !reportsNonMembership(member))
+    .filter((member) =>
+      member.liveness === 'down' ? !isEphemeral(member) : !reportsNonMembership(member),
+    )
     .filter((member) => !isJoiningNormally(member) && !isAboutToStop(member))
     .map((member) => createNonMemberFinding(member, record, adviseOnNonMember(member, context)))
 }
 
 interface NonMemberContext extends RingAssessment {
   readonly hostsInOtherRings: ReadonlySet<HostId>
+}
+
+/** A dead ephemeral node needs no action: it never returns, and the agents forget it themselves. */
+function isEphemeral({ facts = [] }: MemberView): boolean {
+  return facts.some(({ key }) => key === EPHEMERAL_METADATA_KEY)
 }
 
 function reportsNonMembership(member: MemberView): boolean {
