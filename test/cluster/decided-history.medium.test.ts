@@ -128,6 +128,7 @@ function restartConsensus(record: EncodedRecord, changeRequests: readonly Change
     replaces: '',
     features,
     lockTtl: 0,
+    pastInstanceRetention: 300_000,
   }
   const restored = { ...NOTHING_RESTORED, record, requests: changeRequests }
   const settings = withDefaults(ringSettings, {})

@@ -21,7 +21,7 @@ test.each([1, 2, 3])(
     world.run(2000)
     expect(findEvents(world, 'lock.granted')).toHaveLength(1)
 
-    const random = new Random(seed)
+    const random = Random.from(seed)
     /** The length of each tag's value. */
     let model = new Map<string, number>()
     let rejections = 0
