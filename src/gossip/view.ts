@@ -78,6 +78,11 @@ export interface Evidence {
   /** For a suspicion, the member's phi on this node at that time, or 25.4 for crash proof. */
   readonly phi: number | null
   readonly detail: string
+  /**
+   * Marks the report of a silence whose reporter was out of contact itself.
+   * @internal
+   */
+  readonly isDoubtful?: boolean
 }
 
 /** A snapshot of one node's knowledge of the cluster. */
@@ -91,6 +96,11 @@ export interface GossipView {
   readonly digest: number
   /** Live members that reported a different table hash since the last local change. */
   readonly differing: readonly HostId[]
+  /**
+   * Whether a member came or went in the last seconds.
+   * @internal
+   */
+  readonly hasRecentChange?: boolean
   /** Local health score, 0..8. */
   readonly health: number
   /** The phi at which this node marks a suspect down. */

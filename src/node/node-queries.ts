@@ -5,6 +5,7 @@ import type { Gossip, QueueStats } from '../gossip/gossip.js'
 import type { HostId, Identity } from '../gossip/identity.js'
 import type { ReadonlyMemberTable } from '../gossip/table/members.js'
 import type { Evidence, GossipView, SeedView } from '../gossip/view.js'
+import { doubtSilences } from '../reports/stability.js'
 import type { Ring } from '../ring/ring.js'
 import type { RingConsensus } from '../cluster/changes/ring-consensus.js'
 import type { Peers } from '../cluster/changes/state/peers.js'
@@ -272,7 +273,8 @@ export abstract class NodeQueries {
    * entries.
    */
   evidence(hostId: HostId): readonly Evidence[] {
-    return this.gossip.getEvidence(hostId)
+    const unobservedUntil = this.gossip.wallTime.at(this.peers.downtime.lastGapEnd)
+    return doubtSilences(this.gossip.getEvidence(hostId), unobservedUntil)
   }
 
   /** Returns a member's phi, or null if this node neither suspects nor monitors that member. */

@@ -2,8 +2,12 @@
  * Decides whether a member is unstable, from the history that `murmur explain` shows. A member that
  * keeps failing is up at most moments, so its current state says too little. The stop check and the
  * doctor's findings, and so the alerts, all use this one state.
+ *
+ * A silence counts only if a node that was in contact with the cluster has reported it. Otherwise one
+ * bad link would make every member unstable. For the same reason, a node never judges itself.
  */
 import type { Millis, WallMillis } from '../base/machine.js'
+import { PHI_CRASH_PROOF } from '../gossip/accusation.js'
 import type { Evidence } from '../gossip/view.js'
 
 /** Incidents are counted over five minutes, as the texts of the findings state. */
@@ -28,16 +32,17 @@ export function findInstability(
 ): Instability | undefined {
   let failures = 0
   let suspicions = 0
-  let state: 'absent' | 'up' | 'suspected' | 'stopping' = 'absent'
-  for (const { kind, time } of evidence) {
+  let state: 'absent' | 'up' | 'suspected' | 'doubted' | 'stopping' = 'absent'
+  for (const { kind, time, isDoubtful } of evidence) {
     const weight = now - time < INCIDENT_WINDOW_MS ? 1 : 0
     switch (kind) {
       case 'suspect':
       case 'confirm':
-        if (state !== 'stopping') state = 'suspected'
+        if (state === 'stopping' || state === 'suspected') break
+        state = isDoubtful === true ? 'doubted' : 'suspected'
         break
       case 'refuted':
-        suspicions += weight
+        if (state !== 'doubted') suspicions += weight
         state = 'up'
         break
       case 'shutdown':
@@ -53,13 +58,25 @@ export function findInstability(
         break
       case 'up':
         // It has restarted before it could be marked down.
-        if (state === 'up' || state === 'suspected') failures += weight
+        if (state !== 'absent' && state !== 'stopping') failures += weight
         state = 'up'
         break
       default:
     }
   }
   return failures + suspicions < MIN_INCIDENTS ? undefined : { failures, suspicions }
+}
+
+/**
+ * Marks the reports of silences as doubtful, up to the time at which this node last lacked a quorum
+ * of the ring voters. It loses the quorum only some time after it was cut off.
+ */
+export function doubtSilences(evidence: readonly Evidence[], until: WallMillis): Evidence[] {
+  return evidence.map((entry) =>
+    entry.time <= until && entry.phi !== null && entry.phi !== PHI_CRASH_PROOF
+      ? { ...entry, isDoubtful: true }
+      : entry,
+  )
 }
 
 /** Whether a member has refuted a suspicion so recently that it still counts as suspected. */

@@ -68,7 +68,7 @@ export function checkUnstableMembers(
   return members.flatMap((member) => {
     const { name: node, hostId, gone } = member
     const instability = findInstability(observations.evidence(hostId), now)
-    if (instability === undefined || gone !== null) return []
+    if (instability === undefined || gone !== null || member.self) return []
     const flapping = isLiveMember(member) && checkFlappingMember(member, observations, now, self)
     return [
       ...(instability.failures > 0

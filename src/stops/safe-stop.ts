@@ -2,8 +2,8 @@
  * Stops a node only on positive evidence that the others can carry on. Each node has both roles.
  *
  * The node that wants to stop first notes its intention, and then asks the members of its quorums to
- * confirm. A member confirms if it is stable and has no such intention itself. It also reports which
- * of its peers it cannot reach over a new connection. A member that does not confirm does not count.
+ * confirm. A member confirms if it has no such intention itself. It also reports which of its peers
+ * are unstable, or do not respond over a new connection. A member that does not confirm does not count.
  *
  * Safe stops therefore exclude each other, as in Dekker's algorithm: of the members of a quorum that
  * intend to stop, the last to note its intention finds all the others declining. When two attempts
@@ -148,7 +148,6 @@ export class SafeStop implements Pick<Service, 'answer'> {
     const self = deps.self()
     if (intendsToStop && from < self) this.intentions.clear()
     if (this.intentions.size > 0) return { kind: 'declined', reason: 'stopping' }
-    if (this.isUnstable(self)) return { kind: 'declined', reason: 'unstable' }
     const missed = await this.findMissed(peers)
     // An attempt that begins after this request has arrived will find its sender declining. A stop
     // without the check asks nobody, so it is looked for last.

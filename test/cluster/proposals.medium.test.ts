@@ -81,7 +81,7 @@ function createVoter(
     presentMembers: () => [],
   }
   const peers = new Peers(membership, new VoterHighWaterMarks(outbox, []))
-  peers.downtime.setCountdowns([], [hostIdFor('n4')], 0)
+  peers.downtime.setCountdowns([hostIdFor('n4')], [], Infinity, 0)
   const requests = new ChangeRequests(hostIdFor('n1'), { outbox, peers }, [])
   for (const change of changes)
     requests.local.add(createChangeRequest(hostIdFor('n1'), 1, 0, change), 0)

@@ -55,11 +55,6 @@ const FAULTS: Readonly<Record<string, (cluster: StopCluster) => void>> = {
     cluster.getEvidence = (observer, member) =>
       observer === 'n2' && member === 'n3' ? CRASH_LOOP : []
   },
-  'only a replica itself knows that it keeps being suspected': (cluster) => {
-    const refutations = ['refuted', 'refuted', 'refuted']
-    cluster.getEvidence = (observer, member) =>
-      observer === 'n3' && member === 'n3' ? refutations : []
-  },
   'a replica has a newer ring record': (cluster) => {
     const newer = applyChanges(threeReplicas, [{ kind: 'configure', name: 'app.a', value: '1' }])
     cluster.getRecord = (observer) => (observer === 'n3' ? newer : threeReplicas)
@@ -85,6 +80,13 @@ test('a stop succeeds without the confirmation of a replica that the quorums can
 test('an unstable node may stop, so that it can be fixed', async () => {
   const cluster = new StopCluster(threeReplicas)
   cluster.getEvidence = (_, member) => (member === 'n3' ? CRASH_LOOP : [])
+  expect(await requestStop(cluster, 'n3')).toEqual([])
+})
+
+test('the suspicions that replicas have refuted do not keep their accuser from stopping', async () => {
+  const cluster = new StopCluster(threeReplicas)
+  const refutations = ['refuted', 'refuted', 'refuted']
+  cluster.getEvidence = (observer, member) => (observer === member ? refutations : [])
   expect(await requestStop(cluster, 'n3')).toEqual([])
 })
 

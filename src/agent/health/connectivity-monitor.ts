@@ -233,7 +233,7 @@ export class ConnectivityMonitor implements MemberObservations {
   }
 
   /**
-   * Called when a member, or this agent, refutes a suspicion. If that happens repeatedly, tries a
+   * Called when a member refutes a suspicion. If that happens repeatedly, tries a
    * TCP connection to the member's advertised address, after a random delay so that agents do not
    * all connect at once.
    */

@@ -1,5 +1,5 @@
 /** The checks with which an agent diagnoses its own network, and the events that trigger them. */
-import type { Node, NodeEvent } from '../../node/node.js'
+import type { NodeEvent } from '../../node/node.js'
 import { AddressFamilyCheck } from '../health/address-family.js'
 import { ConnectivityMonitor } from '../health/connectivity-monitor.js'
 import type { LocalFindings } from '../health/local-findings.js'
@@ -15,13 +15,11 @@ export class NetworkChecks {
   readonly connectivity: ConnectivityMonitor
   readonly tcpLinks: TcpLinkCheck
   private readonly addressFamily: AddressFamilyCheck
-  private readonly node: Node
   private readonly scope: Scope
 
   /** @param scope runs the diagnoses, which a stop does not wait for */
   constructor(components: AgentComponents, scope: Scope, findings: LocalFindings) {
     const { address, configuration, node, transport, log } = components
-    this.node = node
     this.scope = scope
     this.addressFamily = new AddressFamilyCheck({
       address,
@@ -57,10 +55,6 @@ export class NetworkChecks {
         break
       case 'member.refuted':
         scope.spawn(() => connectivity.handleRefutation(event.member.hostId))
-        break
-      case 'health.changed':
-        // Each suspicion of this node worsens its local health score.
-        scope.spawn(() => connectivity.handleRefutation(this.node.self))
         break
       case 'node.stalled':
         connectivity.handleLocalPause()

@@ -2,6 +2,7 @@
 import { describe, expect, test } from '@jest/globals'
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { World } from '../../../simulations/engine/world.js'
+import { Random } from '../../../src/base/random.js'
 import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { diagnoseAt } from './doctor-helpers.js'
@@ -97,14 +98,14 @@ describe('a rack that autoReplace has held back', () => {
     world.run(OVERDUE)
     for (let i = 0; i < 2; i++) {
       start('a11')
-      world.run(200 * SECOND)
+      world.run(100 * SECOND)
       crash('a11')
       world.run(20 * SECOND)
     }
     start('a11')
-    world.run(290 * SECOND)
+    world.run(130 * SECOND)
     expect(listBanned()).toEqual([])
-    world.run(OVERDUE - 290 * SECOND)
+    world.run(OVERDUE - 130 * SECOND)
     expect(listBanned()).toEqual(['a12', 'a13'])
   })
 
@@ -121,7 +122,7 @@ describe('a rack that autoReplace has held back', () => {
   })
 })
 
-describe('the countdown of a dead node starts from zero', () => {
+describe('after a long prohibition, the countdown of a dead node starts from zero', () => {
   type Ring = ReturnType<typeof createRing>
   const setAutoReplace = ({ world, observer }: Ring, value: string) =>
     submitChange(world, observer, { kind: 'configure', name: 'autoReplace', value })
@@ -151,9 +152,9 @@ describe('the countdown of a dead node starts from zero', () => {
     const ring = createRing(FOUR_NODES)
     const { world, crash, listBanned, countRemovals, listEvidence } = ring
     crash('a11')
-    world.run(250 * SECOND)
+    world.run(130 * SECOND)
     forbid(ring)
-    world.run(100 * SECOND)
+    world.run(140 * SECOND)
     expect(listEvidence('node.expiring')).toEqual([])
     allow(ring)
     world.run(290 * SECOND)
@@ -168,10 +169,48 @@ describe('the countdown of a dead node starts from zero', () => {
     world.run(200 * SECOND)
     crash('a12')
     world.run(200 * SECOND)
-    const secondsLeft = expect.closeTo(100, -1)
-    expect(listEvidence('node.expiring')).toMatchObject([{ secondsLeft }, { secondsLeft }])
-    world.run(OVERDUE - 200 * SECOND)
+    expect(listEvidence('node.expiring')).toMatchObject([
+      { node: 'a11' },
+      { node: 'a12', secondsLeft: expect.closeTo(100, -1) },
+    ])
+    world.run(90 * SECOND)
+    expect(listBanned()).toEqual([])
+    world.run(OVERDUE - 290 * SECOND)
     expect(listBanned()).toEqual(['a11', 'a12'])
+  })
+})
+
+describe('a brief prohibition sets the countdown of a dead node back only briefly', () => {
+  test.each([
+    { seed: 1, restarted: 'a12 a13' },
+    { seed: 2, restarted: 'a22 a31' },
+  ])('when $restarted restart in turn', ({ seed, restarted }) => {
+    const { world, start, crash, listBanned } = createRing(LARGE_RACK)
+    const random = Random.from(seed)
+    const removedBy = world.now + OVERDUE + 5 * 2 * 10 * SECOND
+    crash('a11')
+    while (world.now < removedBy)
+      for (const name of restarted.split(' ')) {
+        world.run(random.between(80, 120) * SECOND)
+        if (world.now >= removedBy) break
+        world.sendCommand(world.host(name), { kind: 'drain' })
+        world.run(random.between(2, 10) * SECOND)
+        start(name)
+      }
+    expect(listBanned()).toEqual(['a11'])
+  })
+
+  test('by as long as it has lasted', () => {
+    const { world, start, crash, listEvidence } = createRing(FOUR_NODES)
+    crash('a11')
+    world.run(200 * SECOND)
+    crash('a31')
+    world.run(50 * SECOND)
+    start('a31')
+    world.run(10 * SECOND)
+    expect(listEvidence('node.expiring')).toEqual([
+      { node: 'a11', secondsLeft: expect.closeTo(140, -1) },
+    ])
   })
 })
 

@@ -362,8 +362,8 @@ export const ringBugs: readonly PlantedBug[] = [
     also: [
       {
         file: 'cluster/changes/state/downtime.ts',
-        right: `Math.min(downFor, this.measureObserved(start, now))`,
-        wrong: `downFor`,
+        right: `return this.getProgress(hostId, now)`,
+        wrong: `return downFor`,
       },
     ],
   },
@@ -387,8 +387,8 @@ export const ringBugs: readonly PlantedBug[] = [
     seed: 312,
     scenarioFilter: isOutage,
     file: 'cluster/changes/state/downtime.ts',
-    right: `Math.min(downFor, this.measureObserved(start, now))`,
-    wrong: `downFor`,
+    right: `return this.getProgress(hostId, now)`,
+    wrong: `return downFor`,
   },
   {
     bug: 'a rack that autoReplace holds back keeps dead nodes of other datacenters in the ring',

@@ -2,7 +2,8 @@
  * Checks the requests that nodes make by themselves:
  *
  * - downtime: autoReplace removes a member only after a running quorum has missed it long enough.
- * - way back: it removes no member that is up, nor one whose removal was forbidden until recently.
+ * - way back: it removes no member that is up, nor one whose removal was not allowed for
+ *   `autoReplaceAfter` longer than it was forbidden.
  * - rule cache: evaluating the rules without their cache yields nothing new.
  * - own place: a node with an empty disk replaces its predecessor instead of joining beside it.
  * - policies: every automatic policy finishes once the faults have ended.
@@ -56,8 +57,10 @@ export class PolicyChecks {
   private readonly lastDueAt = new Map<HostId, Millis>()
   /** Since when a quorum of voters has seen each member without a break. */
   private readonly seenSince = new Map<HostId, Millis>()
-  /** When the removal of each member was last found to be forbidden. */
-  private readonly lastForbiddenAt = new Map<HostId, Millis>()
+  /** For each absent member, the time for which its removal was allowed, less that for which it was not. */
+  private readonly allowedFor = new Map<HostId, Millis>()
+  /** When that time was last found to be long enough. */
+  private readonly lastAllowedAt = new Map<HostId, Millis>()
   private readonly operatorRequests = new Set<string>()
   /** Nodes whose join was rejected with a reason. */
   private readonly rejected = new Set<HostId>()
@@ -98,8 +101,8 @@ export class PolicyChecks {
     const seen = record.members.filter(
       ({ hostId }) => running.filter((node) => node.isPresent(hostId)).length >= quorum,
     )
-    for (const hostId of autoReplace ? listIndispensable(record, seen) : [])
-      this.lastForbiddenAt.set(hostId, now)
+    const forbidden = autoReplace ? listIndispensable(record, seen) : []
+    const length = autoReplaceAfter * 1000
     for (const member of record.members) {
       const { hostId } = member
       const isSeen = seen.includes(member)
@@ -107,16 +110,18 @@ export class PolicyChecks {
       else this.seenSince.delete(hostId)
       const downtime = isSeen ? 0 : (this.downtimes.get(hostId) ?? 0) + elapsed
       this.downtimes.set(hostId, downtime)
-      if (autoReplace && downtime >= autoReplaceAfter * 1000 - TOLERANCE)
-        this.lastDueAt.set(hostId, now)
+      if (autoReplace && downtime >= length - TOLERANCE) this.lastDueAt.set(hostId, now)
+      const change = forbidden.includes(hostId) ? -elapsed : elapsed
+      const allowedFor = isSeen ? 0 : Math.max(0, (this.allowedFor.get(hostId) ?? 0) + change)
+      this.allowedFor.set(hostId, Math.min(length, allowedFor))
+      if (change > 0 && allowedFor >= length - TOLERANCE) this.lastAllowedAt.set(hostId, now)
     }
   }
 
   /** Checks the automatic removals that begin or complete with a new record. */
   checkRemovals(parent: RingRecord, record: RingRecord, now: Millis): void {
     const [host] = this.hosts()
-    const { autoReplace, autoReplaceAfter } = parseClusterSettings(parent.config)
-    if (host === undefined || !autoReplace) return
+    if (host === undefined || !parseClusterSettings(parent.config).autoReplace) return
     for (const { id, kind, nodes } of parent.moves) {
       if (kind !== 'remove' || this.operatorRequests.has(id)) continue
       for (const hostId of nodes) {
@@ -133,17 +138,14 @@ export class PolicyChecks {
       const isNew = parent.moves.every((move) => move.id !== id)
       if (kind !== 'remove' || !isNew || this.operatorRequests.has(id)) continue
       for (const hostId of nodes) {
-        const allowedFor = Math.round(now - (this.lastForbiddenAt.get(hostId) ?? -Infinity))
-        if (allowedFor < autoReplaceAfter * 1000 - TOLERANCE)
-          this.report(
-            'way back',
-            host,
-            `${getNodeName(parent, hostId)} is removed ${allowedFor} ms after that was forbidden`,
-          )
-        if (now - (this.lastDueAt.get(hostId) ?? -Infinity) <= TOLERANCE) continue
-        const downtime = Math.round(this.downtimes.get(hostId) ?? 0)
-        const what = `${getNodeName(parent, hostId)} is removed after ${downtime} ms of observed downtime`
-        this.report('downtime', host, what)
+        const isRecent = (times: ReadonlyMap<HostId, Millis>): boolean =>
+          now - (times.get(hostId) ?? -Infinity) <= TOLERANCE
+        const describe = (spans: ReadonlyMap<HostId, Millis>): string =>
+          `${getNodeName(parent, hostId)} is removed after ${Math.round(spans.get(hostId) ?? 0)} ms`
+        if (!isRecent(this.lastDueAt))
+          this.report('downtime', host, `${describe(this.downtimes)} of observed downtime`)
+        else if (!isRecent(this.lastAllowedAt))
+          this.report('way back', host, `${describe(this.allowedFor)} in which that was allowed`)
       }
     }
   }

@@ -2,8 +2,8 @@
  * Decides for which members the countdown of autoReplace runs.
  *
  * A countdown runs only while the removal at its end would be allowed. Whatever forbids that removal
- * ends the countdown, which later starts from zero. So the end of an outage never finds a removal
- * overdue, and the hosts have all of `autoReplaceAfter` to return.
+ * sets the countdown back by as long as it lasts. So the restart of another member costs only a
+ * moment, and after an outage the hosts have all of `autoReplaceAfter` to return.
  */
 import { NEVER, type Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
@@ -16,6 +16,7 @@ import {
   getGeneration,
   getPublishedLoads,
   RISK_POLL_INTERVAL_MS,
+  SECOND_MS,
 } from './policy-objections.js'
 import type { RuleContext, RuleDeps } from './rule-inputs.js'
 
@@ -35,16 +36,19 @@ export class RemovalCountdowns {
   update(context: RuleContext): void {
     const { record, now } = context
     const { peers } = this.deps
-    const mayRemove = parseClusterSettings(record.config).autoReplace && peers.downtime.isObserving
-    const absent = mayRemove ? peers.listAbsentMembers(record, this.self) : []
+    const { autoReplace, autoReplaceAfter } = parseClusterSettings(record.config)
+    const { isObserving } = peers.downtime
+    const absent = autoReplace ? peers.listAbsentMembers(record, this.self) : []
     const down = absent.map(({ hostId }) => hostId)
     const candidates = this.selectCandidates(down, context)
-    const members = `${down.join()} ${candidates.join()}`
+    const members = `${down.join()} ${candidates.join()} ${isObserving}`
     const { lastInputs } = this
     if (now < this.wakeAt && lastInputs?.record === record && lastInputs.members === members) return
     this.lastInputs = { record, members }
     this.wakeAt = candidates.length === 0 ? NEVER : now + RISK_POLL_INTERVAL_MS
-    this.decide(record, candidates, new Set(down), now)
+    const running = isObserving ? this.selectRunning(record, candidates, new Set(down), now) : []
+    const held = candidates.filter((hostId) => !running.includes(hostId))
+    peers.downtime.setCountdowns(running, held, autoReplaceAfter * SECOND_MS, now)
   }
 
   /** Leaves out the members that were stopped on purpose, or that another change deals with. */
@@ -63,16 +67,17 @@ export class RemovalCountdowns {
   }
 
   /**
-   * Makes the choice that the voters would make when each countdown ends. A member that they would
-   * leave out starts over if it can be removed with all others, and otherwise has no countdown.
+   * Makes the choice that the voters would make when each countdown ends. A member that they can
+   * remove only together with later failures is held until those have caught up with it.
    */
-  private decide(
+  private selectRunning(
     record: RingRecord,
     candidates: readonly HostId[],
     down: ReadonlySet<HostId>,
     now: Millis,
-  ): void {
+  ): HostId[] {
     const { peers } = this.deps
+    const getProgress = (hostId: HostId): Millis => peers.downtime.getProgress(hostId, now)
     const continued: HostId[] = []
     const selectRemovable = (due: readonly HostId[]): HostId[] => {
       if (due.length === 0) return []
@@ -80,28 +85,35 @@ export class RemovalCountdowns {
       const { hostIds } = chooseAutoRemoval(record, [...continued, ...due], down, loads)
       return due.filter((hostId) => hostIds.includes(hostId))
     }
-    for (const due of this.groupByDueTime(candidates, now)) continued.push(...selectRemovable(due))
-    const started = selectRemovable(candidates.filter((hostId) => !continued.includes(hostId)))
-    peers.downtime.setCountdowns([...continued, ...listBeingRemoved(record, down)], started, now)
+    for (const due of groupByDueTime(candidates, getProgress))
+      continued.push(...selectRemovable(due))
+    const dependent = selectRemovable(candidates.filter((hostId) => !continued.includes(hostId)))
+    const least = Math.min(...[...continued, ...dependent].map(getProgress))
+    return [
+      ...continued,
+      ...dependent.filter((hostId) => getProgress(hostId) - least <= CORRELATED_FAILURE_WINDOW_MS),
+      ...listBeingRemoved(record, down),
+    ]
   }
+}
 
-  /** Groups the members whose countdowns end together, earliest first. */
-  private groupByDueTime(candidates: readonly HostId[], now: Millis): HostId[][] {
-    const running = candidates
-      .flatMap((hostId) => {
-        const countedFor = this.deps.peers.downtime.countedFor(hostId, now)
-        return countedFor === undefined ? [] : { hostId, countedFor }
-      })
-      .sort((a, b) => b.countedFor - a.countedFor)
-    const groups: HostId[][] = []
-    let previous = Infinity
-    for (const { hostId, countedFor } of running) {
-      if (previous - countedFor > CORRELATED_FAILURE_WINDOW_MS) groups.push([])
-      groups.at(-1)?.push(hostId)
-      previous = countedFor
-    }
-    return groups
+/** Groups the members whose countdowns have begun and end together, earliest first. */
+function groupByDueTime(
+  candidates: readonly HostId[],
+  getProgress: (hostId: HostId) => Millis,
+): HostId[][] {
+  const begun = candidates
+    .map((hostId) => ({ hostId, progress: getProgress(hostId) }))
+    .filter(({ progress }) => progress > 0)
+    .sort((a, b) => b.progress - a.progress)
+  const groups: HostId[][] = []
+  let previous = Infinity
+  for (const { hostId, progress } of begun) {
+    if (previous - progress > CORRELATED_FAILURE_WINDOW_MS) groups.push([])
+    groups.at(-1)?.push(hostId)
+    previous = progress
   }
+  return groups
 }
 
 /**

@@ -6,8 +6,8 @@
  * off, paused or partitioned cannot tell whether a member was down, so that time is no evidence.
  * The measurements are not persisted: after a restart they begin at zero.
  *
- * The countdown of autoReplace is the part of a downtime since the member's removal was last
- * forbidden. The rules decide whose countdown runs.
+ * The countdown of autoReplace advances while the member's removal is allowed, and runs backwards
+ * while it is forbidden. The rules decide which is the case.
  */
 import type { Millis, MonotonicMillis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
@@ -31,6 +31,14 @@ interface Gap {
   to: Millis
 }
 
+/** A countdown since it last changed its direction. */
+interface Countdown {
+  readonly isRunning: boolean
+  readonly since: Millis
+  /** How far it had got by then. */
+  readonly progress: Millis
+}
+
 export class DowntimeTracker {
   private readonly members: MemberStates
   private observedFrom: Millis
@@ -45,8 +53,8 @@ export class DowntimeTracker {
    * unknown member may have left on purpose so long ago that gossip has dropped its tombstone.
    */
   private readonly presumedDown: Set<HostId>
-  /** When each running countdown began. Bounded by the ring's members. */
-  private countdownStarts: ReadonlyMap<HostId, Millis> = new Map()
+  /** Bounded by the ring's members. */
+  private countdowns: ReadonlyMap<HostId, Countdown> = new Map()
 
   /** @param expected the members that an earlier run of this node knew, and that had not left */
   constructor(members: MemberStates, startedAt: Millis, expected: readonly HostId[]) {
@@ -58,7 +66,12 @@ export class DowntimeTracker {
 
   /** Whether downtime is accumulating, because this node sees a quorum of the voters. */
   get isObserving(): boolean {
-    return this.gaps.at(-1)?.to !== Infinity
+    return this.lastGapEnd !== Infinity
+  }
+
+  /** When this node last observed nothing. It is Infinity while that lasts. */
+  get lastGapEnd(): Millis {
+    return this.gaps.at(-1)?.to ?? -Infinity
   }
 
   /**
@@ -87,14 +100,30 @@ export class DowntimeTracker {
 
   /** The members whose countdowns were running at the last call of `setCountdowns`. */
   listCountdowns(): HostId[] {
-    return [...this.countdownStarts.keys()].sort()
+    return [...this.countdowns]
+      .flatMap(([hostId, { isRunning }]) => (isRunning ? hostId : []))
+      .sort()
   }
 
-  /** Lets these countdowns continue, starts others from zero, and ends all the rest. */
-  setCountdowns(continued: readonly HostId[], started: readonly HostId[], now: Millis): void {
-    this.countdownStarts = new Map([
-      ...[...this.countdownStarts].filter(([hostId]) => continued.includes(hostId)),
-      ...started.map((hostId) => [hostId, now] as const),
+  /**
+   * Lets some countdowns run, holds others, and ends all the rest.
+   * @param length the full length of a countdown, so that a hold of this length leaves nothing
+   */
+  setCountdowns(
+    running: readonly HostId[],
+    held: readonly HostId[],
+    length: Millis,
+    now: Millis,
+  ): void {
+    const turn = (hostId: HostId, isRunning: boolean): [HostId, Countdown] => {
+      const current = this.countdowns.get(hostId)
+      if (current?.isRunning === isRunning) return [hostId, current]
+      const progress = Math.min(length, this.getProgress(hostId, now))
+      return [hostId, { isRunning, since: now, progress }]
+    }
+    this.countdowns = new Map([
+      ...held.map((hostId) => turn(hostId, false)),
+      ...running.map((hostId) => turn(hostId, true)),
     ])
   }
 
@@ -145,20 +174,28 @@ export class DowntimeTracker {
     return isDown ? this.absentFor(hostId, now) : undefined
   }
 
-  /** For how long the countdown to a member's removal has run; undefined if it does not run. */
-  countedFor(hostId: HostId, now: Millis): Millis | undefined {
-    const start = this.countdownStarts.get(hostId)
-    const downFor = this.downFor(hostId, now)
-    if (start === undefined || downFor === undefined) return undefined
-    return Math.min(downFor, this.measureObserved(start, now))
+  /** How far the countdown to a member's removal has got, whether it runs or is held. */
+  getProgress(hostId: HostId, now: Millis): Millis {
+    const countdown = this.countdowns.get(hostId)
+    if (countdown === undefined) return 0
+    const { isRunning, since, progress } = countdown
+    const change = isRunning ? this.measureObserved(since, now) : since - now
+    return Math.min(this.downFor(hostId, now) ?? 0, Math.max(0, progress + change))
   }
 
-  /** When a member's countdown would have begun if this process had never paused. */
+  /** How far the countdown to a member's removal has got; undefined if it does not run. */
+  countedFor(hostId: HostId, now: Millis): Millis | undefined {
+    const downFor = this.downFor(hostId, now)
+    if (this.countdowns.get(hostId)?.isRunning !== true || downFor === undefined) return undefined
+    return this.getProgress(hostId, now)
+  }
+
+  /** When a member's countdown would have begun if it had run without a break. */
   findEffectiveCountdownStart(hostId: HostId): MonotonicMillis | undefined {
-    const start = this.countdownStarts.get(hostId)
-    if (start === undefined || !this.isObserving) return undefined
+    const since = this.countdowns.get(hostId)?.since
+    if (since === undefined || !this.isObserving) return undefined
     // Any time after the last gap gives the same result.
-    const at = Math.max(this.gaps.at(-1)?.to ?? 0, start, this.findStart(hostId))
+    const at = Math.max(this.lastGapEnd, since, this.findStart(hostId))
     const countedFor = this.countedFor(hostId, at)
     return countedFor === undefined ? undefined : at - countedFor
   }
