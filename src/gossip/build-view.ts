@@ -31,10 +31,14 @@ import { isGone, type MemberState } from './precedence.js'
 /** Views of larger clusters omit each member's observers, the members that monitor it. */
 const MAX_MEMBERS_FOR_OBSERVERS = 64
 
+/** The time that the news of a member's arrival or departure may need to reach all others. */
+const RECENT_CHANGE_MS: Millis = 10_000
+
 interface ViewDeps {
   readonly members: MemberTable
   readonly localMember: LocalMember
   readonly antiEntropy: AntiEntropy
+  readonly transitions: { readonly changedAt: Millis }
   readonly nodeMetadata: NodeMetadata
   readonly health: LocalHealth
   readonly seeds: SeedList
@@ -75,6 +79,7 @@ export function buildGossipView(
     members: views,
     digest: members.digest,
     differing: antiEntropy.listDifferingMembers().map((index) => members.identity(index).hostId),
+    hasRecentChange: now - deps.transitions.changedAt < RECENT_CHANGE_MS,
     health: health.score,
     phiThreshold,
     toleratedSilence: deps.suspicions.tolerance(SELF, now),

@@ -57,8 +57,8 @@ export interface ClusterStatus {
   readonly epoch: number | null
   readonly digest: string | null
   /**
-   * Whether the cluster has converged: every live member in contact since the last change has the
-   * same view and ring record, no member is suspected, no change is pending, and no agent is
+   * Whether the cluster has converged: the live members have the same ring record and have learned
+   * of the latest arrival or departure, no member is suspected, no change is pending, and no agent is
    * waiting to join the ring.
    */
   readonly settled: boolean
@@ -114,7 +114,8 @@ export function createClusterStatus(
 function listGossipWaits(view: GossipView, member: MemberView): Waiting[] {
   const { name, hostId } = member
   if (member.liveness === 'suspect') return [{ name, hostId, for: 'to refute a suspicion' }]
-  const differs = view.differing.includes(hostId)
+  // The hash also covers metadata such as loads, which differ most of the time in a busy cluster.
+  const differs = view.hasRecentChange === true && view.differing.includes(hostId)
   return differs ? [{ name, hostId, for: 'to agree on the list of members' }] : []
 }
 

@@ -50,7 +50,6 @@ import {
   measureAgreement,
   countVotersAhead,
   estimateGossipRounds,
-  type QuorumStatus,
   type VoterAgreement,
 } from './voter-agreement.js'
 
@@ -197,6 +196,7 @@ export class Proposals {
     const isFirstPlan = this.unplanned !== undefined || this.neededSince === NEVER
     this.unplanned = undefined
     const state = { current, pending, localAcks, now }
+    this.updateQuorumState(state)
     if (!this.actsOnPlans(current.record)) return this.observe(state)
     const { peers } = this.deps
     const { acks: received, omittedMoves } = collectAcksWithinLimit(current, peers, localAcks)
@@ -223,9 +223,7 @@ export class Proposals {
       return this.tickIdle(current, mayPropose, now)
     if (this.neededSince === NEVER) this.neededSince = now
     const { present, needed, agreeing } = agreement
-    const isQuorumLost = present.length < needed
-    this.updateQuorumState(isQuorumLost, current, agreement)
-    if (isQuorumLost) this.blocked = addQuorumWaits(proposable, this.blocked)
+    if (present.length < needed) this.blocked = addQuorumWaits(proposable, this.blocked)
     if (!mayPropose || this.deps.proposer.isBallotInFlight || agreeing < needed) return
     // Planning a batch takes long. Its ballot needs a current clock, and must yield to one that has
     // begun meanwhile.
@@ -259,17 +257,13 @@ export class Proposals {
     return this.deps.proposer.isBallotInFlight || !this.checkDue(due, now)
   }
 
-  /** Keeps the state for reports, and notes whether the changes lack a majority of the voters. */
+  /** Keeps the state for reports. */
   private observe(state: UnplannedState): void {
     const { current, pending, now } = state
     if (pending.length === 0 && !hasMovesInFlight(current.record))
       return this.tickIdle(current, false, now)
     this.unplanned = state
     if (pending.length > 0) this.dueAt = Math.min(this.dueAt, this.recheckAt)
-    // A node that has just started has not seen the voters yet.
-    if (!this.deps.staleDiskCheck.hasWaitedForVoters) return
-    const quorum = getQuorumStatus(current.record, this.self, this.deps.peers)
-    this.updateQuorumState(quorum.present.length < quorum.needed, current, quorum)
   }
 
   /** Adds the members that must not become voters to a plan's inputs. */
@@ -461,11 +455,9 @@ export class Proposals {
     if (this.notBefore <= now) this.notBefore = 0
     const hasUndecidedValue = this.deps.acceptor.hasAccepted(current.record.epoch + 1)
     if (!hasUndecidedValue) this.undecidedSince = NEVER
-    if (!hasUndecidedValue && !this.quorumLost) return
+    if (!hasUndecidedValue || !mayPropose || this.deps.proposer.isBallotInFlight) return
     const agreement = getQuorumStatus(current.record, this.self, this.deps.peers)
-    if (agreement.present.length < agreement.needed) return
-    this.updateQuorumState(false, current, agreement)
-    if (hasUndecidedValue && mayPropose && !this.deps.proposer.isBallotInFlight)
+    if (agreement.present.length >= agreement.needed)
       this.resolveAcceptedValue(current, agreement.present, now)
   }
 
@@ -483,11 +475,13 @@ export class Proposals {
     if (this.checkDue(due, now)) this.startBallot(current.record, null, now)
   }
 
-  private updateQuorumState(
-    isQuorumLost: boolean,
-    { record }: EncodedRecord,
-    { present, needed }: QuorumStatus,
-  ): void {
+  /** The ring is frozen from when a change lacks a majority of the voters until they are back. */
+  private updateQuorumState({ current: { record }, pending }: UnplannedState): void {
+    if (!this.quorumLost && pending.length === 0 && !hasMovesInFlight(record)) return
+    // A node that has just started has not seen the voters yet.
+    if (!this.deps.staleDiskCheck.hasWaitedForVoters) return
+    const { present, needed } = getQuorumStatus(record, this.self, this.deps.peers)
+    const isQuorumLost = present.length < needed
     if (isQuorumLost === this.quorumLost) return
     this.quorumLost = isQuorumLost
     const { epoch } = record
