@@ -87,7 +87,7 @@ function writeThresholdTable() {
         `\`${noise}\`: detection by half the nodes`,
         ...groups.map(({ seconds }) => formatSeconds(seconds)),
       ],
-      ['Live nodes marked down', ...groups.map(({ verdicts }) => verdicts)],
+      ['Times that a live node was marked down', ...groups.map(({ verdicts }) => verdicts)],
     ]
   })
   replaceRows('docs/benchmarks.md', '| `phiThreshold` | 4 |', rows)

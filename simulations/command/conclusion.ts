@@ -1,8 +1,9 @@
 /** Interprets the measurements of a simulation: its main result, and murmur's trade-offs. */
 import type { Summary } from '../scenarios/measures/summary.js'
+import { getMeasure } from '../scenarios/measures/declarations.js'
 import {
   formatMeasure,
-  getCoverageMeasure,
+  INAPPLICABLE,
   isUnfinished,
   UNFINISHED,
 } from '../scenarios/measures/labels.js'
@@ -11,32 +12,6 @@ import {
 export interface Results {
   readonly ours: Summary
   readonly baseline?: { readonly name: string; readonly summary: Summary } | undefined
-}
-
-/** The measures that a conclusion can cite, each as a phrase around its value. */
-const PHRASES: Readonly<Record<string, (value: string) => string>> = {
-  detectionLastMs: (value) => `the crash was detected within ${value}`,
-  arrivalLastMs: (value) => `the join spread within ${value}`,
-  factLastMs: (value) => `the update reached the last node after ${value}`,
-  wholeMs: (value) => `the cluster formed in ${value}`,
-  agreedMs: (value) => `all nodes agreed ${value} after the last fault`,
-  troubledCalledDown: (value) => `impaired nodes were marked down ${value} times`,
-  falseAlarms: (value) =>
-    `there ${value === '1' ? 'was 1 false alarm' : `were ${value} false alarms`}`,
-}
-
-/** What a protocol has done in the time that each measure gives. */
-const ACHIEVEMENTS: Readonly<Record<string, string>> = {
-  detectionLastMs: 'detected the crash',
-  factLastMs: 'spread the update',
-  wholeMs: 'formed the cluster',
-  agreedMs: 'converged',
-}
-
-/** What each measure counts. Fewer is better. */
-const MISTAKES: Readonly<Record<string, string>> = {
-  falseAlarms: 'false alarms',
-  troubledCalledDown: 'down verdicts on impaired nodes',
 }
 
 /** One run does not show a difference below this ratio. */
@@ -57,12 +32,11 @@ export function describeWinner(
   const [best, worst] = one.value <= other.value ? [one, other] : [other, one]
   const isClear = worst.value > MIN_CLEAR_RATIO * best.value
   const both = `${one.name} and ${other.name}`
-  const mistakes = MISTAKES[key]
+  const { mistakes, achievement } = getMeasure(key)
   if (mistakes !== undefined) {
     if (isClear) return `In this run, ${best.name} had fewer ${mistakes} than ${worst.name}.`
     return `In this run, ${both} had ${worst.value === 0 ? 'no' : 'about equally many'} ${mistakes}.`
   }
-  const achievement = ACHIEVEMENTS[key]
   if (achievement === undefined || best.value === Infinity) return undefined
   if (worst.value === Infinity)
     return `In this run, ${best.name} ${achievement}, but ${worst.name} did not finish.`
@@ -82,7 +56,9 @@ export function describeWinner(
  */
 export function describeConclusion(measures: readonly string[], results: Results): string {
   const { ours } = results
-  const answer = measures.find((key) => key in PHRASES && ours[key] !== undefined)
+  const answer = measures.find(
+    (key) => getMeasure(key).sentence !== undefined && ours[key] !== undefined,
+  )
   const citesAlarms =
     answer === undefined || measures.includes('falseAlarms') || (ours['falseAlarms'] ?? 0) > 0
   const keys = new Set([...(answer ? [answer] : []), ...(citesAlarms ? ['falseAlarms'] : [])])
@@ -90,7 +66,7 @@ export function describeConclusion(measures: readonly string[], results: Results
     const phrase =
       ours[key] === null
         ? `Murmuration ${formatResult(ours, key)}`
-        : PHRASES[key]?.(formatResult(ours, key))
+        : getMeasure(key).sentence?.(formatResult(ours, key))
     return `${phrase}${formatBaseline(results, key)}`
   })
   return phrases.map((phrase) => `${capitalize(phrase)}.`).join('\n')
@@ -127,7 +103,8 @@ export function describeTradeOffs(results: Results): string[] {
 
 /** In place of a time that was never reached, says how far the run got. */
 function formatResult(summary: Summary, key: string): string {
-  const coverage = getCoverageMeasure(key)
+  if (summary[key] === undefined) return INAPPLICABLE
+  const { coverage } = getMeasure(key)
   return coverage !== undefined && isUnfinished(summary, key)
     ? `${UNFINISHED}, reaching ${formatMeasure(summary, coverage)} of the nodes`
     : formatMeasure(summary, key)

@@ -1,7 +1,7 @@
 /** `--measure` and `--against`: the names that they accept, and their validation. */
 import { findClosestName } from '../../src/base/closest-name.js'
 import { usageError } from '../../src/cli/failure.js'
-import { getMeasureLabel, measureLabels } from '../scenarios/measures/labels.js'
+import { getMeasure, measureDeclarations } from '../scenarios/measures/declarations.js'
 import { listMeasures } from '../scenarios/measures/scope.js'
 import type { Scenario } from '../engine/scenario.js'
 
@@ -17,7 +17,7 @@ const KEY_BY_SHORT_NAME: ReadonlyMap<string, string> = new Map([
 
 /** Returns a name and a description for each measure, for help. */
 export function describeMeasures(measures: readonly string[]): string[][] {
-  const rows = measures.map((key) => [getShortName(key), getMeasureLabel(key).description])
+  const rows = measures.map((key) => [getShortName(key), getMeasure(key).description])
   const curve = [INFORMED_CURVE, 'fraction of nodes that have the update, over time']
   return measures.includes('factLastMs') ? [...rows, curve] : rows
 }
@@ -31,7 +31,7 @@ export function resolveMeasure(name: string, scenario: Scenario, flag: string): 
   const available = listAvailableMeasures(scenario)
   if (available.includes(key)) return key
   const names = available.map(getShortName)
-  const isKnown = key === INFORMED_CURVE || Object.hasOwn(measureLabels, key)
+  const isKnown = key === INFORMED_CURVE || Object.hasOwn(measureDeclarations, key)
   const closest = isKnown ? undefined : findClosestName(name, [...names, ...available])
   const problem = isKnown ? `${scenario.name} does not measure ${name}` : `unknown measure ${name}`
   const hint =

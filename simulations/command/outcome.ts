@@ -1,6 +1,7 @@
 /** The JSON output of a simulation; docs/simulations.md describes the format. */
 import { assertDefined } from '../../src/base/assert.js'
 import type { RunOutcome } from '../scenarios/run.js'
+import { toExportedSummary } from '../scenarios/measures/measured.js'
 import type { Summary } from '../scenarios/measures/summary.js'
 import type { SimulationPlan } from './plan.js'
 import { toJsonCounts } from './released-keys.js'
@@ -41,5 +42,5 @@ function isComplete({ measured }: VariantResult): boolean {
 }
 
 function toComparisonEntry({ variant, measured }: VariantResult): [string, Summary] {
-  return [variant.name, measured.summary]
+  return [variant.name, toExportedSummary(measured)]
 }

@@ -4,8 +4,8 @@ import type { SettingDeclarations } from '../../src/base/settings.js'
 import { gossipSettings } from '../../src/gossip/settings.js'
 import { namedScenarios } from '../scenarios/built-in/catalogue.js'
 import { linkOptions } from '../scenarios/built-in/link-options.js'
-import { findUnit, formatQuantity } from '../engine/units.js'
-import { findFieldUnit } from './file-fields.js'
+import { findUnit, formatQuantity, isQuantityUnit } from '../engine/units.js'
+import { findFieldUnit, isFieldPath } from './file-fields.js'
 
 /** An option has the same unit in every scenario that has it. */
 const DECLARATIONS: SettingDeclarations = {
@@ -18,10 +18,36 @@ const LABELS: Readonly<Record<string, string>> = {
   gossipFanout: 'fan-out',
   gossipPeriod: 'gossip interval',
   delay: 'link delay',
+  'nodes.count': 'nodes',
 }
 
 export function getParameterLabel(name: string): string {
-  return LABELS[name] ?? name
+  return LABELS[name] ?? (isFieldPath(name) ? describeField(name) : name)
+}
+
+/** What an item of each list of a scenario file is called. */
+const ITEM_NAMES: Readonly<Record<string, string>> = {
+  steps: 'fault',
+  links: 'link',
+  nodes: 'node',
+}
+
+/** Turns `steps.0.fault.span` into `1st fault span`, and `recoveryPhase` into `recovery phase`. */
+function describeField(path: string): string {
+  const [list = '', index = '', ...rest] = path.split('.')
+  const item = ITEM_NAMES[list]
+  const toWords = (names: readonly string[]): string =>
+    names.join(' ').replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`)
+  if (item === undefined || !/^\d+$/.test(index)) return toWords(path.split('.'))
+  const names = rest
+    .filter((name) => name !== item && name !== 'of')
+    .map((name) => (name === 'at' ? 'time' : name))
+  return `${formatOrdinal(Number(index) + 1)} ${toWords([item, ...names])}`
+}
+
+function formatOrdinal(number: number): string {
+  const isTeen = Math.floor(number / 10) % 10 === 1
+  return `${number}${isTeen ? 'th' : (['th', 'st', 'nd', 'rd'][number % 10] ?? 'th')}`
 }
 
 export function getParameterUnit(name: string): string {
@@ -33,14 +59,16 @@ export function toBareValue(name: string, text: string): string {
   return String(parseQuantity(text, getParameterUnit(name)) ?? text)
 }
 
-/** Adds its unit to the bare value of a time or a percentage. */
+/** Adds its unit to the bare value of a time, a share or a data rate. */
 export function formatParameterValue(name: string, value: string): string {
   const unit = getParameterUnit(name)
-  return unit === 'ms' || unit === '%' ? formatQuantity(Number(value), unit) : value
+  return isQuantityUnit(unit) && Number.isFinite(Number(value))
+    ? formatQuantity(Number(value), unit)
+    : value
 }
 
 /** For example `500 nodes` or `loss 20 %`. */
 export function formatParameter(name: string, value: string): string {
-  if (name === 'nodes') return `${value} nodes`
+  if (getParameterLabel(name) === 'nodes') return `${value} nodes`
   return `${getParameterLabel(name)} ${formatParameterValue(name, value)}`
 }

@@ -92,3 +92,11 @@ export async function runBatch(
     )
   })
 }
+
+/** Returns the results of the protocols to which a measure applies. */
+export function selectApplicable(
+  results: readonly VariantResult[],
+  measure: string,
+): VariantResult[] {
+  return results.filter(({ measured }) => measured.omitted?.includes(measure) !== true)
+}

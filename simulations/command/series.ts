@@ -1,7 +1,7 @@
 /** `--csv`: all time series of a simulation, one value per line, for other tools to plot. */
 import type { RunRecording } from '../scenarios/measures/recorder.js'
 import type { ProtocolVariant } from '../protocols/configurations.js'
-import type { RunMeasurements } from '../scenarios/measures/measured.js'
+import { toExportedSummary, type RunMeasurements } from '../scenarios/measures/measured.js'
 
 export type SeriesLine = readonly [
   measure: string,
@@ -16,8 +16,8 @@ export function formatSeriesCsv(
   results: readonly { variant: ProtocolVariant; measured: RunMeasurements }[],
 ): string {
   const lines = results.flatMap(({ variant, measured }) =>
-    [...toSummaryLines(measured.summary), ...toSeriesLines(measured.recorded)].map((line) =>
-      formatCsvLine([variant.name, ...line]),
+    [...toSummaryLines(toExportedSummary(measured)), ...toSeriesLines(measured.recorded)].map(
+      (line) => formatCsvLine([variant.name, ...line]),
     ),
   )
   return [formatCsvLine(['configuration', ...SERIES_COLUMNS]), ...lines].join('')

@@ -3,14 +3,8 @@
  * command that reproduces it.
  */
 import type { ProtocolVariant } from '../protocols/configurations.js'
-import {
-  formatMeasure,
-  getCoverageMeasure,
-  isUnfinished,
-  getColumnHeader,
-  getMeasureLabel,
-  measureLabels,
-} from '../scenarios/measures/labels.js'
+import { getMeasure, measureDeclarations } from '../scenarios/measures/declarations.js'
+import { formatMeasure, isUnfinished } from '../scenarios/measures/labels.js'
 import type { RunScope } from '../scenarios/measures/scope.js'
 import type { Summary } from '../scenarios/measures/summary.js'
 import { formatPaddedTable } from '../../src/cli/layout/table.js'
@@ -48,7 +42,7 @@ export function formatSummary(
   const isComplete = outcome.measures['complete'] === true
   const summaries = variants.map(({ measured }) => measured.summary)
   const keys = (
-    allMeasures ? Object.keys(measureLabels) : addCoverage(plan.measures, summaries)
+    allMeasures ? Object.keys(measureDeclarations) : addCoverage(plan.measures, summaries)
   ).filter((key) => summaries.some((summary) => summary[key] !== undefined))
   const lines = [
     ...(isComplete ? [...formatConclusion(plan, variants, colours), ''] : []),
@@ -78,7 +72,7 @@ export function formatSummary(
 function addCoverage(measures: readonly string[], summaries: readonly Summary[]): string[] {
   const keys = measures.flatMap((key, index) => {
     const isShown = index === 0 || summaries.some((summary) => isUnfinished(summary, key))
-    return [key, ...(isShown ? [getCoverageMeasure(key) ?? key] : [])]
+    return [key, ...(isShown ? [getMeasure(key).coverage ?? key] : [])]
   })
   return [...new Set(keys)]
 }
@@ -103,7 +97,7 @@ function formatByMeasure(
 ): string[] {
   const head = ['', ...variants.map(({ variant }) => variant.name)]
   const rows = keys.map((key) => [
-    getMeasureLabel(key).description,
+    getMeasure(key).description,
     ...variants.map((variant) => formatCell(variant, key)),
   ])
   return variants.length > 1
@@ -121,7 +115,7 @@ function formatByProtocol(
     variant.variant.name,
     ...keys.map((key) => formatCell(variant, key)),
   ])
-  return formatIndentedTable(['', ...keys.map(getColumnHeader)], rows, colours)
+  return formatIndentedTable(['', ...keys.map((key) => getMeasure(key).header)], rows, colours)
 }
 
 function formatCell({ measured }: VariantResult, key: string): string {

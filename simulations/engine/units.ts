@@ -29,9 +29,30 @@ export function convertUnits(
   )
 }
 
-/** Prints a duration or a percentage without rounding, so that it can be typed again. */
-export function formatQuantity(value: number, unit: 'ms' | '%'): string {
+const QUANTITY_UNITS = ['ms', '%', 'fraction', 'B/s'] as const
+type QuantityUnit = (typeof QUANTITY_UNITS)[number]
+
+/** Whether `formatQuantity` prints values of this unit. */
+export function isQuantityUnit(unit: string): unit is QuantityUnit {
+  return QUANTITY_UNITS.some((each) => each === unit)
+}
+
+const RATE_UNITS = [
+  ['GB/s', 1e9],
+  ['MB/s', 1e6],
+  ['kB/s', 1000],
+] as const
+
+/** Prints a duration, a share or a data rate without rounding, so that it can be typed again. */
+export function formatQuantity(value: number, unit: QuantityUnit): string {
   if (unit === '%') return `${value} %`
+  // Without a limit on the digits, 0.07 would be 7.000000000000001 %.
+  if (unit === 'fraction') return `${Number((100 * value).toPrecision(15))} %`
+  if (unit === 'B/s') {
+    const [name, size] = RATE_UNITS.find(([, each]) => value >= each) ?? [unit, 1]
+    return `${value / size} ${name}`
+  }
+  if (value > 3_600_000 && value % 3_600_000 === 0) return `${value / 3_600_000} h`
   if (value > 60_000 && value % 60_000 === 0) return `${value / 60_000} min`
   return value >= 1000 && value % 100 === 0 ? `${value / 1000} s` : `${value} ms`
 }

@@ -21,9 +21,14 @@ import type {
 } from '../../src/base/simulated-protocol.js'
 import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
 
+/** What a protocol can do: admit new members, detect failed ones, and spread metadata updates. */
+export const ROLES = ['joins', 'failures', 'updates'] as const
+export type Role = (typeof ROLES)[number]
+
 export interface BuiltInProtocol extends SimulatedProtocol {
   readonly name: string
   readonly description: string
+  readonly roles: readonly Role[]
   readonly settings: SettingDeclarations
   /** Its settings that follow a gossip setting unless they are given, by that setting's name. */
   readonly inherits?: Readonly<Partial<Record<keyof ProtocolSettings, string>>>
@@ -33,7 +38,7 @@ export interface BuiltInProtocol extends SimulatedProtocol {
 
 interface ProtocolDefinition<D extends SettingDeclarations> extends Pick<
   BuiltInProtocol,
-  'name' | 'description'
+  'name' | 'description' | 'roles'
 > {
   readonly settings: D
   readonly conflicts?: (settings: SettingValues<D>) => readonly SettingProblem[]
@@ -45,10 +50,11 @@ interface ProtocolDefinition<D extends SettingDeclarations> extends Pick<
 export function defineBuiltIn<const D extends SettingDeclarations>(
   declared: ProtocolDefinition<D>,
 ): BuiltInProtocol {
-  const { name, description, settings, conflicts = () => [], roundMs, start } = declared
+  const { name, description, roles, settings, conflicts = () => [], roundMs, start } = declared
   return {
     name,
     description,
+    roles,
     settings,
     ...(roundMs && { roundMs: (given) => roundMs(resolveSettings(settings, given).values) }),
     conflicts: (given) => conflicts(resolveSettings(settings, given).values),

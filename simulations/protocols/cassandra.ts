@@ -57,6 +57,7 @@ type Settings = SettingValues<typeof cassandraSettings>
 export const cassandra = defineBuiltIn({
   name: 'cassandra',
   description: "Cassandra's gossiped heartbeats with exponential phi (Lakshman and Malik, 2009)",
+  roles: ['joins', 'failures', 'updates'],
   settings: cassandraSettings,
   conflicts: ({ intervalInMillis, max_local_pause_in_ms: pause }) =>
     intervalInMillis < pause

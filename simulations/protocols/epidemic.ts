@@ -144,6 +144,7 @@ export function createEpidemicProtocol(mode: EpidemicMode): BuiltInProtocol {
   const protocol = defineBuiltIn({
     name: mode,
     description: DESCRIPTIONS[mode],
+    roles: ['updates'],
     settings: epidemicSettings,
     roundMs: ({ period }) => period,
     start: (node, settings) => new EpidemicNode(mode, node, settings),

@@ -62,6 +62,7 @@ type Settings = SettingValues<typeof phiAccrualSettings>
 export const phiAccrual = defineBuiltIn({
   name: 'phi-accrual',
   description: 'all-to-all heartbeats with a phi accrual detector (Hayashibara et al., 2004)',
+  roles: ['joins', 'failures'],
   settings: phiAccrualSettings,
   start: (node, settings) => new PhiAccrualNode(node, settings),
 })

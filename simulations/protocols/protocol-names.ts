@@ -193,7 +193,7 @@ export function configureCustomProtocol(
     settings: declared,
     conflicts,
     inherits = {},
-  }: Omit<BuiltInProtocol, 'start'>,
+  }: Omit<BuiltInProtocol, 'start' | 'roles'>,
   code: CustomProtocolCode,
   given: RawSettings,
 ): VariantOrProblems {

@@ -17,10 +17,11 @@ import type { VirtualHost } from '../engine/host.js'
 import { Kernel } from '../engine/kernel.js'
 import { registerExpectedUpdates } from './measures/announce.js'
 import type { RunMeasurements, MeasurableRun, MeasuredOptions } from './measures/measured.js'
-import { RunRecorder, type RecordedEvent } from './measures/recorder.js'
+import { RunRecorder, type RecordedEvent, type RunRecording } from './measures/recorder.js'
 import { createEarlyEnd, limitToScope, type RunScope } from './measures/scope.js'
 import { summarizeRun } from './measures/summary.js'
 import { fitToRounds } from './measures/duration.js'
+import { listInapplicableMeasures, listShownRoles } from './measures/participation.js'
 import { Reachability } from './measures/reachability.js'
 import { getFaultPhaseEnd, type Scenario } from '../engine/scenario.js'
 import {
@@ -29,11 +30,18 @@ import {
   type ScenarioCommand,
 } from '../protocols/custom/custom-node.js'
 import { ReportedMembers } from '../protocols/custom/reported-members.js'
+import { ROLES, type Role } from '../protocols/built-in.js'
+import { removeJoins } from './static-membership.js'
 
 /** A protocol with the values of its settings. */
 export interface ConfiguredProtocol {
   readonly protocol: SimulatedProtocol
   readonly settings: Readonly<Record<string, unknown>>
+}
+
+interface CustomRunOptions extends Pick<MeasuredOptions, 'onSetup' | 'scope'> {
+  /** The roles that the protocol is known to have; all by default. The run may show further ones. */
+  readonly roles?: readonly Role[]
 }
 
 type Host = VirtualHost<CustomProtocolNode>
@@ -55,6 +63,9 @@ const MAX_OVERTIME_MS: Millis = 120_000
 export class CustomProtocolRun implements MeasurableRun {
   readonly end: Millis
   private readonly scenario: Scenario
+  /** The scenario before it was adapted to the protocol. */
+  private readonly planned: Scenario
+  private readonly roles: readonly Role[]
   private readonly configured: ConfiguredProtocol
   private readonly recorder: RunRecorder
   private readonly scope: RunScope
@@ -78,10 +89,15 @@ export class CustomProtocolRun implements MeasurableRun {
     planned: Scenario,
     seed: number,
     configured: ConfiguredProtocol,
-    { onSetup, scope = 'all' }: Pick<MeasuredOptions, 'onSetup' | 'scope'> = {},
+    { onSetup, scope = 'all', roles = ROLES }: CustomRunOptions = {},
   ) {
     this.roundMs = resolveRoundLength(configured)
-    const scenario = fitToRounds(planned, this.roundMs)
+    const scenario = fitToRounds(
+      roles.includes('joins') ? planned : removeJoins(planned),
+      this.roundMs,
+    )
+    this.planned = planned
+    this.roles = roles
     this.scenario = scenario
     this.configured = configured
     this.names = new Set(scenario.nodes.map(({ name }) => name))
@@ -120,13 +136,22 @@ export class CustomProtocolRun implements MeasurableRun {
     return !this.isComplete
   }
 
+  get recorded(): RunRecording {
+    return this.recorder.recorded
+  }
+
   get measured(): RunMeasurements {
-    const { scenario, kernel, now } = this
-    const { recorded } = this.recorder
+    const { scenario, kernel, now, recorded } = this
+    const summary = limitToScope(summarizeRun(recorded, scenario, this.roundMs), this.scope)
+    const roles = [...this.roles, ...listShownRoles(recorded)]
+    const omitted = listInapplicableMeasures(this.planned, roles).filter((name) => name in summary)
     return {
       traceHash: kernel.traceHash,
       recorded,
-      summary: limitToScope(summarizeRun(recorded, scenario, this.roundMs), this.scope),
+      summary: Object.fromEntries(
+        Object.entries(summary).filter(([name]) => !omitted.includes(name)),
+      ),
+      omitted,
       until: now,
       complete: this.isComplete,
     }

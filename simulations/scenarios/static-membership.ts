@@ -4,37 +4,11 @@
  */
 import type { Fault } from '../engine/fault.js'
 import type { Scenario } from '../engine/scenario.js'
-import { createNodes, createScenario } from './built-in/cluster.js'
-import { ProtocolError } from '../protocols/custom/custom-node.js'
-import { CustomProtocolRun, type ConfiguredProtocol } from './custom-run.js'
 
-/** One node joins two others, and has a minute to be noticed. */
-const JOIN_TRIAL = createScenario('join', {
-  nodes: createNodes(3, { startAt: (index) => (index < 2 ? 0 : null) }),
-  steps: [{ at: 1000, fault: { kind: 'start', nodes: ['n3'] } }],
-  faultPhase: 1000,
-  recoveryPhase: 60_000,
-})
-
-/** Returns the scenario itself, unless it has joins and the protocol does not implement them. */
-export function adaptToProtocol(scenario: Scenario, configured: ConfiguredProtocol): Scenario {
-  const hasJoins = scenario.settled === true && scenario.nodes.some(({ startAt }) => startAt !== 0)
-  return hasJoins && !implementsJoins(configured) ? removeJoins(scenario) : scenario
-}
-
-function implementsJoins(configured: ConfiguredProtocol): boolean {
-  try {
-    const run = new CustomProtocolRun(JOIN_TRIAL, 1, configured)
-    while (run.step(1000) && run.now < run.end)
-      if (run.measured.recorded.propagations.some(({ delays }) => delays.length > 0)) return true
-  } catch (thrown) {
-    // Without joins, a protocol may fail on an empty member list. Its real run reports other faults.
-    if (!(thrown instanceof ProtocolError)) throw thrown
-  }
-  return false
-}
-
-function removeJoins(scenario: Scenario): Scenario {
+/** Returns the scenario itself if no node joins a formed cluster. */
+export function removeJoins(scenario: Scenario): Scenario {
+  if (scenario.settled !== true || scenario.nodes.every(({ startAt }) => startAt === 0))
+    return scenario
   const unstarted = new Set(
     scenario.nodes.flatMap(({ name, startAt }) => (startAt === null ? [name] : [])),
   )

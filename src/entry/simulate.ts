@@ -19,7 +19,7 @@ export type {
 export type { Distribution } from '../../simulations/command/sweep/tally.js'
 export type { Violation } from '../../simulations/checkers/check.js'
 export type { InformedSample } from '../../simulations/scenarios/measures/informed.js'
-export type { MeasureName } from '../../simulations/scenarios/measures/labels.js'
+export type { MeasureName } from '../../simulations/scenarios/measures/declarations.js'
 
 export type {
   SimulatedEffect,

@@ -7,7 +7,7 @@ import type { BaselineSwitches } from '../../src/gossip/baseline.js'
 import { createProtocolSettings } from '../../src/gossip/settings.js'
 import { applyVariant, protocolVariants } from '../../simulations/protocols/configurations.js'
 import type { Fault } from '../../simulations/engine/fault.js'
-import type { MeasureName } from '../../simulations/scenarios/measures/labels.js'
+import type { MeasureName } from '../../simulations/scenarios/measures/declarations.js'
 import { MeasuredRun, type RunMeasurements } from '../../simulations/scenarios/measures/measured.js'
 import type { Scenario } from '../../simulations/engine/scenario.js'
 import {

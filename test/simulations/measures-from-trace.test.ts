@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import type { FaultStep } from '../../simulations/engine/fault.js'
-import { measureLabels } from '../../simulations/scenarios/measures/labels.js'
+import { listMeasures } from '../../simulations/scenarios/measures/scope.js'
 import { MeasuredRun } from '../../simulations/scenarios/measures/measured.js'
 import { GossipRun } from '../../simulations/scenarios/run.js'
 import type { Scenario } from '../../simulations/engine/scenario.js'
@@ -229,6 +229,6 @@ test.each([1, 2, 3])('every measure equals its value in the trace of seed %d', (
     expect(summary[name]).toBeLessThanOrEqual(high)
   }
   expect(new Set([...Object.keys(expected), ...bounds.map(({ name }) => name)])).toEqual(
-    new Set(Object.keys(measureLabels)),
+    new Set(listMeasures(scenario)),
   )
 })

@@ -1,7 +1,8 @@
 /** The animation that opens a report: who told whom of an update, for two protocols side by side. */
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
+import { UPDATE_NAMES } from '../../scenarios/measures/declarations.js'
 import type { Propagation, UpdateKind } from '../../scenarios/measures/propagation.js'
-import type { VariantResult } from '../run-plan.js'
+import { selectApplicable, type VariantResult } from '../run-plan.js'
 import type { Datum } from './drawing.js'
 import { renderFigureCard } from './html.js'
 import { getProtocolStyle } from './protocol-style.js'
@@ -61,7 +62,8 @@ function selectAnimations(results: readonly VariantResult[]): Animation[] {
   return UPDATES.flatMap(([kind, phrase]) => {
     const first = all.find((each) => each.kind === kind && each.delays.length > 1)
     if (first === undefined) return []
-    const runs = results.flatMap(({ variant, measured }) => {
+    const applicable = selectApplicable(results, `${UPDATE_NAMES[kind].prefix}LastMs`)
+    const runs = applicable.flatMap(({ variant, measured }) => {
       const candidates = measured.recorded.propagations.filter(
         (each) => each.kind === kind && each.about === first.about,
       )

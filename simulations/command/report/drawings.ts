@@ -1,7 +1,7 @@
 /** Creates all non-empty plots of a simulation. */
 import type { PlotKind } from '../../scenarios/built-in/named.js'
 import type { SimulationPlan } from '../plan.js'
-import type { VariantResult } from '../run-plan.js'
+import { selectApplicable, type VariantResult } from '../run-plan.js'
 import { plotFalseAlarms } from './alarms.js'
 import { plotDetectionTimes } from './detection.js'
 import type { Drawing } from './drawing.js'
@@ -16,9 +16,9 @@ type PlotFunction = (plan: SimulationPlan, results: readonly VariantResult[]) =>
 /** In the order of the report. */
 const plotByFigure: Readonly<Record<PlotKind, PlotFunction>> = {
   infection: plotPropagation,
-  detection: (_, results) => plotDetectionTimes(results),
-  alarms: plotFalseAlarms,
-  tables: plotDistinctTables,
+  detection: (_, results) => plotDetectionTimes(selectApplicable(results, 'detectionLastMs')),
+  alarms: (plan, results) => plotFalseAlarms(plan, selectApplicable(results, 'falseAlarms')),
+  tables: (plan, results) => plotDistinctTables(plan, selectApplicable(results, 'mostTables')),
   phi: plotPhi,
   traffic: plotTraffic,
 }

@@ -5,14 +5,14 @@ import type { CoverageSample } from '../../scenarios/measures/epidemic.js'
 import type { Propagation } from '../../scenarios/measures/propagation.js'
 import { findTheory } from '../../scenarios/measures/theory.js'
 import type { SimulationPlan } from '../plan.js'
-import type { VariantResult } from '../run-plan.js'
+import { selectApplicable, type VariantResult } from '../run-plan.js'
 import { drawMarkers, pickMarkedPoints, styleResults } from './curve-styles.js'
 import type { Chart, Drawing } from './drawing.js'
 
 /** The first of these kinds of update that the run has is plotted. */
 const PLOTTED_UPDATES = [
-  { kind: 'fact', title: 'Nodes that have the update' },
-  { kind: 'arrival', title: 'Nodes that know of a join' },
+  { kind: 'fact', measure: 'factLastMs', title: 'Nodes that have the update' },
+  { kind: 'arrival', measure: 'arrivalLastMs', title: 'Nodes that know of a join' },
 ] as const
 /** A logarithmic axis cannot start at 0. */
 const AXIS_MIN_MS = 0.2
@@ -27,8 +27,8 @@ export function plotPropagation(
     ),
   )
   if (plotted === undefined) return undefined
-  const { kind, title } = plotted
-  const curves = styleResults(results).map(({ measured, ...entry }) => ({
+  const { kind, measure, title } = plotted
+  const curves = styleResults(selectApplicable(results, measure)).map(({ measured, ...entry }) => ({
     ...entry,
     samples: computeCoverageCurve(
       measured.recorded.propagations.filter((each) => each.kind === kind),

@@ -4,11 +4,8 @@
  */
 import { renderCard } from '../../../src/features/common/core/markup/html.js'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
-import {
-  selectComparisonColumns,
-  formatMeasure,
-  measureLabels,
-} from '../../scenarios/measures/labels.js'
+import { getMeasure, measureDeclarations } from '../../scenarios/measures/declarations.js'
+import { selectComparisonColumns, formatMeasure } from '../../scenarios/measures/labels.js'
 import { describeRunConditions } from '../conditions.js'
 import type { SimulateJson } from '../outcome.js'
 import { formatParameterValue, getParameterLabel } from '../parameters.js'
@@ -87,7 +84,7 @@ function renderViolations({ violations }: SimulateJson): string {
 
 function renderMeasureTable(results: readonly VariantResult[]): string {
   const summary = results[0]?.measured.summary ?? {}
-  const rows = Object.entries(measureLabels).flatMap(([key, { description }]) =>
+  const rows = Object.entries(measureDeclarations).flatMap(([key, { description }]) =>
     summary[key] === undefined
       ? []
       : [renderTableRow(escapeXml(description), [formatMeasure(summary, key)])],
@@ -99,11 +96,11 @@ function renderComparison(results: readonly VariantResult[], conditions: string)
   if (results.length < 2) return ''
   const columns = selectComparisonColumns(results.map(({ measured }) => measured.summary))
   const head = columns
-    .map(([, short]) => `<th scope="col" class="number">${escapeXml(short)}</th>`)
+    .map((key) => `<th scope="col" class="number">${escapeXml(getMeasure(key).header)}</th>`)
     .join('')
   const rows = results.map(({ variant, measured }) => {
     const { name, description } = variant
-    const cells = columns.map(([key]) => formatMeasure(measured.summary, key))
+    const cells = columns.map((key) => formatMeasure(measured.summary, key))
     return renderTableRow(`${escapeXml(name)}<small>${escapeXml(description)}</small>`, cells)
   })
   const table = `<table><tr><th></th>${head}</tr>${rows.join('')}</table>`

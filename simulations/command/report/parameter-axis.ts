@@ -4,7 +4,8 @@
  */
 import * as Plot from '@observablehq/plot'
 import { ln } from '../../../src/base/math.js'
-import { getParameterLabel, getParameterUnit } from '../parameters.js'
+import { isQuantityUnit } from '../../engine/units.js'
+import { formatParameterValue, getParameterLabel, getParameterUnit } from '../parameters.js'
 import { measureText, WIDE_PLOT_PX } from './chart.js'
 
 /** The axis is logarithmic if its largest value is at least this many times the smallest. */
@@ -16,13 +17,15 @@ const LABEL_GAP_PX = 8
 type Spacing = 'linear' | 'logarithmic' | 'not to scale'
 
 interface Tick {
+  /** The bare value. */
+  readonly value: string
   readonly text: string
   readonly position: number
 }
 
 export interface ParameterAxis {
   readonly scale: Plot.ScaleOptions
-  readonly getPosition: (text: string) => number
+  readonly getPosition: (value: string) => number
   /** @param width that of the whole plot */
   readonly draw: (width: number) => Plot.Markish
 }
@@ -31,9 +34,11 @@ export interface ParameterAxis {
 export function createParameterAxis(name: string, texts: readonly string[]): ParameterAxis {
   const isNumeric = texts.every((text) => Number.isFinite(Number(text)))
   const sorted = isNumeric ? texts.toSorted((one, other) => Number(one) - Number(other)) : texts
-  const spacing = isNumeric ? chooseSpacing(sorted) : 'not to scale'
-  const ticks = createTicks(sorted, spacing)
-  const notes = isNumeric ? [getParameterUnit(name), spacing] : []
+  const spacing = isNumeric ? chooseSpacing(name, sorted) : 'not to scale'
+  const ticks = createTicks(name, sorted, spacing)
+  const unit = getParameterUnit(name)
+  // The ticks of a quantity have their own units.
+  const notes = isNumeric ? [isQuantityUnit(unit) ? '' : unit, spacing] : []
   const shown = notes.filter((note) => !['', 'linear', name].includes(note))
   const label = getParameterLabel(name)
   return {
@@ -42,25 +47,26 @@ export function createParameterAxis(name: string, texts: readonly string[]): Par
       type: 'linear',
       domain: [ticks[0]?.position, ticks.at(-1)?.position],
     },
-    getPosition: (text) => ticks.find((tick) => tick.text === text)?.position ?? NaN,
+    getPosition: (value) => ticks.find((tick) => tick.value === value)?.position ?? NaN,
     draw: (width) =>
       Plot.axisX(selectReadable(ticks, width), { x: 'position', text: 'text', label: null }),
   }
 }
 
-function chooseSpacing(sorted: readonly string[]): Spacing {
+function chooseSpacing(name: string, sorted: readonly string[]): Spacing {
   const least = Number(sorted[0])
   const natural =
     least > 0 && Number(sorted.at(-1)) / least >= LOG_AXIS_RATIO ? 'logarithmic' : 'linear'
   const labelsAll = (spacing: Spacing): boolean =>
-    selectReadable(createTicks(sorted, spacing), WIDE_PLOT_PX).length === sorted.length
+    selectReadable(createTicks(name, sorted, spacing), WIDE_PLOT_PX).length === sorted.length
   return labelsAll(natural) || !labelsAll('not to scale') ? natural : 'not to scale'
 }
 
-function createTicks(texts: readonly string[], spacing: Spacing): Tick[] {
-  return texts.map((text, index) => {
-    if (spacing === 'not to scale') return { text, position: index }
-    return { text, position: spacing === 'linear' ? Number(text) : ln(Number(text)) }
+function createTicks(name: string, values: readonly string[], spacing: Spacing): Tick[] {
+  return values.map((value, index) => {
+    const text = formatParameterValue(name, value)
+    if (spacing === 'not to scale') return { value, text, position: index }
+    return { value, text, position: spacing === 'linear' ? Number(value) : ln(Number(value)) }
   })
 }
 

@@ -23,7 +23,7 @@ export function plotDistribution(input: MeasurePlotInput): Drawing {
   const values = createMeasureAxis(
     'x',
     input,
-    points.map(({ worst }) => worst),
+    points.map(({ most }) => most),
   )
   const ticks = points.flatMap(({ group, percentiles }) =>
     percentiles.map((value) => ({ group, value })),

@@ -1,5 +1,5 @@
 /** Selects the plots of a sweep. The first is the one that `--figure` writes. */
-import { getCoverageMeasure } from '../../scenarios/measures/labels.js'
+import { getMeasure } from '../../scenarios/measures/declarations.js'
 import type { Theory } from '../../scenarios/measures/theory.js'
 import { INFORMED_CURVE } from '../measure-option.js'
 import type { SimulationPlan } from '../plan.js'
@@ -62,7 +62,7 @@ export function createSweepPlots(
 
 /** A time that no group reached has no point, so its coverage takes its place. */
 function pickPlottableMeasure(name: string, groups: readonly RunGroup[]): string {
-  return isAlwaysUnfinished([name], groups) ? (getCoverageMeasure(name) ?? name) : name
+  return isAlwaysUnfinished([name], groups) ? (getMeasure(name).coverage ?? name) : name
 }
 
 /** Whether every group has a run that did not reach one of these times. */

@@ -4,7 +4,8 @@
  */
 import { renderCard } from '../../../src/features/common/core/markup/html.js'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
-import { formatMeasureValue, measureLabels } from '../../scenarios/measures/labels.js'
+import { measureDeclarations } from '../../scenarios/measures/declarations.js'
+import { formatMeasureValue } from '../../scenarios/measures/labels.js'
 import { describeSweepConditions } from '../conditions.js'
 import { formatParameterValue, getParameterLabel } from '../parameters.js'
 import type { SimulationPlan } from '../plan.js'
@@ -71,7 +72,7 @@ function renderGroupTable(group: RunGroup): string {
   const heads = [...MEAN_HEADERS, 'median', 'p95', 'worst'].map(
     (each) => `<th scope="col" class="number">${each}</th>`,
   )
-  const rows = Object.entries(measureLabels).flatMap(([name, { description, unit }]) => {
+  const rows = Object.entries(measureDeclarations).flatMap(([name, { description, unit }]) => {
     const distribution = group.spreads[name]
     const unfinished = describeUnfinished(group, name)
     if (unfinished !== undefined) return [renderTableRow(escapeXml(description), [unfinished])]

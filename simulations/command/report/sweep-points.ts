@@ -1,7 +1,7 @@
 /** What the plots of a sweep have in common: their points, the styles of curves, and labels. */
 import { at } from '../../../src/base/assert.js'
 import { DEFAULT_VARIANT } from '../../protocols/configurations.js'
-import { getMeasureLabel, type MeasureUnit } from '../../scenarios/measures/labels.js'
+import { getMeasure, type MeasureUnit } from '../../scenarios/measures/declarations.js'
 import { capitalize } from '../conclusion.js'
 import { formatParameter, getParameterLabel } from '../parameters.js'
 import { describeUnfinishedGroups } from '../sweep/sweep-text.js'
@@ -38,7 +38,7 @@ const UNIT_LABELS: Readonly<Record<MeasureUnit, string>> = {
 }
 
 export function createPlotInput(measure: string, groups: readonly RunGroup[]): MeasurePlotInput {
-  const { description, unit } = getMeasureLabel(measure)
+  const { description, unit } = getMeasure(measure)
   const points = groups.flatMap((group) => {
     const distribution = group.spreads[measure]
     return distribution === undefined ? [] : [{ ...toDisplayUnit(distribution, unit), group }]
@@ -62,6 +62,7 @@ function toDisplayUnit(distribution: Distribution, unit: MeasureUnit): Distribut
     median: distribution.median / 1000,
     p95: distribution.p95 / 1000,
     worst: distribution.worst / 1000,
+    most: distribution.most / 1000,
     runs: distribution.runs,
     mean: distribution.mean / 1000,
     deviation: seconds(distribution.deviation),
@@ -130,7 +131,7 @@ export function createMeasureAxis(
     ...(meanLow !== null && meanLow > 0 ? [meanLow] : []),
   ])
   // The spread of an update grows with log N, which is a straight line only on a linear axis.
-  const isLinear = of === 'y' && measure.startsWith('fact')
+  const isLinear = of === 'y' && getMeasure(measure).needs === 'fact'
   const typical = isLinear ? [1] : points.map(({ mean }) => mean)
   return createValueAxis(of, unit, typical, [...ends, ...extra])
 }

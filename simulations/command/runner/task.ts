@@ -10,7 +10,7 @@ import {
 } from '../../protocols/configurations.js'
 import { CustomProtocolRun } from '../../scenarios/custom-run.js'
 import { importProtocol } from '../../protocols/custom/import-protocol.js'
-import { adaptToProtocol } from '../../scenarios/static-membership.js'
+import { findRolesByTrial } from '../../scenarios/role-trials.js'
 import {
   MeasuredRun,
   type MeasurableRun,
@@ -113,15 +113,17 @@ async function startRun(
 ): Promise<MeasurableRun> {
   if (implementation === undefined)
     return new MeasuredRun(scenario, seed, { checked, transcript, onSetup, scope })
+  const { settings } = implementation
+  if ('builtIn' in implementation) {
+    const protocol = assertDefined(
+      findBuiltInProtocol(implementation.builtIn),
+      implementation.builtIn,
+    )
+    const options = { onSetup, scope, roles: protocol.roles }
+    return new CustomProtocolRun(scenario, seed, { protocol, settings }, options)
+  }
   const protocol =
-    'module' in implementation
-      ? implementation.module
-      : 'url' in implementation
-        ? await importProtocol(implementation.url)
-        : assertDefined(findBuiltInProtocol(implementation.builtIn), implementation.builtIn)
-  const configured = { protocol, settings: implementation.settings }
-  return new CustomProtocolRun(adaptToProtocol(scenario, configured), seed, configured, {
-    onSetup,
-    scope,
-  })
+    'module' in implementation ? implementation.module : await importProtocol(implementation.url)
+  const options = { onSetup, scope, roles: findRolesByTrial({ protocol, settings }) }
+  return new CustomProtocolRun(scenario, seed, { protocol, settings }, options)
 }

@@ -3,7 +3,7 @@
  * printed and written as rows in run order, so that the same command always produces the same output.
  */
 import { ignoresSetting } from '../../protocols/configurations.js'
-import { measureLabels } from '../../scenarios/measures/labels.js'
+import { measureDeclarations } from '../../scenarios/measures/declarations.js'
 import type { Summary } from '../../scenarios/measures/summary.js'
 import type { DataFolder, RunRow } from './data-folder.js'
 import type { EarlierRun } from './earlier-release.js'
@@ -152,6 +152,6 @@ export class SweepCollector {
 
 /** Puts the measures in the order in which they are printed. */
 function sortMeasures(summary: Summary): Summary {
-  const names = Object.keys(measureLabels).filter((name) => name in summary)
+  const names = Object.keys(measureDeclarations).filter((name) => name in summary)
   return Object.fromEntries(names.map((name) => [name, summary[name] ?? null]))
 }

@@ -102,12 +102,11 @@ export class DataFolder {
         ([key, value]) => [key, ignored.includes(key) ? null : value] as const,
       )
       const group = { ...Object.fromEntries(values), protocol }
-      return [...Object.keys(spreads), ...Object.keys(unfinished)].map((figure) => ({
-        ...group,
-        figure,
-        ...toStatisticsColumns(spreads[figure]),
-        unfinished: unfinished[figure] ?? 0,
-      }))
+      return [...Object.keys(spreads), ...Object.keys(unfinished)].map((figure) => {
+        // Released columns keep their places, so a newer one comes last.
+        const { most = null, ...released } = toStatisticsColumns(spreads[figure])
+        return { ...group, figure, ...released, unfinished: unfinished[figure] ?? 0, most }
+      })
     })
     const [first] = rows
     if (first === undefined) return

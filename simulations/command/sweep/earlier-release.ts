@@ -7,7 +7,7 @@ import { mkdir, readFile, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text as readText } from 'node:stream/consumers'
 import * as v from 'valibot'
-import { measureLabels } from '../../scenarios/measures/labels.js'
+import { measureDeclarations } from '../../scenarios/measures/declarations.js'
 import type { SeriesLine } from '../series.js'
 import { readCompleteLines, seriesSchema, type ByteRange, type SavedRun } from './run-store.js'
 
@@ -77,7 +77,7 @@ function toEarlierRun(
 ): EarlierRun {
   const { run, protocol, seed, traceHash, violation } = row
   const summary = Object.fromEntries(
-    Object.keys(measureLabels).flatMap((name): [string, number | null][] => {
+    Object.keys(measureDeclarations).flatMap((name): [string, number | null][] => {
       const value = row[name]
       return typeof value === 'number' || value === null ? [[name, value]] : []
     }),

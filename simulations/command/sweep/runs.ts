@@ -5,7 +5,7 @@ import { getVersion } from '../../../src/agent/system/release.js'
 import { at } from '../../../src/base/assert.js'
 import { createProtocolSettings } from '../../../src/gossip/settings.js'
 import { ignoresSetting, type ProtocolVariant } from '../../protocols/configurations.js'
-import { measureLabels } from '../../scenarios/measures/labels.js'
+import { measureDeclarations } from '../../scenarios/measures/declarations.js'
 import { INFORMED_CURVE } from '../measure-option.js'
 import type { SimulationPlan } from '../plan.js'
 import { formatRepeatCommand } from '../requested-measures.js'
@@ -80,7 +80,9 @@ export class SweepRuns {
           ignoresSetting(variant, key, value) ? [key, null] : toTypedEntry([key, value]),
         ),
       ),
-      ...Object.fromEntries(Object.keys(measureLabels).map((key) => [key, summary[key] ?? null])),
+      ...Object.fromEntries(
+        Object.keys(measureDeclarations).map((key) => [key, summary[key] ?? null]),
+      ),
       traceHash,
       violation,
       repeat: formatRepeatCommand(plan, scope),

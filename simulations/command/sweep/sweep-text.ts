@@ -1,12 +1,11 @@
 /** Formats the outcome of a sweep as text: the distributions of the scenario's key measures. */
 import {
-  formatMeasureValue,
-  getCoverageMeasure,
-  UNFINISHED,
-  getMeasureLabel,
-  measureLabels,
+  getMeasure,
+  measureDeclarations,
   type MeasureUnit,
-} from '../../scenarios/measures/labels.js'
+} from '../../scenarios/measures/declarations.js'
+import { formatMeasureValue, INAPPLICABLE, UNFINISHED } from '../../scenarios/measures/labels.js'
+import { listMeasures } from '../../scenarios/measures/scope.js'
 import { mean } from '../../engine/statistics.js'
 import type { Summary } from '../../scenarios/measures/summary.js'
 import { at } from '../../../src/base/assert.js'
@@ -43,7 +42,7 @@ export function selectMeasures(
   const selected = [...measures, against ?? []].flat().filter((name) => name !== INFORMED_CURVE)
   const main = selected.length === 0 ? plan.measures : selected
   const coverage = main.flatMap((name) =>
-    groups.some(({ unfinished }) => name in unfinished) ? (getCoverageMeasure(name) ?? []) : [],
+    groups.some(({ unfinished }) => name in unfinished) ? (getMeasure(name).coverage ?? []) : [],
   )
   return [...new Set([...main.filter((name) => isMeasured(name, groups)), ...coverage])]
 }
@@ -86,7 +85,7 @@ export function describeGroup(
 }
 
 export function isEverPositive(name: string, groups: readonly RunGroup[]): boolean {
-  return groups.some(({ spreads }) => (spreads[name]?.worst ?? 0) > 0)
+  return groups.some(({ spreads }) => (spreads[name]?.most ?? 0) > 0)
 }
 
 /** Includes the commands that reproduce the sweep and its failed runs. */
@@ -100,7 +99,7 @@ export function formatSweepResult(
   const { groups, runs, planned, failures } = outcome
   const main = selectMeasures(plan, sweep, groups)
   const names = allMeasures
-    ? Object.keys(measureLabels).filter((name) => isMeasured(name, groups))
+    ? Object.keys(measureDeclarations).filter((name) => isMeasured(name, groups))
     : main
   const [answer] = main
   const lines = [
@@ -116,6 +115,7 @@ export function formatSweepResult(
       colours,
     ),
     ...names.flatMap((name) => ['', ...formatMeasureTable(name, sweep, groups, colours)]),
+    ...(runs < planned ? [] : describeUnmeasured(plan, sweep, groups)),
     ...formatLegend(sweep.variants, colours),
     '',
     ...formatMeasuresHint(style),
@@ -126,9 +126,21 @@ export function formatSweepResult(
   return lines.map((line) => `${line.trimEnd()}\n`).join('')
 }
 
+/** Names the measures that were asked for, but that no run has. */
+function describeUnmeasured(
+  plan: SimulationPlan,
+  { measures }: Sweep,
+  groups: readonly RunGroup[],
+): string[] {
+  const ofScenario = listMeasures(plan.scenario)
+  return (measures.length > 0 ? measures : plan.measures)
+    .filter((name) => ofScenario.includes(name) && !isMeasured(name, groups))
+    .flatMap((name) => ['', `${getMeasure(name).description}: ${INAPPLICABLE} to these runs`])
+}
+
 /** Gives the lowest and the highest mean of a measure, and names the groups that have none. */
 function describeRange(name: string, groups: readonly RunGroup[]): string {
-  const { description, unit } = getMeasureLabel(name)
+  const { description, unit } = getMeasure(name)
   const hasProtocols = new Set(groups.map(({ protocol }) => protocol)).size > 1
   const means = groups
     .flatMap((group) => {
@@ -156,7 +168,7 @@ function listTradeOffs({ variants }: Sweep, groups: readonly RunGroup[]): string
   if (ours !== DEFAULT_VARIANT || other?.isSwim !== true) return []
   const average = (protocol: string): Summary => {
     const matching = groups.filter((group) => group.protocol === protocol)
-    const entries = Object.keys(measureLabels).map((name) => {
+    const entries = Object.keys(measureDeclarations).map((name) => {
       const value = mean(matching.flatMap(({ spreads }) => spreads[name]?.mean ?? []))
       const isPartial = matching.some(({ unfinished }) => name in unfinished)
       return [name, value === null || isPartial ? null : Math.round(value)] as const
@@ -185,10 +197,10 @@ function formatMeasureTable(
   groups: readonly RunGroup[],
   colours: Colours,
 ): string[] {
-  const { description, unit } = getMeasureLabel(name)
-  if (!isEverPositive(name, groups) && describeUnfinishedGroups(name, groups) === undefined)
+  const { description, unit } = getMeasure(name)
+  if (!isEverPositive(name, groups) && groups.every(({ spreads }) => name in spreads))
     return [`${description}: 0 in all runs`]
-  const maximum = Math.max(...groups.map(({ spreads }) => spreads[name]?.worst ?? 0))
+  const maximum = Math.max(...groups.map(({ spreads }) => spreads[name]?.most ?? 0))
   const predictions = groups.map((group) =>
     name === 'factRounds' ? findGroupTheory(sweep, group)?.rounds : undefined,
   )
@@ -275,7 +287,7 @@ function renderRangeStrip(
   const toColumn = (value: number): number => Math.round((value / maximum) * (columns - 1))
   const from = toColumn(distribution.least)
   const median = toColumn(distribution.median)
-  const to = toColumn(distribution.worst)
+  const to = toColumn(distribution.most)
   return Array.from({ length: columns }, (_, i) =>
     i === median ? '●' : i >= from && i <= to ? '─' : ' ',
   ).join('')

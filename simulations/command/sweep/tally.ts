@@ -5,6 +5,7 @@
 import { sortAscending, mean, quantile } from '../../engine/statistics.js'
 import { computeMeanInterval, type MeanInterval } from '../../scenarios/measures/interval.js'
 import { InformedCurve, type InformedSample } from '../../scenarios/measures/informed.js'
+import { getMeasure, type Measure } from '../../scenarios/measures/declarations.js'
 import { isUnfinished } from '../../scenarios/measures/labels.js'
 import type { SeriesLine } from '../series.js'
 import type { Summary } from '../../scenarios/measures/summary.js'
@@ -16,8 +17,13 @@ export interface Distribution extends MeanInterval {
   readonly median: number
   readonly mean: number
   readonly p95: number
-  /** The maximum. */
+  /** The maximum, or the minimum if more is better, as of a coverage. */
   readonly worst: number
+  /**
+   * The maximum.
+   * @since 0.7.0
+   */
+  readonly most: number
   /**
    * The number of runs that have this measure. A run without a crash has no detection time, for
    * example.
@@ -84,7 +90,10 @@ export class GroupTally {
     const { protocol, varied, runs, ignored, unfinished } = this
     const spreads = [...this.samples]
       .filter(([name]) => !(name in unfinished))
-      .map(([name, samples]): [string, Distribution] => [name, computeDistribution(samples)])
+      .map(([name, samples]): [string, Distribution] => [
+        name,
+        computeDistribution(samples, getMeasure(name)),
+      ])
     return {
       protocol,
       varied,
@@ -101,10 +110,15 @@ export class GroupTally {
 
 const PERCENTILE_RANKS = Array.from({ length: 101 }, (_, i) => i / 100)
 
-function computeDistribution(samples: readonly number[]): Distribution {
+function computeDistribution(samples: readonly number[], { better }: Measure): Distribution {
   const sorted = sortAscending(samples)
   const at = (share: number): number => quantile(sorted, share) ?? 0
-  const quantiles = { least: at(0), median: at(0.5), p95: at(0.95), worst: at(1) }
+  const quantiles = {
+    least: at(0),
+    median: at(0.5),
+    p95: at(0.95),
+    worst: at(better === 'less' ? 1 : 0),
+  }
   const percentiles = sorted.length > 100 ? PERCENTILE_RANKS.map(at) : sorted
   return {
     ...quantiles,
@@ -112,6 +126,7 @@ function computeDistribution(samples: readonly number[]): Distribution {
     runs: sorted.length,
     percentiles,
     ...computeMeanInterval(sorted),
+    most: at(1),
   }
 }
 
@@ -125,6 +140,7 @@ const STATISTICS = [
   'deviation',
   'meanLow',
   'meanHigh',
+  'most',
 ] as const
 
 /** A distribution as columns of data. They are empty if there is none. */

@@ -79,6 +79,7 @@ export const rapid = defineBuiltIn({
   name: 'rapid',
   description:
     'K observers per node, cut detection and consensus on each view (Suresh et al., 2018)',
+  roles: ['joins', 'failures'],
   settings: rapidSettings,
   conflicts: ({ K, H, L }): SettingProblem[] =>
     L <= H && H <= K

@@ -10,7 +10,7 @@ import {
 import type { NumberSetting } from '../../../src/base/settings.js'
 import type { Random } from '../../../src/base/random.js'
 import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
-import type { MeasureName } from '../measures/labels.js'
+import type { MeasureName } from '../measures/declarations.js'
 import type { Scenario } from '../../engine/scenario.js'
 import { convertUnits } from '../../engine/units.js'
 import { applyLinkDelay, type BuildResult } from './link-options.js'

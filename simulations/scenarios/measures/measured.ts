@@ -20,9 +20,16 @@ export interface RunMeasurements {
   readonly outcome?: RunOutcome
   readonly recorded: RunRecording
   readonly summary: Summary
+  /** The measures that the summary lacks because they do not apply to the protocol. */
+  readonly omitted?: readonly string[]
   /** The virtual time that the run has reached. */
   readonly until: Millis
   readonly complete: boolean
+}
+
+/** Scripts read the fields of JSON and CSV output by name, so an omitted measure keeps its field. */
+export function toExportedSummary({ summary, omitted = [] }: RunMeasurements): Summary {
+  return { ...summary, ...Object.fromEntries(omitted.map((name) => [name, null])) }
 }
 
 export interface MeasuredOptions extends Pick<RunOptions, 'onSetup' | 'transcript'> {

@@ -5,7 +5,7 @@
 import type { Millis } from '../../../src/base/machine.js'
 import type { Scenario } from '../../engine/scenario.js'
 import { getExpectedUpdates } from './announce.js'
-import { measureLabels } from './labels.js'
+import { getMeasure, measureDeclarations, type MeasuredEvent } from './declarations.js'
 import type { UpdateKind } from './propagation.js'
 import type { RunRecorder } from './recorder.js'
 import { MEASURE_BY_UPDATE, type Summary } from './summary.js'
@@ -14,12 +14,16 @@ import { MEASURE_BY_UPDATE, type Summary } from './summary.js'
 export type RunScope = 'all' | readonly UpdateKind[]
 
 /** The names of the measures that a whole run of the scenario has. */
-export function listMeasures({ steps, settled }: Scenario): string[] {
-  const kinds = new Set(steps.map(({ fault }) => getExpectedUpdates(fault)?.kind))
-  return Object.keys(measureLabels).filter((name) => {
-    const kind = findUpdateKind(name)
-    return kind === undefined ? !(settled === true && name.startsWith('whole')) : kinds.has(kind)
-  })
+export function listMeasures(scenario: Scenario): string[] {
+  return Object.entries(measureDeclarations).flatMap(([name, { needs }]) =>
+    hasEvent(scenario, needs) ? name : [],
+  )
+}
+
+function hasEvent({ steps, settled }: Scenario, event: MeasuredEvent): boolean {
+  if (event === 'formation') return settled !== true
+  if (!MEASURE_BY_UPDATE.some(([kind]) => kind === event)) return true
+  return steps.some(({ fault }) => getExpectedUpdates(fault)?.kind === event)
 }
 
 export function findScope(measures: readonly string[]): RunScope {
@@ -62,5 +66,5 @@ export function limitToScope(summary: Summary, scope: RunScope): Summary {
 }
 
 function findUpdateKind(measure: string): UpdateKind | undefined {
-  return MEASURE_BY_UPDATE.find(([, prefix]) => measure.startsWith(prefix))?.[0]
+  return MEASURE_BY_UPDATE.find(([kind]) => kind === getMeasure(measure).needs)?.[0]
 }

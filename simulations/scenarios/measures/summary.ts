@@ -6,6 +6,7 @@ import type { Millis } from '../../../src/base/machine.js'
 import { LastingCuts } from '../../engine/lasting-cuts.js'
 import { findLastingLoss, getFaultPhaseEnd, type Scenario } from '../../engine/scenario.js'
 import { sortAscending, mean, maximum, quantile } from '../../engine/statistics.js'
+import { UPDATE_NAMES } from './declarations.js'
 import type { RunRecording } from './recorder.js'
 import type { Propagation, UpdateKind } from './propagation.js'
 
@@ -13,13 +14,9 @@ import type { Propagation, UpdateKind } from './propagation.js'
 export type Summary = Readonly<Record<string, number | null>>
 
 /** The prefix of the measures for each kind of update. */
-export const MEASURE_BY_UPDATE: readonly (readonly [kind: UpdateKind, measure: string])[] = [
-  ['fall', 'detection'],
-  ['departure', 'departure'],
-  ['arrival', 'arrival'],
-  ['fact', 'fact'],
-  ['partition', 'partition'],
-]
+export const MEASURE_BY_UPDATE = (
+  ['fall', 'departure', 'arrival', 'fact', 'partition'] as const
+).map((kind) => [kind, UPDATE_NAMES[kind].prefix] as const)
 
 /** Half a tick of the virtual clock. Adding a delay to a time can be off by less than this. */
 const TIME_RESOLUTION_MS: Millis = 0.0005

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { parseGossipScenario } from '../../../simulations/command/gossip-file.js'
 import { resolveScenario } from '../../../simulations/command/library/resolve.js'
-import { getParameterUnit } from '../../../simulations/command/parameters.js'
+import { formatParameter, getParameterUnit } from '../../../simulations/command/parameters.js'
 import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.js'
 import { findUnit, formatQuantity } from '../../../simulations/engine/units.js'
 import { parseQuantity } from '../../../src/base/quantity.js'
@@ -79,6 +79,18 @@ test.each([0, 0.25, 999, 1100, 8192, 60_000, 90_000, 120_000, 86_400_000])(
   '%d ms is printed in a form that reads back exactly',
   (millis) => expect(parseQuantity(formatQuantity(millis, 'ms'), 'ms')).toBe(millis),
 )
+
+test.each([
+  ['steps.0.fault.span', '300000', '1st fault span 5 min'],
+  ['steps.11.at', '7200000', '12th fault time 2 h'],
+  ['links.1.link.loss', '0.07', '2nd link loss 7 %'],
+  ['links.0.link.capacity', '1500000', '1st link capacity 1.5 MB/s'],
+  ['links.0.link.delay.of', '40', '1st link delay 40 ms'],
+  ['recoveryPhase', '30000', 'recovery phase 30 s'],
+  ['nodes.count', '8', '8 nodes'],
+])('the field %s with the value %s is shown as "%s"', (path, value, shown) => {
+  expect(formatParameter(path, value)).toBe(shown)
+})
 
 test('an option has the same unit in every scenario', () => {
   for (const { options } of namedScenarios)

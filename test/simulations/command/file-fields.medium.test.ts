@@ -85,7 +85,7 @@ test.each([
 
 test.each([
   { against: '', ticks: ['2', '3'] },
-  { against: ' --against steps.0.at', ticks: ['500', '1000'] },
+  { against: ' --against steps.0.at', ticks: ['500 ms', '1 s'] },
 ])(
   'the x axis of a sweep of two parameters with "$against" has $ticks',
   async ({ against, ticks }) => {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { capitalize } from '../../../simulations/command/conclusion.js'
-import { getMeasureLabel } from '../../../simulations/scenarios/measures/labels.js'
+import { getMeasure } from '../../../simulations/scenarios/measures/declarations.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
 
@@ -35,7 +35,7 @@ async function plot(commandLine: string) {
 }
 
 function getTitle(measure: string): string {
-  return capitalize(getMeasureLabel(measure).description)
+  return capitalize(getMeasure(measure).description)
 }
 
 const CONVERGENCE = 'convergence --nodes 3,6 --fanout 1,2'
@@ -66,7 +66,7 @@ test('push and pull get a theoretical curve each, and other protocols none', asy
   expect(
     await plot(`convergence --loss 0,10 --nodes 4 ${protocols} --measure rounds --seed 1`),
   ).toMatchObject({
-    xTicks: ['0', '10'],
+    xTicks: ['0 %', '10 %'],
     solid: 3,
     dashed: 2,
   })
@@ -101,12 +101,16 @@ test.each(['1,5,50,500', '0,1,10,100,1000', '100,101,102,900', '500,5,50'])(
     const { xTicks } = await plot(
       `convergence --nodes 3 --protocols push --seed 1 --delay ${delays}`,
     )
-    expect(xTicks).toEqual(delays.split(',').sort((one, other) => Number(one) - Number(other)))
+    const sorted = delays
+      .split(',')
+      .map(Number)
+      .sort((one, other) => one - other)
+    expect(xTicks).toEqual(sorted.map((ms) => (ms === 1000 ? '1 s' : `${ms} ms`)))
   },
 )
 
 test('of forty values, the x axis labels the first, the last and as many others as fit', async () => {
   const delays = Array.from({ length: 40 }, (_, i) => 100 + i).join()
   const { xTicks } = await plot(`convergence --nodes 3 --protocols push --seed 1 --delay ${delays}`)
-  expect([xTicks[0], xTicks.at(-1), xTicks.length]).toEqual(['100', '139', 20])
+  expect([xTicks[0], xTicks.at(-1), xTicks.length]).toEqual(['100 ms', '139 ms', 10])
 })

@@ -147,7 +147,7 @@ describe('a sweep', () => {
   test('writes means with confidence intervals, and a vector PDF with an embedded font', () => {
     const [head, ...lines] = read('results/summary.csv').trimEnd().split('\n')
     expect(head).toBe(
-      'nodes,protocol,figure,runs,least,median,mean,p95,worst,deviation,meanLow,meanHigh,unfinished',
+      'nodes,protocol,figure,runs,least,median,mean,p95,worst,deviation,meanLow,meanHigh,unfinished,most',
     )
     const line = lines.find((each) => each.startsWith('3,swim,detectionLastMs,2,')) ?? ''
     const [least = 0, , mean = 0, , worst = 0, , , high = 0] = line.split(',').slice(4).map(Number)
