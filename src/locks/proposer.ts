@@ -618,7 +618,8 @@ export class LockProposer {
   }
 
   private maintainLease(now: Millis): void {
-    if (this.attempts.size + this.held.size + this.callers.size > 0) this.idleSince = now
+    // A release needs no session. One that reaches no majority would keep the renewals going for ever.
+    if (this.held.size + this.callers.size > 0) this.idleSince = now
     else if (now - this.idleSince > this.ttl * IDLE_SESSION_TTLS) this.lease.stopRenewing()
     this.lease.tick(now)
     if (now < this.leaseDeadline) return

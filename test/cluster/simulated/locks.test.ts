@@ -1,6 +1,7 @@
 /** Tests locks on complete nodes in the simulated network. */
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
+import type { LockOutbox } from '../../../src/locks/lock-outbox.js'
 import { injectFault } from '../../../simulations/engine/fault.js'
 import { bootstrapCluster, healPartition, partitionHosts } from './ring-helpers.js'
 import { LockClients } from './lock-clients.js'
@@ -46,6 +47,24 @@ test('a crashed host keeps its locks until its TTL expires', () => {
   const elapsedMs = clients.waitForGrant(competingRequest)
   expect(elapsedMs).toBeGreaterThan(5000)
   expect(elapsedMs).toBeLessThan(11_000)
+})
+
+test('an agent that releases a lock while it is cut off falls nearly silent, and the lock is free afterwards', () => {
+  const { world, clients, first, second } = createLockCluster()
+  const request = clients.acquire(first, 'doc')
+  clients.waitForGrant(request)
+  partitionHosts(world, [first])
+  clients.release(first, request)
+  world.run(60_000)
+  const node = assertDefined(first.node, 'it runs')
+  const { outbox } = Reflect.get(Reflect.get(node, 'locks') as object, 'proposer') as {
+    outbox: LockOutbox
+  }
+  const spies = [jest.spyOn(outbox, 'sendMessage'), jest.spyOn(outbox, 'broadcastRequest')]
+  world.run(60_000)
+  expect(spies.reduce((sum, spy) => sum + spy.mock.calls.length, 0)).toBeLessThan(30)
+  healPartition(world)
+  clients.waitForGrant(clients.acquire(second, 'doc'))
 })
 
 test('a lock is granted by voters whose disks are slow', () => {
