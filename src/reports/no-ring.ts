@@ -111,7 +111,9 @@ export function explainMissingRing(
 ): Finding {
   const view = withoutGossipOnly(gossipView)
   // An unresponsive seed may have a ring, and a second ring would never merge with it.
-  const seed = view.seeds.find(({ state }) => state === 'trying')
+  // One that started later has made contact by itself, before it is pinged again.
+  const live = new Set(gossipView.members.filter(isLiveMember).map(({ address }) => address))
+  const seed = view.seeds.find(({ state, address }) => state === 'trying' && !live.has(address))
   const silentSeed = seed && {
     address: seed.address,
     ...(seed.leadsTo && { leadsTo: seed.leadsTo }),

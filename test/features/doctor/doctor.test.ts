@@ -9,6 +9,7 @@ import {
 } from '../../../src/base/metadata-keys.js'
 import { rejectOperation } from '../../../src/cluster/plan/step.js'
 import { expect, test } from '@jest/globals'
+import { explainMissingRing } from '../../../src/reports/no-ring.js'
 import { formatSteps } from '../../../src/base/advice.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
@@ -803,4 +804,13 @@ test('copy.waits is not reported from the last gossiped progress of a down node'
       createRingView(fourNodeRing),
     ).map(summarizeStep)
   expect([found('up'), found('down')]).toEqual([['mend', 'run murmur cancel f00'], []])
+})
+
+test('a seed that is up as a member is not reported as silent before it has acked a ping', () => {
+  const seed = createMember('n2')
+  const view = {
+    ...createGossipView(createMember('n1', { self: true }), seed),
+    seeds: [{ address: seed.address, state: 'trying', tries: 1 } as const],
+  }
+  expect(explainMissingRing(view, { bootstrap: null }).evidence).toEqual({})
 })
