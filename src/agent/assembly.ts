@@ -46,6 +46,7 @@ import {
 } from './events/events.js'
 import { Journal, type AgentEventListener } from './events/journal.js'
 import type { Log } from './events/log.js'
+import { WarningFilter } from './events/warning-filter.js'
 import type { CoreHost, DataPlaneHooks, FeatureState } from './feature.js'
 import { watchDiskConfirmation } from './health/disk-confirmation.js'
 import { LocalFindings } from './health/local-findings.js'
@@ -105,7 +106,9 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
       },
     }
     this.journal = new Journal(localNode, () => clock.wall())
-    this.logEvent = new EventLogger(log, scopes.node).write
+    const logger = new EventLogger(log, scopes.node)
+    const warnings = new WarningFilter({ log, scope: scopes.node, clock, node })
+    this.logEvent = (entry) => logger.write(warnings.apply(entry))
     this.findings = new LocalFindings(
       scopes.node,
       (command) => this.submitCommand(command)?.reason,

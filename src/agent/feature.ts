@@ -192,8 +192,11 @@ export interface SecurityProvider {
   ): Promise<KeyringOwner | undefined>
 }
 
-/** Whether a peer has this node's key. `unknown` if it does not respond. */
-export type KeyProbeResult = 'accepted' | 'rejected' | 'unknown'
+/**
+ * Whether a peer has this node's key. `silent` if it does not respond in time, and `unknown` if the
+ * handshake fails otherwise, as with a peer that has no keys.
+ */
+export type KeyProbeResult = 'accepted' | 'rejected' | 'silent' | 'unknown'
 
 export interface TransportEncryption {
   readonly cipher: TransportCipher

@@ -83,3 +83,12 @@ export function doubtSilences(evidence: readonly Evidence[], until: WallMillis):
 export function wasJustSuspected(evidence: readonly Evidence[], now: WallMillis): boolean {
   return evidence.some(({ kind, time }) => kind === 'refuted' && now - time < SUSPICION_COOLDOWN_MS)
 }
+
+/** Whether a member that is down has announced its stop, to this node or through others. */
+export function wasStopPlanned(evidence: readonly Evidence[]): boolean {
+  const kinds = evidence.map(({ kind }) => kind)
+  const run = kinds.slice(Math.max(0, kinds.lastIndexOf('up')))
+  // A report without a suspicion passes on an announced stop.
+  const beforeDown = run[run.indexOf('down') - 1]
+  return run.includes('shutdown') || beforeDown === 'up' || beforeDown === 'refuted'
+}

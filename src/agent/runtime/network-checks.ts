@@ -1,5 +1,6 @@
 /** The checks with which an agent diagnoses its own network, and the events that trigger them. */
 import type { NodeEvent } from '../../node/node.js'
+import { LastingConditions } from '../events/lasting-conditions.js'
 import { AddressFamilyCheck } from '../health/address-family.js'
 import { ConnectivityMonitor } from '../health/connectivity-monitor.js'
 import type { LocalFindings } from '../health/local-findings.js'
@@ -75,7 +76,7 @@ function createConnectivityMonitor(
   return new ConnectivityMonitor({
     address,
     findings,
-    log: (level, text) => log.say(level, text),
+    log: new LastingConditions(scopes.node, (level, text) => log.say(level, text)).sayOnce,
     view: () => node.view(monotonic()),
     seeds: () => node.seeds(),
     identity: (memberId) => node.identityOf(memberId),
@@ -92,6 +93,9 @@ function createConnectivityMonitor(
     respondsOverTcp,
     servesHttp,
     detectOneSidedEncryption: async (seed) => {
+      // The test sends plaintext, which a seed that is only slow would later report.
+      const [handshake = 'unknown'] = (await encryption?.probeSeeds([seed])) ?? []
+      if (handshake !== 'unknown') return undefined
       // An agent without a keyring needs this diagnosis too.
       const all = [...features.enabled, ...(await features.loadDisabled('keyring'))]
       const security = all.find((feature) => feature.security)?.security

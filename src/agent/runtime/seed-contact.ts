@@ -1,6 +1,7 @@
 /** Keeps the node's seeds resolved, and starts gossip once it is safe to contact them. */
 import type { Address, Millis } from '../../base/machine.js'
 import type { NodeCommand } from '../../node/node.js'
+import { LastingConditions } from '../events/lasting-conditions.js'
 import type { Host, TransportEncryption } from '../feature.js'
 import { SeedLookup } from '../net/seeds.js'
 import { within } from '../system/deferred.js'
@@ -67,6 +68,7 @@ export class SeedContact {
 
   private createLookup(): SeedLookup {
     const { configuration, resolver, log, address, internalAddress, transport } = this.components
+    const problems = new LastingConditions(this.deps.scope, (level, text) => log.say(level, text))
     return new SeedLookup(this.deps.scope, {
       seeds: configuration.seeds,
       isSelf: (seed, isNamed) =>
@@ -81,7 +83,7 @@ export class SeedContact {
       },
       onProblem: (seed, problem) => {
         this.deps.emit('seed.unresolvable', { seed, problem })
-        log.say('warn', `Seed ${seed}: ${problem}. Retrying.`)
+        problems.sayOnce('warn', `Seed ${seed}: ${problem}. Retrying.`)
       },
     })
   }

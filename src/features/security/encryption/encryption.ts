@@ -24,6 +24,7 @@ import type { HostId } from '../../../gossip/identity.js'
 import type { MemberView } from '../../../gossip/view.js'
 import { errorMessage } from '../../../base/error-details.js'
 import type { OperatorError } from '../../../agent/failure.js'
+import { LastingConditions } from '../../../agent/events/lasting-conditions.js'
 import type { Log } from '../../../agent/events/log.js'
 import { isLivePeer } from '../../../agent/health/readiness.js'
 import { checkCipherAvailable } from './cipher.js'
@@ -75,6 +76,7 @@ export class Encryption implements TransportEncryption {
   private readonly log: Log['say']
   private readonly scope: Scope
   private readonly rejections: TrafficRejections
+  private readonly lastingRejections: LastingConditions
   /** Reads the keyring file now, without waiting for the file watcher. */
   readonly reloadKeyring: () => Promise<void>
   private keyring: Keyring
@@ -105,6 +107,7 @@ export class Encryption implements TransportEncryption {
     this.settings = settings
     this.keyring = keyring
     this.log = log
+    this.lastingRejections = new LastingConditions(scope, log)
     const mode = this.getEffectiveMode(keyring)
     if (mode !== 'off') checkCipherAvailable()
     this.cipher = new KeyringCipher(settings.cluster, keyring, mode, this.rejections)
@@ -285,11 +288,14 @@ export class Encryption implements TransportEncryption {
    */
   private reportRejections(rejections: readonly PeerRejections[]): void {
     for (const { from, reason, count } of rejections) {
+      // Each connection has a port of its own.
+      const source = splitAddress(from)?.host ?? from
+      const condition = `Rejected a message from ${source}: ${REJECTION_DESCRIPTIONS[reason]}.`
       // Harmless: an agent that took over a dead member's address probes that address and receives
       // its own messages.
-      const level = reason === 'reflected' ? 'debug' : 'warn'
+      const isNews = reason !== 'reflected' && this.lastingRejections.record(condition, count)
       this.log(
-        level,
+        isNews ? 'warn' : 'debug',
         `Rejected ${count} ${count === 1 ? 'message' : 'messages'} ` +
           `from ${from}. Latest reason: ${REJECTION_DESCRIPTIONS[reason]}.`,
       )

@@ -133,8 +133,8 @@ export class KeyringCipher implements TransportCipher {
   }
 
   /**
-   * Tests with a handshake whether the agent at `to` has this agent's key. `unknown` if it does not
-   * respond, or if this agent sends plaintext.
+   * Tests with a handshake whether the agent at `to` has this agent's key. `unknown` if this agent
+   * sends plaintext.
    */
   probeKey(to: HostAndPort, timeoutMs: Millis): Promise<KeyProbeResult> {
     if (this.tunnelKey === undefined) return Promise.resolve('unknown')
@@ -144,7 +144,7 @@ export class KeyringCipher implements TransportCipher {
         socket.destroy()
         resolve(result)
       }
-      socket.setTimeout(timeoutMs, () => finish('unknown'))
+      socket.setTimeout(timeoutMs, () => finish('silent'))
       socket.once('secureConnect', () => finish('accepted'))
       socket.once('error', (error) => finish(isKeyRejection(error) ? 'rejected' : 'unknown'))
       socket.once('close', () => finish('unknown'))

@@ -11,6 +11,7 @@ import type { Socket } from 'node:net'
 import { connect, createSecureContext, TLSSocket } from 'node:tls'
 import type { TLSSocketOptions, TlsOptions } from 'node:tls'
 import type { HostAndPort } from '../../../agent/net/endpoints.js'
+import { errorCodes } from '../../../base/error-details.js'
 import type { ClusterKey } from './session.js'
 
 /** The first byte of a TLS connection. A gossip frame begins with 0, and data RPC with `M`. */
@@ -105,11 +106,17 @@ export class TunnelAcceptor {
       isSecure = true
       if (requestedKey !== undefined) callbacks.onAuthenticated(tlsSocket, requestedKey)
     })
-    tlsSocket.on('error', () => {
-      if (!isSecure) callbacks.onFailed(requestedKey === undefined ? 'unknownKey' : 'foreign', id)
+    tlsSocket.on('error', (error) => {
+      if (isSecure || !isProtocolError(error)) return
+      callbacks.onFailed(requestedKey === undefined ? 'unknownKey' : 'foreign', id)
     })
     callbacks.onStarted(tlsSocket)
   }
+}
+
+/** A connection that was reset or ended, as by a peer that has timed out, says nothing about keys. */
+function isProtocolError(error: unknown): boolean {
+  return errorCodes(error).some((code) => code.startsWith('ERR_SSL_') && !code.includes('_EOF_'))
 }
 
 function parseKeyId(identity: string): number | undefined {

@@ -6,7 +6,7 @@ import { afterEach, expect, jest, test } from '@jest/globals'
 import { randomBytes } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
-import { connect } from 'node:net'
+import { connect, createServer as createTcpServer, type Socket } from 'node:net'
 import { createServer } from 'node:tls'
 import { KeyringCipher } from '../../../../src/features/security/encryption/keyring-cipher.js'
 import {
@@ -286,6 +286,42 @@ test.each<readonly [string, Keyring, string, TrafficRejectionReason]>([
   expect(b.received).toEqual([])
   expect(b.counts()).toEqual({ [reason]: 1 })
   await until(() => a.counts()['tunnel.denied'] === 1)
+})
+
+/** Starts a TCP server, and returns its address. */
+async function startTcpServer(onConnection: (socket: Socket) => void) {
+  const server = createTcpServer((socket) => onConnection(socket.on('error', () => undefined)))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  cleanups.push(() => server.close())
+  const bound = server.address()
+  return { host: '127.0.0.1', port: typeof bound === 'object' ? (bound?.port ?? 0) : 0 }
+}
+
+test.each(['destroy', 'resetAndDestroy'] as const)(
+  'a handshake that the peer abandons with %s counts no rejection',
+  async (abandon) => {
+    const b = createCipher()
+    let isClosed = false
+    const to = await startTcpServer((socket) =>
+      socket.once('data', (hello: Buffer) =>
+        b.cipher.admit(socket, hello, (inner) => inner.on('close', () => (isClosed = true))),
+      ),
+    )
+    // The relay passes on the first message of the handshake, and gives up when the reply arrives.
+    const relay = await startTcpServer((client) => {
+      const upstream = connect(to).on('error', () => undefined)
+      client.once('data', (hello) => upstream.write(hello))
+      upstream.once('data', () => [upstream[abandon](), client.destroy()])
+    })
+    await createCipher().cipher.probeKey(relay, 60_000)
+    await until(() => isClosed)
+    expect(b.counts()).toEqual({})
+  },
+)
+
+test('a peer that does not respond to a handshake is told from one that has no keys', async () => {
+  const paused = await startTcpServer((socket) => socket.resume())
+  expect(await createCipher().cipher.probeKey(paused, 10)).toBe('silent')
 })
 
 test('an HTTP server is not taken for an agent with another key', async () => {
