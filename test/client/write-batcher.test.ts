@@ -5,6 +5,8 @@ import fc from 'fast-check'
 import { errorResponse } from '../../src/agent/api/error-response.js'
 import { HttpResponse } from '../../src/agent/api/http-response.js'
 import { assertDefined } from '../../src/base/assert.js'
+import { startTimer } from '../../src/agent/system/clock.js'
+import { RowSlicer } from '../../src/features/kv/agent/row-slicer.js'
 import { ByteSemaphore } from '../../src/features/kv/core/byte-semaphore.js'
 import { Client, ClientError } from '../../src/client/index.js'
 import { serveIndependentWrites } from '../../src/features/kv/agent/independent-writes.js'
@@ -14,7 +16,10 @@ async function serveWrites(
   body: string,
   writeRow: Parameters<typeof serveIndependentWrites>[2],
 ): Promise<HttpResponse> {
-  const unlimited = new ByteSemaphore(Infinity, () => () => undefined)
+  const unlimited = {
+    inProgress: new ByteSemaphore(Infinity, startTimer),
+    slicer: new RowSlicer(startTimer),
+  }
   return assertDefined(await serveIndependentWrites(body, unlimited, writeRow), 'a response')
 }
 

@@ -5,6 +5,10 @@ import { maxHeaderSize } from 'node:http'
 import { MAX_BODY_BYTES } from '../../src/agent/api/body.js'
 import { READ_AHEAD_BYTES, READ_AHEAD_ROWS } from '../../src/features/kv/agent/batch-reads.js'
 import { MAX_UNSENT_BATCH_BYTES } from '../../src/features/kv/agent/kv-handlers.js'
+import {
+  MAX_SLOW_UPLOAD_BYTES,
+  MAX_UPLOAD_BYTES,
+} from '../../src/features/kv/agent/upload-memory.js'
 import { MAX_IN_FLIGHT_ROW_BYTES } from '../../src/features/kv/core/byte-semaphore.js'
 import { MAX_API_BATCH_ROWS } from '../../src/client/request-schemas.js'
 import {
@@ -88,6 +92,8 @@ const limits: Readonly<Record<string, string>> = {
   'Batch size': formatCount(MAX_API_BATCH_ROWS),
   'Concurrent reads per batch': formatCount(READ_AHEAD_ROWS),
   'Read-ahead per batch': formatBytes(READ_AHEAD_BYTES),
+  'Bodies of row requests over 64 KiB': formatBytes(MAX_UPLOAD_BYTES),
+  'Such bodies that take over 1 s to arrive': formatBytes(MAX_SLOW_UPLOAD_BYTES),
   'Client data in flight': formatBytes(MAX_IN_FLIGHT_ROW_BYTES),
   'Writes in flight to one replica': formatBytes(MAX_IN_FLIGHT_BYTES_PER_REPLICA),
   'Unread batch responses': formatBytes(MAX_UNSENT_BATCH_BYTES),

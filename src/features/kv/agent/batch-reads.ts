@@ -3,12 +3,12 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import type { HttpResponse } from '../../../agent/api/http-response.js'
 import type { RowRequestKind } from '../../../agent/api/throughput.js'
 import { within } from '../../../agent/system/deferred.js'
-import type { RowSemaphores } from '../core/byte-semaphore.js'
 import type { KeyValue } from '../core/requests/key-value.js'
 import { BUSY } from './row-errors.js'
 import { formatHlcTime } from './row-json.js'
 import type { RowQuery } from './row-query.js'
 import { getRow } from './single-rows.js'
+import type { RowLimits } from './write-admission.js'
 
 /** Maximum concurrent row reads per batch. */
 export const READ_AHEAD_ROWS = 16
@@ -50,7 +50,7 @@ export async function* streamBatchReads(
   kv: KeyValue,
   rowQuery: RowQuery,
   keys: readonly string[],
-  { inProgress, unconsumed }: RowSemaphores,
+  { inProgress, unconsumed }: RowLimits,
   onDone: (kind: RowRequestKind) => void,
   onResult: (result: unknown) => void,
 ): AsyncGenerator<Uint8Array> {

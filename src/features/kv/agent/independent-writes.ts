@@ -5,10 +5,9 @@
 import * as v from 'valibot'
 import { errorResponse } from '../../../agent/api/error-response.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
-import type { ByteSemaphore } from '../core/byte-semaphore.js'
 import { tryParseJson } from '../../../base/json.js'
 import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.js'
-import { getWriteCost } from './write-admission.js'
+import { getWriteCost, type RowLimits } from './write-admission.js'
 
 const LONE_SURROGATE = errorResponse(
   400,
@@ -19,13 +18,12 @@ const LONE_SURROGATE = errorResponse(
 
 /**
  * Executes the writes concurrently, and responds with one result for each, in order.
- * @param semaphore limits the client data in flight
  * @param writeRow writes one row, or deletes it if the value is null
- * @returns undefined if the semaphore had no capacity, in which case nothing was written
+ * @returns undefined if the limits left no capacity, in which case nothing was written
  */
 export async function serveIndependentWrites(
   body: string,
-  semaphore: ByteSemaphore,
+  { inProgress, slicer }: Pick<RowLimits, 'inProgress' | 'slicer'>,
   writeRow: (key: string, value: Uint8Array | null) => Promise<HttpResponse>,
 ): Promise<HttpResponse | undefined> {
   const parsed = v.safeParse(requestSchemas.writes, tryParseJson(body), { abortEarly: true })
@@ -38,15 +36,13 @@ export async function serveIndependentWrites(
   }
   const { writes } = parsed.output
   const cost = getWriteCost(Buffer.byteLength(body), writes.length)
-  return semaphore.runWithPermit(cost, async () => {
-    const writing = writes.map((write) => {
-      if (/\p{Cs}/u.test(write.key)) return Promise.resolve(LONE_SURROGATE)
-      return writeRow(
-        write.key,
-        'delete' in write ? null : Buffer.from(write.value, write.encoding),
-      )
-    })
-    return new HttpResponse(200, { results: (await Promise.all(writing)).map(toResult) })
+  const execute = (write: (typeof writes)[number]): Promise<HttpResponse> =>
+    /\p{Cs}/u.test(write.key)
+      ? Promise.resolve(LONE_SURROGATE)
+      : writeRow(write.key, 'delete' in write ? null : Buffer.from(write.value, write.encoding))
+  return inProgress.runWithPermit(cost, async () => {
+    const responses = await slicer.run(writes, (slice) => Promise.all(slice.map(execute)))
+    return new HttpResponse(200, { results: responses.map(toResult) })
   })
 }
 

@@ -4,16 +4,12 @@
  * to its next write is guaranteed a later one.
  */
 import * as v from 'valibot'
-import { readBody, readText } from '../../../agent/api/body.js'
+import { decodeText, readBody } from '../../../agent/api/body.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { RouteRequest, Handlers } from '../../../agent/api/route-handler.js'
 import type { Throughput } from '../../../agent/api/throughput.js'
 import { startTimer } from '../../../agent/system/clock.js'
-import {
-  ByteSemaphore,
-  MAX_IN_FLIGHT_ROW_BYTES,
-  type RowSemaphores,
-} from '../core/byte-semaphore.js'
+import { ByteSemaphore, MAX_IN_FLIGHT_ROW_BYTES } from '../core/byte-semaphore.js'
 import type { Route } from '../../../client/routes.js'
 import type { KeyValue } from '../core/requests/key-value.js'
 import { READ_AHEAD_BYTES } from './batch-reads.js'
@@ -22,13 +18,18 @@ import type { KvSources } from './kv-sources.js'
 import { serveBatch } from './row-batches.js'
 import { ROW_TOO_LONG, BATCH_TOO_LONG, BUSY, rejectKvDisabled } from './row-errors.js'
 import { parseRowQuery, type RowQuery } from './row-query.js'
+import { RowSlicer } from './row-slicer.js'
 import { putRow, getRow, getReplicas } from './single-rows.js'
-import { getWriteCost, MAX_BATCH_COST } from './write-admission.js'
+import { UploadMemory } from './upload-memory.js'
+import { getWriteCost, MAX_BATCH_COST, type RowLimits } from './write-admission.js'
 
 /** Memory reserved for a row before it is read and its size is known. Most rows are smaller. */
 const ESTIMATED_ROW_BYTES: number = 64 * 1024
 /** Limit on the total size of batch results that clients have not consumed yet. */
 export const MAX_UNSENT_BATCH_BYTES = 128 * 1024 * 1024
+
+/** Parsing this much of a batch takes about as long as starting one row. */
+const PARSED_BYTES_PER_ROW = 512
 
 const ErrorSchema = v.object({ code: v.string() })
 
@@ -55,10 +56,14 @@ class RowApi {
   private readonly sources: KvSources
   private readonly throughput: Throughput
   /** Separate budgets, so that clients that stop reading cannot block other requests. */
-  private readonly semaphores: RowSemaphores = {
-    inProgress: new ByteSemaphore(MAX_IN_FLIGHT_ROW_BYTES, startTimer),
+  private readonly limits: RowLimits = {
+    inProgress: new ByteSemaphore(MAX_IN_FLIGHT_ROW_BYTES, startTimer, {
+      now: () => performance.now(),
+    }),
     unconsumed: new ByteSemaphore(MAX_UNSENT_BATCH_BYTES, startTimer),
+    slicer: new RowSlicer(startTimer),
   }
+  private readonly uploads = new UploadMemory(startTimer)
   private hasWarnedOfSurrogates = false
 
   constructor(sources: KvSources, throughput: Throughput) {
@@ -70,48 +75,47 @@ class RowApi {
     const startedAt = performance.now()
     const { params, request, response } = routeRequest
     const isRead = request.method === 'GET' || request.method === 'HEAD'
-    const body = request.method === 'PUT' ? await readBody(request, response, ROW_TOO_LONG) : null
-    const result = await this.withRowQuery(routeRequest, (kv, rowQuery) => {
-      if (body instanceof HttpResponse) return body
-      return this.semaphores.inProgress.runWithPermit(
-        isRead ? ESTIMATED_ROW_BYTES : getWriteCost(body?.length ?? 0, 1),
-        () => (isRead ? getRow(kv, rowQuery, params.key) : putRow(kv, rowQuery, params.key, body)),
-      )
-    })
+    const serve = (body: Uint8Array | HttpResponse | null) =>
+      this.withRowQuery(routeRequest, (kv, rowQuery) => {
+        if (body instanceof HttpResponse) return body
+        return this.limits.inProgress.runWithPermit(
+          isRead ? ESTIMATED_ROW_BYTES : getWriteCost(body?.length ?? 0, 1),
+          () =>
+            isRead ? getRow(kv, rowQuery, params.key) : putRow(kv, rowQuery, params.key, body),
+        )
+      })
+    const read = (signal?: AbortSignal) => readBody(request, response, ROW_TOO_LONG, signal)
+    const result = await (request.method === 'PUT'
+      ? this.uploads.withBody(request, read, serve)
+      : serve(null))
     this.throughput.recordRequest(isRead ? 'read' : 'write', startedAt)
     return this.countResponse(result ?? BUSY)
   }
 
-  async handleBatch(routeRequest: BatchRequest): Promise<HttpResponse> {
+  handleBatch(routeRequest: BatchRequest): Promise<HttpResponse> {
     const startedAt = performance.now()
-    const body = await this.readBatchBody(routeRequest)
-    const result = await this.withRowQuery(routeRequest, async (kv, rowQuery) => {
-      if (body instanceof HttpResponse) return body
-      return serveBatch(
+    return this.admitBatch(routeRequest, (kv, rowQuery, body) =>
+      serveBatch(
         kv,
         rowQuery,
         body,
-        this.semaphores,
+        this.limits,
         (kind) => this.throughput.recordRequest(kind, startedAt),
         this.warnOfLoneSurrogates,
         this.countResult,
-      )
-    })
-    return this.countResponse(result)
+      ),
+    )
   }
 
-  async handleIndependentWrites(routeRequest: BatchRequest): Promise<HttpResponse> {
+  handleIndependentWrites(routeRequest: BatchRequest): Promise<HttpResponse> {
     const startedAt = performance.now()
-    const body = await this.readBatchBody(routeRequest)
-    const result = await this.withRowQuery(routeRequest, (kv, rowQuery) => {
-      if (body instanceof HttpResponse) return body
-      return serveIndependentWrites(body, this.semaphores.inProgress, async (key, value) => {
+    return this.admitBatch(routeRequest, (kv, rowQuery, body) =>
+      serveIndependentWrites(body, this.limits, async (key, value) => {
         const response = await putRow(kv, rowQuery, key, value)
         this.throughput.recordRequest('write', startedAt)
         return response
-      })
-    })
-    return this.countResponse(result ?? BUSY)
+      }),
+    )
   }
 
   async handleReplicas(
@@ -119,7 +123,7 @@ class RowApi {
   ): Promise<HttpResponse> {
     const result = await this.withRowQuery(routeRequest, (kv, rowQuery) =>
       // Reserve the maximum for one read, because each replica may return a large row.
-      this.semaphores.inProgress.runWithPermit(READ_AHEAD_BYTES, () =>
+      this.limits.inProgress.runWithPermit(READ_AHEAD_BYTES, () =>
         getReplicas(kv, rowQuery, routeRequest.params.key),
       ),
     )
@@ -150,13 +154,26 @@ class RowApi {
   }
 
   /**
-   * Returns the body of a batch. While the queue is full, it is rejected unparsed, because parsing
-   * alone would take the CPU time of the admitted requests.
+   * Reads a batch, and serves it in a turn that has time to parse it. While the queue is too long, a
+   * batch is rejected unread, because parsing alone would take the CPU time of the admitted requests.
    */
-  private async readBatchBody({ request, response }: BatchRequest): Promise<string | HttpResponse> {
-    const body = await readText(request, response, BATCH_TOO_LONG)
-    if (body instanceof HttpResponse) return body
-    return this.semaphores.inProgress.canQueue(MAX_BATCH_COST) ? body : BUSY
+  private async admitBatch(
+    routeRequest: BatchRequest,
+    serve: (kv: KeyValue, rowQuery: RowQuery, body: string) => Promise<HttpResponse | undefined>,
+  ): Promise<HttpResponse> {
+    const { request, response } = routeRequest
+    const { inProgress, slicer } = this.limits
+    const result = await this.withRowQuery(routeRequest, (kv, rowQuery) => {
+      if (!inProgress.canQueue(MAX_BATCH_COST)) return BUSY
+      const read = (signal?: AbortSignal) => readBody(request, response, BATCH_TOO_LONG, signal)
+      return this.uploads.withBody(request, read, async (bytes) => {
+        if (bytes instanceof HttpResponse) return bytes
+        await slicer.waitForTurn(bytes.length / PARSED_BYTES_PER_ROW)
+        const body = decodeText(bytes)
+        return body instanceof HttpResponse ? body : serve(kv, rowQuery, body)
+      })
+    })
+    return this.countResponse(result ?? BUSY)
   }
 
   private readonly warnOfLoneSurrogates = (): void => {

@@ -3,8 +3,7 @@ import * as v from 'valibot'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import { rejectUnknownField } from '../../../agent/api/request-validation.js'
 import type { RowRequestKind } from '../../../agent/api/throughput.js'
-import { assertDefined } from '../../../base/assert.js'
-import type { RowSemaphores } from '../core/byte-semaphore.js'
+import { assertDefined, at } from '../../../base/assert.js'
 import { groupBy } from '../../../base/group-by.js'
 import { tryParseJson } from '../../../base/json.js'
 import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.js'
@@ -13,10 +12,13 @@ import { withKeepaliveSpaces, streamBatchReads } from './batch-reads.js'
 import { SURROGATE_COLLISION, BUSY } from './row-errors.js'
 import { formatHlcTime } from './row-json.js'
 import { rejectMalformed, type RowQuery } from './row-query.js'
+import type { RowSlicer } from './row-slicer.js'
 import { createPutRequest, toWriteResponse } from './single-rows.js'
-import { getWriteCost } from './write-admission.js'
+import { getWriteCost, type RowLimits } from './write-admission.js'
 
 type PutRequest = Parameters<KeyValue['put']>[0]
+/** A key with its value, or with null for a deletion. */
+type BatchWrite = readonly [string, Uint8Array | null]
 
 /**
  * Reads, writes or deletes a batch of rows. The response has one result per row, in order.
@@ -29,7 +31,7 @@ export async function serveBatch(
   kv: KeyValue,
   rowQuery: RowQuery,
   text: string,
-  semaphores: RowSemaphores,
+  limits: RowLimits,
   onDone: (kind: RowRequestKind) => void = () => undefined,
   onLoneSurrogate: () => void = () => undefined,
   onRowRead: (result: unknown) => void = () => undefined,
@@ -51,14 +53,14 @@ export async function serveBatch(
     return new HttpResponse(
       200,
       withKeepaliveSpaces(
-        streamBatchReads(kv, rowQuery, read.output.get, semaphores, onDone, onRowRead),
+        streamBatchReads(kv, rowQuery, read.output.get, limits, onDone, onRowRead),
       ),
     )
   const rows = listBatchWrites(read.output)
   if (rows.some(([key]) => hasLoneSurrogate(key))) onLoneSurrogate()
   const bytes = getWriteCost(Buffer.byteLength(text), rows.length)
-  const responses = await semaphores.inProgress.runWithPermit(bytes, () =>
-    putRows(kv, rowQuery, rows),
+  const responses = await limits.inProgress.runWithPermit(bytes, () =>
+    putRows(kv, rowQuery, rows, limits.slicer),
   )
   onDone('write')
   if (responses === undefined) return BUSY
@@ -69,7 +71,7 @@ export async function serveBatch(
 /** Returns the batch's writes as key-value pairs. A deletion has the value null. */
 function listBatchWrites(
   batch: Exclude<v.InferOutput<typeof requestSchemas.batch>, { get: unknown }>,
-): readonly (readonly [string, Uint8Array | null])[] {
+): readonly BatchWrite[] {
   if ('delete' in batch) return batch.delete.map((key) => [key, null])
   const { put, encoding } = batch
   return put.map(([key, value]) => [key, Buffer.from(value, encoding)])
@@ -90,7 +92,8 @@ function countBatchRows(batch: unknown): number {
 async function putRows(
   kv: KeyValue,
   rowQuery: RowQuery,
-  rows: readonly (readonly [string, Uint8Array | null])[],
+  rows: readonly BatchWrite[],
+  slicer: RowSlicer,
 ): Promise<readonly HttpResponse[]> {
   const colliding = findSurrogateCollisions(rows.map(([key]) => key))
   const puts = rows.map(
@@ -102,17 +105,20 @@ async function putRows(
   )
   const lastPutByKey = new Map<string, PutRequest>()
   for (const [key, put] of puts) if (!(put instanceof HttpResponse)) lastPutByKey.set(key, put)
-  const all = await kv.putAll([...lastPutByKey.values()], rowQuery.timeoutMs)
-  const writeResult = new Map([...lastPutByKey.keys()].map((key, i) => [key, all[i]]))
+  const responses = await slicer.run([...lastPutByKey], async (slice) => {
+    const results = await kv.putAll(
+      slice.map(([, put]) => put),
+      rowQuery.timeoutMs,
+    )
+    return slice.map(
+      ([key], i) => [key, toWriteResponse(kv, rowQuery, key, at(results, i))] as const,
+    )
+  })
+  const responseByKey = new Map(responses)
   return puts.map(([key, put]) =>
     put instanceof HttpResponse
       ? put
-      : toWriteResponse(
-          kv,
-          rowQuery,
-          key,
-          assertDefined(writeResult.get(key), 'the result of a write'),
-        ),
+      : assertDefined(responseByKey.get(key), 'the result of a write'),
   )
 }
 

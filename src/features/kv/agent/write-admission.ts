@@ -5,6 +5,17 @@
  */
 import { MAX_BODY_BYTES } from '../../../agent/api/body.js'
 import { MAX_API_BATCH_ROWS } from '../../../client/request-schemas.js'
+import type { ByteSemaphore } from '../core/byte-semaphore.js'
+import type { RowSlicer } from './row-slicer.js'
+
+/** The limits that all row requests share. */
+export interface RowLimits {
+  /** Rows that are being read or written. */
+  readonly inProgress: ByteSemaphore
+  /** Rows that have been read but not yet consumed by the client. */
+  readonly unconsumed: ByteSemaphore
+  readonly slicer: RowSlicer
+}
 
 /** What a row counts in addition to its size. It stands for CPU time, and admits 4,096 tiny rows. */
 const ROW_COST_BYTES = 8 * 1024

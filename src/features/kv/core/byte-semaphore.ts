@@ -1,6 +1,6 @@
 /**
  * A semaphore that limits the bytes of work in flight. Callers wait for capacity in FIFO order. A
- * caller is rejected if it waits too long or if the queue is full.
+ * caller is rejected if the queue is full, or if it waits too long or can be expected to.
  */
 import type { Millis } from '../../../base/machine.js'
 import type { ScheduleTimer } from '../../../base/timers.js'
@@ -19,6 +19,8 @@ export const MAX_IN_FLIGHT_ROW_BYTES = 32 * 1024 * 1024
 interface QueueLimits {
   readonly acquireTimeout?: Millis
   readonly maxQueuedBytes?: number
+  /** Lets the semaphore time the work of `runWithPermit`, and so predict a caller's wait. */
+  readonly now?: () => Millis
 }
 
 interface Waiter {
@@ -31,6 +33,9 @@ export class ByteSemaphore {
   private readonly acquireTimeout: Millis
   private readonly maxQueuedBytes: number
   private readonly scheduleTimer: ScheduleTimer
+  private readonly now: () => Millis
+  /** How long the last `capacity` bytes or so were held, and so how long it takes to free as many. */
+  private holdTime: Millis = 0
   /** Bytes currently acquired. */
   private usedBytes = 0
   /** In arrival order; bounded by `maxQueuedBytes`. */
@@ -43,12 +48,14 @@ export class ByteSemaphore {
     {
       acquireTimeout = DEFAULT_ACQUIRE_TIMEOUT_MS,
       maxQueuedBytes = capacity * DEFAULT_QUEUE_FACTOR,
+      now = () => 0,
     }: QueueLimits = {},
   ) {
     this.capacity = capacity
     this.acquireTimeout = acquireTimeout
     this.maxQueuedBytes = maxQueuedBytes
     this.scheduleTimer = scheduleTimer
+    this.now = now
   }
 
   /**
@@ -57,9 +64,12 @@ export class ByteSemaphore {
    */
   async runWithPermit<T>(bytes: number, work: () => Promise<T>): Promise<T | undefined> {
     if (!this.tryAcquire(bytes) && !(await this.acquire(bytes))) return undefined
+    const acquiredAt = this.now()
     try {
       return await work()
     } finally {
+      if (bytes > 0)
+        this.holdTime += (this.now() - acquiredAt - this.holdTime) * (bytes / this.capacity)
       this.release(bytes)
     }
   }
@@ -80,9 +90,11 @@ export class ByteSemaphore {
     return true
   }
 
-  /** Whether the queue has space for a caller that needs this many bytes. */
+  /** Whether the queue has space for a caller that needs this many bytes, and would serve it in time. */
   canQueue(bytes: number): boolean {
-    return this.waitingBytes + bytes <= this.maxQueuedBytes
+    const missingBytes = this.usedBytes + this.waitingBytes + bytes - this.capacity
+    const isLate = missingBytes * this.holdTime > this.capacity * this.acquireTimeout
+    return !isLate && this.waitingBytes + bytes <= this.maxQueuedBytes
   }
 
   /**
@@ -120,12 +132,4 @@ export class ByteSemaphore {
       waiter.resolve(true)
     }
   }
-}
-
-/** The two memory limits for row requests. */
-export interface RowSemaphores {
-  /** Rows that are being read or written. */
-  readonly inProgress: ByteSemaphore
-  /** Rows that have been read but not yet consumed by the client. */
-  readonly unconsumed: ByteSemaphore
 }

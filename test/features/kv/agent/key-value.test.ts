@@ -5,6 +5,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import * as v from 'valibot'
 import { HttpResponse } from '../../../../src/agent/api/http-response.js'
 import { READ_AHEAD_ROWS } from '../../../../src/features/kv/agent/batch-reads.js'
+import { RowSlicer } from '../../../../src/features/kv/agent/row-slicer.js'
 import { serveBatch } from '../../../../src/features/kv/agent/row-batches.js'
 import { rejectKvDisabled } from '../../../../src/features/kv/agent/row-errors.js'
 import { parseRowQuery, type RowQuery } from '../../../../src/features/kv/agent/row-query.js'
@@ -146,9 +147,10 @@ async function readBody(response: Promise<HttpResponse>): Promise<unknown> {
 }
 
 const APPLE_VALUE = new TextEncoder().encode('0.80')
-const semaphores = {
+const limits = {
   inProgress: new ByteSemaphore(1024 * 1024 * 16, timer),
   unconsumed: new ByteSemaphore(1024 * 1024 * 16, timer),
+  slicer: new RowSlicer(timer),
 }
 
 describe('reading and writing rows', () => {
@@ -204,7 +206,7 @@ describe('reading and writing rows', () => {
 
   test('a write retried with its original timestamp does not undo later writes', async () => {
     const { seen } = (await readBody(
-      serveBatch(getService('n1'), createQuery(), '{"get":["pear"]}', semaphores),
+      serveBatch(getService('n1'), createQuery(), '{"get":["pear"]}', limits),
     )) as WriteResponse
     // Assume that the client gets no response, or only an error with the timestamp.
     const { stamp: first } = (await putRow(getService('n1'), createQuery(), 'apple', APPLE_VALUE))
@@ -296,25 +298,25 @@ describe('reading and writing rows', () => {
 
   test('a batch returns a separate result for each row', async () => {
     const put = JSON.stringify({ put: [['a', '1'], ['b', '2'], ['x'.repeat(40_000), '3']] }) // prettier-ignore
-    const writeResult = await readBody(serveBatch(getService('n1'), createQuery(), put, semaphores))
+    const writeResult = await readBody(serveBatch(getService('n1'), createQuery(), put, limits))
     expect(writeResult).toMatchObject({
       results: [{ key: 'a' }, { key: 'b' }, { error: { code: 'kv.too-long' } }],
     })
     const get = JSON.stringify({ get: ['b', 'nothing'] })
-    const read = await readBody(serveBatch(getService('n2'), createQuery(), get, semaphores))
+    const read = await readBody(serveBatch(getService('n2'), createQuery(), get, limits))
     expect(read).toMatchObject({ results: [{ value: '2' }, { found: false }] })
     const gone = JSON.stringify({ delete: ['b', 'x'.repeat(40_000)] })
-    expect(
-      await readBody(serveBatch(getService('n1'), createQuery(), gone, semaphores)),
-    ).toMatchObject({
-      results: [{ key: 'b', missed: [] }, { error: { code: 'kv.too-long' } }],
-    })
+    expect(await readBody(serveBatch(getService('n1'), createQuery(), gone, limits))).toMatchObject(
+      {
+        results: [{ key: 'b', missed: [] }, { error: { code: 'kv.too-long' } }],
+      },
+    )
     expect((await getRow(getService('n3'), createQuery(), 'b')).body).toMatchObject({
       found: false,
     })
     // JSON turns an unset value into null, so null must not delete a row.
     for (const text of ['{}', '{"put":[["a",null]]}'])
-      expect((await serveBatch(getService('n1'), createQuery(), text, semaphores)).status).toBe(400)
+      expect((await serveBatch(getService('n1'), createQuery(), text, limits)).status).toBe(400)
     expect((await getRow(getService('n3'), createQuery(), 'a')).body).toMatchObject({ value: '1' })
   })
 })
@@ -332,9 +334,7 @@ describe('batch writes', () => {
   const pairs = Array.from({ length: 100 }, (_, i) => [`key ${i}`, `${i}`] as const)
   const written = pairs.map(([key]) => ({ key, missed: [] as string[] }))
   const write = (): Promise<unknown> =>
-    readBody(
-      serveBatch(getService('n1'), createQuery(), JSON.stringify({ put: pairs }), semaphores),
-    )
+    readBody(serveBatch(getService('n1'), createQuery(), JSON.stringify({ put: pairs }), limits))
   const countRows = async (name: string): Promise<number> => {
     let count = 0
     for await (const batch of mustExist(stores.get(name)).scan(ALL_ROWS)) count += batch.length
@@ -565,6 +565,7 @@ test('a batch gives kv.busy when the memory budget is exhausted', async () => {
   const exhausted = {
     inProgress: new ByteSemaphore(0, timer),
     unconsumed: new ByteSemaphore(1024 * 1024 * 16, timer),
+    slicer: new RowSlicer(timer),
   }
   const get = JSON.stringify({ get: ['a', 'b'] })
   const read = await readBody(serveBatch(getService('n1'), createQuery(), get, exhausted))
@@ -583,12 +584,7 @@ test('a slow batch sends data often enough to avoid client timeouts', async () =
       .mockImplementation(
         () => new Promise((resolve) => setTimeout(() => resolve({ kind: 'busy' }), 30_000)),
       )
-    const { body } = await serveBatch(
-      getService('n1'),
-      createQuery(),
-      '{"get":["a","b"]}',
-      semaphores,
-    )
+    const { body } = await serveBatch(getService('n1'), createQuery(), '{"get":["a","b"]}', limits)
     const received = { text: '', lastChunkAt: Date.now(), longestGapMs: 0, isDone: false }
     void (async () => {
       for await (const chunk of body as AsyncIterable<Uint8Array>) {
@@ -616,7 +612,7 @@ test("a batch read of large rows follows the client's pace, with bounded read-ah
   )
   const read = jest.spyOn(getService('n1'), 'get')
   const get = JSON.stringify({ get: Array.from({ length: 500 }, () => 'large') })
-  const { body } = await serveBatch(getService('n1'), createQuery(), get, semaphores)
+  const { body } = await serveBatch(getService('n1'), createQuery(), get, limits)
   const reader = (body as AsyncGenerator)[Symbol.asyncIterator]()
   expect(await reader.next()).toMatchObject({ done: false })
   expect(read.mock.calls.length).toBeLessThanOrEqual(2 * READ_AHEAD_ROWS)
@@ -885,16 +881,17 @@ test('the backlog for a hung replica is limited to a few MiB, and the rest is re
 })
 
 test('the last value of a duplicate key wins, also in a batch with a fixed timestamp', async () => {
-  const smallSemaphores = {
+  const smallLimits = {
     inProgress: new ByteSemaphore(1024 * 1024, timer),
     unconsumed: new ByteSemaphore(1024 * 1024, timer),
+    slicer: new RowSlicer(timer),
   }
   const batch = JSON.stringify({ put: ['9', '1'].map((value) => ['apple', value]) })
   const { body } = await serveBatch(
     getService('n1'),
     createQuery({ stamp: `${Date.now()}.0` }),
     batch,
-    smallSemaphores,
+    smallLimits,
   )
   expect(body).toMatchObject({ results: [{ key: 'apple' }, { key: 'apple' }] })
   expect((await getRow(getService('n1'), createQuery(), 'apple')).body).toMatchObject({

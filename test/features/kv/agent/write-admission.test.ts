@@ -1,4 +1,4 @@
-/** Tests that the limit on client data in flight also bounds the number of rows being written. */
+/** Tests how many rows of clients are being written at once, and how many start in one turn. */
 import { expect, test } from '@jest/globals'
 import {
   ByteSemaphore,
@@ -7,49 +7,85 @@ import {
 import { MAX_API_BATCH_ROWS } from '../../../../src/client/request-schemas.js'
 import { serveIndependentWrites } from '../../../../src/features/kv/agent/independent-writes.js'
 import { serveBatch } from '../../../../src/features/kv/agent/row-batches.js'
+import { ROWS_PER_TURN, RowSlicer } from '../../../../src/features/kv/agent/row-slicer.js'
+import type { RowLimits } from '../../../../src/features/kv/agent/write-admission.js'
 import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
 import type { KeyValue } from '../../../../src/features/kv/core/requests/key-value.js'
+import { VirtualTime } from '../../../harness/virtual-time.js'
 
 const KEYS = Array.from({ length: MAX_API_BATCH_ROWS }, (_, i) => `${i}`)
 const QUERY = { keyspace: 'shop', level: 'QUORUM', timeoutMs: 2000, seen: MIN_HLC_TIME } as const
 
 type StartWrites = (rowCount: number) => Promise<never>
 
-function sendBatch(semaphore: ByteSemaphore, startWrites: StartWrites): Promise<unknown> {
+/** Each turn of the event loop takes a millisecond, and no waiting request times out. */
+function createLimits(time: VirtualTime, capacity = MAX_IN_FLIGHT_ROW_BYTES): RowLimits {
+  const semaphore = new ByteSemaphore(capacity, () => () => undefined)
+  const slicer = new RowSlicer((_, callback) => time.after(1, callback))
+  return { inProgress: semaphore, unconsumed: semaphore, slicer }
+}
+
+function sendBatch(limits: RowLimits, startWrites: StartWrites, keys = KEYS): Promise<unknown> {
   const kv: Pick<KeyValue, 'putAll'> = { putAll: (puts) => startWrites(puts.length) }
-  const semaphores = { inProgress: semaphore, unconsumed: semaphore }
-  return serveBatch(kv as KeyValue, QUERY, JSON.stringify({ delete: KEYS }), semaphores)
+  return serveBatch(kv as KeyValue, QUERY, JSON.stringify({ delete: keys }), limits)
 }
 
-function sendWrites(semaphore: ByteSemaphore, startWrites: StartWrites): Promise<unknown> {
-  const body = JSON.stringify({ writes: KEYS.map((key) => ({ key, delete: true })) })
-  return serveIndependentWrites(body, semaphore, () => startWrites(1))
+function sendWrites(limits: RowLimits, startWrites: StartWrites, keys = KEYS): Promise<unknown> {
+  const body = JSON.stringify({ writes: keys.map((key) => ({ key, delete: true })) })
+  return serveIndependentWrites(body, limits, () => startWrites(1))
 }
 
-test.each([
+const REQUEST_KINDS = [
   { requests: 'batches', send: sendBatch },
   { requests: 'merged writes', send: sendWrites },
-])('while replicas are silent, $requests of tiny rows queue after 4,096 rows', ({ send }) => {
-  const semaphore = new ByteSemaphore(MAX_IN_FLIGHT_ROW_BYTES, () => () => undefined)
-  let rowsInFlight = 0
-  const startWrites: StartWrites = (rowCount) => {
-    rowsInFlight += rowCount
-    return new Promise(() => undefined)
-  }
-  for (let i = 0; i < 40; i++) void send(semaphore, startWrites)
-  expect(rowsInFlight).toBeGreaterThan(3000)
-  expect(rowsInFlight).toBeLessThanOrEqual(4096)
-})
+]
 
-test('a request counts its size in bytes, not in characters', () => {
+test.each(REQUEST_KINDS)(
+  'while replicas are silent, $requests start a slice of rows in each turn, and queue after 4,096 rows',
+  async ({ send }) => {
+    const time = new VirtualTime()
+    const limits = createLimits(time)
+    const rowsByTurn = new Map<number, number>()
+    const startWrites: StartWrites = (rowCount) => {
+      rowsByTurn.set(time.now, (rowsByTurn.get(time.now) ?? 0) + rowCount)
+      return new Promise(() => undefined)
+    }
+    for (let i = 0; i < 40; i++) void send(limits, startWrites)
+    await time.until(() => false, 1000)
+    const rowsInFlight = [...rowsByTurn.values()].reduce((sum, count) => sum + count, 0)
+    expect(rowsInFlight).toBeGreaterThan(3000)
+    expect(rowsInFlight).toBeLessThanOrEqual(4096)
+    expect(Math.max(...rowsByTurn.values())).toBe(ROWS_PER_TURN)
+  },
+)
+
+test.each(REQUEST_KINDS)(
+  'small $requests start in the turn in which they arrive, and wait for one slice of a large request at most',
+  async ({ send }) => {
+    const time = new VirtualTime()
+    const limits = createLimits(time)
+    const startedAt: number[] = []
+    const startSmall: StartWrites = () => new Promise(() => startedAt.push(time.now))
+    void send(limits, startSmall, ['a'])
+    void send(limits, startSmall, ['b'])
+    void send(limits, () => new Promise(() => undefined))
+    void send(limits, startSmall, ['c'])
+    await time.until(() => false, 1000)
+    expect(startedAt).toEqual([0, 0, 2])
+  },
+)
+
+test('a request counts its size in bytes, not in characters', async () => {
+  const time = new VirtualTime()
   const value = '語'.repeat(100_000)
-  const semaphore = new ByteSemaphore(Buffer.byteLength(value), () => () => undefined)
+  const bytes = Buffer.byteLength(value)
   let admittedCount = 0
   const write = (): Promise<never> => new Promise(() => admittedCount++)
   const kv: Pick<KeyValue, 'putAll'> = { putAll: write }
-  const other = new ByteSemaphore(Buffer.byteLength(value), () => () => undefined)
   const batch = JSON.stringify({ put: [['key', value]] })
-  void serveBatch(kv as KeyValue, QUERY, batch, { inProgress: other, unconsumed: other })
-  void serveIndependentWrites(JSON.stringify({ writes: [{ key: 'key', value }] }), semaphore, write)
+  void serveBatch(kv as KeyValue, QUERY, batch, createLimits(time, bytes))
+  const writes = JSON.stringify({ writes: [{ key: 'key', value }] })
+  void serveIndependentWrites(writes, createLimits(time, bytes), write)
+  await time.until(() => false, 1000)
   expect(admittedCount).toBe(0)
 })

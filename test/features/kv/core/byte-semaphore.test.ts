@@ -5,6 +5,7 @@ import { expect, test } from '@jest/globals'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startTimer } from '../../../../src/agent/system/clock.js'
 import { ByteSemaphore } from '../../../../src/features/kv/core/byte-semaphore.js'
+import { VirtualTime } from '../../../harness/virtual-time.js'
 
 const SHORT_TIMEOUT_MS = 20
 
@@ -52,3 +53,29 @@ test('a task is dropped if it times out or the queue is full', async () => {
   expect(await running).toBe('done')
   expect(await semaphore.runWithPermit(10, () => Promise.resolve('in'))).toBe('in')
 })
+
+test.each([10, 300, 900, 1900])(
+  'if work takes %i ms, a caller is served or rejected at once, but never after a wait',
+  async (workMs) => {
+    const time = new VirtualTime()
+    const semaphore = new ByteSemaphore(4, (ms, callback) => time.after(ms, callback), {
+      now: () => time.now,
+    })
+    const burst = async (count: number) => {
+      const startedAt = time.now
+      const outcomes = Array.from({ length: count }, async () => {
+        const work = async (): Promise<string> => (await time.clock().sleep(workMs), 'served')
+        const result = await semaphore.runWithPermit(4, work)
+        return result ?? (time.now === startedAt ? 'rejected at once' : 'timed out')
+      })
+      await time.until(() => false, Infinity)
+      return Promise.all(outcomes)
+    }
+    await burst(1)
+    const servedCount = Math.min(5, 1 + Math.floor(2000 / workMs))
+    expect(await burst(8)).toEqual([
+      ...Array.from({ length: servedCount }, () => 'served'),
+      ...Array.from({ length: 8 - servedCount }, () => 'rejected at once'),
+    ])
+  },
+)
