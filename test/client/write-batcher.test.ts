@@ -7,7 +7,7 @@ import { HttpResponse } from '../../src/agent/api/http-response.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { startTimer } from '../../src/agent/system/clock.js'
 import { RowSlicer } from '../../src/features/kv/agent/row-slicer.js'
-import { ByteSemaphore } from '../../src/features/kv/core/byte-semaphore.js'
+import { ByteSemaphore } from '../../src/base/byte-semaphore.js'
 import { Client, ClientError } from '../../src/client/index.js'
 import { serveIndependentWrites } from '../../src/features/kv/agent/independent-writes.js'
 

@@ -5,11 +5,7 @@ import { maxHeaderSize } from 'node:http'
 import { MAX_BODY_BYTES } from '../../src/agent/api/body.js'
 import { READ_AHEAD_BYTES, READ_AHEAD_ROWS } from '../../src/features/kv/agent/batch-reads.js'
 import { MAX_UNSENT_BATCH_BYTES } from '../../src/features/kv/agent/kv-handlers.js'
-import {
-  MAX_SLOW_UPLOAD_BYTES,
-  MAX_UPLOAD_BYTES,
-} from '../../src/features/kv/agent/upload-memory.js'
-import { MAX_IN_FLIGHT_ROW_BYTES } from '../../src/features/kv/core/byte-semaphore.js'
+import { MAX_SLOW_UPLOAD_BYTES, MAX_UPLOAD_BYTES } from '../../src/agent/api/upload-memory.js'
 import { MAX_API_BATCH_ROWS } from '../../src/client/request-schemas.js'
 import {
   MAX_LOCK_STREAMS,
@@ -49,7 +45,11 @@ import { MAX_NESTING_DEPTH } from '../../src/base/json.js'
 import { MAX_TOPOLOGY_BYTES } from '../../src/features/planner/cli/topology-source.js'
 import { MAX_SCENARIO_BYTES } from '../../simulations/command/scenario-file.js'
 import { HELD_STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.js'
-import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES } from '../../src/features/kv/core/row.js'
+import {
+  MAX_IN_FLIGHT_ROW_BYTES,
+  MAX_ROW_KEY_BYTES,
+  MAX_ROW_VALUE_BYTES,
+} from '../../src/features/kv/core/row.js'
 import { MAX_HOSTS_PER_REQUEST, MAX_REQUESTS_PER_NODE } from '../../src/cluster/change-request.js'
 import {
   MAX_BATCH_NODES,

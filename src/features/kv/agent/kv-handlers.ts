@@ -5,11 +5,12 @@
  */
 import * as v from 'valibot'
 import { decodeText, readBody } from '../../../agent/api/body.js'
+import { MAX_IN_FLIGHT_ROW_BYTES } from '../core/row.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { RouteRequest, Handlers } from '../../../agent/api/route-handler.js'
 import type { Throughput } from '../../../agent/api/throughput.js'
 import { startTimer } from '../../../agent/system/clock.js'
-import { ByteSemaphore, MAX_IN_FLIGHT_ROW_BYTES } from '../core/byte-semaphore.js'
+import { ByteSemaphore } from '../../../base/byte-semaphore.js'
 import type { Route } from '../../../client/routes.js'
 import type { KeyValue } from '../core/requests/key-value.js'
 import { READ_AHEAD_BYTES } from './batch-reads.js'
@@ -20,7 +21,7 @@ import { ROW_TOO_LONG, BATCH_TOO_LONG, BUSY, rejectKvDisabled } from './row-erro
 import { parseRowQuery, type RowQuery } from './row-query.js'
 import { RowSlicer } from './row-slicer.js'
 import { putRow, getRow, getReplicas } from './single-rows.js'
-import { UploadMemory } from './upload-memory.js'
+import { UploadMemory } from '../../../agent/api/upload-memory.js'
 import { getWriteCost, MAX_BATCH_COST, type RowLimits } from './write-admission.js'
 
 /** Memory reserved for a row before it is read and its size is known. Most rows are smaller. */

@@ -5,7 +5,7 @@
  */
 import { MAX_BODY_BYTES } from '../../../agent/api/body.js'
 import { MAX_API_BATCH_ROWS } from '../../../client/request-schemas.js'
-import type { ByteSemaphore } from '../core/byte-semaphore.js'
+import type { ByteSemaphore } from '../../../base/byte-semaphore.js'
 import type { RowSlicer } from './row-slicer.js'
 
 /** The limits that all row requests share. */

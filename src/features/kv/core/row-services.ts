@@ -4,6 +4,7 @@
  * injected, so that the simulator can run the same code in virtual time.
  */
 import { CLEANED_METADATA_KEY } from '../../../base/metadata-keys.js'
+import { MAX_IN_FLIGHT_ROW_BYTES } from './row.js'
 import type { Millis } from '../../../base/machine.js'
 import type { DataPlane } from './requests/data-plane.js'
 import type { VersionedStore } from './store/versioned-store.js'
@@ -42,7 +43,6 @@ import type { Range } from '../../../ring/range.js'
 import { StatePublisher } from './local-state.js'
 import { DiskMonitor, type DiskMonitorDeps } from './disk-monitor.js'
 import { LostRowsRecovery } from './repair/lost-rows-recovery.js'
-import { MAX_IN_FLIGHT_ROW_BYTES } from './byte-semaphore.js'
 
 /** How long hints accumulate before they are written in one batch. */
 export const HINT_FLUSH_DELAY_MS: Millis = 100

@@ -29,6 +29,11 @@ import {
 export const MAX_ROW_KEY_BYTES = 32 * 1024
 /** The largest value that a client may write. */
 export const MAX_ROW_VALUE_BYTES = 512 * 1024
+/**
+ * Limit on the total size of the rows being read or written for clients. The API admits this much,
+ * so every queue behind it must hold as much.
+ */
+export const MAX_IN_FLIGHT_ROW_BYTES = 32 * 1024 * 1024
 
 /** A version of a row with its key. */
 export interface Row extends Version {

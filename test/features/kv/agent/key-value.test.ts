@@ -11,7 +11,7 @@ import { rejectKvDisabled } from '../../../../src/features/kv/agent/row-errors.j
 import { parseRowQuery, type RowQuery } from '../../../../src/features/kv/agent/row-query.js'
 import { getReplicas, getRow, putRow } from '../../../../src/features/kv/agent/single-rows.js'
 import { startTimer as timer, machineClock } from '../../../../src/agent/system/clock.js'
-import { ByteSemaphore } from '../../../../src/features/kv/core/byte-semaphore.js'
+import { ByteSemaphore } from '../../../../src/base/byte-semaphore.js'
 import { rowSchemas } from '../../../../src/client/row-schemas.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { KeyValue } from '../../../../src/features/kv/core/requests/key-value.js'

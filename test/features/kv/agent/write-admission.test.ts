@@ -1,9 +1,7 @@
 /** Tests how many rows of clients are being written at once, and how many start in one turn. */
 import { expect, test } from '@jest/globals'
-import {
-  ByteSemaphore,
-  MAX_IN_FLIGHT_ROW_BYTES,
-} from '../../../../src/features/kv/core/byte-semaphore.js'
+import { ByteSemaphore } from '../../../../src/base/byte-semaphore.js'
+import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/row.js'
 import { MAX_API_BATCH_ROWS } from '../../../../src/client/request-schemas.js'
 import { serveIndependentWrites } from '../../../../src/features/kv/agent/independent-writes.js'
 import { serveBatch } from '../../../../src/features/kv/agent/row-batches.js'

@@ -1,9 +1,9 @@
 /** Tests that a fault affects only the rows of a batch that it concerns. */
 import { beforeAll, describe, expect, test } from '@jest/globals'
 import { StorageError } from '../../../../src/base/storage.js'
+import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/row.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { getWriteCost } from '../../../../src/features/kv/agent/write-admission.js'
-import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/byte-semaphore.js'
 import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
 import type { PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
 import { hostIdFor } from '../../../cluster/fixture.js'

@@ -1,8 +1,8 @@
 /** Tests that requests which fail give back their share of each limit on bytes in flight. */
 import { expect, jest, test } from '@jest/globals'
 import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
+import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/row.js'
 import { StorageError } from '../../../../src/base/storage.js'
-import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/byte-semaphore.js'
 import {
   Forwarder,
   MAX_FORWARDED_BYTES_PER_REPLICA,

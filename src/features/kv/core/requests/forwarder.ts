@@ -4,7 +4,7 @@
  * itself, and the coordinator handles each reply, or its absence, as if it had called directly.
  */
 import type { MemberLifetime } from '../../../../base/member-lifetime.js'
-import { ByteSemaphore } from '../byte-semaphore.js'
+import { ByteSemaphore } from '../../../../base/byte-semaphore.js'
 import type { Millis } from '../../../../base/machine.js'
 import { withTimeout, type ScheduleTimer } from '../../../../base/timers.js'
 import type { HostId } from '../../../../gossip/identity.js'

@@ -38,6 +38,7 @@ import type {
 } from './request.js'
 import { getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
 import {
+  MAX_IN_FLIGHT_ROW_BYTES,
   decodeRowLocation,
   decodeRowKeyspace,
   encodeRowKey,
@@ -50,7 +51,7 @@ import type { NodeCommand } from '../../../../node/node.js'
 import type { WriteResult } from '../store/write-rules.js'
 import { getKeyspaceLabel, type RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
-import { ByteSemaphore, MAX_IN_FLIGHT_ROW_BYTES } from '../byte-semaphore.js'
+import { ByteSemaphore } from '../../../../base/byte-semaphore.js'
 import { Batcher, type BatchLimits, type WaitingRow } from './batcher.js'
 import { at } from '../../../../base/assert.js'
 import { forEachDeferringErrors } from '../../../../base/for-all.js'

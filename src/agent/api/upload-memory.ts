@@ -6,10 +6,10 @@
  * each other.
  */
 import type { IncomingMessage } from 'node:http'
-import { MAX_BODY_BYTES } from '../../../agent/api/body.js'
-import type { Millis } from '../../../base/machine.js'
-import type { ScheduleTimer } from '../../../base/timers.js'
-import { ByteSemaphore } from '../core/byte-semaphore.js'
+import { MAX_BODY_BYTES } from './body.js'
+import type { Millis } from '../../base/machine.js'
+import type { ScheduleTimer } from '../../base/timers.js'
+import { ByteSemaphore } from '../../base/byte-semaphore.js'
 
 /** A body takes several times its size once it is parsed. */
 export const MAX_UPLOAD_BYTES = 64 * 1024 * 1024

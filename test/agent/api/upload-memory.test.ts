@@ -1,15 +1,15 @@
 /** Request bodies stay within their memory limits, and slow uploads lock no other client out. */
 import { expect, test } from '@jest/globals'
-import { MAX_BODY_BYTES } from '../../../../src/agent/api/body.js'
-import { Random } from '../../../../src/base/random.js'
+import { MAX_BODY_BYTES } from '../../../src/agent/api/body.js'
+import { Random } from '../../../src/base/random.js'
 import {
   MAX_SLOW_UPLOAD_BYTES,
   MAX_UPLOAD_BYTES,
   SLOW_UPLOAD_MS,
   UNRESERVED_BODY_BYTES,
   UploadMemory,
-} from '../../../../src/features/kv/agent/upload-memory.js'
-import { VirtualTime } from '../../../harness/virtual-time.js'
+} from '../../../src/agent/api/upload-memory.js'
+import { VirtualTime } from '../../harness/virtual-time.js'
 
 const BODY = new Uint8Array(MAX_BODY_BYTES)
 

@@ -3,9 +3,9 @@
  */
 import { expect, test } from '@jest/globals'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startTimer } from '../../../../src/agent/system/clock.js'
-import { ByteSemaphore } from '../../../../src/features/kv/core/byte-semaphore.js'
-import { VirtualTime } from '../../../harness/virtual-time.js'
+import { startTimer } from '../../src/agent/system/clock.js'
+import { ByteSemaphore } from '../../src/base/byte-semaphore.js'
+import { VirtualTime } from '../harness/virtual-time.js'
 
 const SHORT_TIMEOUT_MS = 20
 

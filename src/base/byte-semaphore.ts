@@ -2,19 +2,13 @@
  * A semaphore that limits the bytes of work in flight. Callers wait for capacity in FIFO order. A
  * caller is rejected if the queue is full, or if it waits too long or can be expected to.
  */
-import type { Millis } from '../../../base/machine.js'
-import type { ScheduleTimer } from '../../../base/timers.js'
+import type { Millis } from './machine.js'
+import type { ScheduleTimer } from './timers.js'
 
 /** Matches the default timeout of a client operation. */
 const DEFAULT_ACQUIRE_TIMEOUT_MS: Millis = 2000
 /** The default limit on queued bytes, as a multiple of the capacity. */
 const DEFAULT_QUEUE_FACTOR = 4
-
-/**
- * Limit on the total size of the rows being read or written for clients. The API admits this much,
- * so every queue behind it must hold as much.
- */
-export const MAX_IN_FLIGHT_ROW_BYTES = 32 * 1024 * 1024
 
 interface QueueLimits {
   readonly acquireTimeout?: Millis
