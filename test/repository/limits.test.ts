@@ -92,7 +92,7 @@ const limits: Readonly<Record<string, string>> = {
   'Batch size': formatCount(MAX_API_BATCH_ROWS),
   'Concurrent reads per batch': formatCount(READ_AHEAD_ROWS),
   'Read-ahead per batch': formatBytes(READ_AHEAD_BYTES),
-  'Bodies of row requests over 64 KiB': formatBytes(MAX_UPLOAD_BYTES),
+  'Request bodies over 64 KiB': formatBytes(MAX_UPLOAD_BYTES),
   'Such bodies that take over 1 s to arrive': formatBytes(MAX_SLOW_UPLOAD_BYTES),
   'Client data in flight': formatBytes(MAX_IN_FLIGHT_ROW_BYTES),
   'Writes in flight to one replica': formatBytes(MAX_IN_FLIGHT_BYTES_PER_REPLICA),

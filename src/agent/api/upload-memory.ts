@@ -1,12 +1,11 @@
 /**
  * Limits the memory of request bodies. A request reserves it before its body is read, and keeps it
- * until it is answered. Meanwhile TCP holds back the bodies of the requests that wait.
+ * while it uses that body. Meanwhile TCP holds back the bodies of the requests that wait.
  *
  * A body that takes long to arrive moves to a budget of its own, so slow clients compete only with
  * each other.
  */
 import type { IncomingMessage } from 'node:http'
-import { MAX_BODY_BYTES } from './body.js'
 import type { Millis } from '../../base/machine.js'
 import type { ScheduleTimer } from '../../base/timers.js'
 import { ByteSemaphore } from '../../base/byte-semaphore.js'
@@ -20,11 +19,13 @@ export const SLOW_UPLOAD_MS: Millis = 1000
 export const UNRESERVED_BODY_BYTES = 64 * 1024
 
 export class UploadMemory {
+  private readonly maxBodyBytes: number
   private readonly scheduleTimer: ScheduleTimer
   private readonly prompt: ByteSemaphore
   private readonly slow: ByteSemaphore
 
-  constructor(scheduleTimer: ScheduleTimer) {
+  constructor(maxBodyBytes: number, scheduleTimer: ScheduleTimer) {
+    this.maxBodyBytes = maxBodyBytes
     this.scheduleTimer = scheduleTimer
     // A waiting request holds no memory, and the API's connections are limited.
     this.prompt = new ByteSemaphore(MAX_UPLOAD_BYTES, scheduleTimer, { maxQueuedBytes: Infinity })
@@ -41,7 +42,7 @@ export class UploadMemory {
     read: (signal?: AbortSignal) => Promise<Body>,
     handle: (body: Body) => Promise<Result> | Result,
   ): Promise<Result | undefined> {
-    let bytes = getMaxBodyBytes(headers)
+    let bytes = getMaxBodyBytes(headers, this.maxBodyBytes)
     if (bytes <= UNRESERVED_BODY_BYTES) return handle(await read())
     if (!(await this.prompt.acquire(bytes))) return undefined
     let budget = this.prompt
@@ -68,9 +69,9 @@ export class UploadMemory {
 }
 
 /** The most that a body can take, as far as its headers tell. */
-function getMaxBodyBytes(headers: IncomingMessage['headers']): number {
+function getMaxBodyBytes(headers: IncomingMessage['headers'], limit: number): number {
   const isUnknown = (headers['content-encoding'] ?? headers['transfer-encoding']) !== undefined
-  const length = isUnknown ? MAX_BODY_BYTES : Number(headers['content-length'] ?? 0)
+  const length = isUnknown ? limit : Number(headers['content-length'] ?? 0)
   // A longer body is rejected unread.
-  return length > MAX_BODY_BYTES ? 0 : length
+  return length > limit ? 0 : length
 }

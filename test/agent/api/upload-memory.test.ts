@@ -25,7 +25,9 @@ class Clients {
   readonly time = new VirtualTime()
   heldBytes = 0
   peakBytes = 0
-  private readonly memory = new UploadMemory((ms, callback) => this.time.after(ms, callback))
+  private readonly memory = new UploadMemory(MAX_BODY_BYTES, (ms, callback) =>
+    this.time.after(ms, callback),
+  )
 
   /** @returns whether the request was served */
   async send({ bytes, uploadMs, isChunked = false }: Upload): Promise<boolean> {

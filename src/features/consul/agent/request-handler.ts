@@ -105,7 +105,8 @@ export class ConsulRequestHandler {
     if (tokenName instanceof HttpResponse)
       return new HttpResponse(403, `Permission denied: ${getBodyText(tokenName)}`)
     const body = await readBody(request, response)
-    if (body instanceof HttpResponse) return new HttpResponse(400, getBodyText(body))
+    if (body instanceof HttpResponse)
+      return new HttpResponse(body.status === 503 ? 503 : 400, getBodyText(body))
     const agent = await sources
     this.store ??= openStore(agent)
     this.rememberRequestedFolder(target)

@@ -4,7 +4,7 @@
  * to its next write is guaranteed a later one.
  */
 import * as v from 'valibot'
-import { decodeText, readBody } from '../../../agent/api/body.js'
+import { decodeText, withBody } from '../../../agent/api/body.js'
 import { MAX_IN_FLIGHT_ROW_BYTES } from '../core/row.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { RouteRequest, Handlers } from '../../../agent/api/route-handler.js'
@@ -21,7 +21,6 @@ import { ROW_TOO_LONG, BATCH_TOO_LONG, BUSY, rejectKvDisabled } from './row-erro
 import { parseRowQuery, type RowQuery } from './row-query.js'
 import { RowSlicer } from './row-slicer.js'
 import { putRow, getRow, getReplicas } from './single-rows.js'
-import { UploadMemory } from '../../../agent/api/upload-memory.js'
 import { getWriteCost, MAX_BATCH_COST, type RowLimits } from './write-admission.js'
 
 /** Memory reserved for a row before it is read and its size is known. Most rows are smaller. */
@@ -64,7 +63,6 @@ class RowApi {
     unconsumed: new ByteSemaphore(MAX_UNSENT_BATCH_BYTES, startTimer),
     slicer: new RowSlicer(startTimer),
   }
-  private readonly uploads = new UploadMemory(startTimer)
   private hasWarnedOfSurrogates = false
 
   constructor(sources: KvSources, throughput: Throughput) {
@@ -85,9 +83,8 @@ class RowApi {
             isRead ? getRow(kv, rowQuery, params.key) : putRow(kv, rowQuery, params.key, body),
         )
       })
-    const read = (signal?: AbortSignal) => readBody(request, response, ROW_TOO_LONG, signal)
     const result = await (request.method === 'PUT'
-      ? this.uploads.withBody(request, read, serve)
+      ? withBody(request, response, ROW_TOO_LONG, serve)
       : serve(null))
     this.throughput.recordRequest(isRead ? 'read' : 'write', startedAt)
     return this.countResponse(result ?? BUSY)
@@ -166,8 +163,7 @@ class RowApi {
     const { inProgress, slicer } = this.limits
     const result = await this.withRowQuery(routeRequest, (kv, rowQuery) => {
       if (!inProgress.canQueue(MAX_BATCH_COST)) return BUSY
-      const read = (signal?: AbortSignal) => readBody(request, response, BATCH_TOO_LONG, signal)
-      return this.uploads.withBody(request, read, async (bytes) => {
+      return withBody(request, response, BATCH_TOO_LONG, async (bytes) => {
         if (bytes instanceof HttpResponse) return bytes
         await slicer.waitForTurn(bytes.length / PARSED_BYTES_PER_ROW)
         const body = decodeText(bytes)
