@@ -69,13 +69,13 @@ function startAgent(options: Parameters<typeof run>[2] = {}): string {
  * Starts an agent of another user, and waits for its program's first output.
  * @returns a function that kills the agent
  */
-async function spawnAgent(program: string): Promise<() => Promise<void>> {
+async function spawnAgent(program: string): Promise<(signal?: NodeJS.Signals) => Promise<void>> {
   writeFileSync(join(home, 'spawned.mjs'), program)
   const args = ['dist/murmur.js', ...AGENT_ARGS, '--program', 'spawned.mjs']
   const child = spawn(node, args, { cwd: home, env: { HOME: userHome }, uid: OTHER_USER })
   await once(child.stdout, 'data')
-  return async () => {
-    child.kill('SIGKILL')
+  return async (signal = 'SIGKILL') => {
+    child.kill(signal)
     await once(child, 'close')
   }
 }
@@ -182,6 +182,12 @@ testAsRoot('an agent uses the cache while another one is starting from it', asyn
   } finally {
     await kill()
   }
+})
+
+testAsRoot('the cache stays in use after an agent is stopped while it starts', async () => {
+  const kill = await spawnAgent(STALLED_PROGRAM)
+  await kill('SIGTERM')
+  expect(startAgent({ uid: OTHER_USER })).toBe('script')
 })
 
 testAsRoot('the cache stays in use after an agent that has started is killed', async () => {

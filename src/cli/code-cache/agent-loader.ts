@@ -11,6 +11,7 @@ import { StartMarker } from './start-marker.js'
 
 /** By then an agent has usually joined its cluster, and V8 has not yet discarded unused bytecode. */
 const SAVE_DELAY_MS = 10_000
+const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const
 /** This file is bundled into the launcher, which lies next to the script. */
 const SCRIPT_URL = new URL('murmur-agent.cjs', import.meta.url)
 const SCRIPT_PATH = fileURLToPath(SCRIPT_URL)
@@ -32,10 +33,29 @@ export async function loadAndRunAgent(args: readonly string[]): Promise<number> 
   if (marker === undefined || script === undefined)
     return (await import('../agent-main.js')).runAgentCommand(args)
   if (!script.isCached) setTimeout(() => script.saveCache(), SAVE_DELAY_MS).unref()
-  const exitCode = await runAgentScript(script).runAgentCommand(args, () => marker.remove())
+  const removeMarker = removeAtStopSignal(marker)
+  const exitCode = await runAgentScript(script).runAgentCommand(args, removeMarker)
   // The command may have ended without starting an agent, for example because a port is in use.
-  marker.remove()
+  removeMarker()
   return exitCode
+}
+
+/**
+ * Removes the marker if the process is told to stop while it starts, which is no fault of the cache.
+ * @returns a function that removes it at once
+ */
+function removeAtStopSignal(marker: StartMarker): () => void {
+  const remove = (): void => {
+    marker.remove()
+    for (const signal of STOP_SIGNALS) process.off(signal, handleSignal)
+  }
+  const handleSignal = (signal: NodeJS.Signals): void => {
+    remove()
+    // Until the agent has its own handler, the signal ends the process as usual.
+    if (process.listenerCount(signal) === 0) process.kill(process.pid, signal)
+  }
+  for (const signal of STOP_SIGNALS) process.on(signal, handleSignal)
+  return remove
 }
 
 /** @param mayLoad decides whether a valid cache is loaded */
