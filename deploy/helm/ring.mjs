@@ -18,7 +18,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { RolloutEnded, awaitRolloutJob, findUpdateError, pauseRollout } from './turns.mjs'
-import { readJobState, rollOutByRack, statefulSets } from './turns.mjs'
+import { deleteJob, readJobState, rollOutByRack, statefulSets, withRetries } from './turns.mjs'
 
 /**
  * @typedef {{ name: string, hostId: string, liveness: string, state: string, dc: string, rack: string }} Member
@@ -80,11 +80,11 @@ async function fetchStatus(tries) {
 async function rollOut() {
   if (ROLLOUT_JOB !== undefined) {
     console.log(`For the rollout, see \`kubectl logs job/${ROLLOUT_JOB}\`.`)
-    // A rollback can find its Job complete from an earlier run, and Helm does not restart it.
+    // The Job may have finished already. The racks are then checked here.
     if (await awaitRolloutJob(() => readJobState(ROLLOUT_JOB), pause)) return
   }
   const hasReserve = () => (runCliJson('doctor') ?? { mayFail: 0 }).mayFail !== 0
-  await rollOutByRack(statefulSets(splitWords(RACKS)), {
+  await rollOutByRack(withRetries(statefulSets(splitWords(RACKS)), pause), {
     revision: Number(REVISION),
     pause,
     hasReserve,
@@ -110,6 +110,9 @@ async function prepareUpgrade() {
   const wanted = SETTINGS === undefined ? undefined : validateSettings(SETTINGS)
   for (const encoded of options.statefulset) await validateStatefulSet(encoded)
   const departing = await checkRunningNodes(wanted)
+  // A rollback can find its Job left from an earlier run. Helm would not restart it, and Helm 3
+  // would fail, because the failed revision does not list it.
+  if (ROLLOUT_JOB !== undefined) await deleteJob(ROLLOUT_JOB)
   // A decommission cannot be undone, so it follows all checks.
   await pauseRollout(statefulSets(splitWords(RACKS)), pods, () => {
     if (departing.length > 0) console.log(runCli('decommission', ...departing, '--wait'))

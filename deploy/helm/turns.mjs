@@ -151,6 +151,46 @@ export async function readJobState(name) {
 }
 
 /**
+ * Deletes a Job in this pod's namespace, if it exists.
+ *
+ * @param {string} name
+ */
+export async function deleteJob(name) {
+  await callApi('DELETE', 'batch', `jobs/${name}?propagationPolicy=Background`)
+}
+
+/** The API server cannot be reached, is overloaded or has failed, all of which can pass. */
+export class ApiUnavailable extends Error {}
+
+/**
+ * Repeats each call for as long as the API server is unavailable. A rollout that started over
+ * instead would not notice that a newer upgrade has paused the racks.
+ *
+ * @param {Racks} racks
+ * @param {() => Promise<unknown>} pause
+ * @param {(text: string) => void} [say]
+ * @returns {Racks}
+ */
+export function withRetries(racks, pause, say = console.log) {
+  /** @type {<T>(call: () => Promise<T>) => Promise<T>} */
+  const retry = async (call) => {
+    for (let failures = 0; ; failures++) {
+      try {
+        return await call()
+      } catch (error) {
+        if (!(error instanceof ApiUnavailable)) throw error
+        if (failures === 0) say(`Retrying: ${error.message}`)
+        await pause()
+      }
+    }
+  }
+  return {
+    read: () => retry(() => racks.read()),
+    set: (name, partition) => retry(() => racks.set(name, partition)),
+  }
+}
+
+/**
  * Accesses the named StatefulSets in this pod's namespace.
  *
  * @param {readonly string[]} names
@@ -204,7 +244,7 @@ export async function findUpdateError({ metadata, spec }) {
 }
 
 /**
- * @param {'GET' | 'PATCH'} method
+ * @param {'GET' | 'PATCH' | 'DELETE'} method
  * @param {'apps' | 'batch'} group
  * @param {string} path the object's resource and name, which may be followed by a query
  * @param {object} [change]
@@ -227,17 +267,17 @@ async function callApi(method, group, path, change) {
     agent: false,
     signal: AbortSignal.timeout(30_000),
   })
-  const [response] = await once(outgoing.end(change && JSON.stringify(change)), 'response').catch(
-    (/** @type {unknown} */ error) => {
-      throw new Error(
+  const { status, body } = await once(outgoing.end(change && JSON.stringify(change)), 'response')
+    .then(async ([response]) => ({ status: response.statusCode, body: await text(response) }))
+    .catch((/** @type {unknown} */ error) => {
+      throw new ApiUnavailable(
         `Cannot reach the Kubernetes API (${String(error)}). Allow this Job to reach it, or set inTurn=false.`,
       )
-    },
-  )
-  const body = await text(response)
-  if (response.statusCode === 404) return undefined
-  if (response.statusCode === 422) throw new InvalidObject(JSON.parse(body).message)
-  if (response.statusCode !== 200)
-    throw new Error(`The Kubernetes API rejected the request: ${body}`)
+    })
+  if (status === 404) return undefined
+  if (status === 422) throw new InvalidObject(JSON.parse(body).message)
+  if (status === 429 || status >= 500)
+    throw new ApiUnavailable(`The Kubernetes API is unavailable: ${body}`)
+  if (status !== 200) throw new Error(`The Kubernetes API rejected the request: ${body}`)
   return JSON.parse(body)
 }

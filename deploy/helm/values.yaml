@@ -38,11 +38,12 @@ storage:
   size: 10Gi
   class: ''
   retention: { whenScaled: Retain, whenDeleted: Retain }
-# The memory request covers an agent's anonymous memory under load, because the kubelet first evicts pods that exceed their request.
+# The memory request equals the limit. The kubelet first evicts pods that exceed their request, and it counts active file pages,
+# such as LevelDB's tables, which can fill the limit.
 # A lower memory limit also lowers the request.
 # Node uses half of the memory limit for its heap; see Sizing in docs/production.md.
 resources:
-  requests: { cpu: 50m, memory: 640Mi }
+  requests: { cpu: 50m, memory: 1Gi }
   limits: { memory: 1Gi }
 
 # Timeout in seconds for a terminating pod to wait until it can stop without breaking a quorum.

@@ -47,9 +47,9 @@ testWithHelm.each<[string, string | number | undefined]>([
   ['resources.limits.memory=0.5Gi', '0.5Gi'],
   ['resources.limits.memory=600M', '600M'],
   ['resources.limits.memory=536870912', 536_870_912],
-  ['resources.limits.memory=1G', '640Mi'],
-  ['resources.limits.memory=1Ti', '640Mi'],
-  ['resources.limits=null', '640Mi'],
+  ['resources.limits.memory=1G', '1G'],
+  ['resources.limits.memory=1Ti', '1Gi'],
+  ['resources.limits=null', '1Gi'],
   ['resources.limits.memory=512Mi,resources.requests.memory=256Mi', '256Mi'],
   ['resources=null', undefined],
 ])('with %s, the memory request is %s (needs helm)', (values, expected) => {

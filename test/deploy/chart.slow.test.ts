@@ -16,7 +16,7 @@ import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
 import { TEST_TIMEOUT_MS } from '../harness/until.js'
 
 const CONTROL_PLANE = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd']
-const TOOLS = ['helm', 'kubectl', ...CONTROL_PLANE, 'ip', 'nsenter', 'openssl']
+const TOOLS = ['helm', 'helm3', 'kubectl', ...CONTROL_PLANE, 'ip', 'nsenter', 'openssl']
 const SCRIPTS_TIMEOUT_MS = 5 * TEST_TIMEOUT_MS
 const PATH = `${process.env['PATH']}:/usr/sbin:/sbin`
 const missingPrerequisites = [

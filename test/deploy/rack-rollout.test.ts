@@ -3,6 +3,7 @@
  * Kubernetes.
  */
 import { expect, test } from '@jest/globals'
+import { ApiUnavailable, withRetries } from '../../deploy/helm/turns.mjs'
 import { RolloutEnded, awaitRolloutJob, pauseRollout } from '../../deploy/helm/turns.mjs'
 import { rollOutByRack, type JobState, type Rack } from '../../deploy/helm/turns.mjs'
 import { assertDefined } from '../../src/base/assert.js'
@@ -10,6 +11,7 @@ import { errorMessage } from '../../src/base/error-details.js'
 
 /** The pods after each upgrade. */
 const PODS = ['a-0', 'a-1', 'b-0', 'b-1', 'c-0', 'c-1']
+const OUTAGE_CALLS = 100
 
 /**
  * Simulates a rollout over racks of two pods. Each time the rollout sleeps, the model updates every
@@ -22,6 +24,7 @@ async function simulateRollout({
   toleratesAnotherFailure = false,
   supersededAt = Infinity,
   pausedBefore = '',
+  outageAt = Infinity,
 }: RolloutSetup) {
   const rackStates = Object.entries(ready).map(([name, count]): Rack => {
     return {
@@ -58,7 +61,23 @@ async function simulateRollout({
   const upgrade = async (): Promise<void> => {
     await pauseRollout(racks, PODS, () => undefined)
     const hasReserve = (): boolean => toleratesAnotherFailure
-    await rollOutByRack(racks, { revision: 1, pause, hasReserve, say: () => undefined })
+    const say = (): void => undefined
+    let calls = 0
+    // A call takes effect even if it fails, as when its response is lost.
+    const failInOutage = <T>(result: T): T => {
+      if (calls++ >= outageAt && calls <= outageAt + OUTAGE_CALLS) throw new ApiUnavailable()
+      return result
+    }
+    const unreliable = {
+      read: () => racks.read().then(failInOutage),
+      set: (name: string, partition: number) => racks.set(name, partition).then(failInOutage),
+    }
+    await rollOutByRack(withRetries(unreliable, pause, say), {
+      revision: 1,
+      pause,
+      hasReserve,
+      say,
+    })
     // Kubernetes also updates the racks that the Job does not wait for.
     await pause()
   }
@@ -79,6 +98,8 @@ interface RolloutSetup {
   readonly supersededAt?: number
   /** The racks that an earlier upgrade has left paused. */
   readonly pausedBefore?: string
+  /** The call of the rollout from which the API server fails `OUTAGE_CALLS` times. */
+  readonly outageAt?: number
 }
 
 test.each<[string, RolloutSetup, string]>([
@@ -113,6 +134,13 @@ test.each<[string, RolloutSetup, string]>([
   ],
 ])('rollout: %s', async (_, input, expectedOrder) => {
   expect(await simulateRollout(input)).toBe(expectedOrder)
+})
+
+test('an outage of the API server at any call leaves no rack paused, and the racks take turns', async () => {
+  for (let outageAt = 0; outageAt < 12; outageAt++) {
+    const order = await simulateRollout({ ready: { a: 2, b: 2, c: 2 }, outageAt })
+    expect({ outageAt, order }).toEqual({ outageAt, order: 'a b c done' })
+  }
 })
 
 test('an upgrade repairs any unready pods, and the intact racks then take turns', async () => {

@@ -31,9 +31,7 @@ metadata:
 {{- if eq $kind "Role" }}
 rules:
   - { apiGroups: [apps], resources: [statefulsets], resourceNames: {{ toJson $sets }}, verbs: [get, patch] }
-  {{- if eq $task "found" }}
-  - { apiGroups: [batch], resources: [jobs], resourceNames: [{{ quote $rolloutJob }}], verbs: [get] }
-  {{- end }}
+  - { apiGroups: [batch], resources: [jobs], resourceNames: [{{ quote $rolloutJob }}], verbs: [{{ ternary "get" "delete" (eq $task "found") }}] }
 {{- else if eq $kind "RoleBinding" }}
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }} }
 subjects: [{ kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote $.Release.Namespace }} }]
@@ -62,8 +60,11 @@ spec:
   {{- if eq $job "rollout" }}
   # Helm does not delete the resources that only a failed revision has.
   ttlSecondsAfterFinished: 86400
-  {{- end }}
+  # Only this Job releases the paused racks, so no failure or eviction may end it.
+  backoffLimit: 2147483647
+  {{- else }}
   backoffLimit: 1
+  {{- end }}
   # Do not retry an upgrade that was rejected or superseded.
   podFailurePolicy: { rules: [{ action: FailJob, onExitCodes: { operator: In, values: [2] } }] }
   template:
@@ -100,7 +101,7 @@ spec:
             - { name: REVISION, value: {{ quote $.Release.Revision }} }
             {{- if eq $job "rollout" }}
             - { name: ROLLOUT_ONLY, value: 'true' }
-            {{- else if eq $job "found" }}
+            {{- else }}
             - { name: ROLLOUT_JOB, value: {{ quote $rolloutJob }} }
             {{- end }}
             {{- end }}

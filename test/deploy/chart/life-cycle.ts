@@ -218,7 +218,7 @@ async function addHost(name: string, memory: string, zone?: string): Promise<voi
 
 /** The pods are only scheduled: the kubelet does not watch their namespace. */
 async function scheduleTrialOnOneHost(): Promise<void> {
-  await addHost('trial', '4Gi')
+  await addHost('trial', '6Gi')
   await runScript(
     'helm install trial deploy/helm --namespace trial --create-namespace --set secret=keys --no-hooks',
   )
@@ -337,6 +337,17 @@ async function rollBack(): Promise<void> {
   assert.equal(await readCleanupDelay(), undefined)
 }
 
+/** The Job of the revision to return to still exists, and the rejected revision does not list it. */
+async function rollBackRejectedUpgrade(): Promise<void> {
+  const pods = kubelet.pods
+  for (const helm of ['helm3', 'helm'])
+    await runScript(`flags='--reuse-values --timeout 10m'
+      ${helm} upgrade orders deploy/helm $flags
+      if ${helm} upgrade orders deploy/helm $flags --set settings.probePeriod=1; then exit 1; fi
+      ${helm} rollback orders --timeout 10m`)
+  assert.ok(pods.every(({ isServing }) => isServing))
+}
+
 async function growVolumes(): Promise<void> {
   const before = kubelet.pods
   await runScript(`${docCommand('kubectl get pvc --selector')}
@@ -381,6 +392,7 @@ try {
     loseVolume,
     rollBack,
     growVolumes,
+    rollBackRejectedUpgrade,
   ])
     await runStep(step, async () => {
       await waitUntilHealthy()
