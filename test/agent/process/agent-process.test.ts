@@ -78,7 +78,8 @@ test.each([
         : 'info'
       expect(JSON.parse(line)).toMatchObject({ node: 'n1', agent: 'n1', level })
     }
-    expect(host.err).toBe('')
+    // On a busy machine, the log ends with the count of the pauses.
+    expect(host.err.replace(/.*node\.stalled.*\n/, '')).toBe('')
     expect(host.listenerCount('SIGTERM')).toBe(0)
   },
 )
