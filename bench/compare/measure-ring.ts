@@ -6,6 +6,7 @@ import { isDataFrame } from '../../simulations/swarm/ring/simulated-parts/frames
 import { RingCluster } from '../../simulations/swarm/ring/ring-cluster.js'
 import { performAction, type RingAction } from '../../simulations/swarm/ring/ring-scenario.js'
 import { setUpRing } from '../../simulations/swarm/ring/ring-setup.js'
+import { isPathFault } from '../../simulations/swarm/ring/simulated-parts/path-faults.js'
 import {
   applyRowFault,
   isRowFault,
@@ -45,10 +46,11 @@ export async function measureRing(situation: RingSituation, seed: number): Promi
   }
 }
 
-function perform({ world, checks }: RingCluster, action: RingAction): void {
+function perform({ world, checks, paths }: RingCluster, action: RingAction): void {
   if (action.kind === 'mid-move crash' || action.kind === 'trap' || action.kind === 'late return')
     throw new Error(`a comparison cannot inject the fault "${action.kind}"`)
   if (isRowFault(action)) applyRowFault(world, checks, action)
+  else if (isPathFault(action)) world.after(action.span, paths.add(action))
   else performAction(world, action)
 }
 

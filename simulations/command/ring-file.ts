@@ -130,6 +130,7 @@ function findEpisodeObstacle(
 ): string | undefined {
   if (episode === 'coordinator leaves')
     return nodes.some(({ tieBreaker }) => tieBreaker === true) ? undefined : 'needs a tie-breaker'
+  if (episode !== 'datacenter outage') return undefined
   const hasDc2 = nodes.slice(0, initialSize).some(({ dc }) => dc === 'dc2')
   return hasDc2 ? undefined : 'needs initial members in dc2'
 }
@@ -171,6 +172,8 @@ function listActionNodes(action: RingAction): NodeReference[] {
     case 'disk full':
     case 'disk hang':
     case 'future timestamps':
+    case 'packet limit':
+    case 'dead connections':
       return action.nodes.map((name, i): NodeReference => [`nodes.${i}`, name])
     case 'late return':
       return [

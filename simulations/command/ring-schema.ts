@@ -62,6 +62,14 @@ const rowFaults = [
 
 const ringActions = [
   ...rowFaults,
+  v.strictObject({
+    kind: v.literal('packet limit'),
+    nodes: names,
+    way: v.picklist(['in', 'out', 'both'], 'must be in, out or both'),
+    bytes: integerInRange(1, 65_535),
+    span,
+  }),
+  v.strictObject({ kind: v.literal('dead connections'), nodes: names, span }),
   v.strictObject({ kind: v.literal('request'), by: name, request }),
   v.strictObject({
     kind: v.literal('mid-move crash'),

@@ -15,6 +15,7 @@ import { World } from '../../engine/world.js'
 import { SimulatedClients } from './simulated-parts/clients.js'
 import { DataNode, type DataNodeOptions } from './simulated-parts/data-node.js'
 import { hasVoterQuorum, isSalvageable } from './simulated-parts/operator-cleanup.js'
+import { PathFaults } from './simulated-parts/path-faults.js'
 import {
   createRepairTimes,
   NO_REPAIR,
@@ -45,6 +46,7 @@ export class RingCluster {
   readonly checks: RingChecks
   readonly clients: SimulatedClients
   readonly traps: Traps
+  readonly paths = new PathFaults((address) => this.world.network.at(address))
   /**
    * The host IDs that bootstrap the ring. Any other ID joins, including that of an initial member
    * with a new disk. Bounded by the scenario.
@@ -277,6 +279,7 @@ export class RingCluster {
       onScanned: (rows) => checks.onRowsScanned(host, rows),
       onChunkStreamed: (chunkId) => checks.onChunkStreamed(host, chunkId),
       onSend: (bytes) => checks.onSend(host, bytes),
+      openPath: (peer) => this.paths.open(host, peer),
       isDataLinkBlocked: (from) =>
         this.blockedDataLink.includes(host) &&
         this.blockedDataLink.some((other) => other !== host && other.address === from),

@@ -84,6 +84,9 @@ export const INITIAL_RING_COUNTS = {
   'safe stops': 0,
   'stops refused beside another': 0,
   'stops refused for a blocked link': 0,
+  'blocked links reported': 0,
+  /** Writes that failed before their connections were replaced. */
+  'writes on dead connections': 0,
   'tolerated failures': 0,
   'verdicts while a movement waits': 0,
   'outages compared': 0,
@@ -125,7 +128,7 @@ export type RingCheckName =
   | 'chain'
   | 'connections'
   | 'deletion'
-  /** The doctor finds nothing, although a replica or a voter does not work. */
+  /** The doctor finds nothing, although a replica or a voter does not work, or reports a sound link. */
   | 'doctor'
   | 'downtime'
   /** A command does not do what its dry run said, or a refused one has an effect. */

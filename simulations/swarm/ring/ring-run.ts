@@ -38,6 +38,7 @@ import {
   type RingStep,
 } from './ring-scenario.js'
 import { setUpRing } from './ring-setup.js'
+import { isPathFault } from './simulated-parts/path-faults.js'
 import { applyRowFault, isRowFault } from './simulated-parts/row-faults.js'
 
 export interface RingOutcome extends Omit<RunOutcome, 'counts' | 'measures'> {
@@ -127,12 +128,13 @@ export class RingRun {
   }
 
   private perform(action: RingAction): void {
-    const { world, checks, traps } = this.cluster
+    const { world, checks, traps, paths } = this.cluster
     if (action.kind === 'restart' && action.disk !== 'kept')
       for (const name of action.nodes) checks.beforeDiskLoss(world.host(name), action.disk)
     if (action.kind === 'mid-move crash' || action.kind === 'trap' || action.kind === 'late return')
       traps.add(action)
     else if (isRowFault(action)) applyRowFault(world, checks, action)
+    else if (isPathFault(action)) world.after(action.span, paths.add(action))
     else performAction(world, action)
   }
 

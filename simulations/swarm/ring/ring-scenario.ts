@@ -17,6 +17,7 @@ import type { Drill } from './drills/drill-plan.js'
 import type { Workload } from './simulated-parts/workload.js'
 import { KEYSPACE } from './keyspace.js'
 import type { RowFault } from './simulated-parts/row-faults.js'
+import type { TimedPathFault } from './simulated-parts/path-faults.js'
 import type { EngineLimits } from './simulated-parts/virtual-storage.js'
 
 /** A replication factor for one datacenter, or for every datacenter if `dc` is absent. */
@@ -87,6 +88,7 @@ export type RingAction =
       readonly span: Millis
     }
   | RowFault
+  | TimedPathFault
   /** Starts a new node that replaces another. */
   | { readonly kind: 'replace'; readonly node: string; readonly by: string }
   /** Restarts a node in another rack, or as a replacement for another node. */
@@ -223,10 +225,10 @@ const OPERATOR_CHANGE_KINDS: ReadonlySet<string> = new Set<RingChange['kind']>([
   'alter',
 ])
 
-/** Executes a scenario action now. `Traps` and `applyRowFault` handle the remaining kinds. */
+/** Executes a scenario action now. `Traps`, `PathFaults` and `applyRowFault` handle the remaining kinds. */
 export function performAction(
   world: World,
-  action: Exclude<RingAction, RowFault | { kind: 'mid-move crash' | 'trap' | 'late return' }>,
+  action: Exclude<RingAction, RowFault | TimedPathFault | { kind: 'mid-move crash' | 'trap' | 'late return' }>,
 ): void {
   switch (action.kind) {
     case 'request': {

@@ -1,6 +1,7 @@
 /** Asks a simulated agent for its verdicts, with the arguments that the API passes. */
-import { assertDefined } from '../../../../src/base/assert.js'
+import { assertDefined, at } from '../../../../src/base/assert.js'
 import type { Millis } from '../../../../src/base/machine.js'
+import { listBlockedLinks } from '../../../../src/reports/blocked-links.js'
 import type { Finding } from '../../../../src/reports/finding.js'
 import { createRepairStatus, type RepairStatus } from '../../../../src/reports/repair-status.js'
 import { computeFailureTolerance, findStopObjections } from '../../../../src/reports/stop-safety.js'
@@ -56,6 +57,14 @@ export function getMayFail(world: World, host: VirtualHost): number {
 export function getFindings(world: World, host: VirtualHost): Finding<string>[] {
   const { view, ring, recent } = readSources(world, host)
   return diagnose(view, ring, recent.now)
+}
+
+/** Returns the two ends of each link that the first member's doctor reports as blocked. */
+export function listReportedLinks({ world, members }: RingCluster): VirtualHost[][] {
+  const { view } = readSources(world, at(members, 0))
+  return listBlockedLinks(view).flatMap(([from, targets]) =>
+    targets.map((to) => [from, to].flatMap((id) => world.hosts.filter(({ hostId }) => hostId === id))),
+  )
 }
 
 export function getRepairStatus(world: World, host: VirtualHost): RepairStatus {

@@ -9,7 +9,7 @@ import { DEFAULT_TOKENS } from '../../../../src/ring/weight.js'
 import type { PlannedNode } from '../../../engine/scenario.js'
 import type { RingAction, RingScenario } from '../ring-scenario.js'
 import { losesRows, MOVEMENTS, type ReplicaFault } from './combinations.js'
-import type { Drill, DrillEpisode, DrillRound } from './drill-plan.js'
+import { LINK_EPISODES, type Drill, type DrillEpisode, type DrillRound } from './drill-plan.js'
 
 const SEEDS_PER_DRILL = 8
 /** The faults of a drill's two rounds. */
@@ -28,6 +28,8 @@ const ALTERNATE_FAULT_PAIRS: readonly (readonly ReplicaFault[])[] = [
 ]
 /** The drills with replica faults in one rotation. One drill of ephemeral nodes follows them. */
 const FAULT_DRILLS = FAULT_PAIRS.length * MOVEMENTS.length
+/** Of this many drills in a row, one has each fault of a link. It is prime, to meet every other fault. */
+const LINK_ROTATION = 7
 
 /** The initial members in each datacenter. */
 const LAYOUTS = [[4], [4], [5], [4, 2]]
@@ -71,6 +73,8 @@ export function drawDrill(seed: number): RingScenario {
   if (hasBuiltInStore && layout.length > 1) episodes.push('datacenter outage')
   else if (hasBuiltInStore && hasTieBreaker && random.fork('episodes').int(2) === 0)
     episodes.push('coordinator leaves')
+  const linkEpisode = LINK_EPISODES[index % LINK_ROTATION]
+  if (hasBuiltInStore && linkEpisode !== undefined) episodes.push(linkEpisode)
   return {
     name: `drill-${seed}`,
     initialSize: dcs.length,

@@ -10,7 +10,8 @@ export interface Drill {
   readonly episodes?: readonly DrillEpisode[]
 }
 
-export const DRILL_EPISODES = ['coordinator leaves', 'datacenter outage'] as const
+export const LINK_EPISODES = ['packet limit', 'dead connections', 'blocked link'] as const
+export const DRILL_EPISODES = ['coordinator leaves', 'datacenter outage', ...LINK_EPISODES] as const
 export type DrillEpisode = (typeof DRILL_EPISODES)[number]
 
 /** The drill chooses the nodes of a round, because earlier rounds change the ring. */

@@ -16,6 +16,7 @@ import { losesRows } from './combinations.js'
 import { checkDoctor } from './doctor-checks.js'
 import type { Drill, DrillEpisode, DrillRound } from './drill-plan.js'
 import { EPISODES } from './episodes.js'
+import { checkReportsAreTrue } from './link-episodes.js'
 import { Probes } from './probes.js'
 import { imposeFault } from './replica-faults.js'
 import { checkRepairStatus, checkSnapshotAt } from './row-checks.js'
@@ -127,6 +128,7 @@ class DrillRun {
       for (const host of new Set([subject, random.pick(cluster.members)]))
         await checkSnapshotAt(cluster, host)
     }
+    checkReportsAreTrue(cluster, () => false)
     await checkDoctor(cluster, this.probes)
   }
 

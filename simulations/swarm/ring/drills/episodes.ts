@@ -1,25 +1,21 @@
 /** Situations in which acknowledged writes, or all knowledge of who lacks them, are out of reach. */
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import type { Random } from '../../../../src/base/random.js'
 import type { VirtualHost } from '../../../engine/host.js'
-import type { RingCluster } from '../ring-cluster.js'
 import { performAction } from '../ring-scenario.js'
 import { GOSSIP_SPREAD_MS } from './agent-verdicts.js'
 import type { DrillEpisode } from './drill-plan.js'
-import { findKeyPerRange, type Probes } from './probes.js'
+import { checkDeadConnections, checkLastingBlock, checkPacketLimit } from './link-episodes.js'
+import { findKeyPerRange, type EpisodeSite } from './probes.js'
 import { RECORD_MISSES_MS, RESTART_TIMEOUT_MS } from './replica-faults.js'
 import { checkRepairStatus, checkSnapshotAt } from './row-checks.js'
-
-interface EpisodeSite {
-  readonly cluster: RingCluster
-  readonly probes: Probes
-  readonly random: Random
-}
 
 /** Each starts in a healthy ring, and restarts the nodes that it has stopped. */
 export const EPISODES: Readonly<Record<DrillEpisode, (site: EpisodeSite) => Promise<void>>> = {
   'coordinator leaves': checkStatusWithoutCoordinator,
   'datacenter outage': checkSnapshotWithoutDatacenter,
+  'packet limit': checkPacketLimit,
+  'dead connections': checkDeadConnections,
+  'blocked link': checkLastingBlock,
 }
 
 /**

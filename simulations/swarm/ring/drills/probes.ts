@@ -23,6 +23,15 @@ export interface RowRequest {
   readonly kind: OperationKind
   readonly key: string
   readonly level: ConsistencyLevel
+  /** The size to which a written value is padded. */
+  readonly valueBytes?: number
+}
+
+/** What an episode of a drill works with. */
+export interface EpisodeSite {
+  readonly cluster: RingCluster
+  readonly probes: Probes
+  readonly random: Random
 }
 
 export class Probes {

@@ -25,7 +25,14 @@ const LEVELS: readonly ConsistencyLevel[] = ['QUORUM', 'LOCAL_QUORUM', 'EACH_QUO
 /** The times between two requests to stop: none, about a round trip, and until the first is approved. */
 const REQUEST_GAPS_MS: readonly Millis[] = [0, 0, 1, 20, 1000]
 
-interface Stop {
+interface ProbeOptions {
+  /** The size of the values that are written before and after the stop. */
+  readonly valueBytes?: number
+  /** Nodes whose requests succeed only by chance. They coordinate no probe. */
+  readonly avoided?: readonly VirtualHost[]
+}
+
+interface Stop extends ProbeOptions {
   /** The nodes that may stop. They coordinate no probe. */
   readonly candidates: readonly VirtualHost[]
   readonly verdict: string
@@ -68,26 +75,29 @@ export async function checkStopsInHealthyRing(
   probes: Probes,
   random: Random,
 ): Promise<void> {
-  const { world, checks } = cluster
-  const listSafe = () => cluster.members.filter((host) => seemsSafeToStop(world, host))
-  if (!checks.isEphemeral) {
+  if (!cluster.checks.isEphemeral) {
     const ends = random.sample(cluster.tokenOwners, 2)
     cluster.blockedDataLink = ends
-    const others = listSafe().filter((host) => !ends.includes(host))
+    const others = listSafeToStop(cluster).filter((host) => !ends.includes(host))
     await checkSafeStops(cluster, probes, random, others)
     cluster.blockedDataLink = []
     await cluster.advance(GOSSIP_SPREAD_MS)
     if (cluster.shouldStop) return
   }
-  await checkSafeStops(cluster, probes, random, listSafe())
+  await checkSafeStops(cluster, probes, random, listSafeToStop(cluster))
+}
+
+export function listSafeToStop({ world, members }: RingCluster): VirtualHost[] {
+  return members.filter((host) => seemsSafeToStop(world, host))
 }
 
 /** Requests the stop of up to two of these nodes, and acts on every approval. */
-async function checkSafeStops(
+export async function checkSafeStops(
   cluster: RingCluster,
   probes: Probes,
   random: Random,
   hosts: readonly VirtualHost[],
+  options: ProbeOptions = {},
 ): Promise<void> {
   const { world, checks } = cluster
   // The stop of a replica is the better test.
@@ -106,24 +116,24 @@ async function checkSafeStops(
     await cluster.advance(1000)
     return approved
   }
-  await checkStop(cluster, probes, { candidates, verdict: 'the stop was approved', perform })
+  await checkStop(cluster, probes, { ...options, candidates, verdict: 'the stop was approved', perform })
 }
 
 async function checkStop(
   cluster: RingCluster,
   probes: Probes,
-  { candidates, verdict, perform }: Stop,
+  { candidates, verdict, perform, valueBytes = 0, avoided = [] }: Stop,
 ): Promise<void> {
   const { world, checks } = cluster
-  const coordinators = [...probes.pickCoordinators(candidates), ...cluster.blockedDataLink]
+  const coordinators = [...probes.pickCoordinators([...candidates, ...avoided]), ...cluster.blockedDataLink]
   const [client] = coordinators
   if (client === undefined || checks.newest === undefined) return
   const keys = checks.isEphemeral ? [] : findKeyPerRange(checks.newest, 'probe')
   // With one datacenter, the three levels are the same.
   const levels = coordinators.some(({ dc }) => dc !== client.dc) ? LEVELS : LEVELS.slice(0, 1)
-  const requests = coordinators.flatMap((host) =>
-    levels.flatMap((level) => listRequests(host, keys, level)),
-  )
+  const requests = coordinators
+    .flatMap((host) => levels.flatMap((level) => listRequests(host, keys, level)))
+    .map((request): RowRequest => ({ ...request, valueBytes }))
   const stagesBefore = formatMoveStages(cluster)
   const failedBefore = await probes.send(requests)
   const hadLocks = (await probes.acquireLock(client)) !== undefined

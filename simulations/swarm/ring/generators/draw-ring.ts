@@ -15,6 +15,7 @@ import { withEngineFault } from './draw-engine.js'
 import { withLongDeadNode } from './draw-long-dead-node.js'
 import { drawOutageScenario, findOutageOfSeed } from './draw-outage.js'
 import { withPartialPartition } from './draw-partial-partition.js'
+import { withPathFault } from './draw-path-faults.js'
 import { drawPolicies, isPolicySeed } from './draw-policies.js'
 import { withPrelude } from './draw-prelude.js'
 import { drawRemoval, isRemovalSeed } from './draw-removal.js'
@@ -61,7 +62,8 @@ function drawWithDefaultThresholds(seed: number): RingScenario {
   if (isRemovalSeed(random.fork('removal run'))) return drawRemoval(seed)
   if (isSilentLossSeed(random.fork('silent loss'))) return drawSilentLoss(seed)
   const general = drawGeneralScenario(seed, random)
-  return withExtensions(withNodeAndRowFaults(general, random), random)
+  const faulty = withPathFault(withNodeAndRowFaults(general, random), random.fork('path faults'))
+  return withExtensions(faulty, random)
 }
 
 function drawGeneralScenario(seed: number, random: Random): RingScenario {

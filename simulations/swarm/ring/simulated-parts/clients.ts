@@ -128,11 +128,11 @@ export class SimulatedClients {
   sendOnce(
     host: VirtualHost,
     kind: OperationKind,
-    { key, level }: ClientRequest,
+    { key, level, valueBytes = 0 }: ClientRequest & { readonly valueBytes?: number },
     onOutcome: (outcome: RowOperationOutcome) => void,
   ): void {
     if (kind === 'read') return this.read(createSession(), host, { key, level }, onOutcome)
-    const write = { key, level, value: this.generator.createUniqueValue() }
+    const write = { key, level, value: this.generator.createUniqueValue().padEnd(valueBytes, '.') }
     this.write(createSession(), host, write, undefined, onOutcome)
   }
 

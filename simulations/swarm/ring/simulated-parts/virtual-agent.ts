@@ -23,9 +23,9 @@ import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
 import { ServiceRouter } from '../../../../src/features/common/core/rpc/service-router.js'
 import type { NodeOptions } from '../../../../src/node/node-components.js'
 import { Node, type NodeCommand, type NodeEvent } from '../../../../src/node/node.js'
-import { STOP_SERVICE } from '../../../../src/stops/stop-messages.js'
 import { STREAM_TIMEOUT_MS } from '../../../engine/links.js'
 import { decodeDataFrame, isDataFrame } from './frames.js'
+import type { Path } from './path-faults.js'
 import type { NodeEffects } from './timer-queue.js'
 import { VirtualPlatform } from './virtual-platform.js'
 import { VirtualProcess } from './virtual-process.js'
@@ -54,6 +54,8 @@ export interface VirtualAgentOptions extends Partial<
   readonly markRunnable: () => void
   /** The settings that the options of the node do not imply. */
   readonly configuration?: Partial<Configuration>
+  /** Returns the path of a new connection to a peer. By default, it has no faults. */
+  readonly openPath?: (peer: Address) => Path
 }
 
 export class VirtualAgent extends Node {
@@ -69,6 +71,7 @@ export class VirtualAgent extends Node {
     const { startCount, markRunnable, configuration } = agentOptions
     this.process = new VirtualProcess(startCount * RPC_IDS_PER_PROCESS, now, markRunnable)
     this.process.wallOffset = options.wall - now
+    if (agentOptions.openPath !== undefined) this.process.rpc.openPath = agentOptions.openPath
     this.platform = new VirtualPlatform(
       {
         command: (command, time) => super.command(command, time),
@@ -104,8 +107,7 @@ export class VirtualAgent extends Node {
         router.add(prefix, service)
         this.process.rpc.serve(router)
       },
-      call: (to, method, body, timeout) =>
-        this.process.rpc.ask(to, method, body, { timeout, lane: STOP_SERVICE }),
+      call: (...request) => this.process.rpc.askOverNewConnection(...request),
     }
     this.featureStates.push(...features, { peerRpc })
     this.assembly.start()
@@ -118,11 +120,13 @@ export class VirtualAgent extends Node {
     const { process } = this
     process.now = now
     if (this.heldCommands !== undefined) return []
-    if (via !== 'stream' || !isDataFrame(bytes))
-      return this.finishStep(super.receive(from, bytes, via, now))
-    process.rpc.handleMessage(decodeDataFrame(bytes), from)
-    process.markRunnable()
-    return this.finishStep([])
+    if (via === 'stream' && isDataFrame(bytes)) {
+      process.rpc.handleMessage(decodeDataFrame(bytes), from)
+      process.markRunnable()
+      return this.finishStep([])
+    }
+    if (!process.rpc.openPath(from)('in', bytes.length)) return []
+    return this.finishStep(super.receive(from, bytes, via, now))
   }
 
   /** The command `clock` sets the host's wall clock, which the agent must notice by itself. */

@@ -3,6 +3,7 @@
  * control. As in an agent, calls to a node share one connection per lane.
  */
 import { Reader, Writer } from '../../../../src/base/bytes.js'
+import { getOrCompute } from '../../../../src/base/cache.js'
 import type { Address, Millis } from '../../../../src/base/machine.js'
 import {
   PendingCalls,
@@ -16,6 +17,7 @@ import {
 import type { ServiceClock } from '../../../../src/base/timers.js'
 import { RpcError, unknownMethodError } from '../../../../src/base/rpc.js'
 import type { CallOptions, StreamChunk, Rpc, Service } from '../../../../src/base/rpc.js'
+import { OPEN_PATH, type Path } from './path-faults.js'
 
 /** The maximum number of chunks that are sent but not yet consumed. */
 const STREAM_WINDOW_CHUNKS = 2
@@ -51,18 +53,22 @@ type MessageOrError = RpcMessage | RpcError
 
 /** A call or stream that this side initiated. */
 interface OutgoingCall {
-  readonly to: Address
   readonly at: Millis
-  /** Set for calls only; each stream has its own connection. */
-  readonly connection?: Connection
+  readonly connection: Connection
+  /** Each stream has its own connection. */
+  readonly isStream: boolean
   readonly handle: (received: MessageOrError) => void
 }
 
-/** A connection shared by calls. */
+/** A connection that this side has opened. */
 interface Connection {
+  readonly to: Address
+  readonly path: Path
   readonly calls: PendingCalls<PendingCall>
-  /** The number of responses received. */
+  /** The number of messages received. */
   received: number
+  /** The directions in which a message has vanished. As in TCP, no later one overtakes it. */
+  readonly isStuck: { in: boolean; out: boolean }
 }
 
 interface OutgoingStream {
@@ -86,6 +92,8 @@ export class VirtualRpc implements Rpc {
   /** The connections for new calls, by address and lane; bounded by the nodes of the run. */
   private readonly connections = new Map<string, Connection>()
   private lastId: number
+  /** Returns the path of a new connection. */
+  openPath: (to: Address) => Path = () => OPEN_PATH
   /** Called when a call is failed before its timeout, although the network has not lost it. */
   onPrematureFailure: (request: string) => void = () => undefined
   /** Called for each chunk received, with the method and body of the stream's request. */
@@ -111,9 +119,18 @@ export class VirtualRpc implements Rpc {
     body: Uint8Array,
     { timeout, lane = '' }: CallOptions,
   ): Promise<Uint8Array> {
+    const key = `${to} ${lane}`
+    const connection = getOrCompute(this.connections, key, () => this.connect(to, key))
+    return this.request(connection, method, body, timeout)
+  }
+
+  askOverNewConnection(to: Address, method: string, body: Uint8Array, timeout: Millis): Promise<Uint8Array> {
+    return this.request(this.connect(to), method, body, timeout)
+  }
+
+  private request(connection: Connection, method: string, body: Uint8Array, timeout: Millis): Promise<Uint8Array> {
     const id = ++this.lastId
     const at = this.time.now()
-    const connection = this.getConnection(`${to} ${lane}`)
     const { calls } = connection
     return new Promise((resolve, reject) => {
       const handle = (received: MessageOrError): void => {
@@ -130,8 +147,8 @@ export class VirtualRpc implements Rpc {
         handle(error)
       }
       calls.add(id, { deadline: at + timeout, onTimeout: () => handle(createTimeoutError()), fail })
-      this.pending.set(id, { to, at, connection, handle })
-      this.sendMessage(to, { kind: 'request', id, method, body })
+      this.pending.set(id, { at, connection, isStream: false, handle })
+      this.sendOver(connection, { kind: 'request', id, method, body })
     })
   }
 
@@ -153,15 +170,15 @@ export class VirtualRpc implements Rpc {
    * Fails the calls to a peer that started at or before `before`, and cancels the streams to it.
    */
   handleConnectionLost(peer: Address, before: Millis): void {
-    for (const { to, at, handle } of [...this.pending.values()])
-      if (to === peer && at <= before) handle(new RpcError('broken', 'the connection ended'))
+    for (const { connection, at, handle } of [...this.pending.values()])
+      if (connection.to === peer && at <= before) handle(new RpcError('broken', 'the connection ended'))
     for (const stream of this.outgoingStreams.values()) if (stream.to === peer) cancelStream(stream)
   }
 
   /** Fails all calls in flight, except streams. */
   failPendingCalls(): void {
-    for (const { connection, handle } of [...this.pending.values()])
-      if (connection !== undefined) handle(new RpcError('broken', 'the connection ended'))
+    for (const { isStream, handle } of [...this.pending.values()])
+      if (!isStream) handle(new RpcError('broken', 'the connection ended'))
   }
 
   handleMessage(bytes: Uint8Array, from: Address): void {
@@ -187,15 +204,15 @@ export class VirtualRpc implements Rpc {
         return
       default: {
         const call = this.pending.get(message.id)
-        if (call?.connection !== undefined) call.connection.received++
-        call?.handle(message)
+        if (call === undefined || !passes(call.connection, 'in', bytes)) return
+        call.connection.received++
+        call.handle(message)
       }
     }
   }
 
-  private getConnection(key: string): Connection {
-    const existing = this.connections.get(key)
-    if (existing !== undefined) return existing
+  /** @param key the connection's key in `connections`; empty if calls do not share it */
+  private connect(to: Address, key = ''): Connection {
     const onUnresponsive = (): void => {
       if (this.connections.get(key) !== connection) return
       this.connections.delete(key)
@@ -206,8 +223,13 @@ export class VirtualRpc implements Rpc {
       onUnresponsive,
       onDrained: () => undefined,
     }
-    const connection: Connection = { received: 0, calls: new PendingCalls(this.time, owner) }
-    this.connections.set(key, connection)
+    const connection: Connection = {
+      to,
+      path: this.openPath(to),
+      calls: new PendingCalls(this.time, owner),
+      received: 0,
+      isStuck: { in: false, out: false },
+    }
     return connection
   }
 
@@ -285,19 +307,20 @@ export class VirtualRpc implements Rpc {
     request: Omit<RpcMessage, 'kind' | 'id'>,
     timeout: Millis,
   ): AsyncGenerator<StreamChunk, void, undefined> {
-    for await (const received of this.receiveStream(to, request, timeout)) {
+    const connection = this.connect(to)
+    for await (const received of this.receiveStream(connection, request, timeout)) {
       const chunk = {
         position: received.position ?? EMPTY_BYTES,
         bytes: received.body ?? EMPTY_BYTES,
       }
       this.onChunk(request.method ?? '', request.body ?? EMPTY_BYTES, chunk)
       yield chunk
-      this.sendMessage(to, { kind: 'credit', id: received.id })
+      this.sendOver(connection, { kind: 'credit', id: received.id })
     }
   }
 
   private async *receiveStream(
-    to: Address,
+    connection: Connection,
     request: Omit<RpcMessage, 'kind' | 'id'>,
     timeout: Millis,
   ): AsyncGenerator<RpcMessage, void, undefined> {
@@ -316,8 +339,8 @@ export class VirtualRpc implements Rpc {
       received.push(message)
       wake()
     }
-    this.pending.set(id, { to, at: this.time.now(), handle })
-    this.sendMessage(to, { ...request, kind: 'open', id })
+    this.pending.set(id, { at: this.time.now(), connection, isStream: true, handle })
+    this.sendOver(connection, { ...request, kind: 'open', id })
     /** Whether the sender knows that the stream has ended, so that it needs no cancellation. */
     let hasSenderEnded = false
     try {
@@ -339,13 +362,24 @@ export class VirtualRpc implements Rpc {
       }
     } finally {
       this.pending.delete(id)
-      if (!hasSenderEnded) this.sendMessage(to, { kind: 'cancel', id })
+      if (!hasSenderEnded) this.sendOver(connection, { kind: 'cancel', id })
     }
+  }
+
+  private sendOver(connection: Connection, message: RpcMessage): void {
+    const bytes = encodeRpcMessage(message)
+    if (passes(connection, 'out', bytes)) this.send(connection.to, bytes)
   }
 
   private sendMessage(to: Address, message: RpcMessage): void {
     this.send(to, encodeRpcMessage(message))
   }
+}
+
+/** The end that opened a connection applies its faults in both directions. */
+function passes({ path, isStuck }: Connection, way: 'in' | 'out', bytes: Uint8Array): boolean {
+  isStuck[way] ||= !path(way, bytes.length)
+  return !isStuck[way]
 }
 
 function cancelStream(stream: OutgoingStream): void {

@@ -1,0 +1,109 @@
+/** Faults of links that gossip does not notice. Each episode acts on the stops that are approved. */
+import type { Millis } from '../../../../src/base/machine.js'
+import type { VirtualHost } from '../../../engine/host.js'
+import type { RingCluster } from '../ring-cluster.js'
+import { GOSSIP_SPREAD_MS, listReportedLinks } from './agent-verdicts.js'
+import { findKeyPerRange, type EpisodeSite, type RowRequest } from './probes.js'
+import { checkSafeStops, listSafeToStop } from './stop-checks.js'
+
+/** That of WireGuard. */
+const PACKET_LIMIT_BYTES = 1420
+const LARGE_VALUE_BYTES = 4000
+/** A link that requests need must be reported within this time. */
+const REPORT_TIMEOUT_MS: Millis = 30_000
+/** A write that starts this long after a firewall forgot all connections must succeed. */
+const RECONNECT_TIMEOUT_MS: Millis = 4000
+
+/**
+ * Large packets to or from one replica vanish. Stops are requested before any request has met the
+ * fault, or once it must have been reported.
+ */
+export async function checkPacketLimit(site: EpisodeSite): Promise<void> {
+  const { cluster, probes, random } = site
+  const subject = random.pick(cluster.tokenOwners)
+  const way = random.pick(['in', 'out', 'both'] as const)
+  const stopsFirst = random.int(2) === 0
+  const checkStops = () =>
+    checkSafeStops(cluster, probes, random, listSafeToStop(cluster), {
+      valueBytes: LARGE_VALUE_BYTES,
+      avoided: [subject],
+    })
+  const nodes = [subject.name]
+  const end = cluster.paths.add({ kind: 'packet limit', nodes, way, bytes: PACKET_LIMIT_BYTES })
+  if (stopsFirst) await checkStops()
+  await checkReported(site, cluster.tokenOwners, (ends) => ends.includes(subject))
+  if (!stopsFirst) await checkStops()
+  end()
+  await checkReportsEnd(cluster)
+}
+
+/** Two replicas cannot exchange data for so long that every stop must allow for it. */
+export async function checkLastingBlock(site: EpisodeSite): Promise<void> {
+  const { cluster, probes, random } = site
+  const ends = random.sample(cluster.tokenOwners, 2)
+  cluster.blockedDataLink = ends
+  await checkReported(site, ends, (reported) => reported.every((host) => ends.includes(host)))
+  const others = listSafeToStop(cluster).filter((host) => !ends.includes(host))
+  await checkSafeStops(cluster, probes, random, others)
+  cluster.blockedDataLink = []
+  await checkReportsEnd(cluster)
+}
+
+/** A firewall forgets all connections. New ones work, so no link is blocked. */
+export async function checkDeadConnections(site: EpisodeSite): Promise<void> {
+  const { cluster, probes, random } = site
+  const { world, checks } = cluster
+  const writes = listWrites(cluster, cluster.tokenOwners)
+  await probes.send(writes)
+  const end = cluster.paths.add({
+    kind: 'dead connections',
+    nodes: world.hosts.map(({ name }) => name),
+  })
+  const deadline = world.now + RECONNECT_TIMEOUT_MS
+  checks.count('writes on dead connections', (await probes.send(writes)).length)
+  await cluster.advance(deadline - world.now)
+  const [failed] = await probes.send(writes)
+  if (failed !== undefined)
+    checks.reportViolation('connections', failed.coordinator, 'keeps using a dead connection')
+  await checkSafeStops(cluster, probes, random, listSafeToStop(cluster))
+  checkReportsAreTrue(cluster, () => false)
+  end()
+}
+
+type IsFaulty = (ends: readonly VirtualHost[]) => boolean
+
+/** Writes large rows, and waits for the report. Only faulty links may be reported. */
+async function checkReported(
+  { cluster, probes }: EpisodeSite,
+  coordinators: readonly VirtualHost[],
+  isFaulty: IsFaulty,
+): Promise<void> {
+  const { world, checks } = cluster
+  const deadline = world.now + REPORT_TIMEOUT_MS
+  const writes = listWrites(cluster, coordinators)
+  await probes.send(writes.map((write) => ({ ...write, valueBytes: LARGE_VALUE_BYTES })))
+  await cluster.advance(deadline - world.now)
+  if (listReportedLinks(cluster).some(isFaulty)) checks.count('blocked links reported')
+  else cluster.reportViolation('doctor', 'finds no blocked link, although writes have met one')
+  checkReportsAreTrue(cluster, isFaulty)
+}
+
+async function checkReportsEnd(cluster: RingCluster): Promise<void> {
+  await cluster.advance(GOSSIP_SPREAD_MS)
+  checkReportsAreTrue(cluster, () => false)
+}
+
+/** Checks that the doctor reports no link that works. */
+export function checkReportsAreTrue(cluster: RingCluster, isFaulty: IsFaulty): void {
+  const ends = listReportedLinks(cluster).find((each) => !isFaulty(each))
+  if (ends === undefined) return
+  const link = ends.map(({ name }) => name).join(' to ')
+  cluster.reportViolation('doctor', `reports the link from ${link} as blocked, but it works`)
+}
+
+function listWrites({ checks }: RingCluster, coordinators: readonly VirtualHost[]): RowRequest[] {
+  const keys = checks.newest === undefined ? [] : findKeyPerRange(checks.newest, 'probe')
+  return coordinators.flatMap((coordinator) =>
+    keys.map((key) => ({ coordinator, kind: 'write', key, level: 'QUORUM' }) as const),
+  )
+}
