@@ -78,7 +78,7 @@ const SELF_DETECTION_TESTS: Readonly<Record<string, readonly FindingCode[]>> = {
   ],
   'test/agent/health/reachability.test.ts': ['bind.loopback', 'udp.blocked'],
   'test/features/doctor/setting-mistakes.slow.test.ts': ['seed.http'],
-  'test/agent/health/tcp-link-check.test.ts': ['tcp.blocked'],
+  'test/agent/health/link-monitor.test.ts': ['tcp.blocked'],
   'test/agent/health/address-watch.test.ts': ['address.lost'],
   'test/agent/net/address-family.test.ts': ['address.family'],
   'test/agent/health/disk-confirmation.test.ts': ['rows.unconfirmed'],

@@ -1,6 +1,6 @@
 /** Links that pass UDP but block TCP. */
 import { expect, test } from '@jest/globals'
-import { TcpLinkCheck } from '../../../src/agent/health/tcp-link-check.js'
+import { TcpLinkCheck } from '../../../src/agent/health/link-monitor.js'
 import type { Finding } from '../../../src/reports/finding.js'
 import { createTestIdentity } from '../../gossip/fixture.js'
 
