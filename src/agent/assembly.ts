@@ -49,6 +49,7 @@ import type { Log } from './events/log.js'
 import { WarningFilter } from './events/warning-filter.js'
 import type { CoreHost, DataPlaneHooks, FeatureState } from './feature.js'
 import { watchDiskConfirmation } from './health/disk-confirmation.js'
+import { LINK_SERVICE, LinkMonitor, linkService, listDirectPeers, withPaddedResponses } from './health/link-monitor.js'
 import { LocalFindings } from './health/local-findings.js'
 import { reportLogFileProblems } from './health/log-file-finding.js'
 import { createPauseReporter } from './health/process-pauses.js'
@@ -61,7 +62,7 @@ import type { CoreComponents } from './runtime/components.js'
 import { NodeStorage } from './runtime/node-storage.js'
 import { VoteReporter } from './runtime/vote-reporter.js'
 import type { AgentClock } from './system/clock.js'
-import type { Scope } from './system/scope.js'
+import { NO_WAIT, type Scope } from './system/scope.js'
 
 export class AgentAssembly<Components extends CoreComponents = CoreComponents> implements CoreHost {
   readonly configuration: Configuration
@@ -73,6 +74,7 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
   readonly node: Node
   readonly journal: Journal
   readonly findings: LocalFindings
+  readonly links: LinkMonitor
   readonly safeStop: SafeStop
   /** Set by whatever stops the agent, as soon as it begins. */
   isStopping = false
@@ -122,6 +124,7 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
     this.recordPause = createPauseReporter(scopes.node, this.findings, () => clock.now())
     this.storage = new NodeStorage(components, platform, this.findings)
     this.internalAddresses = new InternalAddresses(configuration.dc, platform)
+    this.links = this.createLinkMonitor()
     this.safeStop = this.createSafeStop()
     platform.setListener({
       onEvent: (event) => this.dispatchEvent(event),
@@ -146,7 +149,8 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
     if (internalAddress !== undefined)
       this.publish(INTERNAL_ADDRESS_METADATA_KEY, Buffer.from(internalAddress))
     this.dataPlane?.connect()
-    this.findHook('peerRpc')?.serve(STOP_SERVICE, this.safeStop)
+    this.findHook('peerRpc')?.serve(STOP_SERVICE, withPaddedResponses(this.safeStop))
+    this.findHook('peerRpc')?.serve(LINK_SERVICE, linkService)
     // Publish the scheme first, so that no peer sees the API address without it.
     if (api?.certificate !== undefined) this.publish(SCHEME_METADATA_KEY, Buffer.from('https'))
     const apiAddress = encodeApiAddress(api?.address ?? '', this.address)
@@ -277,6 +281,23 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
     }
   }
 
+  private createLinkMonitor(): LinkMonitor {
+    const { node, clock, platform } = this
+    return new LinkMonitor({
+      // A stop does not wait for a test.
+      scope: this.components.scopes.node.child(NO_WAIT),
+      listMembers: () => listDirectPeers(node),
+      getAckTimeout: (address) => node.getAckTimeout(address, clock.now()),
+      getRoute: (address) => platform.getRoute(address),
+      respondsOverUdp: (address) => platform.respondsOverUdp(address),
+      callOverNewConnection: (...request) =>
+        this.findHook('peerRpc')?.call(...request) ??
+        Promise.reject(new RpcError('closed', 'there is no transport')),
+      findings: this.findings,
+      warn: (text) => this.log.say('warn', text),
+    })
+  }
+
   private createSafeStop(): SafeStop {
     const { node, clock } = this
     return new SafeStop({
@@ -289,9 +310,7 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
         lockTtl: this.configuration.lockTtl,
       }),
       isStopping: () => this.isStopping,
-      call: (...request) =>
-        this.findHook('peerRpc')?.call(...request) ??
-        Promise.reject(new RpcError('closed', 'there is no transport')),
+      call: this.links.call,
     })
   }
 }

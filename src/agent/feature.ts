@@ -29,6 +29,7 @@ import type { AgentTransport } from './net/transport.js'
 import type { AgentClock } from './system/clock.js'
 import type { Counter, MetricReporter } from './system/counter.js'
 import type { Scope } from './system/scope.js'
+import type { LinkObserver } from '../base/link-observer.js'
 import type { ReservedKey } from '../base/metadata-keys.js'
 
 /** What a feature's `index.ts` exports as `feature`. Every member is optional. */
@@ -131,6 +132,7 @@ export interface CoreHost extends StartupContext {
 export interface Host extends CoreHost {
   readonly options: AgentOptions
   readonly transport: AgentTransport
+  readonly links: LinkObserver
   readonly sources: AgentSources
   readonly owners: KeyOwners
   /** Why this agent has no ring; undefined if it has one. */
@@ -172,7 +174,7 @@ export interface DataPlaneHooks extends DataPlaneStatus {
   serve(prefix: string, service: Partial<Service>): void
 }
 
-/** Provided by the feature that has an RPC transport on every agent. Safe stops need it. */
+/** Provided by the feature that has an RPC transport on every agent. Safe stops and the tests of links need it. */
 export interface PeerRpc extends Pick<SafeStopDeps, 'call'> {
   serve(prefix: string, service: Partial<Service>): void
 }

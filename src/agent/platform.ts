@@ -21,6 +21,10 @@ export interface Platform {
   diagnoseWriteFailure(): WriteFailure
   /** Sends the traffic for an address to another one, or directly again if that is undefined. */
   setRoute(address: Address, route: Address | undefined): void
+  /** Returns the address to which the traffic for an address goes. */
+  getRoute(address: Address): Address
+  /** Resolves to whether the process at an address responds promptly to a ping. */
+  respondsOverUdp(address: Address): Promise<boolean>
   /** Makes further messages to an address use new connections. */
   retireConnections(address: Address): void
 }

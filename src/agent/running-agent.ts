@@ -89,7 +89,7 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
       ownKeys: components.encryption !== undefined && this.hasManagedKeyring,
     }
     this.manifest = new ManifestWriter({ configuration, node, log, scope: scopes.storage, flags })
-    this.network = new NetworkChecks(components, this.background, this.findings)
+    this.network = new NetworkChecks(components, this.background, this.findings, this.links)
     this.expectRing = createNoRingAdvisor(scopes.node, {
       explainNoRing: () => this.explainNoRing(),
       log: (text) => this.logAdvice(text),
@@ -125,7 +125,7 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
     transport.setReceiver({
       receive: (from, bytes, via) => driver.receive(from, bytes, via),
       closed: (peer, why) => {
-        this.network.tcpLinks.handleFailedConnection(peer)
+        this.links.reportFailure(peer)
         driver.closed(peer, why)
       },
     })

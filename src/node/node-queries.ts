@@ -65,6 +65,17 @@ export abstract class NodeQueries {
     return this.gossip.overload.extraTime(now)
   }
 
+  /**
+   * How long the ack of the member at an address may take now, given its round trips, this node's
+   * health and any overload. Undefined unless that member is present.
+   * @internal
+   */
+  getAckTimeout(address: Address, now: MonotonicMillis): Millis | undefined {
+    const { members, prober } = this.gossip
+    const [member] = members.findByNameOrAddress(new Set(), new Set([address]))
+    return member && prober.responseTime(members.indexOfInstance(member.tag)) + this.getOverload(now)
+  }
+
   /** Returns the wall time in epoch milliseconds, by the clocks of most members. */
   time(now: MonotonicMillis): WallMillis {
     return this.gossip.time(now)

@@ -55,7 +55,10 @@ export interface SafeStopDeps {
   recent(): RecentObservations
   /** Whether this node is stopping, safely or not. */
   isStopping(): boolean
-  /** Sends a request over a new connection. An old one may work where a firewall admits no more. */
+  /**
+   * Sends a request over a new connection, because an old one may work where a firewall admits no
+   * more. The request and its response are padded with zeros, because a link may drop only large packets.
+   */
   call(to: Address, method: string, body: Uint8Array, timeout: Millis): Promise<Uint8Array>
 }
 

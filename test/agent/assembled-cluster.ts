@@ -14,7 +14,7 @@ import type { Log } from '../../src/agent/events/log.js'
 import type { FeatureState } from '../../src/agent/feature.js'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
-import { unknownMethodError, unknownStreamError } from '../../src/base/rpc.js'
+import { ServiceRouter } from '../../src/features/common/core/rpc/service-router.js'
 import type { NodeOptions } from '../../src/node/node-components.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
 import type { Finding } from '../../src/reports/finding.js'
@@ -156,6 +156,8 @@ export class AssembledCluster {
 }
 
 function createRecordingFeature(agent: RecordingAgent): FeatureState {
+  const router = new ServiceRouter()
+  agent.process.rpc.serve(router)
   return {
     start: () => agent.calls.push('start'),
     onEvent: ({ kind }) => agent.calls.push(kind),
@@ -169,14 +171,7 @@ function createRecordingFeature(agent: RecordingAgent): FeatureState {
       },
       setStreamingRate: () => undefined,
       connect: () => agent.calls.push('connect'),
-      serve: (_, service) =>
-        agent.process.rpc.serve({
-          answer: (method, ...rest) =>
-            service.answer?.(method, ...rest) ?? Promise.reject(unknownMethodError(method)),
-          stream: (method) => {
-            throw unknownStreamError(method)
-          },
-        }),
+      serve: (prefix, service) => router.add(prefix, service),
     },
   }
 }

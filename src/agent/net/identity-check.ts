@@ -177,8 +177,8 @@ export async function respondsOverUdp(
   address: Address,
   cluster: string,
   datagrams: Pick<DatagramTransport, 'sendAndAwaitReply'>,
+  seq = randomInt(2 ** 32),
 ): Promise<boolean> {
-  const seq = randomInt(2 ** 32)
   const isReply = (bytes: Uint8Array): boolean => {
     const message = decodeGossipMessage(bytes, MAX_DATAGRAM_BYTES)
     if ('kind' in message) return false

@@ -1,10 +1,12 @@
 /** The checks with which an agent diagnoses its own network, and the events that trigger them. */
-import type { NodeEvent } from '../../node/node.js'
+import type { LinkObserver } from '../../base/link-observer.js'
+import type { Millis } from '../../base/machine.js'
+import type { Node, NodeEvent } from '../../node/node.js'
 import { LastingConditions } from '../events/lasting-conditions.js'
 import { AddressFamilyCheck } from '../health/address-family.js'
 import { ConnectivityMonitor } from '../health/connectivity-monitor.js'
+import { listDirectPeers } from '../health/link-monitor.js'
 import type { LocalFindings } from '../health/local-findings.js'
-import { listAliveAgents, TCP_CHECK_INTERVAL_MS, TcpLinkCheck } from '../health/link-monitor.js'
 import { servesHttp } from '../net/http-probe.js'
 import { respondsOverUdp, routesToSelf } from '../net/identity-check.js'
 import { probeTcpPort, respondsOverTcp } from '../net/tcp-probe.js'
@@ -12,37 +14,43 @@ import { monotonic, wallTime } from '../system/clock.js'
 import type { Scope } from '../system/scope.js'
 import type { AgentComponents } from './components.js'
 
+/** The agent connects to one member in turn at this interval. */
+const ROUTINE_CONNECTION_INTERVAL_MS: Millis = 12_000
+
 export class NetworkChecks {
   readonly connectivity: ConnectivityMonitor
-  readonly tcpLinks: TcpLinkCheck
   private readonly addressFamily: AddressFamilyCheck
+  private readonly node: Node
   private readonly scope: Scope
+  private readonly links: LinkObserver
+  private readonly endpoints: AgentComponents['transport']['endpoints']
+  private turn = 0
 
   /** @param scope runs the diagnoses, which a stop does not wait for */
-  constructor(components: AgentComponents, scope: Scope, findings: LocalFindings) {
-    const { address, configuration, node, transport, log } = components
+  constructor(components: AgentComponents, scope: Scope, findings: LocalFindings, links: LinkObserver) {
+    const { address, node, transport } = components
+    this.node = node
     this.scope = scope
+    this.links = links
+    this.endpoints = transport.endpoints
     this.addressFamily = new AddressFamilyCheck({
       address,
       canSendTo: (to) => transport.datagrams.canSendTo(to),
       findings,
     })
-    this.tcpLinks = new TcpLinkCheck({
-      listMembers: () => listAliveAgents(node),
-      isReachable: (member) =>
-        node.findRelays(member.hostId) === undefined &&
-        transport.datagrams.canSendTo(member.address),
-      getRoute: (to) => transport.endpoints.getRoute(to),
-      testConnection: probeTcpPort,
-      respondsOverUdp: (to) => respondsOverUdp(to, configuration.cluster, transport.datagrams),
-      findings,
-      warn: (text) => log.say('warn', text),
-    })
     this.connectivity = createConnectivityMonitor(components, findings)
   }
 
   start(): void {
-    this.scope.every(TCP_CHECK_INTERVAL_MS, () => this.tcpLinks.runRound())
+    this.scope.every(ROUTINE_CONNECTION_INTERVAL_MS, () => this.connectToNextMember())
+  }
+
+  /** Gives an unused link the traffic by which a firewall shows, before anything needs the link. */
+  private async connectToNextMember(): Promise<void> {
+    const members = listDirectPeers(this.node)
+    const address = members[++this.turn % members.length]?.address
+    if (address !== undefined && (await probeTcpPort(this.endpoints.getRoute(address))) !== 'open')
+      this.links.reportFailure(address)
   }
 
   handleEvent(event: NodeEvent): void {

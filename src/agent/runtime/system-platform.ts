@@ -6,6 +6,7 @@ import { describeDiskError, describeDiskRemedy, type WriteFailure } from '../dis
 import { StateLostError } from '../disk/state-database.js'
 import { StateStore } from '../disk/state-store.js'
 import { Driver } from '../driver.js'
+import { respondsOverUdp } from '../net/identity-check.js'
 import type { Platform, PlatformListener } from '../platform.js'
 import { machineClock } from '../system/clock.js'
 import type { AgentComponents } from './components.js'
@@ -59,6 +60,15 @@ export class SystemPlatform implements Platform {
 
   setRoute(address: Address, route: Address | undefined): void {
     this.components.transport.endpoints.setRoute(address, route)
+  }
+
+  getRoute(address: Address): Address {
+    return this.components.transport.endpoints.getRoute(address)
+  }
+
+  respondsOverUdp(address: Address): Promise<boolean> {
+    const { configuration, transport } = this.components
+    return respondsOverUdp(address, configuration.cluster, transport.datagrams)
   }
 
   retireConnections(address: Address): void {

@@ -163,13 +163,13 @@ export const NETWORK_FINDINGS = {
   }),
 
   'tcp.blocked': defineFinding<{ readonly links: readonly BlockedTcpLink[] }>({
-    summary: 'an agent cannot connect over TCP to a member that is up',
+    summary: 'an agent cannot exchange data over TCP with a member that is up',
     critical: true,
     cause: ({ links }) =>
-      `Cannot connect over TCP to ${formatList(links.map(describeBlockedTcpLink))}`,
+      `Cannot exchange data over TCP with ${formatList(links.map(describeBlockedTcpLink))}`,
     impact: 'Joins, ring changes, locks and requests that need this link wait or fail.',
     steps: ({ links }) => [
-      `Allow TCP connections from that agent's host to ${formatList(links.map(({ address }) => address))}. Every agent must be able to connect to every other`,
+      `Allow TCP connections from that agent's host to ${formatList(links.map(({ address }) => address))}, with packets as large as the MTU. Every agent must be able to connect to every other`,
     ],
     runbook: {
       examples: [
@@ -181,9 +181,11 @@ export const NETWORK_FINDINGS = {
       ],
       background:
         'The finding appears only if the member responds promptly over UDP, so a member that is ' +
-        'merely slow does not cause it. Unless a connection fails, an agent tests only one ' +
-        'member every 12 s, so it can take a while to appear.',
-      check: 'Look at the firewalls on the way from that agent to the member.',
+        'merely slow does not cause it. It follows about 25 s after a connection has failed or ' +
+        'stalled. On a link without traffic, it can take much longer.',
+      check:
+        'Look at the firewalls on the way from that agent to the member. If a connection opens, ' +
+        'look for a tunnel that drops large packets in either direction.',
     },
   }),
 

@@ -78,6 +78,7 @@ export class VirtualAgent extends Node {
         stored: (ticket, ok, time) => super.stored(ticket, ok, time),
       },
       this.process,
+      options.cluster,
     )
     const root = new Scope(this.process.time, (error) => {
       throw error
@@ -95,15 +96,16 @@ export class VirtualAgent extends Node {
       api: agentOptions.api ?? { address: '0.0.0.0:7980' },
     }
     this.assembly = new AgentAssembly(components, this.platform)
+    this.process.rpc.links = this.assembly.links
   }
 
   /** Call once the features are open. Until then, commands wait and messages are dropped. */
   startAgent(features: readonly FeatureState[]): void {
+    const router = new ServiceRouter()
     const peerRpc: PeerRpc = {
       serve: (prefix, service) => {
         const dataPlane = features.find((each) => each.dataPlane)?.dataPlane
         if (dataPlane !== undefined) return dataPlane.serve(prefix, service)
-        const router = new ServiceRouter()
         router.add(prefix, service)
         this.process.rpc.serve(router)
       },
@@ -126,6 +128,7 @@ export class VirtualAgent extends Node {
       return this.finishStep([])
     }
     if (!process.rpc.openPath(from)('in', bytes.length)) return []
+    if (via === 'datagram' && this.platform.takeReply(bytes)) return []
     return this.finishStep(super.receive(from, bytes, via, now))
   }
 
@@ -147,6 +150,7 @@ export class VirtualAgent extends Node {
   override closed(peer: Address, why: StreamCloseReason, now: Millis): Effects {
     const { process } = this
     process.now = now
+    this.assembly.links.reportFailure(peer)
     this.platform.perform(super.closed(peer, why, now))
     // A lost stream is detected late. Calls made since then used another stream, and are
     // unaffected.

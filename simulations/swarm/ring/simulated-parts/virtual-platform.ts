@@ -4,10 +4,11 @@
  */
 import type { WriteFailure } from '../../../../src/agent/disk/disk-fault.js'
 import { DISK_STALL_TIMEOUT_MS } from '../../../../src/agent/disk/state-store.js'
+import { respondsOverUdp } from '../../../../src/agent/net/identity-check.js'
 import type { Platform, PlatformListener } from '../../../../src/agent/platform.js'
 import type { AgentClock } from '../../../../src/agent/system/clock.js'
 import { at } from '../../../../src/base/assert.js'
-import type { Address, Effect, Ticket } from '../../../../src/base/machine.js'
+import type { Address, Effect, Millis, Ticket } from '../../../../src/base/machine.js'
 import type { Node, NodeCommand, NodeEvent } from '../../../../src/node/node.js'
 import type { NodeEffects } from './timer-queue.js'
 import type { VirtualProcess } from './virtual-process.js'
@@ -29,6 +30,10 @@ export class VirtualPlatform implements Platform {
   }
   private readonly node: Pick<Node, 'command' | 'stored'>
   private readonly process: VirtualProcess
+  private readonly cluster: string
+  /** Each takes the datagram that it waits for. Bounded by the callers of `respondsOverUdp`. */
+  private readonly awaitedReplies = new Set<(bytes: Uint8Array) => boolean>()
+  private pingCount = 0
   private listener: PlatformListener | undefined
   /** The effects since the last step ended. */
   private effects: NodeEffects = []
@@ -39,7 +44,8 @@ export class VirtualPlatform implements Platform {
   /** Set while a write is pending. */
   private cancelStallTimer: (() => void) | undefined
 
-  constructor(node: Pick<Node, 'command' | 'stored'>, process: VirtualProcess) {
+  constructor(node: Pick<Node, 'command' | 'stored'>, process: VirtualProcess, cluster: string) {
+    this.cluster = cluster
     this.node = node
     this.process = process
     this.clock = process.time
@@ -73,6 +79,21 @@ export class VirtualPlatform implements Platform {
     this.routes.set(address, route)
   }
 
+  getRoute(address: Address): Address {
+    return this.routes.get(address) ?? address
+  }
+
+  respondsOverUdp(address: Address): Promise<boolean> {
+    const datagrams = { sendAndAwaitReply: this.sendAndAwaitReply.bind(this) }
+    return respondsOverUdp(address, this.cluster, datagrams, ++this.pingCount)
+  }
+
+  /** @returns whether a datagram is a reply to `respondsOverUdp`, and so not meant for the node */
+  takeReply(bytes: Uint8Array): boolean {
+    for (const take of this.awaitedReplies) if (take(bytes)) return true
+    return false
+  }
+
   retireConnections(address: Address): void {
     this.retirements.set(address, (this.retirements.get(address) ?? 0) + 1)
   }
@@ -100,6 +121,27 @@ export class VirtualPlatform implements Platform {
     this.effects = []
     this.dispatched = 0
     return effects
+  }
+
+  private sendAndAwaitReply(
+    to: Address,
+    bytes: Uint8Array,
+    isReply: (bytes: Uint8Array) => boolean,
+    timeout: Millis,
+  ): Promise<boolean> {
+    return new Promise((resolve) => {
+      const finish = (hasReplied: boolean): boolean => {
+        this.awaitedReplies.delete(take)
+        cancelTimer()
+        resolve(hasReplied)
+        this.process.markRunnable()
+        return hasReplied
+      }
+      const take = (received: Uint8Array): boolean => isReply(received) && finish(true)
+      const cancelTimer = this.clock.after(timeout, () => finish(false))
+      this.awaitedReplies.add(take)
+      this.process.defer((step) => step.push({ kind: 'send', to, bytes }))
+    })
   }
 
   private dispatch(effect: Effect<NodeEvent>): void {

@@ -4,6 +4,7 @@
  */
 import { Reader, Writer } from '../../../../src/base/bytes.js'
 import { getOrCompute } from '../../../../src/base/cache.js'
+import type { LinkObserver } from '../../../../src/base/link-observer.js'
 import type { Address, Millis } from '../../../../src/base/machine.js'
 import {
   PendingCalls,
@@ -14,6 +15,7 @@ import {
   decodeRpcRejection,
   encodeRpcRejection,
 } from '../../../../src/features/common/core/rpc/rpc-rejection.js'
+import { StallWatch } from '../../../../src/features/common/core/rpc/stall-watch.js'
 import type { ServiceClock } from '../../../../src/base/timers.js'
 import { RpcError, unknownMethodError } from '../../../../src/base/rpc.js'
 import type { CallOptions, StreamChunk, Rpc, Service } from '../../../../src/base/rpc.js'
@@ -35,6 +37,7 @@ const MESSAGE_KINDS = [
   'end',
   'reject',
   'probe',
+  'ping',
 ] as const
 
 interface RpcMessage {
@@ -65,6 +68,9 @@ interface Connection {
   readonly to: Address
   readonly path: Path
   readonly calls: PendingCalls<PendingCall>
+  stallWatch?: StallWatch
+  /** The ID of the last ping. */
+  pingId?: number
   /** The number of messages received. */
   received: number
   /** The directions in which a message has vanished. As in TCP, no later one overtakes it. */
@@ -92,6 +98,10 @@ export class VirtualRpc implements Rpc {
   /** The connections for new calls, by address and lane; bounded by the nodes of the run. */
   private readonly connections = new Map<string, Connection>()
   private lastId: number
+  /** The agent's judgment of its links. Without it, no connection is watched for stalls. */
+  links: LinkObserver | undefined
+  /** The connections that were found to have stalled. */
+  stalls = 0
   /** Returns the path of a new connection. */
   openPath: (to: Address) => Path = () => OPEN_PATH
   /** Called when a call is failed before its timeout, although the network has not lost it. */
@@ -125,7 +135,7 @@ export class VirtualRpc implements Rpc {
   }
 
   askOverNewConnection(to: Address, method: string, body: Uint8Array, timeout: Millis): Promise<Uint8Array> {
-    return this.request(this.connect(to), method, body, timeout)
+    return this.request(this.createConnection(to), method, body, timeout)
   }
 
   private request(connection: Connection, method: string, body: Uint8Array, timeout: Millis): Promise<Uint8Array> {
@@ -149,6 +159,7 @@ export class VirtualRpc implements Rpc {
       calls.add(id, { deadline: at + timeout, onTimeout: () => handle(createTimeoutError()), fail })
       this.pending.set(id, { at, connection, isStream: false, handle })
       this.sendOver(connection, { kind: 'request', id, method, body })
+      connection.stallWatch?.start()
     })
   }
 
@@ -171,7 +182,11 @@ export class VirtualRpc implements Rpc {
    */
   handleConnectionLost(peer: Address, before: Millis): void {
     for (const { connection, at, handle } of [...this.pending.values()])
-      if (connection.to === peer && at <= before) handle(new RpcError('broken', 'the connection ended'))
+      if (connection.to === peer && at <= before) {
+// A real connection would have closed, and so would not stall.
+connection.received++
+handle(new RpcError('broken', 'the connection ended'))
+}
     for (const stream of this.outgoingStreams.values()) if (stream.to === peer) cancelStream(stream)
   }
 
@@ -198,6 +213,8 @@ export class VirtualRpc implements Rpc {
         return stream.wake()
       case 'cancel':
         return stream && cancelStream(stream)
+      case 'ping':
+        return this.sendMessage(from, { kind: 'response', id: message.id })
       case 'probe':
         if (!this.pending.has(message.id))
           this.sendMessage(from, { kind: 'cancel', id: message.id })
@@ -213,15 +230,38 @@ export class VirtualRpc implements Rpc {
 
   /** @param key the connection's key in `connections`; empty if calls do not share it */
   private connect(to: Address, key = ''): Connection {
-    const onUnresponsive = (): void => {
+    const replace = (): void => {
       if (this.connections.get(key) !== connection) return
       this.connections.delete(key)
       connection.calls.retire()
     }
+    const connection = this.createConnection(to, replace)
+    if (this.links !== undefined)
+      connection.stallWatch = new StallWatch(this.time, this.links, to, {
+        receivedCount: () => connection.received,
+        hasCalls: () => connection.calls.size > 0,
+        ping: () => this.ping(connection),
+        onStalled: () => {
+          this.stalls++
+          replace()
+        },
+      })
+    return connection
+  }
+
+  private ping(connection: Connection): void {
+    if (connection.pingId !== undefined) this.pending.delete(connection.pingId)
+    const id = (connection.pingId = ++this.lastId)
+    const handle = (): void => void this.pending.delete(id)
+    this.pending.set(id, { at: this.time.now(), connection, isStream: false, handle })
+    this.sendOver(connection, { kind: 'ping', id })
+  }
+
+  private createConnection(to: Address, onUnresponsive = (): void => undefined): Connection {
     const owner = {
       receivedCount: () => connection.received,
       onUnresponsive,
-      onDrained: () => undefined,
+      onDrained: () => connection.stallWatch?.stop(),
     }
     const connection: Connection = {
       to,
@@ -341,6 +381,8 @@ export class VirtualRpc implements Rpc {
     }
     this.pending.set(id, { at: this.time.now(), connection, isStream: true, handle })
     this.sendOver(connection, { ...request, kind: 'open', id })
+    connection.calls.add(id, { fail: handle })
+    connection.stallWatch?.start()
     /** Whether the sender knows that the stream has ended, so that it needs no cancellation. */
     let hasSenderEnded = false
     try {
@@ -362,6 +404,7 @@ export class VirtualRpc implements Rpc {
       }
     } finally {
       this.pending.delete(id)
+      connection.stallWatch?.stop()
       if (!hasSenderEnded) this.sendOver(connection, { kind: 'cancel', id })
     }
   }

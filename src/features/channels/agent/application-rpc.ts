@@ -77,9 +77,9 @@ export class ApplicationRpc {
 }
 
 export function openApplicationRpc(host: Host): ApplicationRpc {
-  const { configuration, node, address, transport, sources } = host
+  const { node, transport, sources } = host
   const dataPlane = sources.features.states.find((state) => state.dataPlane)?.dataPlane
-  const rpc = createNodeRpc(node, transport, configuration.cluster, address)
+  const rpc = createNodeRpc(host, host.links)
   const services = new ServiceRouter()
   if (dataPlane === undefined) {
     rpc.serve(services)
@@ -98,10 +98,10 @@ export function openApplicationRpc(host: Host): ApplicationRpc {
 
 /** Sends one request over a connection of its own, which shows that such a connection can be made. */
 export async function callOverNewConnection(
-  { node, transport, configuration, address }: Host,
+  host: Host,
   ...[to, method, body, timeout]: Parameters<PeerRpc['call']>
 ): Promise<Uint8Array> {
-  const rpc = createNodeRpc(node, transport, configuration.cluster, address)
+  const rpc = createNodeRpc(host)
   try {
     return await rpc.ask(to, method, body, { timeout })
   } finally {

@@ -4,11 +4,10 @@ import { createNodeRpc } from '../../common/agent/rpc/node-rpc.js'
 import type { DataPlanePlatform } from './data-plane-platform.js'
 
 export function createNodePlatform(host: Host): DataPlanePlatform {
-  const { configuration, node, transport, address } = host
   return {
     openRpc() {
-      const rpc = createNodeRpc(node, transport, configuration.cluster, address)
-      transport.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
+      const rpc = createNodeRpc(host, host.links)
+      host.transport.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
       return rpc
     },
   }

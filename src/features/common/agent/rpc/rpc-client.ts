@@ -4,10 +4,13 @@
  */
 import type { Socket } from 'node:net'
 import { PendingCalls, type PendingCall } from '../../core/rpc/pending-calls.js'
+import { StallWatch } from '../../core/rpc/stall-watch.js'
+import type { LinkObserver } from '../../../../base/link-observer.js'
+import type { Address } from '../../../../base/machine.js'
 import { RpcError, type StreamChunk, STREAM_WINDOW_BYTES } from '../../../../base/rpc.js'
 import { machineClock, monotonic } from '../../../../agent/system/clock.js'
 import { decodeRpcRejection } from '../../core/rpc/rpc-rejection.js'
-import { DENY_CONNECTION_LIMIT, type Frame } from './rpc-frame.js'
+import { DENY_CONNECTION_LIMIT, PING_METHOD, type Frame } from './rpc-frame.js'
 import { encodeRpcHandshake, RPC_MAGIC, type RpcHandshake } from './rpc-handshake.js'
 import { RpcSocket, type Traffic, type RpcCloseReason } from './rpc-socket.js'
 
@@ -21,10 +24,7 @@ interface FramedCall extends PendingCall {
 }
 
 interface ConnectionListener {
-  /**
-   * Called if a request timed out and no bytes arrived in the meantime, so the connection may be
-   * dead.
-   */
+  /** Called if the connection has stalled, or a request timed out and no bytes arrived meanwhile. */
   onUnresponsive(): void
   onClosed(): void
 }
@@ -33,6 +33,7 @@ export class ClientConnection {
   private readonly rpcSocket: RpcSocket
   private readonly listener: ConnectionListener
   private readonly calls: PendingCalls<FramedCall>
+  private stallWatch: StallWatch | undefined
   private lastCallId = 0
   private isHandshakeComplete = false
   private closeReason: RpcError | undefined
@@ -60,6 +61,16 @@ export class ClientConnection {
   /** Whether no calls are in flight. */
   get isIdle(): boolean {
     return this.calls.size === 0
+  }
+
+  /** Call before the first request. */
+  watchForStalls(links: LinkObserver, peer: Address): void {
+    this.stallWatch = new StallWatch(machineClock, links, peer, {
+      receivedCount: () => this.rpcSocket.receivedBytes,
+      hasCalls: () => !this.isIdle,
+      ping: () => this.rpcSocket.send('request', 0, PING_METHOD),
+      onStalled: () => this.listener.onUnresponsive(),
+    })
   }
 
   request(method: string, body: Uint8Array, timeout: number): Promise<Uint8Array> {
@@ -122,6 +133,7 @@ export class ClientConnection {
     if (this.rpcSocket.isClosed)
       call.fail(this.closeReason ?? new RpcError('broken', 'the connection is closed'))
     else this.calls.add(callId, call)
+    this.stallWatch?.start()
   }
 
   private handleFrame(frame: Frame): void {
@@ -138,6 +150,7 @@ export class ClientConnection {
   }
 
   private handleClose(reason: RpcCloseReason): void {
+    this.stallWatch?.stop()
     this.calls.failAll(this.closeReason ?? createCloseError(reason, this.isHandshakeComplete))
     this.listener.onClosed()
   }

@@ -43,6 +43,12 @@ export interface Frame {
  */
 export const DENY_CONNECTION_LIMIT = Buffer.from('no room')
 
+/**
+ * The method of a request with call ID 0, whose response shows only that the connection works. An
+ * older agent rejects it, which shows the same.
+ */
+export const PING_METHOD = Buffer.from('rpc/ping')
+
 /** Large enough for the longest storage key plus a method name. */
 const MAX_HEAD_BYTES = 96 * 1024
 /** The maximum frame size, excluding the header. */
@@ -91,6 +97,10 @@ export class RpcFrameDecoder {
    * expected.
    */
   private partial: ReassemblyBuffer | undefined
+
+  get hasPartialFrame(): boolean {
+    return this.partial !== undefined
+  }
 
   /**
    * Consumes a chunk and passes each completed frame to the callback. A frame that lies within the

@@ -3,8 +3,11 @@
  * sends stream chunks as the peer grants credit.
  */
 import type { Socket } from 'node:net'
+import { machineClock } from '../../../../agent/system/clock.js'
+import type { Millis } from '../../../../base/machine.js'
 import { STREAM_WINDOW_BYTES, type StreamChunk, type Service } from '../../../../base/rpc.js'
 import { encodeRpcRejection } from '../../core/rpc/rpc-rejection.js'
+import { PING_AFTER_MS } from '../../core/rpc/stall-watch.js'
 import { DENY_CONNECTION_LIMIT, type Frame } from './rpc-frame.js'
 import {
   MAX_HANDSHAKE_BYTES,
@@ -13,7 +16,7 @@ import {
   decodeRpcHandshake,
 } from './rpc-handshake.js'
 import type { RpcHandshake } from './rpc-handshake.js'
-import { RpcSocket, type Traffic } from './rpc-socket.js'
+import { RpcSocket, SEND_STALL_TIMEOUT_MS, type Traffic } from './rpc-socket.js'
 
 /** Per connection. At this limit the server stops reading until a request completes. */
 const MAX_IN_FLIGHT_REQUESTS = 256
@@ -58,12 +61,17 @@ export class ServerConnection {
   private isRejected = false
   private inFlightRequests = 0
   private inFlightBytes = 0
+  private pausedAt: Millis = 0
+  /** Set while a call of `schedulePong` is pending. */
+  private cancelPong: (() => void) | undefined
 
   constructor(socket: Socket, host: ConnectionHost) {
     this.host = host
     this.rpcSocket = new RpcSocket(socket, host.traffic, RPC_MAGIC, {
       onFrame: (frame) => this.handleFrame(frame),
+      onPartialFrame: () => this.schedulePong(),
       onClosed: () => {
+        this.cancelPong?.()
         for (const stream of this.streams.values()) closeStream(stream)
         host.onClosed()
       },
@@ -95,7 +103,8 @@ export class ServerConnection {
     if (peer === undefined) return this.handleHandshake(frame)
     switch (frame.kind) {
       case 'request':
-        void this.handleRequest(frame, peer)
+        if (frame.call === 0) this.sendPong()
+        else void this.handleRequest(frame, peer)
         return
       case 'open':
         void this.handleStreamOpen(frame, peer)
@@ -150,7 +159,29 @@ export class ServerConnection {
     const wasFull = this.isFull
     this.inFlightRequests += requests
     this.inFlightBytes += bytes
-    if (this.isFull !== wasFull) this.rpcSocket.setPaused(this.isFull)
+    if (this.isFull === wasFull) return
+    this.rpcSocket.setPaused(this.isFull)
+    if (!this.isFull) return
+    this.pausedAt = machineClock.now()
+    this.schedulePong()
+  }
+
+  /**
+   * A ping cannot get past a large request on a slow link, or past requests that wait to be read. It
+   * is therefore answered unasked. That ends if no request completes for long, so that the peer can
+   * replace a connection whose handlers hang.
+   */
+  private schedulePong(): void {
+    if (this.peer === undefined || this.rpcSocket.isClosed) return
+    this.cancelPong ??= machineClock.after(PING_AFTER_MS, () => {
+      this.cancelPong = undefined
+      this.sendPong()
+      if (this.isFull && machineClock.now() - this.pausedAt < SEND_STALL_TIMEOUT_MS) this.schedulePong()
+    })
+  }
+
+  private sendPong(): void {
+    if (this.rpcSocket.isWritable) this.rpcSocket.send('response', 0)
   }
 
   private get isFull(): boolean {

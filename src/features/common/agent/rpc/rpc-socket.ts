@@ -25,6 +25,8 @@ export interface Traffic {
 
 export interface RpcSocketListener {
   onFrame(frame: Frame): void
+  /** Called when the bytes that have arrived end within a frame. */
+  onPartialFrame?(): void
   /** Called once, when the connection has ended. */
   onClosed(reason: RpcCloseReason): void
 }
@@ -75,6 +77,7 @@ export class RpcSocket {
     this.receivedBytes += chunk.length
     this.traffic.bytesIn += chunk.length
     const fault = this.decodeChunk(chunk)
+    if (this.decoder.hasPartialFrame) this.listener.onPartialFrame?.()
     if (fault === undefined) return
     this.traffic.junk++
     this.closeReason = fault

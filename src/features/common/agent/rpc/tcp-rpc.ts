@@ -5,6 +5,7 @@
  * fail, while a stream resumes on a new connection.
  */
 import type { Socket } from 'node:net'
+import type { LinkObserver } from '../../../../base/link-observer.js'
 import type { Address, Millis } from '../../../../base/machine.js'
 import { RpcError } from '../../../../base/rpc.js'
 import type { CallOptions, StreamChunk, Rpc, Service } from '../../../../base/rpc.js'
@@ -47,6 +48,11 @@ export interface RpcOptions {
   readonly dial: (to: Address) => Socket
   /** The maximum number of inbound connections. Defaults to `MAX_INBOUND_RPC_CONNECTIONS`. */
   readonly most?: number
+  /**
+   * Without it, a silent connection is replaced only when a request on it times out.
+   * @internal
+   */
+  readonly links?: LinkObserver | undefined
 }
 
 /** An `Rpc` over TCP. */
@@ -198,7 +204,7 @@ export class TcpRpc implements Rpc {
    */
   private dial(to: Address, key = ''): ClientConnection {
     if (this.isClosed) throw createClosedError()
-    const { dial, introduce } = this.options
+    const { dial, introduce, links } = this.options
     const socket = dial(to)
     // New requests get a new connection. In-flight requests finish on the old one, each under its
     // own deadline.
@@ -215,6 +221,10 @@ export class TcpRpc implements Rpc {
       },
     })
     this.clients.add(client)
+    if (links !== undefined) {
+      client.watchForStalls(links, to)
+      socket.once('error', () => links.reportFailure(to))
+    }
     // Emitted when the connection's encryption keys are outdated, or the peer has a new instance.
     socket.once(STALE_SOCKET_EVENT, replace)
     return client
