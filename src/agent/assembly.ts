@@ -49,7 +49,13 @@ import type { Log } from './events/log.js'
 import { WarningFilter } from './events/warning-filter.js'
 import type { CoreHost, DataPlaneHooks, FeatureState } from './feature.js'
 import { watchDiskConfirmation } from './health/disk-confirmation.js'
-import { LINK_SERVICE, LinkMonitor, linkService, listDirectPeers, withPaddedResponses } from './health/link-monitor.js'
+import {
+  LINK_SERVICE,
+  LinkMonitor,
+  linkService,
+  listDirectPeers,
+  withPaddedResponses,
+} from './health/link-monitor.js'
 import { LocalFindings } from './health/local-findings.js'
 import { reportLogFileProblems } from './health/log-file-finding.js'
 import { createPauseReporter } from './health/process-pauses.js'

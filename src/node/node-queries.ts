@@ -73,7 +73,9 @@ export abstract class NodeQueries {
   getAckTimeout(address: Address, now: MonotonicMillis): Millis | undefined {
     const { members, prober } = this.gossip
     const [member] = members.findByNameOrAddress(new Set(), new Set([address]))
-    return member && prober.responseTime(members.indexOfInstance(member.tag)) + this.getOverload(now)
+    return (
+      member && prober.responseTime(members.indexOfInstance(member.tag)) + this.getOverload(now)
+    )
   }
 
   /** Returns the wall time in epoch milliseconds, by the clocks of most members. */

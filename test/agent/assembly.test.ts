@@ -50,6 +50,39 @@ test('a member is reached at its internal address, and over new connections once
   expect([...retirements.keys()]).toEqual([address])
 })
 
+test('a link that drops large packets is reported, and prevents a safe stop', async () => {
+  const cluster = await AssembledCluster.form(3)
+  const { world } = cluster
+  await world.runAsync(30_000)
+  const checkStop = async (): Promise<string[]> => {
+    let codes: string[] | undefined
+    const agent = cluster.agent('n1')
+    world.drive(world.host('n1'), (_, now) => {
+      agent.process.now = now
+      void agent.assembly.safeStop.check().then((found) => (codes = found.map(({ code }) => code)))
+      agent.process.markRunnable()
+      return []
+    })
+    await cluster.waitFor(() => codes !== undefined)
+    return codes ?? []
+  }
+  expect(await checkStop()).toEqual([])
+  for (const [name, way] of [
+    ['n2', 'in'],
+    ['n3', 'out'],
+  ] as const) {
+    const { rpc } = cluster.agent('n1').process
+    const { address } = world.host(name)
+    rpc.openPath = (peer) => (each, bytes) => peer !== address || each !== way || bytes <= 1420
+    expect(await checkStop()).toContain('ring.frozen')
+    const { evidence } = await cluster.waitForFinding('n1', 'tcp.blocked')
+    expect(evidence).toMatchObject({ links: [{ name, address, connection: 'silent' }] })
+    rpc.openPath = () => () => true
+    await cluster.waitFor(() => cluster.listFindingCodes('n1').length === 0)
+  }
+  expect(cluster.agent('n1').log.levels).toEqual(['warn', 'warn'])
+})
+
 test('a feature is started before the node, and receives the lock events that the journal omits', async () => {
   const cluster = await AssembledCluster.form(1)
   const { calls, assembly } = cluster.agent('n1')

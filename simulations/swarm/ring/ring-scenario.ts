@@ -228,7 +228,10 @@ const OPERATOR_CHANGE_KINDS: ReadonlySet<string> = new Set<RingChange['kind']>([
 /** Executes a scenario action now. `Traps`, `PathFaults` and `applyRowFault` handle the remaining kinds. */
 export function performAction(
   world: World,
-  action: Exclude<RingAction, RowFault | TimedPathFault | { kind: 'mid-move crash' | 'trap' | 'late return' }>,
+  action: Exclude<
+    RingAction,
+    RowFault | TimedPathFault | { kind: 'mid-move crash' | 'trap' | 'late return' }
+  >,
 ): void {
   switch (action.kind) {
     case 'request': {

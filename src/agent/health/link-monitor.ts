@@ -154,7 +154,12 @@ export class LinkMonitor implements LinkObserver {
   }
 
   /** @returns undefined unless the link has failed since it last worked */
-  private async testLink({ tag, name, hostId, address }: Identity): Promise<FailedLink | undefined> {
+  private async testLink({
+    tag,
+    name,
+    hostId,
+    address,
+  }: Identity): Promise<FailedLink | undefined> {
     const earlier = this.failures.get(tag)
     const count = earlier?.count ?? 0
     let failure: FailedLink | undefined
@@ -182,7 +187,8 @@ export class LinkMonitor implements LinkObserver {
     if (confirmed.length === 0) return findings.clear('tcp.blocked')
     const finding = createFinding('tcp.blocked', { links: confirmed.map(({ link }) => link) })
     findings.report(finding)
-    if (confirmed.some(({ tag }) => !isConfirmed(earlier.get(tag)))) warn(describeFinding(finding).text)
+    if (confirmed.some(({ tag }) => !isConfirmed(earlier.get(tag))))
+      warn(describeFinding(finding).text)
   }
 }
 

@@ -27,7 +27,12 @@ export class NetworkChecks {
   private turn = 0
 
   /** @param scope runs the diagnoses, which a stop does not wait for */
-  constructor(components: AgentComponents, scope: Scope, findings: LocalFindings, links: LinkObserver) {
+  constructor(
+    components: AgentComponents,
+    scope: Scope,
+    findings: LocalFindings,
+    links: LinkObserver,
+  ) {
     const { address, node, transport } = components
     this.node = node
     this.scope = scope

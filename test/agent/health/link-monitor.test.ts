@@ -1,102 +1,136 @@
-/** Links that pass UDP but block TCP. */
+/** Links that pass UDP, but not TCP or not its large packets. */
 import { expect, test } from '@jest/globals'
-import { TcpLinkCheck } from '../../../src/agent/health/link-monitor.js'
+import { LinkMonitor, linkService } from '../../../src/agent/health/link-monitor.js'
+import { RpcError, type RpcErrorKind } from '../../../src/base/rpc.js'
 import type { Finding } from '../../../src/reports/finding.js'
 import { createTestIdentity } from '../../gossip/fixture.js'
+import { VirtualTime } from '../../harness/virtual-time.js'
+import { createTestScope } from '../test-scope.js'
 
-function createCheck(memberCount: number) {
+const { name, hostId, address } = createTestIdentity(2)
+
+function createMonitor(memberCount = 1) {
+  const time = new VirtualTime()
+  const clock = { ...time.clock(), after: time.after.bind(time) }
   const state = {
     members: Array.from({ length: memberCount }, (_, i) => createTestIdentity(i + 2)),
-    blocked: new Set<string>(),
-    slow: new Set<string>(),
-    relayed: new Set<string>(),
+    error: undefined as RpcErrorKind | undefined,
+    /** Larger requests and responses vanish. */
+    maxBytes: { request: Infinity, response: Infinity },
+    tcpDelay: 1,
+    ackTimeout: 150,
+    respondsOverUdp: true,
     finding: undefined as Finding | undefined,
     warnings: 0,
     connections: 0,
   }
-  const check = new TcpLinkCheck({
+  const monitor = new LinkMonitor({
+    scope: createTestScope(clock),
     listMembers: () => state.members,
-    isReachable: ({ address }) => !state.relayed.has(address),
-    getRoute: (address) => address,
-    testConnection: (address) => {
+    getAckTimeout: () => state.ackTimeout,
+    getRoute: (to) => to,
+    respondsOverUdp: () => Promise.resolve(state.respondsOverUdp),
+    callOverNewConnection: async (to, method, body, timeout) => {
       state.connections++
-      return Promise.resolve(state.blocked.has(address) ? 'silent' : 'open')
+      if (state.error !== undefined) throw new RpcError(state.error, 'failed')
+      const response = await linkService.answer(method, body, to)
+      const { maxBytes, tcpDelay } = state
+      const isLost = body.length > maxBytes.request || response.length > maxBytes.response
+      await clock.sleep(isLost ? timeout : Math.min(tcpDelay, timeout))
+      if (isLost || tcpDelay > timeout) throw new RpcError('timeout', 'no response')
+      return response
     },
-    respondsOverUdp: (address) => Promise.resolve(!state.slow.has(address)),
     findings: {
       report: (finding) => (state.finding = finding),
       clear: () => (state.finding = undefined),
     },
     warn: () => state.warnings++,
   })
-  const run = async (rounds: number): Promise<void> => {
-    for (let i = 0; i < rounds; i++) await check.runRound()
+  /** Runs while a connection to each member fails every second. */
+  const runWithFailures = async (seconds: number): Promise<void> => {
+    for (let i = 0; i < seconds; i++) {
+      for (const member of state.members) monitor.reportFailure(member.address)
+      await run(1)
+    }
   }
-  return { state, check, run }
+  const run = async (seconds: number): Promise<void> => {
+    let isDone = false
+    time.after(1000 * seconds, () => (isDone = true))
+    await time.until(() => isDone, Infinity)
+  }
+  return { state, monitor, run, runWithFailures }
 }
 
-test.each([2, 3, 4])('a blocked link to member %i is found without traffic', async (n) => {
-  const { state, run } = createCheck(3)
-  const { name, hostId, address } = createTestIdentity(n)
-  state.blocked.add(address)
-  await run(30)
-  expect(state.finding).toMatchObject({
-    code: 'tcp.blocked',
-    evidence: { links: [{ name, hostId, address, connection: 'silent' }] },
-  })
-  expect(state.warnings).toBe(1)
-  state.blocked.clear()
-  await run(1)
-  expect(state.finding).toBeUndefined()
+test.each([
+  ['refuses connections', { error: 'unreachable' }, 'refused'],
+  [
+    'drops requests above a jumbo frame',
+    { maxBytes: { request: 9000, response: Infinity } },
+    'silent',
+  ],
+  ['drops such responses', { maxBytes: { request: Infinity, response: 9000 } }, 'silent'],
+] as const)(
+  'a link that %s is reported after one failure, until it works',
+  async (_, fault, connection) => {
+    const { state, monitor, run } = createMonitor()
+    const { error, maxBytes } = state
+    Object.assign(state, fault)
+    monitor.reportFailure(address)
+    await run(25)
+    expect(state.finding).toMatchObject({
+      code: 'tcp.blocked',
+      evidence: { links: [{ name, hostId, address, connection }] },
+    })
+    await run(60)
+    Object.assign(state, { error, maxBytes })
+    await run(15)
+    const { connections } = state
+    await run(3600)
+    expect(state).toMatchObject({ finding: undefined, warnings: 1, connections })
+  },
+)
+
+test.each([
+  ['rejects the test, as an earlier release does', { error: 'refused' }],
+  ['takes 8 s over TCP', { tcpDelay: 8000 }],
+  [
+    'takes 30 s over TCP, while the failure detector expects slow acks',
+    { tcpDelay: 30_000, ackTimeout: 1000 },
+  ],
+] as const)('a member that %s is not reported', async (_, condition) => {
+  const { state, runWithFailures } = createMonitor()
+  Object.assign(state, condition)
+  await runWithFailures(120)
+  expect(state.connections).toBeGreaterThan(0)
+  expect(state.warnings).toBe(0)
 })
 
-test('a failed connection leads to a finding in four rounds, in a large cluster too', async () => {
-  const { state, check, run } = createCheck(200)
-  const { address } = createTestIdentity(150)
-  state.blocked.add(address)
-  check.handleFailedConnection(address)
-  await run(3)
-  expect(state.finding).toBeUndefined()
-  await run(1)
-  expect(state.finding?.code).toBe('tcp.blocked')
-})
-
-test('a member that is slow over UDP too neither raises nor clears the finding', async () => {
-  const { state, run } = createCheck(1)
-  const { address } = createTestIdentity(2)
-  state.blocked.add(address)
-  state.slow.add(address)
-  await run(30)
-  expect([state.finding, state.warnings]).toEqual([undefined, 0])
-  state.slow.clear()
-  await run(8)
-  state.slow.add(address)
-  await run(8)
-  expect([state.finding?.code, state.warnings]).toEqual(['tcp.blocked', 1])
+test('a member that is slow over UDP too gets no connection, and neither raises nor clears the finding', async () => {
+  const { state, runWithFailures } = createMonitor()
+  Object.assign(state, { error: 'timeout', respondsOverUdp: false })
+  await runWithFailures(60)
+  expect(state).toMatchObject({ connections: 0, warnings: 0 })
+  state.respondsOverUdp = true
+  await runWithFailures(30)
+  state.respondsOverUdp = false
+  await runWithFailures(30)
+  expect(state).toMatchObject({ finding: { code: 'tcp.blocked' }, warnings: 1 })
 })
 
 test('a member that crashes and is marked down is not reported', async () => {
-  const { state, check, run } = createCheck(1)
-  const { address } = createTestIdentity(2)
-  state.blocked.add(address)
-  check.handleFailedConnection(address)
-  await run(3)
+  const { state, run, runWithFailures } = createMonitor()
+  state.error = 'unreachable'
+  await runWithFailures(7)
   state.members = []
-  await run(10)
-  expect([state.finding, state.warnings]).toEqual([undefined, 0])
+  await run(60)
+  expect(state).toMatchObject({ finding: undefined, warnings: 0 })
 })
 
-test('a healthy cluster of any size costs one connection in four rounds', async () => {
-  const { state, run } = createCheck(200)
-  await run(40)
-  expect(state.connections).toBe(10)
-})
-
-test('a member that only relays reach is not tested', async () => {
-  const { state, check, run } = createCheck(1)
-  const { address } = createTestIdentity(2)
-  state.relayed.add(address)
-  check.handleFailedConnection(address)
-  await run(30)
+test('1,000 members cost no connection without failures, and eight in three seconds with them', async () => {
+  const { state, run, runWithFailures } = createMonitor(1000)
+  await run(3600)
   expect(state.connections).toBe(0)
+  state.error = 'unreachable'
+  await runWithFailures(30)
+  expect(state.connections).toBe(80)
 })

@@ -25,6 +25,7 @@ import { ServerConnection } from '../../../src/features/common/agent/rpc/rpc-ser
 import { TcpRpc } from '../../../src/features/common/agent/rpc/tcp-rpc.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { rpcContract, type RpcPair } from '../../../src/features/kv/core/contract/rpc-contract.js'
+import type { LinkObserver } from '../../../src/base/link-observer.js'
 import { RpcError, type Service } from '../../../src/base/rpc.js'
 import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
 import { freeAddress } from '../../harness/ports.js'
@@ -47,10 +48,12 @@ interface Endpoint {
 async function startEndpoint(
   handshake: RpcHandshake = DEFAULT_HANDSHAKE,
   maxConnections?: number,
+  links?: LinkObserver,
 ): Promise<Endpoint> {
   const sockets = new Set<Socket>()
   const rpc = new TcpRpc({
     ...(maxConnections === undefined ? {} : { most: maxConnections }),
+    links,
     introduce: () => handshake,
     dial: (to) => {
       const [host = '', port] = to.split(':')
@@ -246,6 +249,72 @@ test('the timeout of one request does not fail another on the same connection', 
   await expect(shortTimeout).rejects.toMatchObject({ trouble: 'timeout' })
   slow.resolve(Uint8Array.of(7))
   expect(await longTimeout).toEqual(Buffer.of(7))
+})
+
+describe('a connection with pending calls', () => {
+  const EMPTY = new Uint8Array()
+
+  async function startPair() {
+    const failures: string[] = []
+    // The peer answers probes only while a stall is expected, so that a slow machine causes none.
+    let expectsStall = false
+    const server = await startEndpoint()
+    const { rpc } = await startEndpoint(DEFAULT_HANDSHAKE, undefined, {
+      getResponseTimeout: () => 1,
+      answersProbes: () => Promise.resolve(expectsStall && failures.length === 0),
+      reportFailure: (peer) => failures.push(peer),
+    })
+    const methods: string[] = []
+    server.rpc.serve({
+      ...echoService,
+      answer: (method) =>
+        new Promise((resolve) => methods.push(method) && method === 'quick' && resolve(EMPTY)),
+    })
+    const ask = (method: string) => rpc.ask(server.address, method, EMPTY, LONG_TIMEOUT)
+    await ask('quick')
+    return { server, rpc, ask, methods, failures, expectStall: () => (expectsStall = true) }
+  }
+
+  test('is replaced and reported if nothing arrives on it, while its calls keep waiting', async () => {
+    const { server, ask, failures, expectStall } = await startPair()
+    const [dead] = server.sockets
+    dead?.pause()
+    expectStall()
+    const waiting = ask('quick')
+    await until(() => failures.length > 0)
+    await ask('quick')
+    expect([failures, server.sockets.size]).toEqual([[server.address], 2])
+    dead?.resume()
+    await expect(waiting).resolves.toHaveLength(0)
+  })
+
+  test.each([
+    { calls: 1, state: 'a call takes long' },
+    { calls: 300, state: 'the server has too many to read a ping' },
+  ])('shows that it works while $state', async ({ calls }) => {
+    const { rpc, ask, methods } = await startPair()
+    const before = rpc.traffic.bytesIn
+    for (let i = 0; i < calls; i++) ask('slow').catch(() => undefined)
+    await until(() => rpc.traffic.bytesIn >= before + RPC_HEADER_BYTES)
+    expect(methods).not.toContain('rpc/ping')
+  })
+
+  test('shows that it works while a large request arrives slowly', async () => {
+    const server = await startEndpoint()
+    const hello = encodeRpcFrame('hello', 0, undefined, encodeRpcHandshake(DEFAULT_HANDSHAKE))
+    const request = Buffer.concat(
+      encodeRpcFrame('request', 1, Buffer.from('any'), Buffer.alloc(100)),
+    )
+    const kinds: string[] = []
+    const decoder = new RpcFrameDecoder()
+    connectRaw(server)
+      .on('data', (chunk: Buffer) =>
+        decoder.push(chunk, ({ kind, call }) => kinds.push(`${kind} ${call}`)),
+      )
+      .write(Buffer.concat([RPC_MAGIC, ...hello, request.subarray(0, 50)]))
+    await until(() => kinds.length === 2)
+    expect(kinds).toEqual(['welcome 0', 'response 0'])
+  })
 })
 
 test('TCP keepalive is enabled after the handshake', async () => {

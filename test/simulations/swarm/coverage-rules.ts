@@ -20,7 +20,6 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     'cluster/changes/preview/dry-run.ts',
     'cluster/changes/preview/keyspace-sizes.ts',
     'reports/findings/lock-findings.ts',
-    'reports/findings/network-findings.ts',
     'reports/findings/security-findings.ts',
     'reports/repair-metadata.ts',
     'reports/suspected.ts',

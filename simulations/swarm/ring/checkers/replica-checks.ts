@@ -60,7 +60,9 @@ export class ReplicaChecks {
 
   /** Records a write that a coordinator acknowledged using the replicas of the given record. */
   recordWrite({ hostId }: VirtualHost, key: string, version: Uint8Array, record: RingRecord): void {
-    const { hints } = this.context.getRowStore(hostId).missedWrites
+    const { diskFullFaults, missedWrites } = this.context.getRowStore(hostId)
+    const { hints, ackedOnFullDisk } = missedWrites
+    if (diskFullFaults > 0) ackedOnFullDisk.push(version)
     this.missedWrites.add({ key, version, coordinator: hostId, hints, record })
   }
 

@@ -63,7 +63,9 @@ export function getFindings(world: World, host: VirtualHost): Finding<string>[] 
 export function listReportedLinks({ world, members }: RingCluster): VirtualHost[][] {
   const { view } = readSources(world, at(members, 0))
   return listBlockedLinks(view).flatMap(([from, targets]) =>
-    targets.map((to) => [from, to].flatMap((id) => world.hosts.filter(({ hostId }) => hostId === id))),
+    targets.map((to) =>
+      [from, to].flatMap((id) => world.hosts.filter(({ hostId }) => hostId === id)),
+    ),
   )
 }
 

@@ -1,17 +1,15 @@
 /** Acts on the verdicts about rows: repaired, no missed writes, and a complete snapshot. */
 import type { Millis } from '../../../../src/base/machine.js'
-import { decodeRowVersion, decodeVersionMillis } from '../../../../src/features/kv/core/version.js'
+import { decodeVersionMillis } from '../../../../src/features/kv/core/version.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import { DataNode } from '../simulated-parts/data-node.js'
 import { listLackingReplicas } from '../checkers/lost-log-checks.js'
 import type { RingCluster } from '../ring-cluster.js'
-import { getRepairStatus, GOSSIP_SPREAD_MS } from './agent-verdicts.js'
-import { LOST_KEY_PREFIX } from './replica-faults.js'
+import { getRepairStatus } from './agent-verdicts.js'
+import { findFutureRowExemption } from './drill-exemptions.js'
 
 /** A snapshot that takes longer is checked whenever it ends. */
 const SNAPSHOT_WAIT_MS: Millis = 5000
-
-const FUTURE_ROW_EXEMPTION = 'a row whose hint was lost is not repaired before its timestamp'
 
 /** Checks what each agent's repair status says about the replicas. No write may be in flight. */
 export function checkRepairStatus(cluster: RingCluster): void {
@@ -48,12 +46,8 @@ function findMissingWrite(
     const lacking = listLackingReplicas(checks, [name, version])
     const host = hosts.find(({ hostId }) => lacking.includes(hostId))
     if (host === undefined) continue
-    const isAhead = decodeVersionMillis(version) > now - GOSSIP_SPREAD_MS
-    // A hint is lost with its coordinator's log, or when that coordinator leaves the ring.
-    const coordinator = decodeRowVersion(version)?.stamp.hostId
-    const hasLeft = checks.newest?.banned.some(({ hostId }) => hostId === coordinator) === true
-    const isHintLost = name.startsWith(LOST_KEY_PREFIX) || hasLeft
-    if (isAhead && isHintLost && checks.exemptions.allow(FUTURE_ROW_EXEMPTION)) continue
+    const exemption = findFutureRowExemption(checks, [name, version], now)
+    if (exemption !== undefined && checks.exemptions.allow(exemption)) continue
     return `${host.name} lacks an acknowledged write of ${name}`
   }
   return undefined

@@ -10,6 +10,7 @@ import {
   requestSafeStops,
   seemsSafeToStop,
 } from './agent-verdicts.js'
+import { findUntestedLinkExemption } from './drill-exemptions.js'
 import {
   describeRequest,
   findKeyPerRange,
@@ -30,6 +31,8 @@ interface ProbeOptions {
   readonly valueBytes?: number
   /** Nodes whose requests succeed only by chance. They coordinate no probe. */
   readonly avoided?: readonly VirtualHost[]
+  /** The ends of a link that was blocked too recently to have been reported. */
+  readonly unreportedLink?: readonly VirtualHost[]
 }
 
 interface Stop extends ProbeOptions {
@@ -79,7 +82,7 @@ export async function checkStopsInHealthyRing(
     const ends = random.sample(cluster.tokenOwners, 2)
     cluster.blockedDataLink = ends
     const others = listSafeToStop(cluster).filter((host) => !ends.includes(host))
-    await checkSafeStops(cluster, probes, random, others)
+    await checkSafeStops(cluster, probes, random, others, { unreportedLink: ends })
     cluster.blockedDataLink = []
     await cluster.advance(GOSSIP_SPREAD_MS)
     if (cluster.shouldStop) return
@@ -116,19 +119,28 @@ export async function checkSafeStops(
     await cluster.advance(1000)
     return approved
   }
-  await checkStop(cluster, probes, { ...options, candidates, verdict: 'the stop was approved', perform })
+  await checkStop(cluster, probes, {
+    ...options,
+    candidates,
+    verdict: 'the stop was approved',
+    perform,
+  })
 }
 
 async function checkStop(
   cluster: RingCluster,
   probes: Probes,
-  { candidates, verdict, perform, valueBytes = 0, avoided = [] }: Stop,
+  { candidates, verdict, perform, valueBytes = 0, avoided = [], unreportedLink = [] }: Stop,
 ): Promise<void> {
   const { world, checks } = cluster
-  const coordinators = [...probes.pickCoordinators([...candidates, ...avoided]), ...cluster.blockedDataLink]
+  const coordinators = [
+    ...probes.pickCoordinators([...candidates, ...avoided]),
+    ...cluster.blockedDataLink,
+  ]
   const [client] = coordinators
-  if (client === undefined || checks.newest === undefined) return
-  const keys = checks.isEphemeral ? [] : findKeyPerRange(checks.newest, 'probe')
+  const record = checks.newest
+  if (client === undefined || record === undefined) return
+  const keys = checks.isEphemeral ? [] : findKeyPerRange(record, 'probe')
   // With one datacenter, the three levels are the same.
   const levels = coordinators.some(({ dc }) => dc !== client.dc) ? LEVELS : LEVELS.slice(0, 1)
   const requests = coordinators
@@ -145,6 +157,15 @@ async function checkStop(
   await cluster.advance(GOSSIP_SPREAD_MS)
 
   let failed = await probes.send(requests.filter((request) => !failedBefore.includes(request)))
+  failed = failed.filter(({ key, coordinator }) => {
+    const exemption = findUntestedLinkExemption(record, {
+      key,
+      coordinator: coordinator.hostId,
+      stopped: hosts.map(({ hostId }) => hostId),
+      blockedLink: unreportedLink.map(({ hostId }) => hostId),
+    })
+    return exemption === undefined || !checks.exemptions.allow(exemption)
+  })
   const losesLocks = hadLocks && (await probes.acquireLock(client)) === undefined
   const losesRingChanges = hadRingChanges && !(await probes.changeSetting(client))
 

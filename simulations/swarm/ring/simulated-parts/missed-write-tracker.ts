@@ -35,6 +35,8 @@ export class SimulatedMissedWriteTracker {
    * outstanding, or the entry was not yet on disk; bounded by the hosts.
    */
   readonly unrecorded = new Set<HostId>()
+  /** The versions that the host acknowledged while it could store no hint; bounded by the run. */
+  readonly ackedOnFullDisk: Uint8Array[] = []
   /** Whether the disk was replaced by a stale one, which loses log entries. */
   isRolledBack = false
   /** The number of writes in flight to each replica; bounded by the hosts. */

@@ -134,11 +134,21 @@ export class VirtualRpc implements Rpc {
     return this.request(connection, method, body, timeout)
   }
 
-  askOverNewConnection(to: Address, method: string, body: Uint8Array, timeout: Millis): Promise<Uint8Array> {
+  askOverNewConnection(
+    to: Address,
+    method: string,
+    body: Uint8Array,
+    timeout: Millis,
+  ): Promise<Uint8Array> {
     return this.request(this.createConnection(to), method, body, timeout)
   }
 
-  private request(connection: Connection, method: string, body: Uint8Array, timeout: Millis): Promise<Uint8Array> {
+  private request(
+    connection: Connection,
+    method: string,
+    body: Uint8Array,
+    timeout: Millis,
+  ): Promise<Uint8Array> {
     const id = ++this.lastId
     const at = this.time.now()
     const { calls } = connection
@@ -183,10 +193,10 @@ export class VirtualRpc implements Rpc {
   handleConnectionLost(peer: Address, before: Millis): void {
     for (const { connection, at, handle } of [...this.pending.values()])
       if (connection.to === peer && at <= before) {
-// A real connection would have closed, and so would not stall.
-connection.received++
-handle(new RpcError('broken', 'the connection ended'))
-}
+        // A real connection would have closed, and so would not stall.
+        connection.received++
+        handle(new RpcError('broken', 'the connection ended'))
+      }
     for (const stream of this.outgoingStreams.values()) if (stream.to === peer) cancelStream(stream)
   }
 

@@ -176,7 +176,8 @@ export class ServerConnection {
     this.cancelPong ??= machineClock.after(PING_AFTER_MS, () => {
       this.cancelPong = undefined
       this.sendPong()
-      if (this.isFull && machineClock.now() - this.pausedAt < SEND_STALL_TIMEOUT_MS) this.schedulePong()
+      if (this.isFull && machineClock.now() - this.pausedAt < SEND_STALL_TIMEOUT_MS)
+        this.schedulePong()
     })
   }
 

@@ -29,7 +29,12 @@ export class StallWatch {
   private readonly stopped = new StopSignal()
   private isWatching = false
 
-  constructor(clock: WorkerClock, links: LinkObserver, peer: Address, connection: WatchedConnection) {
+  constructor(
+    clock: WorkerClock,
+    links: LinkObserver,
+    peer: Address,
+    connection: WatchedConnection,
+  ) {
     this.clock = clock
     this.links = links
     this.peer = peer
@@ -68,7 +73,8 @@ export class StallWatch {
     if (!(await staysSilent(PING_AFTER_MS))) return false
     connection.ping()
     for (let misses = 0; ; misses++) {
-      if (!(await staysSilent(links.getResponseTimeout(peer) * getBackoffFactor(misses)))) return false
+      if (!(await staysSilent(links.getResponseTimeout(peer) * getBackoffFactor(misses))))
+        return false
       if (await links.answersProbes(peer)) break
       if (!connection.hasCalls()) return false
     }

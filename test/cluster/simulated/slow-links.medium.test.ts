@@ -1,0 +1,31 @@
+/** Agents that are merely slow must keep their connections, and report no blocked link. */
+import { expect, test } from '@jest/globals'
+import { at } from '../../../src/base/assert.js'
+import { FleetAgent } from '../../harness/fleet/fleet-agent.js'
+import { createKeyspace, importRows, startAll } from '../../harness/fleet/operations.js'
+import { SimulatedFleet } from '../../harness/fleet/simulated-fleet.js'
+
+const AGENTS = 12
+/** A quarter of what each of 100 agents on two cores gets. */
+const CORES_PER_AGENT = 0.005
+
+test('a starved fleet with a paused member replaces fewer connections than it has agents, and reports no link', async () => {
+  const cores = AGENTS * CORES_PER_AGENT
+  const fleet = new SimulatedFleet({ seed: 1, agents: AGENTS, cores, limit: 900_000 })
+  const { world } = fleet
+  const listAgents = () =>
+    world.hosts.flatMap(({ node }) => (node instanceof FleetAgent ? [node] : []))
+  const reporters = new Set<string>()
+  world.onStep = ({ name, node }) => {
+    if (node instanceof FleetAgent && node.assembly.findings.get('tcp.blocked')) reporters.add(name)
+  }
+  const results = [await startAll(fleet), await createKeyspace(fleet)]
+  world.stall(at(world.hosts, 5), 10_000)
+  results.push(await importRows(fleet))
+  await world.runAsync(30_000)
+  expect(results.map(({ seconds }) => seconds)).not.toContain(undefined)
+  expect([...reporters]).toEqual([])
+  expect(listAgents().reduce((sum, { process }) => sum + process.rpc.stalls, 0)).toBeLessThan(
+    AGENTS,
+  )
+}, 120_000)
