@@ -95,12 +95,17 @@ function isMissingBelowWatermark(
 ): boolean {
   // A replica without the tombstone may have purged it, and a write that replaces an older row may
   // still be in flight.
-  const isExplained = (stored === null) === isUnguardedTombstone(version)
+  const isExplained = (stored === null || isTokenOnly(stored)) === isUnguardedTombstone(version)
   return (
     getWatermarkTime(version) <= purgeWatermark &&
     !isExplained &&
     compareVersions(version, stored) > 0
   )
+}
+
+/** An entry without a timestamp is no row and no tombstone: it holds only a fencing token. */
+function isTokenOnly(stored: Uint8Array): boolean {
+  return decodeVersionMillis(stored) === 0
 }
 
 /**
@@ -122,9 +127,7 @@ export function findUnrepairedRows(
     if (hasFutureTimestamp(stored, time)) continue
     const name = decodeClientKey(key)
     const [first = null] = stored
-    // An entry without a timestamp is no tombstone: it holds only a fencing token.
-    const isTombstone =
-      first !== null && isUnguardedTombstone(first) && decodeVersionMillis(first) > 0
+    const isTombstone = first !== null && isUnguardedTombstone(first) && !isTokenOnly(first)
     if (stored.some((value) => !isSameValue(value, first)))
       found.add(`the replicas of ${name} differ`)
     else if (isTombstone && tombstones === 'purged') found.add(`the tombstone of ${name} remains`)
