@@ -229,6 +229,7 @@ export class Hints {
         deliveredKeys.push(key)
         changes.push({ key: stored, value: null })
       }
+      if (changes.length === 0) return
       const existing = this.getTotals(hostId)
       if (existing.count < deliveredKeys.length || existing.bytes < countKeyBytes(deliveredKeys))
         await this.correctTotals(hostId)
@@ -332,7 +333,7 @@ export class Hints {
     const { time, maxBytes = MAX_HINT_BYTES_PER_REPLICA } = this.options
     const hints = [...this.buffered.values()]
     const newHints = await this.filterNew(hints)
-    const allTotals = new Map(hints.map(({ hostId }) => [hostId, this.getTotals(hostId)]))
+    const allTotals = new Map<HostId, HintTotals>()
     for (const hostId of this.overflows)
       allTotals.set(hostId, { ...this.getTotals(hostId), lastUnhintedMissAt: time() })
     this.overflows.clear()
@@ -380,6 +381,7 @@ export class Hints {
     allTotals: readonly HintTotals[],
     changes: readonly Change[],
   ): Promise<void> {
+    if (allTotals.length + changes.length === 0) return
     const entries = allTotals.map((totals) => {
       const { key, value } = encodeHintTotals(totals)
       return { key, value: isEmpty(totals) ? null : value }

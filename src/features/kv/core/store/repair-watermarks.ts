@@ -161,12 +161,16 @@ export class WatermarkMap {
     )
   }
 
-  /** Returns a copy of this map in which `change` is applied to the watermarks of a span. */
+  /**
+   * Returns a map in which `change` is applied to the watermarks of a span. If that changes nothing,
+   * it is this map, so that nothing is written.
+   */
   withUpdate(span: Span, change: (current: RepairWatermarks) => RepairWatermarks): WatermarkMap {
     const { from, to } = span
     const inner = this.splitSpan(span).map((part) => {
       return { from: part.from, watermarks: change(part.watermarks) }
     })
+    if (inner.every((step) => isSame(step.watermarks, this.at(step.from)))) return this
     const following = to === null ? [] : this.steps.slice(this.countStepsBefore(to, true))
     const rest = to === null ? [] : [{ from: to, watermarks: this.at(to) }, ...following]
     const steps: Step[] = this.steps.slice(0, this.countStepsBefore(from, false))
