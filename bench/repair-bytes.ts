@@ -103,6 +103,17 @@ async function sumCounter(metric: string): Promise<number> {
   return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0)
 }
 
+/**
+ * No member knows of the differences, so repair would find them only at its steady pace.
+ * @returns whether the request has reached all agents
+ */
+async function requestRepair(): Promise<boolean> {
+  const { api } = assertDefined(agents.get('n1'), 'n1')
+  const response = await fetch(`http://${api}/v1/repair`, { method: 'POST', body: '{}' })
+  const { told = [] } = (await response.json()) as { told?: string[] }
+  return told.length === agents.size
+}
+
 async function waitForRepairIdle(): Promise<void> {
   let last = -1
   for (let now = 0; now !== last || now === 0; now = await sumCounter('repair_segments')) {
@@ -123,6 +134,7 @@ try {
   )
   const from = performance.now()
   for (const name of NAMES) await start(name)
+  await until(requestRepair, 'a request that reaches all agents')
   await waitForRepairIdle()
   const seconds = ((performance.now() - from) / 1000).toFixed(0)
   const sent = await sumCounter('data_bytes_sent')

@@ -263,6 +263,14 @@ export abstract class NodeQueries {
     return this.peers.isPresent(hostId) ? this.peers.getPublishedValue(hostId, key) : undefined
   }
 
+  /**
+   * Returns the value that a member has last published under a key, even if it is down.
+   * @internal
+   */
+  getLastMetadata(hostId: HostId, key: string): Uint8Array | undefined {
+    return this.peers.getPublishedValue(hostId, key)
+  }
+
   /** Returns this node's view of ring consensus, including blocked changes and their reasons. */
   ringView(): RingViewWithAliases {
     return addDeprecatedAliases(this.lazyRingView(), this.gossip.wallTime)

@@ -5,13 +5,19 @@ import {
 } from '../../../simulations/swarm/ring/simulated-parts/data-node.js'
 import { RowStore } from '../../../simulations/swarm/ring/simulated-parts/row-store.js'
 import type { Millis } from '../../../src/base/machine.js'
-import type { Entry, Span } from '../../../src/base/storage.js'
+import type { Change, Entry, Span } from '../../../src/base/storage.js'
 import { WATERMARK_KEYS_SPAN } from '../../../src/features/kv/core/store/repair-watermarks.js'
 import type { NodeOptions } from '../../../src/node/node-components.js'
 
-/** A disk that counts how often its rows are scanned. */
+/** A disk that counts how often its rows are scanned and written. */
 export class FleetDisk extends RowStore {
   scans = 0
+  syncs = 0
+
+  override write(changes: readonly Change[]): number {
+    this.syncs++
+    return super.write(changes)
+  }
 
   override scan(span: Span): Entry[] {
     if (span !== WATERMARK_KEYS_SPAN) this.scans++

@@ -99,6 +99,10 @@ export class SimulatedFleet {
     return hosts.every((host) => !host.hasProcess || hosts.every((other) => isRight(host, other)))
   }
 
+  getDisk({ name }: VirtualHost): FleetDisk {
+    return assertDefined(this.disks.get(name), 'a disk')
+  }
+
   /** Adds hosts to the zones in turn, without starting them. */
   addHosts(count: number): VirtualHost[] {
     return Array.from({ length: count }, () => {
@@ -176,7 +180,7 @@ export class SimulatedFleet {
   }
 
   private createAgent(options: NodeOptions, now: Millis, host: VirtualHost): FleetAgent {
-    const disk = assertDefined(this.disks.get(host.name), 'a disk')
+    const disk = this.getDisk(host)
     const markRunnable = (): void => this.promises.markRunnable(host.name, () => this.flush(host))
     return new FleetAgent(options, { disk, startCount: host.startCount, markRunnable }, now)
   }

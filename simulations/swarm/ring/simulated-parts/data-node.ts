@@ -209,10 +209,11 @@ export class DataNode extends VirtualAgent {
   }
 
   private triggerRepairRounds(repairer: Repairer, getWatermarks: () => WatermarkMap): void {
-    const { repairInterval, random } = this.dataOptions
+    const { repairInterval, random, rows } = this.dataOptions
     if (repairInterval === undefined) return
     const { time } = this.process
-    scheduleRepairRounds(repairer, time, random.fork('repair'), repairInterval, getWatermarks)
+    const disk = { isStale: rows.isStale, getWatermarks }
+    scheduleRepairRounds(repairer, time, random.fork('repair'), repairInterval, disk)
   }
 
   /** Like a request to the API, an action waits until the agent has started. */

@@ -26,6 +26,7 @@ const PEER_UP_DELAY_CHOICES_MS: readonly Millis[] = [0, 0, 1500]
 export const NO_REPAIR: RepairTimes = {
   pollInterval: NEVER,
   startupGrace: 0,
+  steadyGap: NEVER,
   pause: 0,
   barrierLag: 0,
 }
@@ -49,6 +50,8 @@ export function createRepairTimes(
     get startupGrace() {
       return random.pick(PEER_UP_DELAY_CHOICES_MS)
     },
+    // The more rounds overlap the faults, the more a run can find.
+    steadyGap: 0,
     pause: 0,
     get barrierLag() {
       return random.pick(barrierLags)
@@ -56,14 +59,25 @@ export function createRepairTimes(
   }
 }
 
-/** @param getWatermarks returns the current repair watermarks of the rows */
+/**
+ * A stale disk is noticed only in a round that another replica leads, and a round of its own removes
+ * the evidence. So for this long after its start, a node with such a disk makes up no dispute.
+ */
+const STALE_DISK_QUIET_MS: Millis = 20_000
+
+interface RepairedDisk {
+  readonly isStale: boolean
+  readonly getWatermarks: () => WatermarkMap
+}
+
 export function scheduleRepairRounds(
   repairer: Repairer,
   time: ServiceClock,
   random: Random,
   meanInterval: () => Millis,
-  getWatermarks: () => WatermarkMap,
+  { isStale, getWatermarks }: RepairedDisk,
 ): void {
+  const quietUntil = time.now() + (isStale ? STALE_DISK_QUIET_MS : 0)
   const triggerRound = (): void => {
     const { segments } = repairer
     if (segments.length > 0) {
@@ -82,7 +96,7 @@ export function scheduleRepairRounds(
       )
       repairer.triggerRepair(keyspace, range)
       // Unless a segment is disputed, only its first replica compares it.
-      if (random.int(2) === 0)
+      if (random.int(2) === 0 && time.now() >= quietUntil)
         repairer.onDeletionDisputed(createKeyInSpan(at(getRangeSpans(keyspace, range), 0)))
     }
     scheduleNext()

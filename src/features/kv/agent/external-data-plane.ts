@@ -71,6 +71,8 @@ export class ExternalDataPlane implements DataPlaneHooks {
       // Repair halves any segment that takes too long, as it may if the size is unknown or capped.
       getStoredBytes: () => Math.min(this.connection.bytes ?? 0, MAX_SEGMENTED_BYTES),
       isBusy: () => false,
+      // A store catches up only by comparing its ranges.
+      findAwaitingRepair: (behind) => new Map(behind.map((hostId) => [hostId, 0])),
       time: host.clock,
       times: platform.repairTimes,
     })
@@ -164,7 +166,8 @@ export class ExternalDataPlane implements DataPlaneHooks {
         if (this.isConnected) host.submitCommand(command)
       },
       segments: () => this.repairer.segments,
-      onReconnected: (peer) => this.repairer.onReplicaReturned(peer),
+      onReconnected: (peer) => this.repairer.onReplicaBehind(peer),
+      onReturned: (peer) => this.repairer.onReplicaReturned(peer),
       wallTime: () => host.clock.wall(),
       after: (delayMs, callback) => host.storageScope.after(delayMs, callback),
     })

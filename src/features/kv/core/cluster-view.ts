@@ -82,7 +82,7 @@ export class ClusterView implements RingAccess, RingReader {
         | 'getMemberMetadata'
         | 'namedRecord'
       >
-    >
+    > & { getLastMetadata?(hostId: HostId, key: string): Uint8Array | undefined }
   /** The node's record list from which the cached history was built; bounded like that list. */
   private cachedSource: readonly EncodedRecord[] = []
   /**
@@ -267,6 +267,16 @@ export class ClusterView implements RingAccess, RingReader {
     return this.node.getMemberMetadata === undefined
       ? this.getMetadata(key).get(hostId)
       : this.node.getMemberMetadata(hostId, key)
+  }
+
+  /**
+   * Like `getMemberMetadata`, but also for a member that is down, if the node can tell.
+   * @internal
+   */
+  getLastMetadata(hostId: HostId, key: string): Uint8Array | undefined {
+    return this.isPresent(hostId) || this.node.getLastMetadata === undefined
+      ? this.getMemberMetadata(hostId, key)
+      : this.node.getLastMetadata(hostId, key)
   }
 
   /**

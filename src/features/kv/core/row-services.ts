@@ -33,6 +33,7 @@ import {
 import { AdaptiveRateLimiter } from './rate-limiter.js'
 import { TimeSlicer } from './time-slicer.js'
 import { RepairReplica } from './repair/repair-replica.js'
+import { findReplicasAwaitingRepair } from './repair/missed-write-reports.js'
 import { RepairNow } from './repair/repair-now.js'
 import { RepairService } from './repair/repair-service.js'
 import { Repairer, type RepairTimes } from './repair/repairer.js'
@@ -288,6 +289,7 @@ export class RowServices {
       times: repairTimes,
       responder: this.repairReplica,
       getStoredBytes,
+      findAwaitingRepair: () => findReplicasAwaitingRepair(common.cluster),
       isBusy: () => this.keyValue.isBusy,
     })
   }

@@ -4,21 +4,17 @@ import { silentLog } from '../../../../src/agent/events/log.js'
 import { REPLICA_STATE_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { StorageError } from '../../../../src/base/storage.js'
-import { locateRow } from '../../../../simulations/swarm/ring/checkers/data-loss.js'
 import { AssembledRing } from './assembled-ring.js'
 
 const WITH_REPAIR = { initialSize: 3, repairInterval: 500 }
 
 afterEach(() => void jest.restoreAllMocks())
 
-/** Waits until repair has covered the present for the row `cart` on n2. */
+/** Waits until repair has covered the present for all rows of n2. */
 async function awaitRepair(ring: AssembledRing): Promise<void> {
   const now = ring.agent('n2').time(ring.world.now)
-  const { key } = assertDefined(
-    ring.checks.newest && locateRow(ring.checks.newest, 'cart'),
-    'a row',
-  )
-  await ring.until(() => ring.disk('n2').watermarks.at(key).purgeWatermark > now)
+  const { repairer } = assertDefined(ring.agent('n2').embedded, 'an open data plane').services
+  await ring.until(() => (repairer.progress[0]?.upTo ?? 0) > now)
 }
 
 test('background repair restores a row that a disk has lost, and the agent warns of it', async () => {

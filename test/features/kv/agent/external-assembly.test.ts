@@ -1,5 +1,6 @@
 /** Tests each connection of the external data plane's assembly, in simulated agents. */
 import { afterEach, expect, jest, test } from '@jest/globals'
+import { injectFault } from '../../../../simulations/engine/fault.js'
 import { locateRow } from '../../../../simulations/swarm/ring/checkers/data-loss.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import {
@@ -92,11 +93,23 @@ test('repair is told when the store of another agent has reconnected', async () 
   const ring = await AssembledRing.start(EXTERNAL)
   stopStore(ring, 'n2', 'down')
   await ring.advance(2000)
-  const onReturned = jest.spyOn(getPlane(ring, 'n1').repairer, 'onReplicaReturned')
+  const onBehind = jest.spyOn(getPlane(ring, 'n1').repairer, 'onReplicaBehind')
   ring.disk('n2').storeOutage = undefined
   await ring.until(() => getPlane(ring, 'n2').connection.status.state === 'up')
   await ring.advance(1000)
-  expect(onReturned).toHaveBeenCalledWith(ring.host('n2').hostId)
+  expect(onBehind).toHaveBeenCalledWith(ring.host('n2').hostId)
+})
+
+test('the return of an agent whose store has stayed connected causes only routine repair', async () => {
+  const ring = await AssembledRing.start({ ...EXTERNAL, initialSize: 3 })
+  const { hostId } = ring.host('n2')
+  await ring.advance(10_000)
+  const onReturned = jest.spyOn(getPlane(ring, 'n1').repairer, 'onReplicaReturned')
+  const onBehind = jest.spyOn(getPlane(ring, 'n1').repairer, 'onReplicaBehind')
+  injectFault(ring.world, { kind: 'stall', nodes: ['n2'], span: 20_000 })
+  await ring.advance(30_000)
+  expect(onReturned).toHaveBeenCalledWith(hostId)
+  expect(onBehind).not.toHaveBeenCalled()
 })
 
 test('an agent publishes its repair progress, and the replicas that its store reports as behind', async () => {

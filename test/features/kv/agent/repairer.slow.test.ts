@@ -1,4 +1,4 @@
-/** Tests background anti-entropy repair with real agents, without read repair or hints. */
+/** Tests anti-entropy repair with real agents, without read repair or hints. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -54,6 +54,12 @@ async function requestJson(path: string, init?: RequestInit): Promise<unknown> {
   return response.json()
 }
 
+/** @returns whether the request has reached all agents */
+async function requestRepair(): Promise<boolean> {
+  const response = await requestJson('/v1/repair', { method: 'POST', body: '{}' })
+  return (response as { told: string[] }).told.length === agents.size
+}
+
 /** Returns the number of segments that the running agents have compared since they started. */
 async function countRepairRounds(): Promise<number> {
   const texts = await Promise.all(
@@ -96,10 +102,10 @@ test('repair copies rows to all replicas and purges tombstones once all replicas
     )
   await writeToDisk('n1', deleted(2, null))
   await writeToDisk('n2', deleted(1, 'old'))
-  // An agent repairs all its ranges at startup. One pass makes the replicas equal, and another
-  // purges the tombstones.
+  // One pass makes the replicas equal, and another purges the tombstones.
   const areEqual = async (): Promise<boolean> => {
     for (const name of names) await startAgent(name)
+    await until(requestRepair, 'a request that reaches all agents')
     await until(async () => (await countRepairRounds()) >= SEGMENT_COUNT, 'repair to complete')
     for (const name of names) await stopAgent(name)
     return (await dumpRows('n2')) === expectedRows && (await dumpRows('n3')) === expectedRows

@@ -6,6 +6,7 @@ import { expect, test } from '@jest/globals'
 import {
   CAUGHT_UP_METADATA_KEY,
   MISSED_WRITES_METADATA_KEY,
+  REPAIR_METADATA_KEY,
   STORE_KIND_METADATA_KEY,
 } from '../../../../src/base/metadata-keys.js'
 import { assertDefined } from '../../../../src/base/assert.js'
@@ -114,6 +115,36 @@ test.each(RETURNS.flatMap((how) => CHANNELS.map((channel) => [how, channel] as c
     expect(read.valueRead).toBe('new')
     const contacted = new Set(listHintCalls(cluster).flatMap(({ from, to }) => [from, to]))
     expect(contacted).toEqual(new Set([target, holder]))
+  },
+)
+
+test.each(['returns with its hints', 'returns without its report', 'leaves the ring'])(
+  'reads at ONE avoid a replica whose hints are on a member that is down, until that %s',
+  async (end) => {
+    const cluster = await startCluster(5)
+    const { target, holder, allowReplay } = await missWrite(cluster)
+    cluster.markDown(holder)
+    await startProcess(cluster, target)
+    await cluster.advance(10_000)
+    expect(isCaughtUp(cluster, target)).toBe(false)
+    const read = await cluster.clients.run({ key: KEY, level: 'ONE', via: target })
+    expect(read.valueRead).toBe('new')
+
+    const { services } = cluster.getNode(target)
+    if (end === 'leaves the ring') {
+      const { record } = cluster.ring
+      const members = record.members.filter(({ hostId }) => hostId !== hostIdFor(holder))
+      cluster.setRecords({ ...cluster.ring, record: { ...record, members } })
+      services.handleEvent(createEvent('ring.changed', holder))
+    } else {
+      cluster.gossip.down.clear()
+      if (end === 'returns with its hints') allowReplay()
+      else
+        for (const key of [MISSED_WRITES_METADATA_KEY, REPAIR_METADATA_KEY])
+          cluster.gossip.publish(hostIdFor(holder), key, null)
+      services.handleEvent(createEvent('member.up', holder))
+    }
+    expect(await cluster.runUntil(() => isCaughtUp(cluster, target), 4000)).toBe(true)
   },
 )
 

@@ -82,6 +82,7 @@ async function createFixture({ record } = withKeyspace(ringWithoutKeyspace)) {
     addressOf: (hostId: string) => hostId,
     time: () => START_TIME,
     getMemberMetadata: (_: string, key: string) => metadata.get(key) ?? undefined,
+    getLastMetadata: (_: string, key: string) => metadata.get(key) ?? undefined,
   }
   const repairProgress: RepairProgress[] = []
   const publishedGenerations: number[] = []
@@ -143,18 +144,24 @@ async function createFixture({ record } = withKeyspace(ringWithoutKeyspace)) {
   }
 }
 
-test('a node is up to date once no live peer holds hints for it, including peers on older builds', async () => {
-  const { node, hints, publishedGenerations, down } = await createFixture()
+test('a node is up to date once no peer holds hints for it, including peers that are down or on older builds', async () => {
+  const { node, hints, publishedGenerations, down, awaitPoll } = await createFixture()
   hints.add(hostIdFor('n1'), Uint8Array.of(0x61, 0, 1))
   down.add(hostIdFor('n2'))
+  const firstPoll = awaitPoll()
   node.handleEvent(GOSSIP_STARTED)
-  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
-  expect(publishedGenerations).toEqual([GENERATION])
+  await firstPoll
   // n2, which holds a hint for n1, comes back up.
   down.clear()
+  const secondPoll = awaitPoll()
+  node.handleEvent(createMemberUpEvent('n2'))
+  await secondPoll
+  expect(publishedGenerations).toEqual([])
+  await hints.forget(hostIdFor('n1'))
+  await until(() => publishedGenerations.length > 0, 'the node to be up to date')
+  hints.add(hostIdFor('n1'), Uint8Array.of(0x61, 0, 1))
   node.handleEvent(createMemberUpEvent('n2'))
   await until(() => publishedGenerations.length > 1, 'the node to be stale')
-  expect(publishedGenerations).toEqual([GENERATION, 0])
   await hints.forget(hostIdFor('n1'))
   await until(() => publishedGenerations.length > 2, 'the node to be up to date again')
   expect(publishedGenerations).toEqual([GENERATION, 0, GENERATION])

@@ -46,6 +46,7 @@ test('a reconnected store must report again that it has cleaned up and is up to 
     sendCommand: publish,
     segments: () => segments,
     onReconnected: () => undefined,
+    onReturned: () => undefined,
     wallTime: () => NOW,
     after: () => () => undefined,
   })
@@ -92,6 +93,7 @@ test('an agent with an external store forgets members that have left the ring', 
     sendCommand: () => undefined,
     segments: () => [],
     onReconnected: () => undefined,
+    onReturned: () => undefined,
     wallTime: () => NOW,
     after: () => () => undefined,
   })
@@ -124,6 +126,7 @@ test.each(['n1', 'n2'])(
       },
       segments: () => segments,
       onReconnected,
+      onReturned: () => undefined,
       wallTime: () => NOW,
       after: () => () => undefined,
     })
@@ -181,11 +184,13 @@ test.each(['member.down', 'member.left', 'member.removed'])(
     }
     const cluster = new ExternalStoreView(node, hostIdFor('n1'), 'dc1')
     const onReconnected = jest.fn<(hostId: string) => void>()
+    const onReturned = jest.fn<(hostId: string) => void>()
     const store = new ExternalStore({
       cluster,
       sendCommand: () => undefined,
       segments: () => [],
       onReconnected,
+      onReturned,
       wallTime: () => NOW,
       after: () => () => undefined,
     })
@@ -201,5 +206,10 @@ test.each(['member.down', 'member.left', 'member.removed'])(
     isUp = false
     receive({ kind })
     expect(cluster.sessionIds.size).toBe(0)
+
+    // The store is still in the same session.
+    isUp = true
+    receive({ kind: 'member.up' })
+    expect([onReconnected.mock.calls, onReturned.mock.calls]).toEqual([[[other]], [[other]]])
   },
 )

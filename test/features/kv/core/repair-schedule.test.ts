@@ -24,6 +24,7 @@ test('a replica that detects a mismatch leads rounds until the replicas are equa
     untilLeavesRing,
     self,
     isPresent: () => true,
+    awaitsRepair: () => false,
     getPurgeWatermark: () => 0,
   })
   schedule.updateRing(record, 1, 0)
@@ -53,6 +54,7 @@ test("a segment blocked by a former owner's rows is repaired again after their c
     untilLeavesRing,
     self,
     isPresent: () => true,
+    awaitsRepair: () => false,
     getPurgeWatermark: () => 0,
   })
   schedule.updateRing(record, 1, 0)
@@ -69,6 +71,7 @@ test('a segment is repaired again if a replica returns during its round', () => 
     untilLeavesRing,
     self: hostIdFor('n1'),
     isPresent: () => true,
+    awaitsRepair: () => false,
     getPurgeWatermark: () => 0,
   })
   schedule.updateRing(record, 1, 0)
@@ -87,6 +90,7 @@ test('rounds are not postponed after a clock that was a year ahead is corrected'
     untilLeavesRing,
     self: hostIdFor('n1'),
     isPresent: () => true,
+    awaitsRepair: () => false,
     getPurgeWatermark: () => purgeWatermark,
   })
   const runDueRounds = (now: number): number => {
@@ -118,6 +122,7 @@ test("a node with a slow clock does not repeat another node's rounds", () => {
     untilLeavesRing,
     self: hostIdFor('n2'),
     isPresent: () => true,
+    awaitsRepair: () => false,
     getPurgeWatermark: () => purgeWatermark,
   })
   schedule.updateRing(record, 1, 0)
@@ -136,6 +141,7 @@ test.each([
     untilLeavesRing,
     self: hostIdFor('n1'),
     isPresent: () => true,
+    awaitsRepair: () => false,
     getPurgeWatermark: () => 0,
   })
   schedule.updateRing(record, 0, 0)
@@ -155,6 +161,7 @@ test('splitting a range between adjacent tokens does not wrap around the ring', 
     untilLeavesRing,
     self: hostIdFor('n1'),
     isPresent: () => true,
+    awaitsRepair: () => false,
     getPurgeWatermark: () => 0,
   })
   schedule.updateRing({ ...record, members }, 1, 0)
@@ -169,6 +176,7 @@ test('a dispute that arrives during a round gets the next round, after the minim
     untilLeavesRing,
     self,
     isPresent: () => true,
+    awaitsRepair: () => false,
     getPurgeWatermark: () => 0,
   })
   schedule.updateRing(record, 1, 0)
@@ -193,6 +201,7 @@ test('a recovery takes one round per segment, although recovered segments become
     untilLeavesRing,
     self: hostIdFor('n1'),
     isPresent: () => true,
+    awaitsRepair: () => false,
     // Rounds that other replicas lead keep the watermarks of the remaining segments ahead.
     getPurgeWatermark: (segment) => (recovered.has(segment) ? 1 : 2),
   })
@@ -207,4 +216,116 @@ test('a recovery takes one round per segment, although recovered segments become
     schedule.expedite()
   }
   expect(schedule.endRecovery(record.epoch)).toBe(true)
+})
+
+/** The schedule of n1, whose first pass has ended. */
+function createRepairedSchedule() {
+  const down = new Set<string>()
+  const behind = new Set<string>()
+  const store = { watermark: 0 }
+  const schedule = new RepairSchedule({
+    untilLeavesRing,
+    self: hostIdFor('n1'),
+    isPresent: (hostId) => !down.has(hostId),
+    awaitsRepair: (hostId) => behind.has(hostId),
+    getPurgeWatermark: () => store.watermark,
+  })
+  const countRounds = (allowsRoutine: boolean, outcome = CLEAN_RESULT): number => {
+    for (let count = 0; ; count++) {
+      const segment = schedule.takeNext(0, allowsRoutine)
+      if (segment === undefined) return count
+      schedule.onRoundEnded(segment, outcome, 0)
+    }
+  }
+  schedule.updateRing(record, 1, 0)
+  expect(countRounds(false)).toBe(0)
+  const led = countRounds(true)
+  expect(led).toBeGreaterThan(0)
+  return {
+    schedule,
+    down,
+    behind,
+    store,
+    countRounds,
+    led,
+    n2: hostIdFor('n2'),
+    n3: hostIdFor('n3'),
+  }
+}
+
+test('the segments of a replica that returns are routine, and those of one that is behind are urgent', () => {
+  const { schedule, countRounds, led, n3 } = createRepairedSchedule()
+  schedule.onReplicaReturned(n3)
+  expect([countRounds(false), countRounds(true)]).toEqual([0, led])
+  schedule.onReplicaBehind(n3)
+  schedule.onReplicaReturned(n3)
+  expect([countRounds(false), countRounds(true)]).toEqual([led, 0])
+})
+
+test("an operator's request outlasts a change of the replicas", () => {
+  const { schedule, countRounds, led } = createRepairedSchedule()
+  schedule.expedite()
+  const altered = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 2).record
+  schedule.updateRing({ ...altered, epoch: record.epoch + 1 }, 1, 0)
+  expect(countRounds(false)).toBe(led)
+})
+
+test('new segments are urgent if one of their replicas awaits repair', () => {
+  const { schedule, behind, countRounds, led, n3 } = createRepairedSchedule()
+  behind.add(n3)
+  const keyspaces = record.keyspaces.map((keyspace) => ({ ...keyspace, name: 'other' }))
+  schedule.updateRing({ ...record, keyspaces, epoch: record.epoch + 1 }, 1, 0)
+  expect(countRounds(false)).toBe(led)
+})
+
+test.each([true, false])(
+  'a round that a cleanup has blocked is repeated as urgently as it began (urgent: %s)',
+  (isUrgent) => {
+    const { schedule, countRounds, led, n3 } = createRepairedSchedule()
+    if (isUrgent) schedule.expedite()
+    else schedule.onReplicaReturned(n3)
+    expect(countRounds(true, { ...CLEAN_RESULT, awaitsCleanup: true })).toBe(led)
+    schedule.onCleanupDone()
+    expect([countRounds(false), countRounds(true)]).toEqual(isUrgent ? [led, 0] : [0, led])
+  },
+)
+
+test('an urgent round that lacked a replica is urgent again only when all replicas are up', () => {
+  const { schedule, down, countRounds, led, n2, n3 } = createRepairedSchedule()
+  const incomplete = { ...CLEAN_RESULT, allParticipated: false }
+  down.add(n3)
+  schedule.expedite()
+  countRounds(false, incomplete)
+  schedule.onReplicaReturned(n2)
+  expect(countRounds(false)).toBe(0)
+  expect(countRounds(true, incomplete)).toBeGreaterThan(0)
+  down.clear()
+  schedule.onReplicaReturned(n3)
+  expect(countRounds(false)).toBe(led)
+})
+
+test.each([true, false])(
+  'a replica takes over from a leader that is down only what that has not completed (completed: %s)',
+  (hasCompleted) => {
+    const { schedule, down, store, countRounds, led, n2, n3 } = createRepairedSchedule()
+    schedule.expedite()
+    countRounds(false)
+    if (hasCompleted) store.watermark++
+    expect(countRounds(true)).toBe(0)
+    down.add(n2).add(n3)
+    expect(countRounds(true)).toBe(hasCompleted ? 0 : schedule.segments.length - led)
+  },
+)
+
+test('every segment gets a routine turn, although rounds fail and a replica keeps returning', () => {
+  const { schedule, led, n3 } = createRepairedSchedule()
+  const tried = new Set<unknown>()
+  for (let turn = 1; turn <= led; turn++) {
+    schedule.onReplicaReturned(n3)
+    const segment = assertDefined(schedule.takeNext(turn), 'a segment')
+    tried.add(segment)
+    if (turn % 2 === 0) schedule.onRoundFailed(segment, turn)
+    else schedule.onRoundEnded(segment, CLEAN_RESULT, turn)
+  }
+  expect(tried.size).toBe(led)
 })

@@ -30,6 +30,9 @@ interface RepairerOptions {
   readonly onRequestToN3?: (time: VirtualTime, request: RepairRoundRequest) => Promise<void>
   /** Whether n3 has missed writes for which no hints exist. */
   readonly isN3Behind?: () => boolean
+  /** When n3 last missed a write without a hint, if a member reports that. */
+  readonly getMissedAt?: () => number | undefined
+  readonly storedBytes?: number
   readonly isRowMissingOnN3?: boolean
   readonly downReplica?: string
   /** Replaces parts of n1's view of the cluster. */
@@ -40,6 +43,8 @@ interface RepairerOptions {
 function startRepairer({
   onRequestToN3,
   isN3Behind = () => false,
+  getMissedAt,
+  storedBytes = 0,
   isRowMissingOnN3 = false,
   downReplica,
   view,
@@ -84,7 +89,11 @@ function startRepairer({
       tombstones: { getTotal: () => 0 },
       handleRequest: (request) => Promise.resolve(respond(request)),
     },
-    getStoredBytes: () => 0,
+    getStoredBytes: () => storedBytes,
+    findAwaitingRepair: () => {
+      const missedAt = getMissedAt?.()
+      return new Map(missedAt === undefined ? [] : [[hostIdFor('n3'), missedAt]])
+    },
     isBusy: () => false,
     time: time.clock(),
   })
@@ -96,9 +105,10 @@ function startRepairer({
   return { repairer, runFor }
 }
 
-/** Runs n1's repairer for some minutes of virtual time and returns its number of segments. */
+/** Requests repair, runs it for some minutes of virtual time and returns the number of segments. */
 async function countSegmentsAfter(minutes: number, options: RepairerOptions = {}): Promise<number> {
   const { repairer, runFor } = startRepairer(options)
+  repairer.triggerRepair()
   await runFor(minutes * 60_000)
   repairer.stop()
   return repairer.segments.length
@@ -130,19 +140,76 @@ test('segments are split if a replica times out reading them', async () => {
   expect(slow).toBeGreaterThan(baseline)
 })
 
-test('a returning replica that missed unhinted writes is repaired within minutes, and rounds then stop', async () => {
+const ALL_CLEANED = new Map(
+  shop.record.members.map(({ hostId }) => [hostId, encodeNumberMetadata(shop.record.epoch)]),
+)
+const CLEANED_VIEW = { getMetadata: () => ALL_CLEANED }
+
+/** Starts n1's repairer. `countRounds` returns the rounds that it leads in the next seconds. */
+function startCounting(options: RepairerOptions) {
+  const { repairer, runFor } = startRepairer(options)
+  const countRounds = async (seconds: number): Promise<number> => {
+    const before = repairer.counts.rounds
+    await runFor(seconds * 1000)
+    return repairer.counts.rounds - before
+  }
+  const countLed = (): number =>
+    repairer.segments.filter(({ replicas }) => replicas[0] === hostIdFor('n1')).length
+  return { repairer, countRounds, countLed }
+}
+
+test('a replica that stays behind is repaired within minutes, and rounds then stop', async () => {
   const writeBarriers: number[] = []
   const onRequestToN3 = (_: VirtualTime, { writeBarrier }: RepairRoundRequest): Promise<void> => {
     writeBarriers.push(writeBarrier)
     return Promise.resolve()
   }
-  // Rounds started at the replica's return cover only writes older than a minute.
-  await countSegmentsAfter(10, {
+  let isBehind = true
+  const { countRounds, countLed } = startCounting({
     onRequestToN3,
-    isN3Behind: () => writeBarriers.every((barrier) => barrier < START_TIME),
+    isN3Behind: () => isBehind,
+    view: CLEANED_VIEW,
   })
-  expect(Math.max(...writeBarriers)).toBeGreaterThan(START_TIME)
-  expect(Math.max(...writeBarriers)).toBeLessThan(START_TIME + 180_000)
+  expect(await countRounds(110)).toBeLessThanOrEqual(6)
+  writeBarriers.length = 0
+  expect(await countRounds(20)).toBeGreaterThanOrEqual(countLed())
+  expect(Math.min(...writeBarriers)).toBeGreaterThan(START_TIME)
+  isBehind = false
+  expect(await countRounds(600)).toBe(0)
+})
+
+test('a replica with unhinted misses is repaired at once, and again two minutes after the last one', async () => {
+  let missedAt = START_TIME
+  const { countRounds, countLed } = startCounting({
+    isN3Behind: () => true,
+    getMissedAt: () => missedAt,
+    view: CLEANED_VIEW,
+  })
+  expect(await countRounds(10)).toBeGreaterThanOrEqual(countLed())
+  for (let minute = 0; minute < 5; minute++) {
+    missedAt += 60_000
+    expect(await countRounds(60)).toBe(0)
+  }
+  expect(await countRounds(70)).toBe(countLed())
+})
+
+test('the repair of a replica that stays behind is not repeated while no watermark can rise', async () => {
+  const { countRounds, countLed } = startCounting({ isN3Behind: () => true, getMissedAt: () => 0 })
+  expect(await countRounds(10)).toBe(countLed())
+  expect(await countRounds(600)).toBe(0)
+})
+
+test('routine rounds wait for pending cleanups, but only for a minute', async () => {
+  const { countRounds } = startCounting({})
+  expect([await countRounds(58), await countRounds(60)]).toEqual([0, 3])
+})
+
+test('routine rounds of a large store are frequent enough to lead all segments in three hours', async () => {
+  const { repairer, countRounds } = startCounting({ storedBytes: 2 ** 35, view: CLEANED_VIEW })
+  const rounds = await countRounds(180)
+  // Each turn is rounded up to a poll.
+  expect(rounds).toBeGreaterThanOrEqual((0.8 * repairer.segments.length) / 60)
+  expect(rounds).toBeLessThanOrEqual(1 + repairer.segments.length / 60)
 })
 
 test('segments whose row summaries exceed the response size are split, even while another replica is down', async () => {

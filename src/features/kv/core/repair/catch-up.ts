@@ -1,7 +1,7 @@
 /**
  * Publishes whether this replica has caught up. Coordinators contact replicas that are behind last.
  *
- * A node is behind while a live member holds writes that it has missed. Any member may have
+ * A node is behind while a member, up or down, holds writes that it has missed. Any member may have
  * coordinated those, so the holders identify themselves, and the node polls only them. A holder
  * names the node in its metadata. It also sends a notice when it sees the node return, because
  * gossip may take seconds to reach a node that was away. If the holder has kept no hints, the node
@@ -34,8 +34,7 @@ import { hostId as hostIdCodec } from '../../../../cluster/record/fields.js'
 import { encodeCaughtUpGeneration } from '../../../../cluster/changes/wire/caught-up-metadata.js'
 import { hasFeature } from '../../../../cluster/record/features.js'
 import { findRingMember } from '../../../../cluster/record/record.js'
-import { decodeMissedWrites } from '../../../../reports/missed-writes-metadata.js'
-import { decodeRepairMetadata } from '../../../../reports/repair-metadata.js'
+import { listReportedMisses } from './missed-write-reports.js'
 import { computeRepairSegments } from './segment.js'
 import type { Hints } from './hints.js'
 import type { RepairControl } from '../../../../reports/repair-progress.js'
@@ -78,6 +77,7 @@ export interface CatchUpDeps {
     | 'untilLeavesRing'
     | 'time'
     | 'getMemberMetadata'
+    | 'getLastMetadata'
   >
   readonly time: WorkerClock
   readonly sendCommand: (command: NodeCommand) => void
@@ -170,10 +170,10 @@ export class CatchUp implements Pick<Service, 'answer'> {
     rpc.ask(address, HINT_NOTICE_METHOD, notice, CALL_OPTIONS).catch(() => undefined)
   }
 
-  /** Discards a member's earlier response, and polls it if it is a holder. */
+  /** Discards a member's earlier response, and polls it if it is a holder, or may have been one. */
   private recheckMember(hostId: HostId): void {
     this.confirmedNoHints.delete(hostId)
-    if (!this.isPolling && this.isHolder(hostId)) this.startPolling()
+    if (!this.isPolling && (!this.isCaughtUp || this.isHolder(hostId))) this.startPolling()
   }
 
   private startPolling(): void {
@@ -208,7 +208,7 @@ export class CatchUp implements Pick<Service, 'answer'> {
         await time.sleep(POLL_INTERVAL_MS, this.shutdown)
     }
     this.isPolling = false
-    if (!this.shutdown.isStopped) this.publishCaughtUp(true)
+    if (!this.shutdown.isStopped) this.publishCaughtUp(!this.hasAbsentHolder)
   }
 
   private async pollHolders(holders: readonly HostId[]): Promise<void> {
@@ -235,20 +235,31 @@ export class CatchUp implements Pick<Service, 'answer'> {
     return cluster.record !== undefined && cluster.trusted && this.liveMembers.every(hasMetadata)
   }
 
+  private get otherMembers(): readonly HostId[] {
+    const { record, self } = this.deps.cluster
+    return (record?.members ?? []).map(({ hostId }) => hostId).filter((hostId) => hostId !== self)
+  }
+
   /** The other members of the ring that are up. */
   private get liveMembers(): readonly HostId[] {
-    const { cluster } = this.deps
-    return (cluster.record?.members ?? [])
-      .map(({ hostId }) => hostId)
-      .filter((hostId) => hostId !== cluster.self && cluster.isPresent(hostId))
+    return this.otherMembers.filter((hostId) => this.deps.cluster.isPresent(hostId))
   }
 
   /** Live holders that have not confirmed that they have no more hints for this node. */
   private get unconfirmedHolders(): readonly HostId[] {
-    const others = this.liveMembers.filter(
-      (hostId) => this.confirmedNoHints.get(hostId) !== true && this.isHolder(hostId),
-    )
+    const others = this.liveMembers.filter((hostId) => this.isUnconfirmedHolder(hostId))
     return this.isMissingOwnWrites ? [...others, this.deps.cluster.self] : others
+  }
+
+  /** Whether a holder is down. This node is then behind until it returns or leaves the ring. */
+  private get hasAbsentHolder(): boolean {
+    return this.otherMembers.some(
+      (hostId) => !this.deps.cluster.isPresent(hostId) && this.isUnconfirmedHolder(hostId),
+    )
+  }
+
+  private isUnconfirmedHolder(hostId: HostId): boolean {
+    return this.confirmedNoHints.get(hostId) !== true && this.isHolder(hostId)
   }
 
   /**
@@ -257,10 +268,7 @@ export class CatchUp implements Pick<Service, 'answer'> {
    */
   private isHolder(member: HostId): boolean {
     const { cluster } = this.deps
-    const missed = cluster.getMemberMetadata(member, MISSED_WRITES_METADATA_KEY)
-    const repair = cluster.getMemberMetadata(member, REPAIR_METADATA_KEY)
-    const hints = repair ? decodeRepairMetadata(repair).hints : []
-    const named = [...(missed ? decodeMissedWrites(missed) : []), ...hints]
+    const named = listReportedMisses(cluster, member)
     return this.notifiers.has(member) || named.some(({ hostId }) => hostId === cluster.self)
   }
 

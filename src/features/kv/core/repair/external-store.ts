@@ -51,6 +51,8 @@ interface ExternalStoreDeps extends Pick<StoreReplicaDeps, 'wallTime' | 'after'>
   readonly segments: () => readonly RepairSegment[]
   /** Called when a node's store has reconnected, or may be missing writes that nobody will resend. */
   readonly onReconnected: (hostId: HostId) => void
+  /** Called when a node is up again, whose store has stayed connected to it. */
+  readonly onReturned: (hostId: HostId) => void
 }
 
 export class ExternalStore {
@@ -64,9 +66,12 @@ export class ExternalStore {
    * writes ends together with the session of the member's store. Bounded by the members.
    */
   private readonly repairReports = new Map<HostId, Uint8Array>()
+  /** The last session of each member's store, which outlasts the member's absence. */
+  private readonly lastSessionIds: Map<HostId, number>
 
   constructor(deps: ExternalStoreDeps) {
     this.deps = deps
+    this.lastSessionIds = deps.cluster.untilLeavesRing.createMap()
     this.statePublisher = new StatePublisher({ ...deps, getState: () => deps.cluster.replicaState })
     this.replica = new StoreReplica({
       ...deps,
@@ -119,7 +124,7 @@ export class ExternalStore {
 
   /** Reads the session and the repair report of one member, and reacts if the session has changed. */
   private refreshSession(hostId: HostId): void {
-    const { cluster, onReconnected } = this.deps
+    const { cluster } = this.deps
     const earlierSessionId = cluster.sessionIds.get(hostId)
     const earlierReport = this.repairReports.get(hostId)
     const session = cluster.getMemberMetadata(hostId, EXTERNAL_STORE_METADATA_KEY)
@@ -128,13 +133,19 @@ export class ExternalStore {
     setOrDelete(cluster.sessionIds, hostId, sessionId)
     setOrDelete(this.repairReports, hostId, report)
     if (sessionId === earlierSessionId) return
-    if (sessionId !== undefined) onReconnected(hostId)
+    if (sessionId !== undefined) this.handleStoreUp(hostId, sessionId)
     if (earlierSessionId === undefined) return
     const misses = [earlierReport, report].flatMap((each) =>
       each === undefined ? [] : decodeRepairMetadata(each).hints,
     )
     for (const replica of new Set(misses.map((each) => each.hostId)))
       this.handleForgottenMisses(replica)
+  }
+
+  private handleStoreUp(hostId: HostId, sessionId: number): void {
+    if (sessionId === this.lastSessionIds.get(hostId)) return this.deps.onReturned(hostId)
+    this.lastSessionIds.set(hostId, sessionId)
+    this.deps.onReconnected(hostId)
   }
 
   /**

@@ -18,6 +18,8 @@ import type { RepairSegment } from './segment.js'
 import type { RepairProgress, RepairControl } from '../../../../reports/repair-progress.js'
 import type { RepairRoundRequest, RepairResponse } from './repair-messages.js'
 import { encodeRepairRequest, decodeRepairResponse } from './repair-messages.js'
+import { LaggingReplicas, type LaggingReplicasDeps } from './lagging-replicas.js'
+import { SteadyPace } from './steady-pace.js'
 import { RepairSchedule } from './schedule.js'
 import { RepairLeader } from './round.js'
 import type { Range } from '../../../../ring/range.js'
@@ -26,15 +28,8 @@ import { REPAIR_METHOD, type RepairResponder } from './repair-service.js'
 import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
 
 const TARGET_SEGMENT_BYTES = 32 * 1024 * 1024
-/** How long to stay idle after finding no segment due, unless an event intervenes. */
-const IDLE_PAUSE_MS: Millis = 30_000
 /** How long a replica may take to read a segment, which is slow while it serves clients. */
 const REPLICA_TIMEOUT_MS: Millis = 120_000
-/**
- * The rounds run when a replica returns do not cover its last minute of downtime. If it is still
- * behind after this delay it is repaired again, and the delay doubles each time.
- */
-const LAGGING_RETRY_DELAY_MS: Millis = 120_000
 /**
  * How long a member's cleanup must be pending before `progress` names it. Every restart and every
  * epoch leaves cleanups pending briefly, and all nodes would gossip a new report about that.
@@ -49,6 +44,8 @@ export interface RepairTimes {
    * The wait after a node comes up, during which nodes may disagree on who leads a segment's round.
    */
   readonly startupGrace: Millis
+  /** The interval between a node's routine rounds. */
+  readonly steadyGap: Millis
   /**
    * The pause between rounds while clients are being served, because each round costs two disk
    * syncs on every replica. A node can still compare 32 MiB per second.
@@ -64,11 +61,12 @@ export interface RepairTimes {
 export const DEFAULT_REPAIR_TIMES: RepairTimes = {
   pollInterval: 1000,
   startupGrace: 1500,
+  steadyGap: 20_000,
   pause: 1000,
   barrierLag: 60_000,
 }
 
-export interface RepairerDeps {
+export interface RepairerDeps extends Pick<LaggingReplicasDeps, 'findAwaitingRepair'> {
   readonly cluster: ClusterView
   readonly store: Pick<VersionedStore, 'readWatermarks'>
   readonly rpc: Rpc
@@ -92,24 +90,16 @@ export class Repairer implements RepairControl {
    * keyspaces.
    */
   private unrepairedSince = new Map<string, Millis>()
-  /**
-   * Live replicas of this node's segments that are behind, with the time since when and the delay
-   * before their next repair. Bounded by those replicas.
-   */
-  private lagging = new Map<HostId, { readonly since: Millis; wait: Millis }>()
+  private readonly lagging: LaggingReplicas
+  private readonly steadyPace: SteadyPace
   /** When `progress` first found each pending cleanup; bounded by the members. */
   private cleanupPendingSince = new Map<HostId, Millis>()
   private readonly time: WorkerClock
   private readonly times: RepairTimes
   private readonly shutdown = new StopSignal()
   private isRepairing = false
-  /**
-   * The pause after all due segments are done. It is shortened after a failed round, whose segment
-   * is soon due again.
-   */
-  private idlePauseMs: Millis = IDLE_PAUSE_MS
-  /** As far as this node knows, no segment is due before this time. */
-  private idleUntil: Millis = 0
+  /** Whether a segment may be due before the next turn of the steady pace. */
+  private mayBeUrgent = true
   private graceUntil: Millis = 0
   private epoch = 0
   /** The number of losses of rows. A round that began before the latest one restores nothing. */
@@ -120,16 +110,23 @@ export class Repairer implements RepairControl {
     this.time = deps.time
     this.times = deps.times ?? DEFAULT_REPAIR_TIMES
     const { cluster } = deps
+    const isCleanupPending = (): boolean => this.membersPendingCleanup.length > 0
+    this.lagging = new LaggingReplicas({
+      findAwaitingRepair: deps.findAwaitingRepair,
+      canRaiseWatermarks: () => !isCleanupPending(),
+    })
+    this.steadyPace = new SteadyPace({ getGap: () => this.times.steadyGap, isCleanupPending })
     this.schedule = new RepairSchedule({
       self: cluster.self,
       isPresent: (hostId) => cluster.isPresent(hostId),
+      awaitsRepair: (hostId) => this.lagging.awaitsRepair(hostId),
       getPurgeWatermark: (segment) => this.getPurgeWatermark(segment),
       untilLeavesRing: cluster.untilLeavesRing,
     })
   }
 
   start(): void {
-    this.graceUntil = this.time.now() + this.times.startupGrace
+    this.startGrace()
     void this.runPollLoop()
   }
 
@@ -146,7 +143,7 @@ export class Repairer implements RepairControl {
   startRecovery(): void {
     this.lossCount++
     this.schedule.startRecovery()
-    this.idleUntil = 0
+    this.mayBeUrgent = true
   }
 
   /**
@@ -154,8 +151,9 @@ export class Repairer implements RepairControl {
    * that found those rows saw them on a majority, and every quorum includes one of that majority.
    */
   recoverRange(keyspace: string, range: Range): void {
+    this.updateSegments()
     this.schedule.recoverRange(keyspace, range)
-    this.idleUntil = 0
+    this.mayBeUrgent = true
   }
 
   /** Ends the recovery if all ranges of the current ring record are restored, and says if it has. */
@@ -206,8 +204,9 @@ export class Repairer implements RepairControl {
   }
 
   triggerRepair(keyspace?: string, range?: Range): void {
+    this.updateSegments()
     this.schedule.expedite(keyspace, range)
-    this.idleUntil = 0
+    this.mayBeUrgent = true
   }
 
   /**
@@ -217,22 +216,30 @@ export class Repairer implements RepairControl {
   onDeletionDisputed(key: Uint8Array): void {
     const location = decodeRowLocation(key)
     if (location === undefined) return
+    this.updateSegments()
     this.schedule.markDisputed(location.keyspace, location.token)
-    this.idleUntil = 0
+    this.mayBeUrgent = true
   }
 
-  /**
-   * Schedules prompt repair of the segments shared with a replica that was down and may lack recent
-   * writes.
-   */
+  /** Schedules routine repair of the segments shared with a replica that was down. */
   onReplicaReturned(hostId: HostId): void {
     this.schedule.onReplicaReturned(hostId)
-    this.idleUntil = 0
-    this.graceUntil = this.time.now() + this.times.startupGrace
+    this.startGrace()
+  }
+
+  /** Schedules prompt repair of the segments shared with a replica that lacks writes. */
+  onReplicaBehind(hostId: HostId): void {
+    this.schedule.onReplicaBehind(hostId)
+    this.startGrace()
   }
 
   stop(): void {
     this.shutdown.stop()
+  }
+
+  private startGrace(): void {
+    this.graceUntil = this.time.now() + this.times.startupGrace
+    this.mayBeUrgent = true
   }
 
   private async runPollLoop(): Promise<void> {
@@ -247,17 +254,10 @@ export class Repairer implements RepairControl {
 
   private checkLaggingReplicas(): void {
     const { cluster } = this.deps
-    const now = this.time.now()
     const behind = this.schedule.replicas.filter(
       (hostId) => cluster.isPresent(hostId) && cluster.isBehind(hostId),
     )
-    const fresh = { since: now, wait: LAGGING_RETRY_DELAY_MS }
-    this.lagging = new Map(behind.map((id) => [id, this.lagging.get(id) ?? { ...fresh }]))
-    for (const [hostId, lag] of this.lagging) {
-      if (now - lag.since < lag.wait) continue
-      lag.wait *= 2
-      this.onReplicaReturned(hostId)
-    }
+    for (const hostId of this.lagging.update(behind, this.time.now())) this.onReplicaBehind(hostId)
   }
 
   /** Members that may still have rows of ranges that they no longer own. */
@@ -295,14 +295,14 @@ export class Repairer implements RepairControl {
     const { epoch } = this.deps.cluster
     if (this.schedule.awaitsCleanup && this.membersPendingCleanup.length === 0) {
       this.schedule.onCleanupDone()
-      this.idleUntil = 0
+      this.mayBeUrgent = true
     }
-    const isIdle = this.time.now() < this.idleUntil && epoch === this.epoch
+    const hasTurn = this.time.now() >= this.steadyPace.nextTurnAt
+    const isIdle = !hasTurn && !this.mayBeUrgent && epoch === this.epoch
     if (this.isRepairing || isIdle || this.time.now() < this.graceUntil) return
     this.isRepairing = true
     this.epoch = epoch
-    this.idleUntil = this.time.now() + IDLE_PAUSE_MS
-    this.idlePauseMs = IDLE_PAUSE_MS
+    this.mayBeUrgent = false
     try {
       for (;;) {
         const segment = await this.selectNextSegment()
@@ -315,7 +315,6 @@ export class Repairer implements RepairControl {
       // The store failed, which `StorageHealth` reports. A later poll retries.
     } finally {
       this.isRepairing = false
-      this.idleUntil = Math.min(this.idleUntil, this.time.now() + this.idlePauseMs)
     }
   }
 
@@ -329,17 +328,28 @@ export class Repairer implements RepairControl {
     )
   }
 
-  private async selectNextSegment(): Promise<RepairSegment | undefined> {
-    const { cluster, store, getStoredBytes } = this.deps
+  /**
+   * Brings the segments up to date with the ring record.
+   * @returns whether the ring has repair
+   */
+  private updateSegments(): boolean {
+    const { cluster, getStoredBytes } = this.deps
     const { record } = cluster
-    if (this.time.now() < this.graceUntil) this.idleUntil = 0
-    if (this.shutdown.isStopped || this.idleUntil === 0) return undefined
-    if (findTargetRejection(cluster) !== undefined) return undefined
-    if (record === undefined || !hasFeature(record.features, 'repair')) return undefined
+    if (record === undefined || !hasFeature(record.features, 'repair')) return false
     const now = cluster.time(this.time.now())
     this.schedule.updateRing(record, getStoredBytes() / TARGET_SEGMENT_BYTES, now)
+    return true
+  }
+
+  private async selectNextSegment(): Promise<RepairSegment | undefined> {
+    const { cluster, store } = this.deps
     this.watermarks = await store.readWatermarks()
-    return this.schedule.takeNext(now)
+    if (this.shutdown.isStopped || this.time.now() < this.graceUntil) return undefined
+    if (findTargetRejection(cluster) !== undefined || !this.updateSegments()) return undefined
+    const allowsRoutine = this.steadyPace.takeTurn(this.time.now())
+    const segment = this.schedule.takeNext(cluster.time(this.time.now()), allowsRoutine)
+    if (allowsRoutine && segment) this.steadyPace.onTurnUsed(this.time.now(), this.segments.length)
+    return segment
   }
 
   private async leadRound(segment: RepairSegment): Promise<void> {
@@ -375,11 +385,11 @@ export class Repairer implements RepairControl {
     const hasStopped = (hostId: HostId): boolean =>
       isUp(hostId) && !result.compared.includes(hostId) && !rejected.includes(hostId)
     if (!allParticipated && (segment.replicas.every(isUp) || segment.replicas.some(hasStopped))) {
-      this.idlePauseMs = this.times.pollInterval
+      this.mayBeUrgent = true
       const isSlow = this.time.now() - startedAt >= REPLICA_TIMEOUT_MS / 2
       this.schedule.onRoundFailed(segment, now, isSlow ? [] : rejected)
     } else {
-      if (this.schedule.needsRecovery(segment)) this.idlePauseMs = this.times.pollInterval
+      if (this.schedule.needsRecovery(segment)) this.mayBeUrgent = true
       const awaitsCleanup = allParticipated && this.membersPendingCleanup.length > 0
       this.schedule.onRoundEnded(
         segment,

@@ -2,6 +2,9 @@
  * Decides which segment a node repairs next. Any replica of a segment can lead its round. Normally
  * the first live replica does; the others step in only if the segment is overdue by a quarter of
  * the interval. Overlapping rounds are harmless, so the replicas need not agree on a leader.
+ *
+ * A segment is urgent only on evidence: a replica that is behind, lost rows, a dispute, or an
+ * operator's request. All other rounds are routine, and wait for a turn of `SteadyPace`.
  */
 import type { MemberLifetime } from '../../../../base/member-lifetime.js'
 import type { Millis } from '../../../../base/machine.js'
@@ -10,7 +13,12 @@ import { rangeContains, rangesOverlap, type Range } from '../../../../ring/range
 import type { Token } from '../../../../ring/token.js'
 import type { RingRecord } from '../../../../cluster/record/record.js'
 import { isTooFarAhead } from '../hybrid-clock.js'
-import { splitRangeEvenly, computeRepairSegments, type RepairSegment } from './segment.js'
+import {
+  splitRangeEvenly,
+  computeRepairSegments,
+  isRangeMoving,
+  type RepairSegment,
+} from './segment.js'
 
 /** The interval at which every segment is repaired. */
 export const REPAIR_INTERVAL_MS: Millis = 12 * 3_600_000
@@ -36,11 +44,18 @@ const FAILURE_BACKOFF_STEP_MS: Millis = 1000
  */
 const MAX_HALVINGS = 8
 
+/** How soon a segment needs a round. A higher need includes the lower ones. */
+const NEED = { none: 0, routine: 1, urgent: 2 } as const
+type Need = (typeof NEED)[keyof typeof NEED]
+
 /** The scheduling state of a segment. Times are epoch milliseconds. */
 interface SegmentState {
   readonly segment: RepairSegment
-  /** A replica may lack rows of the segment, or an operator has requested its repair. */
-  urgent: boolean
+  need: Need
+  /** The need that arose after the last round began, and that this round therefore does not meet. */
+  newNeed: Need
+  /** The purge watermark when the need last arose. */
+  watermarkAtNeed: Millis
   /**
    * Another replica holds a row that this node knows to be deleted. A round decides which is right.
    */
@@ -55,12 +70,8 @@ interface SegmentState {
   failures: number
   /** The time of the last failed round. */
   failedAt: Millis
-  /**
-   * The last round could not raise the purge watermark, because former owners have not cleaned up.
-   */
-  awaitsCleanup: boolean
-  /** The segment became urgent again after its last round began, so that round does not count. */
-  needsRerun: boolean
+  /** Why the last round could not raise the purge watermark, and the need that returns once it can. */
+  unfinished: { readonly awaits: 'replica' | 'cleanup'; readonly need: Need } | undefined
   /** A dispute arrived after the last round began, so that round may not have resolved it. */
   hasNewDispute: boolean
 }
@@ -85,6 +96,8 @@ export interface ScheduleInput {
   readonly self: HostId
   readonly untilLeavesRing: MemberLifetime<HostId>
   isPresent(hostId: HostId): boolean
+  /** Whether a replica is behind, and only repair can change that. */
+  awaitsRepair(hostId: HostId): boolean
   /** Returns a segment's purge watermark, in epoch milliseconds. */
   getPurgeWatermark(segment: RepairSegment): Millis
 }
@@ -93,7 +106,7 @@ export class RepairSchedule {
   /** The replicas of this node's segments, including this node; bounded by the members. */
   replicas: readonly HostId[] = []
   private readonly input: ScheduleInput
-  private epoch = 0
+  private record: RingRecord | undefined
   /** Whether this node has lost rows, so that new segments start as `isRecovering`. */
   private isRecovering = false
   /** The last time passed to `updateRing`. */
@@ -122,7 +135,7 @@ export class RepairSchedule {
     this.isRecovering = true
     for (const state of this.states) {
       state.isRecovering = true
-      markUrgent(state)
+      this.mark(state, NEED.urgent)
     }
   }
 
@@ -132,7 +145,7 @@ export class RepairSchedule {
       if (state.segment.keyspace !== keyspace || !rangesOverlap(state.segment.range, range))
         continue
       state.isRecovering = true
-      markUrgent(state)
+      this.mark(state, NEED.urgent)
     }
   }
 
@@ -150,7 +163,7 @@ export class RepairSchedule {
    * @returns whether it has ended
    */
   endRecovery(epoch: number): boolean {
-    const isCurrent = epoch > 0 && epoch === this.epoch
+    const isCurrent = epoch === this.record?.epoch
     if (isCurrent && !this.states.some((state) => state.isRecovering)) this.isRecovering = false
     return !this.isRecovering
   }
@@ -163,22 +176,35 @@ export class RepairSchedule {
     if (now < this.now) this.shiftDeadlinesBack(this.now - now)
     this.now = now
     this.sizes.latest = Math.max(1, segmentCount)
-    if (record.epoch === this.epoch) return
+    if (record.epoch === this.record?.epoch) return
     this.sizes.atLastSplit = this.sizes.latest
     const before = new Map(this.states.map((state) => [toSegmentKey(state.segment), state]))
-    this.epoch = record.epoch
+    const urgent = this.states.filter(hasUrgentNeed).map(({ segment }) => segment)
+    this.record = record
     this.states = computeRepairSegments(record, this.input.self, segmentCount).map((segment) => {
-      // New segments start as urgent, because replicas may lack writes after a restart or a range
-      // movement.
-      const initial = { ...INITIAL_STATE, isRecovering: this.isRecovering, since: now }
-      return { ...initial, ...before.get(toSegmentKey(segment)), segment }
+      const existing = before.get(toSegmentKey(segment))
+      return existing ? { ...existing, segment } : this.createState(segment, urgent)
     })
     this.replicas = [...new Set(this.states.flatMap(({ segment }) => segment.replicas))]
   }
 
-  /** Marks the segments of a replica that is up again as urgent. */
+  /**
+   * Makes the segments of a replica that is up again due. It may have missed writes that no member
+   * knows of.
+   */
   onReplicaReturned(hostId: HostId): void {
-    for (const state of this.states) if (state.segment.replicas.includes(hostId)) markUrgent(state)
+    for (const state of this.states) {
+      const { segment, unfinished } = state
+      if (!segment.replicas.includes(hostId)) continue
+      const canFinish = unfinished?.awaits === 'replica' && segment.replicas.every(this.isUp)
+      this.mark(state, canFinish ? unfinished.need : NEED.routine)
+    }
+  }
+
+  /** Marks the segments of a replica that lacks writes as urgent. */
+  onReplicaBehind(hostId: HostId): void {
+    for (const state of this.states)
+      if (state.segment.replicas.includes(hostId)) this.mark(state, NEED.urgent)
   }
 
   /**
@@ -190,7 +216,7 @@ export class RepairSchedule {
     for (const state of this.states) {
       const { segment } = state
       if (segment.keyspace === keyspace && rangeContains(segment.range, token))
-        state.urgent = state.disputed = state.hasNewDispute = true
+        state.disputed = state.hasNewDispute = true
     }
   }
 
@@ -203,35 +229,40 @@ export class RepairSchedule {
       const { segment } = state
       const matchesKeyspace = keyspace === undefined || segment.keyspace === keyspace
       if (matchesKeyspace && (range === undefined || rangesOverlap(segment.range, range)))
-        markUrgent(state)
+        this.mark(state, NEED.urgent)
     }
   }
 
   /** Whether some purge watermark is waiting for former owners to clean up. */
   get awaitsCleanup(): boolean {
-    return this.states.some(({ awaitsCleanup }) => awaitsCleanup)
+    return this.states.some(({ unfinished }) => unfinished?.awaits === 'cleanup')
   }
 
   /** Reschedules the segments whose purge watermark was waiting for former owners to clean up. */
   onCleanupDone(): void {
-    for (const state of this.states) if (state.awaitsCleanup) markUrgent(state)
+    for (const state of this.states)
+      if (state.unfinished?.awaits === 'cleanup') this.mark(state, state.unfinished.need)
   }
 
   // ANCHOR: next
   /**
-   * Returns the segment to repair next and clears its rerun flags, or undefined if none is due.
+   * Returns the segment to repair next, or undefined if none is due.
    * @param now epoch milliseconds
+   * @param allowsRoutine whether the steady pace allows a round that is not urgent
    */
-  takeNext(now: Millis): RepairSegment | undefined {
-    let best: { readonly state: SegmentState; readonly watermark: Millis } | undefined
+  takeNext(now: Millis, allowsRoutine = true): RepairSegment | undefined {
+    let best: Candidate | undefined
     for (const state of this.states) {
-      if (state.notBefore > now || !this.shouldLead(state, now)) continue
-      const watermark = this.input.getPurgeWatermark(state.segment)
-      if (best !== undefined && !hasHigherPriority(state, watermark, best)) continue
-      best = { state, watermark }
+      const candidate = { state, watermark: this.input.getPurgeWatermark(state.segment) }
+      if (this.isMetByOthers(candidate)) state.need = NEED.none
+      if (state.notBefore > now || !(allowsRoutine || isUrgent(state))) continue
+      if (best !== undefined && !hasHigherPriority(candidate, best)) continue
+      if (this.shouldLead(candidate, now) && !this.isMoving(state.segment)) best = candidate
     }
-    if (best !== undefined) best.state.needsRerun = best.state.hasNewDispute = false
-    return best?.state.segment
+    if (best === undefined) return undefined
+    best.state.newNeed = NEED.none
+    best.state.hasNewDispute = false
+    return best.state.segment
   }
   // ANCHOR_END: next
 
@@ -242,12 +273,14 @@ export class RepairSchedule {
   ): void {
     const state = this.states.find((each) => each.segment === segment)
     if (state === undefined) return
-    state.awaitsCleanup = awaitsCleanup
+    const need = hasUrgentNeed(state) ? NEED.urgent : NEED.routine
+    const awaits = allParticipated ? 'cleanup' : 'replica'
+    state.unfinished = allParticipated && !awaitsCleanup ? undefined : { awaits, need }
     state.failures = 0
     state.since = now
-    // The segment became urgent again during the round, for example because a replica returned.
-    if (state.needsRerun) return
-    state.urgent = state.disputed = !isEqual || state.hasNewDispute
+    state.disputed = !isEqual || state.hasNewDispute
+    state.need = state.newNeed
+    if (state.need !== NEED.none) return
     const gap = state.isRecovering ? RECOVERY_ROUND_GAP_MS : MIN_ROUND_GAP_MS
     state.notBefore = now + (allParticipated ? gap : REPLICA_DOWN_GAP_MS)
   }
@@ -289,29 +322,67 @@ export class RepairSchedule {
     }
   }
 
+  /**
+   * Replicas may lack writes after a restart or a range movement, so a new segment is due.
+   * @param urgent the earlier segments whose urgent need has not been met
+   */
+  private createState(segment: RepairSegment, urgent: readonly RepairSegment[]): SegmentState {
+    const { keyspace, range, replicas } = segment
+    const state = { ...INITIAL_STATE, segment, isRecovering: this.isRecovering, since: this.now }
+    const isAwaited =
+      replicas.some((hostId) => this.input.awaitsRepair(hostId)) ||
+      urgent.some((other) => other.keyspace === keyspace && rangesOverlap(other.range, range))
+    const watermarkAtNeed = this.input.getPurgeWatermark(segment)
+    return { ...state, need: isAwaited ? NEED.urgent : NEED.routine, watermarkAtNeed }
+  }
+
+  private mark(state: SegmentState, need: Need): void {
+    const watermark = this.input.getPurgeWatermark(state.segment)
+    if (need > state.need || this.isMetByOthers({ state, watermark })) state.need = need
+    if (need > state.newNeed) state.newNeed = need
+    if (state.unfinished !== undefined && need >= state.unfinished.need)
+      state.unfinished = undefined
+    state.watermarkAtNeed = watermark
+    state.notBefore = 0
+  }
+
   /** Whether a segment is due and this node should lead its round. */
-  private shouldLead(state: SegmentState, now: Millis): boolean {
-    const { segment, urgent, disputed, isRecovering, since } = state
-    if (disputed || isRecovering) return true
-    const { input } = this
-    const isUp = (hostId: HostId): boolean => hostId === input.self || input.isPresent(hostId)
-    const first = segment.replicas.find(isUp)
-    const watermark = input.getPurgeWatermark(segment)
+  private shouldLead({ state, watermark }: Candidate, now: Millis): boolean {
+    if (state.disputed || state.isRecovering) return true
     // A watermark far in the future came from a wrong clock, and does not show when the segment was
     // repaired. One slightly ahead is valid, because this node's clock may lag behind the leader's.
     const isWrong = isTooFarAhead({ millis: watermark, counter: 0 }, now)
-    const age = now - (isWrong ? since : Math.max(since, watermark))
-    return first === input.self
-      ? urgent || age >= REPAIR_INTERVAL_MS
+    const age = now - (isWrong ? state.since : Math.max(state.since, watermark))
+    return this.isFirstLiveReplica(state.segment)
+      ? state.need !== NEED.none || age >= REPAIR_INTERVAL_MS
       : age >= REPAIR_INTERVAL_MS * BACKUP_LEADER_DELAY_FACTOR
+  }
+
+  /**
+   * Whether the segment's leader has completed a round since the need arose. The other replicas then
+   * forget the need, or they would repeat the round whenever the leader is reported as down.
+   */
+  private isMetByOthers({ state, watermark }: Candidate): boolean {
+    return watermark > state.watermarkAtNeed && !this.isFirstLiveReplica(state.segment)
+  }
+
+  private isFirstLiveReplica({ replicas }: RepairSegment): boolean {
+    return replicas.find(this.isUp) === this.input.self
+  }
+
+  private readonly isUp = (hostId: HostId): boolean =>
+    hostId === this.input.self || this.input.isPresent(hostId)
+
+  /** Replicas reject the rounds of a moving range. */
+  private isMoving({ keyspace, range }: RepairSegment): boolean {
+    return this.record !== undefined && isRangeMoving(this.record, keyspace, range)
   }
 }
 
 const INITIAL_STATE = {
-  urgent: true,
+  newNeed: NEED.none,
   disputed: false,
-  awaitsCleanup: false,
-  needsRerun: false,
+  unfinished: undefined,
   hasNewDispute: false,
   notBefore: 0,
   halvings: 0,
@@ -319,25 +390,34 @@ const INITIAL_STATE = {
   failedAt: 0,
 }
 
-function markUrgent(state: SegmentState): void {
-  state.urgent = state.needsRerun = true
-  state.notBefore = 0
-  state.awaitsCleanup = false
+/** A segment with its purge watermark. */
+interface Candidate {
+  readonly state: SegmentState
+  readonly watermark: Millis
+}
+
+function isUrgent({ need, disputed, isRecovering }: SegmentState): boolean {
+  return need === NEED.urgent || disputed || isRecovering
+}
+
+/** Whether a segment is urgent, or will be again once its round can finish. */
+function hasUrgentNeed(state: SegmentState): boolean {
+  return isUrgent(state) || state.unfinished?.need === NEED.urgent
 }
 
 /**
- * Segments with lost rows come first, then urgent ones, then the lowest purge watermark. Rounds that
- * other replicas lead raise the watermark of a segment without ending its recovery, so by watermark
- * alone it might never get its turn.
+ * Segments with lost rows come first, then urgent ones, then those that were tried the longest ago,
+ * then the lowest purge watermark. By watermark alone, a segment whose rounds cannot raise it would
+ * take every turn.
  */
-function hasHigherPriority(
-  state: SegmentState,
-  watermark: Millis,
-  best: { readonly state: SegmentState; readonly watermark: Millis },
-): boolean {
+function hasHigherPriority({ state, watermark }: Candidate, best: Candidate): boolean {
   if (state.isRecovering !== best.state.isRecovering) return state.isRecovering
-  if (state.urgent !== best.state.urgent) return state.urgent
-  return watermark < best.watermark
+  if (isUrgent(state) !== isUrgent(best.state)) return isUrgent(state)
+  return (getTriedAt(state) - getTriedAt(best.state) || watermark - best.watermark) < 0
+}
+
+function getTriedAt({ since, failedAt }: SegmentState): Millis {
+  return Math.max(since, failedAt)
 }
 
 function toSegmentKey({ keyspace, range: { left, right }, replicas }: RepairSegment): string {
