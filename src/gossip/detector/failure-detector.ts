@@ -93,13 +93,23 @@ export class FailureDetector {
 
   /** Handles a probe that was acked neither directly nor through a relay. */
   handleProbeFailure(probe: Probe, now: Millis): void {
-    const { counters, isolation } = this.deps
+    const { counters } = this.deps
     counters.add('probes.failed')
     if (!this.members.isPresentAs(probe.index, probe.instanceId)) return
     if (!probe.connectionRefused) this.updateHealth(probe)
-    if (isolation.isIsolatedSince(probe.startedAt, now, this.members.present))
-      return counters.add('probes.void')
+    if (this.excuseIfIsolated(probe.index, probe.startedAt, now)) return counters.add('probes.void')
     this.suspect(probe.index, this.computeProbePhi(probe, now), now)
+  }
+
+  /**
+   * Restarts a member's silence if no member at all has responded since the given time. Otherwise the
+   * first ack after an isolation would make this node suspect each peer whose heartbeat it has missed.
+   * @returns whether this node's isolation explains the silence
+   */
+  private excuseIfIsolated(index: MemberIndex, since: Millis, now: Millis): boolean {
+    const isIsolated = this.deps.isolation.isIsolatedSince(since, now, this.members.present)
+    if (isIsolated) this.monitoredPeers.resetSilence(index, now)
+    return isIsolated
   }
 
   /**
@@ -132,24 +142,16 @@ export class FailureDetector {
     this.suspect(probe.index, this.computeProbePhi(probe, now), now)
   }
 
-  /**
-   * Suspects monitored peers whose heartbeat is overdue, even if no probe has failed. If no
-   * member at all has responded since the heartbeat was due, this node was isolated and the peer's
-   * silence is reset. Otherwise the first ack after the isolation would make this node suspect all
-   * other peers.
-   */
+  /** Suspects monitored peers whose heartbeat is overdue, even if no probe has failed. */
   checkPhi(now: Millis): void {
     if (!this.settings.phiSuspicion) return
-    const { monitoredPeers, isolation, counters } = this.deps
+    const { monitoredPeers, counters } = this.deps
     for (const { index, phi, since } of monitoredPeers.checkSilentPeers(
       now,
       this.settings.phiThreshold,
     )) {
       if (!this.members.isPresent(index) || this.isSuspectedBySelf(index)) continue
-      if (isolation.isIsolatedSince(since, now, this.members.present)) {
-        monitoredPeers.resetSilence(index, now)
-        continue
-      }
+      if (this.excuseIfIsolated(index, since, now)) continue
       counters.add('suspicions.phi')
       this.suspect(index, phi, now)
     }

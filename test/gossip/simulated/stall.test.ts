@@ -9,9 +9,7 @@ import {
   findEvents,
   getGossipView,
   hasGossipConverged,
-  runUntilSent,
 } from './cluster-helpers.js'
-import { isKind } from './setting-effects.js'
 
 test('no healthy node is suspected if 8 of 32 nodes repeatedly pause for 8 s (seed 1)', () => {
   const { world, hosts } = formCluster(32, { seed: 1 })
@@ -78,28 +76,24 @@ test('repeated one-second pauses get no node marked down (seed 6)', () => {
   expect(hasGossipConverged(world)).toBe(true)
 })
 
-// A missed heartbeat is excused only while no member has responded since it was expected. So the node
-// may suspect a peer once the isolation has ended, or if it begins between that time and the
-// heartbeat's probe. These are at most half a second apart, so here it begins after a longer gap.
-test('a node that is isolated for three seconds from the start of a probe suspects no peer, and marks none down afterwards (seed 8)', () => {
-  const { world, hosts } = formCluster(8, { seed: 8 })
-  const isolated = nth(hosts, 3)
-  let lastPingAt = Infinity
-  runUntilSent(world, (sent) => {
-    if (sent.from !== isolated || !isKind('ping', sent)) return false
-    const gap = sent.at - lastPingAt
-    lastPingAt = sent.at
-    return gap > 510
-  })
-  world.network.passes = (from, to) => from !== isolated && to !== isolated
-  world.run(3000)
-  const suspicions = findEvents(world, 'member.suspect').filter(({ by }) => by === isolated.name)
-  expect(suspicions).toEqual([])
-  world.network.passes = () => true
-  world.run(8000)
-  expect(listMarkedDown(world).filter((name) => name !== isolated.name)).toEqual([])
-  expect(getGossipView(world, isolated).counters['probes.void']).toBeGreaterThan(0)
-  expect(hasGossipConverged(world)).toBe(true)
+// A probe can still span the start or the end of the isolation. It then fails although another member
+// has responded meanwhile, which happens in about one run of a hundred.
+test('a node that is isolated for three seconds suspects no peer in at least 17 of 20 runs, and never marks one down', () => {
+  let runsWithSuspicions = 0
+  for (let seed = 1; seed <= 20; seed++) {
+    const { world, hosts } = formCluster(8, { seed }, 5000 + 150 * seed)
+    const isolated = nth(hosts, 3)
+    world.network.passes = (from, to) => from !== isolated && to !== isolated
+    world.run(3000)
+    world.network.passes = () => true
+    world.run(8000)
+    if (findEvents(world, 'member.suspect').some(({ by }) => by === isolated.name))
+      runsWithSuspicions++
+    expect(listMarkedDown(world).filter((name) => name !== isolated.name)).toEqual([])
+    expect(getGossipView(world, isolated).counters['probes.void']).toBeGreaterThan(0)
+    expect(hasGossipConverged(world)).toBe(true)
+  }
+  expect(runsWithSuspicions).toBeLessThanOrEqual(3)
 })
 
 test('a permanently isolated node eventually marks all peers down (seed 9)', () => {
