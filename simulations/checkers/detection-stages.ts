@@ -21,7 +21,7 @@ import type { VirtualHost } from '../engine/host.js'
 import type { SentMessage } from '../engine/network.js'
 import { findLiveNodes, type LiveNode } from './agreement.js'
 import type { MemberChange } from './check.js'
-import { computeNoticeBound, computeToleratedSilence } from './time-bounds.js'
+import { computeNoticeBound, computeToleratedSilence, OVERLOAD_MEMORY_MS } from './time-bounds.js'
 
 /** Members that died at one instant, and what the run's conditions justify from then on. */
 export interface Deaths {
@@ -170,11 +170,13 @@ export class DetectionStages {
     const { settings } = this
     const observation = this.getObservation(host, about)
     const { progress } = observation
+    const localTime = host.clock.at(toMicros(now))
     const tolerated = computeToleratedSilence(settings, {
       present: table.present,
       accusers: progress.accusers,
-      pastSilence: this.sumPastSilences(observation, host.clock.at(toMicros(now))),
+      pastSilence: this.sumPastSilences(observation, localTime),
       roundTripRise,
+      refutationTimes: this.listRefutationTimes(host, localTime),
       healthScore: this.healthScores.get(host) ?? 0,
     })
     const finalPings = FINAL_PINGS * settings.verifyTimeout
@@ -206,6 +208,14 @@ export class DetectionStages {
     return silences
       .filter(({ endedAt }) => endedAt > windowStart)
       .reduce((sum, { duration }) => sum + duration, 0)
+  }
+
+  /** For each member that a node has just seen refute a suspicion, the longest time that this took. */
+  private listRefutationTimes(host: VirtualHost, localTime: Millis): Millis[] {
+    return [...(this.observations.get(host)?.values() ?? [])].flatMap(({ silences }) => {
+      const recent = silences.filter(({ endedAt }) => localTime - endedAt <= OVERLOAD_MEMORY_MS)
+      return recent.length === 0 ? [] : Math.max(...recent.map(({ duration }) => duration))
+    })
   }
 
   private getObservation(host: VirtualHost, about: InstanceId): Observation {

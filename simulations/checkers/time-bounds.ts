@@ -35,11 +35,16 @@ export interface SilenceCauses {
   readonly pastSilence: Millis
   /** By how much round trips may exceed their long-term level. */
   readonly roundTripRise: Millis
+  /** How long other members have just needed to refute a suspicion. Heavy loss delays that too. */
+  readonly refutationTimes: readonly Millis[]
   readonly healthScore: number
 }
 
 /** After this time, a node must take the round trips of a slow member as normal. */
 export const LEARNING_TIME_MS: Millis = 120_000
+
+/** Late responses can show an overload for this long. */
+export const OVERLOAD_MEMORY_MS: Millis = 10_000
 
 /** The accepted probability that a correct protocol exceeds a bound. */
 const MISS_PROBABILITY = 1e-6
@@ -58,6 +63,8 @@ const OVERDUE_ROUND_TRIPS = { first: 7, learned: 2 }
 /** The documented weights of the tolerated silence, at a `phiThreshold` of 8. */
 const WAIT_PER_MEAN_SILENCE = 2 * 8 * ln(10)
 const WAIT_PER_RISE = 6
+/** The documented overload: this many members refute a suspicion after more than this many rounds. */
+const LATE_REFUTATIONS = { members: 3, rounds: 5 }
 const SMALL_CLUSTER = { size: 4, maxFactor: 3 }
 
 /** The highest fraction of datagrams that any of these links loses or delivers late. */
@@ -142,7 +149,7 @@ export function computeNoticeBound(
 /** How long a node may tolerate a member's silence: as a suspect, and after a down report. */
 export function computeToleratedSilence(
   settings: ProtocolSettings,
-  { present, accusers, pastSilence, roundTripRise, healthScore }: SilenceCauses,
+  { present, accusers, pastSilence, roundTripRise, refutationTimes, healthScore }: SilenceCauses,
 ): { readonly total: Millis; readonly afterReport: Millis } {
   const { suspicionMaxFactor, phiWindow, initialProbeTimeout } = settings
   const expected = Math.min(settings.confirmations, present - 2)
@@ -154,7 +161,10 @@ export function computeToleratedSilence(
   const regular =
     1000 * settings.suspicionFactor * Math.max(1, log10(present)) * (1 + (maxFactor - 1) * missing)
   const history = (WAIT_PER_MEAN_SILENCE * pastSilence) / phiWindow
-  const overload = WAIT_PER_RISE * Math.max(0, roundTripRise - initialProbeTimeout)
+  const lateMembers = Math.min(LATE_REFUTATIONS.members, Math.max(2, present - 1))
+  const refutationTime = refutationTimes.toSorted((a, b) => b - a)[lateMembers - 1] ?? 0
+  const refutationDelay = refutationTime - LATE_REFUTATIONS.rounds * settings.gossipPeriod
+  const overload = WAIT_PER_RISE * Math.max(0, roundTripRise - initialProbeTimeout, refutationDelay)
   const extra =
     Math.min(settings.slowMemberTimeout, history + overload) +
     regular * settings.suspicionHealthFactor * healthScore

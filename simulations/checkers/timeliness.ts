@@ -27,15 +27,13 @@ import {
   computeSpreadBound,
   findWorstLoss,
   LEARNING_TIME_MS,
+  OVERLOAD_MEMORY_MS,
   type Conditions,
 } from './time-bounds.js'
 
 const POLL_INTERVAL_MS: Millis = 250
 /** After the nodes agree, they need this long to choose monitored peers and connect to them. */
 const MONITORING_SETUP_MS: Millis = 3000
-
-/** The acks that a fault has delayed can show an overload for this long after it. */
-const OVERLOAD_MEMORY_MS: Millis = 10_000
 
 /** The last step of a scenario, if it ends members. */
 interface DeathStep {
