@@ -41,13 +41,23 @@ interface DiscoveryDeps {
 export class Discovery {
   private readonly settings: DiscoverySettings
   private readonly deps: DiscoveryDeps
+  private areSeedsDeferred = false
 
   constructor(settings: DiscoverySettings, deps: DiscoveryDeps) {
     this.settings = settings
     this.deps = deps
   }
 
+  /**
+   * Leaves the seeds alone until every stored member has had its first ping. A node pings those in
+   * random order, whereas all nodes of a returning zone would turn to the same few seeds at once.
+   */
+  deferSeeds(): void {
+    this.areSeedsDeferred = true
+  }
+
   pingSeeds(now: Millis): void {
+    if (this.areSeedsDeferred) return
     for (const address of this.deps.seeds.listUnjoined()) this.pingSeed(address, now)
   }
 
@@ -64,6 +74,14 @@ export class Discovery {
     if (!unverifiedMembers.canPing || pendingPings.isFull) return
     const next = unverifiedMembers.takeNextToPing((identity) => this.isObsolete(identity, now))
     for (const member of next) this.pingUnverifiedMember(member, now)
+  }
+
+  /** Turns to deferred seeds once that is due. Most have responded as members, and need no ping. */
+  resumeSeeds(now: Millis): void {
+    if (!this.areSeedsDeferred || this.deps.unverifiedMembers.hasUnpinged) return
+    this.areSeedsDeferred = false
+    this.deps.seeds.joinPresentMembers()
+    this.pingSeeds(now)
   }
 
   /** Adapts the number of pings in flight to the delay of a reply from an unverified member. */

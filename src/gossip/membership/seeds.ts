@@ -140,7 +140,7 @@ export class SeedList {
   findTarget(address: Address, now: Millis): InstanceId | undefined {
     const seed = this.find(address)
     if (seed === undefined || !this.isInDoubt(seed, now)) return seed?.target
-    return this.members.findByNameOrAddress(new Set(), new Set([address]))[0]?.hostTag
+    return this.findPresentMember(address)?.hostTag
   }
 
   /** Whether no seed is resolved yet, or the first ping to one is still pending. */
@@ -181,6 +181,14 @@ export class SeedList {
     if (this.hasJoined) return
     this.hasJoined = true
     for (const each of this.seeds) if (each.isFallback) each.tries = 0
+  }
+
+  /** Counts each seed as having responded if a present member has its address. */
+  joinPresentMembers(): void {
+    for (const address of this.listUnjoined()) {
+      const member = this.findPresentMember(address)
+      if (member !== undefined) this.handleAck(address, member)
+    }
   }
 
   /**
@@ -265,6 +273,10 @@ export class SeedList {
   private isJoined(seed: Seed): boolean {
     const index = this.members.indexOfInstance(seed.instanceId)
     return index !== NO_MEMBER && this.members.isPresent(index)
+  }
+
+  private findPresentMember(address: Address): Identity | undefined {
+    return this.members.findByNameOrAddress(new Set(), new Set([address]))[0]
   }
 
   private find(address: Address): Seed | undefined {

@@ -178,6 +178,11 @@ export class UnverifiedMembers {
     return this.waiting.size + this.retrying.size > 0 && this.inFlight.size <= this.window / 2
   }
 
+  /** Whether any member has not had its first ping yet. */
+  get hasUnpinged(): boolean {
+    return this.waiting.size > 0
+  }
+
   /** Whether many members have not had their first ping yet. */
   get hasBacklog(): boolean {
     return this.waiting.size > MAX_WITHOUT_BACKLOG

@@ -1,7 +1,7 @@
-/** Tests the ways back on which a node cannot rely on the returning members to contact it. */
+/** Tests how restarted nodes find their way back to the other members. */
 import { expect, test } from '@jest/globals'
 import { areViewsRight, createZonedCluster } from './outages.js'
-import { listMarkedDown, nth } from './cluster-helpers.js'
+import { getGossipView, listMarkedDown, nth } from './cluster-helpers.js'
 
 test('a node that restarts without a network, and has given up on the others, rejoins within 5 s (seed 1)', () => {
   const world = createZonedCluster(12, 1)
@@ -27,4 +27,23 @@ test('nodes that all restart at new addresses find each other through a seed wit
   for (const host of world.hosts) world.start(host, world.seedsOf(host))
   expect(world.until(() => areViewsRight(world), 5000, 250)).toBeDefined()
   expect(listMarkedDown(world, since)).toEqual([])
+})
+
+test('most nodes of a returning zone contact other members before their seed, which then counts as joined (seed 3)', () => {
+  const world = createZonedCluster(60, 3)
+  const seed = nth(world.hosts, 0)
+  const zone = world.hosts.filter(({ rack }) => rack === nth(world.hosts, 1).rack)
+  for (const host of zone) world.crash(host)
+  world.run(12_000)
+  const firstContacts = new Map(zone.map((host) => [host, new Set<string>()]))
+  world.network.onSent = ({ from, to }) => {
+    const contacts = firstContacts.get(from)
+    if (contacts !== undefined && contacts.size < 4) contacts.add(to)
+  }
+  for (const host of zone) world.start(host, [seed.address])
+  expect(world.until(() => areViewsRight(world), 5000, 250)).toBeDefined()
+  const earlyContacts = [...firstContacts.values()].filter((each) => each.has(seed.address))
+  expect(earlyContacts.length).toBeLessThan(zone.length / 2)
+  const states = zone.flatMap((host) => getGossipView(world, host).seeds.map(({ state }) => state))
+  expect(states).toEqual(zone.map(() => 'joined'))
 })
