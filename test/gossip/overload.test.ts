@@ -105,9 +105,41 @@ test.each([
   { size: 12, lastsMs: 6000 },
   { size: 100, lastsMs: 20_000 },
   { size: 1000, lastsMs: 30_000 },
-])('among $size members, late responses count for $lastsMs ms', ({ size, lastsMs }) => {
+])('among $size members, three late acks count for $lastsMs ms', ({ size, lastsMs }) => {
   const detector = recordRise(createDetector(size), [700, 700, 700])
   expect([detector.extraTime(lastsMs), detector.extraTime(lastsMs + 1)]).toEqual([500, 0])
+})
+
+test.each([
+  { size: 12, needed: 3, lastsMs: 6000 },
+  { size: 60, needed: 3, lastsMs: 12_000 },
+  { size: 160, needed: 8, lastsMs: 12_000 },
+  { size: 1000, needed: 50, lastsMs: 12_000 },
+])(
+  'among $size members, an overload needs $needed late refutations within $lastsMs ms',
+  ({ size, needed, lastsMs }) => {
+    const detector = createDetector(size)
+    for (let member = 1; member <= needed; member++) {
+      expect(detector.extraTime(0)).toBe(0)
+      detector.recordRefutation(member, 1500, 200, 0)
+    }
+    expect([detector.extraTime(lastsMs), detector.extraTime(lastsMs + 1)]).toEqual([500, 0])
+  },
+)
+
+test('late acks of members that were pinged for their silence count like refutations', () => {
+  const detector = recordRise(createDetector(160), [0])
+  for (let member = 1; member <= 8; member++) {
+    expect(detector.extraTime(0)).toBe(0)
+    detector.recordAck(2 * member + 1, 700, 0, false)
+  }
+  expect([detector.extraTime(12_000), detector.extraTime(12_001)]).toEqual([500, 0])
+})
+
+test('a late refutation does not take a late ack out of the sample', () => {
+  const detector = recordRise(createDetector(1000), [700, 700, 700])
+  detector.recordRefutation(1, 1500, 200, 0)
+  expect(detector.extraTime(30_000)).toBe(500)
 })
 
 test.each([

@@ -79,8 +79,10 @@ export class ReplyHandler {
   }
 
   private recordDelay(seq: number, index: MemberIndex, now: Millis): void {
-    const sentAt = this.deps.pendingPings.takeSendTime(seq)
-    if (sentAt !== undefined) this.deps.overload.recordAck(index, now - sentAt, now)
+    const { pendingPings, overload } = this.deps
+    const sentAt = pendingPings.takeSendTime(seq)
+    if (sentAt !== undefined)
+      overload.recordAck(index, now - sentAt, now, pendingPings.isRoutine(seq))
   }
 
   /** Handles an ack that a relay forwards, for a probe or for a single ping. */

@@ -81,6 +81,8 @@ export class PendingPings {
   private readonly timedOut = new BoundedMap<number, Millis>(MAX_TIMED_OUT_PINGS)
   /** Indexed by the sequence number, modulo the length. */
   private readonly recentSendTimes = new Float64Array(RECENT_PINGS).fill(NEVER)
+  /** 1 for a routine ping, see `isRoutine`. Indexed likewise. */
+  private readonly recentRoutineFlags = new Uint8Array(RECENT_PINGS)
   private earliestDeadline: Millis = NEVER
 
   constructor(random: Random) {
@@ -88,9 +90,10 @@ export class PendingPings {
   }
 
   /** Single pings and probes share one sequence, so that an ack identifies either unambiguously. */
-  nextSeq(now: Millis): number {
+  nextSeq(now: Millis, isRoutine = true): number {
     this.lastSeq = (this.lastSeq + 1) >>> 0
     this.recentSendTimes[this.lastSeq % RECENT_PINGS] = now
+    this.recentRoutineFlags[this.lastSeq % RECENT_PINGS] = isRoutine ? 1 : 0
     return this.lastSeq
   }
 
@@ -103,6 +106,14 @@ export class PendingPings {
     const sentAt = this.recentSendTimes[seq % RECENT_PINGS]
     this.recentSendTimes[seq % RECENT_PINGS] = NEVER
     return sentAt === NEVER ? undefined : sentAt
+  }
+
+  /**
+   * Whether a recent ping was a probe or a first contact. Most other pings go to a member because it
+   * has been silent.
+   */
+  isRoutine(seq: number): boolean {
+    return this.recentRoutineFlags[seq % RECENT_PINGS] === 1
   }
 
   get isFull(): boolean {
@@ -120,7 +131,13 @@ export class PendingPings {
   /** Registers a ping. The caller sends it with the returned sequence number. */
   add(purpose: PingPurpose, now: Millis, timeout: Millis): PendingPing {
     assert(!this.isFull, 'the caller has checked the limit of pending pings')
-    const ping = { seq: this.nextSeq(now), purpose, sentAt: now, deadline: now + timeout }
+    const isRoutine = purpose.kind === 'unverified-member' || purpose.kind === 'seed'
+    const ping = {
+      seq: this.nextSeq(now, isRoutine),
+      purpose,
+      sentAt: now,
+      deadline: now + timeout,
+    }
     this.pending.set(ping.seq, ping)
     this.earliestDeadline = Math.min(this.earliestDeadline, ping.deadline)
     return ping

@@ -246,7 +246,7 @@ export const gossipBugs: readonly PlantedBug[] = [
       // Late acks would also make the nodes wait longer.
       {
         file: 'gossip/probes/overload.ts',
-        right: `this.lateResponses.set(index, { lateness, receivedAt: now })`,
+        right: `this.lateResponses.splice(position + 1, 0, response)`,
         wrong: ``,
       },
     ],
@@ -255,15 +255,15 @@ export const gossipBugs: readonly PlantedBug[] = [
     bug: 'the overload detector is stuck at 4 s',
     seed: 4,
     file: 'gossip/probes/overload.ts',
-    right: `if (this.lateResponses.size < needed) return 0`,
-    wrong: `if (needed > 0) return 4000`,
+    right: `if (this.lateResponses.length < minimum) return 0`,
+    wrong: `if (minimum > 0) return 4000`,
   },
   {
     bug: 'the overload detector is stuck at 500 ms',
     seed: 34,
     file: 'gossip/probes/overload.ts',
-    right: `if (this.lateResponses.size < needed) return 0`,
-    wrong: `if (needed > 0) return 500`,
+    right: `if (this.lateResponses.length < minimum) return 0`,
+    wrong: `if (minimum > 0) return 500`,
   },
   {
     bug: 'permanently slow members count as an overload',
