@@ -14,6 +14,7 @@ import {
 } from '../../src/cluster/record/record-codec.js'
 import type { ConfigEntry } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import type { VirtualHost } from './host.js'
 import { World, type WorldOptions } from './world.js'
 
 export interface PreloadedRingOptions {
@@ -31,7 +32,13 @@ export interface PreloadedRingOptions {
   readonly make?: WorldOptions['make']
 }
 
+interface FirstRecordOptions extends Pick<PreloadedRingOptions, 'features' | 'config'> {
+  readonly tokens: number
+  readonly replicas?: number
+}
+
 const DEFAULT_TOKENS = 16
+const DEFAULT_REPLICAS = 3
 const RACK_COUNT = 3
 
 export function rackForIndex(index: number): string {
@@ -54,25 +61,36 @@ export function createWorldWithRing({
   const world = new World({ seed, tokens, keepsData, ...(make && { make }) })
   for (let i = 0; i < nodes; i++)
     world.add(`n${i}`, { dc: getDatacenter(i), rack: rackForIndex(i) })
-  const initialMembers = world.hosts.map(({ name, hostId, address, dc, rack }): JoiningNode => {
-    return { hostId, name, address, dc, rack, tokens, features }
-  })
-  // Each node recognizes the buffer of a decoded record, and need not hash it again.
-  const { bytes } = assertDefined(
-    decodeRecord(createInitialRecord(initialMembers, config).bytes),
-    'a valid record',
-  )
-  for (const host of world.hosts) host.disk.set(ringKeys.record, bytes)
+  preloadRing(world.hosts, { tokens, features, config })
   world.settle(world.hosts)
   return world
 }
 
-/** Returns a first ring record with the given settings and a keyspace of replication factor 3. */
+/** Writes the first record of a ring to the disks of its members, which have not started yet. */
+export function preloadRing(
+  hosts: readonly VirtualHost[],
+  { tokens, replicas, features = MAX_FEATURE_LEVEL, config }: FirstRecordOptions,
+): void {
+  const initialMembers = hosts.map(({ name, hostId, address, dc, rack }): JoiningNode => {
+    return { hostId, name, address, dc, rack, tokens, features }
+  })
+  // Each node recognizes the buffer of a decoded record, and need not hash it again.
+  const { bytes } = assertDefined(
+    decodeRecord(createInitialRecord(initialMembers, config, replicas).bytes),
+    'a valid record',
+  )
+  for (const host of hosts) host.disk.set(ringKeys.record, bytes)
+}
+
+/** Returns a first ring record with the given settings and one keyspace. */
 export function createInitialRecord(
   initialMembers: readonly JoiningNode[],
   config: readonly ConfigEntry[] = [],
+  replicas = DEFAULT_REPLICAS,
 ): EncodedRecord {
   const { record } = createFirstRecord(initialMembers, 0)
-  const keyspaces = [{ name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }), born: 1 }]
+  const keyspaces = [
+    { name: 'shop', replication: networkTopologyStrategy({ dc1: replicas }), born: 1 },
+  ]
   return assertDefined(encodeRecord({ ...record, keyspaces, config }), 'a record that fits')
 }
