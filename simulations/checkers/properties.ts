@@ -40,3 +40,6 @@ export const gossipChecks: readonly ((context: CheckContext) => Check)[] = [
   (context) => new AgreementCheck(context),
   (context) => new MemberEventsCheck(context),
 ]
+
+/** The other checks assume that nodes send only gossip, and that only commands ban a member. */
+export const checksBesideRing: typeof gossipChecks = [(context) => new MessageStormCheck(context)]

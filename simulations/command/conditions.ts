@@ -25,6 +25,9 @@ import type { Sweep } from './sweep/plan.js'
 const COMPARED_SETTINGS = ['gossipFanout', 'gossipPeriod'] as const
 type ComparedSetting = (typeof COMPARED_SETTINGS)[number]
 
+/** These options are no conditions of a run without a partition. */
+const PARTITION_OPTIONS = ['partition', 'minority']
+
 /** More delays are not listed. */
 const MAX_LISTED_DELAYS = 4
 
@@ -52,12 +55,14 @@ function listConditions(
   const settings = Object.entries(changed)
     .map(([name, value]) => [name, String(value)] as const)
     .filter(([name, value]) => variants.some((each) => !ignoresSetting(each, name, value)))
+  const hasPartition =
+    varied.includes('partition') || scenario.steps.some(({ fault }) => fault.kind === 'partition')
   const formatFixed = (entries: SimulationPlan['options']): string[] =>
     entries
       .filter(([name]) => ![...varied, ...COMPARED_SETTINGS, 'delay'].includes(name))
       .map(([name, value]) => formatParameter(name, value))
   return [
-    ...formatFixed(options),
+    ...formatFixed(options.filter(([name]) => hasPartition || !PARTITION_OPTIONS.includes(name))),
     ...COMPARED_SETTINGS.flatMap((name) =>
       describeByProtocol(name, scenario, variants, varied.includes(name)),
     ),

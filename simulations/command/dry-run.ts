@@ -39,7 +39,9 @@ export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: Swee
     ...(scenario.cores === undefined ? [] : [`They share ${formatCores(scenario.cores)}.`]),
     ...scenario.links.map((link) => `${capitalize(describeLink(link))}.`),
     ...formatSteps(scenario, subject),
-    `All nodes must have converged ${formatScenarioTime(scenario.recoveryPhase)} after the last fault.`,
+    scenario.ring === undefined
+      ? `All nodes must have converged ${formatScenarioTime(scenario.recoveryPhase)} after the last fault.`
+      : 'It continues until every node has the final ring.',
     'Nothing was run.',
   ]
     .map((line) => `${line}\n`)
@@ -51,20 +53,38 @@ function describeSettings({ settings: { profile, ...changed } }: Scenario): stri
   return formatList([`the profile ${profile}`, ...values])
 }
 
-function describeCluster({ nodes, settled }: Scenario): string {
+function describeCluster({ nodes, settled, ring }: Scenario): string {
   const dcs = [...new Set(nodes.map(({ dc }) => dc))]
   const locations = dcs.length === 1 ? '' : ` in the datacenters ${formatList(dcs)}`
   const startup =
     settled === true ? 'that start as a formed cluster' : 'that start and discover each other'
-  return `${getClusterSize({ nodes })} nodes${locations} ${startup}`
+  const layout =
+    ring === undefined
+      ? ''
+      : ` with ${ring.tokens} tokens each and replication factor ${ring.replicas}`
+  return `${getClusterSize({ nodes })} nodes${locations} ${startup}${layout}`
 }
 
-function formatSteps({ steps }: Scenario, subject: string): string[] {
+/** The faults, and an operator's requests to change the ring. */
+function listSteps({ steps, ring }: Scenario): { at: number; text: string }[] {
+  const faults = steps.map(({ at, fault }) => ({ at, text: describeFault(fault) }))
+  if (ring === undefined) return faults
+  const requests = Object.entries({ decommissions: ring.leaving, removes: ring.dead })
+    .filter(([, names]) => names.length > 0)
+    .map(([verb, names]) => ({
+      at: ring.requestedAt,
+      text: `an operator ${verb} ${formatList(names)}`,
+    }))
+  return [...faults, ...requests]
+}
+
+function formatSteps(scenario: Scenario, subject: string): string[] {
+  const steps = listSteps(scenario)
   if (steps.length === 0) return ['No faults are injected.']
   const inOrder = [...steps].sort((a, b) => a.at - b.at)
   const rows = inOrder
     .slice(0, MAX_PRINTED_STEPS)
-    .map(({ at, fault }) => [`  ${formatScenarioTime(at)}`, describeFault(fault)])
+    .map(({ at, text }) => [`  ${formatScenarioTime(at)}`, text])
   const rest = steps.length - rows.length
   return [
     `${subject} has ${steps.length} step${steps.length === 1 ? '' : 's'}:`,

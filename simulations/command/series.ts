@@ -1,5 +1,6 @@
 /** `--csv`: all time series of a simulation, one value per line, for other tools to plot. */
 import type { RunRecording } from '../scenarios/measures/recorder.js'
+import type { RingRecording } from '../scenarios/measures/ring-recorder.js'
 import type { ProtocolVariant } from '../protocols/configurations.js'
 import { toExportedSummary, type RunMeasurements } from '../scenarios/measures/measured.js'
 
@@ -46,6 +47,7 @@ export function toSeriesLines({
   tables,
   phi,
   monitoredPair,
+  ring,
 }: RunRecording): SeriesLine[] {
   return [
     ...propagations.flatMap(({ kind, about, delays, audience, superseded }) =>
@@ -65,6 +67,30 @@ export function toSeriesLines({
       at,
       roundToThousandths(value),
     ]),
+    ...(ring === undefined ? [] : toRingLines(ring)),
+  ]
+}
+
+/** The times count from the requests, and each value is an epoch. */
+function toRingLines({ nodes, proposals }: RingRecording): SeriesLine[] {
+  return [
+    ...nodes.flatMap(({ name, informedAt }): SeriesLine[] =>
+      informedAt === null ? [] : [['requests known', name, roundToThousandths(informedAt), '']],
+    ),
+    ...proposals.map(({ at, by, epoch }): SeriesLine => [
+      'epoch proposed',
+      by,
+      roundToThousandths(at),
+      epoch,
+    ]),
+    ...nodes.flatMap(({ name, applied }) =>
+      applied.map(({ at, epoch }): SeriesLine => [
+        'epoch applied',
+        name,
+        roundToThousandths(at),
+        epoch,
+      ]),
+    ),
   ]
 }
 

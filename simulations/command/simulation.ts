@@ -37,6 +37,7 @@ import {
   type RequestedMeasures,
 } from './requested-measures.js'
 import { runPlan } from './run-plan.js'
+import { findProtocolProblem } from './runner/task.js'
 import { formatSeriesCsv } from './series.js'
 import { formatTranscript, toTranscriptFilter } from './show.js'
 import { formatSummary } from './summary-table.js'
@@ -284,6 +285,8 @@ async function simulateAll(
   // A protocol that the user names keeps its own defaults, for which its theory is usually given.
   const variants = (protocols ?? compare) === undefined ? selected.map(withEqualSettings) : selected
   const plan = { ...firstPlan, variants }
+  const [problem] = variants.flatMap((each) => findProtocolProblem(plan.scenario, each) ?? [])
+  if (problem !== undefined) throw usageError(`${flag}: ${problem}.`)
   const axis = findAxisParameter(options, first)
   const measures = resolveRequestedMeasures(
     axis === undefined ? options : { ...options, against: undefined },
@@ -314,7 +317,8 @@ function getDefaultComparison(
   { scenario }: SimulationPlan,
   isForScript: boolean,
 ): string {
-  if (getClusterSize(scenario) > MAX_NODES_FOR_DEFAULT_COMPARISON) return 'none'
+  if (compare.length === 0 || getClusterSize(scenario) > MAX_NODES_FOR_DEFAULT_COMPARISON)
+    return 'none'
   return isForScript ? 'all' : compare.join()
 }
 

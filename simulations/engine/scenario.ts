@@ -29,6 +29,21 @@ export interface PlannedNode {
   readonly seeds?: readonly string[]
 }
 
+/** The ring with which a formed cluster starts, and the changes that are requested of it. */
+export interface PlannedRing {
+  readonly tokens: number
+  /** The replication factor of its only keyspace. */
+  readonly replicas: number
+  readonly requestedAt: Millis
+  /** The nodes that a step starts at that time. */
+  readonly joining: readonly string[]
+  /** The members that then request their own decommission. */
+  readonly leaving: readonly string[]
+  /** The members that a step has stopped earlier, and whose removal `operator` then requests. */
+  readonly dead: readonly string[]
+  readonly operator: string
+}
+
 export interface Scenario {
   readonly name: string
   /** Whether it is a named scenario, whose durations adapt to the settings. */
@@ -50,6 +65,8 @@ export interface Scenario {
   readonly settings: { readonly profile: Profile } & Partial<ProtocolSettings>
   /** Set if the nodes run a SWIM baseline. */
   readonly baseline?: BaselineSwitches
+  /** Without it, the nodes only gossip. */
+  readonly ring?: PlannedRing
   /** In any order. */
   readonly steps: readonly FaultStep[]
   /** The duration of the fault phase. A fault that lasts longer extends it. */

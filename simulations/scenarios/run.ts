@@ -8,10 +8,12 @@ import type { Check, Violation } from '../checkers/check.js'
 import type { CheckContext } from '../checkers/check-context.js'
 import { isConverged, findLiveClusters } from '../checkers/agreement.js'
 import { Inspector } from '../checkers/inspector.js'
-import { gossipChecks } from '../checkers/properties.js'
+import { checksBesideRing, gossipChecks } from '../checkers/properties.js'
 import { RunTally, type RunCounts } from '../checkers/tally.js'
 import { injectFault } from '../engine/fault.js'
 import { skipIdleTime } from '../engine/idle-time.js'
+import { preloadRing } from '../engine/preloaded-ring.js'
+import { scheduleRingRequests } from '../engine/ring-requests.js'
 import {
   getClusterSize,
   getFaultPhaseEnd,
@@ -116,8 +118,10 @@ export class GossipRun {
       links: scenario.links,
       dnsLag: scenario.dnsLag,
       cluster: CLUSTER_NAME,
+      ...(scenario.ring && { tokens: scenario.ring.tokens }),
     })
-    const checks = options.checked === false ? [] : gossipChecks
+    const invariants = scenario.ring === undefined ? gossipChecks : checksBesideRing
+    const checks = options.checked === false ? [] : invariants
     const factories = [() => this.tally, ...checks, ...(options.extraChecks ?? [])]
     this.inspector = new Inspector(this.world, scenario, CLUSTER_NAME, factories)
     const { violations } = this.inspector
@@ -168,6 +172,7 @@ export class GossipRun {
     const { world, scenario } = this
     const hosts = scenario.nodes.map(({ name, ...location }) => world.add(name, location))
     const initialHosts = hosts.filter((_, i) => scenario.nodes[i]?.startAt === 0)
+    if (scenario.ring !== undefined) preloadRing(initialHosts, scenario.ring)
     if (scenario.settled === true) world.settle(initialHosts, this.options.onSetup)
     if (scenario.cores !== undefined) world.limitCpu(scenario.cores)
     for (const { name, startAt } of scenario.nodes) {
@@ -175,6 +180,7 @@ export class GossipRun {
       this.scheduleAt(startAt, () => injectFault(world, { kind: 'start', nodes: [name] }))
     }
     for (const { at, fault } of scenario.steps) this.scheduleAt(at, () => injectFault(world, fault))
+    if (scenario.ring !== undefined) scheduleRingRequests(world, scenario.ring)
     const times = scenario.skipsIdleTime === true ? listStepTimes(scenario) : []
     for (const [i, end] of times.entries()) skipIdleTime(world, times[i - 1] ?? 0, end)
   }

@@ -5,7 +5,7 @@ import type { Summary } from '../../scenarios/measures/summary.js'
 import { getClusterSize } from '../../engine/scenario.js'
 import { estimateMemory, findMemoryProblem, maxConcurrentRuns } from '../memory.js'
 import { estimateWork, executeBatch, type RunBatch } from '../runner/runner.js'
-import { createRunTask, type RunResult, type RunTask } from '../runner/task.js'
+import { createRunTask, findProtocolProblem, type RunResult, type RunTask } from '../runner/task.js'
 import { toSeriesLines, type SeriesLine } from '../series.js'
 import { GroupTally } from '../sweep/tally.js'
 import {
@@ -68,6 +68,8 @@ export async function sweep(options: ParameterSweepOptions): Promise<SweepGroup[
   )
   const createTask = ({ parameters, protocol }: PlannedGroup, seed: number): RunTask => {
     const scenario = resolveScenario(options, parameters, seed)
+    const problem = findProtocolProblem(scenario, protocol.variant)
+    if (problem !== undefined) throw new RangeError(problem)
     return createRunTask(scenario, seed, protocol.variant, resolveScope(options, scenario))
   }
   function* generateTasks(): Generator<[number, RunTask]> {

@@ -24,6 +24,7 @@ export type ScenarioName =
   | 'rolling'
   | 'wan'
   | 'small'
+  | 'rebalance'
 
 /** A custom scenario, with the fields of a scenario file. */
 export type ScenarioDocument = WithDeprecatedNames<v.InferInput<typeof gossipScenarioSchema>>

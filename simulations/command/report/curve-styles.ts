@@ -31,7 +31,7 @@ export function assignStyles(protocols: readonly string[]): CurveStyle[] {
   const own = protocols.map(getProtocolStyle)
   if (new Set(own.map(({ colour }) => colour)).size < own.length)
     return own.map((_, index) => ({
-      colour: at(COLOURS, index % COLOURS.length),
+      colour: pickColour(index),
       ...at(MARKERS, index % MARKERS.length),
     }))
   const free = new Set(MARKERS)
@@ -40,6 +40,11 @@ export function assignStyles(protocols: readonly string[]): CurveStyle[] {
     if (marker !== undefined) free.delete(marker)
     return { ...style, ...marker }
   })
+}
+
+/** Returns colours in turn, so that neighbours differ. */
+export function pickColour(index: number): string {
+  return at(COLOURS, index % COLOURS.length)
 }
 
 /** Returns each result of a single run with the label and style of its curve. */

@@ -32,6 +32,9 @@ export function renderReportHtml(
   .film { display: flex; flex-wrap: wrap; gap: 8px 16px; align-items: center; padding-bottom: 8px }
   .film + .plot svg { max-width: 820px; margin: auto }
   .film + .plot.single svg { max-width: 420px }
+  .film + .plot .panels { display: grid; gap: 8px 32px; align-items: start;
+    grid-template-columns: repeat(auto-fit, minmax(min(100%, 340px), 1fr)) }
+  .film + .plot .panels svg { max-width: 460px; margin: 0 auto }
   .film input { flex: 1 1 180px; min-width: 0; accent-color: var(--accent) }
   .film button { min-width: 72px }
   .film :is(button, select) { font: inherit; color: var(--ink); background: var(--field);

@@ -1,5 +1,5 @@
 /**
- * The browser script of a report: it saves plots as SVG and PNG, and plays the animation. It is a
+ * The browser script of a report: it saves plots as SVG and PNG, and plays the animations. It is a
  * string because the CLI writes reports without a bundler.
  */
 import { themeVariablesCss, lightThemeCss } from '../../../src/features/common/core/markup/theme.js'
@@ -10,7 +10,7 @@ export function createPageScript(): string {
   const colours = JSON.stringify({ svg: themeVariablesCss('svg'), png: lightThemeCss('svg') })
   return `(() => {
 const colours = ${colours}, heading = ${HEADING_HEIGHT_PX}, sharp = 3
-${SAVE_PLOT_SCRIPT}${createPlayerScript()}${ANIMATION_SCRIPT}})()`
+${SAVE_PLOT_SCRIPT}${createPlayerScript()}${ANIMATION_SCRIPT}${REPLAY_SCRIPT}})()`
 }
 
 const SAVE_PLOT_SCRIPT = `
@@ -61,7 +61,7 @@ for (const button of document.querySelectorAll('[data-save]'))
 `
 
 const ANIMATION_SCRIPT = `
-for (const film of document.querySelectorAll('.film')) {
+for (const film of document.querySelectorAll('.film:not([data-labels])')) {
   const [update, first, second, button, slider, data] = film.children
   const updates = JSON.parse(data.textContent)
   const picture = film.nextElementSibling
@@ -84,5 +84,43 @@ for (const film of document.querySelectorAll('.film')) {
     load()
   }
   update.onchange()
+}
+`
+
+/** Plays frames that were drawn in advance, see `ring-replay.ts`. */
+const REPLAY_SCRIPT = `
+for (const film of document.querySelectorAll('.film[data-labels]')) {
+  const [button, slider] = film.children
+  const labels = JSON.parse(film.dataset.labels)
+  const parts = film.nextElementSibling.querySelectorAll('[data-from]')
+  let timer
+  const show = (frame) => {
+    for (const part of parts) {
+      const isShown = Number(part.dataset.from) <= frame && frame < Number(part.dataset.until)
+      part.setAttribute('display', isShown ? 'inline' : 'none')
+    }
+    slider.value = frame
+    slider.setAttribute('aria-valuetext', labels[frame])
+  }
+  const pause = () => {
+    clearInterval(timer)
+    timer = undefined
+    button.textContent = 'Play'
+  }
+  const play = () => {
+    if (slider.value === slider.max) show(0)
+    button.textContent = 'Pause'
+    timer = setInterval(() => {
+      show(Number(slider.value) + 1)
+      if (slider.value === slider.max) pause()
+    }, Math.min(350, 30000 / labels.length))
+  }
+  button.onclick = () => (timer === undefined ? play() : pause())
+  slider.oninput = () => {
+    pause()
+    show(Number(slider.value))
+  }
+  show(labels.length - 1)
+  if (labels.length > 1 && !matchMedia('(prefers-reduced-motion: reduce)').matches) play()
 }
 `

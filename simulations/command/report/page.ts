@@ -21,6 +21,7 @@ import {
   renderTableRow,
   type Tone,
 } from './html.js'
+import { renderRingReplay } from './ring-replay.js'
 
 export function renderReport(
   plan: SimulationPlan,
@@ -29,6 +30,10 @@ export function renderReport(
 ): string {
   const { name } = plan.scenario
   const conditions = describeRunConditions(plan)
+  const ring = results[0]?.measured.recorded.ring
+  const otherMeasures = Object.keys(measureDeclarations).filter(
+    (key) => ring === undefined || !plan.measures.includes(key),
+  )
   const head = {
     title: `${name}, ${outcome.nodes} nodes, seed ${plan.seed}`,
     heading: `${name}: ${formatVerdict(outcome)}`,
@@ -37,10 +42,15 @@ export function renderReport(
   }
   return renderReportHtml(head, [
     renderViolations(outcome),
-    renderAnimationSection(outcome.nodes, results),
+    ...(ring === undefined
+      ? [renderAnimationSection(outcome.nodes, results)]
+      : [
+          renderRingReplay(ring, plan.scenario),
+          renderCard('Results', renderMeasureTable(results, plan.measures)),
+        ]),
     renderRunDetails(plan, results, outcome),
     ...createPlots(plan, results).map((each) => renderPlotCard(each, conditions)),
-    renderCard('Figures', renderMeasureTable(results)),
+    renderCard('Figures', renderMeasureTable(results, otherMeasures)),
     renderComparison(results, conditions),
     renderSettings(plan),
   ])
@@ -82,12 +92,12 @@ function renderViolations({ violations }: SimulateJson): string {
   return renderCard('Violations', `<ul>${items.join('')}</ul>`)
 }
 
-function renderMeasureTable(results: readonly VariantResult[]): string {
+function renderMeasureTable(results: readonly VariantResult[], keys: readonly string[]): string {
   const summary = results[0]?.measured.summary ?? {}
-  const rows = Object.entries(measureDeclarations).flatMap(([key, { description }]) =>
+  const rows = keys.flatMap((key) =>
     summary[key] === undefined
       ? []
-      : [renderTableRow(escapeXml(description), [formatMeasure(summary, key)])],
+      : [renderTableRow(escapeXml(getMeasure(key).description), [formatMeasure(summary, key)])],
   )
   return `<table>${rows.join('')}</table>`
 }

@@ -35,6 +35,8 @@ const UNIT_LABELS: Readonly<Record<MeasureUnit, string>> = {
   rounds: 'rounds',
   hops: 'hops',
   percent: '% of nodes',
+  'percent of data': '% of all data',
+  'percent of fair share': '% of the fair share',
 }
 
 export function createPlotInput(measure: string, groups: readonly RunGroup[]): MeasurePlotInput {

@@ -8,6 +8,7 @@ import {
   type CustomProtocolSource,
   type ProtocolVariant,
 } from '../../protocols/configurations.js'
+import type { CheckContext } from '../../checkers/check-context.js'
 import { CustomProtocolRun } from '../../scenarios/custom-run.js'
 import { importProtocol } from '../../protocols/custom/import-protocol.js'
 import { findRolesByTrial } from '../../scenarios/role-trials.js'
@@ -19,6 +20,7 @@ import {
 import type { RunScope } from '../../scenarios/measures/scope.js'
 import { findBuiltInProtocol } from '../../protocols/catalogue.js'
 import type { Scenario } from '../../engine/scenario.js'
+import { ChainCheck } from '../../swarm/ring/checkers/chain-check.js'
 import { Transcript, type TranscriptFilter } from '../../swarm/transcript.js'
 import { WorkEstimate } from './work-estimate.js'
 
@@ -38,6 +40,15 @@ export interface RunTask {
 
 export interface RunResult extends RunMeasurements {
   readonly transcript: readonly string[]
+}
+
+/** Returns why a protocol cannot run a scenario, or undefined if it can. */
+export function findProtocolProblem(
+  scenario: Scenario,
+  { name, implementation }: ProtocolVariant,
+): string | undefined {
+  if (scenario.ring === undefined || implementation === undefined) return undefined
+  return `${name} has no ring: ${scenario.name} runs only the agent's code, such as murmur, swim and lifeguard`
 }
 
 export function createRunTask(
@@ -111,8 +122,11 @@ async function startRun(
   transcript: Transcript | undefined,
   onSetup: (fraction: number) => void,
 ): Promise<MeasurableRun> {
-  if (implementation === undefined)
-    return new MeasuredRun(scenario, seed, { checked, transcript, onSetup, scope })
+  if (implementation === undefined) {
+    const extraChecks =
+      checked && scenario.ring ? [(context: CheckContext) => new ChainCheck(context)] : []
+    return new MeasuredRun(scenario, seed, { checked, transcript, onSetup, scope, extraChecks })
+  }
   const { settings } = implementation
   if ('builtIn' in implementation) {
     const protocol = assertDefined(

@@ -8,6 +8,7 @@ import { lossScenario } from './loss.js'
 import type { NamedScenario } from './named.js'
 import { noiseScenario } from './noise.js'
 import { partitionScenario } from './partition.js'
+import { rebalanceScenario } from './rebalance.js'
 import { rollingRestartScenario } from './rolling.js'
 import { smallClusterScenario } from './small.js'
 import { stallScenario } from './stall.js'
@@ -26,4 +27,5 @@ export const namedScenarios: readonly NamedScenario[] = [
   rollingRestartScenario,
   wanScenario,
   smallClusterScenario,
+  rebalanceScenario,
 ]

@@ -5,6 +5,7 @@
 import {
   resolveSettings,
   type SettingDeclarations,
+  type SettingProblem,
   type SettingValues,
 } from '../../../src/base/settings.js'
 import type { NumberSetting } from '../../../src/base/settings.js'
@@ -16,7 +17,8 @@ import { convertUnits } from '../../engine/units.js'
 import { applyLinkDelay, type BuildResult } from './link-options.js'
 
 /** The plot that best shows a scenario's result. */
-export type PlotKind = 'infection' | 'detection' | 'alarms' | 'tables' | 'traffic' | 'phi'
+export type PlotKind =
+  'epochs' | 'ownership' | 'infection' | 'detection' | 'alarms' | 'tables' | 'traffic' | 'phi'
 
 interface ScenarioInfo {
   readonly name: string
@@ -35,6 +37,11 @@ interface ScenarioDefinition<D extends SettingDeclarations> extends ScenarioInfo
   readonly options: D
   /** Returns the options that cannot have their values, with the values that they get. */
   readonly limit?: (options: SettingValues<D>) => Readonly<Record<string, number>>
+  /**
+   * Returns the problems of values that are each valid, but not together.
+   * @param given the names of the options that do not have their values by default
+   */
+  readonly findConflicts?: (options: SettingValues<D>, given: readonly string[]) => SettingProblem[]
   readonly make: (options: SettingValues<D>, random: Random) => Scenario
 }
 
@@ -52,12 +59,14 @@ export interface NamedScenario extends ScenarioInfo {
 export function defineScenario<const D extends SettingDeclarations>(
   definition: ScenarioDefinition<D>,
 ): NamedScenario {
-  const { make, limit = () => ({}), ...info } = definition
+  const { make, limit = () => ({}), findConflicts = () => [], ...info } = definition
   const resolve = (given: Readonly<Record<string, unknown>>) =>
     resolveSettings(info.options, convertUnits(info.options, given))
   const build: NamedScenario['build'] = ({ delay, ...given }, random) => {
     const { values, problems } = resolve(given)
     if (problems.length > 0) return { kind: 'refused', problems }
+    const conflicts = findConflicts(values, Object.keys(given))
+    if (conflicts.length > 0) return { kind: 'refused', problems: conflicts }
     return applyLinkDelay(
       { ...make({ ...values, ...limit(values) }, random), isBuiltIn: true },
       delay,

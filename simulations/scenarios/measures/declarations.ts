@@ -5,7 +5,16 @@
 import type { UpdateKind } from './propagation.js'
 
 export type MeasureUnit =
-  'ms' | 'bytes' | 'bytes/s' | 'count' | 'messages' | 'rounds' | 'hops' | 'percent'
+  | 'ms'
+  | 'bytes'
+  | 'bytes/s'
+  | 'count'
+  | 'messages'
+  | 'rounds'
+  | 'hops'
+  | 'percent'
+  | 'percent of data'
+  | 'percent of fair share'
 
 /**
  * What a measure is about. It has a value only if the scenario has that event (`scope.ts`), and the
@@ -16,9 +25,10 @@ export type MeasureUnit =
  * - `table change`: a member table changes.
  * - `every step`: all that happens in the scenario.
  * - `message`: a node sends something.
+ * - `ring change`: nodes join or leave a ring.
  */
 export type MeasuredEvent =
-  UpdateKind | 'formation' | 'verdict' | 'table change' | 'every step' | 'message'
+  UpdateKind | 'formation' | 'verdict' | 'table change' | 'every step' | 'message' | 'ring change'
 
 export interface Measure {
   readonly description: string
@@ -55,6 +65,7 @@ export const UPDATE_NAMES = {
 export type MeasureName =
   | `${(typeof UPDATE_NAMES)[UpdateKind]['prefix']}${'FirstMs' | 'MedianMs' | 'P99Ms' | 'LastMs' | 'Missed'}`
   | keyof typeof OTHER_MEASURES
+  | keyof typeof RING_MEASURES
 
 /** @param last the wording that is particular to the time until the last node knows */
 function declareSpread(needs: UpdateKind, last: Partial<Measure> = {}): Record<string, Measure> {
@@ -163,6 +174,43 @@ const OTHER_MEASURES = {
   wholeCoverage: declareCoverage('formation', 'nodes that saw all others'),
 } satisfies Record<string, Measure>
 
+function declareRingMeasure(unit: MeasureUnit, description: string, header: string): Measure {
+  return { description, header, unit, better: 'less', needs: 'ring change', mayNotFinish: true }
+}
+
+const RING_MEASURES = {
+  ringFinalMs: {
+    ...declareRingMeasure('ms', 'time until every node has the final ring', 'final ring'),
+    coverage: 'ringCoverage',
+    sentence: (value) => `every node had the final ring after ${value}`,
+    achievement: 'agreed on the ring',
+  },
+  ringCoverage: declareCoverage('ring change', 'nodes that got the final ring'),
+  ringRequestsMs: declareRingMeasure('ms', 'time until gossip has spread the requests', 'requests'),
+  ringRatifiedMs: declareRingMeasure('ms', 'time until the plan is ratified', 'ratified'),
+  ringEpochs: declareRingMeasure('count', 'epochs up to the final ring', 'epochs'),
+  ringProposers: declareRingMeasure('count', 'nodes that proposed an epoch', 'proposers'),
+  ringProposals: declareRingMeasure('count', 'proposals', 'proposals'),
+  ringCompeting: declareRingMeasure('count', 'proposals that competed for an epoch', 'competing'),
+  ringBytes: declareRingMeasure('bytes', 'bytes per node until all have the final ring', 'bytes'),
+  ringMovedPercent: declareRingMeasure('percent of data', 'data that moved', 'moved'),
+  ringMinimumPercent: declareRingMeasure(
+    'percent of data',
+    'least data that had to move',
+    'minimum',
+  ),
+  ringFullestBeforePercent: declareRingMeasure(
+    'percent of fair share',
+    'fullest node before, relative to its fair share',
+    'fullest before',
+  ),
+  ringFullestAfterPercent: declareRingMeasure(
+    'percent of fair share',
+    'fullest node after, relative to its fair share',
+    'fullest after',
+  ),
+} satisfies Record<string, Measure>
+
 /** By name, in print order. */
 export const measureDeclarations: Readonly<Record<string, Measure>> = {
   ...declareSpread('fall', {
@@ -178,6 +226,7 @@ export const measureDeclarations: Readonly<Record<string, Measure>> = {
   }),
   ...OTHER_MEASURES,
   ...declareSpread('partition', { header: 'detected' }),
+  ...RING_MEASURES,
 }
 
 /** A data folder of another release may name a measure that this one lacks. */

@@ -13,6 +13,9 @@ import type { Scenario } from '../../engine/scenario.js'
 /** A baseline may need several table exchanges, for example to heal a partition. */
 const SYNC_INTERVALS = 6
 
+/** Ample for ring changes under heavy loss, and shorter than the pause before an automatic rebalance. */
+const RING_OVERTIME_MS: Millis = 300_000
+
 /** Generous limits on the slow parts of recovery: detection, probing, gossip, repair, reconnecting. */
 function listRecoveryTimes(settings: ProtocolSettings, nodes: number): Millis[] {
   const { maxHealthScore, suspicionHealthFactor, probePeriod, maxProbeTimeout } = settings
@@ -39,7 +42,8 @@ export function computeOvertime(scenario: Scenario, isChecked: boolean): Millis 
   const planned = isChecked ? listRecoveryTimes(createProtocolSettings(profile), nodes) : []
   const needed = listRecoveryTimes(createProtocolSettings(profile, changed), nodes)
   const sync = scenario.baseline?.periodicSync ? SYNC_INTERVALS * computeSyncInterval(nodes) : 0
-  return needed.reduce((sum, time, i) => sum + Math.max(0, time - (planned[i] ?? 0)), sync)
+  const ring = scenario.ring === undefined ? 0 : RING_OVERTIME_MS
+  return needed.reduce((sum, time, i) => sum + Math.max(0, time - (planned[i] ?? 0)), sync + ring)
 }
 
 /**

@@ -21,6 +21,11 @@ export function formatMeasure(summary: Summary, name: string): string {
 
 /** The measures in a comparison of protocols. */
 const COMPARISON_COLUMNS: readonly MeasureName[] = [
+  'ringFinalMs',
+  'ringRequestsMs',
+  'ringRatifiedMs',
+  'ringCompeting',
+  'ringBytes',
   'detectionMedianMs',
   'detectionLastMs',
   'detectionMissed',
@@ -53,6 +58,8 @@ export function formatMeasureValue(value: number | null | undefined, unit: Measu
     case 'bytes':
       return value < 10_000 ? `${value} B` : `${(value / 1000).toFixed(1)} KB`
     case 'percent':
+    case 'percent of data':
+    case 'percent of fair share':
       return `${value} %`
     case 'count':
     case 'messages':

@@ -10,7 +10,9 @@ import type { Scenario } from '../../engine/scenario.js'
 import { registerExpectedUpdates } from './announce.js'
 import { computeOvertime, fitToRounds } from './duration.js'
 import { RunRecorder, type RunRecording } from './recorder.js'
-import { createEarlyEnd, limitToScope, type RunScope } from './scope.js'
+import { RingRecorder } from './ring-recorder.js'
+import { summarizeRing } from './ring-summary.js'
+import { createEarlyEnd, limitToScenario, limitToScope, type RunScope } from './scope.js'
 import { summarizeRun, type Summary } from './summary.js'
 import { pickPhiSubject, Reachability } from './reachability.js'
 
@@ -32,7 +34,10 @@ export function toExportedSummary({ summary, omitted = [] }: RunMeasurements): S
   return { ...summary, ...Object.fromEntries(omitted.map((name) => [name, null])) }
 }
 
-export interface MeasuredOptions extends Pick<RunOptions, 'onSetup' | 'transcript'> {
+export interface MeasuredOptions extends Pick<
+  RunOptions,
+  'onSetup' | 'transcript' | 'extraChecks'
+> {
   /** Whether to check the protocol's invariants. Other variants may violate them. */
   readonly checked: boolean
   /** The whole run by default. One that ends early skips the checks that belong to the end. */
@@ -58,6 +63,7 @@ export class MeasuredRun implements MeasurableRun {
   private readonly gossipPeriod: Millis
   private readonly run: GossipRun
   private readonly recorder: RunRecorder
+  private readonly ringRecorder: RingRecorder | undefined
   private readonly scope: RunScope
   private readonly canEndEarly: (now: Millis) => boolean
 
@@ -71,18 +77,25 @@ export class MeasuredRun implements MeasurableRun {
       considersUp: (observer, member) => this.considersUp(observer, member),
       phiSubject: pickPhiSubject(scenario),
     })
+    const ringRecorder = scenario.ring && new RingRecorder(scenario.ring)
+    this.ringRecorder = ringRecorder
     this.scope = options.scope ?? 'all'
     this.canEndEarly = createEarlyEnd(scenario, this.scope, this.recorder)
     const overtime = {
       limit: computeOvertime(scenario, options.checked),
-      isNeeded: () => !this.recorder.hasConverged,
+      isNeeded: () => !(ringRecorder?.isComplete ?? this.recorder.hasConverged),
     }
     this.run = new GossipRun(scenario, seed, {
       ...options,
       overtime,
-      extraChecks: [() => this.recorder],
+      extraChecks: [
+        () => this.recorder,
+        ...(ringRecorder ? [() => ringRecorder] : []),
+        ...(options.extraChecks ?? []),
+      ],
     })
     this.recorder.observe(this.run.world)
+    ringRecorder?.observe(this.run.world)
     this.run.world.onStop = (host) => this.recorder.recordTable(host)
     this.scheduleRecorder()
   }
@@ -104,13 +117,18 @@ export class MeasuredRun implements MeasurableRun {
   }
 
   get measured(): RunMeasurements & { readonly outcome: RunOutcome } {
-    const { recorded } = this.recorder
+    const ring = this.ringRecorder?.recorded
+    const recorded = { ...this.recorder.recorded, ...(ring && { ring }) }
+    const summary = summarizeRun(recorded, this.scenario, this.gossipPeriod)
     const outcome = this.run.outcome()
     return {
       traceHash: outcome.traceHash,
       outcome,
       recorded,
-      summary: limitToScope(summarizeRun(recorded, this.scenario, this.gossipPeriod), this.scope),
+      summary:
+        this.scenario.ring === undefined
+          ? limitToScope(summary, this.scope)
+          : limitToScenario({ ...summary, ...(ring && summarizeRing(ring)) }, this.scenario),
       until: this.now,
       complete: this.now >= this.end || this.canEndEarly(this.now),
     }

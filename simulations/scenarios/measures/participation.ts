@@ -20,6 +20,8 @@ const ROLES_BY_EVENT: Readonly<Record<Exclude<MeasuredEvent, 'every step'>, read
   fact: ['updates'],
   'table change': ['joins', 'failures'],
   message: [],
+  // Only the agent's code runs a scenario with a ring.
+  'ring change': [],
 }
 
 /** Returns the names of the measures that do not apply to a protocol with these roles. */

@@ -11,6 +11,7 @@ import { FalseAlarmCounter, type Alarms } from './alarms.js'
 import { PartitionDetection, type Partition } from './partition-detection.js'
 import { PropagationTracker, type UpdateKind, type Propagation } from './propagation.js'
 import type { Reachability } from './reachability.js'
+import type { RingRecording } from './ring-recorder.js'
 import { TableAgreement, type TableHistory, type TableSummary } from './table-agreement.js'
 import { TrafficMeter, type TrafficWindow } from './traffic.js'
 import { UpdateCostMeter, type UpdateCost } from './update-cost.js'
@@ -67,6 +68,8 @@ export interface RunRecording extends TableHistory {
   /** The observer and the monitored peer whose phi was recorded. */
   readonly monitoredPair: { readonly by: string; readonly of: string } | null
   readonly phi: readonly Sample[]
+  /** Present once the changes of a scenario's ring have been requested. */
+  readonly ring?: RingRecording
 }
 
 export interface Sample {

@@ -20,7 +20,12 @@ export function listMeasures(scenario: Scenario): string[] {
   )
 }
 
-function hasEvent({ steps, settled }: Scenario, event: MeasuredEvent): boolean {
+/** A run with a ring ends once all nodes have the final one, however far other news has spread. */
+const EVENTS_WITH_RING: readonly MeasuredEvent[] = ['ring change', 'verdict', 'message']
+
+function hasEvent({ steps, settled, ring }: Scenario, event: MeasuredEvent): boolean {
+  if (ring !== undefined) return EVENTS_WITH_RING.includes(event)
+  if (event === 'ring change') return false
   if (event === 'formation') return settled !== true
   if (!MEASURE_BY_UPDATE.some(([kind]) => kind === event)) return true
   return steps.some(({ fault }) => getExpectedUpdates(fault)?.kind === event)
@@ -63,6 +68,12 @@ export function limitToScope(summary: Summary, scope: RunScope): Summary {
   return Object.fromEntries(
     Object.entries(summary).filter(([name]) => scope.some((kind) => kind === findUpdateKind(name))),
   )
+}
+
+/** Drops the measures that the scenario does not have. */
+export function limitToScenario(summary: Summary, scenario: Scenario): Summary {
+  const names = listMeasures(scenario)
+  return Object.fromEntries(Object.entries(summary).filter(([name]) => names.includes(name)))
 }
 
 function findUpdateKind(measure: string): UpdateKind | undefined {

@@ -106,6 +106,7 @@ test('ScenarioName lists exactly the built-in scenarios', () => {
     rolling: 0,
     wan: 0,
     small: 0,
+    rebalance: 0,
   }
   expect(Object.keys(names)).toEqual(namedScenarios.map(({ name }) => name))
 })

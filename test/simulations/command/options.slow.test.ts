@@ -37,6 +37,18 @@ const SCENARIO_VALUES: Record<string, Record<string, [base: string, changed: str
   rolling: { '--down': ['600', '900'], '--gap': ['0', '300'] },
   wan: { '--loss': ['1', '20'] },
   small: { '--nodes': ['3', '2'] },
+  rebalance: {
+    '--nodes': ['4', '5'],
+    '--joins': ['1', '2'],
+    '--leaves': ['0', '1'],
+    '--deaths': ['0', '1'],
+    '--tokens': ['2', '3'],
+    '--racks': ['1', '2'],
+    '--replicas': ['2', '3'],
+    '--loss': ['0', '10'],
+    '--partition': ['1000', '2000'],
+    '--minority': ['25', '50'],
+  },
 }
 
 const COMMON_VALUES: Record<string, string[]> = {

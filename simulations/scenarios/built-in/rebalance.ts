@@ -1,0 +1,179 @@
+/**
+ * Rebalance: nodes join and leave a ring, and dead ones are removed, all at the same moment. The
+ * requests spread by gossip, each voter plans the next ring by itself, and a majority ratifies it.
+ * The nodes have no rows, so streaming takes no time.
+ */
+import type { Millis } from '../../../src/base/machine.js'
+import type { Random } from '../../../src/base/random.js'
+import type {
+  SettingDeclarations,
+  SettingProblem,
+  SettingValues,
+} from '../../../src/base/settings.js'
+import type { FaultStep } from '../../engine/fault.js'
+import type { Scenario } from '../../engine/scenario.js'
+import { createNodes, createScenario, listNodeNames, nodeName, WARM_UP_MS } from './cluster.js'
+import { defineScenario, nodesOption, percentOption } from './named.js'
+
+/** An operator removes a node only after it has been marked down. */
+const DEAD_FOR_MS: Millis = 10_000
+
+/** A ring record has space for this many tokens and a change of them; see docs/limits.md. */
+const MAX_RING_TOKENS = 320_000
+
+function countOption(count: number, why: string) {
+  return { kind: 'number', unit: 'nodes', default: count, min: 0, max: 1000, why } as const
+}
+
+const options = {
+  nodes: nodesOption(30, 1, 10_000),
+  joins: countOption(3, 'New nodes that start and ask to join.'),
+  leaves: countOption(0, 'Members that are decommissioned at the same moment.'),
+  deaths: countOption(
+    0,
+    'Members that have lost their hosts 10 s earlier, and are removed at the same moment.',
+  ),
+  tokens: {
+    kind: 'number',
+    unit: 'tokens',
+    default: 16,
+    min: 1,
+    max: 256,
+    why: 'Tokens per node.',
+  },
+  racks: {
+    kind: 'number',
+    unit: 'racks',
+    default: 3,
+    min: 1,
+    max: 100,
+    why: 'Racks, to which the nodes are assigned in turn.',
+  },
+  replicas: {
+    kind: 'number',
+    unit: 'replicas',
+    default: 3,
+    min: 1,
+    max: 9,
+    why: 'Replication factor of the keyspace.',
+  },
+  loss: percentOption({
+    default: 0,
+    min: 0,
+    max: 60,
+    why: 'Share of packets lost on every link, for the whole run.',
+  }),
+  partition: {
+    kind: 'number',
+    unit: 'ms',
+    default: 0,
+    min: 0,
+    max: 300_000,
+    why: 'Duration of a partition that begins with the requests; 0 for none.',
+  },
+  minority: percentOption({
+    default: 30,
+    min: 1,
+    max: 50,
+    why: 'Share of the members that the partition cuts off; at least one.',
+  }),
+} as const satisfies SettingDeclarations
+
+type RebalanceOptions = SettingValues<typeof options>
+
+export const rebalanceScenario = defineScenario({
+  name: 'rebalance',
+  question: 'how fast do nodes without a leader agree on a new ring, and how much data moves?',
+  figure: 'epochs',
+  measures: [
+    'ringFinalMs',
+    'ringRequestsMs',
+    'ringRatifiedMs',
+    'ringEpochs',
+    'ringProposers',
+    'ringProposals',
+    'ringCompeting',
+    'ringBytes',
+    'ringMovedPercent',
+    'ringMinimumPercent',
+    'ringFullestBeforePercent',
+    'ringFullestAfterPercent',
+  ],
+  compare: [],
+  settings: ['gossipFanout', 'gossipPeriod'],
+  options,
+  findConflicts,
+  make,
+})
+
+function findConflicts(values: RebalanceOptions, given: readonly string[]): SettingProblem[] {
+  const { nodes, joins, leaves, deaths, tokens, racks, replicas, partition } = values
+  const staying = nodes - leaves - deaths
+  const ringTokens = (nodes + joins) * tokens
+  const conflicts: readonly (readonly [isPresent: boolean, setting: string, says: string])[] = [
+    [
+      joins + leaves + deaths === 0,
+      'joins',
+      'nothing changes: joins, leaves or deaths must be above 0',
+    ],
+    [
+      staying < replicas,
+      'replicas',
+      `${replicas} replicas need as many members that neither leave nor die, but there are ${Math.max(0, staying)}`,
+    ],
+    [
+      2 * deaths >= nodes,
+      'deaths',
+      `deaths must be fewer than half of the ${nodes} nodes, because a majority ratifies each change`,
+    ],
+    [racks > nodes, 'racks', `${racks} racks need as many nodes, but there are ${nodes}`],
+    [
+      ringTokens > MAX_RING_TOKENS,
+      'tokens',
+      `all nodes together have ${ringTokens} tokens, but at most ${MAX_RING_TOKENS} fit into the ring`,
+    ],
+    [partition > 0 && nodes < 2, 'partition', 'a partition needs at least 2 nodes'],
+    [
+      given.includes('minority') && !given.includes('partition'),
+      'minority',
+      'minority applies only to a partition: also give the duration of one',
+    ],
+  ]
+  return conflicts.flatMap(([isPresent, setting, says]) => (isPresent ? { setting, says } : []))
+}
+
+function make(values: RebalanceOptions, random: Random): Scenario {
+  const { nodes: count, joins, leaves, deaths, tokens, racks, replicas, loss } = values
+  const nodes = createNodes(count + joins, { racks }).map((node, index) =>
+    index < count ? node : { ...node, startAt: null, isExtra: true },
+  )
+  const members = listNodeNames(nodes.slice(0, count))
+  const joining = listNodeNames(nodes.slice(count))
+  // The first node stays, as a seed node and as the operator's agent.
+  const departing = random.fork('departures').sample(members.slice(1), leaves + deaths)
+  const dead = departing.slice(leaves)
+  const side = members.slice(-Math.max(1, Math.floor((count * values.minority) / 100)))
+  const partition = { kind: 'partition', sides: [side], span: values.partition } as const
+  const steps: (FaultStep | false)[] = [
+    deaths > 0 && { at: WARM_UP_MS - DEAD_FOR_MS, fault: { kind: 'outage', nodes: dead } },
+    partition.span > 0 && { at: WARM_UP_MS, fault: partition },
+    joins > 0 && { at: WARM_UP_MS, fault: { kind: 'start', nodes: joining } },
+  ]
+  return createScenario('rebalance', {
+    nodes,
+    links: loss > 0 ? [{ link: { loss: loss / 100 } }] : [],
+    steps: steps.filter((step) => step !== false),
+    ring: {
+      tokens,
+      replicas,
+      requestedAt: WARM_UP_MS,
+      joining,
+      leaving: departing.slice(0, leaves),
+      dead,
+      operator: nodeName(0),
+    },
+    faultPhase: WARM_UP_MS,
+    // The run continues until every node has the final ring.
+    recoveryPhase: 5000,
+  })
+}

@@ -1,0 +1,60 @@
+/** The measures of a ring change. Each is null if the run did not get that far. */
+import type { Millis } from '../../../src/base/machine.js'
+import { groupBy } from '../../../src/base/group-by.js'
+import {
+  isFinalMember,
+  type RecordedProposal,
+  type RingNodeHistory,
+  type RingRecording,
+} from './ring-recorder.js'
+import type { Summary } from './summary.js'
+
+export function summarizeRing(recorded: RingRecording): Summary {
+  const { nodes, epochs, proposals, plannedEpoch, finalEpoch, bytes, comparison } = recorded
+  const staying = nodes.filter(({ role }) => role === 'staying')
+  const finalTimes = nodes.filter(isFinalMember).map((node) => findAppliedAt(node, finalEpoch))
+  const reached = finalTimes.filter((time) => time !== null).length
+  const running = nodes.filter(({ role }) => role !== 'dead').length
+  const ifFinal = (count: number): number | null => (finalEpoch === null ? null : count)
+  return {
+    ringFinalMs: findLatest(finalTimes),
+    // Rounded down, so that only complete coverage is 100.
+    ringCoverage: Math.floor((1000 * reached) / finalTimes.length) / 10,
+    ringRequestsMs: findLatest(staying.map(({ informedAt }) => informedAt)),
+    ringRatifiedMs: findLatest([epochs.find(({ epoch }) => epoch === plannedEpoch)?.at ?? null]),
+    ringEpochs: ifFinal(epochs.length - 1),
+    ringProposers: ifFinal(countProposers(proposals)),
+    ringProposals: ifFinal(proposals.length),
+    ringCompeting: ifFinal(countCompeting(proposals)),
+    ringBytes: bytes === null ? null : Math.round(bytes / running),
+    ringMovedPercent: comparison && toPercent(comparison.moved),
+    ringMinimumPercent: comparison && toPercent(comparison.minimum),
+    ringFullestBeforePercent: comparison && toPercent(Math.max(...comparison.loadsBefore)),
+    ringFullestAfterPercent: comparison && toPercent(Math.max(...comparison.loadsAfter)),
+  }
+}
+
+/** When a node first had this epoch or a later one; null if it never did. */
+export function findAppliedAt({ applied }: RingNodeHistory, epoch: number | null): Millis | null {
+  return applied.find((each) => each.epoch >= (epoch ?? Infinity))?.at ?? null
+}
+
+function findLatest(times: readonly (Millis | null)[]): Millis | null {
+  const latest = Math.max(...times.map((time) => time ?? Infinity))
+  return Number.isFinite(latest) ? Math.round(latest) : null
+}
+
+function countProposers(proposals: readonly RecordedProposal[]): number {
+  return new Set(proposals.map(({ by }) => by)).size
+}
+
+/** Counts the proposals for the epochs that more than one node proposed. */
+function countCompeting(proposals: readonly RecordedProposal[]): number {
+  const byEpoch = [...groupBy(proposals, ({ epoch }) => epoch).values()]
+  return byEpoch.filter((ofEpoch) => countProposers(ofEpoch) > 1).flat().length
+}
+
+/** One join moves a thousandth of a large ring, so two decimals are needed. */
+function toPercent(fraction: number): number {
+  return Math.round(10_000 * fraction) / 100
+}

@@ -1,0 +1,45 @@
+/** Applies the checks of the record chain to a scenario that runs outside the ring swarm. */
+import type { Millis } from '../../../../src/base/machine.js'
+import type { NodeEvent } from '../../../../src/node/node.js'
+import type { Check, HostStep } from '../../../checkers/check.js'
+import type { CheckContext } from '../../../checkers/check-context.js'
+import type { VirtualHost } from '../../../engine/host.js'
+import { OutageLog } from './outage-log.js'
+import { RecordChainChecks } from './record-chain-checks.js'
+
+export class ChainCheck implements Check {
+  readonly name = 'chain'
+  private readonly chain: RecordChainChecks
+  /** The hosts that have started; bounded by the scenario. */
+  private readonly hosts: VirtualHost[] = []
+  private now: Millis = 0
+
+  constructor({ exemptions, report }: CheckContext) {
+    this.chain = new RecordChainChecks(() => this.hosts, {
+      exemptions,
+      outages: new OutageLog(),
+      now: () => this.now,
+      reportViolation: (_, host, what) => report(host, what),
+      // These serve the swarm's statistics and its checks of rows.
+      count: () => undefined,
+      onRecordCommitted: () => [],
+      onRecovery: () => undefined,
+    })
+  }
+
+  onStart({ host }: HostStep): void {
+    if (!this.hosts.includes(host)) this.hosts.push(host)
+  }
+
+  onStep({ host, now }: HostStep): void {
+    this.now = now
+    this.chain.afterStep(host)
+  }
+
+  onEvent(event: NodeEvent, { node }: VirtualHost): void {
+    const { requestCheck } = this.chain
+    if (event.kind === 'ring.intended') requestCheck.recordOperatorRequest(event.id)
+    if (event.kind === 'ring.proposed')
+      requestCheck.recordRequests(node?.lazyRingView().pendingRequests ?? [])
+  }
+}

@@ -1,0 +1,264 @@
+/**
+ * Computes each measure of `rebalance` a second time, by other means than the simulator: from
+ * events, decoded messages, request IDs and sampled keys.
+ */
+import { describe, expect, jest, test } from '@jest/globals'
+import type { Check, HostStep } from '../../../simulations/checkers/check.js'
+import { createRunTask, executeRun, RunControl } from '../../../simulations/command/runner/task.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { SentMessage } from '../../../simulations/engine/network.js'
+import { preloadRing } from '../../../simulations/engine/preloaded-ring.js'
+import type { Scenario } from '../../../simulations/engine/scenario.js'
+import { World } from '../../../simulations/engine/world.js'
+import { DEFAULT_VARIANT } from '../../../simulations/protocols/configurations.js'
+import { rebalanceScenario } from '../../../simulations/scenarios/built-in/rebalance.js'
+import { MeasuredRun } from '../../../simulations/scenarios/measures/measured.js'
+import { ChainCheck } from '../../../simulations/swarm/ring/checkers/chain-check.js'
+import {
+  findHighest,
+  measureImbalances,
+} from '../../../simulations/swarm/ring/checkers/imbalance.js'
+import { assertDefined, at } from '../../../src/base/assert.js'
+import { REQUESTS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
+import { Random } from '../../../src/base/random.js'
+import { decodeChangeRequests } from '../../../src/cluster/change-request.js'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
+import { decodeRingMessage, isRingMessage } from '../../../src/cluster/changes/wire/message.js'
+import { getTokenRing } from '../../../src/cluster/plan/layout.js'
+import { listMoveParts } from '../../../src/cluster/record/batch.js'
+import type { RingRecord } from '../../../src/cluster/record/record.js'
+import type { NodeEvent } from '../../../src/node/node.js'
+import { Placement } from '../../../src/ring/placement.js'
+import { networkTopologyStrategy } from '../../../src/ring/replication.js'
+import { sample } from '../../harness/soak.js'
+
+type Options = Readonly<Record<string, number | string>>
+
+function buildScenario(options: Options, seed: number): Scenario {
+  const built = rebalanceScenario.build(options, Random.from(seed))
+  if (built.kind !== 'scenario') throw new Error(JSON.stringify(built.problems))
+  return built.scenario
+}
+
+/** What happened in a run, with times since its start. */
+class Trace implements Check {
+  readonly name = 'trace'
+  readonly records = new Map<number, RingRecord>()
+  readonly changes: { at: number; by: string; epoch: number; codes: string[] }[] = []
+  readonly sent: { at: number; bytes: number }[] = []
+  /** The proposer and epoch of each distinct `prepare` message. */
+  readonly ballots = new Map<string, { by: string; epoch: number }>()
+  /** When each node first had a request's ID, by node and ID. */
+  readonly seenAt = new Map<string, number>()
+  /** The IDs of all joins, decommissions and removals. */
+  readonly requestIds = new Set<string>()
+  private readonly bytesSent = new Map<string, number>()
+
+  onEvent(event: NodeEvent, { name }: VirtualHost, now: number): void {
+    if (event.kind !== 'ring.changed') return
+    const codes = event.reasons.map(({ code }) => code)
+    this.changes.push({ at: now, by: name, epoch: event.epoch, codes })
+  }
+
+  onSend({ at: time, from, bytes }: SentMessage): void {
+    this.sent.push({ at: time, bytes: from.bytesSent - (this.bytesSent.get(from.name) ?? 0) })
+    this.bytesSent.set(from.name, from.bytesSent)
+    const message = isRingMessage(bytes) ? decodeRingMessage(bytes) : undefined
+    if (message?.body.kind !== 'prepare') return
+    const ballot = { by: from.name, epoch: message.head.epoch + 1 }
+    this.ballots.set(JSON.stringify([ballot, message.body.ballot.round]), ballot)
+  }
+
+  onStep({ host, node, now }: HostStep): void {
+    const { table, records } = node
+    const ids = records.flatMap(({ record }) => {
+      this.records.set(record.epoch, record)
+      return [...listMoveParts(record), ...record.settled].map(({ id }) => id)
+    })
+    for (let index = 0; index < table.end; index++) {
+      const value =
+        table.has(index) &&
+        table.metadata(index).find(({ key }) => key === REQUESTS_METADATA_KEY)?.value
+      for (const { id, change } of (value ? decodeChangeRequests(value) : []) ?? []) {
+        if (['join', 'leave', 'remove'].includes(change.kind)) this.requestIds.add(id)
+        ids.push(id)
+      }
+    }
+    for (const key of ids.map((id) => `${host.name} ${id}`))
+      if (!this.seenAt.has(key)) this.seenAt.set(key, now)
+  }
+}
+
+/** Evenly spaced tokens stand for the keys. */
+const KEYS = Array.from({ length: 8192 }, (_, i) => ({ hi: (i * 2 ** 19) | 0, lo: 0 }))
+
+/** For each ring, every pair of a node and a key that it stores. */
+function listReplicas(placement: Placement): Set<string> {
+  return new Set(KEYS.flatMap((key, i) => placement.replicasOf(key).map(({ id }) => `${id} ${i}`)))
+}
+
+function countByNode(replicas: ReadonlySet<string>): Map<string, number> {
+  const counts = new Map<string, number>()
+  for (const [id = ''] of [...replicas].map((each) => each.split(' ')))
+    counts.set(id, (counts.get(id) ?? 0) + 1)
+  return counts
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0)
+}
+
+function drawOptions(seed: number): Options {
+  const random = Random.from(seed).fork('options')
+  return {
+    nodes: 6 + random.int(3),
+    joins: 1 + random.int(2),
+    leaves: random.int(2),
+    deaths: random.int(2),
+    tokens: random.pick([1, 4, 8]),
+    racks: 1 + random.int(4),
+    replicas: 1 + random.int(3),
+    loss: random.pick([0, 20]),
+    partition: random.pick([0, 4000]),
+    delay: random.pick([1, 40]),
+  }
+}
+
+const CASES: readonly (readonly [Options, number])[] = [
+  [{ nodes: 6, joins: 0, leaves: 2, tokens: 4 }, 1],
+  [{ nodes: 7, joins: 1, leaves: 1, deaths: 2, tokens: 4, racks: 1 }, 1],
+  // A ballot takes longer than a voter waits for its turn, so proposals compete.
+  [{ nodes: 5, joins: 1, tokens: 4, delay: 200 }, 1],
+  ...Array.from({ length: sample(60, 3) }, (_, i) => [drawOptions(i + 1), i + 1] as const),
+]
+
+describe.each(CASES)('rebalance with %j and seed %d', (options, seed) => {
+  test('every measure equals what the trace shows', () => {
+    const scenario = buildScenario(options, seed)
+    const { requestedAt, joining, leaving, dead, replicas } = assertDefined(scenario.ring, 'a ring')
+    const trace = new Trace()
+    const run = new MeasuredRun(scenario, seed, {
+      checked: true,
+      extraChecks: [() => trace, (context) => new ChainCheck(context)],
+    })
+    while (run.step(Infinity)) continue
+    const { summary, outcome } = run.measured
+    expect(outcome.violations).toEqual([])
+
+    const names = scenario.nodes.map(({ name }) => name)
+    const members = names.filter((name) => ![...leaving, ...dead].includes(name))
+    const records = [...trace.records.values()].sort((a, b) => a.epoch - b.epoch)
+    const finalEpoch = assertDefined(
+      records.find((record) => {
+        const inRing = record.members.map(({ name }) => name)
+        return record.moves.length === 0 && inRing.sort().join() === members.toSorted().join()
+      }),
+      'a final ring',
+    ).epoch
+    const findFirst = (isMatch: (change: Trace['changes'][number]) => boolean): number =>
+      trace.changes.find(isMatch)?.at ?? Infinity
+    const finalAt = Math.max(
+      ...members.map((name) => findFirst(({ by, epoch }) => by === name && epoch >= finalEpoch)),
+    )
+    const starts = trace.changes.filter(({ codes }) =>
+      codes.some((code) => /^(join|leave|remove)\.started$/.test(code)),
+    )
+    const lastStart = Math.max(...starts.map(({ epoch }) => epoch))
+    const informedAt = members
+      .filter((name) => !joining.includes(name))
+      .flatMap((name) => [...trace.requestIds].map((id) => trace.seenAt.get(`${name} ${id}`)))
+    const ballots = [...trace.ballots.values()].filter(({ epoch }) => epoch <= finalEpoch)
+    const competing = ballots.filter((one) =>
+      ballots.some(({ by, epoch }) => epoch === one.epoch && by !== one.by),
+    )
+    expect(summary).toMatchObject({
+      ringFinalMs: Math.round(finalAt - requestedAt),
+      ringRatifiedMs: Math.round(findFirst(({ epoch }) => epoch >= lastStart) - requestedAt),
+      ringRequestsMs: Math.round(Math.max(...informedAt.map(Number)) - requestedAt),
+      ringCoverage: 100,
+      ringEpochs: finalEpoch - 1,
+      ringProposers: new Set(ballots.map(({ by }) => by)).size,
+      ringProposals: ballots.length,
+      ringCompeting: competing.length,
+    })
+    if (options['delay'] === 200) expect(competing.length).toBeGreaterThan(1)
+
+    // Messages at the first and the last instant may fall on either side.
+    const getBytesPerNode = (margin: number): number => {
+      const sent = trace.sent.filter(
+        (it) => it.at > requestedAt - margin && it.at < finalAt + margin,
+      )
+      return sum(sent.map(({ bytes }) => bytes)) / (names.length - dead.length)
+    }
+    expect(summary['ringBytes']).toBeGreaterThanOrEqual(Math.floor(getBytesPerNode(0)))
+    expect(summary['ringBytes']).toBeLessThanOrEqual(Math.ceil(getBytesPerNode(0.0005)))
+
+    const placements = records
+      .slice(0, finalEpoch)
+      .map(
+        (record) => new Placement(getTokenRing(record), networkTopologyStrategy({ dc1: replicas })),
+      )
+    const stored = placements.map(listReplicas)
+    const toPercent = (count: number): number => (100 * count) / (KEYS.length * replicas)
+    const gains = stored
+      .slice(1)
+      .map((next, i) => [...next].filter((it) => !at(stored, i).has(it)).length)
+    const before = countByNode(at(stored, 0))
+    const growths = [...countByNode(at(stored, finalEpoch - 1))].map(([id, count]) =>
+      Math.max(0, count - (before.get(id) ?? 0)),
+    )
+    const measureFullest = (index: number): number =>
+      100 * findHighest(measureImbalances(at(placements, index)))
+    expect(summary).toMatchObject({
+      ringMovedPercent: expect.closeTo(toPercent(sum(gains)), 0),
+      ringMinimumPercent: expect.closeTo(toPercent(sum(growths)), 0),
+      ringFullestBeforePercent: expect.closeTo(measureFullest(0), 1),
+      ringFullestAfterPercent: expect.closeTo(measureFullest(finalEpoch - 1), 1),
+    })
+  })
+})
+
+function execute(scenario: Scenario) {
+  return executeRun(createRunTask(scenario, 1, DEFAULT_VARIANT), new RunControl())
+}
+
+const SMALL = { nodes: 4, joins: 1, tokens: 2 }
+
+test('a rebalance fails if two nodes hold different rings for one epoch', async () => {
+  const settle = jest.spyOn(World.prototype, 'settle')
+  settle.mockImplementationOnce(function (this: World, hosts) {
+    const records = hosts.map(({ disk }) => assertDefined(disk.get(ringKeys.record), 'a record'))
+    preloadRing(hosts, { tokens: 3 })
+    for (const [i, host] of hosts.slice(0, -1).entries())
+      host.disk.set(ringKeys.record, at(records, i))
+    this.settle(hosts)
+  })
+  try {
+    const { outcome } = await execute(buildScenario(SMALL, 1))
+    expect(outcome?.violations[0]).toMatchObject({ check: 'chain', host: 'n4' })
+  } finally {
+    settle.mockRestore()
+  }
+})
+
+test('no ring is ratified while a partition leaves neither side a majority', async () => {
+  const { summary, outcome } = await execute(
+    buildScenario({ ...SMALL, partition: '12s', minority: 50 }, 1),
+  )
+  expect(outcome?.passed).toBe(true)
+  expect(summary['ringRatifiedMs']).toBeGreaterThan(12_000)
+})
+
+test('a majority ratifies a change during a partition, and the others get it afterwards', async () => {
+  const { summary } = await execute(buildScenario({ ...SMALL, nodes: 5, partition: '30s' }, 1))
+  expect(summary['ringRatifiedMs']).toBeLessThan(30_000)
+  expect(summary['ringFinalMs']).toBeGreaterThan(30_000)
+})
+
+test('a change that is never ratified has no times, counts or data, instead of zeros', async () => {
+  const scenario = buildScenario(SMALL, 1)
+  const outage = { at: 1000, fault: { kind: 'outage', nodes: ['n3', 'n4'] } } as const
+  const { summary } = await execute({ ...scenario, steps: [outage, ...scenario.steps] })
+  expect(summary['ringCoverage']).toBe(0)
+  for (const name of rebalanceScenario.measures) expect([name, summary[name]]).toEqual([name, null])
+})
