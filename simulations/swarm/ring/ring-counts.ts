@@ -87,6 +87,7 @@ export const INITIAL_RING_COUNTS = {
   'blocked links reported': 0,
   /** Writes that failed before their connections were replaced. */
   'writes on dead connections': 0,
+  'stops beside a hung store': 0,
   'tolerated failures': 0,
   'verdicts while a movement waits': 0,
   'outages compared': 0,

@@ -17,6 +17,7 @@ import { checkDoctor } from './doctor-checks.js'
 import type { Drill, DrillEpisode, DrillRound } from './drill-plan.js'
 import { EPISODES } from './episodes.js'
 import { checkReportsAreTrue } from './link-episodes.js'
+import { checkHungStore } from './hung-store.js'
 import { Probes } from './probes.js'
 import { imposeFault } from './replica-faults.js'
 import { checkRepairStatus, checkSnapshotAt } from './row-checks.js'
@@ -40,6 +41,7 @@ export async function runDrill(
   for (const round of rounds) if (cluster.shouldStop || !(await run.runRound(round))) return null
   for (const episode of episodes) if (!(await run.runEpisode(episode))) return null
   await run.checkHealthyStop()
+  if (!cluster.shouldStop) await run.checkHungStore()
   return run.stableAfter
 }
 
@@ -116,6 +118,10 @@ class DrillRun {
   /** While a fault lasts, few nodes are safe to stop. */
   checkHealthyStop(): Promise<void> {
     return checkStopsInHealthyRing(this.cluster, this.probes, this.random)
+  }
+
+  checkHungStore(): Promise<void> {
+    return checkHungStore(this.cluster, this.probes)
   }
 
   /** The checks of rows come first, because the probes of the doctor's verdicts write. */

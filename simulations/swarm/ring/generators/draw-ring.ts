@@ -25,7 +25,7 @@ import { withOperationalFaults } from './draw-operational-faults.js'
 import { withLateWrites } from './draw-late-writes.js'
 import { withLongSpans } from './draw-long-spans.js'
 import { withLostNode } from './draw-lost-node.js'
-import { withExternalStores } from './draw-external-stores.js'
+import { withExternalStores, withHungStore } from './draw-external-stores.js'
 import { drawRowFaults } from './draw-row-faults.js'
 import { withLowThresholds } from './draw-thresholds.js'
 import { withUnderReplicatedRows } from './draw-under-replicated.js'
@@ -121,6 +121,7 @@ function withExtensions(general: RingScenario, random: Random): RingScenario {
   scenario = withDatacenterFaults(scenario, random)
   scenario = withWeightChanges(scenario, random.fork('weights'))
   scenario = withGossipOnlyMembers(scenario, random.fork('gossip-only members'))
+  scenario = withHungStore(scenario, random.fork('hung store'))
   scenario = withLongSpans(scenario, random.fork('long spans'))
   const followsAdvice = random.fork('advice').int(FOLLOW_DOCTOR_ONE_IN) === 0
   return followsAdvice ? { ...scenario, followsAdvice } : scenario

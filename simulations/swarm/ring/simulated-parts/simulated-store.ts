@@ -19,6 +19,7 @@ import type { SimulatedMissedWriteTracker } from './missed-write-tracker.js'
 import { SimulatedAgentLink, type StoreApi } from './store-link.js'
 import { SimulatedRuntime, type StoreClock } from './store-runtime.js'
 import { DiskFullError, SimulatedStorage, toTimestamp, type StoreDisk } from './store-storage.js'
+import { HOLD_POLL_MS } from './virtual-row-disk.js'
 
 /** While faults are injected, one in this many requests of background work fails. */
 const FAILED_REQUEST_ONE_IN = 8
@@ -30,6 +31,7 @@ export interface StoreHost {
   readonly hasFaults: boolean
   /** The maximum latency of the disk. */
   readonly latency: Millis
+  readonly isDiskHanging: boolean
   /** Passes a message to the store on another node. */
   send(to: HostId, message: string): Promise<string>
   /** Called when the library first sends or stores a version that it has created. */
@@ -62,8 +64,7 @@ export class SimulatedStore {
     this.link = new SimulatedAgentLink(this.runtime, random)
     const storage = new SimulatedStorage({
       rows,
-      waitForDisk: (limit) =>
-        this.runtime.sleep(random.between(0, Math.min(limit, this.host?.latency ?? 0))),
+      waitForDisk: (limit) => this.waitForDisk(limit),
       onMerge: (keyspace, merged) => this.observeRows(keyspace, merged, this.epoch),
       onRead: (row, version) => this.host?.onRead(row, version),
       onDeleted: (entries) => this.host?.onDeleted(entries, this.epoch),
@@ -131,6 +132,11 @@ export class SimulatedStore {
 
   private get epoch(): number {
     return this.library.replica.routing.table.epoch
+  }
+
+  private async waitForDisk(limit: Millis): Promise<void> {
+    await this.runtime.sleep(this.random.between(0, Math.min(limit, this.host?.latency ?? 0)))
+    while (this.host?.isDiskHanging === true) await this.runtime.sleep(HOLD_POLL_MS)
   }
 
   private async send(to: HostId, message: string, signal: AbortSignal): Promise<string> {

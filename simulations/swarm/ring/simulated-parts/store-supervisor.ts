@@ -127,6 +127,9 @@ export class StoreSupervisor implements Pick<Service, 'answer'> {
       get latency() {
         return latency()
       },
+      get isDiskHanging() {
+        return process.now < rows.hangsUntil
+      },
       send: (to, message) => this.send(to, message),
       onVersionCreated: (...created) => rows.runningStore?.client.onVersionCreated(...created),
       onRead: ({ value }, version) => {
