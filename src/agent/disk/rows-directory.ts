@@ -45,16 +45,15 @@ export interface StaleDiskMarker {
 }
 
 /**
- * Returns undefined if this disk is not marked as stale. A marker that cannot be read is assumed to
- * say the worst, so that the node repairs its rows before it counts in quorums.
+ * Returns undefined if this disk is not marked as stale. A marker that is garbled or cannot be read is
+ * assumed to say the worst, so that the node repairs its rows before it counts in quorums.
  */
 export async function readStaleDiskMarker(directory: string): Promise<StaleDiskMarker | undefined> {
   const path = join(directory, STALE_MARKER_FILE)
   // Opening can fail although there is no marker, for example when file descriptors run out.
   if (await isAbsent(path)) return undefined
   try {
-    const text = await readFile(path, 'utf8')
-    return /^\d+\n$/.test(text) ? { isLossRecorded: text === LOSS_RECORDED } : undefined
+    return { isLossRecorded: (await readFile(path, 'utf8')) === LOSS_RECORDED }
   } catch (error) {
     return { isLossRecorded: false, readError: `Cannot read ${path}: ${errorMessage(error)}.` }
   }

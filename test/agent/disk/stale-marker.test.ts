@@ -1,6 +1,6 @@
 /** A marker of a stale disk that cannot be read is no evidence that the disk is current. */
 import { expect, test } from '@jest/globals'
-import { mkdirSync, symlinkSync } from 'node:fs'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
 import { readStaleDiskMarker } from '../../../src/agent/disk/rows-directory.js'
@@ -17,6 +17,8 @@ test('a disk without a marker is not stale', async () => {
 
 // Permissions would not stop root from reading.
 test.each<[string, (path: string) => void]>([
+  ['empty', (path) => writeFileSync(path, '')],
+  ['zeroed', (path) => writeFileSync(path, '\0\0')],
   ['a directory', (path) => mkdirSync(path)],
   ['a link to nothing', (path) => symlinkSync('missing', path)],
 ])('a marker that is %s counts as a loss of rows that is yet to be repaired', async (_, create) => {
