@@ -569,6 +569,10 @@ const stopping = v.looseObject({
   safe: described(v.boolean(), 'Whether it is safe to stop the node.'),
   node: nodeName,
   reasons,
+  alwaysNeeded: described(
+    v.optional(v.boolean()),
+    'True if waiting cannot help, because the node is one of fewer than three replicas or voters.',
+  ),
   locks: described(
     v.optional(
       v.looseObject({

@@ -93,6 +93,21 @@ export function findObjectionsWithout(assessment: StopAssessment): readonly Stop
   )
 }
 
+/**
+ * Whether a quorum needs this node even if all members are healthy, and no change is under way that
+ * could alter that. A ring of more than two members may choose other voters by itself.
+ */
+export function isAlwaysNeeded(self: HostId, ring: RingView): boolean {
+  const record = ring.current?.record
+  if (record === undefined || record.moves.length > 0) return false
+  const isIndispensable = listGroupsOf(record, self).some(
+    ({ purpose, members }) =>
+      members.length === majority(members.length) &&
+      (purpose.kind === 'ranges' || record.members.length <= 2),
+  )
+  return isIndispensable && ring.pendingRequests.length === 0
+}
+
 export function computeFailureTolerance(
   record: RingRecord,
   view: GossipView,

@@ -75,6 +75,21 @@ test('drain --wait polls until stopping is safe, and prints the reason for waiti
   })
 })
 
+test.each(['--check', '--if-safe'])(
+  'drain %s --wait fails after one request if waiting cannot help',
+  async (flag) => {
+    const methods: unknown[] = []
+    const handleRequest = ({ method }: IncomingMessage, response: ServerResponse): void => {
+      methods.push(method)
+      sendJson(response, { safe: false, node: 'n5', reasons, alwaysNeeded: true }, 503)
+    }
+    await withServer(handleRequest, async (api) => {
+      expect(await runCli(['drain', flag, '--wait', '2', '--api', api], new FakeContext())).toBe(1)
+    })
+    expect(methods).toEqual(['GET'])
+  },
+)
+
 test('drain --wait tolerates one failed request, but fails if the agent stays unreachable', async () => {
   const context = new FakeContext()
   let requestCount = 0

@@ -10,6 +10,8 @@ import { encodeBuild } from '../../src/reports/build-info.js'
 import { createFinding } from '../../src/reports/finding.js'
 import { encodeFindings } from '../../src/reports/findings-metadata.js'
 import { encodeReplicaState } from '../../src/reports/replica-state.js'
+import type { RingView } from '../../src/reports/ring-view.js'
+import { isAlwaysNeeded } from '../../src/reports/stop-safety.js'
 import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 import { StopCluster } from './stop-cluster.js'
 
@@ -75,6 +77,19 @@ test('a stop succeeds without the confirmation of a replica that the quorums can
   cluster.end('n5')
   expect(await requestStop(cluster, 'n1')).toEqual([])
   expect(await requestStop(cluster, 'n2')).toContain('rows.unavailable')
+})
+
+test('waiting is called useless exactly if a healthy ring refuses the stop, and no change is pending', async () => {
+  const names = ['n1', 'n2', 'n3', 'n4']
+  for (let size = 1; size <= names.length; size++)
+    for (let factor = 0; factor <= size; factor++) {
+      const empty = bootstrapRing(...names.slice(0, size))
+      const current = factor === 0 ? empty : withKeyspace(empty, factor)
+      const isUseless = (...pendingRequests: object[]): boolean =>
+        isAlwaysNeeded(hostIdFor('n1'), { current, pendingRequests } as unknown as RingView)
+      const isRefused = (await requestStop(new StopCluster(current), 'n1')).length > 0
+      expect([size, factor, isUseless(), isUseless({})]).toEqual([size, factor, isRefused, false])
+    }
 })
 
 test('an unstable node may stop, so that it can be fixed', async () => {

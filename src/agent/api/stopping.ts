@@ -1,6 +1,6 @@
 /** `GET /v1/drain`, which asks whether this node can stop, and the routes that stop it. */
 import { command, msg } from '../../base/message.js'
-import { findStopObjections } from '../../reports/stop-safety.js'
+import { findStopObjections, isAlwaysNeeded } from '../../reports/stop-safety.js'
 import { errorResponse } from './error-response.js'
 import { HttpResponse } from './http-response.js'
 import { rejectUnknownField } from './request-validation.js'
@@ -20,7 +20,8 @@ export async function serveStopCheck(sources: ApiSources): Promise<HttpResponse>
   const reasons = await sources.safeStop.check()
   const safe = reasons.length === 0
   const report = { safe, node: getLocalName(sources), reasons, locks: sources.heldLocks() }
-  return new HttpResponse(safe ? 200 : 503, report)
+  const alwaysNeeded = !safe && isAlwaysNeeded(sources.view().self, sources.ring())
+  return new HttpResponse(safe ? 200 : 503, { ...report, ...(alwaysNeeded && { alwaysNeeded }) })
 }
 
 export async function serveStop(

@@ -126,15 +126,19 @@ async function resolveAgentUrl(
 /** @throws {CommandFailure} with the reasons if the node is not safe to stop */
 function checkSafe(response: StopSafetyResponse): void {
   if (response.safe) return
+  const next =
+    response.alwaysNeeded === true
+      ? msg`Waiting cannot help, because a quorum of fewer than three needs every member. Add nodes
+          or replicas, or accept an outage and stop it without the check.`
+      : msg`Run ${command('doctor')} for details.`
   throw new CommandFailure(
-    msg`${escapeDeep(response).node} is not safe to stop: ${formatReasons(response)}. Run ${command('doctor')}
-      for details.`,
+    msg`${escapeDeep(response).node} is not safe to stop: ${formatReasons(response)}. ${next}`,
   )
 }
 
 /**
- * Polls until the node is safe to stop or `seconds` have passed, and returns the last response.
- * Prints the reasons for waiting to stderr.
+ * Polls until the node is safe to stop, waiting cannot help or `seconds` have passed, and returns the
+ * last response. Prints the reasons for waiting to stderr.
  *
  * @throws {CommandFailure} on Ctrl-C, even if the node has become safe to stop
  */
@@ -159,7 +163,7 @@ function waitUntilSafe(
         // Ctrl-C must not count as consent, since the caller would stop the node next.
         if (response.safe && interrupt.aborted)
           throw new CommandFailure('Interrupted. The node was not stopped.')
-        if (response.safe || isLast) return response
+        if (response.safe || response.alwaysNeeded === true || isLast) return response
         const why = formatReasons(response)
         if (why !== lastReasons) context.err.write(`Not safe yet: ${why}.\n`)
         lastReasons = why
