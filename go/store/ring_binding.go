@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 const (
@@ -24,12 +25,14 @@ type agentRing struct {
 	Epoch      int64
 }
 
-// A ringBinding binds a store to one ring. Under another, cleanup would delete its rows as those of
-// dropped keyspaces, or would hand them over to a keyspace that happens to have the same label. An earlier
-// epoch of its own ring is as dangerous, because it lacks the keyspaces created since.
+// A ringBinding binds a store to one ring. Under another, cleanup would hand its rows over to a keyspace
+// that happens to have the same label. An earlier epoch of its own ring may assign them to nodes that no
+// longer have them.
 type ringBinding struct {
 	local       *localRows
 	fetchHostID func(context.Context) (string, error)
+	// aheadAt is the highest epoch that the store has followed while its agent is at an earlier one, and otherwise 0.
+	aheadAt atomic.Int64
 
 	mutex                       sync.Mutex
 	checkedClusterID            string
@@ -54,8 +57,10 @@ func (b *ringBinding) check(ctx context.Context, ring agentRing) error {
 		}
 	}
 	if ring.Epoch < b.highestEpoch {
+		b.aheadAt.Store(b.highestEpoch)
 		return newAgentBehindError(ring.Epoch, b.highestEpoch)
 	}
+	b.aheadAt.Store(0)
 	b.highestEpoch = ring.Epoch
 	return nil
 }

@@ -85,6 +85,7 @@ const (
 	streamedSet
 	ringSet
 	hostSet
+	probeSet
 )
 
 // localRows adds paging and the library's own durable state to the builder's storage.

@@ -76,6 +76,8 @@ type Store struct {
 	lastErrors sync.Map
 	// removedHostID is the ID that the store has seen leave the ring.
 	removedHostID atomic.Value
+	// unlistedKeyspaces holds the labels that the last cleanup kept, although the ring does not list them.
+	unlistedKeyspaces atomic.Value
 }
 
 // startedStores holds the last store of this process that was started for each agent, by its URL.
@@ -135,6 +137,7 @@ func (s *Store) Run(ctx context.Context) error {
 		"follow the ring":       func(ctx context.Context) error { return s.followRecords(ctx, id) },
 		"report to the agent":   func(ctx context.Context) error { return s.reportPeriodically(ctx, id) },
 		"follow the tasks":      s.followTasks,
+		"answer the probes":     s.answerProbes,
 		"report progress":       s.poll(s.progressReporter()),
 		"pass on missed writes": s.poll(s.notifyReplicas),
 		"fetch missed writes":   s.poll(s.pullMissed),

@@ -29,6 +29,7 @@ type task struct {
 		Owners   []peer
 	}
 	Keyspaces []string
+	Dropped   []string
 
 	// The remaining fields describe a repair round.
 	Round    string
@@ -244,25 +245,44 @@ func (s *Store) drop(ctx context.Context, t task) error {
 			failure = cmp.Or(failure, s.dropRows(ctx, t.Epoch, each.Keyspace, tokens, each.Owners))
 		}
 	}
-	keyspaces, err := s.local.list(ctx, keyspaceSet)
-	if err != nil {
+	if err := s.dropKeyspaces(ctx, t); err != nil {
 		return err
-	}
-	for _, keyspace := range keyspaces {
-		if slices.Contains(t.Keyspaces, keyspace.Key) {
-			continue
-		}
-		if err := s.dropRows(ctx, t.Epoch, keyspace.Key, wholeRing, nil); err != nil {
-			return err
-		}
-		if err := s.routing.atEpoch(t.Epoch, func() error { return s.local.remove(ctx, keyspace) }); err != nil {
-			return err
-		}
 	}
 	if failure != nil {
 		return failure
 	}
 	return s.confirm(ctx, fmt.Sprintf("/v1/drops/%d/dropped", t.Epoch), nil)
+}
+
+// dropKeyspaces deletes only the keyspaces that the agent knows to have been dropped. A ring that was
+// restored from a backup lacks others too.
+func (s *Store) dropKeyspaces(ctx context.Context, t task) error {
+	keyspaces, err := s.local.list(ctx, keyspaceSet)
+	if err != nil {
+		return err
+	}
+	var kept []string
+	for _, keyspace := range keyspaces {
+		if slices.Contains(t.Keyspaces, keyspace.Key) {
+			continue
+		}
+		var remaining scannedPage
+		if slices.Contains(t.Dropped, keyspace.Key) {
+			err = s.dropRows(ctx, t.Epoch, keyspace.Key, wholeRing, nil)
+		} else {
+			remaining, err = s.local.readPage(ctx, header{Keyspace: keyspace.Key}, wholeRing)
+		}
+		if err != nil {
+			return err
+		}
+		if len(remaining.rows) > 0 {
+			kept = append(kept, keyspace.Key)
+		} else if err := s.routing.atEpoch(t.Epoch, func() error { return s.local.remove(ctx, keyspace) }); err != nil {
+			return err
+		}
+	}
+	s.unlistedKeyspaces.Store(kept)
+	return nil
 }
 
 func (s *Store) forgetStreamedRanges(ctx context.Context) error {

@@ -316,6 +316,7 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
         lockTtl: this.configuration.lockTtl,
       }),
       isStopping: () => this.isStopping,
+      probeStore: (timeout) => this.dataPlane?.probeStore(timeout) ?? Promise.resolve(true),
       call: this.links.call,
     })
   }

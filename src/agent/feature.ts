@@ -3,7 +3,7 @@
  * feature uses the kernel through `Host`. `src/features/list.ts` lists the features.
  */
 import type { AdvisedRejection } from '../base/advice.js'
-import type { Address, Machine } from '../base/machine.js'
+import type { Address, Machine, Millis } from '../base/machine.js'
 import type { Service } from '../base/rpc.js'
 import type { Node, NodeCommand, NodeEvent } from '../node/node.js'
 import type { Finding } from '../reports/finding.js'
@@ -168,6 +168,8 @@ export interface DataPlaneHooks extends DataPlaneStatus {
   readonly counters: readonly Counter[]
   /** Applies the setting `streamThroughput`. */
   setStreamingRate(mibPerSecond: number): void
+  /** Resolves to whether the store serves, and completes a durable write within the timeout. */
+  probeStore(timeout: Millis): Promise<boolean>
   /** Starts background work. It runs before the node publishes any other metadata. */
   connect(): void
   /** Adds an RPC service. The data plane accepts all of the agent's RPC connections. */

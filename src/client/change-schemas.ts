@@ -279,9 +279,10 @@ const drop = described(
       ),
       'The ranges that the node no longer replicates.',
     ),
-    keyspaces: described(
-      v.array(v.string()),
-      'The keyspaces that exist. The rows of any other may be deleted too.',
+    keyspaces: described(v.array(v.string()), 'The labels of the keyspaces that exist.'),
+    dropped: described(
+      v.optional(v.array(v.string())),
+      'The labels of keyspaces that were dropped. All their rows may be deleted.',
     ),
   }),
   'The event `drop`: the data that the node may delete.',
@@ -716,6 +717,14 @@ const repairRound = described(
     '[compare the range](own-data.md#repair) with the other replicas.',
 )
 
+const storeProbe = described(
+  v.looseObject({
+    id: described(v.string(), 'The ID with which to answer.'),
+    write: described(v.boolean(), 'Whether to write durably. Otherwise a read is enough.'),
+  }),
+  'The event `probe`: the store must [show that its storage works](own-data.md#answer-probes).',
+)
+
 /** The keys from `copy` on are the event names in the task stream of an external data plane. */
 export const changeSchemas = {
   preview,
@@ -725,6 +734,7 @@ export const changeSchemas = {
   settings,
   doctor,
   record,
+  storeProbe,
   copy: streamAssignment,
   drop,
   over: streamingEnded,

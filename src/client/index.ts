@@ -7,6 +7,8 @@ export type {
   ClientOptions,
   DataPlaneTaskOptions,
   DataPlaneTask,
+  StoreProbe,
+  StoreProbeAnswer,
   StoreProgress,
   KeyspaceQuery,
   StreamOptions,

@@ -240,6 +240,19 @@ const storeProgress = v.strictObject({
   ),
 })
 
+/** What an external store says about itself once its storage has answered a probe. */
+const storeProbeAnswer = v.strictObject({
+  serving: described(v.boolean(), 'Whether the store serves requests.'),
+  aheadAt: described(
+    v.optional(amount),
+    'The highest epoch that it has served, while it waits for its agent to reach that epoch.',
+  ),
+  unlisted: described(
+    v.optional(v.array(text)),
+    'The labels of the keyspaces that it keeps although the ring does not list them.',
+  ),
+})
+
 const seconds = v.pipe(v.number(), v.minValue(1), v.maxValue(86_400))
 
 const healthPath = v.pipe(
@@ -337,6 +350,7 @@ export const requestSchemas = {
   comparison,
   serving,
   storeProgress,
+  storeProbeAnswer,
   batch,
   writes,
   emptyBody,

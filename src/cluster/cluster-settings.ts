@@ -117,6 +117,12 @@ export function normalizeSettingValue(name: string, value: string): string {
 /** No built-in setting starts with this prefix. */
 const CUSTOM_SETTING_PREFIX = 'app.'
 
+/**
+ * The labels, separated by commas, of unlisted keyspaces that an operator declares as dropped. It is
+ * a custom setting, because the planner of every released level accepts those.
+ */
+export const DROPPED_KEYSPACES_SETTING = `${CUSTOM_SETTING_PREFIX}murmur.dropped`
+
 /** Custom settings by name, including the `app.` prefix. */
 export type CustomSettings = Readonly<Record<string, string>>
 

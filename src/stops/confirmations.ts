@@ -67,6 +67,7 @@ export function applyConfirmations(
   const reliable = new Set<HostId>()
   const unreachable = [...availability.unreachable]
   const unreliableNotes = [...availability.unreliableNotes]
+  const replicaNotes = [...availability.replicaNotes]
   for (const member of view.members.filter(({ hostId }) => availability.reliable.has(hostId))) {
     const { hostId, name } = member
     const reply = replies.get(hostId)
@@ -75,13 +76,15 @@ export function applyConfirmations(
     else if (reply?.kind === 'confirmed' && reply.epoch <= record.epoch) {
       reliable.add(hostId)
       unreachable.push([hostId, reply.missed])
+      if (!reply.roles.replica && availability.counted.replica.has(hostId))
+        replicaNotes.push(describeExclusion(name, 'its store did not complete a write'))
     } else if (replies.has(hostId)) unreliableNotes.push(describeExclusion(name, explain(reply)))
   }
   const counted = filterRoles(availability.counted, (hostId, role) => {
     const reply = replies.get(hostId)
     return reliable.has(hostId) && (reply?.kind !== 'confirmed' || reply.roles[role])
   })
-  return { ...availability, reliable, counted, unreachable, unreliableNotes }
+  return { ...availability, reliable, counted, unreachable, unreliableNotes, replicaNotes }
 }
 
 function explain(reply: ConfirmReply | undefined): string {

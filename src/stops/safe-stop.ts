@@ -4,6 +4,7 @@
  * The node that wants to stop first notes its intention, and then asks the members of its quorums to
  * confirm. A member confirms if it has no such intention itself. It also reports which of its peers
  * are unstable, or do not respond over a new connection. A member that does not confirm does not count.
+ * As a replica, it counts only if its store has just completed a write.
  *
  * Safe stops therefore exclude each other, as in Dekker's algorithm: of the members of a quorum that
  * intend to stop, the last to note its intention finds all the others declining. When two attempts
@@ -55,6 +56,8 @@ export interface SafeStopDeps {
   recent(): RecentObservations
   /** Whether this node is stopping, safely or not. */
   isStopping(): boolean
+  /** Resolves to whether this node's store completes a write in time; true if it has none. */
+  probeStore(timeout: Millis): Promise<boolean>
   /**
    * Sends a request over a new connection, because an old one may work where a firewall admits no
    * more. The request and its response are padded with zeros, because a link may drop only large packets.
@@ -151,14 +154,17 @@ export class SafeStop implements Pick<Service, 'answer'> {
     const self = deps.self()
     if (intendsToStop && from < self) this.intentions.clear()
     if (this.intentions.size > 0) return { kind: 'declined', reason: 'stopping' }
-    const missed = await this.findMissed(peers)
+    const [missed, hasStoreAnswered] = await Promise.all([
+      this.findMissed(peers),
+      deps.probeStore(PING_TIMEOUT_MS),
+    ])
     // An attempt that begins after this request has arrived will find its sender declining. A stop
     // without the check asks nobody, so it is looked for last.
     if (deps.isStopping()) return { kind: 'declined', reason: 'stopping' }
     const { record, availability } = this.assess() ?? {}
     const can = (role: QuorumRole): boolean => availability?.capable[role].has(self) === true
     const roles = {
-      replica: can('replica'),
+      replica: hasStoreAnswered && can('replica'),
       ringVoter: can('ringVoter'),
       lockVoter: can('lockVoter'),
     }

@@ -1,5 +1,5 @@
 /** What a store needs of its agent. `FollowedAgent` provides it over HTTP. */
-import type { Client, DataPlaneTask } from '../client/client.js'
+import type { Client, DataPlaneTask, StoreProbe } from '../client/client.js'
 import type { DeepReadonly } from '../client/response-types.js'
 import type { AgentRing } from './ring-binding.js'
 import { StoreRoutes, type ServedRanges } from './routing.js'
@@ -15,9 +15,15 @@ export type AgentTask = DeepReadonly<DataPlaneTask>
 export interface AgentLink {
   readonly client: Pick<
     Client,
-    'copied' | 'dropped' | 'compared' | 'reportStoreEpoch' | 'reportStoreProgress'
+    | 'copied'
+    | 'dropped'
+    | 'compared'
+    | 'reportStoreEpoch'
+    | 'reportStoreProgress'
+    | 'answerStoreProbe'
   > & {
     dataPlaneTasks(...options: Parameters<Client['dataPlaneTasks']>): AsyncIterable<AgentTask>
+    storeProbes(...options: Parameters<Client['storeProbes']>): AsyncIterable<StoreProbe>
   }
   fetchHostId(): Promise<string>
   fetchCluster(): Promise<AgentRing & { readonly keyspaces: readonly { readonly name: string }[] }>

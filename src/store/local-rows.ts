@@ -14,9 +14,11 @@ import { getRowBytes } from './throttle.js'
 
 const MIN_SCAN_ROWS = 4
 const INITIAL_SCAN_ROWS = 32
+/** A count is stored as a version, so a higher one must sort later. */
+const COUNT_DIGITS = 20
 export const SYSTEM_KEYSPACE = '@system'
 /** Each set of names is stored as the keys of the system keyspace's rows at one token. */
-const SET_TOKENS = { id: 0n, keyspaces: 1n, streamed: 2n, rings: 3n, hosts: 4n }
+const SET_TOKENS = { id: 0n, keyspaces: 1n, streamed: 2n, rings: 3n, hosts: 4n, probes: 5n }
 type SetName = keyof typeof SET_TOKENS
 
 export interface PageSource {
@@ -50,6 +52,13 @@ export class LocalRows {
     const [id = this.runtime.randomUuid()] = (await this.list('id')).keys()
     await this.add('id', id)
     return id
+  }
+
+  /** Resolves once the storage has completed a read and, if asked, a write that changes a row. */
+  async probe(shouldWrite: boolean): Promise<void> {
+    const count = Number((await this.list('probes')).get('count') ?? 0)
+    if (shouldWrite)
+      await this.add('probes', 'count', String(count + 1).padStart(COUNT_DIGITS, '0'))
   }
 
   async find(keyspace: string, token: bigint, key: string): Promise<StoreRow | undefined> {

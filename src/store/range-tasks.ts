@@ -34,6 +34,8 @@ interface Stream {
 
 /** Each method rejects if it cannot finish now, and can be called again. */
 export class RangeTasks {
+  /** The keyspaces that the last cleanup kept, although the ring does not list them. */
+  unlisted: readonly string[] = []
   private readonly routing: Routing
   private readonly local: LocalRows
   private readonly transfer: PageTransfer
@@ -62,7 +64,8 @@ export class RangeTasks {
   }
 
   /** A range whose owner is down does not keep the others from being dropped. */
-  async drop({ epoch, ranges, keyspaces }: DropTask, signal: AbortSignal): Promise<void> {
+  async drop(task: DropTask, signal: AbortSignal): Promise<void> {
+    const { epoch, ranges } = task
     const { local, routing } = this
     // Fetching the routes checks the ring. The task may be from an agent that was redeployed since.
     await routing.refresh()
@@ -76,12 +79,32 @@ export class RangeTasks {
           (error: unknown) => errors.push(error),
         )
     }
+    this.unlisted = await this.dropKeyspaces(task, signal)
+    if (errors.length > 0) throw errors[0]
+  }
+
+  /**
+   * Deletes only the keyspaces that the agent knows to have been dropped. A ring that was restored
+   * from a backup lacks others too.
+   * @returns the unlisted keyspaces that still have rows
+   */
+  private async dropKeyspaces(
+    { epoch, keyspaces, dropped = [] }: DropTask,
+    signal: AbortSignal,
+  ): Promise<string[]> {
+    const { local, routing } = this
+    const kept: string[] = []
     for (const keyspace of (await local.list('keyspaces')).keys()) {
       if (keyspaces.includes(keyspace)) continue
-      await this.dropRows({ epoch, keyspace }, WHOLE_RING, [], signal)
+      if (dropped.includes(keyspace))
+        await this.dropRows({ epoch, keyspace }, WHOLE_RING, [], signal)
+      else if ((await local.readPage({ keyspace }, WHOLE_RING)).rows.length > 0) {
+        kept.push(keyspace)
+        continue
+      }
       await routing.runAtEpoch(epoch, () => local.remove('keyspaces', keyspace))
     }
-    if (errors.length > 0) throw errors[0]
+    return kept
   }
 
   /** Deletes each page once all owners have it. */

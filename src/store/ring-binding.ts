@@ -1,7 +1,7 @@
 /**
- * Binds a store to one ring. Under another, cleanup would delete its rows as those of dropped
- * keyspaces, or would hand them over to a keyspace that happens to have the same label. An
- * earlier epoch of its own ring is as dangerous, because it lacks the keyspaces created since.
+ * Binds a store to one ring. Under another, cleanup would hand its rows over to a keyspace that
+ * happens to have the same label. An earlier epoch of its own ring may assign them to nodes that no
+ * longer have them.
  */
 import { ClientError } from '../client/client-error.js'
 import type { LocalRows } from './local-rows.js'
@@ -21,6 +21,8 @@ export interface AgentRing {
 }
 
 export class RingBinding {
+  /** The highest epoch that the store has followed, while its agent is at an earlier one. */
+  aheadAt: number | undefined
   private readonly local: LocalRows
   private readonly fetchHostId: () => Promise<string>
   private checkedClusterId = ''
@@ -43,7 +45,8 @@ export class RingBinding {
     if (this.rejection !== undefined) throw this.rejection
     if (clusterId === null || epoch === null) return
     if (clusterId !== this.checkedClusterId) await this.enterRing(clusterId, generation)
-    if (epoch < this.highestEpoch) throw createBehindError(epoch, this.highestEpoch)
+    this.aheadAt = epoch < this.highestEpoch ? this.highestEpoch : undefined
+    if (this.aheadAt !== undefined) throw createBehindError(epoch, this.highestEpoch)
     this.highestEpoch = epoch
   }
 

@@ -19,6 +19,7 @@ import {
   PeerRejection,
 } from './peer-messages.js'
 import type { PeerCall, PeerReply, PeerRequest } from './peer-messages.js'
+import { answerProbes } from './probe-responder.js'
 import { RangeTasks } from './range-tasks.js'
 import { serveRequest, type ReplicaDeps } from './replica.js'
 import { hasCode, Retrier, RETRY_DELAY_MS } from './retry.js'
@@ -52,6 +53,7 @@ export class StoreNode {
   private readonly binding: RingBinding
   private readonly coordinator: QuorumCoordinator
   private readonly catchUp: StoreCatchUp
+  private readonly rangeTasks: RangeTasks
   private readonly tasks: TaskRunner
   private readonly retrier: Retrier
   private isAddressInDoubt = false
@@ -79,10 +81,11 @@ export class StoreNode {
     this.retrier = new Retrier((error) => {
       if (!this.isRemoved) this.reportError(error)
     }, runtime)
+    this.rangeTasks = new RangeTasks(routing, local, transfer)
     this.tasks = new TaskRunner({
       client: agent.client,
       routing,
-      rangeTasks: new RangeTasks(routing, local, transfer),
+      rangeTasks: this.rangeTasks,
       catchUp: this.catchUp,
       retrier: this.retrier,
       runtime,
@@ -101,6 +104,7 @@ export class StoreNode {
         retrier.run('follow the ring', running, () => this.followRecords(id, running)),
         retrier.run('report to the agent', running, () => this.reportPeriodically(id, running)),
         retrier.run('follow the tasks', running, () => this.tasks.follow(running)),
+        retrier.run('follow the probes', running, () => this.answerProbes(running)),
         this.poll('report progress', running, () => this.reportProgress()),
         this.poll('pass on missed writes', running, () => this.catchUp.notifyReplicas(running)),
         this.poll('fetch missed writes', running, () => this.catchUp.pullMissed(running)),
@@ -217,6 +221,18 @@ export class StoreNode {
     await this.binding.save(hostId)
     routing.servingHostId = hostId
     this.isSuspended = false
+  }
+
+  private answerProbes(signal: AbortSignal): Promise<void> {
+    const { binding, rangeTasks, retrier, runtime } = this
+    const { routing, local } = this.replica
+    const describeStore = () => ({
+      serving: routing.servingHostId !== undefined,
+      unlisted: [...rangeTasks.unlisted],
+      ...(binding.aheadAt !== undefined && { aheadAt: binding.aheadAt }),
+    })
+    const { client } = this.agent
+    return answerProbes({ client, local, retrier, runtime, describeStore }, signal)
   }
 
   private async reportProgress(): Promise<void> {

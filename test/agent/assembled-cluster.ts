@@ -170,6 +170,7 @@ function createRecordingFeature(agent: RecordingAgent): FeatureState {
         return agent.rows
       },
       setStreamingRate: () => undefined,
+      probeStore: () => Promise.resolve(true),
       connect: () => agent.calls.push('connect'),
       serve: (prefix, service) => router.add(prefix, service),
     },

@@ -51,6 +51,7 @@ export function withFeatures(fake: FakeSources): AgentSources {
         ring: () => fake.ring(),
         recent: () => getRecentActivity(fake),
         isStopping: () => false,
+        probeStore: () => Promise.resolve(true),
         call: () => Promise.reject(new Error('there is no other agent')),
       }),
     notInRingFinding: () => checkNotJoined(fake.view(), fake.ring()),

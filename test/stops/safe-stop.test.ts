@@ -57,6 +57,9 @@ const FAULTS: Readonly<Record<string, (cluster: StopCluster) => void>> = {
     cluster.getEvidence = (observer, member) =>
       observer === 'n2' && member === 'n3' ? CRASH_LOOP : []
   },
+  'the store of a replica does not answer': (cluster) => {
+    cluster.isStoreAnswering = (name) => name !== 'n3'
+  },
   'a replica has a newer ring record': (cluster) => {
     const newer = applyChanges(threeReplicas, [{ kind: 'configure', name: 'app.a', value: '1' }])
     cluster.getRecord = (observer) => (observer === 'n3' ? newer : threeReplicas)

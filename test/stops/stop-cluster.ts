@@ -40,6 +40,7 @@ export class StopCluster {
   /** Every call so far. */
   readonly calls: { readonly from: string; readonly to: string }[] = []
   isLinkOpen: (from: string, to: string) => boolean = () => true
+  isStoreAnswering: (name: string) => boolean = () => true
   /** What `observer` has in its gossip about a member, where that differs from a healthy member. */
   getGossip: (observer: string, member: string) => Partial<MemberView> = () => ({})
   getEvidence: (observer: string, member: string) => readonly string[] = () => []
@@ -64,6 +65,7 @@ export class StopCluster {
         ring: () => this.createRingView(name),
         recent: () => ({ now: NOW, lockTtl: 5000, evidence: (id) => this.listEvidence(name, id) }),
         isStopping: () => process.state !== 'running',
+        probeStore: () => Promise.resolve(this.isStoreAnswering(name)),
         call: (to, method, body) => this.call(process, name, to, method, body),
       }),
     }

@@ -86,3 +86,18 @@ test('a drop at the epoch of the routes deletes nothing if the ring has been rep
   await expect(new RangeTasks(routing, local, transfer).drop(drop, signal)).rejects.toBe(rejection)
   expect(storage.getRows(keyspace).size).toBe(ROWS.length)
 })
+
+test.each([
+  { agent: 'knows of a drop', evidence: { dropped: ['shop@4'] }, unlisted: ['shop@2'] },
+  { agent: 'runs version 0.6.0', evidence: {}, unlisted: ['shop@2', 'shop@4'] },
+])('a store whose agent $agent keeps and reports $unlisted', async ({ evidence, unlisted }) => {
+  const { routing, local, storage, throttle } = createServedStore()
+  const labels = ['emptied@3', 'shop@2', 'shop@4', 'shop@6']
+  for (const label of labels) await local.merge(label, ROWS)
+  storage.delete('emptied@3', ROWS)
+  const transfer = new PageTransfer(local, () => Promise.resolve({}), throttle, systemRuntime)
+  const tasks = new RangeTasks(routing, local, transfer)
+  await tasks.drop({ kind: 'drop', epoch, ranges: [], keyspaces: ['shop@6'], ...evidence }, signal)
+  expect(labels.filter((label) => storage.getRows(label).size > 0)).toEqual([...unlisted, 'shop@6'])
+  expect(tasks.unlisted).toEqual(unlisted)
+})

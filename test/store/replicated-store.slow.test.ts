@@ -1,6 +1,7 @@
 /** The store library beside real agents, in the situations that `murmur contract` does not create. */
 import { afterEach, expect, test } from '@jest/globals'
 import { copyRows } from '../../examples/store/copy-rows.js'
+import { deferred } from '../../src/agent/system/deferred.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { Client } from '../../src/client/index.js'
 import type { Agent } from '../../src/compose/agent.js'
@@ -221,6 +222,25 @@ test('a read fails although local storage hangs', async () => {
   const { store, storage } = await startFirstNode()
   Object.assign(storage, { scan: () => new Promise(() => undefined) })
   await expect(store.get('apple')).rejects.toThrow(NoQuorumError)
+})
+
+test('while its storage hangs, a store is reported by the doctor and warned of by a ready agent', async () => {
+  const { agent, client, storage } = await startFirstNode()
+  const getWarnings = async (): Promise<string> => {
+    const response = await fetch(`http://${agent.api}/readyz`)
+    const { warnings = [] } = (await response.json()) as { warnings?: { code: string }[] }
+    return [response.status, ...warnings.map(({ code }) => code)].join(' ')
+  }
+  const hang = deferred<undefined>()
+  const scan = storage.scan.bind(storage)
+  Object.assign(storage, {
+    scan: (...args: Parameters<typeof scan>) => hang.promise.then(() => scan(...args)),
+  })
+  await until(async () => (await getWarnings()) === '200 store.silent')
+  const codes = (await client.doctor()).findings.map(({ code = '' }) => code)
+  expect(codes.filter((code) => code.startsWith('store.'))).toEqual(['store.silent'])
+  hang.resolve(undefined)
+  await until(async () => (await getWarnings()) === '200')
 })
 
 test('a replica catches up after a restart and after a partition, and the reports follow it', async () => {

@@ -12,10 +12,14 @@ export const ASSEMBLIES = [
     tests: [
       'test/features/kv/agent/embedded-assembly.test.ts',
       'test/features/kv/agent/embedded-assembly-repair.test.ts',
+      'test/features/kv/agent/restored-agents.medium.test.ts',
     ],
   },
   {
     files: ['src/features/kv/agent/external-data-plane.ts'],
-    tests: ['test/features/kv/agent/external-assembly.test.ts'],
+    tests: [
+      'test/features/kv/agent/external-assembly.test.ts',
+      'test/features/kv/agent/restored-agents.medium.test.ts',
+    ],
   },
 ]

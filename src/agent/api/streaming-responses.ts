@@ -33,7 +33,7 @@ export function toStreamingResponse({ move, epoch, tasks }: PendingStream, sourc
 }
 
 export function toCleanupResponse(
-  { epoch, spares, keyspaces }: CleanupPermission,
+  { epoch, spares, keyspaces, dropped }: CleanupPermission,
   sources: PeerSources,
 ) {
   const peer = createPeerLookup(sources)
@@ -45,6 +45,7 @@ export function toCleanupResponse(
       owners: owners.map(peer),
     })),
     keyspaces,
+    ...(dropped && { dropped }),
   }
 }
 

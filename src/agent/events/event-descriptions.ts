@@ -204,7 +204,7 @@ export const EVENT_DESCRIPTIONS: {
   },
   'ring.drop': {
     meaning: 'The agent may delete ranges',
-    fields: { epoch: '', ranges: '', keyspaces: '' },
+    fields: { epoch: '', ranges: '', keyspaces: '', dropped: '' },
   },
   'ring.served': {
     meaning: "The agent's external store has reported the epoch that it serves",

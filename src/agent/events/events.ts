@@ -161,10 +161,11 @@ export const EVENT_DEFINITIONS = {
   }>('debug'),
   'ring.drop': {
     level: 'debug',
-    details: ({ epoch, spares, keyspaces }) => ({
+    details: ({ epoch, spares, keyspaces, dropped = [] }) => ({
       epoch,
       ranges: mergeIntoArcs(spares).map(formatKeyspaceRange),
       keyspaces,
+      dropped,
     }),
   },
   'ring.muted': { level: 'error', details: ({ reason }) => ({ reason }) },

@@ -1,6 +1,6 @@
 /**
  * The definition of readiness, for `/readyz`, `murmur health`, the health file and the metric
- * `murmur_ready`. An external store has no part in it, because the store may wait for its agent.
+ * `murmur_ready`. An external store can cause only a warning, because it may wait for its agent.
  */
 import type { Millis } from '../../base/machine.js'
 import { isLiveMember } from '../../gossip/member-status.js'
@@ -32,6 +32,8 @@ export interface ReadinessInputs {
   readonly rejected: string | undefined
   /** If the advertised address no longer leads to this node, the reason. */
   readonly lostAddress: string | undefined
+  /** Why an external store that is connected serves nothing. */
+  readonly storeProblems: readonly NotReadyReason[]
   /** Why the seeds have not led to a peer. Empty once a peer has been up, even if it is down now. */
   readonly seedProblems: readonly NotReadyReason[]
   /** Whether this node has a ring record, even one of which it is no member. */
@@ -72,6 +74,7 @@ const NODE_STATES: readonly NodeState[] = [
   { ready: false, match: (node) => when(node.replicaState === 'stalled', 'rows.stalled') },
   // It still serves its local clients, as far as it can reach its peers.
   { ready: true, match: (node) => withMessage('address.lost', node.lostAddress) },
+  { ready: true, match: (node) => node.storeProblems },
   // These states may last until peers start or restart. An ordered start or a rollout gets to those
   // peers only once this node is ready. It still coordinates requests, and `murmur drain --if-safe`
   // keeps the replicas that are needed meanwhile from stopping.

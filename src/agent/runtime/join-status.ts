@@ -30,6 +30,8 @@ import { deferred } from '../system/deferred.js'
 import type { AgentComponents } from './components.js'
 import type { SeedContact } from './seed-contact.js'
 
+const STORE_PROBLEM_CODES = ['store.ahead', 'store.silent'] as const
+
 export interface JoinStatusDeps {
   readonly findings: LocalFindings
   readonly connectivity: ConnectivityMonitor
@@ -85,6 +87,10 @@ export class JoinStatus {
       banned: this.banReason,
       rejected: outside && toSentence(outside.what),
       lostAddress: lostAddress && toSentence(lostAddress.what),
+      storeProblems: STORE_PROBLEM_CODES.flatMap((code) => {
+        const finding = this.deps.findings.get(code)
+        return finding === undefined ? [] : { code, message: toSentence(finding.what) }
+      }),
       seedProblems: this.listSeedProblems(),
       hasRing: record !== undefined,
       ringSize: isMember ? record.members.length : 0,

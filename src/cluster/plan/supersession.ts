@@ -97,6 +97,14 @@ export function wasCancelledSince({ settled }: RingRecord, move: Move, since: nu
   return settled.some(({ epoch, effect }) => epoch >= since && effect?.subject === subject)
 }
 
+/** Whether the record lists a drop of a keyspace with this name after this epoch. */
+export function wasDroppedAfter({ settled }: RingRecord, name: string, after: number): boolean {
+  const subject = hashSubject({ kind: 'drop', name })
+  return settled.some(
+    ({ epoch, effect }) => epoch > after && effect?.kind === 'drop' && effect.subject === subject,
+  )
+}
+
 /** Whether the ring already is, or is becoming, what the request asks for. */
 function isRedundant({ id, change }: ChangeRequest, record: RingRecord): boolean {
   const parts = listMoveParts(record)

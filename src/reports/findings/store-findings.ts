@@ -1,6 +1,8 @@
-/** Findings about external stores. */
+/** Findings about external stores, and about the keyspaces that any store keeps. */
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
 import { formatList } from '../../base/format-list.js'
+import { command, msg } from '../../base/message.js'
+import { DROPPED_KEYSPACES_SETTING } from '../../cluster/cluster-settings.js'
 import { defineFinding, withVerb, type NodeEvidence } from './definition.js'
 import { compareNatural } from '../../base/natural-order.js'
 
@@ -38,6 +40,60 @@ export const STORE_FINDINGS = {
         "Read the store's log. A store counts as connected only while it keeps [its event " +
         'stream](own-data.md#connect) to the agent open.',
       fix: [adviseStoreStart(['n3'])],
+    },
+  }),
+
+  'store.silent': defineFinding({
+    summary: 'an external store has stopped answering its agent',
+    critical: false,
+    cause: () => 'The store is connected, but has stopped answering',
+    impact: 'The replica counts as down until the store answers again.',
+    steps: () => ["Check the store's process, its disk and its log"],
+    runbook: {
+      examples: [{}],
+      background:
+        'The store has left a [probe](own-data.md#answer-probes) unanswered for ten seconds. Its ' +
+        'process is frozen, or its storage hangs or fails.',
+    },
+  }),
+
+  'store.ahead': defineFinding<{ readonly servedEpoch: number }>({
+    summary: 'an external store has served a later epoch than its agent knows',
+    critical: true,
+    cause: ({ servedEpoch }) =>
+      `The store has served epoch ${servedEpoch}, which its agent has not reached`,
+    impact: 'The store serves nothing, and the replica counts as down.',
+    steps: () => [
+      'If all agents were restored from a backup, stop the stores before you change anything, and ' +
+        'see "Keep the rows of external stores after a restore" in docs/recovery.md',
+    ],
+    runbook: {
+      examples: [{ servedEpoch: 12 }],
+      background:
+        "The agent's data directory was rolled back. If other agents have the later epoch, the " +
+        'finding ends by itself. Otherwise [keep the ' +
+        'rows](recovery.md#keep-the-rows-of-external-stores-after-a-restore).',
+    },
+  }),
+
+  'keyspace.unlisted': defineFinding<{ readonly keyspaces: readonly string[] }>({
+    summary: 'a store keeps the rows of a keyspace that the ring does not list',
+    critical: false,
+    cause: ({ keyspaces }) =>
+      `The store keeps rows of ${formatList(keyspaces)}, which the ring does not list`,
+    impact: 'The rows take space, and cannot be read. They stay, because no drop is known.',
+    steps: ({ keyspaces }) => [
+      msg`If nobody needs these rows, delete them on all nodes with
+        ${command('config set', DROPPED_KEYSPACES_SETTING, keyspaces.join())}`,
+      msg`When the finding has ended, run ${command('config unset', DROPPED_KEYSPACES_SETTING)}`,
+    ],
+    runbook: {
+      examples: [{ keyspaces: ['orders@7'] }],
+      background:
+        'Either the agents were [restored from a backup](recovery.md#keep-the-rows-of-external-' +
+        'stores-after-a-restore) that is older than the keyspace, or it was dropped so many ring ' +
+        'changes ago that the agent no longer knows. `orders@7` is the keyspace `orders` that ' +
+        'was created at epoch 7. The setting never affects a keyspace that exists.',
     },
   }),
 

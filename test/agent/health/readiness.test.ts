@@ -13,6 +13,7 @@ const VALUES: { readonly [Name in keyof ReadinessInputs]: readonly ReadinessInpu
   banned: [undefined, 'Removed.'],
   rejected: [undefined, 'Wrong rack.'],
   lostAddress: [undefined, 'Gone.'],
+  storeProblems: [[]],
   seedProblems: [[], [{ code: 'seed.silent', message: 'A seed is silent.' }]],
   hasRing: [true, false],
   ringSize: [0, 1, 3],
@@ -64,6 +65,15 @@ test('a ready node warns exactly if it has lost its address, has no ring, serves
     const mustWarn = !node.hasRing || isImpaired || (isAlone(node) && node.ringSize > 1)
     expect([node, computeReadiness(node).warnings !== undefined]).toEqual([node, mustWarn])
   }
+})
+
+test('the problem of an external store is a warning, and leaves readiness as it is', () => {
+  const storeProblems = [{ code: 'store.silent', message: 'The store is silent.' }]
+  const isWrong = (node: ReadinessInputs): boolean => {
+    const { ready, warnings } = computeReadiness({ ...node, storeProblems })
+    return ready !== computeReadiness(node).ready || ready !== (warnings !== undefined)
+  }
+  expect(ALL_INPUTS.filter(isWrong)).toEqual([])
 })
 
 test('after the search for peers, the readiness of a ring member does not depend on them', () => {

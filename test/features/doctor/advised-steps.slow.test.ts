@@ -400,6 +400,9 @@ const CASES_BY_FINDING: Readonly<
   'store.no-epoch': 'manual',
   'store.no-repair': 'manual',
   'store.stale': 'manual',
+  'store.silent': 'manual',
+  'store.ahead': 'manual',
+  'keyspace.unlisted': 'manual',
   'rows.unconfirmed': 'manual',
   'ring.recovering': 'manual',
 }

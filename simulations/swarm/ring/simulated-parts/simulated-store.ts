@@ -19,10 +19,11 @@ import type { SimulatedMissedWriteTracker } from './missed-write-tracker.js'
 import { SimulatedAgentLink, type StoreApi } from './store-link.js'
 import { SimulatedRuntime, type StoreClock } from './store-runtime.js'
 import { DiskFullError, SimulatedStorage, toTimestamp, type StoreDisk } from './store-storage.js'
-import { HOLD_POLL_MS } from './virtual-row-disk.js'
 
 /** While faults are injected, one in this many requests of background work fails. */
 const FAILED_REQUEST_ONE_IN = 8
+/** How often a call to a disk that hangs tests whether it may go on. */
+const HANG_POLL_MS: Millis = 1000
 
 /** The host on which a store runs, for as long as one process of its agent lives. */
 export interface StoreHost {
@@ -136,7 +137,7 @@ export class SimulatedStore {
 
   private async waitForDisk(limit: Millis): Promise<void> {
     await this.runtime.sleep(this.random.between(0, Math.min(limit, this.host?.latency ?? 0)))
-    while (this.host?.isDiskHanging === true) await this.runtime.sleep(HOLD_POLL_MS)
+    while (this.host?.isDiskHanging === true) await this.runtime.sleep(HANG_POLL_MS)
   }
 
   private async send(to: HostId, message: string, signal: AbortSignal): Promise<string> {

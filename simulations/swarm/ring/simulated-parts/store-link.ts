@@ -4,7 +4,7 @@
  */
 import type { Millis } from '../../../../src/base/machine.js'
 import type { Random } from '../../../../src/base/random.js'
-import type { StoreProgress } from '../../../../src/client/client.js'
+import type { StoreProbe, StoreProbeAnswer, StoreProgress } from '../../../../src/client/client.js'
 import { onAbort } from '../../../../src/client/when-aborted.js'
 import type { AgentLink, AgentTask, WatchedRecord } from '../../../../src/store/agent-link.js'
 import type { SimulatedRuntime } from './store-runtime.js'
@@ -32,6 +32,8 @@ export interface StoreApi {
   reportStreamed(move: string): void
   reportCleaned(epoch: number): void
   reportCompared(round: string, reached: readonly string[]): void
+  answerProbe(id: string, answer: StoreProbeAnswer): void
+  readonly subscribeToProbes: Subscribe<StoreProbe>
   readonly subscribeToRecords: Subscribe<WatchedRecord>
   readonly subscribeToTasks: Subscribe<AgentTask>
 }
@@ -39,7 +41,7 @@ export interface StoreApi {
 interface Connection {
   readonly api: StoreApi
   readonly eventDelay: Millis
-  /** Each ends one event stream; bounded by the library's two streams. */
+  /** Each ends one event stream; bounded by the library's three streams. */
   readonly streams: Set<() => void>
 }
 
@@ -51,6 +53,8 @@ export class SimulatedAgentLink implements AgentLink {
     compared: (round, reached) => this.report((api) => api.reportCompared(round, reached)),
     reportStoreEpoch: (epoch) => this.report((api) => api.reportEpoch(epoch)),
     reportStoreProgress: (progress) => this.request((api) => api.reportProgress(progress)),
+    storeProbes: (options) => this.follow((api) => api.subscribeToProbes, options?.signal),
+    answerStoreProbe: (id, answer) => this.request((api) => api.answerProbe(id, answer)),
   }
   private readonly runtime: SimulatedRuntime
   private readonly random: Random

@@ -5,7 +5,7 @@
 import type { AgentAssembly } from '../../../../src/agent/assembly.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import type { Entry } from '../../../../src/base/storage.js'
-import type { StoreProgress } from '../../../../src/client/client.js'
+import type { StoreProbe, StoreProbeAnswer, StoreProgress } from '../../../../src/client/client.js'
 import { findKeyspace } from '../../../../src/cluster/keyspace.js'
 import { getClusterId, type RingRecord } from '../../../../src/cluster/record/record.js'
 import type { ExternalDataPlane } from '../../../../src/features/kv/agent/external-data-plane.js'
@@ -134,6 +134,13 @@ export class SimulatedStoreRoutes implements StoreApi {
     if (this.plane.store.replica.reportCompared(round, reached)) this.deps.count('stores compared')
     this.checkUpToDateClaims()
   }
+
+  answerProbe(id: string, answer: StoreProbeAnswer): void {
+    this.plane.prober.handleAnswer(id, answer)
+  }
+
+  readonly subscribeToProbes = (listener: (probe: StoreProbe) => void): (() => void) =>
+    this.plane.prober.subscribe(listener)
 
   readonly subscribeToRecords = (listener: (record: WatchedRecord) => void): (() => void) => {
     let sentDigest: string | undefined

@@ -21,9 +21,11 @@ import {
   getRingVoters,
   type RingRecord,
 } from '../../record/record.js'
+import type { EncodedRecord } from '../../record/record-codec.js'
 import type { CleanupPermission, ObsoleteRange } from '../../ring-event.js'
 import type { RingOutbox } from '../state/ring-outbox.js'
 import { getAppliedEpoch, type LocalAcks } from './acks.js'
+import { findDrops, listDeletable } from './dropped-keyspaces.js'
 import type { RingDeps } from '../state/ring-deps.js'
 
 interface RangeCleanupOptions {
@@ -55,6 +57,9 @@ interface ScheduledCleanup {
 /** The last thing that a cleanup waits for, as shown by `status` and `doctor`. */
 const WAITING_FOR_GRACE = 'the grace period (cleanupDelay)'
 
+/** A store that is away for more drops keeps the oldest keyspaces, and reports them. */
+const MAX_KNOWN_DROPS = 1024
+
 export class RangeCleanup {
   private readonly self: HostId
   private readonly hasNoStore: boolean
@@ -69,6 +74,10 @@ export class RangeCleanup {
     { readonly record: RingRecord; readonly spares: readonly ObsoleteRange[] } | undefined
   /** Describes what blocks the cleanup, other than its new owners and the grace period. */
   private obstacle: string | null = null
+  /** The labels of dropped keyspaces, oldest first. A cleanup may wait longer than the history lasts. */
+  private drops: readonly string[] = []
+  /** The record up to which `drops` is complete. */
+  private dropsKnownTo: EncodedRecord | undefined
 
   constructor({ self, hasNoStore, grace }: RangeCleanupOptions, { outbox, peers }: RingDeps) {
     this.self = self
@@ -103,6 +112,14 @@ export class RangeCleanup {
    */
   getDroppable(record: RingRecord | undefined): CleanupPermission | undefined {
     return this.droppable?.epoch === record?.epoch ? this.droppable : undefined
+  }
+
+  /** Takes note of the keyspaces that were dropped since the last call. Call it before `advance`. */
+  noteDrops(history: readonly EncodedRecord[]): void {
+    const current = history.at(-1)
+    if (this.hasNoStore || current?.digest === this.dropsKnownTo?.digest) return
+    this.drops = [...this.drops, ...findDrops(history, this.dropsKnownTo)].slice(-MAX_KNOWN_DROPS)
+    this.dropsKnownTo = current
   }
 
   /**
@@ -173,7 +190,8 @@ export class RangeCleanup {
         ? lastListing.spares
         : findObsoleteRanges(record, this.self)
     this.lastListing = { record, spares }
-    return { epoch: record.epoch, spares, keyspaces: record.keyspaces.map(getKeyspaceLabel) }
+    const keyspaces = record.keyspaces.map(getKeyspaceLabel)
+    return { epoch: record.epoch, spares, keyspaces, dropped: listDeletable(record, this.drops) }
   }
 }
 
@@ -199,6 +217,7 @@ function hasSamePlacement(a: RingRecord, b: RingRecord): boolean {
 function isSamePermission(a: CleanupPermission, b: CleanupPermission): boolean {
   return (
     a.keyspaces.join() === b.keyspaces.join() &&
+    a.dropped?.join() === b.dropped?.join() &&
     (a.spares === b.spares || JSON.stringify(a.spares) === JSON.stringify(b.spares))
   )
 }

@@ -3,12 +3,13 @@ import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.
 import { findRingMember, type RingRecord } from '../../../cluster/record/record.js'
 import { createFinding, type Finding } from '../../../reports/finding.js'
 import { adviseOnChangedStore } from '../../common/core/diagnosis/member-advice.js'
+import { hasReported } from '../../../reports/findings-metadata.js'
 import type { Outage } from '../../../reports/outage.js'
 import { createRepairStatus } from '../../../reports/repair-status.js'
 import type { RingView } from '../../../reports/ring-view.js'
 import { findDownStores, findMemberStore } from '../../../reports/store-metadata.js'
 import { isLiveMember } from '../../../gossip/member-status.js'
-import type { GossipView } from '../../../gossip/view.js'
+import type { GossipView, MemberView } from '../../../gossip/view.js'
 import { adviseStoreStart } from '../../../reports/findings/store-findings.js'
 
 export function checkExternalStores(
@@ -23,13 +24,19 @@ export function checkExternalStores(
   const { behind, externalStores } = createRepairStatus(view, record)
   if (externalStores === undefined) return findings
   const nodes = externalStores.withoutRepair
-  const explained = new Set([...nodes, ...findings.map(({ node }) => node)])
+  const outOfService = view.members.filter(isOutOfService).map(({ name }) => name)
+  const explained = new Set([...nodes, ...outOfService, ...findings.map(({ node }) => node)])
   const stale = behind.filter(({ name, liveness }) => liveness !== 'down' && !explained.has(name))
   return [
     ...findings,
     ...stale.map(({ name: node }) => createFinding('store.stale', { node })),
     ...(nodes.length === 0 ? [] : [createFinding('store.no-repair', { nodes })]),
   ]
+}
+
+/** Such a store is connected, but counts as down. Its agent's own finding says why. */
+function isOutOfService(member: MemberView): boolean {
+  return hasReported(member, 'store.silent', 'store.ahead')
 }
 
 /** Returns at most one finding per store: the one that explains the others. */
@@ -42,11 +49,12 @@ function checkConnections(
   const storeKinds = getStoreKinds(view)
   const peers = new Map(ring.peers.map((peer) => [peer.hostId, peer]))
   // All findings get the same steps, so that they are shown as one problem.
-  const downNames = [...findDownStores(view)].flatMap(
+  const members = view.members.filter((member) => isLiveMember(member) && !isOutOfService(member))
+  const downNames = [...findDownStores({ members })].flatMap(
     (id) => findRingMember(record, id)?.name ?? [],
   )
   const startSteps = [adviseStoreStart(downNames)]
-  return view.members.filter(isLiveMember).flatMap((member): Finding[] => {
+  return members.flatMap((member): Finding[] => {
     const { hostId } = member
     const node = findRingMember(record, hostId)?.name
     if (node === undefined) return []

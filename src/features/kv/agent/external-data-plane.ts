@@ -11,6 +11,7 @@ import { RepairService, type RepairResponder } from '../core/repair/repair-servi
 import {
   LoadReporter,
   publishStoreKind,
+  reportUnlistedKeyspaces,
   startRepairReports,
   startStreamingReports,
 } from './metadata-reports.js'
@@ -21,6 +22,9 @@ import type { Counter } from '../../../agent/system/counter.js'
 import type { Service } from '../../../base/rpc.js'
 import type { ReplicaState } from '../../../reports/replica-state.js'
 import { StoreConnection } from './store-connection.js'
+import { StoreProber } from './store-prober.js'
+import type { Millis } from '../../../base/machine.js'
+import { createFinding } from '../../../reports/finding.js'
 import { encodeStoreStatus } from '../../../reports/store-metadata.js'
 import { STORE_STATUS_METADATA_KEY } from '../../../base/metadata-keys.js'
 import type { StreamProgress } from '../../../cluster/changes/wire/streaming-metadata.js'
@@ -40,6 +44,7 @@ export class ExternalDataPlane implements DataPlaneHooks {
   readonly isExternal = true
   readonly isSnapshotRunning = false
   readonly connection: StoreConnection
+  readonly prober: StoreProber
   readonly store: ExternalStore
   readonly repairer: Repairer
   private readonly host: ExternalHost
@@ -54,6 +59,7 @@ export class ExternalDataPlane implements DataPlaneHooks {
     const { configuration, node, storageScope } = host
     this.host = host
     this.connection = new StoreConnection(platform.identityFile, () => this.publishStoreStatus())
+    this.prober = new StoreProber(storageScope, () => this.reportProbes())
     const rpc = platform.openRpc()
     this.clusterView = new ExternalStoreView(node, node.self, configuration.dc)
     this.store = this.createStore()
@@ -93,6 +99,7 @@ export class ExternalDataPlane implements DataPlaneHooks {
       stores: {
         externalStore: this.store.replica,
         storeConnection: this.connection,
+        storeProber: this.prober,
         triggerRepair: (name) => this.repairNow.triggerRepair(name),
       },
     }
@@ -114,6 +121,10 @@ export class ExternalDataPlane implements DataPlaneHooks {
     // The store reads the setting from GET /v1/settings.
   }
 
+  probeStore(timeout: Millis): Promise<boolean> {
+    return this.prober.probeWrite(timeout)
+  }
+
   serve(prefix: string, service: Partial<Service>): void {
     this.router.add(prefix, service)
   }
@@ -128,6 +139,20 @@ export class ExternalDataPlane implements DataPlaneHooks {
     this.publishStoreStatus()
     this.store.statePublisher.publish()
     publishStoreKind(host, 'own')
+  }
+
+  private reportProbes(): void {
+    const { findings } = this.host
+    const { isSilent, lastAnswer } = this.prober
+    const { aheadAt, unlisted = [] } = lastAnswer ?? {}
+    if (isSilent) findings.report(createFinding('store.silent', {}))
+    else findings.clear('store.silent')
+    if (aheadAt === undefined) findings.clear('store.ahead')
+    else findings.report(createFinding('store.ahead', { servedEpoch: aheadAt }))
+    reportUnlistedKeyspaces(findings, unlisted)
+    // Without the findings, peers would take the store for one that is not connected.
+    findings.flush()
+    this.connection.setOutOfService(isSilent || aheadAt !== undefined)
   }
 
   private publishStoreStatus(): void {

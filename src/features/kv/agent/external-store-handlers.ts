@@ -32,15 +32,13 @@ const MAX_UNSENT_BYTES = 4 * 1024 * 1024
 
 export function createExternalStoreHandlers(sources: KvSources) {
   const stores = new StreamSet(sources.scope, MAX_UNSENT_BYTES, MAX_STORE_SUBSCRIBERS)
+  const probed = new StreamSet(sources.scope, undefined, MAX_STORE_SUBSCRIBERS)
   const isRejected = (): boolean => sources.storeConnection?.isRejected === true
   const unlessRejected = <T>(respond: () => T): T | HttpResponse =>
     isRejected() ? rejectChangedStore(sources) : respond()
   const handlers = {
     'GET /v1/moves/events': ({ query, response }) => {
-      if (stores.isFull) {
-        const message = `The limit of ${MAX_STORE_SUBSCRIBERS} subscribers to range movement events has been reached.`
-        return errorResponse(503, 'events.full', message, 'Close one of the existing streams.')
-      }
+      if (stores.isFull) return rejectSubscriber('range movement events')
       if (isRejected()) stores.openStream(response, ': the store is rejected\n\n', () => undefined)
       else streamStoreTasks(response, stores, sources, query.repair === 'true')
       return ALREADY_SENT
@@ -58,6 +56,12 @@ export function createExternalStoreHandlers(sources: KvSources) {
         sources.storeConnection.progress = body
         return new HttpResponse(204)
       }),
+    'GET /v1/store/probes': ({ response }) => streamProbes(response, probed, sources),
+    'POST /v1/store/probes/:id': ({ params, body }) => {
+      if (sources.storeProber === undefined) return rejectWithoutStore()
+      sources.storeProber.handleAnswer(params.id, body)
+      return new HttpResponse(204)
+    },
     'DELETE /v1/store': () => setServedEpoch(sources, null, {}),
     'POST /v1/moves/:id/copied': ({ params }) =>
       unlessRejected(() => acknowledgeStreaming(sources, params.id)),
@@ -66,7 +70,27 @@ export function createExternalStoreHandlers(sources: KvSources) {
     'POST /v1/repair/:round/compared': ({ params, body }) =>
       unlessRejected(() => acknowledgeRepairRound(sources, params.round, body.reached)),
   } satisfies Partial<Handlers>
-  return { handlers, close: () => stores.close() }
+  const close = (): void => {
+    stores.close()
+    probed.close()
+  }
+  return { handlers, close }
+}
+
+function rejectSubscriber(subject: string): HttpResponse {
+  const message = `The limit of ${MAX_STORE_SUBSCRIBERS} subscribers to ${subject} has been reached.`
+  return errorResponse(503, 'events.full', message, 'Close one of the existing streams.')
+}
+
+function streamProbes(response: ServerResponse, streams: StreamSet, { storeProber }: KvSources) {
+  if (storeProber === undefined) return rejectWithoutStore()
+  if (streams.isFull) return rejectSubscriber('probes')
+  let unsubscribe = (): void => undefined
+  streams.openStream(response, ': probes of the store\n\n', () => unsubscribe())
+  unsubscribe = storeProber.subscribe((probe) =>
+    streams.write(response, `event: probe\ndata: ${JSON.stringify(probe)}\n\n`),
+  )
+  return ALREADY_SENT
 }
 
 /**

@@ -6,6 +6,7 @@ import type { StoreReplica } from '../core/repair/store-replica.js'
 import type { KeyValue } from '../core/requests/key-value.js'
 import type { Snapshots } from '../core/streaming/snapshots.js'
 import type { StoreConnection } from './store-connection.js'
+import type { StoreProber } from './store-prober.js'
 
 export interface RowStores {
   /** Absent without --kv. */
@@ -16,6 +17,8 @@ export interface RowStores {
   readonly externalStore?: StoreReplica | undefined
   /** The connection of that store. Absent without --external-data. */
   readonly storeConnection?: StoreConnection | undefined
+  /** Tests that store. Absent without --external-data. */
+  readonly storeProber?: StoreProber | undefined
   /** Starts repair ahead of schedule. Absent if the agent stores no rows. */
   readonly triggerRepair?: RepairNow['triggerRepair'] | undefined
 }

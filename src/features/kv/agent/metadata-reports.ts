@@ -2,6 +2,8 @@
  * Publishes the data plane's streaming progress, repair progress and load as node metadata. The
  * node gossips an entry only when its value changes.
  */
+import type { FindingReporter } from '../../../agent/health/local-findings.js'
+import { createFinding } from '../../../reports/finding.js'
 import {
   LOAD_METADATA_KEY,
   REPAIR_METADATA_KEY,
@@ -140,4 +142,13 @@ export class LoadReporter {
     this.publishedSpace = space
     this.publish(LOAD_METADATA_KEY, encodeLoad(bytes, keyspaces, space))
   }
+}
+
+/** Reports the keyspaces that a store keeps without evidence of a drop, or that there are none. */
+export function reportUnlistedKeyspaces(
+  findings: FindingReporter,
+  keyspaces: readonly string[],
+): void {
+  if (keyspaces.length === 0) findings.clear('keyspace.unlisted')
+  else findings.report(createFinding('keyspace.unlisted', { keyspaces }))
 }

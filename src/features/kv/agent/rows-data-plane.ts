@@ -10,7 +10,9 @@ import type { DataPlaneHooks } from '../../../agent/feature.js'
 import type { Counter } from '../../../agent/system/counter.js'
 import type { Advice, AdvisedStep } from '../../../base/advice.js'
 import { errorMessage } from '../../../base/error-details.js'
+import type { Millis } from '../../../base/machine.js'
 import type { Service } from '../../../base/rpc.js'
+import { withTimeout } from '../../../base/timers.js'
 import { getStreamingReserve } from '../../../cluster/changes/streaming/streaming-space.js'
 import { isLockEvent } from '../../../locks/lock-event.js'
 import type { NodeEvent } from '../../../node/node.js'
@@ -31,6 +33,7 @@ import { createLowDiskCheck, LOW_DISK_CHECK_INTERVAL_MS } from './low-disk-warni
 import {
   LoadReporter,
   publishStoreKind,
+  reportUnlistedKeyspaces,
   startRepairReports,
   startStreamingReports,
 } from './metadata-reports.js'
@@ -140,6 +143,14 @@ export class EmbeddedDataPlane implements DataPlaneHooks {
     this.services.setStreamingRate(mibPerSecond * MIB)
   }
 
+  /** A write that fails changes the state. A disk that is known to hang gets no further probes. */
+  async probeStore(timeout: Millis): Promise<boolean> {
+    const isServing = (): boolean => this.replicaState === 'serving'
+    if (!isServing()) return false
+    const written = this.store.probeDisk().then(isServing)
+    return (await withTimeout(written, timeout, this.deps.host.clock.after)) === true
+  }
+
   serve(prefix: string, service: Partial<Service>): void {
     this.services.serve(prefix, service)
   }
@@ -223,6 +234,7 @@ export class EmbeddedDataPlane implements DataPlaneHooks {
         })
         host.emit('ring.streamed', { move, sources })
       },
+      onUnlistedKeyspaces: (labels) => reportUnlistedKeyspaces(host.findings, labels),
       onStaleDisk: (recovery) => this.handleStaleDisk(recovery),
       onRowsMissing: (keyspace, range) => {
         lostRows.onRowsMissing()

@@ -43,6 +43,7 @@ export class StoreConnection {
   /** The last write of the file. Writes run one at a time. */
   private lastWrite: Promise<unknown> = Promise.resolve()
   private subscriptions = 0
+  private isOutOfService = false
 
   /** @param onChange called when `status` or `bytes` may have changed */
   constructor(file: StoreIdentityFile, onChange: () => void) {
@@ -53,7 +54,8 @@ export class StoreConnection {
   }
 
   get status(): StoreStatus {
-    const state = this.isRejected ? 'rejected' : this.subscriptions > 0 ? 'up' : 'down'
+    const isUp = this.subscriptions > 0 && !this.isOutOfService
+    const state = this.isRejected ? 'rejected' : isUp ? 'up' : 'down'
     return { state, address: this.identity.address }
   }
 
@@ -65,6 +67,13 @@ export class StoreConnection {
       if (--this.subscriptions === 0) this.progress = NO_PROGRESS
       this.onChange()
     }
+  }
+
+  /** Counts the store as down although it is connected, or ends that. */
+  setOutOfService(isOutOfService: boolean): void {
+    if (isOutOfService === this.isOutOfService) return
+    this.isOutOfService = isOutOfService
+    this.onChange()
   }
 
   /** Updates `isRejected`. A report without an ID is no evidence, and leaves it as it is. */

@@ -91,6 +91,7 @@ export interface RowServicesDeps extends DiskMonitorDeps {
    * @param recovery the result of `recoverLostRows`
    */
   readonly onStaleDisk: (recovery: Promise<boolean>) => void
+  readonly onUnlistedKeyspaces?: RangeCleanerDeps['onUnlistedKeyspaces']
   /** Called when repair finds that rows of one segment are missing. It restores them by itself. */
   readonly onRowsMissing: (keyspace: string, range: Range) => void
 }
@@ -259,6 +260,7 @@ export class RowServices {
       ...common,
       store: cleanupStore ?? store,
       isSnapshotActive: () => this.snapshots.isBeingRead,
+      onUnlistedKeyspaces: this.deps.onUnlistedKeyspaces,
       onCleaned: (epoch) =>
         sendCommand({
           kind: 'publish',

@@ -98,6 +98,8 @@ const SELF_DETECTION_TESTS: Readonly<Record<string, readonly FindingCode[]>> = {
   'test/agent/operator-mistakes.slow.test.ts': ['rows.old-disk', 'state.lost'],
   'test/features/kv/agent/corrupt-rows.test.ts': ['rows.damaged'],
   'test/features/kv/agent/lost-rows-finding.test.ts': ['rows.lost'],
+  'test/features/kv/agent/external-assembly.test.ts': ['store.silent'],
+  'test/features/kv/agent/restored-agents.medium.test.ts': ['store.ahead', 'keyspace.unlisted'],
 }
 
 test('every self-reported finding has a test in which an agent detects it', () => {

@@ -590,6 +590,7 @@ export const SELF_REPORTED_FINDINGS: readonly FindingCode[] = [
   ...(['keyring.refused', 'certificate.ends', 'certificate.refused', 'tokens.refused'] as const),
   ...(['rows.refused', 'rows.engine', 'rows.damaged', 'rows.lost', 'rows.old-disk'] as const),
   ...(['databases.full', 'database.unwritable', 'service.failing'] as const),
+  ...(['store.silent', 'store.ahead', 'keyspace.unlisted'] as const),
   'state.lost',
   'rows.unconfirmed',
   'disk.low',

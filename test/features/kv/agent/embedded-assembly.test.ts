@@ -173,3 +173,17 @@ test('a disk with little space is reported, and streaming to it waits', async ()
   expect(say.mock.calls.map(([level]) => level)).toContain('info')
   expect(disk.measure()).toBe(ring.disk('n1').measure())
 })
+
+test.each<[string, (disk: ReturnType<AssembledRing['disk']>) => unknown, boolean]>([
+  ['works', () => undefined, true],
+  ['has just begun to hang', (disk) => (disk.hangsUntil = Infinity), false],
+  ['has just filled up', (disk) => (disk.diskFullFaults = 1), false],
+])('the probe for a stop tells whether a disk that %s takes a write', async (_, impose, works) => {
+  const ring = await AssembledRing.start({ initialSize: 1 })
+  await ring.until(() => ring.agent('n1').embedded?.replicaState === 'serving')
+  impose(ring.disk('n1'))
+  const onResult = jest.fn()
+  ring.call('n1', ({ embedded }) => embedded?.probeStore(2000).then(onResult))
+  await ring.advance(3000)
+  expect(onResult.mock.calls).toEqual([[works]])
+})

@@ -59,6 +59,26 @@ test.each(['down', 'rejected'] as const)(
   },
 )
 
+test('a store whose storage hangs confirms no stop, and counts as down until it answers', async () => {
+  const ring = await AssembledRing.start({ ...EXTERNAL, initialSize: 1 })
+  const probe = async (): Promise<unknown> => {
+    const onResult = jest.fn()
+    ring.call('n1', () => getPlane(ring, 'n1').probeStore(2000).then(onResult))
+    await ring.until(() => onResult.mock.calls.length > 0)
+    return onResult.mock.calls[0]?.[0]
+  }
+  expect(await probe()).toBe(true)
+  ring.disk('n1').hangsUntil = Infinity
+  expect(await probe()).toBe(false)
+  await ring.until(() => getPlane(ring, 'n1').connection.status.state === 'down')
+  expect(ring.finding('n1', 'store.silent')).toBe('warning')
+  expectStatus(ring, 'n1', 'down')
+  ring.disk('n1').hangsUntil = 0
+  await ring.until(() => ring.finding('n1', 'store.silent') === undefined)
+  expectStatus(ring, 'n1', 'up')
+  expect(await probe()).toBe(true)
+})
+
 test('the size that a store reports is published at once', async () => {
   const ring = await AssembledRing.start({ ...EXTERNAL, initialSize: 1 })
   ring.call('n1', () => getPlane(ring, 'n1').connection.accept({ bytes: 5e9 }))

@@ -35,8 +35,12 @@ afterEach(() => cluster.close())
 
 const HALF_RING = { left: token(-(2n ** 63n)), right: token(0) }
 const obsoleteRange: ObsoleteRange = { keyspace: 'shop', range: HALF_RING, owners: ['a', 'b'] }
-const createDropEffect = (obsoleteRanges: readonly ObsoleteRange[], keyspaces = ['shop']) => {
-  return { kind: 'ring.drop', epoch: 5, spares: obsoleteRanges, keyspaces } as const
+const createDropEffect = (
+  obsoleteRanges: readonly ObsoleteRange[],
+  dropped: readonly string[] = [],
+) => {
+  const keyspaces = dropped.includes('shop') ? [] : ['shop']
+  return { kind: 'ring.drop', epoch: 5, spares: obsoleteRanges, keyspaces, dropped } as const
 }
 
 test('rows that an owner lacks are handed over before they are deleted', async () => {
@@ -101,7 +105,7 @@ test('a large span is deleted in chunks, with a compaction after each', async ()
   )
   const value = new Uint8Array(1024 * 1024)
   await storage.write(createRows(70).map(({ key }) => ({ key, value })))
-  cleaner.enqueue(createDropEffect([], []))
+  cleaner.enqueue(createDropEffect([], ['shop']))
   await until(() => cleaner.cleanedEpoch === 5, 'cleanup')
   expect(remaining).toEqual([38, 6, 0])
 })
@@ -202,7 +206,7 @@ test('nothing is deleted while an owner is down or after the epoch has changed',
   expect((await formerOwner.readAllRows()).size).toBe(100)
 })
 
-test('only rows of keyspaces that are not in the ring record are deleted', async () => {
+test('only rows of keyspaces that are not in the ring record and were dropped are deleted', async () => {
   const formerOwner = await cluster.add('c')
   const kept = [...createRows(20), createRow('key', 1, 'x', 'zoo')]
   const droppedRows = ['a', 'shoe', 'shop2', 'zebra'].map((keyspace) =>
@@ -210,7 +214,7 @@ test('only rows of keyspaces that are not in the ring record are deleted', async
   )
   const other = { key: Buffer.from('\x01hint'), value: Buffer.from('no row') }
   await formerOwner.writeRows([...kept, ...droppedRows, other])
-  formerOwner.cleaner.enqueue(createDropEffect([], ['shop', 'zoo']))
+  formerOwner.cleaner.enqueue(createDropEffect([], ['a', 'shoe', 'shop2', 'zebra']))
   await until(() => formerOwner.cleaner.counts.dropped === droppedRows.length, 'rows to be dropped')
   const remaining = [...kept, other].map(({ key }) => toHex(key)).sort()
   expect([...(await formerOwner.readAllRows()).keys()].sort()).toEqual(remaining)
@@ -255,7 +259,7 @@ test('cleanup completes although the first row of a keyspace is corrupt beyond r
   }
   const node = await cluster.add('c', new CorruptStorage())
   await node.writeRows([lost, createRow('key', 1, 'x', 'zebra')])
-  node.cleaner.enqueue(createDropEffect([]))
+  node.cleaner.enqueue(createDropEffect([], ['zebra']))
   await until(() => node.cleaner.cleanedEpoch === 5, 'cleanup')
   expect(node.cleaner.counts.dropped).toBe(1)
 })

@@ -51,6 +51,8 @@ function createHealthRecorder() {
   return { activeFindings, log, findings, health }
 }
 
+const DROP_SHOP = { spares: [], keyspaces: [], dropped: ['shop'] }
+
 test('low disk space is reported once, before any write, and clears when space is freed', async () => {
   const { activeFindings, log, findings, health } = createHealthRecorder()
   let free = 1000
@@ -109,7 +111,7 @@ test.each(['LevelDB', 'an engine'])(
     health.start(probing, findings, () => storage.probe())
     void probing.close()
     await storage.probe()
-    cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, spares: [], keyspaces: [] })
+    cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, ...DROP_SHOP })
     await until(() => cleaner.counts.dropped === 10, 'rows to be dropped')
     expect(activeFindings.map(({ code }) => code)).toEqual(['rows.refused'])
     await expect(store.put(createRow('late', 9, 'x'))).rejects.toMatchObject({ trouble: 'full' })
@@ -126,7 +128,7 @@ test('cleanup returns the space of deleted rows to the disk', async () => {
   const { cleaner } = await cluster.add('a', storage)
   // Random bytes, so that LevelDB cannot compress them.
   await storage.write(createRows(10).map(({ key }) => ({ key, value: randomBytes(500_000) })))
-  cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, spares: [], keyspaces: [] })
+  cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, ...DROP_SHOP })
   await until(() => cleaner.cleanedEpoch === cluster.epoch, 'cleanup')
   expect(await storage.size()).toBeLessThan(500_000)
   await cluster.close()
@@ -182,7 +184,7 @@ test('cleanup compacts early if its deletions fill the disk', async () => {
   const write = storage.write.bind(storage)
   storage.write = (changes) =>
     cleaner.counts.dropped === 0 ? write(changes) : Promise.reject(new Error('full'))
-  cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, spares: [], keyspaces: [] })
+  cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, ...DROP_SHOP })
   expect((await storage.digest({ ...ALL_ROWS, to: await compacted.promise })).entries).toBe(0)
   expect(cleaner.counts.dropped).toBeLessThan(10)
   await cluster.close()

@@ -66,6 +66,8 @@ export interface RangeCleanerDeps extends Omit<StreamingSourceDeps, 'store'> {
   readonly isSnapshotActive?: () => boolean
   /** Called when all obsolete rows have been handed over and deleted. */
   readonly onCleaned?: (epoch: number) => void
+  /** Called in each cleanup with the keyspaces that stay, although the ring does not list them. */
+  readonly onUnlistedKeyspaces?: ((labels: readonly string[]) => void) | undefined
 }
 
 type DropEvent = Extract<RingEvent, { kind: 'ring.drop' }>
@@ -102,7 +104,8 @@ export class RangeCleaner {
   private readonly mayContinue = (): boolean =>
     this.deps.cluster.epoch === this.epoch && !this.shutdown.isStopped
 
-  private async clean({ epoch, spares, keyspaces }: DropEvent): Promise<void> {
+  private async clean(drop: DropEvent): Promise<void> {
+    const { epoch, spares } = drop
     this.epoch = epoch
     // A write that this node accepted as a replica may not have reached the disk yet. Without a
     // flush it would escape the cleanup.
@@ -112,7 +115,7 @@ export class RangeCleaner {
       const failed: (readonly ObsoleteRange[])[] = []
       for (const arc of mergeIntoArcs(remaining)) failed.push(await this.clearArc(arc))
       remaining = failed.flat()
-      isClean = remaining.length === 0 && (await this.dropUnknownKeyspaces(new Set(keyspaces)))
+      isClean = remaining.length === 0 && (await this.clearUnlistedKeyspaces(drop))
       if (!isClean) await this.deps.time.sleep(RETRY_DELAY_MS, this.shutdown)
     }
     if (!this.mayContinue()) return
@@ -239,28 +242,41 @@ export class RangeCleaner {
   }
 
   /**
-   * Deletes the rows and repair watermarks of keyspaces that are no longer in the ring record.
+   * Deletes the rows and repair watermarks of dropped keyspaces, and reports the other keyspaces that
+   * the ring record does not list.
    *
    * @returns false if the store failed or a snapshot is in progress, so that the caller must retry
    */
-  private async dropUnknownKeyspaces(knownKeyspaces: ReadonlySet<string>): Promise<boolean> {
+  private async clearUnlistedKeyspaces({ keyspaces, dropped = [] }: DropEvent): Promise<boolean> {
     try {
+      const withRows = await this.listStoredKeyspaces()
       // A keyspace may have watermarks but no rows.
       const spans = (await this.deps.store.readWatermarks()).splitSpan(ALL_ROWS)
-      for (const keyspace of new Set(spans.flatMap(({ from }) => decodeRowKeyspace(from) ?? [])))
-        if (!knownKeyspaces.has(keyspace)) await this.dropKeyspace(keyspace)
-      for (let rest: Span | undefined = ALL_ROWS; rest !== undefined && this.mayContinue();) {
-        const key = await findFirstKey(this.deps.storage, rest)
-        const keyspace = key && decodeRowKeyspace(key)
-        if (keyspace === undefined) return true
-        const span = getKeyspaceSpan(keyspace)
-        if (!knownKeyspaces.has(keyspace)) await this.dropKeyspace(keyspace)
-        rest = span.to === null ? undefined : { from: span.to, to: null }
+      const withWatermarks = spans.flatMap(({ from }) => decodeRowKeyspace(from) ?? [])
+      const kept: string[] = []
+      for (const keyspace of new Set([...withWatermarks, ...withRows])) {
+        if (keyspaces.includes(keyspace)) continue
+        if (dropped.includes(keyspace)) await this.dropKeyspace(keyspace)
+        else if (withRows.includes(keyspace)) kept.push(keyspace)
+        else await this.clearWatermarks([getKeyspaceSpan(keyspace)])
       }
+      if (this.mayContinue()) this.deps.onUnlistedKeyspaces?.(kept)
       return true
     } catch {
       return false
     }
+  }
+
+  private async listStoredKeyspaces(): Promise<string[]> {
+    const keyspaces: string[] = []
+    for (let from: Uint8Array | null = ALL_ROWS.from; from !== null && this.mayContinue();) {
+      const key: Uint8Array | undefined = await findFirstKey(this.deps.storage, { from, to: null })
+      const keyspace: string | undefined = key && decodeRowKeyspace(key)
+      if (keyspace === undefined) break
+      keyspaces.push(keyspace)
+      from = getKeyspaceSpan(keyspace).to
+    }
+    return keyspaces
   }
 }
 

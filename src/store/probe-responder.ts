@@ -1,0 +1,47 @@
+/** Answers the probes by which the agent tells a store that works from one that is only connected. */
+import type { StoreProbe, StoreProbeAnswer } from '../client/client.js'
+import type { AgentLink } from './agent-link.js'
+import type { LocalRows } from './local-rows.js'
+import { hasCode, type Retrier } from './retry.js'
+import type { StoreRuntime } from './runtime.js'
+
+/** Agents up to version 0.6.0 send no probes, but may be upgraded while the store runs. */
+const OLD_AGENT_RETRY_MS = 10_000
+
+interface ProbeResponderDeps {
+  readonly client: AgentLink['client']
+  readonly local: LocalRows
+  readonly retrier: Retrier
+  readonly runtime: StoreRuntime
+  readonly describeStore: () => StoreProbeAnswer
+}
+
+export async function answerProbes(deps: ProbeResponderDeps, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted)
+    await followProbes(deps, signal).catch(async (error: unknown) => {
+      if (!hasCode(error, ['route.unknown'])) throw error
+      await deps.runtime.sleep(OLD_AGENT_RETRY_MS, signal)
+    })
+}
+
+/** It does not wait for the storage, so that a store that hangs still subscribes to a restarted agent. */
+async function followProbes(deps: ProbeResponderDeps, signal: AbortSignal): Promise<void> {
+  let current = new AbortController()
+  try {
+    for await (const probe of deps.client.storeProbes({ signal })) {
+      current.abort()
+      current = new AbortController()
+      // An error that ends the retries also ends `run`, at the next report.
+      deps.retrier
+        .run('answer a probe', current.signal, () => answer(deps, probe))
+        .catch(() => undefined)
+    }
+  } finally {
+    current.abort()
+  }
+}
+
+async function answer(deps: ProbeResponderDeps, { id, write }: StoreProbe): Promise<void> {
+  await deps.local.probe(write)
+  await deps.client.answerStoreProbe(id, deps.describeStore())
+}
