@@ -37,6 +37,14 @@ export const verdictBugs: readonly PlantedBug[] = [
     wrong: `unreachable.push([hostId, []])`,
   },
   {
+    bug: 'small packets stand for a link',
+    seed: 119,
+    scenarioFilter: drillsEpisode('packet limit'),
+    file: 'agent/health/link-monitor.ts',
+    right: `Math.max(bytes.length, PADDED_BYTES)`,
+    wrong: `bytes.length`,
+  },
+  {
     bug: 'a node with lost rows counts as repaired without the rows from fast clocks',
     scenarioFilter: drillsFault('lost rows'),
     file: 'features/kv/core/repair/repairer.ts',
