@@ -41,10 +41,10 @@ const ROUND_TRIPS_PER_TEST = 3
 const MAX_TESTED_MEMBERS = 8
 /** Limit on the failed connections that are remembered from one round to the next. */
 const MAX_FAILED_ADDRESSES = 256
-/** Allows for one retransmission. */
-const RETRANSMISSION_MS: Millis = 300
+/** Allows for one retransmission in each direction. */
+const RETRANSMISSION_MS: Millis = 400
 /** A response may take this many times as long as the failure detector waits for an ack. */
-const ACK_TIMES_PER_RESPONSE = 3
+const ACK_TIMES_PER_RESPONSE = 2
 
 type Answering = Pick<Service, 'answer'>
 

@@ -94,8 +94,8 @@ test.each([
   ['rejects the test, as an earlier release does', { error: 'refused' }],
   ['takes 8 s over TCP', { tcpDelay: 8000 }],
   [
-    'takes 30 s over TCP, while the failure detector expects slow acks',
-    { tcpDelay: 30_000, ackTimeout: 1000 },
+    'takes 25 s over TCP, while the failure detector expects slow acks',
+    { tcpDelay: 25_000, ackTimeout: 1000 },
   ],
 ] as const)('a member that %s is not reported', async (_, condition) => {
   const { state, runWithFailures } = createMonitor()
