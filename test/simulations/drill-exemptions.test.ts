@@ -65,29 +65,35 @@ describe('a request that fails after a stop, beside a blocked link', () => {
   })
 })
 
-test.each([
-  {
-    row: 'a future row that met a full disk',
-    millis: 200_000,
-    ackedOnFullDisk: 200_000,
-    isExcused: true,
-  },
-  {
-    row: 'another future row of that node',
-    millis: 200_001,
-    ackedOnFullDisk: 200_000,
-    isExcused: false,
-  },
-  { row: 'a past row that met a full disk', millis: 1000, ackedOnFullDisk: 1000, isExcused: false },
-])('a replica that lacks $row is excused: $isExcused', ({ millis, ackedOnFullDisk, isExcused }) => {
-  const encodeVersion = (time: number): Uint8Array => {
-    const stamp = { millis: time, counter: 0, hostId: hostIdFor('n1') }
+describe('a replica that lacks a row', () => {
+  const NOW = 100_000
+  const FUTURE = 200_000
+  const PAST = 1000
+  const replica = hostIdFor('n2')
+
+  function encodeVersion(millis: number): Uint8Array {
+    const stamp = { millis, counter: 0, hostId: hostIdFor('n1') }
     const row = { keyspace: KEYSPACE, key: encodeUtf8('cart'), value: encodeUtf8('milk'), stamp }
     return encodeRowEntry(row).value
   }
-  const rows = new RowStore()
-  rows.missedWrites.ackedOnFullDisk.push(encodeVersion(ackedOnFullDisk))
-  const context = { newest: bootstrapRing('n1').record, getRowStore: () => rows }
-  const exemption = findFutureRowExemption(context, ['cart', encodeVersion(millis)], 100_000)
-  expect(exemption !== undefined).toBe(isExcused)
+
+  function isExcused(millis: number, coordinator: RowStore): boolean {
+    const context = { newest: bootstrapRing('n1').record, getRowStore: () => coordinator }
+    const row = { replica, key: 'cart', version: encodeVersion(millis) }
+    return findFutureRowExemption(context, row, NOW) !== undefined
+  }
+
+  test('is excused only for the future rows that were acknowledged on a full disk', () => {
+    const rows = new RowStore()
+    rows.missedWrites.ackedOnFullDisk.push(encodeVersion(FUTURE), encodeVersion(PAST))
+    expect([FUTURE, FUTURE + 1, PAST].map((millis) => isExcused(millis, rows))).toEqual([true, false, false])
+  })
+
+  test('is excused for a future row only if a crash has interrupted a write to that replica', () => {
+    const rows = new RowStore()
+    rows.missedWrites.unrecorded.add(hostIdFor('n3'))
+    expect(isExcused(FUTURE, rows)).toBe(false)
+    rows.missedWrites.unrecorded.add(replica)
+    expect([FUTURE, PAST].map((millis) => isExcused(millis, rows))).toEqual([true, false])
+  })
 })

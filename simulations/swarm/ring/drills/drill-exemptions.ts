@@ -48,13 +48,19 @@ function listGroups(record: RingRecord): (readonly HostId[])[] {
   return [...replicaGroups, ringVoters, record.locks?.voters ?? []]
 }
 
+interface MissingRow {
+  readonly replica: HostId
+  readonly key: string
+  readonly version: Uint8Array
+}
+
 /** Repair compares a row only from its timestamp on. Until then, only a hint delivers it. */
 export function findFutureRowExemption(
   context: {
     readonly newest: RingRecord | undefined
     getRowStore(hostId: HostId): RowStore
   },
-  [key, version]: readonly [key: string, version: Uint8Array],
+  { replica, key, version }: MissingRow,
   now: Millis,
 ): string | undefined {
   const coordinator = decodeRowVersion(version)?.stamp.hostId
@@ -64,8 +70,10 @@ export function findFutureRowExemption(
   const hasLeft = context.newest?.banned.some(({ hostId }) => hostId === coordinator) === true
   if (key.startsWith(LOST_KEY_PREFIX) || hasLeft)
     return 'a row whose hint was lost is not repaired before its timestamp'
-  const { ackedOnFullDisk } = context.getRowStore(coordinator).missedWrites
-  return ackedOnFullDisk.some((each) => compareBytes(each, version) === 0)
-    ? 'a row whose hint met a full disk is not repaired before its timestamp'
+  const { ackedOnFullDisk, unrecorded } = context.getRowStore(coordinator).missedWrites
+  if (ackedOnFullDisk.some((each) => compareBytes(each, version) === 0))
+    return 'a row whose hint met a full disk is not repaired before its timestamp'
+  return unrecorded.has(replica)
+    ? 'a row whose coordinator crashed before its hint is not repaired before its timestamp'
     : undefined
 }
