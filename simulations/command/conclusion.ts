@@ -1,4 +1,5 @@
 /** Interprets the measurements of a simulation: its main result, and murmur's trade-offs. */
+import type { RunRecording } from '../scenarios/measures/recorder.js'
 import type { Summary } from '../scenarios/measures/summary.js'
 import { getMeasure } from '../scenarios/measures/declarations.js'
 import {
@@ -70,6 +71,11 @@ export function describeConclusion(measures: readonly string[], results: Results
     return `${phrase}${formatBaseline(results, key)}`
   })
   return phrases.map((phrase) => `${capitalize(phrase)}.`).join('\n')
+}
+
+/** Says why a ring change did not finish, as far as the nodes know. */
+export function describeRingWaits({ ring }: RunRecording): string[] {
+  return ring?.waits.map((why) => `A change is blocked: ${why}.`) ?? []
 }
 
 export function capitalize(text: string): string {

@@ -11,6 +11,7 @@ import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import type { Colours } from '../../src/cli/command-context.js'
 import {
   describeConclusion,
+  describeRingWaits,
   describeTradeOffs,
   describeWinner,
   type Results,
@@ -170,7 +171,11 @@ function formatConclusion(
     describeConclusion(measures, results).split('\n'),
   ]
   const [answer = '', ...details] = sentences.flat()
-  return formatAnswer(answer, [...details, ...tradeOffs], colours)
+  return formatAnswer(
+    answer,
+    [...details, ...describeRingWaits(ours.measured.recorded), ...tradeOffs],
+    colours,
+  )
 }
 
 function formatVerdict(

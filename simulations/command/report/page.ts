@@ -2,10 +2,12 @@
  * `--report`: a self-contained HTML page with the scenario's question, the verdict, measurements,
  * plots, settings, and the command that reproduces it.
  */
+import { at } from '../../../src/base/assert.js'
 import { renderCard } from '../../../src/features/common/core/markup/html.js'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import { getMeasure, measureDeclarations } from '../../scenarios/measures/declarations.js'
 import { selectComparisonColumns, formatMeasure } from '../../scenarios/measures/labels.js'
+import { describeRingWaits } from '../conclusion.js'
 import { describeRunConditions } from '../conditions.js'
 import type { SimulateJson } from '../outcome.js'
 import { formatParameterValue, getParameterLabel } from '../parameters.js'
@@ -44,10 +46,7 @@ export function renderReport(
     renderViolations(outcome),
     ...(ring === undefined
       ? [renderAnimationSection(outcome.nodes, results)]
-      : [
-          renderRingReplay(ring, plan.scenario),
-          renderCard('Results', renderMeasureTable(results, plan.measures)),
-        ]),
+      : [renderRingReplay(ring, plan.scenario), renderRingResults(plan, results)]),
     renderRunDetails(plan, results, outcome),
     ...createPlots(plan, results).map((each) => renderPlotCard(each, conditions)),
     renderCard('Figures', renderMeasureTable(results, otherMeasures)),
@@ -90,6 +89,15 @@ function renderViolations({ violations }: SimulateJson): string {
       `<li>${(at / 1000).toFixed(3)} s, ${escapeXml(host)}, ${escapeXml(check)}: ${escapeXml(what)}</li>`,
   )
   return renderCard('Violations', `<ul>${items.join('')}</ul>`)
+}
+
+function renderRingResults(
+  { measures }: SimulationPlan,
+  results: readonly VariantResult[],
+): string {
+  const waits = describeRingWaits(at(results, 0).measured.recorded)
+  const notes = waits.map((text) => `<p>${escapeXml(text)}</p>`).join('')
+  return renderCard('Results', notes + renderMeasureTable(results, measures))
 }
 
 function renderMeasureTable(results: readonly VariantResult[], keys: readonly string[]): string {

@@ -66,7 +66,7 @@ export function describeFrame(frame: RingFrame, { finalEpoch }: RingRecording): 
   if (frame.nodes.some(({ isProposing }) => isProposing)) return 'The voters ratify a proposal'
   if (at(held, 0) > 1) return `The nodes agree on epoch ${at(held, 0)}`
   return members.every(({ role, isInformed }) => isInformed || role === 'joining')
-    ? 'The voters wait for gossip to settle'
+    ? 'All members know the requests'
     : 'Gossip spreads the requests'
 }
 
@@ -123,10 +123,10 @@ class NodeLayout {
 function toPoint(turn: number, radius: number): { x: number; y: number } {
   const angle = 2 * Math.PI * turn
   // oxlint-disable-next-line murmur/same-everywhere -- rounding removes the digits that may differ
-  const [dx, dy] = [radius * Math.sin(angle), radius * Math.cos(angle)]
+  const offset = { x: radius * Math.sin(angle), y: -radius * Math.cos(angle) }
   return {
-    x: Number((CENTRE.x + dx).toFixed(1)),
-    y: Number((CENTRE.y - dy).toFixed(1)),
+    x: Number((CENTRE.x + offset.x).toFixed(1)),
+    y: Number((CENTRE.y + offset.y).toFixed(1)),
   }
 }
 

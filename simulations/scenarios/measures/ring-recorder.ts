@@ -59,6 +59,8 @@ export interface RingRecording {
   readonly finalEpoch: number | null
   /** What all nodes sent until the last one had the final ring; null if one never did. */
   readonly bytes: number | null
+  /** Without a final ring: why the changes wait, according to the operator's node. */
+  readonly waits: readonly string[]
   /** Null without a final ring. */
   readonly comparison: RingComparison | null
 }
@@ -151,6 +153,7 @@ export class RingRecorder implements Check {
       plannedEpoch: records[lastUnplanned + 1]?.record.epoch ?? null,
       finalEpoch,
       bytes: this.bytes,
+      waits: finalEpoch === null ? listWaits(world.host(this.ring.operator)) : [],
       comparison: finalEpoch === null ? null : compareRings(records.map(({ record }) => record)),
     }
   }
@@ -193,6 +196,10 @@ export class RingRecorder implements Check {
   private countBytesSent(): number {
     return (this.world?.hosts ?? []).reduce((sum, { bytesSent }) => sum + bytesSent, 0)
   }
+}
+
+function listWaits({ node }: VirtualHost): string[] {
+  return [...new Set(node?.ringView().blockedChanges.map(({ why }) => why))]
 }
 
 function getRole(name: string, ring: PlannedRing): NodeRole {

@@ -256,9 +256,11 @@ test('a majority ratifies a change during a partition, and the others get it aft
 })
 
 test('a change that is never ratified has no times, counts or data, instead of zeros', async () => {
-  const scenario = buildScenario(SMALL, 1)
-  const outage = { at: 1000, fault: { kind: 'outage', nodes: ['n3', 'n4'] } } as const
-  const { summary } = await execute({ ...scenario, steps: [outage, ...scenario.steps] })
+  const scenario = buildScenario({ ...SMALL, joins: 0, leaves: 1 }, 1)
+  const nodes = ['n2', 'n3', 'n4'].filter((name) => name !== scenario.ring?.leaving[0])
+  const outage = { at: 1000, fault: { kind: 'outage', nodes } } as const
+  const { summary, recorded } = await execute({ ...scenario, steps: [outage, ...scenario.steps] })
+  expect(recorded.ring?.waits.length).toBeGreaterThan(0)
   expect(summary['ringCoverage']).toBe(0)
   for (const name of rebalanceScenario.measures) expect([name, summary[name]]).toEqual([name, null])
 })
