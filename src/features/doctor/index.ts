@@ -1,34 +1,27 @@
 /** Diagnoses the cluster, and serves the findings of all features. */
 import type { Feature, FeatureState } from '../../agent/feature.js'
 import { monotonic, wallTime } from '../../agent/system/clock.js'
-import { checkUnstableMembers } from '../../reports/suspected.js'
 import { createDoctorReport } from './agent/doctor-report.js'
 import { checkUnevenSettings } from './agent/uneven-settings.js'
-import { diagnose } from './core/doctor.js'
-import { OVERLOAD_SAMPLE_INTERVAL_MS, OverloadTracker } from './core/overload-tracker.js'
-import { ProgressTracker } from './core/progress-tracker.js'
-
-const PROGRESS_INTERVAL_MS = 10_000
+import { AgentDoctor, PROGRESS_SAMPLE_INTERVAL_MS } from './core/agent-doctor.js'
+import { OVERLOAD_SAMPLE_INTERVAL_MS } from './core/overload-tracker.js'
 
 interface DoctorState extends FeatureState {
-  readonly tracker: ProgressTracker
-  readonly overload: OverloadTracker
+  readonly doctor: AgentDoctor
 }
 
 export const feature: Feature<DoctorState> = {
   open(host) {
-    const tracker = new ProgressTracker()
+    const doctor = new AgentDoctor()
     const observe = (): void => {
       const { sources } = host
-      tracker.observe(sources.ring(), () => sources.view(), monotonic())
+      doctor.progress.observe(sources.ring(), () => sources.view(), monotonic())
     }
-    const overload = new OverloadTracker()
-    const sampleOverload = (): void => overload.addSample(host.node.getOverload(monotonic()))
+    const sampleOverload = (): void => doctor.overload.addSample(host.node.getOverload(monotonic()))
     return {
-      tracker,
-      overload,
+      doctor,
       start() {
-        host.scope.every(PROGRESS_INTERVAL_MS, observe)
+        host.scope.every(PROGRESS_SAMPLE_INTERVAL_MS, observe)
         host.scope.every(OVERLOAD_SAMPLE_INTERVAL_MS, sampleOverload)
       },
     }
@@ -37,13 +30,9 @@ export const feature: Feature<DoctorState> = {
   routes: (sources) => [{ handlers: { 'GET /v1/doctor': () => createDoctorReport(sources) } }],
 
   findings(sources, { view, ring }) {
-    const now = wallTime()
-    const state = sources.features.find(feature)
-    const progress = state?.tracker.observe(ring, () => view, monotonic())
+    const doctor = sources.features.find(feature)?.doctor ?? new AgentDoctor()
     return [
-      ...diagnose(view, ring, now, progress),
-      ...checkUnstableMembers(view, sources, now),
-      ...(state?.overload.listFindings() ?? []),
+      ...doctor.listFindings(view, ring, sources, { wall: wallTime(), monotonic: monotonic() }),
       ...checkUnevenSettings(view, ring),
     ]
   },
