@@ -26,11 +26,11 @@ function createCluster() {
   const n1 = nth(hosts, 0)
   const tracker = new ProgressTracker()
   /** Runs the cluster, and returns every code that the doctor on n1 reports meanwhile. */
-  const collectCodes = (millis: number): string[] => {
+  const collectCodes = (millis: number, step = STEP_MS): string[] => {
     const codes = new Set<string>()
     const node = assertDefined(n1.node, 'a running node')
-    for (let elapsed = 0; elapsed < millis; elapsed += STEP_MS) {
-      world.run(STEP_MS)
+    for (let elapsed = 0; elapsed < millis; elapsed += step) {
+      world.run(step)
       const view = node.view(world.now)
       const ring = node.ringView()
       const progress = tracker.observe(ring, () => view, world.now)
@@ -102,6 +102,19 @@ test.each([
   collectCodes(5000)
   obstruct(world, nth(hosts, 1))
   expect(collectCodes(15_000)).toContain('movement.waits')
+})
+
+test('a removal is no finding while the running nodes apply its epoch', () => {
+  const { world, hosts, n1, collectCodes } = createCluster()
+  const dead = nth(hosts, 4)
+  world.crash(dead)
+  world.run(10_000)
+  submitChange(world, n1, { kind: 'remove', hostIds: [dead.hostId], loseData: false })
+  expect(world.until(() => getRingRecord(n1).moves.length > 0, 20_000, 0.1)).toBeDefined()
+  expect(getRingView(n1).blockedChanges).toMatchObject([
+    { reason: { code: 'wait.epoch' }, missing: expect.arrayContaining([dead.hostId]) },
+  ])
+  expect(collectCodes(1, 0.1)).toEqual([])
 })
 
 test('a queued change is a finding only if the movement ahead of it is', () => {

@@ -33,8 +33,13 @@ export function listStuckChanges(assessment: RingAssessment): readonly Explained
   const all = listBlockedChanges(view, ring)
   if (outage.quorumLoss === 'voters') return all
   const isMove = ({ id }: BlockedChange): boolean => record.moves.some((move) => move.id === id)
+  // A barrier needs only majorities, so the running nodes that it still awaits may suffice.
+  const mayPass = ({ reason, missing }: BlockedChange): boolean =>
+    reason?.code === 'wait.epoch' && missing.some((hostId) => !outage.down.has(hostId))
+  const isHeldUp = (change: ExplainedChange): boolean =>
+    change.obstacle !== undefined && !(change.obstacle.kind === 'nodes-down' && mayPass(change))
   const stuckMoves = all.filter(
-    (each) => isMove(each) && (each.obstacle !== undefined || !progress.isMoveAdvancing(each.id)),
+    (each) => isMove(each) && (isHeldUp(each) || !progress.isMoveAdvancing(each.id)),
   )
   const isRequestStuck = ({ reason, behind }: BlockedChange): boolean => {
     if (behind !== undefined) return stuckMoves.some(({ id }) => id === behind)
