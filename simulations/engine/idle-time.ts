@@ -33,11 +33,20 @@ interface SkippingWorld {
 /**
  * Schedules the jumps of a stretch in which a scenario does nothing. A call of `Kernel.run` may then
  * return later than it was asked to, but not beyond `end`.
+ *
+ * @param getMaxJump returns the longest time by which the next jump may delay periodic work
  */
-export function skipIdleTime(world: SkippingWorld, start: Millis, end: Millis): void {
+export function skipIdleTime(
+  world: SkippingWorld,
+  start: Millis,
+  end: Millis,
+  getMaxJump = (): Millis => Infinity,
+): void {
   const jumpWhenIdle = (waitedMs: Millis): void => {
     const { now } = world
-    const duration = Math.floor(Math.min(MAX_GROWTH * (now - start), end - RUN_AFTER_JUMP_MS - now))
+    const duration = Math.floor(
+      Math.min(MAX_GROWTH * (now - start), end - RUN_AFTER_JUMP_MS - now, getMaxJump()),
+    )
     if (duration < MIN_JUMP_MS) return
     assert(waitedMs < MAX_BUSY_MS, 'an undisturbed cluster becomes idle')
     if (!world.isIdle)

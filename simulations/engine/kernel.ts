@@ -154,6 +154,11 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
     return assertDefined(this.hostsByName.get(name), `host ${name}`)
   }
 
+  /** Returns what a host's monotonic clock shows now. */
+  readClock(host: VirtualHost<M>): MonotonicMillis {
+    return host.clock.at(this.scheduler.now)
+  }
+
   /** Calls `start` once a new process has loaded, which takes time only if CPU time is limited. */
   load(host: VirtualHost<M>, start: () => void): void {
     host.isPoweredOff = false

@@ -6,6 +6,7 @@ import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import { majority } from '../../../src/cluster/record/record.js'
 import type { HostId } from '../../../src/gossip/identity.js'
+import type { LockEvent } from '../../../src/locks/lock-event.js'
 import { LockChecks } from './checkers/lock-checks.js'
 import { SimulatedLockClients } from './simulated-parts/lock-clients.js'
 import { hasAccurateClocks, hasNoStaleDisks, type LockScenario } from './lock-scenario.js'
@@ -30,6 +31,8 @@ export class LockHarness {
   readonly unansweredQueries = new Set<number>()
   /** The end of the grace period after the last reset of the lock state. */
   gracePeriodEnd: Millis = 0
+  /** The last event by which an agent has told a caller that too few voters respond. */
+  lastQuorumWarning: { readonly by: string; readonly kind: string; readonly at: Millis } | undefined
 
   constructor(scenario: LockScenario, seed: number) {
     const random = Random.from(seed).fork('lock run')
@@ -56,6 +59,7 @@ export class LockHarness {
     )
     world.onEvent = ({ by, event }) => {
       if (event.kind === 'lock.unanswered') this.unansweredQueries.add(event.query)
+      this.checkWarning(by, event)
       this.clients.handleEvent(world.host(by), event)
       this.writers.handleEvent(event)
     }
@@ -130,6 +134,15 @@ export class LockHarness {
 
   lacksMajority(voters: readonly HostId[]): boolean {
     return voters.length > 0 && this.findActiveVoters(voters).length < majority(voters.length)
+  }
+
+  private checkWarning(by: string, event: LockEvent): void {
+    if (event.kind === 'lock.muted' && hasNoStaleDisks(this.scenario))
+      this.checks.reportViolation('warnings', by, 'reports a stale disk, but has never had one')
+    const blamesVoters =
+      (event.kind === 'lock.lost' && event.why === 'silence') ||
+      (event.kind === 'lock.waiting' && event.why === 'majority')
+    if (blamesVoters) this.lastQuorumWarning = { by, kind: event.kind, at: this.world.now }
   }
 
   /** Ends a reconfiguration once enough new voters have completed their state transfer. */

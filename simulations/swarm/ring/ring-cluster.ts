@@ -71,8 +71,15 @@ export class RingCluster {
   private readonly olderBuilds: Set<string>
   private readonly storeVersions: VersionsByValue = new Map()
   private readonly promises = new VirtualPromises()
+  private readonly getOverrides: (host: VirtualHost) => Partial<DataNodeOptions>
 
-  constructor(scenario: RingScenario, seed: number) {
+  /** @param getOverrides returns the options in which a host's agent differs from the scenario */
+  constructor(
+    scenario: RingScenario,
+    seed: number,
+    getOverrides: (host: VirtualHost) => Partial<DataNodeOptions> = () => ({}),
+  ) {
+    this.getOverrides = getOverrides
     this.scenario = scenario
     this.seed = seed
     this.random = Random.from(seed).fork('data')
@@ -234,7 +241,8 @@ export class RingCluster {
         }),
       }),
     }
-    return new DataNode(nodeOptions, this.createDataPlaneOptions(host), now)
+    const dataOptions = { ...this.createDataPlaneOptions(host), ...this.getOverrides(host) }
+    return new DataNode(nodeOptions, dataOptions, now)
   }
 
   private createDataPlaneOptions(host: VirtualHost): DataNodeOptions {

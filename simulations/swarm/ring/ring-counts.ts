@@ -122,6 +122,8 @@ export const INITIAL_RING_COUNTS = {
 export type RingCheckName =
   | 'adjacency'
   | 'advice'
+  /** Detection, traffic or work has grown with the age of the cluster. */
+  | 'aging'
   /** An acknowledged write is hidden by an earlier one with a higher timestamp. */
   | 'ahead'
   /** A replica misses a write, and no node reports it. */
@@ -143,6 +145,8 @@ export type RingCheckName =
   | 'history'
   /** An outage keeps a dead node of another datacenter in the ring. */
   | 'independence'
+  /** A table, a queue or a disk stays larger than the living cluster needs. */
+  | 'level'
   | 'liveness'
   /** A change moves data in a datacenter that it does not concern. */
   | 'locality'
@@ -176,8 +180,10 @@ export type RingCheckName =
   /** Something stops working after a stop that was reported as safe. */
   | 'stop'
   | 'tokens'
-  /** A dead voter is not replaced, or a change waits for good without a remedy. */
+  /** A wait outlasts its bound: for a dead member's replacement, a change, a safe stop or the status. */
   | 'waits'
+  /** A finding or a warning in the log has no cause, names another node, or outlasts its cause. */
+  | 'warnings'
   /** The cluster does not heal after an outage, or a policy removes a member that is coming back. */
   | 'way back'
   /** The ring does not reflect an operator's last request. */

@@ -20,6 +20,7 @@ import {
 import { checkBesideMembers } from './checkers/member-checks.js'
 import { checkNewAddress } from './checkers/new-address-check.js'
 import { checkHealed, sampleOutage, scheduleBystanderCheck } from './checkers/outage-checks.js'
+import { checkQuietEnd } from './checkers/quiet-checks.js'
 import { runLongSpans } from './long-span-phase.js'
 import {
   checkPoliciesFinish,
@@ -84,16 +85,24 @@ export class RingRun {
   /** @param failFast whether to stop soon after the first violation */
   async run(failFast: boolean): Promise<RingOutcome> {
     const { cluster } = this
-    const { policies, drill } = cluster.scenario
     cluster.failFast = failFast
     await setUpRing(cluster)
     await this.runFaultPhase()
     if (cluster.shouldStop) return this.createOutcome(null)
-    if (drill !== undefined) return this.createOutcome(await runDrill(cluster, drill))
-    if (policies === undefined) return this.createOutcome(await this.recoverAndVerify())
+    const agreedAfter = await this.runAfterFaults()
+    await checkQuietEnd(cluster)
+    return this.createOutcome(agreedAfter)
+  }
+
+  /** @returns the time until all live nodes agreed, if the run measures it */
+  private async runAfterFaults(): Promise<Millis | null> {
+    const { cluster } = this
+    const { policies, drill } = cluster.scenario
+    if (drill !== undefined) return await runDrill(cluster, drill)
+    if (policies === undefined) return await this.recoverAndVerify()
     await checkPoliciesFinish(cluster, policies)
     if (policies.outage !== undefined) await checkHealed(cluster, policies.outage)
-    return this.createOutcome(null)
+    return null
   }
 
   private async runFaultPhase(): Promise<void> {

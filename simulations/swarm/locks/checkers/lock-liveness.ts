@@ -1,7 +1,7 @@
 /**
  * The second phase of a lock run, which checks liveness once the faults have ended: crashed waiters
  * do not block a queue, every agent acquires every lock in turn with a minority down, and a list
- * query gets a response.
+ * query gets a response. In the end, no agent reports any more that too few voters respond.
  */
 import type { Millis } from '../../../../src/base/machine.js'
 import { majority } from '../../../../src/cluster/record/record.js'
@@ -23,6 +23,8 @@ const QUEUE_HOLD_MS: Millis = 4000
 /** All surviving waiters must get the lock this soon after its release, plus a time per agent. */
 const QUEUE_DEADLINE_MS: Millis = 1000
 const QUEUE_DEADLINE_PER_AGENT_MS: Millis = 50
+/** A ballot that a fault has lost times out after at most this long, and that is reported. */
+const MAX_BALLOT_TIMEOUT_MS: Millis = 19_200
 
 /** @returns the time until every agent had acquired every lock; null if that did not happen */
 export function checkLockLiveness(harness: LockHarness): Millis | null {
@@ -42,6 +44,7 @@ export function checkLockLiveness(harness: LockHarness): Millis | null {
   if (!checkAllAgentsServed(harness, startedAt, timeout)) return null
   const servedAfter = world.now - startedAt
   checkListQuery(harness)
+  checkWarningsEnd(harness, startedAt, timeout)
   return servedAfter
 }
 
@@ -167,6 +170,26 @@ function checkListQuery(harness: LockHarness): void {
   world.run(LIST_TIMEOUT_MS)
   if (harness.unansweredQueries.has(LIST_QUERY_ID))
     checks.reportViolation('list', 'all', `no response to ${JSON.stringify(query)}`)
+}
+
+/** Once nothing of the faults is left, every agent gets a lock without a loss or a word of a missing quorum. */
+function checkWarningsEnd(harness: LockHarness, phaseStart: Millis, timeout: Millis): void {
+  const { world, checks, clients, scenario } = harness
+  const faultsEnd = phaseStart + (scenario.link.lateMax ?? 0) + MAX_BALLOT_TIMEOUT_MS
+  world.run(Math.max(0, Math.max(faultsEnd, harness.gracePeriodEnd) - world.now))
+  const isInGrace = ({ node }: VirtualLockHost): boolean =>
+    node?.locks.isInStartupGrace(world.now) === true
+  world.until(() => !world.live.some(isInGrace), timeout, POLL_INTERVAL_MS)
+  const requestedAt = world.now
+  for (const host of world.live) clients.requestFinalLocks(host, ['last'])
+  world.until(() => clients.waiting.length === 0, timeout, POLL_INTERVAL_MS)
+  if (harness.hasLostMajority) return
+  const warning = harness.lastQuorumWarning
+  if (warning !== undefined && warning.at >= requestedAt) {
+    const violation = `emits ${warning.kind}, though a majority of the voters responds`
+    checks.reportViolation('warnings', warning.by, violation)
+  }
+  if (clients.waiting.length > 0) checks.reportViolation('stuck', 'all', clients.waiting.join(', '))
 }
 
 /** Whether the voters keep their majority if one more crashes. */

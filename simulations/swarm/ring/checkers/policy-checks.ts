@@ -51,6 +51,7 @@ export class PolicyChecks {
   private readonly report: Report
   private readonly auditedAt = new Map<VirtualHost, Millis>()
   private sampledAt: Millis = 0
+  private jumpedSinceSample: Millis = 0
   /** How long a quorum of voters has been running without seeing each member. */
   private readonly downtimes = new Map<HostId, Millis>()
   /** When each member was last found to be due for autoReplace. */
@@ -78,6 +79,11 @@ export class PolicyChecks {
     this.rejected.add(hostId)
   }
 
+  /** Called after a jump over idle time, during which the voters were running. */
+  noteJump(duration: Millis): void {
+    this.jumpedSinceSample += duration
+  }
+
   /** Called after each step of a node. */
   afterStep(host: VirtualHost, newest: RingRecord | undefined, now: Millis): void {
     if (newest !== undefined && now - this.sampledAt >= SAMPLE_INTERVAL) this.sample(newest, now)
@@ -89,8 +95,9 @@ export class PolicyChecks {
 
   private sample(record: RingRecord, now: Millis): void {
     // No node takes a step while all are off, so that time is left out here.
-    const elapsed = Math.min(now - this.sampledAt, 2 * SAMPLE_INTERVAL)
+    const elapsed = Math.min(now - this.sampledAt, 2 * SAMPLE_INTERVAL + this.jumpedSinceSample)
     this.sampledAt = now
+    this.jumpedSinceSample = 0
     const { autoReplace, autoReplaceAfter } = parseClusterSettings(record.config)
     const voters = getRingVoters(record).map(({ hostId }) => hostId)
     const running = this.hosts().flatMap(({ node, hostId }) =>

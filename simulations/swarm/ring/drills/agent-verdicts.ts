@@ -19,6 +19,7 @@ export const GOSSIP_SPREAD_MS: Millis = 15_000
 
 /** Longer than an agent waits for the confirmations of a stop. */
 const STOP_REPLY_TIMEOUT_MS: Millis = 10_000
+const STOP_RETRY_MS: Millis = 1000
 const STOP_POLL_MS: Millis = 50
 
 /** Whether the agent's gossip speaks for a stop, so that a request would ask the other nodes. */
@@ -47,6 +48,23 @@ export async function requestSafeStops(
   }
   await cluster.waitFor(() => verdicts.size === hosts.length, STOP_REPLY_TIMEOUT_MS, STOP_POLL_MS)
   return hosts.filter((host) => verdicts.get(host) === true)
+}
+
+/**
+ * Requests a safe stop until it is approved, as `drain --if-safe --wait` does.
+ * @returns false on timeout
+ */
+export async function awaitStopApproval(
+  cluster: RingCluster,
+  host: VirtualHost,
+  timeout: Millis,
+): Promise<boolean> {
+  const deadline = cluster.world.now + timeout
+  while ((await requestSafeStops(cluster, [host], 0)).length === 0) {
+    if (cluster.world.now > deadline) return false
+    await cluster.advance(STOP_RETRY_MS)
+  }
+  return true
 }
 
 export function getMayFail(world: World, host: VirtualHost): number {

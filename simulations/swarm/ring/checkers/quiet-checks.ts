@@ -1,0 +1,115 @@
+/**
+ * Checks that a ring becomes quiet after its last fault: the findings about faults end, the status
+ * settles, and a stop that is safe is approved. It runs last, so that it changes no other phase.
+ */
+import type { Millis } from '../../../../src/base/machine.js'
+import { Random } from '../../../../src/base/random.js'
+import { listReplicaCounts } from '../../../../src/cluster/plan/layout.js'
+import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.js'
+import type { Finding } from '../../../../src/reports/finding.js'
+import type { VirtualHost } from '../../../engine/host.js'
+import { awaitStopApproval } from '../drills/agent-verdicts.js'
+import type { RingCluster } from '../ring-cluster.js'
+import { SimulatedDoctors } from '../simulated-parts/simulated-doctors.js'
+import { computeWaitBounds, type WaitBounds } from './wait-bounds.js'
+
+/** These findings stay for minutes after the incidents that they count. */
+const INSTABILITY_CODES = ['node.unstable', 'member.suspected', 'node.stalled']
+/** No running member with a sound disk justifies these. Other findings can need an operator. */
+const FAULT_CODES = [
+  ...INSTABILITY_CODES,
+  ...['node.down', 'datacenter.down', 'node.expiring', 'node.behind', 'link.broken'],
+  ...['ring.frozen', 'locks.frozen', 'voters.few', 'record.doubted', 'movement.waits'],
+  ...['ranges.degraded', 'ranges.unavailable', 'rows.unconfirmed', 'disk.failing', 'store.down'],
+]
+/** The smallest group that keeps its majority without one member. */
+const MIN_GROUP_SIZE = 3
+const POLL_INTERVAL_MS: Millis = 1000
+/** No probe period is a multiple of this. */
+const IDLE_POLL_MS: Millis = 137
+
+export async function checkQuietEnd(cluster: RingCluster): Promise<void> {
+  const { world, checks } = cluster
+  if (checks.violations.length > 0) return
+  if (!isSound(cluster)) {
+    checks.exemptions.allow('a ring with a lasting fault need not become quiet')
+    return
+  }
+  cluster.isIdle = true
+  cluster.isRecoveryPhase = true
+  const bounds = computeWaitBounds(world.live.length, cluster.scenario.tokens)
+  const doctors = new SimulatedDoctors(world)
+  const listFindings = (codes: readonly string[]): [VirtualHost, Finding<string>][] =>
+    world.live.flatMap((host) =>
+      doctors
+        .listFindings(host)
+        .filter(({ code }) => codes.includes(code))
+        .map((finding): [VirtualHost, Finding<string>] => [host, finding]),
+    )
+  if (listFindings(INSTABILITY_CODES).length > 0) await skipIncidents(cluster, bounds)
+  const hasEnded = (): boolean => listFindings(FAULT_CODES).length === 0
+  if (!(await cluster.waitFor(hasEnded, bounds.stability, POLL_INTERVAL_MS)) && isSound(cluster))
+    for (const [host, { what }] of listFindings(FAULT_CODES).slice(0, 1))
+      checks.reportViolation('warnings', host, `still reports, long after the last fault: ${what}`)
+  else await checkWaitsEnd(cluster, bounds)
+}
+
+async function checkWaitsEnd(cluster: RingCluster, bounds: WaitBounds): Promise<void> {
+  const { world, checks, seed } = cluster
+  const findUnsettled = (): VirtualHost | undefined =>
+    world.live.find((host) => host.node?.status(world.readClock(host)).settled === false)
+  const bound = bounds.change + bounds.settling
+  await cluster.waitFor(() => findUnsettled() === undefined, bound, POLL_INTERVAL_MS)
+  const unsettled = findUnsettled()
+  if (!isSound(cluster)) return
+  if (unsettled !== undefined) {
+    checks.reportViolation('waits', unsettled, 'is not settled long after the last fault')
+    return
+  }
+  if (checks.newest === undefined || !toleratesAnyStop(checks.newest)) return
+  const host = Random.from(seed).fork('last stop').pick(cluster.members)
+  if (await awaitStopApproval(cluster, host, bounds.stop)) checks.count('safe stops')
+  else if (isSound(cluster))
+    checks.reportViolation('waits', host, 'may not stop, although all other members are sound')
+}
+
+/** Jumps over the minutes for which incidents count, if the ring is idle soon. */
+async function skipIncidents(cluster: RingCluster, bounds: WaitBounds): Promise<void> {
+  const { world } = cluster
+  if (await cluster.waitFor(() => world.isIdle, bounds.settling, IDLE_POLL_MS))
+    world.skip(Math.round(bounds.stability - bounds.settling))
+}
+
+/** Whether exactly the members run, each with a complete disk, and no request waits for an operator. */
+function isSound(cluster: RingCluster): boolean {
+  const { world, checks, members } = cluster
+  const { counts, newest } = checks
+  const hadStaleDisk =
+    counts['stale disks restored'] +
+      counts['lost disks found again'] +
+      counts['rows back from a backup'] >
+    0
+  return (
+    !hadStaleDisk &&
+    members.length === world.live.length &&
+    members.length === newest?.members.length &&
+    members.every(({ hostId, node }) => {
+      const isComplete = !checks.getRowStore(hostId).hasLostRows
+      return isComplete && node?.lazyRingView().pendingRequests.length === 0
+    })
+  )
+}
+
+/** Whether the voters, and the replicas of each range in each datacenter, can spare any one node. */
+function toleratesAnyStop(record: RingRecord): boolean {
+  const countOwners = (dc: string): number =>
+    record.members.filter((each) => each.tokens.length > 0 && [each.dc, ''].includes(dc)).length
+  const groupSizes = [
+    getRingVoters(record).length,
+    record.locks?.voters.length ?? MIN_GROUP_SIZE,
+    ...record.keyspaces
+      .flatMap(({ replication }) => listReplicaCounts(replication))
+      .map(([dc, factor]) => Math.min(factor, countOwners(dc))),
+  ]
+  return groupSizes.every((size) => size >= MIN_GROUP_SIZE)
+}
