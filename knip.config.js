@@ -24,6 +24,7 @@ const config = {
     'bench/datacenters/{,run-}procedures.ts',
     'test/end-to-end/*.ts',
     'test/simulations/swarm/{thread,coverage-thread,record-call}.ts',
+    'test/simulations/life/{run,thread}.ts',
     'test/wiring/{run,test-thread}.ts',
     'test/book/alternatives/*.ts',
     'test/deploy/chart/life-cycle.ts',

@@ -18,6 +18,8 @@ const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fr
   gossip      simulated clusters with random faults: --runs seeds, starting at --seed
   ring        the same for ring changes, while clients write and read
   locks       the same for locks
+  lives       short simulated lives, 20 in each of --rounds rounds: simulations/swarm/life/README.md
+  months      simulated lives of thirty days, one in each of --rounds rounds
   planted     every planted bug is found by its seed or stored scenario, or by a new search
   wiring      a test or the type check fails without each statement of the agent's assembly
   decoders    30,000 malformed inputs for each decoder, with limits on time and memory
@@ -78,6 +80,8 @@ const parts = {
   gossip: swarmPart([]),
   ring: swarmPart(['--ring']),
   locks: swarmPart(['--locks']),
+  lives: lifePart(2, 20),
+  months: lifePart(30, 1),
   planted: {
     rounds: 1,
     what: () => 'every bug',
@@ -255,6 +259,23 @@ function swarmPart(flags) {
     args: (round) => [
       ...['dist/murmur.js', 'simulate', 'swarm', ...flags],
       ...['--runs', String(size(round)), '--seed', String(first(round))],
+    ],
+  }
+}
+
+/**
+ * @param {number} days
+ * @param {number} size the number of lives in a round
+ * @returns {Part}
+ */
+function lifePart(days, size) {
+  const first = (/** @type {number} */ round) => (seed ?? 0) + round * size
+  return {
+    rounds: rounds ?? 0,
+    what: (round) => `seeds ${first(round)} to ${first(round) + size - 1}`,
+    args: (round) => [
+      ...['--import', 'tsx', 'test/simulations/life/run.ts', '--days', String(days)],
+      ...['--runs', String(size), '--seed', String(first(round))],
     ],
   }
 }

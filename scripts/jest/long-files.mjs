@@ -12,6 +12,7 @@ export const LONG_FILES = [
   'test/deploy/operator.slow.test.ts',
   'test/simulations/swarm/planted.slow.test.ts',
   'test/released/rolling-upgrade.slow.test.ts',
+  'test/simulations/life/lives.slow.test.ts',
   'test/book/lessons.slow.test.ts',
   'test/released/data.slow.test.ts',
   'test/gossip/simulated/outage-cost.slow.test.ts',

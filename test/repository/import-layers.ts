@@ -119,6 +119,8 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
     'src/features/doctor/core',
     'src/features/common/core',
   ],
+  // A life runs the cluster of the ring swarm, and reads the logs of its agents.
+  'simulations/swarm/life': [...CORE_LAYERS, 'simulations', 'src/agent/events'],
   'simulations/command': [
     ...[...CORE_LAYERS, 'src/features/kv/core', 'src/features/common/core', 'src/client'],
     ...['system/entropy', 'system/release', 'configuration/bounded-yaml'].map(

@@ -26,7 +26,7 @@ let previousRecord = flushRecordCache()
 /** @public The index of the active bug. The code that switches.ts generates reads it. */
 export let activeBug = NO_BUG
 
-parentPort?.on('message', ({ bug }: PlantedTask) => {
+parentPort?.on('message', ({ bug }: Pick<PlantedTask, 'bug'>) => {
   activeBug = NO_BUG
   const currentRecord = flushRecordCache()
   assert(currentRecord !== previousRecord, 'the record cache was flushed')

@@ -29,7 +29,7 @@ export function bundleThread(folder: string, name: string, plugin: Plugin): Prom
   return bundleEntry('test/simulations/swarm/thread.ts', join(folder, `${name}.mjs`), [plugin])
 }
 
-async function bundleEntry(
+export async function bundleEntry(
   entry: string,
   outfile: string,
   plugins: Plugin[],

@@ -67,6 +67,8 @@ async function checkWaitsEnd(cluster: RingCluster, bounds: WaitBounds): Promise<
     return
   }
   if (checks.newest === undefined || !toleratesAnyStop(checks.newest)) return
+  // A slow engine may not confirm a stop in time.
+  if (cluster.scenario.engine?.perRow !== undefined) return
   const host = Random.from(seed).fork('last stop').pick(cluster.members)
   if (await awaitStopApproval(cluster, host, bounds.stop)) checks.count('safe stops')
   else if (isSound(cluster))

@@ -1,0 +1,56 @@
+/** Measures every collection in an agent's memory and on its disk, without a list of them. */
+import type { VirtualHost } from '../../../engine/host.js'
+import type { RowStore } from '../../ring/simulated-parts/row-store.js'
+
+/** The number of entries, by the class and field that hold them, or by the kind of key on the disk. */
+export type StateSizes = Map<string, number>
+
+/** These fields lead from an agent to the simulator's own records. */
+const SIMULATOR_FIELDS = new Set(['dataOptions', 'instruments', 'retirements', 'routes'])
+
+/**
+ * Histories and caches, which fill up to a limit that their unit tests check. They are not measured.
+ */
+const SELF_LIMITED = new Set([
+  'BoundedMap.entries',
+  'ClusterView.cachedHistory',
+  'ClusterView.cachedSource',
+  'Journal.buffer',
+  'LockRegisters.idle',
+  'RecordLog.records',
+  'RecordLog.persistedHistoryEpochs',
+  'disk ring/history/*',
+  'RowCache.young',
+  'RowCache.old',
+  // Deleted keys stay until they fill the quota of their member.
+  'MemberPage.metadata',
+  // The streaming journal keeps one movement until the next ends.
+  'StreamingJournal.transfers',
+  'VirtualWal.records',
+])
+
+export function measureState(host: VirtualHost, rows: RowStore): StateSizes {
+  const sizes: StateSizes = new Map()
+  const add = (name: string, size: number): void =>
+    void sizes.set(name, (sizes.get(name) ?? 0) + size)
+  const visited = new Set<unknown>([rows])
+  const queue: (readonly [name: string, value: unknown])[] = [['agent', host.node]]
+  for (const [name, value] of queue) {
+    if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) continue
+    if (visited.has(value) || SELF_LIMITED.has(name)) continue
+    visited.add(value)
+    if (value instanceof Map || value instanceof Set || Array.isArray(value)) {
+      const entries = [...value.values()].filter((each) => each !== undefined)
+      add(name, entries.length)
+      for (const entry of entries) queue.push([`${name}[]`, entry])
+      continue
+    }
+    const isPlain = Object.getPrototypeOf(value) === Object.prototype
+    const owner = isPlain ? name : value.constructor.name
+    for (const [field, child] of Object.entries(value))
+      if (!SIMULATOR_FIELDS.has(field)) queue.push([`${owner}.${field}`, child])
+  }
+  for (const key of host.disk.keys()) add(`disk ${key.replace(/[^/]*\d.*/, '*')}`, 1)
+  for (const name of SELF_LIMITED) sizes.delete(name)
+  return sizes
+}

@@ -1,0 +1,62 @@
+/** What makes each warning true. A warning without a rule here is never true in an ordinary life. */
+import type { WaitBounds } from '../../ring/checkers/wait-bounds.js'
+import type { CauseKind } from './causes.js'
+
+export interface WarningRule {
+  /** Each node that the warning names must be subject to one of these. */
+  readonly causes: readonly CauseKind[]
+  /** The bound for which the warning may outlast its cause. */
+  readonly lingers: keyof WaitBounds
+  /** The number of nodes that must be subject to those causes together; by default one. */
+  readonly minNodes?: number
+  /** The number of such causes for each named node; by default one. */
+  readonly minCauses?: number
+  /** Whether an agent that reaches no other may raise it about them, or make all agents raise it. */
+  readonly followsIsolation?: 'locally' | 'everywhere'
+}
+
+const FAULTS: readonly CauseKind[] = ['failure', 'cut', 'pause']
+/** A finding may state that a stopped node is away. The log must not warn of it. */
+const ABSENCES: readonly CauseKind[] = [...FAULTS, 'stop']
+
+const FAULT: WarningRule = { causes: FAULTS, lingers: 'settling', followsIsolation: 'locally' }
+const ABSENCE: WarningRule = { ...FAULT, causes: ABSENCES }
+const LOST_QUORUM: WarningRule = { ...ABSENCE, minNodes: 2 }
+const INSTABILITY: WarningRule = { causes: FAULTS, lingers: 'stability', minCauses: 2 }
+
+/** By the code of the finding. Each alert on the cluster's state has a finding as its condition. */
+export const FINDING_RULES: Readonly<Record<string, WarningRule>> = {
+  'node.down': ABSENCE,
+  'node.expiring': ABSENCE,
+  'ranges.degraded': ABSENCE,
+  'ranges.unavailable': LOST_QUORUM,
+  'voters.few': ABSENCE,
+  'ring.frozen': LOST_QUORUM,
+  'locks.frozen': LOST_QUORUM,
+  'policy.waits': ABSENCE,
+  // The others do miss the writes that a coordinator accepts while it is cut off.
+  'replica.behind': {
+    causes: [...ABSENCES, 'flaky link'],
+    lingers: 'catchUp',
+    followsIsolation: 'everywhere',
+  },
+  'copies.unproved': { causes: ['failure', 'stop'], lingers: 'repair' },
+  'node.outside': { causes: ['failure'], lingers: 'stability' },
+  'node.unstable': INSTABILITY,
+  'node.stalled': { ...INSTABILITY, causes: ['pause'] },
+  'member.suspected': INSTABILITY,
+  'link.broken': { causes: ['flaky link'], lingers: 'detection' },
+}
+
+/** By the event of the log line. */
+export const LOG_RULES: Readonly<Record<string, WarningRule>> = {
+  'member.down': FAULT,
+  'cut.detected': FAULT,
+  'node.stalled': { causes: ['pause'], lingers: 'spread' },
+}
+
+/** For a status that is not settled. It may name any node, because all take part in agreeing. */
+export const UNSETTLED_RULE: WarningRule = {
+  causes: [...ABSENCES, 'flaky link', 'start', 'change'],
+  lingers: 'settling',
+}

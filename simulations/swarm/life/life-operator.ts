@@ -1,0 +1,160 @@
+/** The operator of a life. Each action notes its cause, and fails the life if its wait does not end. */
+import type { Address, Millis } from '../../../src/base/machine.js'
+import type { Random } from '../../../src/base/random.js'
+import type { RingChange } from '../../../src/cluster/change-request.js'
+import { DEFAULT_LOCK_TTL_MS } from '../../../src/cluster/lock-durations.js'
+import { findRingMember, type RingRecord } from '../../../src/cluster/record/record.js'
+import { injectFault } from '../../engine/fault.js'
+import type { VirtualHost } from '../../engine/host.js'
+import { awaitStopApproval } from '../ring/drills/agent-verdicts.js'
+import type { LivingCluster } from './living-cluster.js'
+
+const SEED_COUNT = 3
+
+export class LifeOperator {
+  readonly cluster: LivingCluster
+  readonly random: Random
+  /** The gossip-only members of the current release of the application. */
+  instances: readonly VirtualHost[] = []
+  private sequence = 0
+
+  constructor(cluster: LivingCluster, random: Random) {
+    this.cluster = cluster
+    this.random = random
+  }
+
+  /** Returns a number that no earlier call has returned, for a new name. */
+  takeNumber(): number {
+    return ++this.sequence
+  }
+
+  pickMember(): VirtualHost {
+    return this.random.pick(this.cluster.ring.members)
+  }
+
+  isInRing({ hostId }: VirtualHost): boolean {
+    const { newest } = this.cluster.ring.checks
+    return newest !== undefined && findRingMember(newest, hostId) !== undefined
+  }
+
+  start(host: VirtualHost): void {
+    const { world, causes } = this.cluster
+    causes.begin('start', host.name)()
+    world.start(host, this.seeds)
+  }
+
+  /** Takes the hosts that have left the ring out of the seeds, as an update of their DNS name would. */
+  updateSeeds(): void {
+    const { world } = this.cluster
+    for (const host of world.live) world.sendCommand(host, world.resolveSeeds(host, this.seeds))
+  }
+
+  private get seeds(): Address[] {
+    const members = this.cluster.world.hosts.filter((host) => this.isInRing(host))
+    return members.slice(0, SEED_COUNT).map(({ address }) => address)
+  }
+
+  /** Starts a host again, and waits until all members see each other. */
+  async bringBack(host: VirtualHost): Promise<void> {
+    const { cluster } = this
+    this.start(host)
+    await cluster.expectWithin(
+      cluster.bounds.settling,
+      `the return of ${host.name}`,
+      () => cluster.ring.members.includes(host) && cluster.ring.isServing,
+    )
+  }
+
+  addHost(rack: string): VirtualHost {
+    const { world } = this.cluster
+    return world.add(`n${world.hosts.length + 1}`, { rack })
+  }
+
+  async addAgent(rack: string): Promise<VirtualHost> {
+    const { cluster } = this
+    const host = this.addHost(rack)
+    this.start(host)
+    const { change, settling } = cluster.bounds
+    await cluster.expectWithin(settling + change, `the join of ${host.name}`, () =>
+      this.isInRing(host),
+    )
+    await cluster.settle()
+    return host
+  }
+
+  async decommission(host: VirtualHost): Promise<void> {
+    const { cluster } = this
+    const end = cluster.causes.begin('change', host.name)
+    const change = { kind: 'leave', hostId: host.hostId, force: cluster.life.isEphemeral } as const
+    cluster.world.sendCommand(host, { kind: 'intend', change })
+    const what = `the decommission of ${host.name}`
+    await cluster.expectWithin(cluster.bounds.change, what, () => !host.hasProcess)
+    end()
+    this.updateSeeds()
+    await cluster.settle()
+  }
+
+  async change(change: RingChange, isApplied: (record: RingRecord) => boolean): Promise<void> {
+    const { cluster } = this
+    const { world, ring, bounds } = cluster
+    world.sendCommand(this.pickMember(), { kind: 'intend', change })
+    await cluster.expectWithin(bounds.change, `a change of kind ${change.kind}`, () =>
+      ring.members.every(({ node }) => node?.record !== undefined && isApplied(node.record.record)),
+    )
+  }
+
+  setAutoReplace(isOn: boolean): Promise<void> {
+    const name = 'autoReplace'
+    return this.change(
+      { kind: 'configure', name, value: String(isOn) },
+      ({ config }) => config.some((entry) => entry.name === name) === isOn,
+    )
+  }
+
+  /** Asks for a safe stop until it is approved. Call it only if all other members are sound. */
+  async awaitStopApproval(host: VirtualHost): Promise<void> {
+    const { cluster } = this
+    if (!(await awaitStopApproval(cluster.ring, host, cluster.bounds.stop)))
+      cluster.failWait(cluster.bounds.stop, `the safe stop of ${host.name}`)
+  }
+
+  /** @returns a function to call once the host is back */
+  async stop(host: VirtualHost, how: 'drain' | 'leave'): Promise<() => void> {
+    const { cluster } = this
+    const end = cluster.causes.begin('stop', host.name)
+    cluster.world.sendCommand(host, { kind: how })
+    const what = `the stop of ${host.name}`
+    await cluster.expectWithin(cluster.bounds.spread, what, () => !host.hasProcess)
+    return end
+  }
+
+  async restart(host: VirtualHost, downtime: Millis): Promise<void> {
+    const end = await this.stop(host, 'drain')
+    await this.cluster.advance(downtime)
+    await this.bringBack(host)
+    end()
+  }
+
+  /**
+   * Kills a process, or with `outage` its host, and waits until all agents have noticed.
+   * @returns a function to call once the host is back, or no longer a member
+   */
+  async fail(host: VirtualHost, how: 'crash' | 'outage'): Promise<() => void> {
+    const { cluster } = this
+    const end = cluster.causes.begin('failure', host.name)
+    injectFault(cluster.world, { kind: how, nodes: [host.name] })
+    await cluster.expectWithin(cluster.bounds.detection, `the detection of ${host.name}`, () =>
+      cluster.agents.every(({ node }) => node?.isPresent(host.hostId) === false),
+    )
+    return end
+  }
+
+  /** The ring removes a dead ephemeral member once its locks have expired. */
+  async awaitEphemeralRemoval(host: VirtualHost): Promise<void> {
+    const { cluster } = this
+    const bound = DEFAULT_LOCK_TTL_MS + cluster.bounds.change
+    await cluster.expectWithin(bound, `the removal of ${host.name}`, () => !this.isInRing(host))
+    this.updateSeeds()
+    await cluster.settle()
+  }
+}

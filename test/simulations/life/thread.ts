@@ -1,0 +1,19 @@
+/**
+ * The worker thread that runs lives. The module that selects the bug must be imported first, so that
+ * its message listener runs before this one.
+ */
+import '../swarm/active-bug.js'
+import { parentPort } from 'node:worker_threads'
+import { sha256 } from '../../../src/agent/system/entropy.js'
+import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
+import { drawLife } from '../../../simulations/swarm/life/draw-life.js'
+import { runLife } from '../../../simulations/swarm/life/life-run.js'
+import type { LifeTask } from './life-pool.js'
+
+setSha256Implementation(sha256)
+
+parentPort?.on('message', ({ seed, days, episode }: LifeTask) => {
+  const life = drawLife(seed, days)
+  const episodes = life.episodes.filter(({ kind }) => kind === (episode ?? kind))
+  void runLife({ ...life, episodes }).then((outcome) => parentPort?.postMessage(outcome))
+})
