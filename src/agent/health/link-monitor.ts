@@ -26,11 +26,10 @@ import type { FindingReporter } from './local-findings.js'
 export const LINK_SERVICE = 'link'
 const ECHO_METHOD = `${LINK_SERVICE}/echo`
 
-/**
- * The least size of a request or response that shows a link to work. It is more than a jumbo frame,
- * and less than TCP's initial window, so it costs no further round trip.
- */
-const PADDED_BYTES = 10_000
+/** More than a jumbo frame, and less than TCP's initial window, so it costs no further round trip. */
+const ECHO_BYTES = 10_000
+/** Three packets on Ethernet. A stop makes hundreds of calls at once, which larger ones would slow. */
+const PADDED_BYTES = 3000
 /** The pause before each round of tests. By the first, most members that have crashed are down. */
 const ROUND_INTERVAL_MS: Millis = 3000
 /** A link is blocked once this many tests in a row have failed. Each gets twice as long as the last. */
@@ -81,15 +80,13 @@ export function listDirectPeers(node: Node): Identity[] {
 
 /** Serves the calls of `LinkMonitor.call`, whose responses must carry several packets too. */
 export function withPaddedResponses(service: Answering): Answering {
-  return { answer: (...request) => service.answer(...request).then(pad) }
+  return { answer: (...request) => service.answer(...request).then((body) => pad(body)) }
 }
 
-export const linkService = withPaddedResponses({
-  answer: (method) =>
-    method === ECHO_METHOD
-      ? Promise.resolve(new Uint8Array())
-      : Promise.reject(unknownMethodError(method)),
-})
+export const linkService: Answering = {
+  answer: (method, body) =>
+    method === ECHO_METHOD ? Promise.resolve(body) : Promise.reject(unknownMethodError(method)),
+}
 
 export class LinkMonitor implements LinkObserver {
   private readonly deps: LinkMonitorDeps
@@ -177,7 +174,7 @@ export class LinkMonitor implements LinkObserver {
   private echo(to: Address, doublings: number): Promise<ConnectTestResult> {
     const timeout = ROUND_TRIPS_PER_TEST * this.getResponseTimeout(to) * getBackoffFactor(doublings)
     return this.deps
-      .callOverNewConnection(to, ECHO_METHOD, pad(new Uint8Array()), timeout)
+      .callOverNewConnection(to, ECHO_METHOD, new Uint8Array(ECHO_BYTES), timeout)
       .then(() => 'open', classifyError)
   }
 

@@ -43,6 +43,13 @@ export const verdictBugs: readonly PlantedBug[] = [
     file: 'agent/health/link-monitor.ts',
     right: `Math.max(bytes.length, PADDED_BYTES)`,
     wrong: `bytes.length`,
+    also: [
+      {
+        file: 'agent/health/link-monitor.ts',
+        right: `new Uint8Array(ECHO_BYTES)`,
+        wrong: `new Uint8Array()`,
+      },
+    ],
   },
   {
     bug: 'a node with lost rows counts as repaired without the rows from fast clocks',
