@@ -3,7 +3,7 @@ import { getOrCompute } from '../base/cache.js'
 import type { HostId } from '../gossip/identity.js'
 import type { MemberView } from '../gossip/view.js'
 import { hasFeature } from '../cluster/record/features.js'
-import { findRingMember, type RingRecord } from '../cluster/record/record.js'
+import { findRingMember, majority, type RingRecord } from '../cluster/record/record.js'
 import { describeExclusion, filterRoles, type Availability } from '../reports/availability.js'
 import { findBuild } from '../reports/build-info.js'
 import { groupServices, listGroupsOf, type StopAssessment } from '../reports/stop-safety.js'
@@ -42,8 +42,10 @@ export function planConfirmations(assessment: StopAssessment): Map<MemberView, H
   }
   for (const { members } of listGroupsOf(record, view.self)) {
     const others = members.filter((hostId) => askable.has(hostId))
+    // Tests are not worth their cost in a group that would keep its majority if all of them failed.
+    const tests = others.length - MAX_TESTED_PEERS < majority(members.length) ? MAX_TESTED_PEERS : 0
     for (const [i, hostId] of others.entries())
-      ask(hostId, [...others.slice(i + 1), ...others.slice(0, i)].slice(0, MAX_TESTED_PEERS))
+      ask(hostId, [...others.slice(i + 1), ...others.slice(0, i)].slice(0, tests))
   }
   for (const { relays } of availability.brokenLinks)
     if (relays.some(({ hostId }) => hostId === view.self))

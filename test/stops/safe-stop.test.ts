@@ -137,6 +137,19 @@ test("the intention of a refused stop, or of a process that has ended, is in no 
   expect(await requestStop(cluster, last)).toEqual([])
 })
 
+test.each([
+  { voters: 18, tests: 17 * 8 },
+  { voters: 19, tests: 0 },
+])(
+  '$voters voters test $tests links, because only those could cost the majority',
+  async ({ voters, tests }) => {
+    const names = Array.from({ length: voters }, (_, i) => `n${i + 1}`)
+    const cluster = new StopCluster(bootstrapRing(...names))
+    expect(await requestStop(cluster, 'n1')).toEqual([])
+    expect(cluster.calls.filter(({ from }) => from !== 'n1')).toHaveLength(tests)
+  },
+)
+
 test('an agent of version 0.5.0 gets no request, and counts by gossip', async () => {
   const cluster = new StopCluster(threeReplicas)
   cluster.getGossip = (_, member) => (member === 'n3' ? { ...OLD_BUILD, liveness: 'suspect' } : {})
