@@ -85,7 +85,7 @@ function describeBlocked(state: string, { id, change, reason }: BlockedChangeEvi
 }
 
 const STREAMING_FIXES: Readonly<Record<StreamStallCause, string>> = {
-  '': 'No action is needed: streaming resumes automatically',
+  '': 'Streaming resumes automatically once its source responds',
   full: 'Free disk space on that node. Streaming then resumes',
   damaged: 'Check the disk of that node. Streaming then resumes',
   row: 'Start the other replicas of that row, or write the row again. Streaming then resumes',
