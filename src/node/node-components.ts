@@ -93,6 +93,8 @@ export function createComponents(
   const consensusOptions = {
     self,
     lockTtl: ttl,
+    wallTime: gossip.wallTime,
+    startedAt: now,
     pastInstanceRetention: gossip.pastInstances.retention,
     settings: toRingSettings(options.ringSettings),
     gossipPeriod: settings.gossipPeriod,

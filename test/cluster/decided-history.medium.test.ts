@@ -7,6 +7,7 @@ import { assertDefined } from '../../src/base/assert.js'
 import { withDefaults } from '../../src/base/settings.js'
 import { Random } from '../../src/base/random.js'
 import { RingConsensus } from '../../src/cluster/changes/ring-consensus.js'
+import { WallTime } from '../../src/gossip/table/wall-time.js'
 import { NOTHING_RESTORED, ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
 import {
   createChangeRequest,
@@ -129,6 +130,8 @@ function restartConsensus(record: EncodedRecord, changeRequests: readonly Change
     features,
     lockTtl: 0,
     pastInstanceRetention: 300_000,
+    wallTime: new WallTime(0, 0),
+    startedAt: 0,
   }
   const restored = { ...NOTHING_RESTORED, record, requests: changeRequests }
   const settings = withDefaults(ringSettings, {})

@@ -214,6 +214,62 @@ describe('a brief prohibition sets the countdown of a dead node back only briefl
   })
 })
 
+describe('the countdown of a dead node across restarts of the voters', () => {
+  const SURVIVORS = 'a21 a31 a12'
+
+  test('ends in a ring of four, although no survivor runs for autoReplaceAfter', () => {
+    const { world, start, crash, listBanned } = createRing(FOUR_NODES)
+    crash('a11')
+    for (const name of `${SURVIVORS} ${SURVIVORS}`.split(' ')) {
+      world.run(80 * SECOND)
+      crash(name)
+      world.run(3 * SECOND)
+      start(name)
+    }
+    world.run(30 * SECOND)
+    expect(listBanned()).toEqual(['a11'])
+  })
+
+  test.each([
+    { outage: 60, clockChange: 0, earliest: 160, latest: 230 },
+    { outage: 220, clockChange: 0, earliest: 295, latest: 310 },
+    { outage: 60, clockChange: -3600, earliest: 295, latest: 310 },
+    { outage: 60, clockChange: 3600, earliest: 295, latest: 310 },
+  ])(
+    'has $earliest s or more left after a power cut of $outage s, if the clocks change by $clockChange s',
+    ({ outage, clockChange, earliest, latest }) => {
+      const { world, start, crash, listEvidence } = createRing(FOUR_NODES)
+      crash('a11')
+      world.run(200 * SECOND)
+      crash(SURVIVORS)
+      world.run(outage * SECOND)
+      for (const name of SURVIVORS.split(' '))
+        world.host(name).wallClockOffset += clockChange * SECOND
+      start(SURVIVORS)
+      world.run(5 * SECOND)
+      const [{ secondsLeft } = {}] = listEvidence('node.expiring')
+      expect(Number(secondsLeft) + 5).toBeGreaterThanOrEqual(earliest)
+      expect(Number(secondsLeft) + 5).toBeLessThanOrEqual(latest)
+    },
+  )
+
+  test('starts from zero on a voter that was off while the node returned and failed again', () => {
+    const { world, start, crash, listEvidence } = createRing(FOUR_NODES)
+    crash('a11')
+    world.run(200 * SECOND)
+    crash('a21')
+    start('a11')
+    world.run(5 * SECOND)
+    crash('a11')
+    world.run(10 * SECOND)
+    start('a21')
+    world.run(20 * SECOND)
+    expect(listEvidence('node.expiring')).toEqual([
+      { node: 'a11', secondsLeft: expect.closeTo(280, -1) },
+    ])
+  })
+})
+
 describe('a dead node of another datacenter is removed', () => {
   const TWO_DATACENTERS = `b21 b31 b12 b11 ${FOUR_NODES}`
 

@@ -4,10 +4,10 @@
  *
  * Time counts only while this process runs and sees a quorum of the ring's voters. A node that was
  * off, paused or partitioned cannot tell whether a member was down, so that time is no evidence.
- * The measurements are not persisted: after a restart they begin at zero.
+ * After a restart, the downtimes begin at zero.
  *
  * The countdown of autoReplace advances while the member's removal is allowed, and runs backwards
- * while it is forbidden. The rules decide which is the case.
+ * while it is forbidden. The rules decide which is the case. It outlasts a restart (`saved-countdowns.ts`).
  */
 import type { Millis, MonotonicMillis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
@@ -54,7 +54,9 @@ export class DowntimeTracker {
    */
   private readonly presumedDown: Set<HostId>
   /** Bounded by the ring's members. */
-  private countdowns: ReadonlyMap<HostId, Countdown> = new Map()
+  private countdowns = new Map<HostId, Countdown>()
+  /** The countdowns as an earlier run of this node last saved them. */
+  private readonly resumed = new Map<HostId, Countdown>()
 
   /** @param expected the members that an earlier run of this node knew, and that had not left */
   constructor(members: MemberStates, startedAt: Millis, expected: readonly HostId[]) {
@@ -103,6 +105,21 @@ export class DowntimeTracker {
     return [...this.countdowns]
       .flatMap(([hostId, { isRunning }]) => (isRunning ? hostId : []))
       .sort()
+  }
+
+  /** Takes over a countdown of an earlier run, as if it had been held since that run saved it. */
+  resumeCountdown(hostId: HostId, progress: Millis, savedAt: Millis): void {
+    const countdown = { isRunning: false, since: savedAt, progress }
+    this.resumed.set(hostId, countdown)
+    this.countdowns.set(hostId, countdown)
+  }
+
+  /** How far each countdown has got, whether it runs or is held. */
+  listProgress(now: Millis): { readonly hostId: HostId; readonly progress: Millis }[] {
+    return [...this.countdowns.keys()].map((hostId) => ({
+      hostId,
+      progress: this.getProgress(hostId, now),
+    }))
   }
 
   /**
@@ -180,7 +197,15 @@ export class DowntimeTracker {
     if (countdown === undefined) return 0
     const { isRunning, since, progress } = countdown
     const change = isRunning ? this.measureObserved(since, now) : since - now
-    return Math.min(this.downFor(hostId, now) ?? 0, Math.max(0, progress + change))
+    const observed = (this.downFor(hostId, now) ?? 0) + this.getEarlierProgress(hostId)
+    return Math.min(observed, Math.max(0, progress + change))
+  }
+
+  /** What an earlier run had counted, if the member's state has not changed since. */
+  private getEarlierProgress(hostId: HostId): Millis {
+    const resumed = this.resumed.get(hostId)
+    const changedAt = this.members.member(hostId)?.since ?? Infinity
+    return resumed !== undefined && changedAt <= resumed.since ? resumed.progress : 0
   }
 
   /** How far the countdown to a member's removal has got; undefined if it does not run. */

@@ -4,7 +4,15 @@
  * epoch, and stale-disk detection data.
  */
 import { address } from '../../../base/address.js'
-import { list, nullable, decodeBytes, struct, type Codec, type Infer } from '../../../base/codec.js'
+import {
+  list,
+  nullable,
+  decodeBytes,
+  struct,
+  u48,
+  type Codec,
+  type Infer,
+} from '../../../base/codec.js'
 import { decodeChangeRequests, type ChangeRequest } from '../../change-request.js'
 import { AcceptedRecord, Ballot, MAX_BODY_BYTES } from './message.js'
 import type { HostId } from '../../../gossip/identity.js'
@@ -37,6 +45,8 @@ export const ringKeys = {
   ephemeral: 'ring/ephemeral',
   /** Members that count as down, although gossip discarded its entries after a long outage. */
   presumedDown: 'ring/presumed-down',
+  /** How far the countdowns of autoReplace had got, and when. */
+  countdowns: 'ring/countdowns',
   /** The last address of each member that has moved since it joined. */
   lastAddresses: 'ring/last-addresses',
   /** Present if this node, before it had a record, discovered a ring that it must join. */
@@ -121,6 +131,12 @@ export type MemberAddress = Infer<typeof MemberAddress>
 
 const MemberAddressList = list(MemberAddress, MAX_RECORD_MEMBERS)
 
+/** `progress` is in milliseconds, and `savedAt` in epoch milliseconds. */
+const SavedCountdown = struct({ hostId, progress: u48, savedAt: u48 })
+export type SavedCountdown = Infer<typeof SavedCountdown>
+
+const SavedCountdownList = list(SavedCountdown, MAX_RECORD_MEMBERS)
+
 const DatacenterList = list(name, MAX_RECORD_MEMBERS)
 
 const RecoveryFence = struct({ clusterId: digest, lost: HostIdList })
@@ -148,6 +164,8 @@ export interface RestoredRing {
   readonly ephemeral: readonly HostId[]
   /** See `ringKeys.presumedDown`. */
   readonly presumedDown?: readonly HostId[]
+  /** See `ringKeys.countdowns`. */
+  readonly countdowns?: readonly SavedCountdown[]
   /** See `ringKeys.lastAddresses`. */
   readonly lastAddresses?: readonly MemberAddress[]
   /** See `ringKeys.metRing`. */
@@ -170,6 +188,7 @@ export const NOTHING_RESTORED: RestoredRing = {
   highWaterMarks: [],
   ephemeral: [],
   presumedDown: [],
+  countdowns: [],
   lastAddresses: [],
   hasMetRing: false,
   recoveryFence: null,
@@ -210,6 +229,7 @@ export function restoreRing(stored: ReadonlyMap<string, Uint8Array>): RingRestor
     highWaterMarks: decode(ringKeys.highWaterMarks, [], HighWaterMarkList),
     ephemeral: decode(ringKeys.ephemeral, [], HostIdList),
     presumedDown: decode(ringKeys.presumedDown, [], HostIdList),
+    countdowns: decode(ringKeys.countdowns, [], SavedCountdownList),
     lastAddresses: decode(ringKeys.lastAddresses, [], MemberAddressList),
     hasMetRing: stored.has(ringKeys.metRing),
     recoveryFence: read(ringKeys.recoveryFence, null, (bytes) => decodeBytes(RecoveryFence, bytes)),
@@ -228,6 +248,10 @@ export function encodeHighWaterMarks(marks: readonly VoterHighWaterMark[]): Uint
 
 export function encodeHostIds(hostIds: readonly HostId[]): Uint8Array {
   return encodeOrThrow(HostIdList, hostIds)
+}
+
+export function encodeCountdowns(countdowns: readonly SavedCountdown[]): Uint8Array {
+  return encodeOrThrow(SavedCountdownList, countdowns)
 }
 
 export function encodeMemberAddresses(addresses: readonly MemberAddress[]): Uint8Array {
