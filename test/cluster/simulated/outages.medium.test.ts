@@ -247,9 +247,10 @@ describe('the countdown of a dead node across restarts of the voters', () => {
         world.host(name).wallClockOffset += clockChange * SECOND
       start(SURVIVORS)
       world.run(5 * SECOND)
-      const [{ secondsLeft } = {}] = listEvidence('node.expiring')
-      expect(Number(secondsLeft) + 5).toBeGreaterThanOrEqual(earliest)
-      expect(Number(secondsLeft) + 5).toBeLessThanOrEqual(latest)
+      const [evidence] = listEvidence('node.expiring')
+      const secondsFromStart = Number(Reflect.get(evidence ?? {}, 'secondsLeft')) + 5
+      expect(secondsFromStart).toBeGreaterThanOrEqual(earliest)
+      expect(secondsFromStart).toBeLessThanOrEqual(latest)
     },
   )
 
