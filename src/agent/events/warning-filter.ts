@@ -50,7 +50,7 @@ interface WarningFilterDeps {
   readonly log: Log
   readonly scope: Scope
   readonly clock: Pick<AgentClock, 'now'>
-  readonly node: Pick<Node, 'evidence' | 'view'>
+  readonly node: Pick<Node, 'evidence' | 'view' | 'ringView'>
 }
 
 export class WarningFilter {
@@ -89,14 +89,20 @@ export class WarningFilter {
   }
 
   private watchWaits(entry: EmittedEvent): void {
-    const { log, scope } = this.deps
+    const { scope } = this.deps
     if (isEvent(entry, 'seed.silent'))
       scope.after(MAX_ROUTINE_WAIT_MS, () => this.warnIfStillSilent(entry.details.address))
-    else if (entry.event === 'ring.thawed') this.cancelFrozenWarning?.()
-    else if (entry.event === 'ring.frozen')
-      this.cancelFrozenWarning = scope.after(MAX_ROUTINE_WAIT_MS, () =>
-        log.say('warn', 'A ring change has waited for a quorum of the ring voters for a minute.'),
-      )
+    else if (entry.event === 'ring.frozen') {
+      this.cancelFrozenWarning?.()
+      this.cancelFrozenWarning = scope.after(MAX_ROUTINE_WAIT_MS, () => this.warnIfStillFrozen())
+    }
+  }
+
+  /** Reads the state, because an ephemeral node abandons a frozen ring without a `ring.thawed`. */
+  private warnIfStillFrozen(): void {
+    const { log, node } = this.deps
+    if (node.ringView().frozen)
+      log.say('warn', 'A ring change has waited for a quorum of the ring voters for a minute.')
   }
 
   /** The absence of a seed that is a member has already been logged, as planned or not. */

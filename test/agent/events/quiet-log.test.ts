@@ -96,3 +96,17 @@ test.each([
   const warnings = listWarnings(cluster, 'n1').filter((each) => !/^(member|cut)\./.test(each))
   expect(warnings).toHaveLength(expected.warnings)
 })
+
+test('an ephemeral agent that has abandoned a frozen ring does not warn of it', async () => {
+  const cluster = await AssembledCluster.form(3, { ephemeral: true })
+  const { world } = cluster
+  for (const name of ['n2', 'n3']) world.crash(world.host(name))
+  const change = { kind: 'configure', name: 'app.color', value: 'blue' } as const
+  world.sendCommand(world.host('n1'), { kind: 'intend', change })
+  const { log, assembly } = cluster.agent('n1')
+  await cluster.waitFor(() => assembly.journal.counts.has('ring.frozen'))
+  for (const name of ['n4', 'n5']) cluster.start(name, { ephemeral: true })
+  await cluster.waitFor(() => assembly.journal.counts.has('self.reborn'))
+  await world.runAsync(70_000)
+  expect(log.levels).not.toContain('warn')
+})
