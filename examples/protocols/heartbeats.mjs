@@ -4,9 +4,9 @@
  *     murmur simulate detection --compare ./heartbeats.mjs:timeout=3000
  *     murmur simulate convergence --nodes 20 --compare ./heartbeats.mjs:interval=200
  *
- * A heartbeat is `NAME ADDRESS UPDATED`: the sender's name, a random address that it knows, so that
- * all nodes discover each other, and the time of its latest update, which stands for the update
- * itself. A leave message is `-NAME`.
+ * A heartbeat is `NAME ADDRESS TIME...`: the sender's name, a random address that it knows, so that
+ * all nodes discover each other, and the times of its updates, which stand for the updates
+ * themselves. A leave message is `-NAME`.
  *
  * @import { SimulatedEffect, SimulatedNode, SimulatedMachine } from 'murmuration-cluster/simulate'
  */
@@ -50,13 +50,15 @@ export function start({ name, address, seeds, members, random, settings: options
   const addresses = new Set([...seeds, ...members.map(({ address }) => address)])
   /** @type {Map<string, number>} The time of each member's latest known update, by name. */
   const updatedAt = new Map()
+  /** @type {number[]} The times of this node's updates. */
+  const updates = []
 
   /** @param {string} text */
   const broadcast = (text) =>
     [...addresses].map((to) => /** @type {const} */ ({ kind: 'send', to, bytes: encode(text) }))
 
   /**
-   * @param {'up' | 'down' | 'fact'} kind
+   * @param {'up' | 'down'} kind
    * @param {string} member
    * @returns {SimulatedEffect}
    */
@@ -70,27 +72,30 @@ export function start({ name, address, seeds, members, random, settings: options
       this.wakeAt = time + interval
       const silent = [...lastSeen].filter(([, last]) => time - last > timeout)
       for (const [member] of silent) lastSeen.delete(member)
-      const beat = `${name} ${random.pick([...addresses, address])} ${updatedAt.get(name) ?? -1}`
+      const beat = [name, random.pick([...addresses, address]), ...updates].join(' ')
       return [...silent.map(([member]) => memberEvent('down', member)), ...broadcast(beat)]
     },
 
     receive(from, bytes, time) {
-      const [sender = '', known = from, updated] = decode(bytes).split(' ')
+      const [sender = '', known = from, ...times] = decode(bytes).split(' ')
       const gone = sender.startsWith('-') ? sender.slice(1) : undefined
       if (gone !== undefined) return lastSeen.delete(gone) ? [memberEvent('down', gone)] : []
       const isNew = !lastSeen.has(sender)
       lastSeen.set(sender, time)
       for (const each of [from, known]) if (each !== address) addresses.add(each)
       const events = isNew ? [memberEvent('up', sender)] : []
-      if (Number(updated) <= (updatedAt.get(sender) ?? -1)) return events
-      updatedAt.set(sender, Number(updated))
-      // The event names the member that published the update, not the one that has received it.
-      return [...events, memberEvent('fact', sender)]
+      for (const published of times.map(Number)) {
+        if (published <= (updatedAt.get(sender) ?? -1)) continue
+        updatedAt.set(sender, published)
+        // The event names the member that published the update, not the one that has received it.
+        events.push({ kind: 'event', event: { kind: 'fact', member: sender, published } })
+      }
+      return events
     },
 
     // The next heartbeat carries the update.
     publish(_key, _value, time) {
-      updatedAt.set(name, time)
+      updates.push(time)
       return []
     },
 

@@ -8,6 +8,7 @@ import type { RunScope } from '../scenarios/measures/scope.js'
 import type { Scenario } from '../engine/scenario.js'
 import type { TranscriptFilter } from '../swarm/transcript.js'
 import { estimateMemory, findMemoryProblem, maxConcurrentRuns } from './memory.js'
+import { warn } from './ignored-input.js'
 import type { SimulationPlan } from './plan.js'
 import { withProgress } from './progress.js'
 import { estimateWork, executeBatch, type RunBatch } from './runner/runner.js'
@@ -78,11 +79,21 @@ export async function runBatch(
   getLabel: () => string,
   context: CommandContext,
 ): Promise<void> {
+  /** The first message of each kind; bounded by the kinds. */
+  const warnings = new Map<string, string>()
+  const onResult: RunBatch['onResult'] = (run, result) => {
+    for (const { code, message } of result.warnings ?? [])
+      if (!warnings.has(code)) warnings.set(code, message)
+    return batch.onResult(run, result)
+  }
   await withProgress(context, (progress, signal) =>
-    executeBatch(batch, {
-      signal,
-      onProgress: (done) => progress.update(done, getLabel()),
-    }),
+    executeBatch(
+      { ...batch, onResult },
+      {
+        signal,
+        onProgress: (done) => progress.update(done, getLabel()),
+      },
+    ),
   ).catch((thrown: unknown) => {
     if (thrown instanceof ProtocolError) throw new CommandFailure(thrown.message)
     if (!errorCodes(thrown).includes('ERR_WORKER_OUT_OF_MEMORY')) throw thrown
@@ -91,6 +102,7 @@ export async function runBatch(
         '(NODE_OPTIONS=--max-old-space-size=MEGABYTES).',
     )
   })
+  warn([...warnings.values()], context)
 }
 
 /** Returns the results of the protocols to which a measure applies. */

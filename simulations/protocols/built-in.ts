@@ -104,8 +104,12 @@ export class StepEffects<M> {
       )
   }
 
-  emit(kind: SimulatedMemberEvent['kind'], { name, started }: ProcessIdentity): void {
-    this.effects.push({ kind: 'event', event: { kind, member: name, started } })
+  emit(
+    kind: SimulatedMemberEvent['kind'],
+    { name, started }: ProcessIdentity,
+    update?: Pick<SimulatedMemberEvent, 'key' | 'published'>,
+  ): void {
+    this.effects.push({ kind: 'event', event: { kind, member: name, started, ...update } })
   }
 
   drain(): SimulatedEffect[] {

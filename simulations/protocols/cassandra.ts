@@ -88,7 +88,13 @@ const MAX_VALUE_BYTES = 1 << 16
  */
 const digest = { name: shortText, started: varint, version: varint }
 const Digest = struct(digest)
-const ApplicationState = struct({ key: shortText, value: blob(MAX_VALUE_BYTES), version: varint })
+/** Cassandra has no `published`. It tells the simulator which update has arrived. */
+const ApplicationState = struct({
+  key: shortText,
+  value: blob(MAX_VALUE_BYTES),
+  version: varint,
+  published: varint,
+})
 const State = struct({
   ...digest,
   address: shortText,
@@ -184,11 +190,11 @@ class Gossiper implements SimulatedMachine {
     return effects.drain()
   }
 
-  publish(key: string, value: Uint8Array): SimulatedEffect[] {
+  publish(key: string, value: Uint8Array, now: Millis): SimulatedEffect[] {
     if (value.length > MAX_VALUE_BYTES) return []
     const { self } = this
     const others = self.metadata.filter((entry) => entry.key !== key)
-    self.metadata = [...others, { key, value, version: ++self.version }]
+    self.metadata = [...others, { key, value, version: ++self.version, published: Math.floor(now) }]
     return []
   }
 
@@ -270,7 +276,8 @@ class Gossiper implements SimulatedMachine {
         ({ key }) => !metadata.some((entry) => entry.key === key),
       )
       endpoint.metadata = [...unchanged, ...metadata]
-      this.effects.emit('fact', endpoint)
+      for (const { key, published } of metadata)
+        this.effects.emit('fact', endpoint, { key, published })
     }
     endpoint.version = Math.max(knownVersion, state.version)
     if (endpoint.version === SHUTDOWN_VERSION) this.setStatus(endpoint, 'unreachable')

@@ -131,7 +131,9 @@ function decode(bytes: Uint8Array): string[] {
 }
 
 function reportReceipt(rumor: Rumor): SimulatedEffect {
-  return { kind: 'event', event: { kind: 'fact', member: rumor.slice(rumor.indexOf(' ') + 1) } }
+  const space = rumor.indexOf(' ')
+  const published = Number(rumor.slice(0, space))
+  return { kind: 'event', event: { kind: 'fact', member: rumor.slice(space + 1), published } }
 }
 
 const DESCRIPTIONS: Readonly<Record<EpidemicMode, string>> = {

@@ -18,7 +18,7 @@ import { Kernel } from '../engine/kernel.js'
 import { registerExpectedUpdates } from './measures/announce.js'
 import type { RunMeasurements, MeasurableRun, MeasuredOptions } from './measures/measured.js'
 import { RunRecorder, type RecordedEvent, type RunRecording } from './measures/recorder.js'
-import { createEarlyEnd, limitToScope, type RunScope } from './measures/scope.js'
+import { createEarlyEnd, limitToScope, listMeasures, type RunScope } from './measures/scope.js'
 import { summarizeRun } from './measures/summary.js'
 import { fitToRounds } from './measures/duration.js'
 import { listInapplicableMeasures, listShownRoles } from './measures/participation.js'
@@ -30,6 +30,7 @@ import {
   type ScenarioCommand,
 } from '../protocols/custom/custom-node.js'
 import { ReportedMembers } from '../protocols/custom/reported-members.js'
+import { AMBIGUOUS_RECEIPTS } from '../protocols/custom/warnings.js'
 import { ROLES, type Role } from '../protocols/built-in.js'
 import { removeJoins } from './static-membership.js'
 
@@ -143,8 +144,13 @@ export class CustomProtocolRun implements MeasurableRun {
   get measured(): RunMeasurements {
     const { scenario, kernel, now, recorded } = this
     const summary = limitToScope(summarizeRun(recorded, scenario, this.roundMs), this.scope)
-    const roles = [...this.roles, ...listShownRoles(recorded)]
-    const omitted = listInapplicableMeasures(this.planned, roles).filter((name) => name in summary)
+    const roles = [...this.roles, ...listShownRoles(recorded)].filter(
+      (role) => role !== 'updates' || !recorded.hasAmbiguousReceipts,
+    )
+    const ofScenario = listMeasures(scenario, this.scope)
+    const omitted = listInapplicableMeasures(this.planned, roles).filter((name) =>
+      ofScenario.includes(name),
+    )
     return {
       traceHash: kernel.traceHash,
       recorded,
@@ -152,6 +158,7 @@ export class CustomProtocolRun implements MeasurableRun {
         Object.entries(summary).filter(([name]) => !omitted.includes(name)),
       ),
       omitted,
+      warnings: recorded.hasAmbiguousReceipts ? [AMBIGUOUS_RECEIPTS] : [],
       until: now,
       complete: this.isComplete,
     }
@@ -186,9 +193,13 @@ export class CustomProtocolRun implements MeasurableRun {
     // As in a murmur run, at equal times the order is: fault, its registration with the recorder,
     // sample.
     for (const { at, fault } of steps) kernel.after(at, () => this.injectFault(fault))
-    for (const { at, fault } of steps)
-      kernel.after(at, () => registerExpectedUpdates(recorder, fault, this.now))
+    for (const { at, fault } of steps) kernel.after(at, () => this.registerFault(fault))
     recorder.startSampling((at, callback) => kernel.after(at - this.now, callback))
+  }
+
+  private registerFault(fault: Fault): void {
+    const publisher = fault.kind === 'publish' ? this.kernel.host(fault.node).node : undefined
+    registerExpectedUpdates(this.recorder, fault, this.now, publisher?.publishedAt)
   }
 
   private startFormedCluster(hosts: readonly Host[], onSetup?: (fraction: number) => void): void {
@@ -291,7 +302,7 @@ export class CustomProtocolRun implements MeasurableRun {
 
   private handleEvent(
     by: Host,
-    { kind, member: name, started }: SimulatedMemberEvent,
+    { kind, member: name, started, key, published }: SimulatedMemberEvent,
     at: Millis,
   ): void {
     if (!this.names.has(name))
@@ -312,7 +323,7 @@ export class CustomProtocolRun implements MeasurableRun {
         record({ kind: 'member.left', member })
         break
       case 'fact':
-        return record({ kind: 'member.facts', member })
+        return record({ kind, member, update: { key, published } })
       case 'suspect':
         return record({ kind: 'member.suspect', member })
       case 'refuted':

@@ -87,7 +87,7 @@ export interface SimulatedMemberEvent {
    * - `up`: the member joined or came back.
    * - `down`: the member crashed or left.
    * - `suspect`, `refuted`: only counted.
-   * - `fact`: the member's published metadata reached this node.
+   * - `fact`: an update that the member published reached this node.
    */
   readonly kind: 'up' | 'down' | 'suspect' | 'refuted' | 'fact'
   readonly member: string
@@ -95,4 +95,16 @@ export interface SimulatedMemberEvent {
    * Identifies one run of the member by its start time, rounded down. Defaults to the current run.
    */
   readonly started?: Millis
+  /**
+   * For `fact`: the `now` with which `publish` was called for this update. Without it, a run has no
+   * measures of updates if a node lacks several of one member at once.
+   * @since 0.7.0
+   */
+  readonly published?: Millis
+  /**
+   * For `fact`: the update's key. Without it, the event stands for all updates that the member
+   * published in that millisecond.
+   * @since 0.7.0
+   */
+  readonly key?: string
 }

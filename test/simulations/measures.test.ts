@@ -94,7 +94,7 @@ function spreadUpdate(delays: readonly number[]): Summary {
   const trace = new Trace()
   trace.recorder.trackUpdate('fact', 'n1', 1000)
   for (const [i, delay] of delays.entries())
-    trace.emit(1000 + delay, `n${i + 2}`, 'member.facts', 'n1', `n${i + 1}`)
+    trace.emit(1000 + delay, `n${i + 2}`, 'fact', 'n1', `n${i + 1}`)
   trace.sampleUntil(2000)
   return trace.summary
 }
@@ -125,13 +125,24 @@ describe('propagation', () => {
       expect([name, isUnfinished(summary, name)]).toEqual([name, true])
   })
 
-  test('an update still counts as delivered if its publisher soon publishes another', () => {
-    const trace = new Trace()
-    trace.recorder.trackUpdate('fact', 'n1', 1000)
-    trace.recorder.trackUpdate('fact', 'n1', 1010)
-    for (const by of ['n2', 'n3', 'n4', 'n5']) trace.emit(1050, by, 'member.facts', 'n1')
-    expect(trace.summary).toMatchObject({ factLastMs: 50, factCoverage: 100 })
-  })
+  test.each([
+    { key: 'first', factLastMs: 50, factCoverage: 100 },
+    { key: 'second', factLastMs: null, factCoverage: 50 },
+  ])(
+    'the receipt of an update of the $key key covers $factCoverage % of two updates',
+    ({ key, ...expected }) => {
+      const trace = new Trace()
+      trace.recorder.trackUpdate('fact', 'n1', 1000, { key: 'first' })
+      trace.recorder.trackUpdate('fact', 'n1', 1010, { key })
+      for (const host of trace.hosts)
+        trace.recorder.onEvent(
+          { kind: 'fact', member: { name: 'n1', generation: 1 }, update: { published: 1010 } },
+          host,
+          1050,
+        )
+      expect(trace.summary).toMatchObject(expected)
+    },
+  )
 
   test.each([
     ['fall', 'member.down', 'detection'],
@@ -189,7 +200,7 @@ describe('propagation', () => {
 
 describe('the cost of an update', () => {
   const informAll = (trace: Trace, at: number, publisher: string): void => {
-    for (const { name } of trace.hosts) trace.emit(at, name, 'member.facts', publisher)
+    for (const { name } of trace.hosts) trace.emit(at, name, 'fact', publisher)
   }
 
   test('counts what is sent from the instant of publication until the last receipt', () => {

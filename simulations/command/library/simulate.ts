@@ -160,7 +160,7 @@ function getThreadLimit({ scenario, implementation }: RunTask): number {
   return maxConcurrentRuns(estimateMemory(scenario, protocols))
 }
 
-function extractOutcome({ traceHash, outcome, summary }: RunResult) {
+function extractOutcome({ traceHash, outcome, summary, warnings = [] }: RunResult) {
   const violations = outcome?.violations ?? []
   const measures = Object.entries(summary).filter(([, value]) => value !== null)
   return {
@@ -168,6 +168,7 @@ function extractOutcome({ traceHash, outcome, summary }: RunResult) {
     passed: violations.length === 0,
     violations,
     measures: Object.fromEntries(measures),
+    ...(warnings.length > 0 && { warnings }),
   }
 }
 

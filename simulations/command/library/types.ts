@@ -103,6 +103,11 @@ export interface SimulationResult {
   readonly violations: readonly Violation[]
   /** A measure is absent if the run had nothing to measure, and a time if it was never reached. */
   readonly measures: Readonly<Partial<Record<MeasureName, number>>>
+  /**
+   * The mistakes of a custom protocol that did not stop the run; absent if there were none.
+   * @since 0.7.0
+   */
+  readonly warnings?: readonly { readonly code: string; readonly message: string }[]
 }
 
 /** The runs of one combination of values with one protocol. */

@@ -29,6 +29,8 @@ export class CustomProtocolNode implements Machine<ScenarioCommand, SimulatedMem
   private readonly machine: SimulatedMachine
   /** The members that this node considers up, including itself. */
   readonly table: ReportedMembers
+  /** When `publish` was last called, by the node's clock. */
+  publishedAt: Millis | undefined
 
   /** @param table the members that are known to be up from the start */
   constructor(name: string, table: ReportedMembers, start: () => SimulatedMachine) {
@@ -67,6 +69,7 @@ export class CustomProtocolNode implements Machine<ScenarioCommand, SimulatedMem
       throw new ProtocolError(
         `the scenario makes ${this.name} publish metadata, but the protocol has no publish()`,
       )
+    this.publishedAt = now
     return this.invoke('publish', () => machine.publish?.(command.key, command.value, now) ?? [])
   }
 

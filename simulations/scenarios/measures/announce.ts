@@ -4,6 +4,8 @@ import type { Fault } from '../../engine/fault.js'
 import type { RunRecorder } from './recorder.js'
 import type { UpdateKind } from './propagation.js'
 
+export type Publication = Extract<Fault, { kind: 'publish' }>
+
 interface ExpectedUpdates {
   readonly kind: UpdateKind
   /** There is one update about each of these nodes. A partition is one update, about none. */
@@ -31,7 +33,15 @@ export function getExpectedUpdates(fault: Fault): ExpectedUpdates | undefined {
   }
 }
 
-export function registerExpectedUpdates(recorder: RunRecorder, fault: Fault, now: Millis): void {
+/** @param published the time by the clock of the node that publishes, if the fault is a publication */
+export function registerExpectedUpdates(
+  recorder: RunRecorder,
+  fault: Fault,
+  now: Millis,
+  published = now,
+): void {
+  if (fault.kind === 'publish')
+    return recorder.trackUpdate('fact', fault.node, now, { key: fault.key, published })
   if (fault.kind === 'partition') return recorder.trackPartition(fault, now)
   const updates = getExpectedUpdates(fault)
   if (updates === undefined) return

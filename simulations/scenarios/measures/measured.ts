@@ -6,7 +6,10 @@ import { isPresent } from '../../../src/gossip/precedence.js'
 import { NO_MEMBER } from '../../../src/gossip/table/members.js'
 import { createProtocolSettings } from '../../../src/gossip/settings.js'
 import { GossipRun, type RunOptions, type RunOutcome } from '../run.js'
+import type { ProtocolWarning } from '../../protocols/custom/warnings.js'
 import type { Scenario } from '../../engine/scenario.js'
+import type { Fault } from '../../engine/fault.js'
+import { AgentReceipts } from './agent-receipts.js'
 import { registerExpectedUpdates } from './announce.js'
 import { computeOvertime, fitToRounds } from './duration.js'
 import { RunRecorder, type RunRecording } from './recorder.js'
@@ -22,8 +25,10 @@ export interface RunMeasurements {
   readonly outcome?: RunOutcome
   readonly recorded: RunRecording
   readonly summary: Summary
-  /** The measures that the summary lacks because they do not apply to the protocol. */
+  /** The measures that the summary lacks because they do not apply to the protocol, or it cannot report them. */
   readonly omitted?: readonly string[]
+  /** The mistakes of a user's protocol that did not stop the run. */
+  readonly warnings?: readonly ProtocolWarning[]
   /** The virtual time that the run has reached. */
   readonly until: Millis
   readonly complete: boolean
@@ -64,6 +69,7 @@ export class MeasuredRun implements MeasurableRun {
   private readonly run: GossipRun
   private readonly recorder: RunRecorder
   private readonly ringRecorder: RingRecorder | undefined
+  private readonly receipts: AgentReceipts
   private readonly scope: RunScope
   private readonly canEndEarly: (now: Millis) => boolean
 
@@ -79,6 +85,8 @@ export class MeasuredRun implements MeasurableRun {
     })
     const ringRecorder = scenario.ring && new RingRecorder(scenario.ring)
     this.ringRecorder = ringRecorder
+    const keys = scenario.steps.flatMap(({ fault }) => (fault.kind === 'publish' ? fault.key : []))
+    this.receipts = new AgentReceipts(this.recorder, keys)
     this.scope = options.scope ?? 'all'
     this.canEndEarly = createEarlyEnd(scenario, this.scope, this.recorder)
     const overtime = {
@@ -90,6 +98,7 @@ export class MeasuredRun implements MeasurableRun {
       overtime,
       extraChecks: [
         () => this.recorder,
+        () => this.receipts,
         ...(ringRecorder ? [() => ringRecorder] : []),
         ...(options.extraChecks ?? []),
       ],
@@ -140,8 +149,18 @@ export class MeasuredRun implements MeasurableRun {
   private scheduleRecorder(): void {
     const { run, recorder } = this
     for (const { at, fault } of this.scenario.steps)
-      run.scheduleAt(at, () => registerExpectedUpdates(recorder, fault, this.now))
+      run.scheduleAt(at, () => this.registerFault(fault))
     recorder.startSampling((at, callback) => run.scheduleAt(at, callback))
+  }
+
+  private registerFault(fault: Fault): void {
+    const { run, now } = this
+    if (
+      fault.kind === 'publish' &&
+      this.receipts.wasUnchanged(run.world.host(fault.node), fault, now)
+    )
+      return
+    registerExpectedUpdates(this.recorder, fault, now)
   }
 
   private considersUp(observer: string, member: string): boolean {

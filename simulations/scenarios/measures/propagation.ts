@@ -86,6 +86,11 @@ export class PropagationTracker {
     return this.since + (this.delays.at(-1) ?? 0)
   }
 
+  /** Whether a node should receive the update, and has not yet. */
+  awaits(name: string): boolean {
+    return this.waiting.has(name)
+  }
+
   get isComplete(): boolean {
     return this.waiting.size === 0
   }

@@ -8,6 +8,7 @@ import type { NodeEvent } from '../../../src/node/node.js'
 import type { Identity } from '../../../src/gossip/identity.js'
 import type { Check } from '../../checkers/check.js'
 import { FalseAlarmCounter, type Alarms } from './alarms.js'
+import { MetadataUpdates, type UpdateName } from './metadata-updates.js'
 import { PartitionDetection, type Partition } from './partition-detection.js'
 import { PropagationTracker, type UpdateKind, type Propagation } from './propagation.js'
 import type { Reachability } from './reachability.js'
@@ -43,12 +44,7 @@ export type RecordedEvent =
   | { readonly kind: 'gossip.started'; readonly self: Pick<Identity, 'generation'> }
   | {
       readonly kind:
-        | 'member.up'
-        | 'member.down'
-        | 'member.left'
-        | 'member.facts'
-        | 'member.suspect'
-        | 'member.refuted'
+        'member.up' | 'member.down' | 'member.left' | 'member.suspect' | 'member.refuted'
       readonly member: Pick<Identity, 'name' | 'generation'>
     }
   | { readonly kind: 'view.changed'; readonly size: number }
@@ -57,6 +53,8 @@ export interface RunRecording extends TableHistory {
   /** The time up to which the run was recorded. */
   readonly until: Millis
   readonly propagations: readonly Propagation[]
+  /** Whether the metadata updates are missing from `propagations`, because their receipts were ambiguous. */
+  readonly hasAmbiguousReceipts: boolean
   /** What all nodes sent while metadata updates were spreading. */
   readonly updateCost: UpdateCost
   readonly alarms: Readonly<Alarms>
@@ -103,6 +101,7 @@ export class RunRecorder implements Check {
   private readonly considersUp: RunRecorderOptions['considersUp']
   private readonly alarms: FalseAlarmCounter
   private readonly traffic = new TrafficMeter()
+  private readonly metadataUpdates = new MetadataUpdates()
   private readonly updateCost = new UpdateCostMeter()
   /** Bounded by the scenario. */
   private readonly partitions: PartitionDetection[] = []
@@ -150,8 +149,9 @@ export class RunRecorder implements Check {
   /**
    * Starts tracking an update about a node, which all running nodes should receive. That a node has
    * stopped is no news to those that do not consider it up.
+   * @param updateName that of a metadata update
    */
-  trackUpdate(kind: UpdateKind, about: string, now: Millis): void {
+  trackUpdate(kind: UpdateKind, about: string, now: Millis, updateName: UpdateName = {}): void {
     this.supersedeUpdates(about, kind)
     const isStop = kind === 'fall' || kind === 'departure'
     const audience = this.listObservers().filter((name) => !isStop || this.considersUp(name, about))
@@ -159,7 +159,9 @@ export class RunRecorder implements Check {
     const key = `${kind} ${about}`
     this.inProgress.set(key, [...(this.inProgress.get(key) ?? []), tracker])
     this.trackers.push(tracker)
-    if (kind === 'fact' && !tracker.isComplete) this.updateCost.start(now)
+    if (kind !== 'fact') return
+    this.metadataUpdates.add(tracker, updateName)
+    if (!tracker.isComplete) this.updateCost.start(now)
   }
 
   /** Starts timing the detection of a partition. */
@@ -187,6 +189,7 @@ export class RunRecorder implements Check {
       case 'gossip.started':
         this.generations.set(by, event.self.generation)
         this.stopping.delete(by)
+        this.metadataUpdates.forgetHolder(by)
         return
       case 'member.down':
         this.recordReceipt('fall', by, event.member.name, now)
@@ -197,8 +200,10 @@ export class RunRecorder implements Check {
       case 'member.up':
         if (event.member.generation !== this.generations.get(event.member.name)) return
         return this.recordReceipt('arrival', by, event.member.name, now)
-      case 'member.facts':
-        return this.recordReceipt('fact', by, event.member.name, now)
+      case 'fact': {
+        const trackers = this.metadataUpdates.receive(by, event.member.name, event.update ?? {})
+        return this.recordReceipt('fact', by, event.member.name, now, trackers)
+      }
       case 'member.suspect':
         this.alarms.counts.suspicions++
         return
@@ -252,10 +257,14 @@ export class RunRecorder implements Check {
 
   get recorded(): RunRecording {
     const { monitoredPair } = this
+    const { isAmbiguous } = this.metadataUpdates
     return {
       ...this.agreement.history,
       until: this.world?.now ?? 0,
-      propagations: this.trackers.map(({ result }) => result),
+      propagations: this.trackers.flatMap(({ kind, result }) =>
+        kind === 'fact' && isAmbiguous ? [] : result,
+      ),
+      hasAmbiguousReceipts: isAmbiguous,
       updateCost: this.updateCost.total,
       alarms: { ...this.alarms.counts },
       traffic: this.traffic.windows,
@@ -288,10 +297,18 @@ export class RunRecorder implements Check {
     if (!this.isSpreading('fact')) this.updateCost.stop()
   }
 
-  private recordReceipt(kind: UpdateKind, by: string, about: string, now: Millis): void {
+  /** @param received all updates of that kind about that node by default */
+  private recordReceipt(
+    kind: UpdateKind,
+    by: string,
+    about: string,
+    now: Millis,
+    received?: readonly PropagationTracker[],
+  ): void {
     const key = `${kind} ${about}`
     const trackers = this.inProgress.get(key) ?? []
-    for (const tracker of trackers) tracker.recordReceipt(by, now, this.world?.sender?.name)
+    for (const tracker of received ?? trackers)
+      tracker.recordReceipt(by, now, this.world?.sender?.name)
     if (!trackers.every(({ isComplete }) => isComplete)) return
     if (this.inProgress.delete(key) && kind === 'fact') this.stopCountingCostIfDone()
   }

@@ -13,10 +13,10 @@ import { MEASURE_BY_UPDATE, type Summary } from './summary.js'
 /** The whole run, or the kinds of update after which it ends, in the order of the measures. */
 export type RunScope = 'all' | readonly UpdateKind[]
 
-/** The names of the measures that a whole run of the scenario has. */
-export function listMeasures(scenario: Scenario): string[] {
+/** The names of the measures that a run of the scenario has. */
+export function listMeasures(scenario: Scenario, scope: RunScope = 'all'): string[] {
   return Object.entries(measureDeclarations).flatMap(([name, { needs }]) =>
-    hasEvent(scenario, needs) ? name : [],
+    hasEvent(scenario, needs) && isInScope(name, scope) ? name : [],
   )
 }
 
@@ -64,10 +64,11 @@ export function createEarlyEnd(
 
 /** Drops the measures outside the scope, whose values would depend on when the run ended. */
 export function limitToScope(summary: Summary, scope: RunScope): Summary {
-  if (scope === 'all') return summary
-  return Object.fromEntries(
-    Object.entries(summary).filter(([name]) => scope.some((kind) => kind === findUpdateKind(name))),
-  )
+  return Object.fromEntries(Object.entries(summary).filter(([name]) => isInScope(name, scope)))
+}
+
+function isInScope(measure: string, scope: RunScope): boolean {
+  return scope === 'all' || scope.some((kind) => kind === findUpdateKind(measure))
 }
 
 /** Drops the measures that the scenario does not have. */

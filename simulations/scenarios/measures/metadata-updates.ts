@@ -1,0 +1,68 @@
+/**
+ * Decides which metadata updates a receipt is for. A receipt names its update by the time of its
+ * publication. One that does not, as in protocols written before 0.7.0, can be attributed only if
+ * the receiver lacks a single update of that publisher.
+ */
+import type { Millis } from '../../../src/base/machine.js'
+import type { PropagationTracker } from './propagation.js'
+
+/** Tells an update from the others of its publisher. */
+export interface UpdateName {
+  /** By the publisher's clock. Only the whole milliseconds count. */
+  readonly published?: Millis | undefined
+  readonly key?: string | undefined
+}
+
+interface Update extends UpdateName {
+  readonly tracker: PropagationTracker
+  /** The update whose value this one replaces. */
+  readonly overwritten: Update | undefined
+  /** The nodes whose present processes have it; bounded by the nodes of the world. */
+  readonly holders: Set<string>
+}
+
+export class MetadataUpdates {
+  /** Whether some receipt could have been for one of several updates, so that no time is certain. */
+  isAmbiguous = false
+  /** In the order of publication; bounded by the scenario. */
+  private readonly byPublisher = new Map<string, Update[]>()
+
+  add(tracker: PropagationTracker, { published = tracker.since, key }: UpdateName): void {
+    const updates = this.byPublisher.get(tracker.about) ?? []
+    const overwritten = updates.findLast((each) => each.key === key)
+    const holders = new Set([tracker.about])
+    updates.push({ tracker, published: Math.floor(published), key, overwritten, holders })
+    this.byPublisher.set(tracker.about, updates)
+  }
+
+  /** Records that a node has a new process, which may receive the old updates again. */
+  forgetHolder(name: string): void {
+    for (const updates of this.byPublisher.values())
+      for (const { holders } of updates) holders.delete(name)
+  }
+
+  /**
+   * Records a receipt. A node that has the latest value of a key needs no earlier one, so those
+   * count as received too.
+   * @returns the trackers of the updates that are new to the node
+   */
+  receive(by: string, publisher: string, { published, key }: UpdateName): PropagationTracker[] {
+    const candidates = (this.byPublisher.get(publisher) ?? []).filter(
+      (each) =>
+        (published === undefined || each.published === Math.floor(published)) &&
+        (key === undefined || each.key === key) &&
+        !each.holders.has(by),
+    )
+    if (published === undefined && candidates.length > 1)
+      this.isAmbiguous ||= candidates.some(({ tracker }) => tracker.awaits(by))
+    const trackers: PropagationTracker[] = []
+    for (const candidate of candidates) {
+      let update: Update | undefined = candidate
+      for (; update !== undefined && !update.holders.has(by); update = update.overwritten) {
+        update.holders.add(by)
+        trackers.push(update.tracker)
+      }
+    }
+    return trackers
+  }
+}
