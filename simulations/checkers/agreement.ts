@@ -2,7 +2,7 @@
  * Checks at the end of a run that all live nodes of a cluster agree: every member table lists exactly the live
  * nodes as alive, with their latest metadata, and all tables have the same digest. Under lasting
  * loss, a difference that has only just arisen is excused, see `passing-differences.ts`. If links are
- * cut for the whole run, each side must agree on all but the running nodes of the other sides.
+ * cut or lose most packets for the whole run, each side must agree on all but the running nodes of the other sides.
  */
 import { groupBy } from '../../src/base/group-by.js'
 import type { Millis } from '../../src/base/machine.js'
@@ -11,7 +11,7 @@ import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../src/goss
 import type { HostId } from '../../src/gossip/identity.js'
 import { isPresent } from '../../src/gossip/precedence.js'
 import type { VirtualHost } from '../engine/host.js'
-import { LastingCuts } from '../engine/lasting-cuts.js'
+import { isUndependable, LastingCuts } from '../engine/lasting-cuts.js'
 import type { Check, MemberChange } from './check.js'
 import type { CheckContext } from './check-context.js'
 import { PassingDifferences } from './passing-differences.js'
@@ -49,7 +49,11 @@ export class AgreementCheck implements Check {
     for (const cluster of findLiveClusters(hosts)) {
       const byHostId = indexByHostId(cluster)
       const liveHosts = cluster.map(({ host }) => host)
-      for (const side of new LastingCuts(liveHosts, this.context.scenario.links).listSides())
+      for (const side of new LastingCuts(
+        liveHosts,
+        this.context.scenario.links,
+        isUndependable,
+      ).listSides())
         this.checkSide(new Set(side), cluster, byHostId, now)
     }
   }
@@ -71,7 +75,10 @@ export class AgreementCheck implements Check {
         : findTableErrors(table, byHostId)
       tablesCorrect &&= errors.length === 0
       for (const { message, member, index } of errors) {
-        if (member !== undefined && !side.has(member.host)) continue
+        if (member !== undefined && !side.has(member.host)) {
+          this.context.exemptions.allow('a link loses most packets for the whole run')
+          continue
+        }
         const isPassing =
           member !== undefined &&
           index !== undefined &&

@@ -4,12 +4,29 @@ import { groupAlikeNodes, type LocatedNode } from './link-selection.js'
 import { LinkTable } from './link-table.js'
 import { FAULT_FREE_LINK, type Link, type LinkOverride } from './links.js'
 
+/**
+ * The nodes must agree over links that lose up to this much, as the swarm's do. Beyond it, an
+ * exchange fails more than three times in four, and a run may end before one succeeds.
+ */
+const MAX_DEPENDABLE_LOSS = 0.5
+
+/** Whether the checks must allow for a link with this loss to pass nothing. */
+export function isUndependable(loss: number): boolean {
+  return loss > MAX_DEPENDABLE_LOSS
+}
+
 export class LastingCuts<Node extends LocatedNode> {
   private readonly table: LinkTable<Link>
   /** The nodes of a group have equal links. */
   private readonly groups: readonly (readonly Node[])[]
+  private readonly countsAsCut: (loss: number) => boolean
 
-  constructor(nodes: readonly Node[], links: readonly LinkOverride[]) {
+  constructor(
+    nodes: readonly Node[],
+    links: readonly LinkOverride[],
+    countsAsCut = (loss: number): boolean => loss === 1,
+  ) {
+    this.countsAsCut = countsAsCut
     this.table = new LinkTable(FAULT_FREE_LINK, links)
     this.groups = groupAlikeNodes(nodes, links)
   }
@@ -42,6 +59,8 @@ export class LastingCuts<Node extends LocatedNode> {
 
   /** An exchange needs both directions. */
   private isCut(one: Node, other: Node): boolean {
-    return this.table.get(one, other).loss === 1 || this.table.get(other, one).loss === 1
+    return this.countsAsCut(
+      Math.max(this.table.get(one, other).loss, this.table.get(other, one).loss),
+    )
   }
 }

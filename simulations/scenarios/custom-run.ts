@@ -30,7 +30,7 @@ import {
   type ScenarioCommand,
 } from '../protocols/custom/custom-node.js'
 import { ReportedMembers } from '../protocols/custom/reported-members.js'
-import { AMBIGUOUS_RECEIPTS } from '../protocols/custom/warnings.js'
+import { AMBIGUOUS_RECEIPTS, MessageWarnings } from '../protocols/custom/warnings.js'
 import { ROLES, type Role } from '../protocols/built-in.js'
 import { removeJoins } from './static-membership.js'
 
@@ -85,6 +85,11 @@ export class CustomProtocolRun implements MeasurableRun {
   private readonly startTimes = new Map<string, Millis>()
   /** The seed list passed to each node, by name; bounded by the scenario. */
   private readonly seeds = new Map<string, Address[]>()
+  /** The addresses that nodes have given up; bounded by the scenario. */
+  private readonly formerAddresses = new Set<Address>()
+  private readonly warnings = new MessageWarnings(
+    (address) => this.kernel.network.at(address) !== undefined || this.formerAddresses.has(address),
+  )
 
   constructor(
     planned: Scenario,
@@ -118,7 +123,10 @@ export class CustomProtocolRun implements MeasurableRun {
     this.kernel.onEvent = ({ at, by, event }) => this.handleEvent(this.kernel.host(by), event, at)
     this.kernel.onStep = (host) => this.recorder.recordTable(host)
     this.kernel.onStop = (host) => this.recorder.recordTable(host)
-    this.kernel.network.onSent = (message) => this.recorder.onSend(message)
+    this.kernel.network.onSent = (message) => {
+      this.warnings.check(message)
+      this.recorder.onSend(message)
+    }
     this.end = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
     this.schedule(onSetup)
   }
@@ -158,7 +166,10 @@ export class CustomProtocolRun implements MeasurableRun {
         Object.entries(summary).filter(([name]) => !omitted.includes(name)),
       ),
       omitted,
-      warnings: recorded.hasAmbiguousReceipts ? [AMBIGUOUS_RECEIPTS] : [],
+      warnings: [
+        ...this.warnings.all,
+        ...(recorded.hasAmbiguousReceipts ? [AMBIGUOUS_RECEIPTS] : []),
+      ],
       until: now,
       complete: this.isComplete,
     }
@@ -235,7 +246,7 @@ export class CustomProtocolRun implements MeasurableRun {
     const isFirst = index === 0
     this.seeds.set(name, seeds)
     this.startTimes.set(name, Math.floor(now))
-    return new CustomProtocolNode(name, view, () =>
+    return new CustomProtocolNode(name, view, this.names.size, () =>
       protocol.start({
         name,
         address,
@@ -281,6 +292,7 @@ export class CustomProtocolRun implements MeasurableRun {
         })
       }
       case 'readdress':
+        for (const name of fault.nodes) this.formerAddresses.add(kernel.host(name).address)
         injectDisturbance(kernel, fault, (host) => this.startHost(host))
         // Update the seed lists in place, because murmur's agents also re-resolve their seeds and
         // find moved hosts.
@@ -323,6 +335,15 @@ export class CustomProtocolRun implements MeasurableRun {
         record({ kind: 'member.left', member })
         break
       case 'fact':
+        if (
+          by.name !== name &&
+          published !== undefined &&
+          !this.recorder.wasPublished(name, { key, published })
+        )
+          throw new ProtocolError(
+            `${by.name} reported an update that ${name} never published: ${JSON.stringify({ key, published })}. ` +
+              'The field published must be the time that publish() was given.',
+          )
         return record({ kind, member, update: { key, published } })
       case 'suspect':
         return record({ kind: 'member.suspect', member })

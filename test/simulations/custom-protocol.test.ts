@@ -4,12 +4,18 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
-import type { SimulatedMachine, SimulatedProtocol } from '../../src/base/simulated-protocol.js'
+import type {
+  SimulatedEffect,
+  SimulatedMember,
+  SimulatedMachine,
+  SimulatedProtocol,
+} from '../../src/base/simulated-protocol.js'
 import { withDefaults } from '../../src/base/settings.js'
 import { churnScenario } from '../../simulations/scenarios/built-in/churn.js'
 import { detectionScenario } from '../../simulations/scenarios/built-in/detection.js'
 import type { NamedScenario } from '../../simulations/scenarios/built-in/named.js'
 import { smallClusterScenario } from '../../simulations/scenarios/built-in/small.js'
+import { ProtocolError } from '../../simulations/protocols/custom/custom-node.js'
 import { CustomProtocolRun } from '../../simulations/scenarios/custom-run.js'
 import { simulate } from '../../simulations/command/library/simulate.js'
 import * as heartbeats from '../../examples/protocols/heartbeats.mjs'
@@ -131,9 +137,84 @@ describe('a faulty protocol module', () => {
       overrides: { wake: () => [unknownNodeEvent] },
       expected: 'unknown node n99',
     },
+    { mistake: 'a wake time that stays', overrides: {}, expected: 'left wakeAt at 1000' },
+    { mistake: 'a wake time of -1e300', overrides: { wakeAt: -1e300 }, expected: 'wakeAt' },
+    {
+      mistake: 'a wake time that creeps',
+      overrides: {
+        wake(this: SimulatedMachine, now) {
+          this.wakeAt = now + 1e-9
+          return []
+        },
+      },
+      expected: 'wakeAt',
+    },
+    {
+      mistake: 'the receipt of an update that was never published',
+      overrides: {
+        wake: () => [{ kind: 'event', event: { kind: 'fact', member: 'n2', published: 7 } }],
+      },
+      expected: '"published":7',
+    },
   ])('gets a clear error for $mistake', ({ overrides, expected }) => {
     const protocol = { start: () => ({ ...machine, ...overrides }) }
     expect(() => runScenario(detectionScenario, { nodes: 3 }, protocol)).toThrow(expected)
+  })
+
+  /** Each node sends one message at first, and answers each message with `replies` more. */
+  function createSender(
+    createEffect: (peer: SimulatedMember) => SimulatedEffect,
+    replies = 0,
+  ): SimulatedProtocol {
+    return {
+      start: ({ members, random }) => ({
+        wakeAt: 1000,
+        wake() {
+          this.wakeAt = Infinity
+          return [createEffect(random.pick(members))]
+        },
+        receive: () => Array.from({ length: replies }, () => createEffect(random.pick(members))),
+      }),
+    }
+  }
+
+  test('gets an error if its messages multiply', () => {
+    const flood = createSender(
+      ({ address }) => ({ kind: 'send', to: address, bytes: new Uint8Array(1) }),
+      2,
+    )
+    expect(() => runScenario(detectionScenario, { nodes: 3 }, flood)).toThrow(ProtocolError)
+  })
+
+  test.each([
+    { kind: 'send', to: 'address', size: 65_507, codes: [] },
+    { kind: 'send', to: 'address', size: 65_508, codes: ['datagram.oversized'] },
+    { kind: 'stream', to: 'address', size: 200_000, codes: [] },
+    { kind: 'send', to: 'name', size: 1, codes: ['address.unknown'] },
+    { kind: 'stream', to: 'name', size: 1, codes: ['address.unknown'] },
+  ] as const)(
+    "gets the warnings $codes for a $kind of $size bytes to a peer's $to",
+    ({ kind, to, size, codes }) => {
+      const use = createSender((peer) => ({ kind, to: peer[to], bytes: new Uint8Array(size) }))
+      const { warnings, complete } = runScenario(detectionScenario, { nodes: 3 }, use)
+      expect([complete, warnings?.map(({ code }) => code)]).toEqual([true, codes])
+    },
+  )
+
+  test('gets no warning for a message to a node that has moved or lost power', async () => {
+    const steps = (['readdress', 'outage'] as const).map((kind, i) => ({
+      at: 2000,
+      fault: { kind, nodes: [`n${i + 1}`] },
+    }))
+    const scenario = { nodes: 4, settled: true, steps }
+    expect(await simulate({ scenario, protocol: { use: heartbeats } })).not.toHaveProperty(
+      'warnings',
+    )
+  })
+
+  test.each([Number.MAX_SAFE_INTEGER, Number.MAX_VALUE])('may use %d for never', (wakeAt) => {
+    const protocol = { start: () => ({ ...machine, wakeAt }) }
+    expect(runScenario(detectionScenario, { nodes: 3 }, protocol).complete).toBe(true)
   })
 
   test('gets a clear error if it returns anything but a list of valid effects', () => {

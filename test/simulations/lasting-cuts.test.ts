@@ -26,6 +26,19 @@ test.each([
   expect(run({ links, recoveryPhase: '60 s' })).toEqual({ violations: [], agreedMs: null })
 })
 
+test.each([0.8, 0.99])('links that lose %d of their packets fail no run', (loss) => {
+  const steps = [{ at: '15 s', fault: { kind: 'publish', node: 'n1', key: 'k', value: 'v' } }]
+  for (const links of [[{ ...PARTITION, link: { loss } }], [{ link: { loss } }]])
+    expect(run({ links, steps }).violations).toEqual([])
+})
+
+test('over links that lose half of their packets, the nodes must still agree', () => {
+  const steps = [{ at: '20 s', fault: { kind: 'publish', node: 'n1', key: 'k', value: 'v' } }]
+  const links = [{ ...PARTITION, link: { loss: 0.5, delay: { kind: 'constant', of: 150 } } }]
+  const { violations } = run({ links, steps, settings: { profile: 'wan' }, recoveryPhase: 100 })
+  expect(violations).toContainEqual(expect.objectContaining({ check: 'agreement', host: 'n2' }))
+})
+
 test('nodes that reach each other only through others converge', () => {
   const links = [{ from: ['n1'], to: ['n2'], link: CUT }]
   const steps = [{ at: '15 s', fault: { kind: 'publish', node: 'n1', key: 'k', value: 'v' } }]

@@ -32,7 +32,7 @@ export function createRumorCluster(options: RumorOptions): RumorCluster {
     link: { loss },
     createMachine: ({ name, address, dc, rack }, now, random) => {
       const node = { name, address, dc, rack, seeds: [], members: [], random, settings, now }
-      return new CustomProtocolNode(name, new ReportedMembers(), () =>
+      return new CustomProtocolNode(name, new ReportedMembers(), nodes, () =>
         protocol.start({ ...node, initialMembers: kernel.hosts }),
       )
     },

@@ -19,6 +19,16 @@ type Effects = readonly SimulatedEffect[]
 
 const EVENT_KINDS: ReadonlySet<unknown> = new Set(['up', 'down', 'suspect', 'refuted', 'fact'])
 
+/**
+ * In a second of its clock, a node may wake or send this often, and this much more for each node of the
+ * scenario. That allows for a message to every node each 5 ms, and ends a run whose time stands still.
+ */
+const MAX_ACTIONS_PER_SECOND = 20_000
+const MAX_ACTIONS_PER_PEER = 200
+
+/** A later time means never. The virtual clock cannot count its microseconds exactly. */
+const LATEST_TIME: Millis = 2 ** 40
+
 /** A bug in a custom protocol, with a message for its author. */
 export class ProtocolError extends Error {
   override readonly name = 'ProtocolError'
@@ -31,9 +41,18 @@ export class CustomProtocolNode implements Machine<ScenarioCommand, SimulatedMem
   readonly table: ReportedMembers
   /** When `publish` was last called, by the node's clock. */
   publishedAt: Millis | undefined
+  private readonly maxActions: number
+  /** What the node has done in the present second of its clock. */
+  private actions = { second: 0, wakes: 0, messages: 0 }
 
   /** @param table the members that are known to be up from the start */
-  constructor(name: string, table: ReportedMembers, start: () => SimulatedMachine) {
+  constructor(
+    name: string,
+    table: ReportedMembers,
+    nodeCount: number,
+    start: () => SimulatedMachine,
+  ) {
+    this.maxActions = MAX_ACTIONS_PER_SECOND + MAX_ACTIONS_PER_PEER * nodeCount
     this.name = name
     this.table = table
     table.setUp(name, true)
@@ -45,7 +64,8 @@ export class CustomProtocolNode implements Machine<ScenarioCommand, SimulatedMem
 
   get wakeAt(): Millis {
     const at = this.machine.wakeAt
-    if (typeof at === 'number' && !Number.isNaN(at)) return at
+    if (typeof at === 'number' && !Number.isNaN(at))
+      return at > LATEST_TIME ? Infinity : Math.max(0, at)
     throw new ProtocolError(`wakeAt of ${this.name} must be a time, not ${String(at)}`)
   }
 
@@ -55,26 +75,30 @@ export class CustomProtocolNode implements Machine<ScenarioCommand, SimulatedMem
   }
 
   receive(from: Address, bytes: Uint8Array, via: Channel, now: Millis): Effects {
-    return this.invoke('receive', () => this.machine.receive(from, bytes, now, via))
+    return this.invoke('receive', now, () => this.machine.receive(from, bytes, now, via))
   }
 
   wake(now: Millis): Effects {
-    return this.invoke('wake', () => this.machine.wake(now))
+    return this.invoke('wake', now, () => this.machine.wake(now))
   }
 
   command(command: ScenarioCommand, now: Millis): Effects {
     const { machine } = this
-    if (command.kind === 'leave') return this.invoke('leave', () => machine.leave?.(now) ?? [])
+    if (command.kind === 'leave') return this.invoke('leave', now, () => machine.leave?.(now) ?? [])
     if (machine.publish === undefined)
       throw new ProtocolError(
         `the scenario makes ${this.name} publish metadata, but the protocol has no publish()`,
       )
     this.publishedAt = now
-    return this.invoke('publish', () => machine.publish?.(command.key, command.value, now) ?? [])
+    return this.invoke(
+      'publish',
+      now,
+      () => machine.publish?.(command.key, command.value, now) ?? [],
+    )
   }
 
   closed(peer: Address, why: StreamCloseReason, now: Millis): Effects {
-    return this.invoke('closed', () => this.machine.closed?.(peer, why, now) ?? [])
+    return this.invoke('closed', now, () => this.machine.closed?.(peer, why, now) ?? [])
   }
 
   /** Never called: these machines store nothing. */
@@ -82,11 +106,11 @@ export class CustomProtocolNode implements Machine<ScenarioCommand, SimulatedMem
     return []
   }
 
-  private invoke(method: string, call: () => Effects): Effects {
+  private invoke(method: string, now: Millis, call: () => Effects): Effects {
     const effects: unknown = this.callGuarded(method, call)
     if (!Array.isArray(effects))
       throw this.createResultError(method, 'a value that is not a list of effects')
-    return effects.map((effect: unknown) => {
+    const valid = effects.map((effect: unknown) => {
       if (!isEffect(effect))
         throw this.createResultError(
           method,
@@ -97,6 +121,25 @@ export class CustomProtocolNode implements Machine<ScenarioCommand, SimulatedMem
       if (kind === 'up' || kind === 'down') this.table.setUp(member, kind === 'up')
       return effect
     })
+    this.countActions(method === 'wake', valid, now)
+    return valid
+  }
+
+  /** @throws {ProtocolError} if the node is so busy that its run would never end */
+  private countActions(hasWoken: boolean, effects: Effects, now: Millis): void {
+    const second = Math.floor(now / 1000)
+    if (second !== this.actions.second) this.actions = { second, wakes: 0, messages: 0 }
+    const { actions, name } = this
+    if (hasWoken) actions.wakes++
+    for (const { kind } of effects) if (kind !== 'event') actions.messages++
+    if (actions.wakes + actions.messages <= this.maxActions) return
+    const advice =
+      hasWoken && this.wakeAt < now + 1
+        ? `At ${now} ms, wake() left wakeAt at ${this.wakeAt}. Set it to a later time, or to Infinity.`
+        : 'Check that a node does not answer or forward the same message again and again.'
+    throw new ProtocolError(
+      `${name} woke ${actions.wakes} times and sent ${actions.messages} messages within a simulated second. ${advice}`,
+    )
   }
 
   private callGuarded<T>(method: string, call: () => T): T {

@@ -2,10 +2,13 @@
  * The mistakes of a user's protocol with which a run can go on. Released versions ran such
  * protocols, so these cause warnings instead of errors.
  */
+import { escapeText } from '../../../src/base/escape-text.js'
+import type { Address } from '../../../src/base/machine.js'
+import type { SentMessage } from '../../engine/network.js'
 
 /** A mistake of a custom protocol that did not stop its run. */
 export interface ProtocolWarning {
-  readonly code: 'receipts.ambiguous'
+  readonly code: 'receipts.ambiguous' | 'address.unknown' | 'datagram.oversized'
   readonly message: string
 }
 
@@ -14,4 +17,42 @@ export const AMBIGUOUS_RECEIPTS: ProtocolWarning = {
   message:
     'a fact event of the protocol could be for any of several updates, so its run has no measures of updates, ' +
     'and a sweep counts only the other runs. Add the field `published` to the event, see docs/scenarios.md.',
+}
+
+/** The largest payload of UDP over IPv4. */
+const MAX_DATAGRAM_BYTES = 65_507
+
+/** Checks the messages of a run. */
+export class MessageWarnings {
+  /** The first warning of each kind. */
+  private readonly byCode = new Map<ProtocolWarning['code'], ProtocolWarning>()
+  private readonly isKnown: (address: Address) => boolean
+
+  /** @param isKnown whether a node has an address, or once had it */
+  constructor(isKnown: (address: Address) => boolean) {
+    this.isKnown = isKnown
+  }
+
+  get all(): ProtocolWarning[] {
+    return [...this.byCode.values()]
+  }
+
+  check({ from, to, bytes, via }: SentMessage<unknown>): void {
+    if (!this.isKnown(to))
+      this.add(
+        'address.unknown',
+        `${from.name} sent a message to "${escapeText(to)}", which is not the address of any node, so it was lost. ` +
+          `An address looks like ${from.address}.`,
+      )
+    if (via === 'datagram' && bytes.length > MAX_DATAGRAM_BYTES)
+      this.add(
+        'datagram.oversized',
+        `${from.name} sent a datagram of ${bytes.length} bytes. UDP carries at most ${MAX_DATAGRAM_BYTES}, so a real ` +
+          'network would not give these results. Split the message, or use the effect `stream`.',
+      )
+  }
+
+  private add(code: ProtocolWarning['code'], message: string): void {
+    if (!this.byCode.has(code)) this.byCode.set(code, { code, message })
+  }
 }

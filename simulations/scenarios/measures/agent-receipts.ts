@@ -64,7 +64,11 @@ export class AgentReceipts implements Check {
           : each.generation < generation),
     )
     if (update !== undefined)
-      this.recorder.onEvent({ kind: 'fact', member, update: { key, published: update.at } }, host, now)
+      this.recorder.onEvent(
+        { kind: 'fact', member, update: { key, published: update.at } },
+        host,
+        now,
+      )
   }
 }
 

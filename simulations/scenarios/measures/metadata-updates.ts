@@ -46,14 +46,9 @@ export class MetadataUpdates {
    * count as received too.
    * @returns the trackers of the updates that are new to the node
    */
-  receive(by: string, publisher: string, { published, key }: UpdateName): PropagationTracker[] {
-    const candidates = (this.byPublisher.get(publisher) ?? []).filter(
-      (each) =>
-        (published === undefined || each.published === Math.floor(published)) &&
-        (key === undefined || each.key === key) &&
-        !each.holders.has(by),
-    )
-    if (published === undefined && candidates.length > 1)
+  receive(by: string, publisher: string, name: UpdateName): PropagationTracker[] {
+    const candidates = this.listMatches(publisher, name).filter(({ holders }) => !holders.has(by))
+    if (name.published === undefined && candidates.length > 1)
       this.isAmbiguous ||= candidates.some(({ tracker }) => tracker.awaits(by))
     const trackers: PropagationTracker[] = []
     for (const candidate of candidates) {
@@ -64,5 +59,17 @@ export class MetadataUpdates {
       }
     }
     return trackers
+  }
+
+  has(publisher: string, name: UpdateName): boolean {
+    return this.listMatches(publisher, name).length > 0
+  }
+
+  private listMatches(publisher: string, { published, key }: UpdateName): Update[] {
+    return (this.byPublisher.get(publisher) ?? []).filter(
+      (each) =>
+        (published === undefined || each.published === Math.floor(published)) &&
+        (key === undefined || each.key === key),
+    )
   }
 }

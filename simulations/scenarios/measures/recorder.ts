@@ -44,8 +44,10 @@ export type RecordedEvent =
   | { readonly kind: 'gossip.started'; readonly self: Pick<Identity, 'generation'> }
   | {
       readonly kind:
-        'member.up' | 'member.down' | 'member.left' | 'member.suspect' | 'member.refuted'
+        'member.up' | 'member.down' | 'member.left' | 'member.suspect' | 'member.refuted' | 'fact'
       readonly member: Pick<Identity, 'name' | 'generation'>
+      /** For `fact`: which metadata update of the member has arrived. */
+      readonly update?: UpdateName
     }
   | { readonly kind: 'view.changed'; readonly size: number }
 
@@ -243,6 +245,10 @@ export class RunRecorder implements Check {
   get lastMetadataProgressAt(): Millis {
     const spreading = this.listSpreadingUpdates().filter(({ kind }) => kind === 'fact')
     return Math.max(...spreading.map(({ lastReceiptAt }) => lastReceiptAt))
+  }
+
+  wasPublished(publisher: string, name: UpdateName): boolean {
+    return this.metadataUpdates.has(publisher, name)
   }
 
   /** Whether an update of this kind has yet to reach some node. */
