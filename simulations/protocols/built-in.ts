@@ -23,12 +23,12 @@ import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
 
 /** What a protocol can do: admit new members, detect failed ones, and spread metadata updates. */
 export const ROLES = ['joins', 'failures', 'updates'] as const
-export type Role = (typeof ROLES)[number]
+export type ProtocolRole = (typeof ROLES)[number]
 
 export interface BuiltInProtocol extends SimulatedProtocol {
   readonly name: string
   readonly description: string
-  readonly roles: readonly Role[]
+  readonly roles: readonly ProtocolRole[]
   readonly settings: SettingDeclarations
   /** Its settings that follow a gossip setting unless they are given, by that setting's name. */
   readonly inherits?: Readonly<Partial<Record<keyof ProtocolSettings, string>>>

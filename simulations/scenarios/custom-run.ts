@@ -31,7 +31,7 @@ import {
 } from '../protocols/custom/custom-node.js'
 import { ReportedMembers } from '../protocols/custom/reported-members.js'
 import { AMBIGUOUS_RECEIPTS, MessageWarnings } from '../protocols/custom/warnings.js'
-import { ROLES, type Role } from '../protocols/built-in.js'
+import { ROLES, type ProtocolRole } from '../protocols/built-in.js'
 import { removeJoins } from './static-membership.js'
 
 /** A protocol with the values of its settings. */
@@ -42,7 +42,7 @@ export interface ConfiguredProtocol {
 
 interface CustomRunOptions extends Pick<MeasuredOptions, 'onSetup' | 'scope'> {
   /** The roles that the protocol is known to have; all by default. The run may show further ones. */
-  readonly roles?: readonly Role[]
+  readonly roles?: readonly ProtocolRole[]
 }
 
 type Host = VirtualHost<CustomProtocolNode>
@@ -66,7 +66,7 @@ export class CustomProtocolRun implements MeasurableRun {
   private readonly scenario: Scenario
   /** The scenario before it was adapted to the protocol. */
   private readonly planned: Scenario
-  private readonly roles: readonly Role[]
+  private readonly roles: readonly ProtocolRole[]
   private readonly configured: ConfiguredProtocol
   private readonly recorder: RunRecorder
   private readonly scope: RunScope

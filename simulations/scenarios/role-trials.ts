@@ -1,6 +1,6 @@
 /** Finds out in small runs what a user's protocol does, because its module does not declare that. */
 import type { Scenario } from '../engine/scenario.js'
-import type { Role } from '../protocols/built-in.js'
+import type { ProtocolRole } from '../protocols/built-in.js'
 import { ProtocolError } from '../protocols/custom/custom-node.js'
 import { createNodes, createScenario } from './built-in/cluster.js'
 import { CustomProtocolRun, type ConfiguredProtocol } from './custom-run.js'
@@ -23,7 +23,7 @@ const CRASH_TRIAL = createScenario('crash', {
 })
 
 /** Updates need no trial: it is an error if a scenario has one, and the protocol no `publish`. */
-export function findRolesByTrial(configured: ConfiguredProtocol): Role[] {
+export function findRolesByTrial(configured: ConfiguredProtocol): ProtocolRole[] {
   return [
     ...runTrial('joins', JOIN_TRIAL, configured),
     ...runTrial('failures', CRASH_TRIAL, configured),
@@ -32,7 +32,11 @@ export function findRolesByTrial(configured: ConfiguredProtocol): Role[] {
 }
 
 /** Returns the role if the protocol shows it. */
-function runTrial(role: Role, trial: Scenario, configured: ConfiguredProtocol): Role[] {
+function runTrial(
+  role: ProtocolRole,
+  trial: Scenario,
+  configured: ConfiguredProtocol,
+): ProtocolRole[] {
   try {
     const run = new CustomProtocolRun(trial, 1, configured)
     while (run.step(1000) && run.now < run.end)

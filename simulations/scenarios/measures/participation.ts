@@ -4,13 +4,15 @@
  * first to agree after a partition that it never noticed.
  */
 import type { Scenario } from '../../engine/scenario.js'
-import type { Role } from '../../protocols/built-in.js'
+import type { ProtocolRole } from '../../protocols/built-in.js'
 import { getExpectedUpdates } from './announce.js'
 import { measureDeclarations, type MeasuredEvent } from './declarations.js'
 import type { RunRecording } from './recorder.js'
 
 /** A protocol takes part in an event if it has one of these roles, or if none is listed. */
-const ROLES_BY_EVENT: Readonly<Record<Exclude<MeasuredEvent, 'every step'>, readonly Role[]>> = {
+const ROLES_BY_EVENT: Readonly<
+  Record<Exclude<MeasuredEvent, 'every step'>, readonly ProtocolRole[]>
+> = {
   fall: ['failures'],
   departure: ['failures'],
   partition: ['failures'],
@@ -25,7 +27,10 @@ const ROLES_BY_EVENT: Readonly<Record<Exclude<MeasuredEvent, 'every step'>, read
 }
 
 /** Returns the names of the measures that do not apply to a protocol with these roles. */
-export function listInapplicableMeasures(scenario: Scenario, roles: readonly Role[]): string[] {
+export function listInapplicableMeasures(
+  scenario: Scenario,
+  roles: readonly ProtocolRole[],
+): string[] {
   const takesPart = (event: MeasuredEvent): boolean => {
     if (event === 'every step') return listEvents(scenario).every(takesPart)
     const needed = ROLES_BY_EVENT[event]
@@ -37,7 +42,7 @@ export function listInapplicableMeasures(scenario: Scenario, roles: readonly Rol
 }
 
 /** Returns the roles in membership that a protocol has shown in a run. */
-export function listShownRoles({ propagations, alarms }: RunRecording): Role[] {
+export function listShownRoles({ propagations, alarms }: RunRecording): ProtocolRole[] {
   const noticed = propagations.flatMap(({ kind, delays }) =>
     kind !== 'fact' && delays.length > 0 ? ROLES_BY_EVENT[kind] : [],
   )

@@ -2,7 +2,7 @@
  * Runs a drawn scenario, and records all that happens in one form for every protocol. Which updates
  * a node has is read from its table or from the bytes that it receives, and never from its reports.
  */
-import type { Role } from '../../../simulations/protocols/built-in.js'
+import type { ProtocolRole } from '../../../simulations/protocols/built-in.js'
 import {
   CustomProtocolRun,
   type ConfiguredProtocol,
@@ -109,7 +109,7 @@ export function traceAgents({ scenario, updates, times }: DrawnScenario, seed: n
 }
 
 export interface TracedProtocol extends ConfiguredProtocol {
-  readonly roles: readonly Role[]
+  readonly roles: readonly ProtocolRole[]
   /** Whether a message has an update in it. */
   readonly carries: (message: string, update: Update) => boolean
 }
