@@ -28,7 +28,10 @@ export function drawScenario(seed: number): DrawnScenario {
   const random = Random.from(seed)
   // The times lie between those of the samples.
   const near = (seconds: number): number => 1000 * seconds + 1 + random.int(240)
-  const [crash, restart, split, leave] = [near(8), near(20), near(25), near(60)]
+  const crash = near(8)
+  const restart = near(20)
+  const split = near(25)
+  const leave = near(60)
   const span = 20_000
   let at = near(5)
   const updates = Array.from({ length: 6 + random.int(4) }, (_, i) => {

@@ -176,11 +176,11 @@ export function traceProtocol(
   const { onStep, onStop, network } = kernel
   const { onSent } = network
   kernel.onStep = (host) => {
-    onStep?.(host)
+    onStep(host)
     takeSnapshot()
   }
   kernel.onStop = (host) => {
-    onStop?.(host)
+    onStop(host)
     takeSnapshot()
   }
   network.onSent = (sent) => {
