@@ -1,6 +1,7 @@
 /** Tests that `murmur plan` reads a ring from each kind of source that operators have. */
 import { expect, test } from '@jest/globals'
 import { Readable } from 'node:stream'
+import { Random } from '../../../src/base/random.js'
 import { formatRing } from '../../../src/cli/layout/ring.js'
 import type { RingResponse } from '../../../src/client/response-schemas.js'
 import { buildProgram } from '../../../src/cli/program.js'
@@ -330,3 +331,104 @@ test('failures of known keyspaces do not rest on the replication that an older a
     { code: 'voters.predicted' },
   ])
 })
+
+const PLAN_COMMANDS = ['replicas', 'ownership', 'failures', 'change --rebalance']
+
+/** The nodes have one token each, at drawn positions. */
+function drawNodes(random: Random) {
+  return Array.from({ length: 8 + random.int(5) }, (_, i) => ({
+    name: `10.0.0.${i}`,
+    dc: i < 4 ? 'eu' : 'us',
+    rack: `r${random.int(2)}`,
+    tokens: [String(BigInt(random.int(2 ** 30) - 2 ** 29) * 2n ** 34n)],
+  }))
+}
+
+function formatOwnsTable(
+  format: 'ring' | 'status',
+  nodes: ReturnType<typeof drawNodes>,
+  shares: readonly number[],
+): string {
+  const header =
+    format === 'ring'
+      ? 'Address  Rack  Status  State  Load  Owns  Token'
+      : '--  Address  Load  Tokens  Owns (effective)  Host ID  Rack'
+  const sections = nodes.map(({ name, dc, rack, tokens }, i) => {
+    const percent = 100 * (shares[i] ?? NaN)
+    const row =
+      format === 'ring'
+        ? `${name}  ${rack}  Up  Normal  1 GiB  ${percent.toFixed(2)}%  ${tokens.join()}`
+        : `UN  ${name}  1 GiB  1  ${percent.toFixed(1).replace('.', ',')}%  id  ${rack}`
+    return `Datacenter: ${dc}\n${header}\n${row}`
+  })
+  return sections.join('\n')
+}
+
+test.each(['1', '2', '3', 'eu=2,us=4', 'us=2', 'simple:1', 'simple:3'])(
+  'a plan agrees with the column Owns of the replication %s, or says that it does not',
+  async (replication) => {
+    const nodes = drawNodes(Random.from(replication.length))
+    const unknown = formatOwnsTable('ring', nodes, []).replaceAll('NaN%', '?')
+    const real = await planOwnership(unknown, ['--topology', '-', '--replication', replication])
+    const shares = nodes.map(
+      ({ name }) => real.find((each) => each.name === name)?.effective ?? NaN,
+    )
+    expect(await planOwnership(formatOwnsTable('ring', nodes, shares))).toEqual(real)
+    for (const format of ['ring', 'status'] as const) {
+      const listCodes = async (...flags: string[]): Promise<string[]> => {
+        const plan = await runPlan(formatOwnsTable(format, nodes, shares), ['ownership', ...flags])
+        const { assumptions } = plan as { assumptions: { code: string }[] }
+        return assumptions
+          .map(({ code }) => code)
+          .filter((code) => /^(owns|replication)/.test(code))
+      }
+      expect(await listCodes()).toEqual([
+        replication === '3' ? 'replication.assumed' : 'replication.inferred',
+      ])
+      expect(await listCodes('--replication', replication)).toEqual([])
+      expect(await listCodes('--replication', '4')).toEqual(['owns.differs'])
+    }
+  },
+)
+
+test.each(PLAN_COMMANDS)(
+  'plan %s says so if no replication gives the shares of the column Owns',
+  async (command) => {
+    const table = formatRingTable('Up  Normal').replace('?  ?', '?  12.50%')
+    expect(await runPlan(table, command.split(' '))).toMatchObject({
+      assumptions: expect.arrayContaining([
+        expect.objectContaining({ code: 'owns.differs', nodes: ['10.0.0.0'] }),
+      ]),
+    })
+  },
+)
+
+test('the primary shares of a status without a keyspace say nothing about the replication', async () => {
+  const table = formatStatus([4, 4, 4, 4]).replaceAll('?  id', '25.0%  id')
+  expect(await runPlan(table, ['ownership'])).toMatchObject({
+    assumptions: [{ code: 'tokens.unknown' }, { code: 'replication.assumed' }],
+  })
+})
+
+test("plan takes ScyllaDB's unknown token counts from --num-tokens", async () => {
+  const status = `-- Address  Load     Tokens Owns Host ID Rack
+UN 10.0.0.1 40.10 GB ?      ?    id1     r1
+DN 10.0.0.2 ?        ?      ?    id2     r2
+DN 10.0.0.3 ?        8      ?    id3     r3`
+  expect(await planOwnership(status, ['--topology', '-', '--num-tokens', '4'])).toMatchObject([
+    { rack: 'r1', tokens: 4 },
+    { rack: 'r2', tokens: 4 },
+    { rack: 'r3', tokens: 8 },
+  ])
+})
+
+test.each(PLAN_COMMANDS)(
+  'plan %s warns of a replication that the ring cannot meet',
+  async (command) => {
+    expect(
+      await runPlan(formatRingTable('Up  Normal'), [...command.split(' '), '--replication', '5']),
+    ).toMatchObject({
+      warnings: [{ kind: 'rf-unreachable' }],
+    })
+  },
+)

@@ -28,11 +28,17 @@ const RING_HEADER = /^Address\s.*\bStatus\s+State\b.*\bToken$/
 /** A long rack name touches the status, and a narrow table has no load. */
 const RING_ROW = /^(\S.*?)(Up|Down|\?|(?<=\s)[A-Z][a-z]+)\s+([A-Z][a-z]+)\s+(?=[\d?-]).*?(-?\d+)$/
 const STATUS_HEADER = /^--\s+(?:Address|Name)\s.*\bTokens\s.*\bHost ID\s+Rack\b/
-/** ScyllaDB and DSE have more state letters than Cassandra. */
-const STATUS_ROW = /^[A-Z?]{2}\s+(\S+)\s.*?\s(\d+)\s+(?:[\d.,]+ ?%|\?)\s+\S+\s+(\S+(?: \S+)*)/
+/**
+ * ScyllaDB and DSE have more state letters than Cassandra. With tablets, ScyllaDB has `?` for the
+ * tokens, which only its place after the load tells from the other unknown values.
+ */
+const STATUS_ROW =
+  /^[A-Z?]{2}\s+(\S+)(?:\s.*?\s(?=\d)|\s+(?:\?|[\d.,]+ ?[A-Za-z]+)\s+(?=\?))(\d+|\?)\s+(?:[\d.,]+ ?%|\?)\s+\S+\s+(\S+(?: \S+)*)/
 /** If every node has one token, `nodetool status` prints the token instead of their number. */
 const SINGLE_TOKEN_HEADER = /^--\s+Address\s.*\bHost ID\s+Token\s+Rack\b/
 const SINGLE_TOKEN_ROW = /^[A-Z?]{2}\s+(\S+)\s.*?[%?]\s+\S+\s+(-?\d+)\s+(\S+(?: \S+)*)/
+/** Owns is the only percentage in a row, and a load or a token count precedes it. */
+const OWNS_CELL = /\s(\d+(?:[.,]\d+)?) ?%/
 /** The columns that each table needs, for error messages. */
 const RING_COLUMNS = 'Address, Rack, Status, State, Load, Owns, Token'
 const STATUS_COLUMNS = '--, Address, Load, Tokens, Owns, Host ID, Rack'
@@ -122,7 +128,14 @@ function parseRingTable(lines: readonly string[]): ImportedRing {
       throw new LineError(index, `is not a row of a ring; expected ${RING_COLUMNS}`)
     checkToken(token, index)
     const key = JSON.stringify([name, dc, rack])
-    const node = nodes.get(key) ?? { name, dc, rack, tokens: [], ...parseStates(status, state) }
+    const node = nodes.get(key) ?? {
+      name,
+      dc,
+      rack,
+      tokens: [],
+      owns: parseOwns(text),
+      ...parseStates(status, state),
+    }
     nodes.set(key, node)
     node.tokens.push(token)
     expectedTokens.delete(token)
@@ -155,7 +168,12 @@ function splitJoining(nodes: readonly ImportedNode[]): ImportedRing {
 function parseStatusTable(lines: readonly string[], header: RegExp): ImportedRing {
   const hasCounts = header === STATUS_HEADER
   const row = hasCounts ? STATUS_ROW : SINGLE_TOKEN_ROW
-  const nodes = [...listTableLines(lines, header, row)].map(({ index, text, dc }) => {
+  const rows = [...listTableLines(lines, header, row)]
+  // Under a plain heading, shares that add up to one ring are those of the primary replicas.
+  const isEffective =
+    lines.some((line) => header.test(line) && line.includes('(effective)')) ||
+    Math.round(rows.reduce((sum, { text }) => sum + (parseOwns(text) ?? 0), 0)) > 1
+  const nodes = rows.map(({ index, text, dc }) => {
     const [, name, tokenColumn = '', rack] = row.exec(text) ?? []
     if (name === undefined || rack === undefined)
       throw new LineError(
@@ -163,10 +181,20 @@ function parseStatusTable(lines: readonly string[], header: RegExp): ImportedRin
         'is not a row of a node; expected a value for each column of the header',
       )
     if (!hasCounts) checkToken(tokenColumn, index)
-    const tokens = hasCounts ? Number(tokenColumn) : [tokenColumn]
-    return { name, dc, rack, tokens, ...parseStates(text.charAt(0), text.charAt(1)) }
+    const tokens = hasCounts ? parseTokenCount(tokenColumn) : [tokenColumn]
+    const owns = isEffective ? parseOwns(text) : undefined
+    return { name, dc, rack, tokens, owns, ...parseStates(text.charAt(0), text.charAt(1)) }
   })
   return splitJoining(nodes)
+}
+
+function parseTokenCount(cell: string): number | undefined {
+  return cell === '?' ? undefined : Number(cell)
+}
+
+function parseOwns(row: string): number | undefined {
+  const percent = OWNS_CELL.exec(row)?.[1]
+  return percent === undefined ? undefined : Number(percent.replace(',', '.')) / 100
 }
 
 function checkToken(token: string, lineIndex: number): void {

@@ -21,6 +21,8 @@ export interface ImportedNode {
   readonly weight?: number | undefined
   readonly liveness?: Liveness | undefined
   readonly state?: NodeState | undefined
+  /** The share of all keys that it stores according to a table's column Owns, from 0 to 1. */
+  readonly owns?: number | undefined
 }
 
 export interface ImportedRing {

@@ -61,7 +61,7 @@ function addPlanSubcommand(plan: Command, name: string, description: string): Co
     .addOption(replicationOption())
     .option(
       '--num-tokens <COUNT>',
-      `tokens per node of a properties file (default: ${DEFAULT_TOKENS})`,
+      `tokens per node, where the source has no count (default: ${DEFAULT_TOKENS})`,
       parseTokenCount,
     )
     .addOption(jsonOption())

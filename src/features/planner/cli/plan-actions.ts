@@ -38,41 +38,69 @@ import {
   formatOwnership,
   formatPlan,
   formatRangeReplicas,
+  formatWarnings,
 } from './plan-layout.js'
 import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
-import { loadTopology, type TopologySource } from './topology-source.js'
+import { loadTopology } from './topology-source.js'
 
 /** The agents' default limit for streaming, in bytes per second. */
 const DEFAULT_RATE = coreAgentSettings.streamThroughput.default * 1024 * 1024
 
 export async function planReplicas(options: PlanOptions, context: CommandContext): Promise<void> {
-  const { topology, assumptions } = toInput(await loadTopology(options, context), options)
-  const ranges = listRangeRows(createPlacement(topology))
-  const text = options.json
-    ? JSON.stringify({ ranges, assumptions: assumptionsToJson(assumptions) })
-    : formatRangeReplicas(ranges) + formatAssumptions(assumptions)
-  print(text, context)
+  const { input, present } = await loadRing(options, context)
+  const ranges = listRangeRows(present.after)
+  printView({ ranges }, formatRangeReplicas(ranges), input.assumptions, present, options, context)
 }
 
 export async function planOwnership(options: PlanOptions, context: CommandContext): Promise<void> {
-  const input = toInput(await loadTopology(options, context), options)
-  const { assumptions } = input
-  const placement = createPlacement(input.topology)
-  const unchanged = comparePlacements(placement, placement, getPlanner(input))
-  const shown = reportForPeople(unchanged, assumptions)
+  const { input, present } = await loadRing(options, context)
+  const shown = reportForPeople(present, input.assumptions)
   await writeDrawings(shown, 'Ring ownership', undefined, options, context)
   const text = options.json
-    ? JSON.stringify(ownershipToJson(reportForScripts(unchanged, assumptions)))
+    ? JSON.stringify(ownershipToJson(reportForScripts(present, input.assumptions)))
     : formatOwnership(shown, context.out.columns)
   print(text, context)
 }
 
 export async function planFailures(options: PlanOptions, context: CommandContext): Promise<void> {
-  const plan = createFailurePlan(toInput(await loadTopology(options, context), options))
-  const text = options.json
-    ? JSON.stringify({ ...plan, assumptions: assumptionsToJson(plan.assumptions) })
-    : `${formatFailurePlan(plan).join('\n')}\n${formatAssumptions(plan.assumptions)}`
-  print(text, context)
+  const { input, present } = await loadRing(options, context)
+  const plan = createFailurePlan(input)
+  const text = `${formatFailurePlan(plan).join('\n')}\n`
+  printView(plan, text, plan.assumptions, present, options, context)
+}
+
+/** Reads the input of any plan. `present` is a plan without changes, which has the ring's warnings. */
+async function loadRing(options: PlanOptions, context: CommandContext) {
+  const source = await loadTopology(options, context)
+  const input = createPlanInput(escapeForOutput(source, options), escapeForOutput(options, options))
+  return {
+    source,
+    input,
+    get present(): Plan {
+      const placement = createPlacement(input.topology)
+      return comparePlacements(placement, placement, getPlanner(input))
+    },
+  }
+}
+
+/** Prints a result with the warnings of `plan ownership`. In text, they go to standard error. */
+function printView(
+  fields: object,
+  text: string,
+  assumptions: readonly Assumption[],
+  present: Plan,
+  { json }: PlanOptions,
+  context: CommandContext,
+): void {
+  if (json) {
+    const { warnings } = reportForScripts(present, assumptions)
+    return print(
+      JSON.stringify({ ...fields, assumptions: assumptionsToJson(assumptions), warnings }),
+      context,
+    )
+  }
+  print(text + formatAssumptions(assumptions), context)
+  context.err.write(formatWarnings(reportForPeople(present, assumptions).warnings))
 }
 
 /** @param changes in the order in which they are applied */
@@ -85,8 +113,7 @@ export async function planChanges(
     throw usageError(
       'no change given: use --add, --remove, --replace, --rf, --rack or --rebalance.',
     )
-  const source = await loadTopology(options, context)
-  const input = toInput(source, options)
+  const { source, input } = await loadRing(options, context)
   const { data, rate = DEFAULT_RATE } = options
   const plan = computePlan(input, escapeForOutput(changes, options), options.tokens, source.seed)
   const sizes = data === undefined ? undefined : { data, rate }
@@ -165,10 +192,6 @@ function reportForScripts(plan: Plan, assumptions: readonly Assumption[]): JsonP
   const unasked = assumptions.filter(({ code }) => code !== 'tokens.allocated')
   const { warnings } = reportPlan(plan, assumptions, !hasInventedTokens(unasked))
   return { ...plan, warnings, assumptions }
-}
-
-function toInput(source: TopologySource, options: PlanOptions): PlanInput {
-  return createPlanInput(escapeForOutput(source, options), escapeForOutput(options, options))
 }
 
 /** With --json the names stay exact; for text output their invisible characters are escaped. */

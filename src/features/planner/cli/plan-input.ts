@@ -29,6 +29,7 @@ import type {
   ImportedCluster,
   ReplicationOptions,
 } from './imported-ring.js'
+import { findDifferingOwners, inferReplications } from './owns-column.js'
 import type { PlanOptions } from './plan-options.js'
 import type { TopologySource } from './topology-source.js'
 
@@ -81,25 +82,12 @@ const WithTokenCount = v.object({
 function convertRing(ring: ImportedRing, sourceName: string, options: PlanOptions): PlanInput {
   const { members } = ring
   if (options.numTokens !== undefined && members.every(({ tokens }) => tokens !== undefined))
-    throw usageError('--num-tokens applies only to a cassandra-topology.properties.')
+    throw usageError('--num-tokens applies only to a source that has no token counts.')
   const owners = members
     .map((node) => ({ ...node, tokens: node.tokens ?? options.numTokens ?? DEFAULT_TOKENS }))
     .filter((node) => countTokens(node) > 0)
-  const dcs = [...new Set(owners.map(({ dc }) => dc))]
-  const listed = options.replication === undefined ? ring.replication : undefined
-  const factors =
-    listed ?? parseFactors(options.replication ?? String(DEFAULT_REPLICATION_FACTOR), dcs)
-  const strategy = getStrategy(factors)
-  const nodes = withWeights(owners, strategy)
-  // Unlike a flag, a keyspace may name a datacenter that has no nodes. The plan warns of that.
-  const validated = Object.entries(factors).filter(
-    ([dc]) => listed === undefined || strategy === 'SimpleStrategy' || dcs.includes(dc),
-  )
-  const content = { strategy, replication: Object.fromEntries(validated), nodes }
-  const topology = {
-    ...parseTopologyOrThrow(content, sourceName),
-    replication: toReplication(factors, sourceName),
-  }
+  const chosen = chooseReplication(ring, owners, sourceName, options)
+  const { topology, nodes, differing } = chosen
   const isWeightInferred = nodes.some(
     ({ weight }, i) => weight !== undefined && owners[i]?.weight === undefined,
   )
@@ -111,11 +99,54 @@ function convertRing(ring: ImportedRing, sourceName: string, options: PlanOption
     ),
     ...assumeIf(ring.isProvisional === true, 'tokens.provisional'),
     ...assumeIf(isWeightInferred, 'weights.inferred'),
-    ...(options.replication === undefined ? assumeReplication(ring, topology.replication) : []),
+    ...chosen.assumptions,
+    ...assumeOfNodes('owns.differs', differing),
     ...assumeOfNodes('nodes.joining', ring.joining),
     ...assumeOfNodes('nodes.changing', changing),
   ]
   return { topology, members, keyspaces: [], assumptions }
+}
+
+/**
+ * Uses the replication that a flag or the source names. Otherwise it uses the default, unless only
+ * another replication gives the shares in the column Owns.
+ */
+function chooseReplication(
+  ring: ImportedRing,
+  owners: readonly NodeWithTokens[],
+  sourceName: string,
+  { replication: flag }: PlanOptions,
+) {
+  const dcs = [...new Set(owners.map(({ dc }) => dc))]
+  const listed = flag === undefined ? ring.replication : undefined
+  const build = (factors: ReplicationOptions) => {
+    const strategy = getStrategy(factors)
+    const nodes = withWeights(owners, strategy)
+    // Unlike a flag, a keyspace may name a datacenter that has no nodes. The plan warns of that.
+    const validated = Object.entries(factors).filter(
+      ([dc]) => listed === undefined || strategy === 'SimpleStrategy' || dcs.includes(dc),
+    )
+    const content = { strategy, replication: Object.fromEntries(validated), nodes }
+    const topology = {
+      ...parseTopologyOrThrow(content, sourceName),
+      replication: toReplication(factors, sourceName),
+    }
+    return { topology, nodes, differing: findDifferingOwners(topology, owners) }
+  }
+  const first = build(listed ?? parseFactors(flag ?? String(DEFAULT_REPLICATION_FACTOR), dcs))
+  if (flag === undefined && listed === undefined && first.differing.length > 0) {
+    const inferred = inferReplications(owners)
+      .map(build)
+      .find(({ differing }) => differing.length === 0)
+    if (inferred !== undefined) {
+      const replication = describeReplication(inferred.topology.replication)
+      return { ...inferred, assumptions: [{ code: 'replication.inferred', replication } as const] }
+    }
+  }
+  return {
+    ...first,
+    assumptions: flag === undefined ? assumeReplication(ring, first.topology.replication) : [],
+  }
 }
 
 function assumeReplication(ring: ImportedRing, replication: Replication): Assumption[] {

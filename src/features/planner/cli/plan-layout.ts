@@ -104,7 +104,7 @@ export function formatAssumptions(assumptions: readonly Assumption[] = []): stri
   return joinLines(assumptions.map((each) => `Assumed: ${describeAssumption(each)}`))
 }
 
-function formatWarnings(warnings: readonly PlacementWarning[]): string {
+export function formatWarnings(warnings: readonly PlacementWarning[]): string {
   return warnings.map(({ says: message }) => `Warning: ${message}.\n`).join('')
 }
 

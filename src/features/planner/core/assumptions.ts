@@ -1,6 +1,6 @@
 /** What a plan assumes where its input is silent. Every result lists the assumptions that it rests on. */
 import { formatList } from '../../../base/format-list.js'
-import { formatBytes } from '../../../base/quantity.js'
+import { formatBytes, formatCount } from '../../../base/quantity.js'
 import { withVerb } from '../../../reports/findings/definition.js'
 
 type PlainCode =
@@ -11,13 +11,14 @@ type PlainCode =
   | 'replication.highest'
   | 'nodes.healthy'
   | 'voters.predicted'
-type NodesCode = 'nodes.joining' | 'nodes.changing' | 'nodes.down' | 'nodes.suspected'
+type NodesCode =
+  'nodes.joining' | 'nodes.changing' | 'nodes.down' | 'nodes.suspected' | 'owns.differs'
 
 /** The codes and fields appear in the JSON of `murmur plan`. */
 export type Assumption =
   | { readonly code: PlainCode }
   | { readonly code: NodesCode; readonly nodes: readonly string[] }
-  | { readonly code: 'replication.assumed'; readonly replication: string }
+  | { readonly code: 'replication.assumed' | 'replication.inferred'; readonly replication: string }
   | { readonly code: 'keyspaces.changing'; readonly keyspaces: readonly string[] }
   | { readonly code: 'streaming.rate'; readonly bytesPerSecond: number }
 
@@ -53,6 +54,13 @@ export function describeAssumption(assumption: Assumption): string {
       return 'A node is meant to own data in proportion to its number of tokens.'
     case 'replication.assumed':
       return `The replication is ${assumption.replication}. Use --replication to change that.`
+    case 'replication.inferred':
+      return `The replication is ${assumption.replication}, which fits the column Owns. Use --replication to change that.`
+    case 'owns.differs':
+      return (
+        `The column Owns does not apply: it gives other shares than this plan to ${formatCount(assumption.nodes.length, 'node')}. ` +
+        'Check the replication, and that the table lists all nodes.'
+      )
     case 'replication.highest':
       return 'The keyspaces differ in replication. Each datacenter has the highest factor of any.'
     case 'keyspaces.changing':
