@@ -30,6 +30,15 @@ const BUILD_WITH_OTHER_POSITIONS = 'ed50286d'
  * commit, which a build without git history does not know.
  */
 const INCIDENTAL_FIELDS = /\.excused\.|\.(idle|waitsFor)\[]|\.commit: string$/
+/**
+ * Releases up to 0.6.0 gave `push` and `pull` values for events in which they take no part. Those
+ * results were wrong, so their columns keep their places, but are empty.
+ */
+const CORRECTED_VALUES = {
+  commandLine: / --protocols push,pull --csv$/,
+  field:
+    /^ (agreedMs|falseAlarms|falseAlarmsAtHealthy|troubledCalledDown|suspicions|refutations|viewSizes|mostTables) has values$/,
+}
 
 /** Returns the fields that any release gave, by command line and in the order of recording. */
 export function readReleasedFields(kind: keyof typeof RECORDED_BUILDS): Map<string, string[]> {
@@ -37,7 +46,9 @@ export function readReleasedFields(kind: keyof typeof RECORDED_BUILDS): Map<stri
   for (const build of RECORDED_BUILDS[kind])
     for (const output of readJsonLines<RecordedOutput>(`outputs-${kind}-${build}.jsonl.gz`)) {
       const { commandLine, fields } = output
+      const isCorrected = CORRECTED_VALUES.commandLine.test(commandLine)
       const binding = fields
+        .filter((field) => !(isCorrected && CORRECTED_VALUES.field.test(field)))
         .filter((field) => !INCIDENTAL_FIELDS.test(field))
         .filter((field) => build !== BUILD_WITH_OTHER_POSITIONS || !/ is column \d+$/.test(field))
       released.set(commandLine, [...new Set([...(released.get(commandLine) ?? []), ...binding])])
