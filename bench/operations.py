@@ -2,11 +2,11 @@
 """Takes a ring of real agents with rows through an operator's routine: a start, an import, a rolling restart, growth,
 shrinking and a power cut.
 
-    python3 bench/operations.py [AGENTS] [--steps N] [--checkout FOLDER] [--keep]
+    python3 bench/operations.py [AGENTS] [--steps N] [--encrypted] [--checkout FOLDER] [--keep]
 
-For each step it prints the time, the CPU time of all agents, how often an agent logged a running member as down, and
-whether all rows can be read afterwards. The last line has the same as JSON. It exits with 1 if a step does not end or
-a row is lost. It needs root, `ip` and `unshare`, and runs in a network namespace of its own.
+For each step it prints the time, the CPU time of all agents above idling until they are calm again, how often an agent
+logged a running member as down, and whether all rows can be read afterwards. The last line has the same as JSON. It exits
+with 1 if a step does not end or a row is lost. It needs root, `ip` and `unshare`, and runs in a network namespace of its own.
 """
 import argparse
 import json
@@ -17,16 +17,22 @@ import subprocess
 import sys
 import tempfile
 import time
+from typing import NamedTuple
 
 SEEDS = ",".join(f"127.0.0.1:{7000 + index}" for index in range(3))
 ROWS = 20_000
 ROW_BYTES = 200
 RESTARTS = 8
 STEP_LIMIT_S = 400
-# False down events are counted for this long after a step.
-AFTERMATH_S = 8
-IDLE_WINDOW_S = 15
-CALM_WINDOW_S = 5
+# Two of the periods after which agents send the reports that they have held back.
+IDLE_WINDOW_S = 130
+# Longer than the delay of the cleanup that follows each step, so that the pause before it does not count as calm.
+CALM_WINDOW_S = 12
+# Agents are calm once they use less than this multiple of their idle CPU time.
+CALM_FACTOR = 1.5
+# Until idling has been measured, they are calm once two windows differ by less than that factor, and they use less than this
+# share of the cores.
+CALM_SHARE_OF_CORES = 0.5
 # The commands that observe the agents must not starve with them.
 OBSERVER_PRIORITY = 15
 
@@ -38,16 +44,19 @@ class Agent:
         self.path = os.path.join(folder, self.name)
         self.api = f"unix:{self.path}.sock"
         self.process = None
+        self.started_at = None
         self.log_offset = 0
         self.has_ring = False
 
-    def start(self, executable, count):
+    def start(self, executable, count, flags):
         command = [
             *executable, "agent", "--name", self.name, "--rack", f"z{self.index % 3}", "--bind", f"127.0.0.1:{7000 + self.index}",
             "--api", self.api, "--seeds", SEEDS, "--expect", str(count), "--data-dir", self.path, "--log-format", "json", "--kv",
+            *flags,
         ]
         with open(f"{self.path}.log", "ab") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log, preexec_fn=lambda: os.nice(OBSERVER_PRIORITY))
+        self.started_at = time.monotonic()
 
     def is_running(self):
         return self.process is not None and self.process.poll() is None
@@ -83,15 +92,35 @@ def count_loopback_bytes():
         return next(int(line.split()[1]) for line in lines if line.split()[0] == "lo:")
 
 
+class Usage(NamedTuple):
+    """What all agents have used since the routine began, or between two readings."""
+
+    seconds: float
+    cpu_seconds: float
+    # The sum of their running times.
+    agent_seconds: float
+
+    def since(self, earlier):
+        return Usage(*(now - then for now, then in zip(self, earlier)))
+
+    @property
+    def cores_per_agent(self):
+        return self.cpu_seconds / self.agent_seconds
+
+
 class Routine:
-    def __init__(self, executable, count, folder):
+    def __init__(self, executable, count, folder, flags):
         self.executable = executable
+        self.flags = flags
         self.members = [Agent(index, folder) for index in range(count)]
         self.joiners = [Agent(index, folder) for index in range(count, count + count // 5)]
         self.rows_file = os.path.join(folder, "rows.csv")
         self.has_rows = False
         # The last reading of each process, which outlives it.
-        self.cpu_by_process = {}
+        self.usage_by_process = {}
+        self.idle_cores_per_agent = None
+        # What each step has used until the agents were calm, idling included.
+        self.usage_by_step = {}
         self.reported_down = []
         self.results = {}
 
@@ -100,10 +129,10 @@ class Routine:
 
     def start(self, agents):
         for agent in agents:
-            agent.start(self.executable, len(self.members))
+            agent.start(self.executable, len(self.members), self.flags)
 
     def stop(self, agents, how):
-        self.cpu_seconds()
+        self.read_usage()
         for agent in agents:
             agent.process.send_signal(how)
         for agent in agents:
@@ -119,10 +148,17 @@ class Routine:
     def succeeds(self, *words, agent=None):
         return self.run_command(*words, agent=agent).returncode == 0
 
-    def cpu_seconds(self):
+    def read_usage(self):
+        now = time.monotonic()
         for agent in filter(Agent.is_running, self.list_started()):
-            self.cpu_by_process[agent.process.pid] = agent.cpu_seconds()
-        return sum(self.cpu_by_process.values())
+            self.usage_by_process[agent.process.pid] = (agent.cpu_seconds(), now - agent.started_at)
+        readings = self.usage_by_process.values()
+        return Usage(now, sum(cpu for cpu, _ in readings), sum(lifetime for _, lifetime in readings))
+
+    def measure_window(self, seconds):
+        before = self.read_usage()
+        time.sleep(seconds)
+        return self.read_usage().since(before)
 
     def follow_logs(self):
         for agent in self.list_started():
@@ -135,11 +171,23 @@ class Routine:
         self.follow_logs()
         return all(agent.has_ring for agent in self.members)
 
-    def is_calm(self):
-        """Whether the agents together use less than three quarters of the cores."""
-        before = self.cpu_seconds()
-        time.sleep(CALM_WINDOW_S)
-        return self.cpu_seconds() - before < 0.75 * CALM_WINDOW_S * len(os.sched_getaffinity(0))
+    def wait_until_calm(self):
+        """Returns the usage at the start of the first calm window, or None if there is none in time."""
+        deadline = time.monotonic() + STEP_LIMIT_S
+        previous = None
+        while time.monotonic() < deadline:
+            start = self.read_usage()
+            window = self.measure_window(CALM_WINDOW_S)
+            if self.is_calm(window, previous):
+                return start
+            previous = window
+        return None
+
+    def is_calm(self, window, previous):
+        if self.idle_cores_per_agent is not None:
+            return window.cores_per_agent < CALM_FACTOR * self.idle_cores_per_agent
+        has_spare_cores = window.cpu_seconds < CALM_SHARE_OF_CORES * window.seconds * len(os.sched_getaffinity(0))
+        return has_spare_cores and previous is not None and previous.cores_per_agent < CALM_FACTOR * window.cores_per_agent
 
     def is_settled(self, count):
         """Whether three agents each list this many nodes, all up and none joining or leaving."""
@@ -148,30 +196,52 @@ class Routine:
             nodes = [node for node in listed if node["state"] != "left"]
             return len(nodes) == count and all((node["liveness"], node["state"]) == ("up", "normal") for node in nodes)
 
+        self.read_usage()
         return all(map(is_settled_at, self.members[1:4]))
 
-    def wait_until_calm(self):
-        return wait_until(self.is_calm, 0) and wait_until(lambda: self.is_settled(len(self.members)))
+    def wait_until_settled(self):
+        return wait_until(lambda: self.is_settled(len(self.members)))
 
     def measure(self, title, act, stopped=()):
-        """Runs a step. The agents in `stopped` are rightly reported as down."""
+        """Runs a step, and waits until the agents are calm. The agents in `stopped` are rightly reported as down."""
+        self.follow_logs()
         self.reported_down.clear()
-        cpu_before, began = self.cpu_seconds(), time.monotonic()
+        before = self.read_usage()
         is_done = act()
-        seconds, cpu_seconds = round(time.monotonic() - began), round(self.cpu_seconds() - cpu_before)
-        time.sleep(AFTERMATH_S)
+        seconds = round(time.monotonic() - before.seconds)
+        calm_at = self.wait_until_calm() if is_done else None
+        usage = self.usage_by_step[title] = (calm_at or self.read_usage()).since(before)
         self.follow_logs()
         stopped_names = {agent.name for agent in stopped}
         false_downs = sum(name not in stopped_names for name in self.reported_down)
         has_all_rows = not self.has_rows or self.succeeds("kv", "verify", "shop", self.rows_file)
-        self.results[title] = {"seconds": seconds if is_done else None, "cpuSeconds": cpu_seconds, "falseDowns": false_downs, "hasAllRows": has_all_rows}
-        outcome = f"{seconds} s" if is_done else f"not done after {seconds} s"
-        print(f"{title}: {outcome}, {cpu_seconds} CPU s, {false_downs} false down events{'' if has_all_rows else ', ROWS ARE MISSING'}", flush=True)
-        return is_done and has_all_rows
+        result = self.results[title] = {
+            "seconds": seconds if is_done else None,
+            "secondsUntilCalm": round(usage.seconds) if calm_at else None,
+            "cpuSeconds": round(usage.cpu_seconds),
+            "cpuSecondsAboveIdle": self.subtract_idling(usage),
+            "falseDowns": false_downs,
+            "hasAllRows": has_all_rows,
+        }
+        parts = [
+            f"{seconds} s" if is_done else f"not done after {seconds} s",
+            f"calm after {result['secondsUntilCalm']} s" if calm_at else "not calm",
+            f"{result['cpuSeconds']} CPU s with idling" if result["cpuSecondsAboveIdle"] is None else f"{result['cpuSecondsAboveIdle']} CPU s above idle",
+            f"{false_downs} false down events",
+            *([] if has_all_rows else ["ROWS ARE MISSING"]),
+        ]
+        print(f"{title}: {', '.join(parts)}", flush=True)
+        return calm_at is not None and has_all_rows
+
+    def subtract_idling(self, usage):
+        """Returns None until idling has been measured."""
+        if self.idle_cores_per_agent is None:
+            return None
+        return round(usage.cpu_seconds - self.idle_cores_per_agent * usage.agent_seconds, 1)
 
     def start_cold(self):
         self.start(self.members)
-        return wait_until(self.has_ring, 1) and self.wait_until_calm()
+        return wait_until(self.has_ring, 1) and self.wait_until_settled()
 
     def import_rows(self):
         if not self.succeeds("keyspace", "create", "shop", "--replication", "3", "--wait"):
@@ -179,18 +249,24 @@ class Routine:
         with open(self.rows_file, "w") as rows:
             rows.writelines(["key,value\n", *(f"k{index},{'v' * ROW_BYTES}\n" for index in range(ROWS))])
         self.has_rows = True
-        return self.measure("import", lambda: self.succeeds("kv", "import", "shop", self.rows_file))
+        # The new keyspace is no part of the import.
+        return self.wait_until_calm() is not None and self.measure("import", lambda: self.succeeds("kv", "import", "shop", self.rows_file))
 
     def measure_idle(self):
-        time.sleep(IDLE_WINDOW_S)
-        cpu_before, bytes_before = self.cpu_seconds(), count_loopback_bytes()
-        time.sleep(IDLE_WINDOW_S)
-        agent_seconds = IDLE_WINDOW_S * len(self.members)
-        cpu_ms = round((self.cpu_seconds() - cpu_before) * 1000 / agent_seconds, 1)
-        traffic = round((count_loopback_bytes() - bytes_before) / agent_seconds)
+        # The check of the rows is no part of idling.
+        if self.wait_until_calm() is None:
+            return False
+        bytes_before = count_loopback_bytes()
+        window = self.measure_window(IDLE_WINDOW_S)
+        self.idle_cores_per_agent = window.cores_per_agent
+        cpu_ms = round(window.cores_per_agent * 1000, 1)
+        traffic = round((count_loopback_bytes() - bytes_before) / window.agent_seconds)
         memory = round(sum(agent.proportional_mib() for agent in self.members) / len(self.members))
         self.results["idle"] = {"cpuMsPerSecond": cpu_ms, "bytesPerSecond": traffic, "proportionalMiB": memory}
         print(f"idle: {cpu_ms} CPU ms/s, {traffic} B/s and {memory} MiB per agent", flush=True)
+        for title, usage in self.usage_by_step.items():
+            self.results[title]["cpuSecondsAboveIdle"] = self.subtract_idling(usage)
+            print(f"{title}: {self.subtract_idling(usage)} CPU s above idle", flush=True)
         return True
 
     def restart(self, agent):
@@ -211,7 +287,7 @@ class Routine:
     def cut_power(self):
         self.stop(self.members, signal.SIGKILL)
         self.start(self.members)
-        return self.wait_until_calm()
+        return self.wait_until_settled()
 
     def list_steps(self):
         restarted = self.members[4 : 4 + RESTARTS]
@@ -230,6 +306,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("agents", type=int, nargs="?", default=90, choices=range(5, 501), metavar="AGENTS")
     parser.add_argument("--steps", type=int, choices=range(1, 8), help="stop after this many; 1 is the cold start, 3 the idle cost")
+    parser.add_argument("--encrypted", action="store_true", help="give the agents a keyring")
     parser.add_argument("--checkout", default=os.path.join(os.path.dirname(__file__), ".."), help="a built checkout to measure")
     parser.add_argument("--keep", action="store_true", help="keep the agents' logs")
     parser.add_argument("--in-namespace", action="store_true", help=argparse.SUPPRESS)
@@ -239,13 +316,19 @@ def main():
 
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     os.nice(-OBSERVER_PRIORITY)
+    # An exit, unlike the default action, stops the agents.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     folder = tempfile.mkdtemp(prefix="murmur-operations-")
-    routine = Routine(["node", os.path.join(os.path.abspath(options.checkout), "dist/murmur.js")], options.agents, folder)
+    executable = ["node", os.path.join(os.path.abspath(options.checkout), "dist/murmur.js")]
+    keyring = os.path.join(folder, "keyring")
+    routine = Routine(executable, options.agents, folder, ["--keyring", keyring] if options.encrypted else [])
     try:
+        if options.encrypted:
+            subprocess.run([*executable, "key", "new", keyring], stdout=subprocess.DEVNULL, check=True)
         return 0 if all(step() for step in routine.list_steps()[: options.steps]) else 1
     finally:
         routine.stop(routine.list_started(), signal.SIGKILL)
-        print(json.dumps({"agents": options.agents, "cores": len(os.sched_getaffinity(0)), "steps": routine.results}))
+        print(json.dumps({"agents": options.agents, "encrypted": options.encrypted, "cores": len(os.sched_getaffinity(0)), "steps": routine.results}))
         if options.keep:
             print(f"The logs are in {folder}.", file=sys.stderr)
         else:
