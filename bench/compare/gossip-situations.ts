@@ -1,4 +1,4 @@
-/** The situations of gossip alone: every event under every lasting condition, at two sizes. */
+/** The situations of gossip alone: every event under every lasting condition, and routines in a large cluster. */
 import type { Millis } from '../../src/base/machine.js'
 import type { Expectation, GossipSituation } from './situation.js'
 
@@ -9,6 +9,35 @@ const SIZES = [
   { size: 12, seedCount: 8 },
   { size: 48, seedCount: 4 },
 ]
+
+/** A routine begins `lead` before the event, and lasts for `span`. */
+const ROUTINE = {
+  size: 150,
+  seedCount: 4,
+  lead: 45_000,
+  span: 60_000,
+  events: ['an update', 'a dead host'],
+}
+
+/** At each interval, it is the turn of another member. */
+const ROUTINES = {
+  // Each member pauses once in ten minutes.
+  'rare pauses': {
+    interval: 4000,
+    stops: false,
+    listSteps: (at: Millis, nodes: readonly string[]): object[] => [
+      { at, fault: { kind: 'stall', nodes, span: 3000 } },
+    ],
+  },
+  'routine restarts': {
+    interval: 14_000,
+    stops: true,
+    listSteps: (at: Millis, nodes: readonly string[]): object[] => [
+      { at, fault: { kind: 'drain', nodes } },
+      { at: at + 3000, fault: { kind: 'restart', nodes, disk: 'kept' } },
+    ],
+  },
+}
 
 interface Condition {
   readonly fields?: object
@@ -22,6 +51,10 @@ interface ClusterEvent {
 }
 
 export function listGossipSituations(): GossipSituation[] {
+  return [...listLastingSituations(), ...listRoutineSituations()]
+}
+
+function listLastingSituations(): GossipSituation[] {
   return SIZES.flatMap(({ size, seedCount }) =>
     Object.entries(listConditions(size)).flatMap(([condition, { fields, faults = [], impaired }]) =>
       Object.entries(listEvents(size)).map(([event, { fault, expectations }]) => ({
@@ -43,6 +76,46 @@ export function listGossipSituations(): GossipSituation[] {
       })),
     ),
   )
+}
+
+/** An update and a dead host in a large cluster, whose other members take turns at a routine. */
+function listRoutineSituations(): GossipSituation[] {
+  const events = Object.entries(listEvents(ROUTINE.size)).filter(([event]) =>
+    ROUTINE.events.includes(event),
+  )
+  return Object.entries(ROUTINES).flatMap(([routine, { interval, stops, listSteps }]) => {
+    const count = Math.floor(ROUTINE.span / interval)
+    const impaired = nameNodes(ROUTINE.size - count + 1, ROUTINE.size)
+    const start = EVENT_AT_MS - ROUTINE.lead
+    const steps = impaired.flatMap((node, i) => listSteps(start + i * interval, [node]))
+    return events.map(([event, { fault, expectations }]) => ({
+      kind: 'gossip' as const,
+      title: `${ROUTINE.size} nodes, ${routine}, ${event}`,
+      seedCount: ROUTINE.seedCount,
+      scenario: {
+        nodes: ROUTINE.size,
+        settled: true,
+        recoveryPhase: '10 s',
+        steps: [...steps, { at: EVENT_AT_MS, fault }],
+      },
+      impaired,
+      stopped: [...(stops ? impaired : []), ...listDead(expectations)],
+      expectations: expectations.map((expectation) => ({
+        ...expectation,
+        // A member that is paused or restarting learns late in any build.
+        groups: expectation.groups.map(({ observers, members }) => ({
+          observers: observers.filter((name) => !impaired.includes(name)),
+          members,
+        })),
+      })),
+    }))
+  })
+}
+
+function listDead(expectations: readonly Expectation[]): string[] {
+  return expectations
+    .filter(({ name }) => name === 'detection')
+    .flatMap(({ groups }) => groups.flatMap(({ members }) => members))
 }
 
 /** The names of the nodes with these numbers, both included. */

@@ -42,7 +42,11 @@ export function measureGossip(situation: GossipSituation, seed: number): Measure
 
 /** @param observations in chronological order */
 export function summarizeObservations(
-  { expectations, impaired }: Pick<GossipSituation, 'expectations' | 'impaired'>,
+  {
+    expectations,
+    impaired,
+    stopped = [],
+  }: Pick<GossipSituation, 'expectations' | 'impaired' | 'stopped'>,
   observations: readonly Observation[],
 ): Measures {
   const measures: Measures = {}
@@ -62,7 +66,10 @@ export function summarizeObservations(
     measures[`${expectation.name}LastMs`] = finiteOrNull(delays.at(-1))
   }
   const alarms = observations.filter(
-    (each) => each.kind === 'member.down' && !isUnreachable(expectations, each),
+    (each) =>
+      each.kind === 'member.down' &&
+      !stopped.includes(each.member) &&
+      !isUnreachable(expectations, each),
   )
   const impairedMarkedDown = alarms.filter(({ member }) => impaired.includes(member)).length
   return { ...measures, healthyMarkedDown: alarms.length - impairedMarkedDown, impairedMarkedDown }

@@ -25,6 +25,8 @@ interface SituationBase {
 export interface GossipSituation extends SituationBase {
   readonly kind: 'gossip'
   readonly expectations: readonly Expectation[]
+  /** The nodes that are really stopped, so that no report of them as down is a false alarm. */
+  readonly stopped?: readonly string[]
 }
 
 export interface RingSituation extends SituationBase {
