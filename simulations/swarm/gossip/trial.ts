@@ -1,4 +1,5 @@
 /** Draws and runs the gossip scenario of a seed, and shrinks one that fails. */
+import { CalmCheck } from '../../checkers/calm.js'
 import { CompleteJoinCheck } from '../../checkers/complete-join.js'
 import { HealedLinksCheck } from '../../checkers/healed-links.js'
 import { ReplayedEventsCheck } from '../../checkers/replayed-events.js'
@@ -29,6 +30,7 @@ export function tryScenario(scenario: Scenario, seed: number, transcript?: Trans
         (context) => new TimelinessCheck(context),
         (context) => new CompleteJoinCheck(context),
         (context) => new ReplayedEventsCheck(context),
+        (context) => new CalmCheck(context),
       ],
       transcript,
     })
