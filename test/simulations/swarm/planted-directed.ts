@@ -49,6 +49,20 @@ export const directedBugs: readonly DirectedBug[] = [
     wrong: `roundTripRise: 0`,
   },
   {
+    bug: 'three late members are an overload at any size, so rare pauses keep a large cluster in one',
+    foundBy: ['simulations/gossip-life.medium.test.ts', '150 members that only gossip'],
+    file: 'gossip/probes/overload.ts',
+    right: `Math.max(minimum, Math.ceil(present / MEMBERS_PER_LATE_MEMBER))`,
+    wrong: `minimum`,
+    also: [
+      {
+        file: 'gossip/probes/overload.ts',
+        right: `const MAX_WINDOW_MS: Millis = 12_000`,
+        wrong: `const MAX_WINDOW_MS: Millis = 30_000`,
+      },
+    ],
+  },
+  {
     bug: 'the epoch fence checks only the first row of a batch',
     foundBy: [
       'features/kv/core/batch-ring-changes.test.ts',
