@@ -237,6 +237,36 @@ groups:
           runbook: docs/runbook.md#storedown
           agents: '{{ $value }}'
 
+      - alert: store.silent
+        expr: count by (cluster, node, grave) (murmur_findings{code="store.silent"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store has stopped answering its agent'
+          runbook: docs/runbook.md#storesilent
+          agents: '{{ $value }}'
+
+      - alert: store.ahead
+        expr: count by (cluster, node, grave) (murmur_findings{code="store.ahead"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store has served a later epoch than its agent knows'
+          runbook: docs/runbook.md#storeahead
+          agents: '{{ $value }}'
+
+      - alert: keyspace.unlisted
+        expr: count by (cluster, node, grave) (murmur_findings{code="keyspace.unlisted"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a store keeps the rows of a keyspace that the ring does not list'
+          runbook: docs/runbook.md#keyspaceunlisted
+          agents: '{{ $value }}'
+
       - alert: store.changed
         expr: count by (cluster, node, grave) (murmur_findings{code="store.changed"})
         for: 0s
@@ -323,7 +353,7 @@ groups:
         labels:
           severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an agent cannot connect over TCP to a member that is up'
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an agent cannot exchange data over TCP with a member that is up'
           runbook: docs/runbook.md#tcpblocked
           agents: '{{ $value }}'
 

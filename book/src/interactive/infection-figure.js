@@ -221,6 +221,9 @@
 
   // simulations/protocols/custom/custom-node.ts
   var EVENT_KINDS = /* @__PURE__ */ new Set(["up", "down", "suspect", "refuted", "fact"]);
+  var MAX_ACTIONS_PER_SECOND = 2e4;
+  var MAX_ACTIONS_PER_PEER = 200;
+  var LATEST_TIME = 2 ** 40;
   var ProtocolError = class extends Error {
     name = "ProtocolError";
   };
@@ -229,8 +232,14 @@
     machine;
     /** The members that this node considers up, including itself. */
     table;
+    /** When `publish` was last called, by the node's clock. */
+    publishedAt;
+    maxActions;
+    /** What the node has done in the present second of its clock. */
+    actions = { second: 0, wakes: 0, messages: 0 };
     /** @param table the members that are known to be up from the start */
-    constructor(name, table, start) {
+    constructor(name, table, nodeCount, start) {
+      this.maxActions = MAX_ACTIONS_PER_SECOND + MAX_ACTIONS_PER_PEER * nodeCount;
       this.name = name;
       this.table = table;
       table.setUp(name, true);
@@ -241,7 +250,8 @@
     }
     get wakeAt() {
       const at2 = this.machine.wakeAt;
-      if (typeof at2 === "number" && !Number.isNaN(at2)) return at2;
+      if (typeof at2 === "number" && !Number.isNaN(at2))
+        return at2 > LATEST_TIME ? Infinity : Math.max(0, at2);
       throw new ProtocolError(`wakeAt of ${this.name} must be a time, not ${String(at2)}`);
     }
     /** Only murmur's protocol exposes phi. */
@@ -249,32 +259,37 @@
       return null;
     }
     receive(from, bytes, via, now) {
-      return this.invoke("receive", () => this.machine.receive(from, bytes, now, via));
+      return this.invoke("receive", now, () => this.machine.receive(from, bytes, now, via));
     }
     wake(now) {
-      return this.invoke("wake", () => this.machine.wake(now));
+      return this.invoke("wake", now, () => this.machine.wake(now));
     }
     command(command, now) {
       const { machine } = this;
-      if (command.kind === "leave") return this.invoke("leave", () => machine.leave?.(now) ?? []);
+      if (command.kind === "leave") return this.invoke("leave", now, () => machine.leave?.(now) ?? []);
       if (machine.publish === void 0)
         throw new ProtocolError(
           `the scenario makes ${this.name} publish metadata, but the protocol has no publish()`
         );
-      return this.invoke("publish", () => machine.publish?.(command.key, command.value, now) ?? []);
+      this.publishedAt = now;
+      return this.invoke(
+        "publish",
+        now,
+        () => machine.publish?.(command.key, command.value, now) ?? []
+      );
     }
     closed(peer, why, now) {
-      return this.invoke("closed", () => this.machine.closed?.(peer, why, now) ?? []);
+      return this.invoke("closed", now, () => this.machine.closed?.(peer, why, now) ?? []);
     }
     /** Never called: these machines store nothing. */
     stored() {
       return [];
     }
-    invoke(method, call) {
+    invoke(method, now, call) {
       const effects = this.callGuarded(method, call);
       if (!Array.isArray(effects))
         throw this.createResultError(method, "a value that is not a list of effects");
-      return effects.map((effect) => {
+      const valid = effects.map((effect) => {
         if (!isEffect(effect))
           throw this.createResultError(
             method,
@@ -285,6 +300,21 @@
         if (kind === "up" || kind === "down") this.table.setUp(member, kind === "up");
         return effect;
       });
+      this.countActions(method === "wake", valid, now);
+      return valid;
+    }
+    /** @throws {ProtocolError} if the node is so busy that its run would never end */
+    countActions(hasWoken, effects, now) {
+      const second = Math.floor(now / 1e3);
+      if (second !== this.actions.second) this.actions = { second, wakes: 0, messages: 0 };
+      const { actions, name } = this;
+      if (hasWoken) actions.wakes++;
+      for (const { kind } of effects) if (kind !== "event") actions.messages++;
+      if (actions.wakes + actions.messages <= this.maxActions) return;
+      const advice = hasWoken && this.wakeAt < now + 1 ? `At ${now} ms, wake() left wakeAt at ${this.wakeAt}. Set it to a later time, or to Infinity.` : "Check that a node does not answer or forward the same message again and again.";
+      throw new ProtocolError(
+        `${name} woke ${actions.wakes} times and sent ${actions.messages} messages within a simulated second. ${advice}`
+      );
     }
     callGuarded(method, call) {
       try {
@@ -1690,6 +1720,10 @@
     host(name) {
       return assertDefined(this.hostsByName.get(name), `host ${name}`);
     }
+    /** Returns what a host's monotonic clock shows now. */
+    readClock(host) {
+      return host.clock.at(this.scheduler.now);
+    }
     /** Calls `start` once a new process has loaded, which takes time only if CPU time is limited. */
     load(host, start) {
       host.isPoweredOff = false;
@@ -2374,10 +2408,11 @@
 
   // simulations/protocols/built-in.ts
   function defineBuiltIn(declared) {
-    const { name, description, settings, conflicts = () => [], roundMs, start } = declared;
+    const { name, description, roles, settings, conflicts = () => [], roundMs, start } = declared;
     return {
       name,
       description,
+      roles,
       settings,
       ...roundMs && { roundMs: (given) => roundMs(resolveSettings(settings, given).values) },
       conflicts: (given) => conflicts(resolveSettings(settings, given).values),
@@ -2484,7 +2519,9 @@
     return (readUtf8(bytes) ?? "").split("\n");
   }
   function reportReceipt(rumor) {
-    return { kind: "event", event: { kind: "fact", member: rumor.slice(rumor.indexOf(" ") + 1) } };
+    const space = rumor.indexOf(" ");
+    const published = Number(rumor.slice(0, space));
+    return { kind: "event", event: { kind: "fact", member: rumor.slice(space + 1), published } };
   }
   var DESCRIPTIONS = {
     push: "synchronous gossip: nodes send their updates to a random peer",
@@ -2495,6 +2532,7 @@
     const protocol = defineBuiltIn({
       name: mode,
       description: DESCRIPTIONS[mode],
+      roles: ["updates"],
       settings: epidemicSettings,
       roundMs: ({ period }) => period,
       start: (node, settings) => new EpidemicNode(mode, node, settings)
@@ -2516,6 +2554,7 @@
         return new CustomProtocolNode(
           name,
           new ReportedMembers(),
+          nodes,
           () => protocol.start({ ...node, initialMembers: kernel.hosts })
         );
       }
@@ -2585,6 +2624,10 @@
     /** The time of the update itself, if no node has received it. */
     get lastReceiptAt() {
       return this.since + (this.delays.at(-1) ?? 0);
+    }
+    /** Whether a node should receive the update, and has not yet. */
+    awaits(name) {
+      return this.waiting.has(name);
     }
     get isComplete() {
       return this.waiting.size === 0;
