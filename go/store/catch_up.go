@@ -128,7 +128,7 @@ func (s *Store) notifyReplicas(ctx context.Context) error {
 			if node.Liveness == "down" {
 				return
 			}
-			// A store that has disconnected compares all its ranges when it returns.
+			// A store that is down compares all its ranges when it returns.
 			if !isReplica || node.isStoreDown() || s.tryToNotify(ctx, entry) {
 				s.missed.remove(entry.replicaID, entry.intervals...)
 			}

@@ -61,7 +61,7 @@ export class StoreCatchUp {
       const node = routing.table.nodes.get(entry.hostId)
       // Its agent may be cut off rather than stopped. The store then stays connected to it.
       if (node?.liveness === 'down') return
-      // A store that has disconnected compares all its ranges when it returns.
+      // A store that is down compares all its ranges when it returns.
       const isDown = node === undefined || (node.store?.state ?? 'up') !== 'up'
       if (isDown || (await this.tryToNotify(entry, signal))) missed.remove(entry)
     }

@@ -152,7 +152,10 @@ export class ExternalDataPlane implements DataPlaneHooks {
     reportUnlistedKeyspaces(findings, unlisted)
     // Without the findings, peers would take the store for one that is not connected.
     findings.flush()
-    this.connection.setOutOfService(isSilent || aheadAt !== undefined)
+    const isOutOfService = isSilent || aheadAt !== undefined
+    // Other stores forget the writes that one has missed while it was down, even if it was connected.
+    if (this.connection.isOutOfService && !isOutOfService) this.store.replica.startSession()
+    this.connection.setOutOfService(isOutOfService)
   }
 
   private publishStoreStatus(): void {

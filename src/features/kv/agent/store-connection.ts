@@ -30,6 +30,8 @@ export interface StoreReport {
 }
 
 export class StoreConnection {
+  /** Whether the store counts as down although it is connected. */
+  isOutOfService = false
   /** Whether the last ID that was reported differs from the first. */
   isRejected = false
   /** The size of the store's data, if it has reported one since the agent started. */
@@ -43,7 +45,6 @@ export class StoreConnection {
   /** The last write of the file. Writes run one at a time. */
   private lastWrite: Promise<unknown> = Promise.resolve()
   private subscriptions = 0
-  private isOutOfService = false
 
   /** @param onChange called when `status` or `bytes` may have changed */
   constructor(file: StoreIdentityFile, onChange: () => void) {
@@ -69,7 +70,6 @@ export class StoreConnection {
     }
   }
 
-  /** Counts the store as down although it is connected, or ends that. */
   setOutOfService(isOutOfService: boolean): void {
     if (isOutOfService === this.isOutOfService) return
     this.isOutOfService = isOutOfService

@@ -79,6 +79,22 @@ test('a store whose storage hangs confirms no stop, and counts as down until it 
   expect(await probe()).toBe(true)
 })
 
+test('a store that was silent is up to date only once it has the writes that it missed', async () => {
+  const ring = await AssembledRing.start({ ...EXTERNAL, initialSize: 3 })
+  const isCaughtUp = (): boolean => ring.metadata('n2', CAUGHT_UP_METADATA_KEY) !== undefined
+  const getState = (): StoreState => getPlane(ring, 'n2').connection.status.state
+  await ring.until(isCaughtUp)
+  ring.disk('n2').diskFullFaults = 1
+  ring.call('n2', () => getPlane(ring, 'n2').probeStore(2000))
+  await ring.until(() => getState() === 'down')
+  expect(await ring.request('write', 'cart', 'QUORUM')).toBe(true)
+  // The coordinator forgets what a store that is down has missed.
+  await ring.advance(10_000)
+  ring.disk('n2').diskFullFaults = 0
+  await ring.until(() => getState() === 'up' && isCaughtUp())
+  expect(ring.disk('n2').measure()).toBe(ring.disk('n1').measure())
+})
+
 test('the size that a store reports is published at once', async () => {
   const ring = await AssembledRing.start({ ...EXTERNAL, initialSize: 1 })
   ring.call('n1', () => getPlane(ring, 'n1').connection.accept({ bytes: 5e9 }))

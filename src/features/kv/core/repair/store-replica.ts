@@ -240,10 +240,10 @@ export class StoreReplica {
   }
 
   /**
-   * A store that reconnects may have lost its write barriers, so all rounds in progress are
-   * aborted.
+   * Makes the store compare all its ranges again. A store that reconnects may have lost its write
+   * barriers, so all rounds in progress are aborted.
    */
-  private startSession(): void {
+  startSession(): void {
     this.sessionId = Math.max(this.sessionId + 1, this.deps.wallTime())
     this.cleanedEpoch = 0
     this.discardComparisons()
