@@ -86,14 +86,18 @@ describe('a replica that lacks a row', () => {
   test('is excused only for the future rows that were acknowledged on a full disk', () => {
     const rows = new RowStore()
     rows.missedWrites.ackedOnFullDisk.push(encodeVersion(FUTURE), encodeVersion(PAST))
-    expect([FUTURE, FUTURE + 1, PAST].map((millis) => isExcused(millis, rows))).toEqual([true, false, false])
+    expect([FUTURE, FUTURE + 1, PAST].map((millis) => isExcused(millis, rows))).toEqual([
+      true,
+      false,
+      false,
+    ])
   })
 
-  test('is excused for a future row only if a crash has interrupted a write to that replica', () => {
+  test('is excused for a future row only if a later crash has interrupted a write to that replica', () => {
     const rows = new RowStore()
-    rows.missedWrites.unrecorded.add(hostIdFor('n3'))
+    rows.missedWrites.ackedSinceCrash.set(hostIdFor('n3'), [])
     expect(isExcused(FUTURE, rows)).toBe(false)
-    rows.missedWrites.unrecorded.add(replica)
-    expect([FUTURE, PAST].map((millis) => isExcused(millis, rows))).toEqual([true, false])
+    rows.missedWrites.ackedSinceCrash.set(replica, [encodeVersion(FUTURE + 1)])
+    expect([FUTURE, FUTURE + 1, PAST].filter((millis) => isExcused(millis, rows))).toEqual([FUTURE])
   })
 })

@@ -61,8 +61,9 @@ export class ReplicaChecks {
   /** Records a write that a coordinator acknowledged using the replicas of the given record. */
   recordWrite({ hostId }: VirtualHost, key: string, version: Uint8Array, record: RingRecord): void {
     const { diskFullFaults, missedWrites } = this.context.getRowStore(hostId)
-    const { hints, ackedOnFullDisk } = missedWrites
+    const { hints, ackedOnFullDisk, ackedSinceCrash } = missedWrites
     if (diskFullFaults > 0) ackedOnFullDisk.push(version)
+    for (const versions of ackedSinceCrash.values()) versions.push(version)
     this.missedWrites.add({ key, version, coordinator: hostId, hints, record })
   }
 

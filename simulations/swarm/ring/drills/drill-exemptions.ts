@@ -70,10 +70,11 @@ export function findFutureRowExemption(
   const hasLeft = context.newest?.banned.some(({ hostId }) => hostId === coordinator) === true
   if (key.startsWith(LOST_KEY_PREFIX) || hasLeft)
     return 'a row whose hint was lost is not repaired before its timestamp'
-  const { ackedOnFullDisk, unrecorded } = context.getRowStore(coordinator).missedWrites
-  if (ackedOnFullDisk.some((each) => compareBytes(each, version) === 0))
+  const { ackedOnFullDisk, ackedSinceCrash } = context.getRowStore(coordinator).missedWrites
+  const isThisVersion = (each: Uint8Array): boolean => compareBytes(each, version) === 0
+  if (ackedOnFullDisk.some(isThisVersion))
     return 'a row whose hint met a full disk is not repaired before its timestamp'
-  return unrecorded.has(replica)
+  return ackedSinceCrash.get(replica)?.some(isThisVersion) === false
     ? 'a row whose coordinator crashed before its hint is not repaired before its timestamp'
     : undefined
 }

@@ -37,6 +37,8 @@ export class SimulatedMissedWriteTracker {
   readonly unrecorded = new Set<HostId>()
   /** The versions that the host acknowledged while it could store no hint; bounded by the run. */
   readonly ackedOnFullDisk: Uint8Array[] = []
+  /** For each replica in `unrecorded`, the versions acknowledged since that crash; bounded by the run. */
+  readonly ackedSinceCrash = new Map<HostId, Uint8Array[]>()
   /** Whether the disk was replaced by a stale one, which loses log entries. */
   isRolledBack = false
   /** The number of writes in flight to each replica; bounded by the hosts. */
@@ -66,10 +68,10 @@ export class SimulatedMissedWriteTracker {
     // The local replica was deferring requests, possibly including local writes, until it had
     // validated its disk and had a ring record.
     if (this.node !== undefined && this.plane?.hasHeldRequests === true)
-      this.unrecorded.add(this.node.self)
-    for (const [hostId, count] of this.pendingWrites) if (count > 0) this.unrecorded.add(hostId)
+      this.markUnrecorded(this.node.self)
+    for (const [hostId, count] of this.pendingWrites) if (count > 0) this.markUnrecorded(hostId)
     const stored = new Set(this.stored.missed.map(({ hostId }) => hostId))
-    for (const hostId of this.reportedReplicas) if (!stored.has(hostId)) this.unrecorded.add(hostId)
+    for (const hostId of this.reportedReplicas) if (!stored.has(hostId)) this.markUnrecorded(hostId)
     this.pendingWrites.clear()
     this.node = node
     this.plane = undefined
@@ -85,8 +87,8 @@ export class SimulatedMissedWriteTracker {
   recordStoreExit(behind: readonly HostId[]): void {
     const report = this.readMetadata(REPAIR_METADATA_KEY)
     const published = report ? decodeRepairMetadata(report).hints.map(({ hostId }) => hostId) : []
-    for (const hostId of behind) if (!published.includes(hostId)) this.unrecorded.add(hostId)
-    for (const [hostId, count] of this.pendingWrites) if (count > 0) this.unrecorded.add(hostId)
+    for (const hostId of behind) if (!published.includes(hostId)) this.markUnrecorded(hostId)
+    for (const [hostId, count] of this.pendingWrites) if (count > 0) this.markUnrecorded(hostId)
     this.pendingWrites = new Map()
   }
 
@@ -132,6 +134,11 @@ export class SimulatedMissedWriteTracker {
     } finally {
       pendingWrites.set(hostId, (pendingWrites.get(hostId) ?? 0) - 1)
     }
+  }
+
+  private markUnrecorded(replica: HostId): void {
+    this.unrecorded.add(replica)
+    this.ackedSinceCrash.set(replica, [])
   }
 
   private readMetadata(key: string): Uint8Array | undefined {
