@@ -199,6 +199,21 @@ test('the repair of a replica that stays behind is not repeated while no waterma
   expect(await countRounds(600)).toBe(0)
 })
 
+test('urgent rounds that fail once are repeated without waiting for the steady pace', async () => {
+  let recoversAt: number | undefined
+  const { repairer, countRounds, countLed } = startCounting({
+    onRequestToN3: async (time) => {
+      recoversAt ??= time.now + 900
+      if (time.now >= recoversAt) return
+      await time.clock().sleep(10)
+      throw new Error('not ready')
+    },
+    view: CLEANED_VIEW,
+  })
+  repairer.triggerRepair()
+  expect(await countRounds(6)).toBe(2 * countLed())
+})
+
 test('routine rounds wait for pending cleanups, but only for a minute', async () => {
   const { countRounds } = startCounting({})
   expect([await countRounds(58), await countRounds(60)]).toEqual([0, 3])

@@ -4,7 +4,7 @@
  * `RepairLeader` runs the round.
  */
 import { CLEANED_METADATA_KEY } from '../../../../base/metadata-keys.js'
-import type { Millis } from '../../../../base/machine.js'
+import { NEVER, type Millis } from '../../../../base/machine.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { decodeRowLocation, getRangeSpans } from '../row.js'
 import type { ClusterView } from '../cluster-view.js'
@@ -100,6 +100,8 @@ export class Repairer implements RepairControl {
   private isRepairing = false
   /** Whether a segment may be due before the next turn of the steady pace. */
   private mayBeUrgent = true
+  /** When the segments of the last failed or incomplete rounds are due again. */
+  private retryAt: Millis = NEVER
   private graceUntil: Millis = 0
   private epoch = 0
   /** The number of losses of rows. A round that began before the latest one restores nothing. */
@@ -297,12 +299,13 @@ export class Repairer implements RepairControl {
       this.schedule.onCleanupDone()
       this.mayBeUrgent = true
     }
-    const hasTurn = this.time.now() >= this.steadyPace.nextTurnAt
-    const isIdle = !hasTurn && !this.mayBeUrgent && epoch === this.epoch
+    const isDue = this.time.now() >= Math.min(this.steadyPace.nextTurnAt, this.retryAt)
+    const isIdle = !isDue && !this.mayBeUrgent && epoch === this.epoch
     if (this.isRepairing || isIdle || this.time.now() < this.graceUntil) return
     this.isRepairing = true
     this.epoch = epoch
     this.mayBeUrgent = false
+    this.retryAt = NEVER
     try {
       for (;;) {
         const segment = await this.selectNextSegment()
@@ -385,11 +388,11 @@ export class Repairer implements RepairControl {
     const hasStopped = (hostId: HostId): boolean =>
       isUp(hostId) && !result.compared.includes(hostId) && !rejected.includes(hostId)
     if (!allParticipated && (segment.replicas.every(isUp) || segment.replicas.some(hasStopped))) {
-      this.mayBeUrgent = true
+      this.scheduleRetry()
       const isSlow = this.time.now() - startedAt >= REPLICA_TIMEOUT_MS / 2
       this.schedule.onRoundFailed(segment, now, isSlow ? [] : rejected)
     } else {
-      if (this.schedule.needsRecovery(segment)) this.mayBeUrgent = true
+      if (this.schedule.needsRecovery(segment)) this.scheduleRetry()
       const awaitsCleanup = allParticipated && this.membersPendingCleanup.length > 0
       this.schedule.onRoundEnded(
         segment,
@@ -397,6 +400,11 @@ export class Repairer implements RepairControl {
         now,
       )
     }
+  }
+
+  /** The very next poll may come before the segment's backoff has ended, and would find nothing due. */
+  private scheduleRetry(): void {
+    this.retryAt = this.time.now() + this.times.pollInterval
   }
 
   private async sendRequest(request: RepairRoundRequest): Promise<RepairResponse | undefined> {
