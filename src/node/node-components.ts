@@ -85,10 +85,8 @@ export function createComponents(
     ]),
   ]
   const peers = new Peers(gossip, highWaterMarks, restored.ephemeral, now, expected)
-  peers.lastAddresses.restore(
-    restored.lastAddresses ?? [],
-    options.restored?.members.map(({ identity }) => identity) ?? [],
-  )
+  const storedMembers = options.restored?.members.map(({ identity }) => identity) ?? []
+  peers.lastAddresses.restore(restored.lastAddresses ?? [], storedMembers)
   const ttl = options.lockTtl ?? DEFAULT_LOCK_TTL_MS
   const consensusOptions = {
     self,
@@ -104,6 +102,7 @@ export function createComponents(
     uniqueName: options.uniqueName === true,
     features: options.features ?? MAX_FEATURE_LEVEL,
     restored,
+    storedMembers,
     discarded: expected.filter((hostId) => !gossip.missing.has(hostId)),
     clusterIdentity: gossip.clusterIdentity,
     highWaterMarks,

@@ -231,13 +231,14 @@ describe('the countdown of a dead node across restarts of the voters', () => {
   })
 
   test.each([
-    { outage: 60, clockChange: 0, earliest: 160, latest: 230 },
-    { outage: 220, clockChange: 0, earliest: 295, latest: 310 },
-    { outage: 60, clockChange: -3600, earliest: 295, latest: 310 },
-    { outage: 60, clockChange: 3600, earliest: 295, latest: 310 },
+    { outage: 60, clockChange: 0 },
+    // Without a battery, a clock continues from where it stopped.
+    { outage: 3600, clockChange: -3600 },
+    { outage: 60, clockChange: -3600 },
+    { outage: 60, clockChange: 3600 },
   ])(
-    'has $earliest s or more left after a power cut of $outage s, if the clocks change by $clockChange s',
-    ({ outage, clockChange, earliest, latest }) => {
+    'starts over after a power cut of $outage s, if the clocks change by $clockChange s',
+    ({ outage, clockChange }) => {
       const { world, start, crash, listEvidence } = createRing(FOUR_NODES)
       crash('a11')
       world.run(200 * SECOND)
@@ -249,8 +250,8 @@ describe('the countdown of a dead node across restarts of the voters', () => {
       world.run(5 * SECOND)
       const [evidence] = listEvidence('node.expiring')
       const secondsFromStart = Number(Reflect.get(evidence ?? {}, 'secondsLeft')) + 5
-      expect(secondsFromStart).toBeGreaterThanOrEqual(earliest)
-      expect(secondsFromStart).toBeLessThanOrEqual(latest)
+      expect(secondsFromStart).toBeGreaterThanOrEqual(295)
+      expect(secondsFromStart).toBeLessThanOrEqual(310)
     },
   )
 

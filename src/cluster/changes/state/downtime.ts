@@ -114,6 +114,14 @@ export class DowntimeTracker {
     this.countdowns.set(hostId, countdown)
   }
 
+  /** Starts the resumed countdowns over. */
+  discardResumedProgress(now: Millis): void {
+    for (const [hostId, { isRunning }] of this.countdowns)
+      if (this.resumed.has(hostId))
+        this.countdowns.set(hostId, { isRunning, since: now, progress: 0 })
+    this.resumed.clear()
+  }
+
   /** How far each countdown has got, whether it runs or is held. */
   listProgress(now: Millis): { readonly hostId: HostId; readonly progress: Millis }[] {
     return [...this.countdowns.keys()].map((hostId) => ({
