@@ -63,7 +63,7 @@ export async function loseHost(operator: LifeOperator): Promise<void> {
   const end = await operator.fail(dead, 'outage')
   const interval =
     life.autoReplaceAfter * random.between(RESTART_INTERVALS.from, RESTART_INTERVALS.to)
-  // A voter forgets the downtime when it restarts, so a majority may need a second period.
+  // Each restart sets the countdown back, so the removal may need a second period.
   const bound = 2 * life.autoReplaceAfter
   const deadline = world.now + bound
   for (let i = 0; operator.isInRing(dead) && world.now < deadline; i++) {
