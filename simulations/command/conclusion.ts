@@ -73,9 +73,13 @@ export function describeConclusion(measures: readonly string[], results: Results
   return phrases.map((phrase) => `${capitalize(phrase)}.`).join('\n')
 }
 
-/** Says why a ring change did not finish, as far as the nodes know. */
+/** Says why a ring change outlasted a partition or did not finish, as far as the nodes know. */
 export function describeRingWaits({ ring }: RunRecording): string[] {
-  return ring?.waits.map((why) => `A change is blocked: ${why}.`) ?? []
+  if (ring === undefined) return []
+  return [
+    ...ring.partitionWaits.map((why) => `A change was blocked when the partition ended: ${why}.`),
+    ...ring.waits.map((why) => `A change is blocked: ${why}.`),
+  ]
 }
 
 export function capitalize(text: string): string {

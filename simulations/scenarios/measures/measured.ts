@@ -104,7 +104,7 @@ export class MeasuredRun implements MeasurableRun {
       ],
     })
     this.recorder.observe(this.run.world)
-    ringRecorder?.observe(this.run.world)
+    ringRecorder?.observe(this.run.world, scenario.steps)
     this.run.world.onStop = (host) => this.recorder.recordTable(host)
     this.scheduleRecorder()
   }

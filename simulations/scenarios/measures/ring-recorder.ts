@@ -15,6 +15,7 @@ import type { HostId } from '../../../src/gossip/identity.js'
 import { NO_MEMBER } from '../../../src/gossip/table/members.js'
 import type { Node, NodeEvent } from '../../../src/node/node.js'
 import type { Check, HostStep } from '../../checkers/check.js'
+import type { FaultStep } from '../../engine/fault.js'
 import type { VirtualHost } from '../../engine/host.js'
 import type { PlannedRing } from '../../engine/scenario.js'
 import type { World } from '../../engine/world.js'
@@ -61,6 +62,8 @@ export interface RingRecording {
   readonly bytes: number | null
   /** Without a final ring: why the changes wait, according to the operator's node. */
   readonly waits: readonly string[]
+  /** The same for the last moment of a partition, if there was no final ring by then. */
+  readonly partitionWaits: readonly string[]
   /** Null without a final ring. */
   readonly comparison: RingComparison | null
 }
@@ -100,14 +103,21 @@ export class RingRecorder implements Check {
   private readonly behind = new Set<NodeState>()
   private bytesAtRequests = 0
   private bytes: number | null = null
+  private partitionWaits: readonly string[] = [] // bounded by the changes
 
   constructor(ring: PlannedRing) {
     this.ring = ring
   }
 
   /** Must be called once all hosts have been added to the world. */
-  observe(world: World): void {
+  observe(world: World, steps: readonly FaultStep[]): void {
     world.after(this.ring.requestedAt - world.now, () => this.start(world))
+    for (const { at, fault } of steps) {
+      if (fault.kind !== 'partition') continue
+      world.after(at + fault.span - world.now, () => {
+        this.partitionWaits = this.listWaits(world)
+      })
+    }
   }
 
   /** Whether all members of the final ring have it. */
@@ -153,7 +163,8 @@ export class RingRecorder implements Check {
       plannedEpoch: records[lastUnplanned + 1]?.record.epoch ?? null,
       finalEpoch,
       bytes: this.bytes,
-      waits: finalEpoch === null ? listWaits(world.host(this.ring.operator)) : [],
+      waits: this.listWaits(world),
+      partitionWaits: this.partitionWaits,
       comparison: finalEpoch === null ? null : compareRings(records.map(({ record }) => record)),
     }
   }
@@ -193,13 +204,15 @@ export class RingRecorder implements Check {
     return { name, role, informedAt, applied, stoppedAt }
   }
 
+  private listWaits(world: World): string[] {
+    if (this.finalEpoch !== null) return []
+    const { node } = world.host(this.ring.operator)
+    return [...new Set(node?.ringView().blockedChanges.map(({ why }) => why))]
+  }
+
   private countBytesSent(): number {
     return (this.world?.hosts ?? []).reduce((sum, { bytesSent }) => sum + bytesSent, 0)
   }
-}
-
-function listWaits({ node }: VirtualHost): string[] {
-  return [...new Set(node?.ringView().blockedChanges.map(({ why }) => why))]
 }
 
 function getRole(name: string, ring: PlannedRing): NodeRole {

@@ -255,6 +255,16 @@ test('a majority ratifies a change during a partition, and the others get it aft
   expect(summary['ringFinalMs']).toBeGreaterThan(30_000)
 })
 
+test('a join that needs the replicas behind a partition waits for them, and the run names them', async () => {
+  const options = { ...SMALL, nodes: 5, tokens: 8, racks: 1, partition: '20s', minority: 40 }
+  const { summary, recorded } = await execute(buildScenario(options, 1))
+  expect(summary['ringFinalMs']).toBeGreaterThan(20_000)
+  expect(recorded.ring).toMatchObject({
+    partitionWaits: [expect.stringMatching(/n4.*n5|n5.*n4/)],
+    waits: [],
+  })
+})
+
 test('a change that is never ratified has no times, counts or data, instead of zeros', async () => {
   const scenario = buildScenario({ ...SMALL, joins: 0, leaves: 1 }, 1)
   const nodes = ['n2', 'n3', 'n4'].filter((name) => name !== scenario.ring?.leaving[0])
