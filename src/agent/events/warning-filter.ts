@@ -50,7 +50,7 @@ interface WarningFilterDeps {
   readonly log: Log
   readonly scope: Scope
   readonly clock: Pick<AgentClock, 'now'>
-  readonly node: Pick<Node, 'evidence' | 'view' | 'ringView'>
+  readonly node: Pick<Node, 'evidence' | 'view' | 'ringView' | 'namedRecord'>
 }
 
 export class WarningFilter {
@@ -110,7 +110,9 @@ export class WarningFilter {
     const { log, node, clock } = this.deps
     const { seeds, members } = node.view(clock.now())
     const isSilent = seeds.some(({ address, state }) => address === seed && state === 'trying')
-    if (isSilent && members.every(({ address }) => address !== seed))
+    // Gossip forgets a member that was stopped days ago, but the ring does not.
+    const known = [...members, ...(node.namedRecord?.record.members ?? [])]
+    if (isSilent && known.every(({ address }) => address !== seed))
       log.say(
         'warn',
         `Seed ${seed} has not responded for a minute. Start it, or correct the seeds.`,
