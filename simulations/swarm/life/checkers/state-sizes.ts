@@ -13,6 +13,7 @@ const SIMULATOR_FIELDS = new Set(['dataOptions', 'instruments', 'retirements', '
  */
 const SELF_LIMITED = new Set([
   'BoundedMap.entries',
+  'ClusterClock.samples',
   'ClusterView.cachedHistory',
   'ClusterView.cachedSource',
   'Journal.buffer',
@@ -28,6 +29,9 @@ const SELF_LIMITED = new Set([
   'StreamingJournal.transfers',
   'VirtualWal.records',
 ])
+
+/** A ring record has a size limit, and its lists are decoded only on demand. */
+const RECORD_FIELD = 'record'
 
 export function measureState(host: VirtualHost, rows: RowStore): StateSizes {
   const sizes: StateSizes = new Map()
@@ -48,7 +52,8 @@ export function measureState(host: VirtualHost, rows: RowStore): StateSizes {
     const isPlain = Object.getPrototypeOf(value) === Object.prototype
     const owner = isPlain ? name : value.constructor.name
     for (const [field, child] of Object.entries(value))
-      if (!SIMULATOR_FIELDS.has(field)) queue.push([`${owner}.${field}`, child])
+      if (!SIMULATOR_FIELDS.has(field) && field !== RECORD_FIELD)
+        queue.push([`${owner}.${field}`, child])
   }
   for (const key of host.disk.keys()) add(`disk ${key.replace(/[^/]*\d.*/, '*')}`, 1)
   for (const name of SELF_LIMITED) sizes.delete(name)
