@@ -24,7 +24,7 @@ const FIGURES = {
   rolling: 'rolling --nodes 8 --seed 7',
   wan: 'wan --nodes 30 --seed 7',
   small: 'small --seed 7',
-  'rebalance-spread': 'rebalance --nodes 20 --leaves 1 --loss 10 --seed 7',
+  rebalance: 'rebalance --nodes 20 --leaves 1 --loss 10 --seed 7',
   'agreement-by-size': 'rebalance --nodes 5,10,20,50,100 --measure ringFinalMs',
   'agreement-by-loss':
     'rebalance --nodes 10 --loss 0,10,20,30,40 --seeds 1-10 --measure ringFinalMs',
