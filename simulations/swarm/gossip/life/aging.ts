@@ -10,7 +10,7 @@ import type { Check, HostStep } from '../../../checkers/check.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import type { SentMessage } from '../../../engine/network.js'
 import { getFaultPhaseEnd } from '../../../engine/scenario.js'
-import { QUIET_START_MS, type Cause } from './draw-gossip-life.js'
+import { QUIET_START_MS, type PlannedCause } from './draw-gossip-life.js'
 
 /** A whole number of heartbeat periods. */
 const MEASURED_MS: Millis = 15_000
@@ -32,9 +32,9 @@ export class AgingCheck implements Check {
   private readonly early: IdleCost = { bytes: 0, steps: 0 }
   private readonly late: IdleCost = { bytes: 0, steps: 0 }
   /** In order, each with the times that members needed to notice it; bounded by the life. */
-  private readonly deaths: readonly (Cause & { readonly delays: Millis[] })[]
+  private readonly deaths: readonly (PlannedCause & { readonly delays: Millis[] })[]
 
-  constructor(context: CheckContext, causes: readonly Cause[]) {
+  constructor(context: CheckContext, causes: readonly PlannedCause[]) {
     this.context = context
     this.end = getFaultPhaseEnd(context.scenario) + context.scenario.recoveryPhase
     this.deaths = causes.flatMap((each) => (each.kind === 'death' ? { ...each, delays: [] } : []))

@@ -1,19 +1,19 @@
 /** Looks up what really happened to a host. */
 import { groupBy } from '../../../../src/base/group-by.js'
 import type { Millis } from '../../../../src/base/machine.js'
-import type { Cause } from './draw-gossip-life.js'
+import type { PlannedCause } from './draw-gossip-life.js'
 
-export class Causes {
+export class PlannedCauses {
   /** By the name of the host; bounded by the life. */
-  private readonly byHost: ReadonlyMap<string, readonly { readonly cause: Cause }[]>
+  private readonly byHost: ReadonlyMap<string, readonly { readonly cause: PlannedCause }[]>
 
-  constructor(causes: readonly Cause[]) {
+  constructor(causes: readonly PlannedCause[]) {
     const pairs = causes.flatMap((cause) => cause.nodes.map((name) => ({ name, cause })))
     this.byHost = groupBy(pairs, ({ name }) => name)
   }
 
   /** Returns a host's causes that were in effect at some time between `since` and `now`. */
-  list(name: string, since: Millis, now: Millis): Cause[] {
+  list(name: string, since: Millis, now: Millis): PlannedCause[] {
     return (this.byHost.get(name) ?? []).flatMap(({ cause }) =>
       cause.from <= now && cause.to >= since ? cause : [],
     )

@@ -7,7 +7,7 @@ import type { FaultStep } from '../../../engine/fault.js'
 import type { Scenario } from '../../../engine/scenario.js'
 
 /** What really happens to some hosts for a while. */
-export interface Cause {
+export interface PlannedCause {
   readonly kind: 'pause' | 'restart' | 'crash' | 'death' | 'flaky link'
   /** One host, or the two ends of a link. */
   readonly nodes: readonly string[]
@@ -18,7 +18,7 @@ export interface Cause {
 export interface GossipLife {
   readonly scenario: Scenario
   /** The ground truth, from which the scenario's faults derive. */
-  readonly causes: readonly Cause[]
+  readonly causes: readonly PlannedCause[]
 }
 
 /** Nothing happens for this long before the routine. */
@@ -48,9 +48,9 @@ export function drawGossipLife(seed: number, duration: Millis): GossipLife {
   const random = Random.from(seed).fork('gossip life')
   const names = Array.from({ length: MEMBERS }, (_, i) => `n${i + 1}`)
   const end = QUIET_START_MS + duration
-  const causes: Cause[] = []
+  const causes: PlannedCause[] = []
   const updates: FaultStep[] = []
-  const addCause = (kind: Cause['kind'], from: Millis, span: Millis): void => {
+  const addCause = (kind: PlannedCause['kind'], from: Millis, span: Millis): void => {
     const to = from + span
     const busy = causes.flatMap((each) => (each.from <= to && each.to >= from ? each.nodes : []))
     const idle = names.filter((name) => !busy.includes(name))
@@ -82,7 +82,7 @@ export function drawGossipLife(seed: number, duration: Millis): GossipLife {
   return { scenario, causes }
 }
 
-function toSteps({ kind, nodes, from, to }: Cause): FaultStep[] {
+function toSteps({ kind, nodes, from, to }: PlannedCause): FaultStep[] {
   const span = to - from
   if (kind === 'pause') return [{ at: from, fault: { kind: 'stall', nodes, span } }]
   if (kind === 'flaky link') {

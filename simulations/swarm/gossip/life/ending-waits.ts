@@ -9,21 +9,21 @@ import type { CheckContext } from '../../../checkers/check-context.js'
 import type { Check, HostStep } from '../../../checkers/check.js'
 import { computeJoinBound, computeSilenceBound } from '../../../checkers/time-bounds.js'
 import type { VirtualHost } from '../../../engine/host.js'
-import type { Causes } from './causes.js'
+import type { PlannedCauses } from './causes.js'
 
 const POLL_INTERVAL_MS: Millis = 5000
 
 export class EndingWaitsCheck implements Check {
   readonly name = 'waits'
   private readonly context: CheckContext
-  private readonly causes: Causes
+  private readonly causes: PlannedCauses
   private readonly newsBound: Millis
   private readonly deathBound: Millis
   /** Each host's metadata version, and when a poll first saw it; bounded by the hosts. */
   private readonly versions = new Map<VirtualHost, { version: number; since: Millis }>()
   private nextPollAt: Millis = POLL_INTERVAL_MS
 
-  constructor(context: CheckContext, causes: Causes) {
+  constructor(context: CheckContext, causes: PlannedCauses) {
     this.context = context
     this.causes = causes
     const conditions = { settings: context.settings, size: context.scenario.nodes.length, loss: 0 }

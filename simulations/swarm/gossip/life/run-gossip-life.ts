@@ -2,7 +2,7 @@
 import type { Millis } from '../../../../src/base/machine.js'
 import { GossipRun, type RunOutcome } from '../../../scenarios/run.js'
 import { AgingCheck } from './aging.js'
-import { Causes } from './causes.js'
+import { PlannedCauses } from './causes.js'
 import { drawGossipLife } from './draw-gossip-life.js'
 import { EndingWaitsCheck } from './ending-waits.js'
 import { LevelCheck } from './level.js'
@@ -11,7 +11,7 @@ import { TrueWarningsCheck } from './true-warnings.js'
 /** Stops at the first violation, and otherwise runs to the end of the final quiet period. */
 export function runGossipLife(seed: number, duration: Millis): RunOutcome {
   const life = drawGossipLife(seed, duration)
-  const causes = new Causes(life.causes)
+  const causes = new PlannedCauses(life.causes)
   const run = new GossipRun(life.scenario, seed, {
     stopEarly: true,
     extraChecks: [

@@ -11,7 +11,7 @@ import type { Node, NodeEvent } from '../../../../src/node/node.js'
 import type { CheckContext } from '../../../checkers/check-context.js'
 import type { Check, HostStep } from '../../../checkers/check.js'
 import type { VirtualHost } from '../../../engine/host.js'
-import type { Causes } from './causes.js'
+import type { PlannedCauses } from './causes.js'
 
 const POLL_INTERVAL_MS: Millis = 1000
 /** A warning may outlast its cause by this long, since rumors of it still travel. */
@@ -24,7 +24,7 @@ const MAX_OVERLOAD_MS: Millis = 60_000
 export class TrueWarningsCheck implements Check {
   readonly name = 'warnings'
   private readonly context: CheckContext
-  private readonly causes: Causes
+  private readonly causes: PlannedCauses
   /** Bounded by the hosts, like the other maps. */
   private readonly hosts = new Map<string, VirtualHost>()
   private readonly healthScores = new Map<VirtualHost, number>()
@@ -33,7 +33,7 @@ export class TrueWarningsCheck implements Check {
   private overloadedFor: Millis = 0
   private nextPollAt: Millis = 0
 
-  constructor(context: CheckContext, causes: Causes) {
+  constructor(context: CheckContext, causes: PlannedCauses) {
     this.context = context
     this.causes = causes
   }
