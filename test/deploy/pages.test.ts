@@ -10,7 +10,7 @@ const read = (path: string): string => readFileSync(path, 'utf8')
 /** Prefixes of the commands that no script runs, by page. */
 const NOT_RUN: Readonly<Record<string, readonly string[]>> = {
   // The simulator has its own tests, and deploys nothing.
-  'README.md': ['murmur simulate convergence'],
+  'README.md': ['murmur simulate convergence', 'murmur simulate rebalance'],
   'docs/install.md': [],
   'docs/postgresql.md': [],
   'docs/kubernetes.md': [],
