@@ -36,6 +36,14 @@ export const lifeBugs: readonly LifeBug[] = [
     wrong: `0 * length`,
   },
   {
+    bug: 'a voter that restarts forgets the countdown of autoReplace',
+    check: 'waits',
+    episode: 'dead host',
+    file: 'cluster/changes/state/saved-countdowns.ts',
+    right: `progress >= WRITE_INTERVAL_MS`,
+    wrong: `progress < 0`,
+  },
+  {
     bug: 'a dead ephemeral node outside the ring is never forgotten',
     check: 'level',
     episode: 'ephemeral deployment',

@@ -5,9 +5,11 @@ import { injectFault } from '../../../engine/fault.js'
 import type { LifeOperator } from '../life-operator.js'
 
 const CABLE_FAULTS = 3
-/** Each interval is a fraction of `autoReplaceAfter`, so at most one voter has just restarted at times. */
-const RESTART_INTERVALS = { from: 0.6, to: 0.95 }
+/** Each interval is a fraction of `autoReplaceAfter`, so a majority of the voters restarts within one countdown. */
+const RESTART_INTERVALS = { from: 0.2, to: 0.3 }
 const RESTART_DOWNTIME_MS: Millis = 3000
+/** The documented time that a restart may cost a countdown, besides the time for which the node is off. */
+const MAX_RESTART_SETBACK_MS: Millis = 60_000
 
 /** A process freezes, as in a garbage collection or a live migration. */
 export async function pauseProcess(operator: LifeOperator): Promise<void> {
@@ -63,18 +65,21 @@ export async function loseHost(operator: LifeOperator): Promise<void> {
   const end = await operator.fail(dead, 'outage')
   const interval =
     life.autoReplaceAfter * random.between(RESTART_INTERVALS.from, RESTART_INTERVALS.to)
-  // Each restart sets the countdown back, so the removal may need a second period.
-  const bound = 2 * life.autoReplaceAfter
-  const deadline = world.now + bound
-  for (let i = 0; operator.isInRing(dead) && world.now < deadline; i++) {
-    await cluster.liveFor(Math.min(interval, deadline - world.now))
-    if (world.now < deadline - bounds.change)
-      await operator.restart(at(others, i % others.length), RESTART_DOWNTIME_MS)
-    else await cluster.advance(deadline - world.now + 1)
+  const detectedAt = world.now
+  let bound = life.autoReplaceAfter
+  const getTimeLeft = (): Millis => detectedAt + bound - world.now
+  for (let i = 0; interval < getTimeLeft(); i++) {
+    await cluster.liveFor(interval)
+    if (!operator.isInRing(dead) || ring.checks.newest?.moves.length !== 0) break
+    const stoppedAt = world.now
+    await operator.restart(at(others, i % others.length), RESTART_DOWNTIME_MS)
+    // The countdown runs backwards while a node is off.
+    bound += 2 * (world.now - stoppedAt) + MAX_RESTART_SETBACK_MS
   }
-  await ring.waitFor(() => !operator.isInRing(dead), bounds.change)
-  if (operator.isInRing(dead))
-    cluster.failWait(bound + bounds.change, `the removal of ${dead.name}`)
+  await cluster.liveFor(getTimeLeft())
+  bound += bounds.change
+  await ring.waitFor(() => !operator.isInRing(dead), getTimeLeft())
+  if (operator.isInRing(dead)) cluster.failWait(bound, `the removal of ${dead.name}`)
   end()
   operator.updateSeeds()
   await cluster.underLoad(() => operator.addAgent(dead.rack))
