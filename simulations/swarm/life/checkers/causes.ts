@@ -4,6 +4,8 @@ import type { Millis } from '../../../../src/base/machine.js'
 export type CauseKind =
   /** The process has crashed, or the host has no power. */
   | 'failure'
+  /** The node has crashed while it was joining the ring. It is subject to a failure too. */
+  | 'failed join'
   /** The node runs, but reaches no other. */
   | 'cut'
   | 'pause'

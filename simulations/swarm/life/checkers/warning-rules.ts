@@ -34,7 +34,8 @@ export const FINDING_RULES: Readonly<Record<string, WarningRule>> = {
   'ring.frozen': LOST_QUORUM,
   'locks.frozen': LOST_QUORUM,
   'policy.waits': ABSENCE,
-  'movement.waits': FAULT,
+  // Once it has started, the removal of a dead member does not wait for that member.
+  'movement.waits': { causes: ['failed join'], lingers: 'settling' },
   'intent.waits': FAULT,
   // The others do miss the writes that a coordinator accepts while it is cut off.
   'replica.behind': {

@@ -59,10 +59,12 @@ export async function deployEphemeralAgents(operator: LifeOperator): Promise<voi
     const crashing = operator.addHost(operator.pickMember().rack)
     operator.start(crashing)
     await cluster.advance(uptime)
-    const end = await operator.fail(crashing, 'crash')
+    const endJoin = cluster.causes.begin('failed join', crashing.name)
+    const endFailure = await operator.fail(crashing, 'crash')
     await cluster.advance(cluster.bounds.spread)
     await operator.awaitEphemeralRemoval(crashing)
-    end()
+    endFailure()
+    endJoin()
   }
   for (const host of random.sample(cluster.ring.members, random.pick([1, 2, cluster.life.size]))) {
     await operator.addAgent(host.rack)
