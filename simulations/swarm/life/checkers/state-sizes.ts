@@ -7,6 +7,8 @@ export type StateSizes = Map<string, number>
 
 /** These fields lead from an agent to the simulator's own records. */
 const SIMULATOR_FIELDS = new Set(['dataOptions', 'instruments', 'retirements', 'routes'])
+/** Another record of the simulator. It is named in full, because agents have such fields too. */
+const OBSERVED_SOURCES = 'RowObserver.sources'
 
 /**
  * Histories and caches, which fill up to a limit that their unit tests check. They are not measured.
@@ -41,7 +43,7 @@ export function measureState(host: VirtualHost, rows: RowStore): StateSizes {
   const queue: (readonly [name: string, value: unknown])[] = [['agent', host.node]]
   for (const [name, value] of queue) {
     if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) continue
-    if (visited.has(value) || SELF_LIMITED.has(name)) continue
+    if (visited.has(value) || SELF_LIMITED.has(name) || name === OBSERVED_SOURCES) continue
     visited.add(value)
     if (value instanceof Map || value instanceof Set || Array.isArray(value)) {
       const entries = [...value.values()].filter((each) => each !== undefined)
@@ -50,7 +52,8 @@ export function measureState(host: VirtualHost, rows: RowStore): StateSizes {
       continue
     }
     const isPlain = Object.getPrototypeOf(value) === Object.prototype
-    const owner = isPlain ? name : value.constructor.name
+    // The bundler puts an underscore before the name of a class that refers to itself.
+    const owner = isPlain ? name : value.constructor.name.replace(/^_/, '')
     for (const [field, child] of Object.entries(value))
       if (!SIMULATOR_FIELDS.has(field) && field !== RECORD_FIELD)
         queue.push([`${owner}.${field}`, child])
