@@ -111,8 +111,11 @@ export class WarningFilter {
     const { seeds, members } = node.view(clock.now())
     const isSilent = seeds.some(({ address, state }) => address === seed && state === 'trying')
     // Gossip forgets a member that was stopped days ago, but the ring does not.
-    const known = [...members, ...(node.namedRecord?.record.members ?? [])]
-    if (isSilent && known.every(({ address }) => address !== seed))
+    const known = [
+      ...members.map(({ address }) => address),
+      ...(node.record?.record.members ?? []).map((member) => node.getLastKnownAddress(member)),
+    ]
+    if (isSilent && !known.includes(seed))
       log.say(
         'warn',
         `Seed ${seed} has not responded for a minute. Start it, or correct the seeds.`,

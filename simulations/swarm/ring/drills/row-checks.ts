@@ -46,7 +46,11 @@ function findMissingWrite(
     const lacking = listLackingReplicas(checks, [name, version])
     const host = hosts.find(({ hostId }) => lacking.includes(hostId))
     if (host === undefined) continue
-    const exemption = findFutureRowExemption(checks, { replica: host.hostId, key: name, version }, now)
+    const exemption = findFutureRowExemption(
+      checks,
+      { replica: host.hostId, key: name, version },
+      now,
+    )
     if (exemption !== undefined && checks.exemptions.allow(exemption)) continue
     return `${host.name} lacks an acknowledged write of ${name}`
   }

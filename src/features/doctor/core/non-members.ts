@@ -43,7 +43,7 @@ interface NonMemberContext extends RingAssessment {
 }
 
 /** A dead ephemeral node needs no action: it never returns, and the agents forget it themselves. */
-function isEphemeral({ facts = [] }: MemberView): boolean {
+function isEphemeral({ facts }: MemberView): boolean {
   return facts.some(({ key }) => key === EPHEMERAL_METADATA_KEY)
 }
 
