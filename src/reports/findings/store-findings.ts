@@ -85,7 +85,7 @@ export const STORE_FINDINGS = {
     steps: ({ keyspaces }) => [
       msg`If nobody needs these rows, delete them on all nodes with
         ${command('config set', DROPPED_KEYSPACES_SETTING, keyspaces.join())}`,
-      msg`When the finding has ended, run ${command('config unset', DROPPED_KEYSPACES_SETTING)}`,
+      msg`When the finding has ended, run ${command('config reset', DROPPED_KEYSPACES_SETTING)}`,
     ],
     runbook: {
       examples: [{ keyspaces: ['orders@7'] }],
