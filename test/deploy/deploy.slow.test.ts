@@ -83,14 +83,13 @@ test('a pod that fails its startup or liveness probe is killed within 10 seconds
   expect(probes).toEqual(['startup', 'liveness'])
 })
 
-test('the memory request covers the measured peak of anonymous memory, and limits exceed it by at least 50%', () => {
+test('the memory request equals the limit, and limits exceed the measured peak of anonymous memory by at least 50%', () => {
   const [, section = ''] = /^## Memory under load\n([^]*?)(?=^## |(?![^]))/m.exec(
     read('docs/benchmarks.md'),
   ) ?? ['']
   const measured = [...section.matchAll(/ (\d+) MiB \|$/gm)].map(([, size]) => Number(size))
   expect(measured.length).toBeGreaterThan(3)
-  const [, requestedMiB] = /^(\d+)Mi$/.exec(values.resources.requests.memory) ?? []
-  expect(Number(requestedMiB)).toBeGreaterThan(Math.max(...measured))
+  expect(values.resources.requests.memory).toBe(values.resources.limits.memory)
   const gibibytes = [values.resources.limits.memory, readSystemdUnit().get('MemoryMax') ?? '']
   for (const limit of gibibytes)
     expect(parseInt(limit) * 1024).toBeGreaterThan(Math.max(...measured) * 1.5)
