@@ -6,7 +6,6 @@ import { isDataFrame } from '../../simulations/swarm/ring/simulated-parts/frames
 import { RingCluster } from '../../simulations/swarm/ring/ring-cluster.js'
 import { performAction, type RingAction } from '../../simulations/swarm/ring/ring-scenario.js'
 import { setUpRing } from '../../simulations/swarm/ring/ring-setup.js'
-import { isPathFault } from '../../simulations/swarm/ring/simulated-parts/path-faults.js'
 import {
   applyRowFault,
   isRowFault,
@@ -46,11 +45,16 @@ export async function measureRing(situation: RingSituation, seed: number): Promi
   }
 }
 
-function perform({ world, checks, paths }: RingCluster, action: RingAction): void {
-  if (action.kind === 'mid-move crash' || action.kind === 'trap' || action.kind === 'late return')
+function perform({ world, checks }: RingCluster, action: RingAction): void {
+  if (
+    action.kind === 'mid-move crash' ||
+    action.kind === 'trap' ||
+    action.kind === 'late return' ||
+    action.kind === 'packet limit' ||
+    action.kind === 'dead connections'
+  )
     throw new Error(`a comparison cannot inject the fault "${action.kind}"`)
   if (isRowFault(action)) applyRowFault(world, checks, action)
-  else if (isPathFault(action)) world.after(action.span, paths.add(action))
   else performAction(world, action)
 }
 
