@@ -33,7 +33,9 @@ const SELF_LIMITED = new Set([
 ])
 
 /** A ring record has a size limit, and its lists are decoded only on demand. */
-const RECORD_FIELD = 'record'
+function isRingRecord(value: object): boolean {
+  return 'epoch' in value && 'members' in value && 'settled' in value
+}
 
 export function measureState(host: VirtualHost, rows: RowStore): StateSizes {
   const sizes: StateSizes = new Map()
@@ -45,6 +47,7 @@ export function measureState(host: VirtualHost, rows: RowStore): StateSizes {
     if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) continue
     if (visited.has(value) || SELF_LIMITED.has(name) || name === OBSERVED_SOURCES) continue
     visited.add(value)
+    if (isRingRecord(value)) continue
     if (value instanceof Map || value instanceof Set || Array.isArray(value)) {
       const entries = [...value.values()].filter((each) => each !== undefined)
       add(name, entries.length)
@@ -55,8 +58,7 @@ export function measureState(host: VirtualHost, rows: RowStore): StateSizes {
     // The bundler puts an underscore before the name of a class that refers to itself.
     const owner = isPlain ? name : value.constructor.name.replace(/^_/, '')
     for (const [field, child] of Object.entries(value))
-      if (!SIMULATOR_FIELDS.has(field) && field !== RECORD_FIELD)
-        queue.push([`${owner}.${field}`, child])
+      if (!SIMULATOR_FIELDS.has(field)) queue.push([`${owner}.${field}`, child])
   }
   for (const key of host.disk.keys()) add(`disk ${key.replace(/[^/]*\d.*/, '*')}`, 1)
   for (const name of SELF_LIMITED) sizes.delete(name)
