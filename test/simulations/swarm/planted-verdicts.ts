@@ -8,7 +8,6 @@ import { drillsEpisode, drillsFault } from './scenario-filters.js'
 export const verdictBugs: readonly PlantedBug[] = [
   {
     bug: 'stop safety counts a node with lost rows as a replica',
-    seed: 7,
     scenarioFilter: drillsFault('lost rows'),
     file: 'reports/availability.ts',
     right: `...impaired.keys(), ...toHostIds(unhealthy)`,

@@ -104,7 +104,6 @@ export const gossipBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a suspicion never expires in a cluster of two',
-    seed: 31,
     file: 'gossip/detector/silence-estimate.ts',
     right: `if (expected === 0) return 1`,
     wrong: `if (expected === 0) return Infinity`,
