@@ -50,7 +50,7 @@ interface WarningFilterDeps {
   readonly log: Log
   readonly scope: Scope
   readonly clock: Pick<AgentClock, 'now'>
-  readonly node: Pick<Node, 'evidence' | 'view' | 'ringView' | 'namedRecord'>
+  readonly node: Pick<Node, 'evidence' | 'view' | 'ringView' | 'record' | 'getLastKnownAddress'>
 }
 
 export class WarningFilter {
