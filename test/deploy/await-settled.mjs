@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 const [clientModule = '', memberCount, ...tolerated] = process.argv.slice(2)
 /** @type {typeof import('../../src/client/index.js')} */
 const { Client } = await import(clientModule)
-const client = new Client({ agents: '127.0.0.1:7980' })
+const client = new Client({ agents: process.env['MURMUR_API'] ?? '127.0.0.1:7980' })
 
 /** @returns {Promise<string | undefined>} undefined once there is nothing left to wait for */
 async function findObstacle() {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follows the operator pages in order, on one encrypted and authenticated cluster. Each host is a set
+# Follows the operator pages in order, on one cluster with encryption, API tokens and TLS. Each host is a set
 # of namespaces with its own /etc and /var. After each step, every replica has every row and the
 # doctor finds nothing. Needs root and a build. The first failure ends the script.
 [ -n "${APART:-}" ] || APART=1 exec unshare --mount --net --pid --fork --kill-child --mount-proc bash "$0"
@@ -30,7 +30,8 @@ home() { echo "$WORK/db$1/var/home"; }
 create_host() {
   local root=$WORK/db$1
   create_namespace "db$1" "10.0.0.$1"
-  mkdir -p "$root"/{etc/systemd/system,var/{home,lib,log}}
+  mkdir -p "$root"/{etc/{profile.d,systemd/system},var/{home,lib,log}}
+  touch "$root/etc/profile.d/murmur.sh"
   echo 'root:x:0:0::/var/root:/bin/sh' >"$root/etc/passwd"
   echo 'root:x:0:' >"$root/etc/group"
   echo 'USERGROUPS_ENAB yes' >"$root/etc/login.defs"
@@ -44,13 +45,13 @@ create_host() {
   until [ -e "$root/booted" ]; do kill -0 "$(cat "$root/pid")"; sleep 0.05; done
 }
 
-# on NUMBER SCRIPT: runs the script as root on that host. Only db1 has the operator's API token.
+# on NUMBER SCRIPT: logs in to that host as root, and runs the script. Only db1 has the operator's API token.
 on() {
   local pid
   pid=$(cat "$WORK/db$1/pid")
   echo "db$1# $2" >&2
   timeout $LIMIT nsenter --target "$pid" --mount --net --uts --pid="/proc/$pid/ns/pid_for_children" \
-    env -i HOME=/var/home PATH="$WORK/bin:/usr/sbin:/usr/bin:/sbin:/bin" bash -ec "cd; $2"
+    env -i HOME=/var/home PATH="$WORK/bin:/usr/sbin:/usr/bin:/sbin:/bin" bash -ec "cd; . /etc/profile.d/murmur.sh; $2"
 }
 
 # together FUNCTION NUMBER...: calls the function for all hosts at once.
@@ -105,6 +106,7 @@ install_service() {
     echo 'rack: r$((($1 - 1) % 3 + 1))' >>/etc/murmur/agent.yaml"
   [ -z "${settings:-}" ] || on "$1" "echo '$settings' >>/etc/murmur/agent.yaml"
   [ ! -e "$(home "$1")/tokens" ] || install_tokens "$1"
+  [ ! -e "$(home "$1")/api.crt" ] || { configure_tls "$1"; export_api "$1"; }
   on "$1" "$(doc_command docs/install.md 'install -D -m 600'); $(doc_command docs/install.md 'murmur agent --config')
     $(doc_command docs/install.md 'systemctl enable')"
 }
@@ -112,6 +114,43 @@ install_service() {
 install_tokens() {
   on "$1" "$(doc_command docs/security.md 'install -m 600 tokens')
     echo '$(doc_command docs/security.md 'tokensFile: ')' >>/etc/murmur/agent.yaml"
+}
+
+# create_certificate PATH OPTION...: writes PATH.crt and PATH.key.
+create_certificate() {
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -keyout "$1.key" -out "$1.crt" "${@:2}"
+}
+
+# issue_certificate NUMBER [ALTERNATIVE-NAME]: by default for the host's address alone.
+issue_certificate() {
+  create_certificate "$(home "$1")/api" -subj "/CN=db$1" -CA "$WORK/ca.crt" -CAkey "$WORK/ca.key" \
+    -addext basicConstraints=CA:FALSE -addext "subjectAltName=${2:-IP:10.0.0.$1}"
+}
+
+# configure_tls NUMBER [LISTEN-ADDRESS]
+configure_tls() {
+  on "$1" "install -m 600 -o murmur api.crt api.key /etc/murmur; install -m 644 $WORK/ca.crt /etc/murmur"
+  {
+    doc_command docs/security.md 'api: '
+    doc_command docs/security.md 'apiCert: '
+    doc_command docs/security.md 'apiKey: '
+  } | sed "s/10.0.0.1/${2:-10.0.0.$1}/" >>"$WORK/db$1/etc/murmur/agent.yaml"
+}
+
+# export_api NUMBER [HOST-NAME]
+export_api() {
+  {
+    doc_command docs/security.md 'export MURMUR_API'
+    doc_command docs/security.md 'export NODE_EXTRA_CA_CERTS'
+  } | sed "s/10.0.0.1/${2:-10.0.0.$1}/" >"$WORK/db$1$(doc_command docs/security.md '/etc/profile.d/')"
+}
+
+# switch_to_tls NUMBER [LISTEN-ADDRESS HOST-NAME]
+switch_to_tls() {
+  configure_tls "$1" "${2:-}"
+  on "$1" "$(doc_command docs/security.md 'murmur drain --if-safe')"
+  export_api "$1" "${3:-}"
+  on "$1" "$(doc_command docs/security.md 'murmur health')"
 }
 
 # start_cluster NUMBER...: the first host becomes the operator's.
@@ -162,8 +201,27 @@ turn_on_authentication() {
     setpriv --reuid 65534 --regid 65534 --clear-groups murmur drain 2>&1 | grep 'requires an API token'"
 }
 
+turn_on_tls() {
+  local host probe throttle
+  create_certificate "$WORK/ca" -subj /CN=ca
+  for host in 1 2; do issue_certificate $host; switch_to_tls $host; done
+  # db3 listens on all addresses, with a certificate for its name alone.
+  on 3 "echo '10.0.0.3 db3' >>/etc/hosts"
+  issue_certificate 3 DNS:db3
+  switch_to_tls 3 0.0.0.0 db3
+  # Without the variables, a command misses the agent.
+  on 2 'if sudo murmur health; then exit 1; fi'
+  probe=$(doc_command docs/restart.md 'curl ')
+  on 2 "${probe% *} $(doc_command docs/restart.md '--cacert')"
+  # This command goes on to the API of another host.
+  throttle=$(doc_command docs/changes.md 'murmur config set streamThroughput')
+  on 1 "${throttle/NODE/db2}"
+}
+
 add_a_node() {
-  on 2 "$(doc_command docs/nodes.md 'sudo murmur cluster join-token')"
+  local command
+  command=$(doc_command docs/nodes.md 'sudo murmur cluster join-token')
+  on 2 "$(doc_command docs/nodes.md 'sudo -i') ${command#sudo }"
   start_by_hand 4 "$(doc_command docs/nodes.md 'murmur agent --name db4')"
   members+=(4)
 }
@@ -174,6 +232,8 @@ add_three_nodes() {
   # A shorter window, because the test would only sit it out.
   on 1 "${window/ 30 / 5 }"
   for host in 5 6 7; do prepare_host $host; done
+  # db7 keeps the default API, so that the later procedures also run without TLS.
+  for host in 5 6; do issue_certificate $host; done
   together install_service 5 6 7
   members+=(5 6 7)
   await_settled
@@ -212,23 +272,12 @@ back_up() {
   cp "$(home 1)/rows.csv" "$WORK/backup"
 }
 
-# serve_https NUMBER: on all addresses, with a certificate for the host's name alone.
-serve_https() {
-  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj "/CN=db$1" \
-    -addext "subjectAltName=DNS:db$1" -keyout "$(home "$1")/api.key" -out "$(home "$1")/ca.crt"
-  on "$1" "install -m 600 -o murmur api.key ca.crt /etc/murmur; echo '10.0.0.$1 db$1' >>/etc/hosts
-    cp /etc/murmur/agent.yaml http.yaml; sed -i /^api:/d /etc/murmur/agent.yaml
-    printf '%s\n' 'api: 0.0.0.0:7980' 'apiCert: /etc/murmur/ca.crt' 'apiKey: /etc/murmur/api.key' >>/etc/murmur/agent.yaml
-    systemctl restart murmur"
-}
-
 # Installs the same build again, on one host for each method. test/released covers clusters with two versions.
 upgrade() {
   local host
-  serve_https 3
-  for host in 2 3; do on "$host" "sh $WORK/murmur/package.sh stop; [ ! -e /var/murmur.pid ]; sh $WORK/murmur/package.sh start"; done
-  # From its next start on, db3 serves HTTP again, as the later commands expect.
-  on 3 'cp http.yaml /etc/murmur/agent.yaml'
+  for host in 2 3 7; do
+    on "$host" "sudo sh $WORK/murmur/package.sh stop; [ ! -e /var/murmur.pid ]; sudo sh $WORK/murmur/package.sh start"
+  done
   restart_safely 5
   on 1 "$(doc_command docs/upgrade.md 'murmur status --versions')"
 }
@@ -252,8 +301,8 @@ restore_into_a_new_cluster() {
 
 install_command
 create_bridge
-for procedure in install_cluster write_first_rows turn_on_authentication add_a_node add_three_nodes replace_a_node \
-  decommission_a_node change_replication back_up upgrade stop_and_start_in_order restore_into_a_new_cluster; do
+for procedure in install_cluster write_first_rows turn_on_authentication turn_on_tls add_a_node add_three_nodes \
+  replace_a_node decommission_a_node change_replication back_up upgrade stop_and_start_in_order restore_into_a_new_cluster; do
   step $procedure
 done
 print_summary

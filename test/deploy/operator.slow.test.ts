@@ -21,7 +21,7 @@ testWithHosts(
     await ensureBuilt()
     const script = spawn('bash', ['test/deploy/operator.sh'], { env: { ...process.env, PATH } })
     const { out, err } = await waitForExit(script)
-    expect(out + err).toMatch(/^12 passed, 0 failed$/m)
+    expect(out + err).toMatch(/^13 passed, 0 failed$/m)
   },
   3 * TEST_TIMEOUT_MS,
 )
