@@ -28,25 +28,26 @@ export class CommandFailure extends Error {
   }
 }
 
+/** The agent may well be running: at another address, or with TLS. */
+const UNREACHABLE_ADVICE = msg`If the agent listens elsewhere, give its address with --api or
+  MURMUR_API. If none is running, start one with ${command('agent')} or ${command('local up')}.`
+
 /** No connection could be made to the agent's address. */
 export class AgentUnreachable extends CommandFailure {
   readonly url: string
   private readonly problem: string
 
   /** @param problem which agent is unreachable and why, as a sentence without its full stop */
-  constructor(
-    url: string,
-    problem: string,
-    startAdvice: MessageText = msg`Start one with ${command('agent')} or ${command('local up')}`,
-  ) {
-    super(msg`${problem}. ${startAdvice}, or use another agent with --api HOST:PORT.`)
+  constructor(url: string, problem: string, advice: MessageText = UNREACHABLE_ADVICE) {
+    super(msg`${problem}. ${advice}`)
     this.url = url
     this.problem = problem
   }
 
   /** Returns the same failure, with advice to restart this particular agent. */
   withRestartAdvice(restart: MessageText): AgentUnreachable {
-    return new AgentUnreachable(this.url, this.problem, msg`Start it with ${restart}`)
+    const advice = msg`Start it with ${restart}, or use another agent with --api HOST:PORT.`
+    return new AgentUnreachable(this.url, this.problem, advice)
   }
 }
 

@@ -206,8 +206,9 @@ describe('an unreachable agent', () => {
     expect(code).toBe(1)
     expect(out).toBe('')
     expect(err).toBe(
-      'murmur: Cannot reach an agent at 127.0.0.1:2 (connection refused). Start one with ' +
-        '`murmur agent` or `murmur local up`, or use another agent with --api HOST:PORT.\n',
+      'murmur: Cannot reach an agent at 127.0.0.1:2 (connection refused). If the agent listens ' +
+        'elsewhere, give its address with --api or MURMUR_API. If none is running, start one with ' +
+        '`murmur agent` or `murmur local up`.\n',
     )
   })
 
