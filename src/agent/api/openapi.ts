@@ -3,6 +3,7 @@
  * schemas. Imported on first use.
  */
 import { toJsonSchema, toJsonSchemaDefs, type ConversionConfig } from '@valibot/to-json-schema'
+import * as v from 'valibot'
 import {
   getRequiredRole,
   type RouteDeclaration,
@@ -10,6 +11,10 @@ import {
   type Schema,
 } from '../../client/route-declaration.js'
 import { namedSchemas, routes } from '../../client/routes.js'
+import { makeExplicit } from './explicit-schema.js'
+
+type Body = Schema | MediaBody
+type Responses = RouteDeclaration['responses']
 
 /** Uses the schemas' input types, which describe the JSON on the wire before any transformation. */
 const SCHEMA_CONVERSION = {
@@ -38,12 +43,13 @@ export function createOpenApiDocument(release: string) {
       declared,
     )
   }
+  const schemas = Object.entries(toJsonSchemaDefs(definitions, SCHEMA_CONVERSION))
   return {
     openapi: '3.1.0',
     info: { title: 'Murmuration', version: release, description: API_DESCRIPTION },
     paths,
     components: {
-      schemas: toJsonSchemaDefs(definitions, SCHEMA_CONVERSION),
+      schemas: Object.fromEntries(schemas.map(([name, schema]) => [name, makeExplicit(schema)])),
       securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
     },
   }
@@ -76,9 +82,15 @@ function describeOperation(
     ...(description && { description: replaceLinks(description) }),
     security,
     ...(parameters.length > 0 && { parameters }),
-    ...(body && { requestBody: { content: describeContent([body]) } }),
+    ...(body && { requestBody: { content: describeContent(listRequestBodies(body)) } }),
     responses: { ...describeResponses(responses), default: ERROR_RESPONSE },
   }
+}
+
+/** Offers a raw body as text and as bytes: Go clients need a file for bytes, and Python's lack text. */
+function listRequestBodies(body: Body): Body[] {
+  const isJson = isSchema(body) || body.media === 'application/json'
+  return isJson ? [body] : [{ media: 'text/plain' }, { media: 'application/octet-stream' }]
 }
 
 const ERROR_RESPONSE = {
@@ -92,13 +104,34 @@ function describeQueryParameter(name: string, shape: Schema): object {
   return { name, in: 'query', required, ...(description && { description }), schema }
 }
 
-function describeResponses(responses: RouteDeclaration['responses']): object {
-  const entries = Object.entries(responses).map(([status, shapes]): [string, object] => {
-    const bodies = [shapes].flat()
-    const description = STATUS_DESCRIPTIONS[status] ?? 'Answered.'
-    return [status, { description, ...(bodies.length > 0 && { content: describeContent(bodies) }) }]
-  })
+function describeResponses(responses: Responses): object {
+  const entries = Object.entries(uniteSuccesses(responses)).map(
+    ([status, shapes]): [string, object] => {
+      const bodies = [shapes].flat()
+      const description = STATUS_DESCRIPTIONS[status] ?? 'Answered.'
+      return [
+        status,
+        { description, ...(bodies.length > 0 && { content: describeContent(bodies) }) },
+      ]
+    },
+  )
   return Object.fromEntries(entries)
+}
+
+/**
+ * A generated method has one result type, which it takes from the first successful status. So if
+ * the successful statuses have different JSON bodies, each gets their union, in the order of status.
+ */
+function uniteSuccesses(responses: Responses): Responses {
+  const successes = Object.entries(responses).filter(([status]) => status.startsWith('2'))
+  const schemas = new Set(successes.flatMap(([, bodies]) => bodies).filter(isSchema))
+  if (schemas.size < 2) return responses
+  const union = v.union([...schemas])
+  return { ...responses, ...Object.fromEntries(successes.map(([status]) => [status, union])) }
+}
+
+function isSchema(body: Body): body is Schema {
+  return !('media' in body)
 }
 
 const STATUS_DESCRIPTIONS: Readonly<Record<string, string>> = {
@@ -107,11 +140,15 @@ const STATUS_DESCRIPTIONS: Readonly<Record<string, string>> = {
   503: 'The check failed. The body lists the reasons.',
 }
 
-function describeContent(bodies: readonly (Schema | MediaBody)[]): object {
-  const entries = bodies.map((body): [string, object] => {
-    if (!('media' in body)) return ['application/json', { schema: toSchemaOrRef(body) }]
+function describeContent(bodies: readonly Body[]): object {
+  // Generators decode only the first media type, and cannot read a stream.
+  const jsonFirst = [...bodies.filter(isSchema), ...bodies.filter((body) => !isSchema(body))]
+  const entries = jsonFirst.map((body): [string, object] => {
+    if (isSchema(body)) return ['application/json', { schema: toSchemaOrRef(body) }]
     if (body.media === 'application/json' && body.of)
       return [body.media, { schema: toSchemaOrRef(body.of) }]
+    if (body.media === 'application/octet-stream')
+      return [body.media, { schema: { type: 'string', format: 'binary' } }]
     // OpenAPI 3.1 has no keyword for the schema of a single event or line in a stream.
     const item = body.of && { 'x-item': toSchemaOrRef(body.of) }
     return [body.media, { schema: { type: 'string' }, ...item }]
@@ -126,7 +163,7 @@ function toSchemaOrRef(shape: Schema) {
   // These appear once, at the level of the document.
   delete schema.$schema
   delete schema.$defs
-  return schema
+  return makeExplicit(schema)
 }
 
 /** Agents do not serve the manual, so a link to one of its pages becomes the page's path. */

@@ -20,6 +20,7 @@ const Content = v.record(
   v.object({ schema: v.unknown(), 'x-item': v.optional(v.unknown()) }),
 )
 const Document = v.looseObject({
+  components: v.looseObject({ schemas: v.record(v.string(), v.unknown()) }),
   paths: v.record(
     v.string(),
     v.record(
@@ -60,9 +61,12 @@ beforeAll(async () => {
     v.looseObject({}),
     await (await sendRequest('GET', '/v1/openapi.json')).json(),
   )
-  document = v.parse(Document, rawDocument)
-  ajv = new Ajv2020({ strict: false, formats: { 'date-time': (text) => !isNaN(Date.parse(text)) } })
-  ajv.addSchema(v.parse(v.looseObject({}), forbidExtraProperties(rawDocument)), 'api')
+  document = narrowSuccesses(v.parse(Document, rawDocument))
+  ajv = new Ajv2020({
+    strict: false,
+    formats: { int64: true, double: true, 'date-time': (text) => !isNaN(Date.parse(text)) },
+  })
+  ajv.addSchema(v.parse(v.looseObject({}), forbidExtraProperties(document)), 'api')
 })
 
 afterAll(async () => {
@@ -73,6 +77,20 @@ afterAll(async () => {
 function sendRequest(method: string, path: string, body?: unknown): Promise<Response> {
   const text = typeof body === 'string' ? body : JSON.stringify(body)
   return fetch(`http://${agent.api}${path}`, { method, ...(body !== undefined && { body: text }) })
+}
+
+/**
+ * Where 200 and 202 share a union for the sake of generators, gives each its own alternative, so that
+ * a body with the wrong status fails the tests.
+ */
+function narrowSuccesses(parsed: typeof document): typeof document {
+  const Pair = v.object({ anyOf: v.strictTuple([v.unknown(), v.unknown()]) })
+  for (const { responses } of Object.values(parsed.paths).flatMap((each) => Object.values(each)))
+    for (const [index, status] of ['200', '202'].entries()) {
+      const body = responses[status]?.content?.['application/json']
+      if (body && v.is(Pair, body.schema)) body.schema = body.schema.anyOf[index]
+    }
+  return parsed
 }
 
 /**
@@ -88,7 +106,11 @@ function forbidExtraProperties(schema: unknown): unknown {
     return [key, isFindingEvidence ? value : forbidExtraProperties(value)]
   })
   const isObject = 'type' in schema && schema.type === 'object' && 'properties' in schema
-  return Object.fromEntries(isObject ? [['additionalProperties', false], ...entries] : entries)
+  const declaresRest =
+    'additionalProperties' in schema && typeof schema.additionalProperties === 'object'
+  return Object.fromEntries(
+    isObject && !declaresRest ? [...entries, ['additionalProperties', false]] : entries,
+  )
 }
 
 /** Compiles the schema of a route's response, or of each stream item if `part` is 'x-item'. */
@@ -161,10 +183,17 @@ function findBreakingChanges(
     return []
   if (typeof oldValue !== 'object' || oldValue === null)
     return oldValue === newValue ? [] : [`${pointer}: ${String(oldValue)}`]
-  const [old, current] = [oldValue, newValue].map((each) => new Map(toKeyedEntries(each)))
+  const comparable = '$ref' in oldValue ? newValue : resolveReference(newValue)
+  const [old, current] = [oldValue, comparable].map((each) => new Map(toKeyedEntries(each)))
   return [...(old ?? [])].flatMap(([name, value]) =>
     findBreakingChanges(value, current?.get(name), `${pointer}/${name}`),
   )
+}
+
+/** Returns the schema that a reference names, or else the value itself. */
+function resolveReference(value: unknown): unknown {
+  if (!v.is(v.object({ $ref: v.string() }), value)) return value
+  return document.components.schemas[value.$ref.replace('#/components/schemas/', '')]
 }
 
 /** Whether a pattern accepts a sample of the strings that an older pattern accepts. */
@@ -199,7 +228,7 @@ test.each([
   'a37075624',
 ])('the API has every route, parameter and field of %s', async (build) => {
   const text = await readFile(`test/released/openapi-${build}.json`, 'utf8')
-  expect(findBreakingChanges(JSON.parse(text), rawDocument)).toEqual([])
+  expect(findBreakingChanges(JSON.parse(text), document)).toEqual([])
 })
 
 test('the comparison with a released API reports a missing route', () => {
