@@ -33,6 +33,7 @@ export const LONG_FILES = [
   'test/book/former-names.slow.test.ts',
   'test/features/doctor/advice/follow.slow.test.ts',
   'test/book/rust-core.slow.test.ts',
+  'test/agent/api/generated-clients.slow.test.ts',
   'test/cluster/balance-properties.medium.test.ts',
   'test/released/planner.medium.test.ts',
   'test/features/kv/core/slow-replica.medium.test.ts',
