@@ -17,13 +17,11 @@ export function renderApi(): string[] {
   const tables = new FieldTables()
   const sections = Object.entries<RouteDeclaration>(routes).map(([route, declared]) => {
     const title = route.replaceAll(/:(\w+)/g, (_, name: string) => name.toUpperCase())
-    const anchor = toAnchor(title)
-    const blocks = renderRoute(declared, (heading, schema) =>
-      tables.render(heading, schema, anchor),
-    )
+    const link = `[\`${title}\`](#${toAnchor(title)})`
+    const blocks = renderRoute(declared, (heading, schema) => tables.render(heading, schema, link))
     const role = getRequiredRole(route, declared)
     const row = [
-      blocks.length === 0 ? `\`${title}\`` : `[\`${title}\`](#${anchor})`,
+      blocks.length === 0 ? `\`${title}\`` : link,
       role === 'anyone' ? 'none' : role,
       (declared.commands ?? []).map((command) => `\`murmur ${command}\``).join(', '),
       declared.summary,
@@ -36,7 +34,7 @@ export function renderApi(): string[] {
       ['Route', 'Role', 'Command', 'Purpose'],
       sections.map(({ row }) => row),
     ),
-    'In the following tables, `[]` marks a list. A field that is a link is described where the link leads. `GET /v1/openapi.json` has the types.',
+    'In the following tables, `?` marks what can be absent. `GET /v1/openapi.json` also describes the nested fields.',
     ...sections.flatMap(({ blocks }) => blocks),
     '## Event types',
     '"The node" is the one that the event is about, and "the agent" the one that reports it.',

@@ -17,7 +17,7 @@ const INTRODUCTION = `# Command reference
 
 <!-- Generated from the commands' declarations. Edit those, then run: npm run references -->
 
-\`--help\` after any command shows its arguments and examples.
+\`--help\` after any command also explains its arguments.
 
 Without \`--api\` or \`MURMUR_API\`, a command contacts the local cluster in \`./.murmur\`, or else
 127.0.0.1:7980. It reads its API token from the file that \`MURMUR_TOKEN_FILE\` names. A command that stops or
@@ -115,6 +115,7 @@ function commandSection(command: Command, shared: ReadonlyMap<string, Option>): 
   })
   const options = listOptions(command)
   const own = options.filter((option) => !isSame(option, shared.get(option.name())))
+  const examples = listExamples(command)
   const sentences = [
     toSentence(command.description()),
     usage.length === 0 ? '' : `Arguments: \`${usage.join(' ')}\`.`,
@@ -125,7 +126,17 @@ function commandSection(command: Command, shared: ReadonlyMap<string, Option>): 
     `${isTopLevel ? '##' : '###'} ${name}`,
     sentences.filter((sentence) => sentence !== '').join(' '),
     ...(own.length === 0 ? [] : [optionTable(own)]),
+    ...(examples.length === 0 ? [] : [['```text', ...examples, '```'].join('\n')]),
   ]
+}
+
+/** The lines under "Examples:" in the help of a command, and the command lines in its other notes. */
+function listExamples(command: Command): string[] {
+  let help = ''
+  command.configureOutput({ writeOut: (text) => (help += text), getOutHasColors: () => false })
+  command.outputHelp()
+  const blocks = help.match(/(?<=^Examples?:\n)( {2}.*\n)+|^ {2}murmur .*\n/gm) ?? []
+  return blocks.flatMap((block) => block.trimEnd().split('\n')).map((line) => line.slice(2))
 }
 
 /** A list longer than this is printed for the first of several sibling commands only. */

@@ -1,88 +1,66 @@
-/** Renders the fields of the API's schemas as Markdown tables. */
+/** Renders the top-level fields of the API's schemas as Markdown tables. */
 import { toJsonSchema, type JsonSchema } from '@valibot/to-json-schema'
 import type { Schema } from '../../src/client/route-declaration.js'
 
 type Row = readonly string[]
 
-/** The fields within a value. */
-interface Fields {
-  /** Links to the fields that the page has described before. */
-  readonly links: readonly string[]
-  /** A row for each other field. */
-  readonly rows: readonly Row[]
-}
+/** A longer table is printed once, and later routes link to it. */
+const MAX_REPEATED_ROWS = 3
 
-/** The tables of one page. Each field is described once, and later tables link to that place. */
+/** The tables of one page. */
 export class FieldTables {
-  /** The anchor of the section that describes a field, by the field's name and schema. */
-  private readonly anchors = new Map<string, string>()
+  /** The link to the first route that has a table, by the table's rows. */
+  private readonly links = new Map<string, string>()
 
   /**
-   * @param anchor the anchor of the section in which the table stands
+   * @param link a link to the route to which the table belongs
    * @returns '' if the schema has no fields
    * @throws if a field has no description
    */
-  render(heading: string, schema: Schema, anchor: string): string {
+  render(heading: string, schema: Schema, link: string): string {
     const json = toJsonSchema(schema, { typeMode: 'input', errorMode: 'ignore' })
-    const { links, rows } = this.listFields(json, '', anchor)
-    if (rows.length === 0) return links.length === 0 ? '' : `${heading}: ${links.join(', ')}.`
-    const known = links.length === 0 ? [] : [[links.join(', '), 'As above.']]
-    return renderTable([heading, 'Meaning'], [...known, ...rows])
-  }
-
-  /** @param path the path of the value, such as `nodes[]`; '' for the whole body */
-  private listFields(schema: JsonSchema, path: string, anchor: string): Fields {
-    const forms = listForms(schema).filter(
-      (form) => hasFields(form) || (path === '' && form.description !== undefined),
-    )
-    const [only] = forms
-    if (only !== undefined && forms.length === 1) return this.listFormFields(only, path, anchor)
-    const rows = forms.flatMap((form, index) => {
-      // If the first field is a constant, such as `kind`, it names the form.
-      const [[name, tag] = ['', false], ...others] = Object.entries(form.properties ?? {})
-      if (typeof tag !== 'boolean' && tag.const !== undefined) {
-        const fields = this.listFormFields({ properties: Object.fromEntries(others) }, path, anchor)
-        return toRows(`**${formatName(joinPath(path, name), tag)}**`, tag.description ?? '', fields)
-      }
-      const label = `**Form ${index + 1}${path === '' ? '' : ` of \`${path}\``}**`
-      return toRows(label, form.description ?? '', this.listFormFields(form, path, anchor))
-    })
-    return { links: [], rows }
-  }
-
-  private listFormFields(form: JsonSchema, path: string, anchor: string): Fields {
-    const item = getItem(form)
-    if (item !== undefined) return this.listFields(item, `${path}[]`, anchor)
-    const links: string[] = []
-    const rows: Row[] = []
-    for (const [name, schema] of Object.entries(form.properties ?? {})) {
-      if (typeof schema === 'boolean') continue
-      const key = JSON.stringify([name, schema])
-      const describedAt = this.anchors.get(key)
-      if (describedAt === undefined) {
-        this.anchors.set(key, anchor)
-        rows.push(...this.describeField(schema, joinPath(path, name), anchor))
-      } else links.push(`[${formatName(name, schema)}](#${describedAt})`)
-    }
-    return { links, rows }
-  }
-
-  private describeField(schema: JsonSchema, path: string, anchor: string): Row[] {
-    if (schema.description === undefined)
-      throw new Error(`The field ${path} under #${anchor} has no description.`)
-    const meaning = schema.description + formatValues(schema) + formatDefault(schema)
-    return toRows(formatName(path, schema), meaning, this.listFields(schema, path, anchor))
+    const item = getItem(json)
+    const rows = describeBody(item ?? json)
+    if (rows.length === 0) return ''
+    const key = JSON.stringify(rows)
+    const first = this.links.get(key)
+    if (first !== undefined) return `${heading}: the same as for ${first}.`
+    if (rows.length > MAX_REPEATED_ROWS) this.links.set(key, link)
+    return renderTable([item ? `${heading} (a list)` : heading, 'Type', 'Meaning'], rows)
   }
 }
 
-/** The row of a value, followed by the rows of the fields within it. */
-function toRows(label: string, meaning: string, { links, rows }: Fields): Row[] {
-  const known = links.length === 0 ? '' : ` With ${links.join(', ')}.`
-  return [[label, `${meaning}${known}`.trim()], ...rows]
+function describeBody(schema: JsonSchema): Row[] {
+  const forms = listForms(schema)
+  if (forms.length === 1) return describeFields(schema)
+  return forms.flatMap((form, index) => {
+    const rows = describeFields(form)
+    // If the first field is a constant, such as `kind`, it names the form.
+    const [name, tag] = listFields(form)[0] ?? ['', {}]
+    return tag.const === undefined
+      ? [[`**Form ${index + 1}**`, '', form.description ?? ''], ...rows]
+      : [
+          [`**\`${name}: ${JSON.stringify(tag.const)}\`**`, '', tag.description ?? ''],
+          ...rows.slice(1),
+        ]
+  })
 }
 
-function joinPath(path: string, name: string): string {
-  return path === '' ? name : `${path}.${name}`
+function describeFields(form: JsonSchema): Row[] {
+  return listFields(form).map(([name, schema]) => {
+    if (schema.description === undefined) throw new Error(`The field ${name} has no description.`)
+    return [
+      form.required?.includes(name) ? `\`${name}\`` : `\`${name}?\``,
+      formatType(schema),
+      schema.description + formatValues(schema) + formatDefault(schema),
+    ]
+  })
+}
+
+function listFields({ properties = {} }: JsonSchema): (readonly [string, JsonSchema])[] {
+  return Object.entries(properties).flatMap(([name, schema]) =>
+    typeof schema === 'boolean' ? [] : [[name, schema] as const],
+  )
 }
 
 /** The alternatives of a union, or the schema itself. A union of tuples counts as one form. */
@@ -96,16 +74,17 @@ function getItem({ items }: JsonSchema): JsonSchema | undefined {
   return typeof items === 'object' && !Array.isArray(items) ? items : undefined
 }
 
-function hasFields(schema: JsonSchema): boolean {
-  const item = getItem(schema)
-  if (item !== undefined) return listForms(item).some(hasFields)
-  return Object.keys(schema.properties ?? {}).length > 0
-}
-
-/** Marks a list with `[]`, and shows the value of a constant. */
-function formatName(path: string, schema: JsonSchema): string {
-  if (schema.const !== undefined) return `\`${path}: ${JSON.stringify(schema.const)}\``
-  return listForms(schema).some(getItem) ? `\`${path}[]\`` : `\`${path}\``
+/** Shows an object as the names of its fields. */
+function formatType(schema: JsonSchema): string {
+  const types = listForms(schema).map((form) => {
+    if (form.const !== undefined) return `\`${JSON.stringify(form.const)}\``
+    const item = getItem(form)
+    if (item !== undefined) return `list of ${formatType(item)}`
+    if (Array.isArray(form.items)) return `tuple of ${form.items.length}`
+    const names = listFields(form).map(([name]) => name)
+    return names.length === 0 ? String(form.type ?? 'any') : `\`{ ${names.join(', ')} }\``
+  })
+  return [...new Set(types)].join(' or ')
 }
 
 /** Lists the values of an enumeration, unless the description names them all. */

@@ -43,6 +43,36 @@ test('the references name every command and every flag that the CLI accepts', ()
   expect(program.commands.flatMap((each) => findMissing(each, `murmur ${each.name()}`))).toEqual([])
 })
 
+test('the section of each command in docs/cli.md has the examples of its help', () => {
+  const context = new FakeContext()
+  const program = buildProgram(context)
+  addSimulations(program, context)
+  const sections = read('docs/cli.md').split(/^#+ /m)
+  const listExamples = (command: Command, name: string): { name: string; line: string }[] => {
+    const start = context.out.text.length
+    command.outputHelp()
+    const [, examples = ''] = context.out.text.slice(start).split(/^Examples?:$/m)
+    return [
+      ...(examples.match(/\S.*/g) ?? []).map((line) => ({ name, line })),
+      ...command.commands.flatMap((each) => listExamples(each, `${name} ${each.name()}`)),
+    ]
+  }
+  const examples = program.commands.flatMap((each) => listExamples(each, `murmur ${each.name()}`))
+  const missing = examples.filter(
+    ({ name, line }) =>
+      !sections.some((each) => each.startsWith(`${name}\n`) && each.includes(line)),
+  )
+  expect(examples).not.toEqual([])
+  expect(missing).toEqual([])
+})
+
+test('each row of a route in docs/api.md has one top-level field, with its type and meaning', () => {
+  const [routes = ''] = /^### GET [^]*?^## /m.exec(read('docs/api.md')) ?? []
+  const rows = routes.match(/^\| \[?`.*/gm) ?? []
+  expect(rows).not.toEqual([])
+  expect(rows.filter((row) => !/^\| `\w+\??` \| [^|]+ \| [^|]+ \|$/.test(row))).toEqual([])
+})
+
 describe('the runbook that agents serve', () => {
   const page = renderRunbook()
   const listMatches = (text: string, pattern: RegExp): string[] =>
