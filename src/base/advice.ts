@@ -121,6 +121,9 @@ export type AdvisedStep = AdvisedAction & {
   readonly loses?: readonly string[]
 }
 
+/** Stops the agent of a host once that is safe. Unlike a mere check, it excludes other safe stops. */
+export const SAFE_STOP_COMMAND = remoteCommand('drain --if-safe --wait 600')
+
 /** Placeholder for a directory that the operator chooses. */
 const EMPTY_DIR_PLACEHOLDER = 'EMPTY-DIR'
 const JOIN_TOKEN_HINT = msg`. Get TOKEN from ${remoteCommand('cluster join-token')} on another host`
@@ -283,7 +286,7 @@ function describeAction(step: AdvisedAction): MessageText {
       const flags = step.flags === undefined ? '' : ` with ${step.flags.map(shellQuote).join(' ')}`
       const caution = step.halts
         ? '. Requests fail until it is back'
-        : msg`, once ${remoteCommand('drain --check')} on its host reports that it is safe to stop`
+        : msg`. To stop it safely, run ${SAFE_STOP_COMMAND} on its host`
       return msg`restart ${step.node}${flags}${caution}`
     }
     case 'mend':

@@ -50,7 +50,7 @@ export interface Finding<Code extends string = FindingCode> extends Advice {
   readonly node?: string
   /** The affected Patroni database. */
   readonly database?: string
-  /** Whether it is critical: it stops the ring or loses data, now or with the next failure. */
+  /** Whether it is critical, as `FindingDefinition` defines that. */
   readonly grave: boolean
   /** The cause, without a full stop. */
   readonly what: string

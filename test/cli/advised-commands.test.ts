@@ -9,6 +9,8 @@ import {
   renderReceivedAdvice,
   createCommandStyle,
 } from '../../src/cli/client/command-style.js'
+import { liveSettings } from '../../src/agent/configuration/live-settings.js'
+import { documentedNames } from '../../src/base/settings.js'
 import { apiOption } from '../../src/cli/query-options.js'
 import { createAdvice, formatSteps, toApiStep } from '../../src/base/advice.js'
 import { resolveTargetUrl } from '../../src/cli/client/target.js'
@@ -92,7 +94,7 @@ test('commands meant for another host get no --api', () => {
   expect(text.match(/`[^`]*`/g)).toEqual([
     '`murmur remove n3 --api n1`',
     '`murmur doctor`',
-    '`murmur drain --check`',
+    '`murmur drain --if-safe --wait 600`',
     '`murmur info`',
     '`murmur drain --check`',
     '`murmur moves --api n1`',
@@ -236,8 +238,11 @@ describe('--api in command output', () => {
 })
 
 test.each([
-  'config set logLevel debug --node n2',
-  'config reset logLevel --node n2',
+  ...documentedNames(liveSettings).flatMap((name) => [
+    `config get ${name} --node n2`,
+    `config set ${name} 1 --node n2`,
+    `config reset ${name} --node n2`,
+  ]),
   'config get --node n2',
 ])(
   "murmur %s suggests the full command for the target's host if its API is unreachable",

@@ -2,9 +2,9 @@
  * Advice for operators on how to rejoin a cluster with an empty data directory, without
  * bootstrapping a second ring by accident.
  */
-import { manualStep, type AdvisedStep } from '../../base/advice.js'
+import { manualStep, SAFE_STOP_COMMAND, type AdvisedStep } from '../../base/advice.js'
 import type { Address } from '../../base/machine.js'
-import { command, joinMessages, msg, remoteCommand, setting } from '../../base/message.js'
+import { joinMessages, msg, remoteCommand, setting } from '../../base/message.js'
 import { getLastKnownAddress, type AddressLookup } from '../../cluster/record/member-address.js'
 import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
 import { getCommandLineName } from '../../cluster/recovery-advice.js'
@@ -84,7 +84,7 @@ export function adviseStopAndFreshStart(
 ): [stop: AdvisedStep, ...restart: AdvisedStep[]] {
   const previous = getPreviousMembership(record, hostId, lookUp)
   const node = previous.replaces ?? hostId
-  const why = msg`once ${command('drain --check')} on this host reports that it is safe`.text
+  const why = msg`with the command ${SAFE_STOP_COMMAND} on its host`.text
   return [{ do: 'stop', node, why }, ...adviseFreshStart(settings, previous)]
 }
 

@@ -47,7 +47,7 @@ export async function setAgentSetting(
   const name = toSettingKey(inputName)
   const url = await resolveAgentUrl(
     options,
-    [value === undefined ? 'reset' : 'set', name, value],
+    [value === undefined ? 'reset' : 'set', toDisplayName(name), value],
     context,
   )
   if (value === undefined) await callAgent(url, 'DELETE /v1/settings/:name', { name })
@@ -66,9 +66,10 @@ export function rejectAgentSetting(inputName: string): void {
   const name = toSettingKey(inputName)
   if (Object.hasOwn(liveSettings, name))
     throw usageError(`${toDisplayName(name)} is set per agent: add --node NODE.`)
-  if (findKey(uniformSettings, name) !== undefined)
+  const key = findKey(uniformSettings, name)
+  if (key !== undefined)
     throw usageError(msg`${name} is read when an agent starts: give every agent the same
-      ${setting(name)}. ${command('info')} shows the values in effect.`)
+      ${setting(toDisplayName(key))}. ${command('info')} shows the values in effect.`)
 }
 
 /**
@@ -83,7 +84,7 @@ function toSettingKey(inputName: string): string {
 }
 
 function toDisplayName(key: string): string {
-  const declarations: SettingDeclarations = liveSettings
+  const declarations: SettingDeclarations = { ...liveSettings, ...uniformSettings }
   return declarations[key]?.name ?? key
 }
 

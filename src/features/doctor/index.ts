@@ -31,8 +31,9 @@ export const feature: Feature<DoctorState> = {
 
   findings(sources, { view, ring }) {
     const doctor = sources.features.find(feature)?.doctor ?? new AgentDoctor()
+    const now = { wall: wallTime(), monotonic: monotonic() }
     return [
-      ...doctor.listFindings(view, ring, sources, { wall: wallTime(), monotonic: monotonic() }),
+      ...doctor.listFindings(view, ring, sources, now, { hasManagedKeyring: sources.ownKeys }),
       ...checkUnevenSettings(view, ring),
     ]
   },

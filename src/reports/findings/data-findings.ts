@@ -86,9 +86,9 @@ export const DATA_FINDINGS = {
         },
       ],
       background:
-        'A replica or [its store](#storedown) is down, or [rejects writes](#rowsrefused).',
-      check:
-        '`murmur status` shows which. Run `murmur drain --check n2` before you stop another node.',
+        'A replica or [its store](#storedown) is down, or [rejects writes](#rowsrefused). ' +
+        'Stop another node only with `murmur drain --if-safe --wait 600`.',
+      check: '`murmur status` shows which.',
       fix: ['[Bring the node back](#nodedown)'],
     },
   }),
@@ -284,7 +284,7 @@ export const DATA_FINDINGS = {
     impact: 'Corrupt rows are never served. Until they are repaired, they can block streaming.',
     steps: ({ corrupt, repaired }) => [
       repaired < corrupt
-        ? 'Start the other replicas, or write the rows again. The log of the node lists them'
+        ? 'Start all replicas and wait for repair. Write lost rows again; the log lists them'
         : 'Test the disk and the memory of the host: either may have corrupted the rows',
     ],
     runbook: {
@@ -427,8 +427,8 @@ export const DATA_FINDINGS = {
     runbook: {
       examples: [{ error: 'ENOSPC' }],
       background:
-        'While it cannot store its votes on the ring, it also serves no rows, so run `murmur ' +
-        'drain --check` before you stop another node.',
+        'While it cannot store its votes on the ring, it also serves no rows, so stop another ' +
+        'node only with `murmur drain --if-safe --wait 600`.',
       check: 'Read its log, and run `df`, `df -i` and `dmesg`.',
       fix: [
         'If you change the disk, [replace the node](replace.md#replace-a-dead-node) with ' +

@@ -7,7 +7,7 @@ import type { MessageText } from '../../base/message.js'
 export interface FindingDefinition<Evidence> {
   /** What the code means, as a lower-case clause. The runbook and the alert rules repeat it. */
   readonly summary: string
-  /** Whether the problem stops the ring or loses data, now or with the next failure. */
+  /** Whether the problem causes or threatens an outage, a loss of data or unauthorized access. */
   readonly critical: boolean | ((evidence: Evidence) => boolean)
   /**
    * The cause, without a full stop. A finding that a node reports about itself omits the node's

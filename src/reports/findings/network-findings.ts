@@ -1,4 +1,5 @@
 /** Findings about connectivity between agents. */
+import { SAFE_STOP_COMMAND } from '../../base/advice.js'
 import { formatCount } from '../../base/quantity.js'
 import { splitAddress } from '../../base/address.js'
 import { formatList } from '../../base/format-list.js'
@@ -316,8 +317,8 @@ export const NETWORK_FINDINGS = {
       background:
         'Both members stay up. A third member relays their channel messages and, if it runs ' +
         'with `--kv`, their key-value requests. Messages for ring changes, locks and streaming ' +
-        'are never relayed. The finding is critical if at most one member can relay.',
-      check: 'Run `murmur drain --check` before you stop any node.',
+        'are never relayed. The finding is critical if at most one member can relay. Stop a node ' +
+        'only with `murmur drain --if-safe --wait 600`.',
     },
   }),
 
@@ -386,8 +387,9 @@ export const NETWORK_FINDINGS = {
     impact: 'The agent cannot be reached at that address.',
     steps: () => [
       'Stop the process that uses the address, or recreate the directory of the socket. The agent retries every 5 s',
-      msg`If that does not help, restart the agent once ${remoteCommand('drain --check NODE')} on
-        another host reports that it is safe to stop`,
+      msg`If that does not help, run ${SAFE_STOP_COMMAND} on its host, and start the agent again`,
+      msg`If that command cannot reach the agent, restart the agent directly, unless
+        ${remoteCommand('doctor')} on another host says not to stop it`,
     ],
     runbook: {
       examples: [{ failures: [{ address: '10.0.0.3:7946', error: 'EADDRINUSE' }] }],

@@ -201,8 +201,8 @@ export const NODE_FINDINGS = {
         'is then updated once a minute. The node detects pauses with its own timers, so the ' +
         'network is not the cause. Virtual machines pause during migration and snapshots.',
       check:
-        '`murmur events` on the node shows each pause. In `vmstat 1`, look at steal time (`st`) ' +
-        'and swapping (`si`, `so`).',
+        "Look for the event `node.stalled` in the node's log. In `vmstat 1`, look at steal time " +
+        '(`st`) and swapping (`si`, `so`).',
       fix: ['Reserve memory and CPU for the agent'],
     },
   }),

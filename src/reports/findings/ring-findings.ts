@@ -237,8 +237,9 @@ export const RING_FINDINGS = {
       ],
       background:
         'Rows and locks have their own quorums, and may still work. A node that restarts now ' +
-        'may [serve no rows](#rowsunconfirmed), so run `murmur drain --check` before any ' +
-        'restart. Send your commands to an agent that is already a member.',
+        'may [serve no rows](#rowsunconfirmed), so stop one only with ' +
+        '`murmur drain --if-safe --wait 600`. Send your commands to an agent that is already a ' +
+        'member.',
       check:
         'Run `murmur status` in each rack and datacenter. If only some agents report this ' +
         'finding, those agents are on the minority side of a partition.',

@@ -129,8 +129,9 @@ export const SECURITY_FINDINGS = {
       examples: [{ keyId: 2, stage: 'distribute', pending: ['n3'] }],
       check: "`murmur key status` shows each agent's keys.",
       fix: [
-        'Start the members that are down. Agents that were started with a join token then ' +
-          'finish the rotation by themselves',
+        'Start the members that are down',
+        'If the keyrings are in the data directories, where `--new` and `--join` put them by ' +
+          'default, wait: the agents finish the rotation by themselves',
         'If you manage the keyring files yourself, take [the next ' +
           'step](security.md#rotate-the-encryption-key)',
       ],

@@ -1,5 +1,5 @@
 /** Findings about external stores, and about the keyspaces that any store keeps. */
-import { manualStep, type AdvisedStep } from '../../base/advice.js'
+import { manualStep, waitStep, type AdvisedStep } from '../../base/advice.js'
 import { formatList } from '../../base/format-list.js'
 import { command, msg } from '../../base/message.js'
 import { DROPPED_KEYSPACES_SETTING } from '../../cluster/cluster-settings.js'
@@ -174,6 +174,7 @@ export const STORE_FINDINGS = {
     cause: ({ node }) => `The store of ${node} may have missed writes, and has not caught up yet`,
     impact: 'Reads at a quorum are correct. Some rows may have one replica fewer.',
     steps: () => [
+      waitStep('the store catches up automatically'),
       'If this lasts, check its log, and that it and the other stores can reach each other',
     ],
     runbook: {

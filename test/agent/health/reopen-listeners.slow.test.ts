@@ -136,9 +136,7 @@ test('a socket that cannot be reopened raises address.shut until it can', async 
     `near: No longer listening on ${unixAgent.api} (`,
   )
   // The closed address may be the API itself, so the advice points to another host.
-  expect(await fetchText(tcpAgent, '/v1/doctor')).toContain(
-    '`murmur drain --check NODE` on another host',
-  )
+  expect(await fetchText(tcpAgent, '/v1/doctor')).toContain('`murmur doctor` on another host')
   mkdirSync(socketDir)
   await until(async () => !(await hasFinding()))
   expect([closedAddresses, reopenedAddresses]).toEqual([[unixAgent.api], [unixAgent.api]])

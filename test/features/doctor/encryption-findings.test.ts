@@ -108,6 +108,23 @@ test('a key rotation is reported in stages: distribute, activate, retire', () =>
   expect(findingsForMembers(`n1: ${last}`, `n2: ${last}`)).toEqual([])
 })
 
+test.each([
+  ['distribute', '1:aaaa 2:bbbb', '1:aaaa'],
+  ['distribute', '1:aaaa', '1:aaaa 2:bbbb'],
+  ['distribute', '1:aaaa 2:bbbb', '1:aaaa 2:cccc'],
+  ['activate', '2:bbbb 1:aaaa', '1:aaaa 2:bbbb'],
+  ['retire', '2:bbbb', '2:bbbb 1:aaaa'],
+])('to %s a managed key (%s here, %s on n2), wait, and then ask n2', (stage, local, remote) => {
+  const members = [
+    { ...parseMember(`n1: require ${local}`), self: true },
+    parseMember(`n2: require ${remote}`),
+  ]
+  const askPeer = { do: 'run', argv: ['murmur', 'key', 'status'], on: 'n2', when: 'late' }
+  expect(checkEncryptionRollout({ members, hasManagedKeyring: true })).toMatchObject([
+    { code: 'key.rotation', evidence: { stage }, steps: [{ do: 'wait' }, askPeer] },
+  ])
+})
+
 test('a rotation waits for a node that left gossip only if the node is a ring member', () => {
   const members = ['n1: require 1:aaaa 2:bbbb', '!n2: require 1:aaaa'].map((findings) =>
     parseMember(findings),

@@ -1,6 +1,7 @@
 /**
  * The state of the cluster for `murmur top` and the dashboard: main problem and fault tolerance.
  */
+import { SAFE_STOP_COMMAND } from '../../../base/advice.js'
 import { formatCount } from '../../../base/quantity.js'
 import { formatList } from '../../../base/format-list.js'
 import {
@@ -102,7 +103,7 @@ export function formatRestartSafety(
   const [first] = needed
   if (mayFail === null || (first === undefined && up === 1)) return ''
   if (first === undefined)
-    return msg`Any one node can be restarted now. Check with ${command('drain --check')} before each restart.`
+    return msg`Any one node can be restarted now. Stop it with ${SAFE_STOP_COMMAND} on its host.`
   const anyNode = findings.some(({ code }) => code === 'node.down') ? 'another node' : 'any node'
   const nodeList =
     needed.length >= up && up > 1

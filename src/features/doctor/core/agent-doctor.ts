@@ -5,6 +5,7 @@ import type { Finding } from '../../../reports/finding.js'
 import type { RingView } from '../../../reports/ring-view.js'
 import { checkUnstableMembers, type MemberObservations } from '../../../reports/suspected.js'
 import { diagnose } from './doctor.js'
+import type { LocalKeyring } from './encryption-findings.js'
 import { OverloadTracker } from './overload-tracker.js'
 import { ProgressTracker } from './progress-tracker.js'
 
@@ -21,10 +22,11 @@ export class AgentDoctor {
     ring: RingView,
     observations: MemberObservations,
     now: { readonly wall: WallMillis; readonly monotonic: MonotonicMillis },
+    keyring?: LocalKeyring,
   ): Finding<string>[] {
     const progress = this.progress.observe(ring, () => view, now.monotonic)
     return [
-      ...diagnose(view, ring, now.wall, progress),
+      ...diagnose(view, ring, now.wall, progress, keyring),
       ...checkUnstableMembers(view, observations, now.wall),
       ...this.overload.listFindings(),
     ]

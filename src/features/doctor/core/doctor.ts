@@ -7,7 +7,7 @@ import type { GossipView } from '../../../gossip/view.js'
 import { getNodeName, type RingRecord } from '../../../cluster/record/record.js'
 import { type Outage, assessOutage } from '../../../reports/outage.js'
 import { checkDataRisks } from './data-risks.js'
-import { checkEncryptionRollout } from './encryption-findings.js'
+import { checkEncryptionRollout, type LocalKeyring } from './encryption-findings.js'
 import { createFinding, type Finding, type HostFinding } from '../../../reports/finding.js'
 import { getSelfReportedFindings } from '../../../reports/findings-metadata.js'
 import { checkMissingRing, checkForeignSeeds } from '../../../reports/no-ring.js'
@@ -55,6 +55,7 @@ export function diagnose(
   ring: RingView,
   now: WallMillis,
   progress = UNKNOWN_PROGRESS,
+  keyring: LocalKeyring = {},
 ): Finding<string>[] {
   const view = withoutGossipOnly(gossipView)
   const record = ring.current?.record
@@ -73,7 +74,7 @@ export function diagnose(
     // Clocks and keys also concern gossip-only members.
     ...checkClocks(gossipView),
     ...(view.fullTable ? [createFinding('members.full', view.fullTable)] : []),
-    ...checkEncryption(gossipView, record, outage),
+    ...checkEncryption({ members: gossipView.members, ...keyring }, record, outage),
     ...selfReported.filter(({ code }) => code !== 'locks.resting'),
     // All lock voters report the same grace period.
     ...selfReported.filter(({ code }) => code === 'locks.resting').slice(0, 1),
@@ -109,7 +110,11 @@ function checkWithoutRing(view: GossipView, ring: RingView): Finding[] {
   return [...checkForeignSeeds(view, ring), ...missing]
 }
 
-function checkEncryption(view: GossipView, record?: RingRecord, outage?: Outage): Finding[] {
+function checkEncryption(
+  view: Pick<GossipView, 'members'> & LocalKeyring,
+  record?: RingRecord,
+  outage?: Outage,
+): Finding[] {
   if (record === undefined || outage === undefined) return checkEncryptionRollout(view)
   // Members that a recovery removed do not come back.
   const members = record.members.filter(({ state }) => state !== 'lost')

@@ -2,9 +2,9 @@
  * Findings about the progress of enabling encryption or rotating a key: the next step, and the
  * nodes that are not ready for it. A cluster without any keyring has no findings.
  */
-import type { AdvisedStep } from '../../../base/advice.js'
+import { SAFE_STOP_COMMAND, waitStep, type AdvisedStep } from '../../../base/advice.js'
 import { formatList } from '../../../base/format-list.js'
-import { msg, remoteCommand, setting, type MessageText } from '../../../base/message.js'
+import { msg, setting, type MessageText } from '../../../base/message.js'
 import { isFailedGossipOnly } from '../../../gossip/gossip-only.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../../gossip/view.js'
@@ -18,10 +18,18 @@ import { createFinding, type Finding } from '../../../reports/finding.js'
 import { withVerb } from '../../../reports/findings/definition.js'
 import type { AwaitedNodes, RotationStage } from '../../../reports/findings/security-findings.js'
 
+/** What the diagnosing agent knows about its own keyring. Gossip does not carry it. */
+export interface LocalKeyring {
+  /** Whether the keyring is in the data directory, where the agent rotates its keys by itself. */
+  readonly hasManagedKeyring?: boolean | undefined
+}
+
 interface NodeEncryption extends EncryptionState {
   readonly hostId: HostId
   readonly name: string
   readonly isDown: boolean
+  /** Whether the node is known to rotate its keys by itself. Only the diagnosing agent can be. */
+  readonly isManaged: boolean
   /**
    * No metadata has been received from the node since this agent started. It may have any keys, and
    * is treated as having none.
@@ -42,9 +50,9 @@ const ROLLOUT_MODES = ['off', 'accept', 'prefer', 'require']
 function adviseModeSwitch(mode: string): MessageText[] {
   return [
     `On one node at a time, change the first line of the keyring to \`encryption ${mode}\``,
-    msg`Restart a node that has ${setting('encryption')} with the new mode instead, once
-      ${remoteCommand('drain --check')} on its host reports that it is safe to stop. If the ring has
-      no spare node, requests fail until it is back`,
+    msg`Restart a node that has ${setting('encryption')} with the new mode instead. To stop it
+      safely, run ${SAFE_STOP_COMMAND} on its host. If the ring has no spare node, stop it directly:
+      requests fail until it is back`,
   ]
 }
 
@@ -53,7 +61,7 @@ function adviseModeSwitch(mode: string): MessageText[] {
  *   come back with its old keys.
  */
 export function checkEncryptionRollout(
-  { members }: Pick<GossipView, 'members'>,
+  { members, hasManagedKeyring = false }: Pick<GossipView, 'members'> & LocalKeyring,
   ring: readonly Pick<RecordMember, 'hostId' | 'name'>[] = [],
   adviseRestart: RestartAdvisor = ({ name }, flags) => [{ do: 'restart', node: name, flags }],
 ): Finding[] {
@@ -63,7 +71,7 @@ export function checkEncryptionRollout(
     ...members
       .filter((member) => !isFailedGossipOnly(member))
       .filter(({ gone, hostId }) => gone === null || inRing.has(hostId))
-      .map(describeNode),
+      .map((member) => describeNode(member, member.self && hasManagedKeyring)),
     ...ring
       .filter(({ hostId }) => !seenHosts.has(hostId))
       .map(({ hostId, name }) => describeNode({ hostId, name, liveness: 'down', facts: [] })),
@@ -75,10 +83,11 @@ export function checkEncryptionRollout(
 
 function describeNode(
   member: Pick<MemberView, 'hostId' | 'name' | 'liveness' | 'facts'>,
+  isManaged = false,
 ): NodeEncryption {
   const { hostId, name, liveness, facts } = member
   const status = { isDown: liveness === 'down', isUnknown: facts.length === 0 }
-  return { hostId, name, ...status, ...findEncryptionState(facts) }
+  return { hostId, name, isManaged, ...status, ...findEncryptionState(facts) }
 }
 
 function checkPartialEncryption(
@@ -209,15 +218,16 @@ function createRotationFinding(
 ): Finding {
   const keyId = parseKeyId(newest)
   const oldKeyIds = older.map(parseKeyId)
-  /** Advises `step`, unless a node that is down would be cut off by it. */
+  const managed = nodesWithKeys.find(({ isManaged }) => isManaged)
+  /** Advises `steps`, unless a node that is down would be cut off by them. */
   const report = (
     stage: RotationStage,
-    step: string,
+    steps: readonly (AdvisedStep | string)[],
     isReady: (keys: readonly string[]) => boolean,
   ): Finding => {
     const unready = all.filter(({ isDown, keys }) => isDown && !isReady(keys))
     return unready.length === 0
-      ? createFinding('key.rotation', stage, [step])
+      ? createFinding('key.rotation', stage, steps)
       : createFinding(
           'key.rotation',
           { ...stage, ...describeAwaitedNodes(unready) },
@@ -231,6 +241,11 @@ function createRotationFinding(
     const from = nodesWithKeys.find(({ keys }) => keys.includes(newest))?.name ?? ''
     const copyKeyringStep = { do: 'copy keyring', from, to: nodesWithoutKey } as const
     const stage = { stage: 'distribute', keyId, pending: nodesWithoutKey } as const
+    if (managed !== undefined) {
+      // Only an agent with a managed keyring offers its new key to the others.
+      const awaited = managed.keys.includes(newest) ? nodesWithoutKey : [from]
+      return createFinding('key.rotation', stage, adviseWaitForRotation(awaited))
+    }
     return createFinding('key.rotation', stage, [
       oldKeyIds.includes(keyId) ? copyKeyringStep : addKeyAdvice,
     ])
@@ -239,15 +254,27 @@ function createRotationFinding(
   if (pending.length > 0)
     return report(
       { stage: 'activate', keyId, pending },
-      `Move key ${keyId} above the other keys in the keyring on ${formatList(pending)}`,
+      managed
+        ? adviseWaitForRotation(pending)
+        : [`Move key ${keyId} above the other keys in the keyring on ${formatList(pending)}`],
       (keys) => keys.includes(newest),
     )
   // A node that does not encrypt with the new key yet would be cut off once the old key is gone.
   return report(
     { stage: 'retire', keyId, oldKeyIds },
-    `Remove key ${oldKeyIds.join(', ')} from all keyrings`,
+    managed
+      ? adviseWaitForRotation(getNames(nodesWithKeys.filter(({ keys }) => keys.length > 1)))
+      : [`Remove key ${oldKeyIds.join(', ')} from all keyrings`],
     ([activeKey]) => activeKey === newest,
   )
+}
+
+/** An awaited node may have a keyring that the operator manages. Its own doctor then has the edit. */
+function adviseWaitForRotation([awaited = '']: readonly string[]): AdvisedStep[] {
+  return [
+    waitStep('the agents finish the rotation by themselves'),
+    { do: 'run', argv: ['murmur', 'key', 'status'], on: awaited, when: 'late' },
+  ]
 }
 
 function parseKeyId(key: string): number {
