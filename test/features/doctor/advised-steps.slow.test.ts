@@ -30,6 +30,7 @@ import {
 } from '../../cluster/simulated/ring-helpers.js'
 import { nth, findEvents, getGossipView } from '../../gossip/simulated/cluster-helpers.js'
 import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
+import { runChecksAt } from './advice/findings.js'
 
 const SEED = 31
 
@@ -494,6 +495,7 @@ describe.each(cases)('advice for $code when $cause', ({ code, build, remedy }) =
       finding,
       `${code} in ${JSON.stringify(diagnoseFirstHost(cluster))}`,
     )
+    await runChecksAt(cluster.world, nth(cluster.hosts, 0), diagnoseFirstHost(cluster))
     for (const step of remedy) await followStep(cluster, advice, step)
     const isCleared = (): boolean => diagnoseFirstHost(cluster).every((each) => each.code !== code)
     expect(cluster.world.until(isCleared, 60_000, 500)).toBeDefined()

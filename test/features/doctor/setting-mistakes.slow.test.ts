@@ -15,6 +15,7 @@ import type { Agent } from '../../../src/compose/agent.js'
 import { setUpAgentFixture } from '../../agent/agent-fixture.js'
 import { FakeContext } from '../../cli/fake-context.js'
 import { until } from '../../harness/until.js'
+import { expectSuccess, listCommandLines, runCheck } from './advice/runbook-commands.js'
 
 type Settings = Readonly<Record<string, unknown>>
 
@@ -165,6 +166,7 @@ test.each(MISTAKES)('if $setting is $is, the doctor reports only $code', async (
   })
   const [finding] = findings.filter(({ what }) => asked.name === 'odd' || /\bodd\b/.test(what))
   expect(`${finding?.what} ${finding?.next}`).toContain(flagName(mistake.setting))
+  await runCheck(asked.api, { code: mistake.code, node: 'odd' })
 })
 
 interface RejectedStart {
@@ -217,7 +219,7 @@ test('every main setting has a mistake', () => {
   expect(covered).toEqual(expect.arrayContaining([...MAIN_KEYS]))
 })
 
-test('`info` shows the values in effect, and correcting a value clears settings.uneven', async () => {
+test('`info` shows the values in effect, and the advised restart clears settings.uneven', async () => {
   // Without the fixture's short periods, `odd` has changed nothing, and gossips an empty value.
   const defaults = { probePeriod: undefined, gossipPeriod: undefined }
   const patient = { ...defaults, phiAcceptablePause: 25_000 }
@@ -231,7 +233,11 @@ test('`info` shows the values in effect, and correcting a value clears settings.
     settings: { profile: 'lan', phiAcceptablePause: 500, probePeriod: 1000, stableRounds: 2 },
     changedSettings: [],
   })
-  await odd.stop()
+  const uneven = (await listFindings(member)).find(({ code }) => code === 'settings.uneven')
+  const [stop = ''] = listCommandLines(uneven?.next ?? '')
+  expect(stop.split(' ')).toContain('--if-safe')
+  await expectSuccess(odd.api, stop)
+  await odd.ended
   const restarted = await start('odd', { seeds: member.address, bind: odd.address, ...patient })
   await waitForMembers(restarted, 3)
   await until(async () => (await listFindings(member)).length === 0)

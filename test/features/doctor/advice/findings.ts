@@ -14,6 +14,7 @@ import type { World } from '../../../../simulations/engine/world.js'
 import { FakeContext } from '../../../cli/fake-context.js'
 import { getGossipView } from '../../../gossip/simulated/cluster-helpers.js'
 import { createVirtualAgentSources } from '../../../agent/virtual-agent.js'
+import { runCheck } from './runbook-commands.js'
 
 /** The wall time at the beginning of the virtual world, in epoch milliseconds. */
 const WORLD_START_MS = 1_700_000_000_000
@@ -29,12 +30,33 @@ export async function runCliAt(
   host: VirtualHost,
   argv: readonly string[],
 ): Promise<FakeContext> {
-  const api = await openApi(
-    { host: '127.0.0.1', port: 0 },
-    Promise.resolve(createVirtualAgentSources(world, host)),
-  )
+  const api = await openApiAt(world, host)
   const context = new FakeContext()
   await runCli([...argv.slice(1), '--api', api.address], context)
   await api.close()
   return context
+}
+
+/** Runs the runbook's check for each finding against the host's agent. */
+export async function runChecksAt(
+  world: World,
+  host: VirtualHost,
+  findings: readonly Finding<string>[],
+): Promise<void> {
+  const api = await openApiAt(world, host)
+  try {
+    // This API is not connected to the lock voters. `runbook.slow.test.ts` provokes that finding too.
+    for (const { code, node } of findings.filter((each) => each.code !== 'locks.frozen')) {
+      // A name that several nodes share is rejected, with the advice to use a host ID.
+      const [first, second] = getGossipView(world, host).members.filter(({ name }) => name === node)
+      await runCheck(api.address, { code, node: second === undefined ? node : first?.hostId })
+    }
+  } finally {
+    await api.close()
+  }
+}
+
+function openApiAt(world: World, host: VirtualHost): ReturnType<typeof openApi> {
+  const sources = Promise.resolve(createVirtualAgentSources(world, host))
+  return openApi({ host: '127.0.0.1', port: 0 }, sources)
 }

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs'
 import { getStepCommand, type AdvisedStep } from '../../../../src/base/advice.js'
 import { FINDINGS, type FindingCode } from '../../../../src/reports/finding.js'
 import { assertDefined } from '../../../../src/base/assert.js'
-import { diagnoseHost, runCliAt } from './findings.js'
+import { diagnoseHost, runChecksAt, runCliAt } from './findings.js'
 import {
   createClusterWithKeyspace,
   withRecoveredAndOldRing,
@@ -214,7 +214,7 @@ test('a healthy ring has no findings', () => {
 })
 
 describe.each(STATES)('$title', ({ build, diagnosedHosts, required, forbidden }) => {
-  test('reports the expected findings and advises no harmful step', () => {
+  test('reports the expected findings, whose checks run, and advises no harmful step', async () => {
     const scenario = build()
     const live = scenario.hosts.filter(
       ({ node, name }) => node && (diagnosedHosts?.includes(name) ?? true),
@@ -236,5 +236,11 @@ describe.each(STATES)('$title', ({ build, diagnosedHosts, required, forbidden })
         forbidden: [],
       })
     }
+    const asked = assertDefined(live[0], 'a running host')
+    // An injected finding has no cause that a check could show.
+    const provoked = diagnoseHost(scenario.world, asked).filter(({ code }) =>
+      SELF_REPORTED_FINDINGS.every((injected) => injected !== code),
+    )
+    await runChecksAt(scenario.world, asked, provoked)
   })
 })
