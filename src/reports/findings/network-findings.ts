@@ -387,9 +387,12 @@ export const NETWORK_FINDINGS = {
     impact: 'The agent cannot be reached at that address.',
     steps: () => [
       'Stop the process that uses the address, or recreate the directory of the socket. The agent retries every 5 s',
-      msg`If that does not help, run ${SAFE_STOP_COMMAND} on its host, and start the agent again`,
-      msg`If that command cannot reach the agent, restart the agent directly, unless
-        ${remoteCommand('doctor')} on another host says not to stop it`,
+      // Another agent may hold the API address, and a drain would then stop that one.
+      msg`If that does not help, and ${remoteCommand('info')} on its host shows this node, run
+        ${SAFE_STOP_COMMAND} on its host, and start the agent again`,
+      msg`If ${remoteCommand('info')} on its host fails or shows another node, restart the agent
+        directly, but only if ${remoteCommand('top')} on another host says that any one node can be
+        restarted now`,
     ],
     runbook: {
       examples: [{ failures: [{ address: '10.0.0.3:7946', error: 'EADDRINUSE' }] }],

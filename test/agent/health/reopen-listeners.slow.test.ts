@@ -136,7 +136,9 @@ test('a socket that cannot be reopened raises address.shut until it can', async 
     `near: No longer listening on ${unixAgent.api} (`,
   )
   // The closed address may be the API itself, so the advice points to another host.
-  expect(await fetchText(tcpAgent, '/v1/doctor')).toContain('`murmur doctor` on another host')
+  const report = await fetchText(tcpAgent, '/v1/doctor')
+  expect(report).toContain('`murmur info` on its host shows this node')
+  expect(report).toContain('only if `murmur top` on another host says')
   mkdirSync(socketDir)
   await until(async () => !(await hasFinding()))
   expect([closedAddresses, reopenedAddresses]).toEqual([[unixAgent.api], [unixAgent.api]])

@@ -605,6 +605,7 @@ const HARMLESS_COMMANDS = [
   'murmur keyspace list',
   'murmur services',
   'murmur info',
+  'murmur top',
 ]
 /**
  * These commands need more than a ring (tokens, keys, rows, locks, files, datacenters, connections
