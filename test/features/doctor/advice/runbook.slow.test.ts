@@ -91,12 +91,21 @@ const LISTED_LINES = [
   ...NOT_RUN,
 ]
 
+/** Matches the command of a line, with its subcommand if it has one. */
+const COMMAND_NAME = /^(?:(?:cluster|config|datacenter|explain|keyspace) )?\S+/
+
+function countNormalMembers(agent: Agent): number {
+  return agent.node.status(agent.now()).nodes.filter(({ state }) => state === 'normal').length
+}
+
 async function startCluster(): Promise<[Agent, Agent, Agent]> {
   const first = await start('n1', { new: true })
   await expectSuccess(first.api, 'health --wait 120')
   const settings = { join: await first.joinToken() }
   const others = await Promise.all([start('n2', settings), start('n3', settings)])
   for (const { api } of others) await expectSuccess(api, 'health --wait 120')
+  // A durable node is healthy before it has joined the ring.
+  await until(() => [first, ...others].every((agent) => countNormalMembers(agent) === 3))
   await expectSuccess(first.api, 'keyspace create shop --replication 3 --wait')
   // Each node can be spared only once all three are replicas, ring voters and lock voters.
   for (const { api } of [first, ...others]) await expectSuccess(api, 'drain --check --wait 120')
@@ -122,7 +131,8 @@ test('every finding names a command, or is listed as having none', () => {
 test('the tables list only commands of the runbook, and files that have them', () => {
   expect(LISTED_LINES.filter((line) => !ALL_LINES.includes(line))).toEqual([])
   for (const [path, lines] of Object.entries(RUN_ELSEWHERE))
-    for (const line of lines) expect(readFileSync(path, 'utf8')).toContain(line.split(' ')[0])
+    for (const line of lines)
+      expect(readFileSync(path, 'utf8')).toContain(COMMAND_NAME.exec(line)?.[0] ?? line)
 })
 
 test('every command that no table lists succeeds on a healthy cluster', async () => {
