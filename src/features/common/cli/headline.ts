@@ -103,7 +103,8 @@ export function formatRestartSafety(
   const [first] = needed
   if (mayFail === null || (first === undefined && up === 1)) return ''
   if (first === undefined)
-    return msg`Any one node can be restarted now. Stop it with ${SAFE_STOP_COMMAND} on its host.`
+    return msg`Any one node can be restarted now. To restart one, first run
+      ${SAFE_STOP_COMMAND} on its host.`
   const anyNode = findings.some(({ code }) => code === 'node.down') ? 'another node' : 'any node'
   const nodeList =
     needed.length >= up && up > 1

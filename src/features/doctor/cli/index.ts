@@ -17,8 +17,8 @@ function addDoctorCommand(program: Command, context: CommandContext): void {
 }
 
 const DOCTOR_NOTES = `
-A critical finding blocks the ring or loses data, now or at the next failure.
-Every finding has a stable code, which the runbook explains.
+A critical finding causes or threatens an outage, a loss of data or unauthorized
+access. Every finding has a stable code, which the runbook explains.
 
 Examples:
   murmur doctor
