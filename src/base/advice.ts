@@ -124,6 +124,12 @@ export type AdvisedStep = AdvisedAction & {
 /** Stops the agent of a host once that is safe. Unlike a mere check, it excludes other safe stops. */
 export const SAFE_STOP_COMMAND = remoteCommand('drain --if-safe --wait 600')
 
+/**
+ * A clause of `why` that is shown after the action. It has no field of its own, because older agents
+ * could not decode such a step.
+ */
+export const SAFE_STOP_CLAUSE = msg`with the command ${SAFE_STOP_COMMAND} on its host`.text
+
 /** Placeholder for a directory that the operator chooses. */
 const EMPTY_DIR_PLACEHOLDER = 'EMPTY-DIR'
 const JOIN_TOKEN_HINT = msg`. Get TOKEN from ${remoteCommand('cluster join-token')} on another host`
@@ -210,12 +216,14 @@ export function describeStep(step: AdvisedStep): StructuredMessage {
   const { when, why, loses } = step
   // A confirmation completes the step before it, and is no alternative to that step.
   const isLastResort = loses !== undefined && when !== 'asks'
+  const clauses = why?.split(', ') ?? []
+  const means = clauses.filter((each) => each === SAFE_STOP_CLAUSE)
   const conditions = [
     when && STEP_CONDITIONS[when],
-    why,
+    ...clauses.filter((each) => each !== SAFE_STOP_CLAUSE),
     isLastResort ? 'as a last resort' : undefined,
   ].filter((each) => each !== undefined)
-  const body = joinMessages([...conditions, describeAction(step)], ', ')
+  const body = joinMessages([...conditions, describeAction(step), ...means], ', ')
   const cost = loses && `. Data stored only on ${formatList(loses)} will be lost`
   // A manual step may start with a node name, whose case must not change.
   const capitalized = step.do === 'mend' && conditions.length === 0 ? body : capitalize(body)

@@ -3,7 +3,13 @@
  * risk.
  */
 import { expect, test } from '@jest/globals'
-import { getStepCommand, formatStep, formatSteps, type AdvisedStep } from '../../src/base/advice.js'
+import {
+  formatStep,
+  formatSteps,
+  getStepCommand,
+  SAFE_STOP_CLAUSE,
+  type AdvisedStep,
+} from '../../src/base/advice.js'
 
 const REPLACED: AdvisedStep = { do: 'replace', node: "n'3", rack: 'r 7', when: 'gone' }
 
@@ -33,4 +39,11 @@ test('a step starts with its precondition and ends with its risk', () => {
 test('a command that must run on a specific host names that host', () => {
   const step: AdvisedStep = { do: 'run', argv: ['murmur', 'key', 'check', 'FILE'], on: 'n2' }
   expect(formatStep(step)).toBe('Run `murmur key check FILE` on the host of n2.')
+})
+
+test('the purpose of a stop comes before the action, and its command after it', () => {
+  const why = `to replace its disk, ${SAFE_STOP_CLAUSE}`
+  expect(formatStep({ do: 'stop', node: 'n3', why })).toBe(
+    `To replace its disk, stop n3, ${SAFE_STOP_CLAUSE}.`,
+  )
 })

@@ -2,7 +2,7 @@
  * Advice for operators on how to rejoin a cluster with an empty data directory, without
  * bootstrapping a second ring by accident.
  */
-import { manualStep, SAFE_STOP_COMMAND, type AdvisedStep } from '../../base/advice.js'
+import { manualStep, SAFE_STOP_CLAUSE, type AdvisedStep } from '../../base/advice.js'
 import type { Address } from '../../base/machine.js'
 import { joinMessages, msg, remoteCommand, setting } from '../../base/message.js'
 import { getLastKnownAddress, type AddressLookup } from '../../cluster/record/member-address.js'
@@ -84,8 +84,7 @@ export function adviseStopAndFreshStart(
 ): [stop: AdvisedStep, ...restart: AdvisedStep[]] {
   const previous = getPreviousMembership(record, hostId, lookUp)
   const node = previous.replaces ?? hostId
-  const why = msg`with the command ${SAFE_STOP_COMMAND} on its host`.text
-  return [{ do: 'stop', node, why }, ...adviseFreshStart(settings, previous)]
+  return [{ do: 'stop', node, why: SAFE_STOP_CLAUSE }, ...adviseFreshStart(settings, previous)]
 }
 
 /** Returns the step that restarts the agent with the settings needed to rejoin. */
