@@ -83,12 +83,17 @@ export function integerInRange(min: number, max: number, typeMessage = 'must be 
   )
 }
 
+type Variant<K extends string, E extends v.ObjectEntries> = v.StrictObjectSchema<
+  { readonly kind: v.LiteralSchema<K, undefined> } & E,
+  undefined
+>
+
 /** The schema of one variant of a union on `kind`, with a description for editors. */
 export function describedVariant<const K extends string, E extends v.ObjectEntries>(
   kind: K,
   description: string,
   entries: E,
-) {
+): Variant<K, E> {
   return v.pipe(v.strictObject({ kind: v.literal(kind), ...entries }), v.description(description))
 }
 
