@@ -10,6 +10,7 @@ import type { CrashDetector } from '../detector/crash-detector.js'
 import type { FailureDetector } from '../detector/failure-detector.js'
 import type { AntiEntropy, MessageOrigin } from '../dissemination/anti-entropy.js'
 import type { MessageSender } from '../dissemination/message-sender.js'
+import { TableDownload } from '../dissemination/table-download.js'
 import type { RumorQueue } from '../dissemination/rumors.js'
 import { isGossipOnly, NO_INSTANCE, type Identity } from '../identity.js'
 import type { Discovery } from '../membership/discovery.js'
@@ -56,9 +57,11 @@ interface MessageHandlerDeps {
 
 export class MessageHandler {
   private readonly deps: MessageHandlerDeps
+  private readonly tableDownload: TableDownload
 
   constructor(deps: MessageHandlerDeps) {
     this.deps = deps
+    this.tableDownload = new TableDownload(deps.members)
   }
 
   dispatch(message: Message, from: Address, via: Channel, now: Millis): void {
@@ -100,7 +103,7 @@ export class MessageHandler {
     if (isJoining && index !== NO_MEMBER) this.deps.rumors.includeInRounds(index)
     this.handleBody(message, { to: from, via, index }, now)
     if (message.memberLimit !== undefined) fullTables.handleNotice(from, message.memberLimit, now)
-    this.handleAntiEntropy(message, { to: from, via, index })
+    this.handleAntiEntropy(message, { to: from, via, index }, now)
     crashDetector.evaluateEvidence(now)
     if (index === NO_MEMBER) return
     initialSync?.handleMessage(index, message, now)
@@ -208,11 +211,14 @@ export class MessageHandler {
     this.deps.messageSender.send({ kind: 'gossip' }, options)
   }
 
-  private handleAntiEntropy(message: Message, peer: MessageOrigin): void {
+  private handleAntiEntropy(message: Message, peer: MessageOrigin, now: Millis): void {
     const { antiEntropy } = this.deps
     if (peer.index === NO_MEMBER) return
     if (message.buckets.length > 0) antiEntropy.handleBucketHashes(message.buckets, peer)
-    if (message.memberDigests !== null) antiEntropy.handleMemberDigests(message.memberDigests, peer)
+    if (message.memberDigests !== null) {
+      const digests = this.tableDownload.selectDigests(message.memberDigests, peer.via, now)
+      antiEntropy.handleMemberDigests(digests, peer)
+    }
     if (message.fetchRequests.length > 0)
       antiEntropy.handleFetchRequests(message.fetchRequests, peer)
   }
