@@ -17,7 +17,7 @@
  * loses data (scylladb/scylladb issue 6088). A bootstrapping node accepts the record that it voted
  * for from any node.
  */
-import { assert } from '../../../base/assert.js'
+import { assert, at } from '../../../base/assert.js'
 import { NEVER, type Millis } from '../../../base/machine.js'
 import type { Random } from '../../../base/random.js'
 import { getBackoffFactor, RetryTimer, RETRY_SLOWDOWN_FACTOR } from '../../../base/timers.js'
@@ -93,7 +93,7 @@ export class Learner {
   private readonly catchUpFetch: FetchState
   /** Retry timer and round-robin position of the search for a first record. */
   private readonly searchTimer: RetryTimer
-  private searchIndex = 0
+  private lastQueried: HostId | undefined
   /** The queries since the search last had nobody to ask. */
   private searchAttempts = 0
   /** The last epoch reported as undecodable. */
@@ -246,7 +246,8 @@ export class Learner {
   searchForRing(now: Millis): void {
     const isWaiting = this.searchTimer.wakeAt !== NEVER && !this.searchTimer.isDue(now)
     if (isWaiting && this.peers.recordHolderCount > MAX_HOLDERS_SORTED_PER_TICK) return
-    const holders = this.isRingUnambiguous ? listRecordHolders(this.peers) : []
+    const needsRecord = !this.log.isWriting && this.isRingUnambiguous
+    const holders = needsRecord ? listRecordHolders(this.peers) : []
     const unseen = holders.filter(({ digest }) => !this.candidates.has(digest))
     if (unseen.length === 0) {
       this.searchAttempts = 0
@@ -255,9 +256,10 @@ export class Learner {
     if (isWaiting) return
     // The response is a whole record, which a slow peer must not be asked for again and again.
     this.searchTimer.restart(now, getBackoffFactor(this.searchAttempts++ >> 1))
-    const next = unseen[this.searchIndex++ % unseen.length]
-    if (next !== undefined)
-      this.outbox.send(next.hostId, { kind: 'fetchRecords', epoch: 0, digest: NO_DIGEST })
+    // The list grows as this node discovers members, so a saved index could name the same peer again.
+    const position = unseen.findIndex(({ hostId }) => hostId === this.lastQueried)
+    this.lastQueried = at(unseen, (position + 1) % unseen.length).hostId
+    this.outbox.send(this.lastQueried, { kind: 'fetchRecords', epoch: 0, digest: NO_DIGEST })
   }
 
   /**
