@@ -12,8 +12,8 @@
  */
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { benchLocksAgainstEtcd } from './requests/beside-etcd.js'
-import { benchRates, benchSixAgents, countInVirtualTime } from './requests/cluster-sizes.js'
+import { benchLocksAgainstEtcd } from './requests/locks.js'
+import { benchRates, benchSixAgents, countInVirtualTime } from './requests/rates.js'
 import { checkEtcdPrerequisites } from './requests/etcd.js'
 import { benchWritesDuringFaults } from './requests/faults.js'
 import { FIGURE_TABLE_HEADER, formatFigureRow, type Figure } from './requests/figure.js'
