@@ -13,10 +13,13 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
 import time
+
+from agent_process import AgentProcess, stop_all
 
 ZONES = (1, 2, 3)
 SEEDS = [f"10.9.0.{zone}:7000" for zone in ZONES]
@@ -28,37 +31,14 @@ POLL_INTERVAL_S = 0.25
 IDLE_WINDOW_S = 10
 
 
-class Agent:
-    """One process, and its list of members as its log shows it. Reading the log costs the agent nothing."""
+class Agent(AgentProcess):
+    """An agent in a zone, and its list of members as its log shows it."""
 
     def __init__(self, zone, index, folder):
+        super().__init__(f"z{zone}n{index}", f"z{zone}", f"10.9.0.{zone}:{7000 + index}", folder)
         self.zone = zone
         self.index = index
-        self.name = f"z{zone}n{index}"
-        self.address = f"10.9.0.{zone}:{7000 + index}"
-        self.path = os.path.join(folder, self.name)
-        self.process = None
         self.members = set()
-        self.has_ring = False
-        self.log_offset = 0
-
-    def start(self, command):
-        with open(f"{self.path}.log", "ab") as log:
-            self.process = subprocess.Popen(["ip", "netns", "exec", f"z{self.zone}", *command], stdout=log, stderr=log)
-
-    def read_new_lines(self):
-        with open(f"{self.path}.log", "rb") as log:
-            log.seek(self.log_offset)
-            complete, newline, _ = log.read().rpartition(b"\n")
-        self.log_offset += len(complete) + len(newline)
-        return complete.decode().splitlines()
-
-    def cpu_seconds(self):
-        if self.process is None or self.process.poll() is not None:
-            return 0
-        with open(f"/proc/{self.process.pid}/stat") as stat:
-            user, system = stat.read().rpartition(")")[2].split()[11:13]
-        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
 
 
 class Murmur:
@@ -68,18 +48,14 @@ class Murmur:
         self.executable = ["node", os.path.join(checkout, "dist/murmur.js")]
 
     def command(self, agent, count):
-        return [
-            *self.executable, "agent", "--name", agent.name, "--rack", f"z{agent.zone}", "--bind", agent.address,
-            "--api", f"unix:{agent.path}.sock", "--seeds", ",".join(SEEDS), "--expect", str(count),
-            "--data-dir", agent.path, "--log-format", "json", "--kv",
-        ]
+        return [*self.executable, *agent.list_arguments(SEEDS, count)]
 
     def parse(self, line):
         entry = json.loads(line) if line.startswith("{") else {}
         return entry.get("event"), entry.get("node")
 
     def create_keyspace(self, agent):
-        words = ["keyspace", "create", "shop", "--replication", "3", "--wait", "--api", f"unix:{agent.path}.sock"]
+        words = ["keyspace", "create", "shop", "--replication", "3", "--wait", "--api", agent.api]
         subprocess.run([*self.executable, *words], stdout=subprocess.DEVNULL, check=True)
 
 
@@ -112,14 +88,12 @@ class Fleet:
 
     def start(self, agents):
         for agent in agents:
-            agent.start(self.system.command(agent, len(self.agents)))
+            agent.start(["ip", "netns", "exec", f"z{agent.zone}", *self.system.command(agent, len(self.agents))])
         self.running.update(agents)
 
     def kill(self, agents):
+        stop_all(agents, signal.SIGKILL)
         for agent in agents:
-            agent.process.kill()
-        for agent in agents:
-            agent.process.wait()
             agent.read_new_lines()
             agent.members.clear()
         self.running.difference_update(agents)
@@ -153,7 +127,7 @@ class Fleet:
         return all(agent.has_ring for agent in self.agents)
 
     def cpu_seconds(self):
-        return sum(agent.cpu_seconds() for agent in self.agents)
+        return sum(agent.cpu_seconds() for agent in self.agents if agent.is_running())
 
     def begin(self, act):
         """Causes an event, and returns the clock and the CPU time at its start."""

@@ -19,7 +19,9 @@ import tempfile
 import time
 from typing import NamedTuple
 
-SEEDS = ",".join(f"127.0.0.1:{7000 + index}" for index in range(3))
+from agent_process import AgentProcess, stop_all
+
+SEEDS = [f"127.0.0.1:{7000 + index}" for index in range(3)]
 ROWS = 20_000
 ROW_BYTES = 200
 RESTARTS = 8
@@ -37,45 +39,8 @@ CALM_SHARE_OF_CORES = 0.5
 OBSERVER_PRIORITY = 15
 
 
-class Agent:
-    def __init__(self, index, folder):
-        self.index = index
-        self.name = f"n{index}"
-        self.path = os.path.join(folder, self.name)
-        self.api = f"unix:{self.path}.sock"
-        self.process = None
-        self.started_at = None
-        self.log_offset = 0
-        self.has_ring = False
-
-    def start(self, executable, count, flags):
-        command = [
-            *executable, "agent", "--name", self.name, "--rack", f"z{self.index % 3}", "--bind", f"127.0.0.1:{7000 + self.index}",
-            "--api", self.api, "--seeds", SEEDS, "--expect", str(count), "--data-dir", self.path, "--log-format", "json", "--kv",
-            *flags,
-        ]
-        with open(f"{self.path}.log", "ab") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, preexec_fn=lambda: os.nice(OBSERVER_PRIORITY))
-        self.started_at = time.monotonic()
-
-    def is_running(self):
-        return self.process is not None and self.process.poll() is None
-
-    def read_new_events(self):
-        with open(f"{self.path}.log", "rb") as log:
-            log.seek(self.log_offset)
-            complete, newline, _ = log.read().rpartition(b"\n")
-        self.log_offset += len(complete) + len(newline)
-        return [json.loads(line) for line in complete.splitlines() if line.startswith(b"{")]
-
-    def cpu_seconds(self):
-        with open(f"/proc/{self.process.pid}/stat") as stat:
-            user, system = stat.read().rpartition(")")[2].split()[11:13]
-        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
-
-    def proportional_mib(self):
-        with open(f"/proc/{self.process.pid}/smaps_rollup") as lines:
-            return sum(int(line.split()[1]) for line in lines if line.startswith("Pss:")) / 1024
+def create_agent(index, folder):
+    return AgentProcess(f"n{index}", f"z{index % 3}", f"127.0.0.1:{7000 + index}", folder)
 
 
 def wait_until(is_done, interval_s=2):
@@ -112,8 +77,8 @@ class Routine:
     def __init__(self, executable, count, folder, flags):
         self.executable = executable
         self.flags = flags
-        self.members = [Agent(index, folder) for index in range(count)]
-        self.joiners = [Agent(index, folder) for index in range(count, count + count // 5)]
+        self.members = [create_agent(index, folder) for index in range(count)]
+        self.joiners = [create_agent(index, folder) for index in range(count, count + count // 5)]
         self.rows_file = os.path.join(folder, "rows.csv")
         self.has_rows = False
         # The last reading of each process, which outlives it.
@@ -129,14 +94,12 @@ class Routine:
 
     def start(self, agents):
         for agent in agents:
-            agent.start(self.executable, len(self.members), self.flags)
+            command = [*self.executable, *agent.list_arguments(SEEDS, len(self.members)), *self.flags]
+            agent.start(command, preexec_fn=lambda: os.nice(OBSERVER_PRIORITY))
 
     def stop(self, agents, how):
         self.read_usage()
-        for agent in agents:
-            agent.process.send_signal(how)
-        for agent in agents:
-            agent.process.wait()
+        stop_all(agents, how)
 
     def run_command(self, *words, agent=None):
         command = [*self.executable, *words, "--api", (agent or self.members[1]).api]
@@ -150,7 +113,7 @@ class Routine:
 
     def read_usage(self):
         now = time.monotonic()
-        for agent in filter(Agent.is_running, self.list_started()):
+        for agent in filter(AgentProcess.is_running, self.list_started()):
             self.usage_by_process[agent.process.pid] = (agent.cpu_seconds(), now - agent.started_at)
         readings = self.usage_by_process.values()
         return Usage(now, sum(cpu for cpu, _ in readings), sum(lifetime for _, lifetime in readings))
@@ -162,7 +125,7 @@ class Routine:
 
     def follow_logs(self):
         for agent in self.list_started():
-            for entry in agent.read_new_events():
+            for entry in (json.loads(line) for line in agent.read_new_lines() if line.startswith("{")):
                 agent.has_ring |= entry.get("event") == "ring.changed"
                 if entry.get("event") == "member.down":
                     self.reported_down.append(entry["node"])

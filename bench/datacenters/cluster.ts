@@ -2,12 +2,12 @@
  * Runs real agents in the lab's network, with rows and encryption. Agents a1 to a9 are in dc1, b1
  * to b9 in dc2, and c1 to c9 in dc3. Their logs and disks are in the working directory.
  */
-import { execFile, spawn, type ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
-import { closeSync, existsSync, openSync, writeFileSync } from 'node:fs'
+import { execFile } from 'node:child_process'
+import { existsSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import * as v from 'valibot'
+import { Processes } from '../processes.js'
 import { getHostAddress, getNamespace } from './network.js'
 
 const JOIN_TOKEN_FILE = 'join-token'
@@ -107,7 +107,7 @@ export async function tryLock(agent: string, name: string, waitMs: number): Prom
 
 export class LabCluster {
   private readonly cli: string
-  private readonly processes = new Map<string, ChildProcess>()
+  private readonly processes = new Processes('.')
 
   /** @param cli the path of a built `murmur.js` */
   constructor(cli: string) {
@@ -116,7 +116,7 @@ export class LabCluster {
 
   /** The agents whose process is running. */
   get running(): string[] {
-    return [...this.processes.keys()]
+    return this.processes.running
   }
 
   /** Starts or restarts agents, and waits for them. The very first agent bootstraps the ring. */
@@ -132,9 +132,7 @@ export class LabCluster {
   }
 
   async kill(agents: readonly string[]): Promise<void> {
-    const children = agents.flatMap((agent) => this.processes.get(agent) ?? [])
-    for (const child of children) child.kill('SIGKILL')
-    await Promise.all(children.map((child) => once(child, 'exit')))
+    await this.processes.kill(agents)
   }
 
   /**
@@ -168,16 +166,11 @@ export class LabCluster {
       ...['--bind', getAddress(agent, 7946), '--api', getAddress(agent, 7980), '--api-open'],
       ...flags,
     ]
-    const log = openSync(`${agent}.log`, 'a')
-    const child = spawn('ip', this.toIpArgs(agent, args), {
+    this.processes.start(agent, ['ip', ...this.toIpArgs(agent, args)], {
       env: createEnvironment(agent),
-      stdio: ['ignore', log, log],
       // Linux shares the CPU between sessions, so a busy agent then delays the others less.
       detached: true,
     })
-    closeSync(log)
-    this.processes.set(agent, child)
-    child.on('exit', () => this.processes.delete(agent))
   }
 
   private toIpArgs(agent: string, args: readonly string[]): string[] {

@@ -1,14 +1,13 @@
 /** Runs a three-member etcd cluster on loopback, and the Go client that benchmarks it. */
-import { execFile, execFileSync, spawn, type ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdirSync, openSync } from 'node:fs'
+import { execFile, execFileSync } from 'node:child_process'
+import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import * as v from 'valibot'
-import { assertDefined } from '../../src/base/assert.js'
 import { freeBasePort } from '../../test/harness/live-cluster.js'
 import { until } from '../../test/harness/until.js'
+import { Processes } from '../processes.js'
 import type { LockCounts, LockMeasurement } from './taking.js'
 
 const run = promisify(execFile)
@@ -38,27 +37,22 @@ export function buildGoClient(folder: string): string {
 
 export class Etcd {
   private readonly folder: string
-  private readonly processes: ChildProcess[] = []
+  private readonly processes: Processes
   private urls: readonly string[] = []
 
   /** @param folder a new directory for the processes' data */
   constructor(folder: string) {
     this.folder = folder
+    this.processes = new Processes(folder)
     mkdirSync(folder)
   }
 
   get pids(): readonly number[] {
-    return this.processes.map(({ pid }) => assertDefined(pid, 'process of a member'))
+    return MEMBERS.map((_, i) => this.processes.getPid(`m${i}`))
   }
 
-  async close(): Promise<void> {
-    const live = this.processes.filter(
-      ({ exitCode, signalCode, pid }) =>
-        exitCode === null && signalCode === null && pid !== undefined,
-    )
-    const exits = live.map((member) => once(member, 'exit'))
-    for (const member of live) member.kill()
-    await Promise.all(exits)
+  close(): Promise<void> {
+    return this.processes.kill()
   }
 
   /** Resolves when all members accept writes. */
@@ -75,9 +69,8 @@ export class Etcd {
         ...{ 'listen-client-urls': url, 'advertise-client-urls': url },
         ...{ 'initial-cluster': cluster, 'initial-cluster-state': 'new' },
       }
-      const log = openSync(join(this.folder, `m${i}.log`), 'w')
       const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
-      this.processes.push(spawn('etcd', args, { stdio: ['ignore', log, log] }))
+      this.processes.start(`m${i}`, ['etcd', ...args])
     }
     const areHealthy = async (): Promise<boolean> =>
       (await Promise.all(this.urls.map(isHealthy))).every(Boolean)
