@@ -1,8 +1,8 @@
 /**
- * Takes Murmuration or Apache Cassandra through the same steps. It prints a line for each step, and
- * then all results as one line of JSON. bench/README.md describes the method.
+ * Takes Murmuration or Apache Cassandra through the same steps. It prints a record for each step.
+ * bench/README.md describes the method.
  *
- *   node --import tsx bench/cassandra.ts membership|rates murmur|cassandra
+ *   node --import tsx bench/cassandra.ts murmur|cassandra
  */
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -22,13 +22,12 @@ function resolveClassPath(folder: string): string {
   return readFileSync(file, 'utf8')
 }
 
-const [part = '', system = '', ...extra] = process.argv.slice(2)
+const [system = '', ...extra] = process.argv.slice(2)
 if (
-  !['membership', 'rates'].includes(part) ||
   !['murmur', 'cassandra'].includes(system) ||
   extra.length > 0
 ) {
-  console.error('usage: bench/cassandra.ts membership|rates murmur|cassandra')
+  console.error('usage: bench/cassandra.ts murmur|cassandra')
   process.exit(2)
 }
 
@@ -40,6 +39,6 @@ await withClient(async (client, folder) => {
   const classPath = system === 'cassandra' ? resolveClassPath(folder) : ''
   const script = join(import.meta.dirname, 'cassandra/run.ts')
   const print = (text: string): void => void process.stdout.write(text)
-  const output = await runIsolated(script, [part, system, client, classPath], print)
+  const output = await runIsolated(script, [system, client, classPath], print)
   if (output === undefined) process.exitCode = 1
 })

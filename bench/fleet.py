@@ -11,7 +11,6 @@ It needs root, `ip` and `unshare`, and runs in network and mount namespaces of i
 import argparse
 import json
 import os
-import re
 import shutil
 import signal
 import subprocess
@@ -20,6 +19,7 @@ import tempfile
 import time
 
 from agent_process import AgentProcess, stop_all
+from lab.adapters import serf
 
 ZONES = (1, 2, 3)
 SEEDS = [f"10.9.0.{zone}:7000" for zone in ZONES]
@@ -28,7 +28,7 @@ MAX_PER_ZONE = 33
 EVENT_LIMIT_S = 150
 RING_LIMIT_S = 300
 POLL_INTERVAL_S = 0.25
-IDLE_WINDOW_S = 10
+PAUSE_AFTER_START_S = 20
 
 
 class Agent(AgentProcess):
@@ -69,11 +69,8 @@ class Serf:
         ]
 
     def parse(self, line):
-        """Serf logs only text."""
-        found = re.search(r"EventMember(Join|Failed): (\S+)", line)
-        if found is None:
-            return None, None
-        return "member.up" if found[1] == "Join" else "member.down", found[2]
+        status, member = serf.parse(line) or (None, None)
+        return {"alive": "member.up", "failed": "member.down"}.get(status), member
 
 
 class Fleet:
@@ -158,15 +155,10 @@ class Fleet:
         if self.system.has_ring:
             self.measure("every agent has the ring", start, self.has_ring, aftermath_s=0, limit_s=RING_LIMIT_S)
 
-    def measure_idle(self):
+    def prepare_events(self):
         if self.system.has_ring:
             self.system.create_keyspace(self.agents[1])
-        time.sleep(IDLE_WINDOW_S)
-        cpu_before = self.cpu_seconds()
-        time.sleep(IDLE_WINDOW_S)
-        cpu_ms = round((self.cpu_seconds() - cpu_before) * 1000 / IDLE_WINDOW_S / len(self.agents), 1)
-        self.results["idle"] = {"cpuMsPerSecond": cpu_ms}
-        print(f"idle: {cpu_ms} CPU ms/s per agent", flush=True)
+        time.sleep(PAUSE_AFTER_START_S)
 
     def list_steps(self):
         def event(title, act, **options):
@@ -174,7 +166,7 @@ class Fleet:
 
         return [
             self.start_cold,
-            self.measure_idle,
+            self.prepare_events,
             event("a zone is cut off", lambda: self.set_cut(True)),
             event("the partition heals", lambda: self.set_cut(False)),
             event("a zone is killed", lambda: self.kill(self.last_zone), aftermath_s=5),
@@ -219,17 +211,20 @@ def main():
         os.execvp("unshare", ["unshare", "--net", "--mount", sys.executable, *sys.argv, "--in-namespaces"])
 
     create_network()
+    # An exit, unlike the default action, stops the agents.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    version = {"version": serf.version()} if options.system == "serf" else {}
     folder = tempfile.mkdtemp(prefix="murmur-fleet-")
     system = Serf() if options.system == "serf" else Murmur(os.path.abspath(options.checkout))
     fleet = Fleet(system, options.per_zone, folder)
     try:
         for step in fleet.list_steps()[: options.events]:
             step()
-            if any(result.get("seconds", 0) is None for result in fleet.results.values()):
+            if any(result["seconds"] is None for result in fleet.results.values()):
                 break
     finally:
         fleet.kill([agent for agent in fleet.agents if agent.process is not None])
-        print(json.dumps({"system": options.system, "agents": len(fleet.agents), "cores": len(os.sched_getaffinity(0)), "events": fleet.results}))
+        print(json.dumps({"kind": "fleet", "system": options.system, **version, "agents": len(fleet.agents), "cores": len(os.sched_getaffinity(0)), "events": fleet.results}), flush=True)
         if options.keep:
             print(f"The logs are in {folder}.", file=sys.stderr)
         else:

@@ -25,7 +25,6 @@ export async function findMissingPrerequisites(): Promise<string[]> {
   if (process.getuid?.() !== 0) problems.push('root: network namespaces need it')
   for (const [command, packageName] of [
     ['serf', 'serf'],
-    ['nft', 'nftables'],
     ['ip', 'iproute2'],
     ['python3', 'python3'],
   ] as const) {
@@ -74,28 +73,4 @@ function parseMeasurement<S extends string>(
 
 function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
-}
-
-/** The number at a dotted path of the result, such as `false.events`, or undefined. */
-function getNumberAtPath(measured: LabMeasurement, path: string): number | undefined {
-  let value: unknown = measured.result
-  for (const key of path.split('.')) value = isRecord(value) ? value[key] : undefined
-  return typeof value === 'number' ? value : undefined
-}
-
-/**
- * The number at a dotted path in each of the result's `runs`, or in the result itself if it has no
- * runs.
- */
-export function getNumbersAtPath(measured: LabMeasurement, path: string): number[] {
-  const { runs } = measured.result
-  const list = Array.isArray(runs)
-    ? runs.map((result: unknown) => ({ ...measured, result }))
-    : [measured]
-  return list.flatMap((one) => {
-    const value = isRecord(one.result)
-      ? getNumberAtPath({ ...one, result: one.result }, path)
-      : undefined
-    return value === undefined ? [] : [value]
-  })
 }

@@ -14,6 +14,7 @@ import { request, type ClientRequest } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { printRecord, type RecordOf } from './publish/records.js'
 import { readMemoryMib } from './requests/comparison.js'
 import { createBenchKeyspace } from './requests/keyspace.js'
 import { VoterCluster } from './requests/voters.js'
@@ -30,25 +31,15 @@ const LIMITED_HEAP = '--max-old-space-size=150'
 const SAMPLE_INTERVAL_MS = 20
 
 interface Load {
-  readonly label: string
+  readonly load: RecordOf<'peak-memory'>['load']
   /** The agents' `NODE_OPTIONS`. */
   readonly nodeOptions: string
   readonly run: (cluster: VoterCluster) => Promise<void>
 }
 
 const LOADS: readonly Load[] = [
-  { label: 'import, 100 bytes', nodeOptions: '', run: (cluster) => importRows(cluster, 100) },
-  { label: 'import, 4000 bytes', nodeOptions: '', run: (cluster) => importRows(cluster, 4000) },
-  {
-    label: '1000 stalled reads',
-    nodeOptions: LIMITED_HEAP,
-    run: (cluster) => stallReads(cluster, 1000, 0),
-  },
-  {
-    label: '400 stalled reads, 1000 writes',
-    nodeOptions: LIMITED_HEAP,
-    run: (cluster) => stallReads(cluster, 400, 1000),
-  },
+  { load: 'import', nodeOptions: '', run: (cluster) => importRows(cluster, 4000) },
+  { load: 'overload', nodeOptions: LIMITED_HEAP, run: (cluster) => stallReads(cluster, 400, 1000) },
 ]
 
 function createValue(bytes: number): string {
@@ -108,7 +99,7 @@ async function stallReads(cluster: VoterCluster, readers: number, writers: numbe
   for (const each of requests) each.destroy()
 }
 
-for (const { label, nodeOptions, run } of LOADS) {
+for (const { load, nodeOptions, run } of LOADS) {
   process.env['NODE_OPTIONS'] = nodeOptions
   const cluster = new VoterCluster(['--kv'])
   const readHighest = (field: string): number =>
@@ -119,9 +110,7 @@ for (const { label, nodeOptions, run } of LOADS) {
     const samples: number[] = []
     const sampler = setInterval(() => samples.push(readHighest('RssAnon')), SAMPLE_INTERVAL_MS)
     await run(cluster).finally(() => clearInterval(sampler))
-    console.log(
-      `${label}: ${readHighest('VmHWM')} MiB resident, ${Math.max(...samples)} MiB anonymous`,
-    )
+printRecord('peak-memory', { load, residentMib: readHighest('VmHWM'), anonymousMib: Math.max(...samples) })
   } finally {
     await cluster.close()
   }

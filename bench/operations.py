@@ -88,6 +88,7 @@ class Routine:
         self.usage_by_step = {}
         self.reported_down = []
         self.results = {}
+        self.idle_cost = None
 
     def list_started(self):
         return [agent for agent in self.members + self.joiners if agent.process is not None]
@@ -170,22 +171,27 @@ class Routine:
         self.follow_logs()
         self.reported_down.clear()
         before = self.read_usage()
-        is_done = act()
-        seconds = round(time.monotonic() - before.seconds)
-        calm_at = self.wait_until_calm() if is_done else None
-        usage = self.usage_by_step[title] = (calm_at or self.read_usage()).since(before)
-        self.follow_logs()
-        stopped_names = {agent.name for agent in stopped}
-        false_downs = sum(name not in stopped_names for name in self.reported_down)
-        has_all_rows = not self.has_rows or self.succeeds("kv", "verify", "shop", self.rows_file)
-        result = self.results[title] = {
-            "seconds": seconds if is_done else None,
-            "secondsUntilCalm": round(usage.seconds) if calm_at else None,
-            "cpuSeconds": round(usage.cpu_seconds),
-            "cpuSecondsAboveIdle": self.subtract_idling(usage),
-            "falseDowns": false_downs,
-            "hasAllRows": has_all_rows,
-        }
+        is_done, seconds, calm_at = False, None, None
+        try:
+            is_done = act()
+            seconds = round(time.monotonic() - before.seconds)
+            calm_at = self.wait_until_calm() if is_done else None
+        finally:
+            # An interrupted step has a result too.
+            usage = self.usage_by_step[title] = (calm_at or self.read_usage()).since(before)
+            self.follow_logs()
+            stopped_names = {agent.name for agent in stopped}
+            false_downs = sum(name not in stopped_names for name in self.reported_down)
+            result = self.results[title] = {
+                "seconds": seconds if is_done else None,
+                "secondsUntilCalm": round(usage.seconds) if calm_at else None,
+                "secondsObserved": round(usage.seconds),
+                "cpuSeconds": round(usage.cpu_seconds),
+                "cpuSecondsAboveIdle": self.subtract_idling(usage),
+                "falseDowns": false_downs,
+                "hasAllRows": None,
+            }
+        has_all_rows = result["hasAllRows"] = not self.has_rows or self.succeeds("kv", "verify", "shop", self.rows_file)
         parts = [
             f"{seconds} s" if is_done else f"not done after {seconds} s",
             f"calm after {result['secondsUntilCalm']} s" if calm_at else "not calm",
@@ -225,7 +231,7 @@ class Routine:
         cpu_ms = round(window.cores_per_agent * 1000, 1)
         traffic = round((count_loopback_bytes() - bytes_before) / window.agent_seconds)
         memory = round(sum(agent.proportional_mib() for agent in self.members) / len(self.members))
-        self.results["idle"] = {"cpuMsPerSecond": cpu_ms, "bytesPerSecond": traffic, "proportionalMiB": memory}
+        self.idle_cost = {"cpuMsPerSecond": cpu_ms, "bytesPerSecond": traffic, "proportionalMiB": memory}
         print(f"idle: {cpu_ms} CPU ms/s, {traffic} B/s and {memory} MiB per agent", flush=True)
         for title, usage in self.usage_by_step.items():
             self.results[title]["cpuSecondsAboveIdle"] = self.subtract_idling(usage)
@@ -258,9 +264,9 @@ class Routine:
             lambda: self.measure("cold start", self.start_cold),
             self.import_rows,
             self.measure_idle,
-            lambda: self.measure(f"{len(restarted)} graceful restarts", lambda: all(map(self.restart, restarted)), restarted),
-            lambda: self.measure(f"{len(self.joiners)} join", self.join),
-            lambda: self.measure(f"{len(self.joiners)} are decommissioned", self.decommission, self.joiners),
+            lambda: self.measure("graceful restarts", lambda: all(map(self.restart, restarted)), restarted),
+            lambda: self.measure("join", self.join),
+            lambda: self.measure("decommission", self.decommission, self.joiners),
             lambda: self.measure("power cut", self.cut_power),
         ]
 
@@ -291,7 +297,8 @@ def main():
         return 0 if all(step() for step in routine.list_steps()[: options.steps]) else 1
     finally:
         routine.stop(routine.list_started(), signal.SIGKILL)
-        print(json.dumps({"agents": options.agents, "encrypted": options.encrypted, "cores": len(os.sched_getaffinity(0)), "steps": routine.results}))
+        setup = {"agents": options.agents, "encrypted": options.encrypted, "cores": len(os.sched_getaffinity(0))}
+        print(json.dumps({"kind": "operations", **setup, "steps": routine.results, "idle": routine.idle_cost}), flush=True)
         if options.keep:
             print(f"The logs are in {folder}.", file=sys.stderr)
         else:

@@ -3,9 +3,8 @@ import { readFileSync } from 'node:fs'
 
 const MILLIS_PER_TICK = 10
 
-/** @param task a process ID, or `PID/task/TID` for one thread */
-export function readCpuMillis(task: number | string): number {
-  const line = readFileSync(`/proc/${task}/stat`, 'utf8')
+export function readCpuMillis(pid: number): number {
+  const line = readFileSync(`/proc/${pid}/stat`, 'utf8')
   const [user, system] = line.slice(line.lastIndexOf(')')).split(' ').slice(12)
   return (Number(user) + Number(system)) * MILLIS_PER_TICK
 }

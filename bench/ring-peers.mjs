@@ -15,7 +15,7 @@ const load = createRequire(import.meta.url)
  * @property {(key: string) => unknown} replicas
  * @property {(name: string) => void} add
  * @typedef {{ name: string, rack: string, tokens: string[] }} Node
- * @typedef {{ name: string, points: number, make: (nodes: readonly Node[]) => Peer }} PeerFactory
+ * @typedef {{ name: string, version: string, points: number, make: (nodes: readonly Node[]) => Peer }} PeerFactory
  */
 
 /** @param {string} name */
@@ -105,19 +105,8 @@ export function listInstalledPeers() {
       points: 256,
       make: consistentHash(256, uniform),
     },
-    { from: 'hashring', name: 'hashring (md5)', points: 256, make: hashring(256) },
-    { from: 'cassandra-driver', name: 'cassandra-driver token map', points: 256, make: driver },
+    { from: 'hashring', name: 'hashring', points: 256, make: hashring(256) },
+    { from: 'cassandra-driver', name: 'cassandra-driver', points: 256, make: driver },
   ]
-  return all.filter(({ from }) => isInstalled(from))
-}
-
-/**
- * Returns cassandra-driver's key hash function, or undefined if the driver is not installed.
- * @type {() => ((key: Buffer) => unknown) | undefined}
- */
-export function loadDriverTokenizer() {
-  if (!isInstalled('cassandra-driver')) return undefined
-  const { Murmur3Tokenizer } = load('cassandra-driver/lib/tokenizer.js')
-  const tokenizer = new Murmur3Tokenizer()
-  return (key) => tokenizer.hash(key)
+  return all.filter(({ from }) => isInstalled(from)).map((peer) => ({ ...peer, version: String(load(`${peer.from}/package.json`).version) }))
 }

@@ -1,22 +1,20 @@
 /**
- * Measures token hashing, owner and replica lookups, and the cost of building, changing, holding
- * and planning a ring. Other libraries are measured in the same run. Figures are CPU time, best of
- * several rounds.
+ * Measures owner and replica lookups, and the cost of building, changing and holding a ring. Other
+ * libraries are measured in the same run. Figures are CPU time, best of several rounds.
  *
- *   node --import tsx bench/ring.ts [--json]
+ *   node --import tsx bench/ring.ts
  */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { assertDefined } from '../src/base/assert.js'
-import { allocateTokens, randomTokens } from '../src/ring/allocate.js'
+import { randomTokens } from '../src/ring/allocate.js'
 import type { TokenAssignment } from '../src/ring/member.js'
-import { getOwnership } from '../src/ring/ownership.js'
 import { Placement } from '../src/ring/placement.js'
 import { networkTopologyStrategy } from '../src/ring/replication.js'
 import { Ring } from '../src/ring/ring.js'
-import { formatToken, tokenInto } from '../src/ring/token.js'
-import { computeTransfers } from '../src/ring/transfer.js'
-import { loadDriverTokenizer, listInstalledPeers } from './ring-peers.mjs'
+import { formatToken } from '../src/ring/token.js'
+import { printRecord, type RecordOf } from './publish/records.js'
+import { listInstalledPeers } from './ring-peers.mjs'
 
 const KEYS = 16384
 const ROUNDS = 7
@@ -110,49 +108,10 @@ function createTokenClaims(nodes: number, tokens: number): TokenAssignment[] {
   }))
 }
 
-const millions = (value: number): string => (value / 1e6).toFixed(2)
 const texts = Array.from({ length: KEYS }, (_, i) => `user:${(i * 2654435761) % 4294967296}:${i}`)
-const NO_KEY = new Uint8Array(0)
-/** 16-byte keys, the size of a UUID. */
-const bytes = texts.map((_, i) => {
-  const key = new Uint8Array(16)
-  new DataView(key.buffer).setFloat64(4, Math.sqrt(i + 2))
-  return key
-})
-const key = (i: number): Uint8Array => bytes[i] ?? NO_KEY
 const text = (i: number): string => texts[i] ?? ''
 
-function benchHashing(): { own: number; driver: number | null } {
-  const out = new Int32Array(2)
-  const buffers = bytes.map((one) => Buffer.from(one))
-  const own = measureRate((i) => tokenInto(out, key(i)))
-  const hash = loadDriverTokenizer()
-  const driver = hash === undefined ? null : measureRate((i) => hash(buffers[i] ?? Buffer.alloc(0)))
-  return { own, driver }
-}
-
-interface Row {
-  readonly ring: string
-  /** Tokens per node. */
-  readonly points: number
-  /** Owner lookups per second. */
-  readonly owners: number
-  /** Replica lookups per second. */
-  readonly lists: number
-  /** Milliseconds to build the ring; `add` and `drop` are those to add and remove one node. */
-  readonly build: number | null
-  readonly add: number | null
-  readonly drop: number | null
-  /** Retained memory. */
-  readonly kib: number | null
-  /**
-   * Fraction of keys with the same owner on two rings: one built at once, and one that added its
-   * last member later.
-   */
-  readonly agree: number | null
-}
-
-function benchOwnRing(nodes: number, points: number): Row[] {
+function benchOwnRing(nodes: number, points: number): RecordOf<'ring'> {
   const all = createTokenClaims(nodes, points)
   const own = randomTokens(Ring.of([]), points, 'zz')
   const joiner = { id: 'zz', dc: 'dc1', rack: 'r0', tokens: own }
@@ -160,32 +119,23 @@ function benchOwnRing(nodes: number, points: number): Row[] {
   const placement = new Placement(ring, RF3)
   const grown = ring.with(joiner)
   const late = Ring.of([...all, joiner])
-  const fromBytes = {
-    ring: 'ours, 16 bytes',
+  return {
+system: 'murmur',
     points,
-    owners: measureRate((i) => ring.ownerOfKey(key(i))),
-    lists: measureRate((i) => placement.replicasOfKey(key(i))),
-    build: measureMinCpu(30, () => new Placement(Ring.of(all), RF3)),
-    add: measureMinCpu(100, () => new Placement(ring.with(joiner), RF3)),
-    drop: measureMinCpu(100, () => new Placement(grown.without('zz'), RF3)),
-    kib: Number(measureRetainedKib('ours', nodes)),
-    agree: measureAgreement(
-      (i) => grown.ownerOfKey(key(i))?.id,
-      (i) => late.ownerOfKey(key(i))?.id,
-    ),
-  }
-  const fromText = {
-    ...fromBytes,
-    ring: 'ours, text',
     owners: measureRate((i) => ring.ownerOfKey(text(i))),
     lists: measureRate((i) => placement.replicasOfKey(text(i))),
-    kib: null,
+    build: measureMinCpu(30, () => new Placement(Ring.of(all), RF3)),
+    add: measureMinCpu(100, () => new Placement(ring.with(joiner), RF3)),
+    kib: Number(measureRetainedKib('ours', nodes)),
+    agree: measureAgreement(
+      (i) => grown.ownerOfKey(text(i))?.id,
+      (i) => late.ownerOfKey(text(i))?.id,
+    ),
   }
-  return [fromBytes, fromText]
 }
 
-function benchPeers(nodes: number): Row[] {
-  return listInstalledPeers().map(({ name, points, make }) => {
+function benchPeers(nodes: number): RecordOf<'ring'>[] {
+  return listInstalledPeers().map(({ name, version, points, make }) => {
     const all = toPeerNodes(createTokenClaims(nodes, points))
     const ring = make(all)
     const early = make(all.slice(0, -1))
@@ -206,7 +156,7 @@ function benchPeers(nodes: number): Row[] {
       ring.replicas('first')
     })
     const kib = Number(measureRetainedKib(name, nodes))
-    return { ring: name, points, owners, lists, build, add, drop: null, kib, agree }
+    return { system: name, version, points, owners, lists, build, add, kib, agree }
   })
 }
 
@@ -216,77 +166,6 @@ function measureAgreement(one: (i: number) => unknown, other: (i: number) => unk
   return same / KEYS
 }
 
-function benchPlanning(): { racks: number; first: number; best: number }[] {
-  const all = createTokenClaims(1000, 16)
-  return [3, 1, 10].map((racks) => {
-    const ring = Ring.of(all.map((claim, i) => ({ ...claim, rack: `r${i % racks}` })))
-    const plan = (): unknown => {
-      const joiner = { id: 'zz', dc: 'dc1', rack: 'r0' }
-      const before = new Placement(ring, RF3)
-      const own = allocateTokens(ring, RF3, { joiner })
-      const after = new Placement(ring.with({ ...joiner, tokens: own }), RF3)
-      return [getOwnership(before), getOwnership(after), computeTransfers(before, after)]
-    }
-    const first = measureMinCpu(1, plan)
-    return { racks, first, best: measureMinCpu(5, plan) }
-  })
-}
-
-const printTableRow = (...cells: readonly (string | number)[]): void =>
-  console.log(`| ${cells.join(' | ')} |`)
-const printTableRule = (columns: number): void => console.log(`|${'---|'.repeat(columns)}`)
-const number = (value: number | null, digits = 2): string => value?.toFixed(digits) ?? ''
-
-function print({ hash, small, large, plans }: Figures): void {
-  console.log('\nTokens of 16-byte keys\n')
-  printTableRow('implementation', 'million/s', 'times')
-  printTableRule(3)
-  printTableRow('ours, 32-bit halves', millions(hash.own), '')
-  if (hash.driver !== null)
-    printTableRow('cassandra-driver', millions(hash.driver), number(hash.own / hash.driver, 1))
-  printRows(100, small)
-  printRows(1000, large)
-  console.log(
-    '\nPlanning a join to 1,000 nodes x 16 tokens, RF 3: tokens, ownership, transfers, ms\n',
-  )
-  printTableRow('racks', 'first', 'best of 5')
-  printTableRule(3)
-  for (const { racks, first, best } of plans)
-    printTableRow(racks, number(first, 0), number(best, 0))
-}
-
-function printRows(nodes: number, rows: readonly Row[]): void {
-  console.log(`\n${nodes} nodes, look-ups from the key, RF 3, three racks\n`)
-  const times = ['build ms', 'add ms', 'drop ms', 'KiB', 'agree']
-  printTableRow('ring', 'tokens a node', 'owners M/s', 'lists M/s', ...times)
-  printTableRule(9)
-  for (const { ring, points, owners, lists, build, add, drop, kib, agree } of rows) {
-    const cells = [millions(owners), millions(lists), number(build), number(add), number(drop)]
-    printTableRow(ring, points, ...cells, number(kib, 0), agree === null ? '' : number(agree, 3))
-  }
-}
-
-interface Figures {
-  readonly hash: { readonly own: number; readonly driver: number | null }
-  readonly small: readonly Row[]
-  readonly large: readonly Row[]
-  readonly plans: readonly { racks: number; first: number; best: number }[]
-}
-
-function measureAll(): Figures {
-  // Planning runs first, so that it is measured before JIT compilation, as an operator would see
-  // it.
-  const plans = benchPlanning()
-  const hash = benchHashing()
-  return {
-    hash,
-    small: [...benchOwnRing(100, 256), ...benchPeers(100)],
-    large: benchOwnRing(1000, 256),
-    plans,
-  }
-}
-
 const [, , option, ring = '', size = '100'] = process.argv
 if (option === '--kept') await printRetainedKib(ring, Number(size))
-else if (option === '--json') console.log(JSON.stringify(measureAll()))
-else print(measureAll())
+else for (const row of [benchOwnRing(100, 256), ...benchPeers(100)]) printRecord('ring', row)

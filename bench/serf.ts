@@ -1,128 +1,88 @@
 /**
- * Compares real agents with Serf's in the lab, and prints each figure as a median with its range and
- * the number of samples.
+ * Compares real agents with Serf's in the lab. The clusters of both run side by side.
  *
- *   node --import tsx bench/serf.ts idle|crash|dead-host|bootstrap|partition|loss [AGENTS]
+ *   node --import tsx bench/serf.ts idle|crash|dead-host [FLAGS OF THE LAB, such as --n 10]
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import * as v from 'valibot'
 import { formatKeyLine, generateKey } from '../src/agent/keys/keyring.js'
-import { findMissingPrerequisites, getNumbersAtPath, runLabExperiment } from './lab.js'
-import { formatMedianAndRange } from './statistics.js'
+import { findMissingPrerequisites, runLabExperiment, type System } from './lab.js'
+import { printRecord } from './publish/records.js'
 
-interface Comparison {
-  /** The lab's experiment, and its flags. */
-  readonly command: string
-  readonly agents: number
-  /** The number of fresh clusters per system. */
-  readonly clusters: number
-  /** The path of each figure in the lab's result, by its label. */
-  readonly figures: Readonly<Record<string, string>>
-  /** Whether encrypted clusters are measured too. */
-  readonly includesEncryption?: boolean
-  /** Whether the systems take turns, because they would compete for the CPU. */
-  readonly runsAlone?: boolean
+const SYSTEMS = ['murmur', 'serf'] as const
+const DETECTION_CLUSTERS = 2
+
+const Spread = v.object({ median: v.number() })
+const IdleResult = v.object({ bytes_per_s: Spread, cpu_ms_per_s: Spread, rss_MiB: Spread, private_MiB: Spread })
+const DetectionResult = v.object({ runs: v.array(v.object({ last: v.nullable(v.number()) })), false_failed: v.number() })
+
+const [name = '', ...extraFlags] = process.argv.slice(2)
+
+async function runExperiment(system: System, experiment: string, flags: readonly string[]) {
+  const measured = await runLabExperiment(system, experiment, ['--n', '30', ...flags, ...extraFlags])
+  if (measured === undefined) process.exitCode = 1
+  return measured
 }
 
-interface Variant {
-  readonly label: string
-  readonly system: 'murmur' | 'serf'
-  readonly flags: readonly string[]
+async function measureIdleCost(system: System, encryptionFlags: readonly string[]): Promise<void> {
+  const timing = ['--settle', '45', '--window', '180', '--windows', '1']
+  const measured = await runExperiment(system, 'steady', [...timing, ...encryptionFlags])
+  if (measured === undefined) return
+  const result = v.parse(IdleResult, measured.result)
+  printRecord('idle', {
+    system,
+    version: measured.version,
+    isEncrypted: encryptionFlags.length > 0,
+    bytesPerSecond: result.bytes_per_s.median,
+    cpuMsPerSecond: result.cpu_ms_per_s.median,
+    residentMib: result.rss_MiB.median,
+    privateMib: result.private_MiB.median,
+  })
 }
 
-const DETECTION_FIGURES = { 'all know, s': 'last', 'false positives': 'false_failed' }
-
-const COMPARISONS: Readonly<Record<string, Comparison>> = {
-  idle: {
-    command: 'steady --settle 45 --window 180 --windows 1',
-    agents: 30,
-    clusters: 1,
-    includesEncryption: true,
-    figures: {
-      'traffic, B/s': 'bytes_per_s.median',
-      'CPU time, ms/s': 'cpu_ms_per_s.median',
-      'resident memory, MiB': 'rss_MiB.median',
-      'private memory, MiB': 'private_MiB.median',
-    },
-  },
-  crash: { command: 'detect --times 6', agents: 30, clusters: 2, figures: DETECTION_FIGURES },
-  'dead-host': {
-    command: 'detect --times 6 --how unplug --delay 0',
-    agents: 30,
-    clusters: 2,
-    figures: DETECTION_FIGURES,
-  },
-  bootstrap: {
-    command: 'bootstrap',
-    agents: 24,
-    clusters: 3,
-    runsAlone: true,
-    figures: { 'converged after the last is ready, s': 'whole_after_ready_s' },
-  },
-  partition: {
-    command: 'partition --secs 60 --over 40 --jitter 0',
-    agents: 30,
-    clusters: 1,
-    figures: { 'converged after the partition heals, s': 'whole_s' },
-  },
-  loss: {
-    command: 'loss --loss 50 --secs 48 --settle 15',
-    agents: 30,
-    clusters: 1,
-    figures: { 'false positives': 'false.events' },
-  },
-}
-
-function listVariants({ includesEncryption = false }: Comparison, keyring: string): Variant[] {
-  const unencrypted: Variant[] = [
-    { label: 'murmur', system: 'murmur', flags: [] },
-    { label: 'serf', system: 'serf', flags: [] },
-  ]
-  if (!includesEncryption) return unencrypted
-  return [
-    ...unencrypted,
-    { label: 'murmur encrypted', system: 'murmur', flags: ['--opt', `rest=--keyring ${keyring}`] },
-    { label: 'serf encrypted', system: 'serf', flags: ['--opt', 'encrypt=1'] },
-  ]
-}
-
-async function measure(comparison: Comparison, variant: Variant, agents: number): Promise<void> {
-  const [experiment = '', ...flags] = comparison.command.split(' ')
-  const args = [...flags, '--n', String(agents), ...variant.flags]
-  const results = []
-  for (let i = 0; i < comparison.clusters; i++) {
-    const result = await runLabExperiment(variant.system, experiment, args)
-    if (result === undefined) process.exitCode = 1
-    else results.push(result)
-  }
-  for (const [label, path] of Object.entries(comparison.figures)) {
-    const values = results.flatMap((result) => getNumbersAtPath(result, path))
-    console.log(`${variant.label}: ${label}: ${formatMedianAndRange(values)}`)
-  }
-}
-
-async function compare(comparison: Comparison, agents: number): Promise<void> {
+async function compareIdleCosts(): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-serf-'))
   try {
     const keyring = join(folder, 'keyring')
     writeFileSync(keyring, formatKeyLine(generateKey([])), { mode: 0o600 })
-    const variants = listVariants(comparison, keyring)
-    if (comparison.runsAlone)
-      for (const variant of variants) await measure(comparison, variant, agents)
-    else await Promise.all(variants.map((variant) => measure(comparison, variant, agents)))
+    await Promise.all([
+      ...SYSTEMS.map((system) => measureIdleCost(system, [])),
+      measureIdleCost('murmur', ['--opt', `rest=--keyring ${keyring}`]),
+      measureIdleCost('serf', ['--opt', 'encrypt=1']),
+    ])
   } finally {
     rmSync(folder, { recursive: true })
   }
 }
 
-const [name = '', agents] = process.argv.slice(2)
-const selected = COMPARISONS[name]
+async function measureDetection(system: System, flags: readonly string[]): Promise<void> {
+  for (let i = 0; i < DETECTION_CLUSTERS; i++) {
+    const measured = await runExperiment(system, 'detect', ['--times', '6', ...flags])
+    if (measured === undefined) continue
+    const { runs, false_failed: falseDowns } = v.parse(DetectionResult, measured.result)
+    const seconds = runs.map(({ last }) => last)
+    printRecord('detection', { system, version: measured.version, seconds, falseDowns })
+  }
+}
+
+async function compareDetection(...flags: readonly string[]): Promise<void> {
+  await Promise.all(SYSTEMS.map((system) => measureDetection(system, flags)))
+}
+
+const COMPARISONS: Readonly<Record<string, () => Promise<void>>> = {
+  idle: compareIdleCosts,
+  crash: () => compareDetection(),
+  'dead-host': () => compareDetection('--how', 'unplug', '--delay', '0'),
+}
+
+const compare = COMPARISONS[name]
 const missing = await findMissingPrerequisites()
-if (selected === undefined) {
-  console.error(`bench/serf.ts ${Object.keys(COMPARISONS).join('|')} [AGENTS]`)
+if (compare === undefined) {
+  console.error(`bench/serf.ts ${Object.keys(COMPARISONS).join('|')} [FLAGS OF THE LAB]`)
   process.exitCode = 2
 } else if (missing.length > 0) {
   console.error(['The comparison with Serf needs:', ...missing].join('\n  '))
   process.exitCode = 1
-} else await compare(selected, Number(agents ?? selected.agents))
+} else await compare()

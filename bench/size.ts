@@ -10,7 +10,7 @@ import {
   startMurmurCluster,
 } from './size/real-process.js'
 import { compileMemberlist, MEMBERLIST_BINARY } from './size/memberlist-binary.js'
-import { measureSimulatedDetection, measureSimulatedTraffic } from './size/simulated.js'
+import { measureSimulatedTraffic } from './size/simulated.js'
 
 const [benchmarkName = '', size, seconds] = process.argv.slice(2)
 const nodes = Number(size)
@@ -36,14 +36,6 @@ const BENCHMARKS: Record<string, () => unknown> = {
     ),
   'traffic-at-rest': () => measureSimulatedTraffic(nodes, false, span),
   'traffic-restarting': () => measureSimulatedTraffic(nodes, true, span),
-  'deaths-at-rest': () => measureSimulatedDetection(nodes, false),
-  'deaths-restarting': () => measureSimulatedDetection(nodes, true),
-  'memberlist-deaths-at-rest': () => runMemberlistBenchmark('at-rest'),
-  'memberlist-deaths-restarting': () => runMemberlistBenchmark('restarting'),
-}
-
-function runMemberlistBenchmark(mode: string): void {
-  execFileSync(buildMemberlist(), [mode, String(nodes)], { stdio: 'inherit' })
 }
 
 function buildMemberlist(): string {

@@ -3,30 +3,16 @@
  * uses. Jolokia, an agent in each JVM, serves that interface as JSON.
  */
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { basename, delimiter, resolve } from 'node:path'
 import * as v from 'valibot'
 import { assertDefined } from '../../src/base/assert.js'
-import { readCpuMillis } from '../proc.js'
 import type { Servers } from '../requests/comparison.js'
 import { getHost, REPLICATION_FACTOR, SEEDS } from './system.js'
 import type { MemberState, NodeName, System, View } from './system.js'
 
-interface Settings {
-  readonly heap: string
-  /** Entries of cassandra.yaml. */
-  readonly commitLog: Readonly<Record<string, string>>
-}
-
-/** The default commit log. The heap is small, because all of it counts as resident memory. */
-export const MEMBERSHIP_SETTINGS: Settings = {
-  heap: '512m',
-  commitLog: { commitlog_sync: 'periodic', commitlog_sync_period: '10000ms' },
-}
-/** The smallest recommended heap, and a disk sync before each acknowledgement, as in an agent. */
-export const RATE_SETTINGS: Settings = { heap: '2g', commitLog: { commitlog_sync: 'batch' } }
-
+const HEAP = '512m'
 const TOKENS_PER_NODE = 16
 const JOLOKIA_PORT = 8778
 
@@ -52,8 +38,6 @@ const JVM_FLAGS = [
     names.map((name) => `--add-opens=${module}/${name}=ALL-UNNAMED`),
   ),
   '-XX:+UseG1GC',
-  // A compiler thread that exits would take its CPU time out of the count.
-  '-XX:-UseDynamicNumberOfCompilerThreads',
   '-Djdk.attach.allowAttachSelf=true',
   '-Dio.netty.tryReflectionSetAccessible=true',
   '-Djava.net.preferIPv4Stack=true',
@@ -67,17 +51,14 @@ const StringMap = v.record(v.string(), v.string())
 const JolokiaResponse = v.object({ value: v.optional(v.unknown()), error: v.optional(v.string()) })
 
 export class Cassandra implements System {
-  readonly warmUpSeconds = 260
   private readonly classPath: string
   private readonly client: string
-  private readonly settings: Settings
   private readonly seedTokens: readonly string[]
 
   /** @param client the path of the Go client */
-  constructor(classPath: string, client: string, settings: Settings) {
+  constructor(classPath: string, client: string) {
     this.classPath = classPath
     this.client = client
-    this.settings = settings
     const nodes = Array.from({ length: 9 }, (_, i): NodeName => `n${i + 1}`)
     const hosts = nodes.map((node) => `${getHost(node)} ${node}\n`)
     writeFileSync('hosts', `127.0.0.1 localhost ${hostname()}\n${hosts.join('')}`)
@@ -85,12 +66,11 @@ export class Cassandra implements System {
   }
 
   prepareNode(node: NodeName): [string, ...string[]] {
-    const { heap } = this.settings
     const jolokia = `host=${getHost(node)},port=${JOLOKIA_PORT},executor=cached,discoveryEnabled=false`
     return [
       'java',
       ...this.configure(node, this.seedTokens[SEEDS.indexOf(node)]),
-      ...[`-Xms${heap}`, `-Xmx${heap}`, '-Dcassandra-foreground=yes'],
+      ...[`-Xms${HEAP}`, `-Xmx${HEAP}`, '-Dcassandra-foreground=yes'],
       `-javaagent:${this.findJar('jamm')}`,
       `-javaagent:${this.findJar('jolokia-jvm')}=${jolokia}`,
       'org.apache.cassandra.service.CassandraDaemon',
@@ -117,18 +97,6 @@ export class Cassandra implements System {
     return new Map(Object.values(status.TokenToEndpointMap).map((host) => [host, getState(host)]))
   }
 
-  async readTokens(): Promise<Map<bigint, string>> {
-    const { TokenToEndpointMap } = await readAttributes('n1', { TokenToEndpointMap: StringMap })
-    return new Map(Object.entries(TokenToEndpointMap).map(([token, host]) => [BigInt(token), host]))
-  }
-
-  readCompilerMillis(pid: number): number {
-    return readdirSync(`/proc/${pid}/task`)
-      .map((thread) => `${pid}/task/${thread}`)
-      .filter(isCompilerThread)
-      .reduce((sum, task) => sum + readCpuMillis(task), 0)
-  }
-
   createKeyspace(): Promise<void> {
     execFileSync(this.client, ['table', getHost('n1')])
     return Promise.resolve()
@@ -140,12 +108,6 @@ export class Cassandra implements System {
 
   async decommission(node: NodeName): Promise<void> {
     await callJmx(node, { type: 'exec', operation: 'decommission(boolean)', arguments: [false] })
-  }
-
-  async remove(node: NodeName): Promise<void> {
-    const { EndpointToHostId } = await readAttributes('n1', { EndpointToHostId: StringMap })
-    const hostId = assertDefined(EndpointToHostId[getHost(node)], `host ID of ${node}`)
-    await callJmx('n1', { type: 'exec', operation: 'removeNode', arguments: [hostId] })
   }
 
   /**
@@ -179,7 +141,7 @@ export class Cassandra implements System {
       seed_provider: [
         { class_name: 'org.apache.cassandra.locator.SimpleSeedProvider', parameters: [{ seeds }] },
       ],
-      ...this.settings.commitLog,
+      commitlog_sync: 'periodic', commitlog_sync_period: '10000ms',
     }
     mkdirSync(resolve(folder, 'triggers'), { recursive: true })
     // JSON is valid YAML.
@@ -195,15 +157,6 @@ export class Cassandra implements System {
       jars.find((jar) => basename(jar).startsWith(`${name}-`)),
       `jar of ${name}`,
     )
-  }
-}
-
-function isCompilerThread(task: string): boolean {
-  try {
-    return /^C[12] Compiler/.test(readFileSync(`/proc/${task}/comm`, 'utf8'))
-  } catch {
-    // The thread has exited since it was listed.
-    return false
   }
 }
 

@@ -21,8 +21,6 @@ const apiUrl = (node: NodeName): string => `http://${apiAddress(node)}`
 const withoutPort = (address: string): string => address.replace(/:\d+$/, '')
 
 export class Murmur implements System {
-  readonly warmUpSeconds = 20
-
   prepareNode(node: NodeName): [string, ...string[]] {
     return [
       process.execPath,
@@ -47,15 +45,6 @@ export class Murmur implements System {
     return new Map(members.map((member) => [withoutPort(member.address), getState(member)]))
   }
 
-  async readTokens(): Promise<Map<bigint, string>> {
-    const { nodes } = await callAgent(apiUrl('n1'), 'GET /v1/ring', {})
-    return new Map(
-      nodes.flatMap(({ address, tokens }) =>
-        tokens.map((token) => [BigInt(token), withoutPort(address)] as const),
-      ),
-    )
-  }
-
   createKeyspace(): Promise<void> {
     return createBenchKeyspace({ names: SEEDS, apiAddress })
   }
@@ -67,10 +56,6 @@ export class Murmur implements System {
   async decommission(node: NodeName, exit: Promise<unknown>): Promise<void> {
     await callAgent(apiUrl('n1'), 'POST /v1/changes', { body: { kind: 'leave', node } })
     await exit
-  }
-
-  async remove(node: NodeName): Promise<void> {
-    await callAgent(apiUrl('n1'), 'POST /v1/changes', { body: { kind: 'remove', nodes: [node] } })
   }
 }
 

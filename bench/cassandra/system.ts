@@ -4,7 +4,7 @@ import type { VoterName } from '../requests/voters.js'
 
 export type NodeName = VoterName
 
-/** The nodes that form the cluster. They are the seeds, and stay until the end. */
+/** The nodes that form the cluster. They are the seeds. */
 export const SEEDS: readonly NodeName[] = ['n1', 'n2', 'n3']
 export const REPLICATION_FACTOR = 3
 
@@ -20,22 +20,14 @@ export type MemberState = 'up' | 'down' | 'changing'
 export type View = ReadonlyMap<string, MemberState>
 
 export interface System {
-  /** How long the load runs before rates are measured. */
-  readonly warmUpSeconds: number
   /** Creates the node's configuration in the directory of its name, and returns its command. */
   prepareNode(node: NodeName): readonly [string, ...string[]]
   readVersion(): Promise<string>
   /** Returns undefined, or rejects, while the node does not serve clients. */
   readView(node: NodeName): Promise<View | undefined>
-  /** Returns the host of each token. */
-  readTokens(): Promise<ReadonlyMap<bigint, string>>
-  /** Absent if the threads of the JIT compiler cannot be told from the others. */
-  readCompilerMillis?(pid: number): number
   createKeyspace(): Promise<void>
   /** Returns the load generator's target: the seeds. */
   describeServers(getPid: (node: NodeName) => number): Servers
   /** Resolves when the node may be switched off. */
   decommission(node: NodeName, exit: Promise<unknown>): Promise<void>
-  /** Requests the removal of a dead node. */
-  remove(node: NodeName): Promise<void>
 }

@@ -1,4 +1,4 @@
-/** Runs the load generator against two sets of servers in turn, and turns its output into figures. */
+/** Runs the load generator against a set of servers. */
 import { execFile } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import * as v from 'valibot'
 import { buildGoClient } from './etcd.js'
-import type { Figure } from './figure.js'
 import type { VoterCluster } from './voters.js'
 
 const run = promisify(execFile)
@@ -37,12 +36,6 @@ interface Workload {
   readonly valueBytes: number
   /** The client's flags for the numbers of warm-up requests and measured requests. */
   readonly countFlags: readonly string[]
-}
-
-interface Comparison {
-  readonly label: string
-  /** Fraction of the baseline's request rate to reach. If absent, the rate has no target. */
-  readonly minRateFraction?: number
 }
 
 export function describeServers(
@@ -90,32 +83,6 @@ export async function runLoad(client: string, workload: Workload, servers: Serve
   return v.parse(Load, JSON.parse(stdout))
 }
 
-/** Returns the rate, the median latency, the p99, and the CPU time of servers and of clients. */
-export function buildFigures(
-  comparison: Comparison,
-  ours: readonly Load[],
-  baseline: readonly Load[],
-): Figure[] {
-  const { label: what, minRateFraction } = comparison
-  const figure = (name: keyof Load, label: string, unit: string, bar: object): Figure => {
-    const select = (load: Load): number => load[name]
-    return {
-      what: `${what}: ${label}`,
-      unit,
-      ours: ours.map(select),
-      bar: { etcd: baseline.map(select), ...bar },
-    }
-  }
-  const none = { none: true }
-  return [
-    figure('rate', 'rate', '/s', minRateFraction === undefined ? none : { share: minRateFraction }),
-    figure('p50', 'median', 'ms', none),
-    figure('p99', 'p99', 'ms', none),
-    figure('spent', 'processor time of the servers', 'ms', none),
-    figure('clients', 'processors that the clients took', 'of all', none),
-  ]
-}
-
 /** Writes each row once. */
 export async function loadRows(
   client: string,
@@ -130,14 +97,4 @@ export async function loadRows(
 export function readMemoryMib(pid: number, field: string): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8')
   return Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1]) / 1024
-}
-
-/** Both systems map their files into memory, where the kernel can reclaim them. */
-export function compareMemory(ours: Servers, baseline: Servers, valueBytes: number): Figure[] {
-  const kinds = { 'resident memory': 'VmRSS', 'anonymous memory': 'RssAnon' }
-  return Object.entries(kinds).map(([kind, field]) => {
-    const read = ({ pids }: Servers): number[] => pids.map((pid) => readMemoryMib(pid, field))
-    const what = `${kind} of a server, with rows of ${valueBytes} bytes`
-    return { what, unit: 'MiB', ours: read(ours), bar: { etcd: read(baseline), times: 0.5 } }
-  })
 }

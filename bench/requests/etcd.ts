@@ -94,6 +94,11 @@ export class Etcd {
     return [...this.urls.slice(leader), ...this.urls.slice(0, leader)]
   }
 
+  async readVersion(): Promise<string> {
+    const response = await this.post(0, 'maintenance/status', '{}')
+    return v.parse(v.object({ version: v.string() }), await response.json()).version
+  }
+
   private async findLeader(): Promise<number> {
     const all = await Promise.all(
       MEMBERS.map(async (_, member) => {

@@ -1,27 +1,26 @@
 /**
- * A cluster of agents, three by default, each a separate process on loopback. The clients are agents in
+ * A cluster of three agents, each a separate process on loopback. The clients are agents in
  * this process, which join the ring but are not lock voters.
  */
 import { spawn, type ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { assertDefined } from '../../src/base/assert.js'
 import { configurationOf, runAgent, type Agent } from '../../src/index.js'
 import { freeBasePort } from '../../test/harness/live-cluster.js'
 import { until } from '../../test/harness/until.js'
 import { readCpuMillis } from '../proc.js'
+import { Processes } from '../processes.js'
 
 export type VoterName = `n${number}`
 
 const CLI_PATH = fileURLToPath(new URL('../../dist/murmur.js', import.meta.url))
 
 export class VoterCluster {
-  readonly names: readonly VoterName[]
+  readonly names: readonly VoterName[] = ['n1', 'n2', 'n3']
   private readonly folder = mkdtempSync(join(tmpdir(), 'murmur-voters-'))
-  private readonly processes = new Map<VoterName, ChildProcess>()
+  private readonly processes = new Processes<VoterName>(this.folder)
   /** The client agents in this process; bounded by the benchmark. */
   private readonly agents: Agent[] = []
   private port = 0
@@ -32,8 +31,7 @@ export class VoterCluster {
    * @param flags extra flags for the voters
    * @param command the path of the CLI build to run
    */
-  constructor(flags: readonly string[] = [], command = CLI_PATH, size = 3) {
-    this.names = Array.from({ length: size }, (_, i) => `n${i + 1}` as const)
+  constructor(flags: readonly string[] = [], command = CLI_PATH) {
     this.flags = flags
     this.command = command
   }
@@ -43,8 +41,8 @@ export class VoterCluster {
     await Promise.all(this.names.map((name) => this.startVoter(name)))
   }
 
-  /** Starts or restarts a voter, and resolves once it is ready. */
-  async startVoter(name: VoterName): Promise<void> {
+  /** Starts a voter, and resolves once it is ready. */
+  private async startVoter(name: VoterName): Promise<void> {
     const identity = [
       '--name',
       name,
@@ -63,10 +61,9 @@ export class VoterCluster {
       '--data-dir',
       join(this.folder, name),
     ]
-    const agent = spawn(process.execPath, [this.command, 'agent', ...args], { stdio: 'ignore' })
-    this.processes.set(name, agent)
+    this.processes.start(name, [process.execPath, this.command, 'agent', ...args])
     await until(async () => {
-      if (agent.exitCode !== null) throw new Error(`${name} ended with ${agent.exitCode}`)
+      if (this.processes.hasExited(name)) throw new Error(this.processes.describeExit(name))
       const response = await fetch(`http://${this.apiAddress(name)}/readyz`).catch(() => undefined)
       return response?.ok ?? false
     }, `an agent ${name} that is ready`)
@@ -87,36 +84,12 @@ export class VoterCluster {
     return this.names.reduce((sum, name) => sum + readCpuMillis(this.pid(name)), 0)
   }
 
-  /** Returns a counter without labels. Some counters appear only once they are above zero. */
-  async readCounter(name: VoterName, metric: string): Promise<number> {
-    const text = await (await fetch(`http://${this.apiAddress(name)}/metrics`)).text()
-    const line = text.split('\n').find((each) => each.startsWith(`${metric} `))
-    return line === undefined ? 0 : Number(line.slice(metric.length))
-  }
-
   pid(name: VoterName): number {
-    return assertDefined(this.processes.get(name)?.pid, `process of ${name}`)
-  }
-
-  /** Sends a signal to a voter and resolves when it has exited. */
-  async stopVoter(name: VoterName, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
-    const agent = this.processes.get(name)
-    if (agent?.exitCode !== null || agent.signalCode !== null) return
-    const exited = once(agent, 'exit')
-    agent.kill(signal)
-    await exited
+    return this.processes.getPid(name)
   }
 
   spawnCli(...args: readonly string[]): ChildProcess {
     return spawn(process.execPath, [this.command, ...args])
-  }
-
-  /** Starts a fourth agent, which joins the ring. The caller stops it. */
-  async spawnJoiningAgent(): Promise<ChildProcess> {
-    const bind = `127.0.0.1:${await freeBasePort()}`
-    const identity = ['--name', 'n4', '--bind', bind, '--data-dir', join(this.folder, 'n4')]
-    const args = [...identity, '--api', 'off', '--seeds', this.seeds.join(), ...this.flags]
-    return spawn(process.execPath, [this.command, 'agent', ...args], { stdio: 'ignore' })
   }
 
   /** Starts an agent in this process and resolves once it has joined the ring. */
@@ -134,7 +107,7 @@ export class VoterCluster {
 
   async close(): Promise<void> {
     await Promise.all(this.agents.map((agent) => agent.stop('now')))
-    await Promise.all(this.names.map((name) => this.stopVoter(name, 'SIGKILL')))
+    await this.processes.kill()
     rmSync(this.folder, { recursive: true })
   }
 

@@ -3,7 +3,7 @@
  * come from the kernel: CPU time of all threads, memory, and bytes and packets including IP, UDP
  * and TCP headers.
  */
-import { spawn, type ChildProcess } from 'node:child_process'
+import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,6 +11,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../src/base/machine.js'
 import { readLoopbackTraffic } from '../proc.js'
+import { printRecord } from '../publish/records.js'
 import { emulatedAddress, AGENT_ADDRESS, CLUSTER, EmulatedCluster } from './emulated-cluster.js'
 import { RESTART_PHASE_MS, scheduleRestarts } from './restart-schedule.js'
 
@@ -25,6 +26,7 @@ const WARMUP_SCRAPES = 3
 const SCRAPES = 10
 
 interface MeasuredCluster {
+  readonly subject: { readonly system: string; readonly version?: string }
   readonly measured: ChildProcess
   /** Resolves when the measured process knows all members and has no rumors left to send. */
   waitUntilConverged(): Promise<unknown>
@@ -63,6 +65,7 @@ export async function startMurmurCluster(
   let isInRing = false
   measured.stdout?.on('data', (lines: Buffer) => (isInRing ||= lines.includes('ring.changed')))
   return {
+subject: { system: 'murmur' },
     measured,
     async waitUntilConverged() {
       while (performance.now() - emulated.quietSince < CONVERGED_AFTER_MS) await sleep(500)
@@ -81,12 +84,14 @@ export async function startMemberlistCluster(
 ): Promise<MeasuredCluster> {
   const readOutput = async ({ stdout }: ChildProcess): Promise<string> =>
     stdout === null ? '' : String(await once(stdout, 'data')).trim()
+const version = execFileSync(program, ['version'], { encoding: 'utf8' })
   const emulated = spawnChild(program, ['peers', String(nodes - 1)])
   await readOutput(emulated)
   let falseSuspicions = 0
   emulated.stdout?.on('data', () => falseSuspicions++)
   const measured = spawnChild(program, ['agent'])
   return {
+subject: { system: 'memberlist', version },
     measured,
     waitUntilConverged: () => readOutput(measured),
     restart: (index) => emulated.stdin?.write(`${index}\n`),
@@ -111,9 +116,9 @@ function readUsage({ pid }: ChildProcess): ResourceUsage {
   return { at: performance.now(), cpu, bytes: bytes / 2, packets: packets / 2 }
 }
 
-function formatRss({ pid }: ChildProcess): string {
+function readResidentMib({ pid }: ChildProcess): number {
   const [, kib] = /VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? []
-  return `${(Number(kib) / 1024).toFixed(0)} MiB`
+  return Number(kib) / 1024
 }
 
 /**
@@ -126,29 +131,27 @@ export async function measureAgentCost(
   idleMs: Millis,
 ): Promise<void> {
   const { measured } = cluster
-  const reportPhase = async (what: string, span: Millis): Promise<void> => {
+  const measurePhase = async (span: Millis) => {
     const before = readUsage(measured)
     await sleep(span)
     const after = readUsage(measured)
-    const rate = (of: keyof ResourceUsage, digits: number): string =>
-      (((after[of] - before[of]) * 1000) / (after.at - before.at)).toFixed(digits)
-    const traffic = `${rate('bytes', 0)} B/s, ${rate('packets', 1)} packets/s`
-    console.log(`${what}: ${traffic}, ${rate('cpu', 2)} ms/s, ${formatRss(measured)}`)
+const rate = (of: keyof ResourceUsage): number => ((after[of] - before[of]) * 1000) / (after.at - before.at)
+return { bytesPerSecond: rate('bytes'), packetsPerSecond: rate('packets'), cpuMsPerSecond: rate('cpu'), residentMib: readResidentMib(measured) }
   }
   await cluster.waitUntilConverged()
-  const { cpu, bytes } = readUsage(measured)
-  console.log(`start: ${(bytes / 1000).toFixed(0)} kB, ${cpu.toFixed(0)} ms`)
+  const startCpuMs = readUsage(measured).cpu
   await sleep(Math.min(idleMs, HEAP_SHRINK_WAIT_MS))
-  await reportPhase('at rest', idleMs)
+  const idle = await measurePhase(idleMs)
   for (const { index, at } of scheduleRestarts(nodes)) setTimeout(() => cluster.restart(index), at)
-  await reportPhase('a tenth restarts', RESTART_PHASE_MS)
-  console.log(`members that ran and were accused: ${cluster.countFalseSuspicions()}`)
+const restarts = await measurePhase(RESTART_PHASE_MS)
+const falseSuspicions = cluster.countFalseSuspicions()
+printRecord('size', { ...cluster.subject, nodes, startCpuMs, idle, restarts, falseSuspicions })
   if (cluster.metrics === undefined) return
   await sleep(2 * CONVERGED_AFTER_MS)
   await scrape(cluster.metrics, WARMUP_SCRAPES)
   const before = readUsage(measured).cpu
   await scrape(cluster.metrics, SCRAPES)
-  console.log(`a scrape: ${((readUsage(measured).cpu - before) / SCRAPES).toFixed(1)} ms`)
+  printRecord('scrape', { nodes, cpuMs: (readUsage(measured).cpu - before) / SCRAPES })
 }
 
 async function scrape(url: string, times: number): Promise<void> {

@@ -1,9 +1,8 @@
 // The hashicorp/memberlist side of the comparison in bench/README.md, with its LAN defaults:
 //
+//	version       prints the version of memberlist
 //	agent         one member on real sockets, which joins the simulated peers
 //	peers N       N simulated peers; each line of standard input names one that restarts
-//	at-rest N     N members in this process, in virtual time, some of which fail
-//	restarting N  the same, while a tenth of them restart
 //	member NAME HOST [SEED]  one member of a real cluster in the lab
 package main
 
@@ -12,6 +11,7 @@ import (
 	"io"
 	"os"
 	"reflect"
+	"runtime/debug"
 	"strconv"
 	"time"
 
@@ -20,11 +20,10 @@ import (
 
 // These must match the TypeScript benchmark in the parent directory.
 const (
-	restartWindow = 60 * time.Second
-	downtime      = 2 * time.Second
-	port          = 7946
-	agentHost     = "127.72.200.1"
-	agentPort     = 7000
+	downtime  = 2 * time.Second
+	port      = 7946
+	agentHost = "127.72.200.1"
+	agentPort = 7000
 )
 
 func memberHost(index int) string    { return fmt.Sprintf("127.72.%d.%d", index/250, index%250+1) }
@@ -67,6 +66,15 @@ func agent() {
 	select {}
 }
 
+func printVersion() {
+	build, _ := debug.ReadBuildInfo()
+	for _, module := range build.Deps {
+		if module.Path == "github.com/hashicorp/memberlist" {
+			fmt.Print(module.Version[1:])
+		}
+	}
+}
+
 func main() {
 	switch os.Args[1] {
 	case "agent":
@@ -75,7 +83,7 @@ func main() {
 		runLabMember(os.Args[2], os.Args[3], os.Args[4:])
 	case "peers":
 		simulatePeers(must(strconv.Atoi(os.Args[2])))
-	case "at-rest", "restarting":
-		runInVirtualTime(must(strconv.Atoi(os.Args[2])), os.Args[1] == "restarting")
+	case "version":
+		printVersion()
 	}
 }

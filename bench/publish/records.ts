@@ -1,0 +1,73 @@
+/** What the published benchmarks measure. Each prints its records as lines of JSON. */
+import * as v from 'valibot'
+
+const numbers = v.array(v.number())
+/** Null if the step did not finish. */
+const seconds = v.nullable(v.number())
+/** `murmur`, or the system that it is compared with. */
+const subject = { system: v.string(), version: v.optional(v.string()) }
+const cost = v.object({ bytesPerSecond: v.number(), cpuMsPerSecond: v.number(), residentMib: v.number() })
+
+export const RECORDS = {
+  cassandra: v.object({ ...subject, step: v.string(), seconds, error: v.optional(v.string()) }),
+  idle: v.object({ ...subject, isEncrypted: v.boolean(), ...cost.entries, privateMib: v.number() }),
+  detection: v.object({ ...subject, seconds: v.array(seconds), falseDowns: v.number() }),
+  fleet: v.object({ ...subject, events: v.record(v.string(), v.object({ seconds, falseDowns: v.number() })) }),
+  operations: v.object({
+    steps: v.record(
+      v.string(),
+      v.object({
+        seconds,
+        secondsUntilCalm: seconds,
+        cpuSeconds: v.number(),
+        falseDowns: v.number(),
+        /** Null if the rows were not checked. */
+        hasAllRows: v.nullable(v.boolean()),
+      }),
+    ),
+    idle: v.nullable(v.omit(cost, ['residentMib'])),
+  }),
+  size: v.object({ ...subject, nodes: v.number(), startCpuMs: v.number(), idle: cost, restarts: cost, falseSuspicions: v.number() }),
+  scrape: v.object({ nodes: v.number(), cpuMs: v.number() }),
+  rate: v.object({ ...subject, operation: v.picklist(['read', 'write']), clients: v.number(), perSecond: numbers }),
+  'server-memory': v.object({ ...subject, residentMib: numbers, anonymousMib: numbers }),
+  lock: v.object({ ...subject, acquireMs: v.number(), acquireAndReleaseMs: v.number() }),
+  'peak-memory': v.object({ load: v.picklist(['import', 'overload']), residentMib: v.number(), anonymousMib: v.number() }),
+  ring: v.object({
+    ...subject,
+    /** Tokens per node. */
+    points: v.number(),
+    /** Owner lookups per second; `lists` are replica lookups. */
+    owners: v.number(),
+    lists: v.number(),
+    /** Milliseconds to build the ring; `add` are those to add a node. */
+    build: v.number(),
+    add: v.number(),
+    /** Retained memory. */
+    kib: v.number(),
+    /** The fraction of keys with the same owner on a ring built at once and on one that grew. */
+    agree: v.number(),
+  }),
+  noise: v.object({
+    noise: v.string(),
+    detector: v.picklist(['phi 8', 'phi 12', 'fixed timeout']),
+    detectionSeconds: v.number(),
+    falseDowns: v.number(),
+    /** Half the width of the 95 % confidence interval of `falseDowns`. */
+    margin: v.number(),
+  }),
+  'heavy-loss': v.object({
+    protocol: v.string(),
+    medianSeconds: seconds,
+    worstSeconds: seconds,
+    messagesPerNode: v.nullable(v.number()),
+  }),
+}
+
+export type RecordKind = keyof typeof RECORDS
+export type RecordOf<K extends RecordKind> = v.InferOutput<(typeof RECORDS)[K]>
+
+/** Does not validate the record, so that a fault in a schema cannot lose a measurement. */
+export function printRecord<K extends RecordKind>(kind: K, record: RecordOf<K>): void {
+  console.log(JSON.stringify({ kind, ...record }))
+}
