@@ -23,10 +23,7 @@ function resolveClassPath(folder: string): string {
 }
 
 const [system = '', ...extra] = process.argv.slice(2)
-if (
-  !['murmur', 'cassandra'].includes(system) ||
-  extra.length > 0
-) {
+if (!['murmur', 'cassandra'].includes(system) || extra.length > 0) {
   console.error('usage: bench/cassandra.ts murmur|cassandra')
   process.exit(2)
 }

@@ -12,7 +12,6 @@ import { mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { buildSync } from 'esbuild'
 import type { WorkKind } from '../simulations/engine/cpu-costs.js'
 import { at } from '../src/base/assert.js'
 import { closePeers, startPeer } from '../test/agent/net/peers.js'
@@ -20,10 +19,10 @@ import { freePort } from '../test/harness/ports.js'
 import { SimulatedFleet, type FleetResult } from '../test/harness/fleet/simulated-fleet.js'
 import { createKeyspace } from '../test/harness/fleet/operations.js'
 import { killZone, restartZone, setCut, startCold } from '../test/harness/fleet/zone-events.js'
+import { bundleScript } from './bundle.js'
 import type { WorkSample } from './metered-agent.js'
 import { fitNonNegative, median } from './statistics.js'
 
-const METERED_AGENT = 'dist/bench/metered-agent.mjs'
 const FITTED_KINDS = ['step', 'send', 'byte', 'write', 'event'] as const
 const ZONES = 3
 /** After the start of all agents, after the crash of a zone, and after its restart. */
@@ -133,16 +132,7 @@ async function measureConnection(): Promise<number> {
 
 /** Returns the samples of each process. */
 async function runMeteredFleet(count: number): Promise<WorkSample[][]> {
-  buildSync({
-    entryPoints: ['bench/metered-agent.ts'],
-    outfile: METERED_AGENT,
-    bundle: true,
-    packages: 'external',
-    platform: 'node',
-    format: 'esm',
-    define: { MURMUR_VERSION: '"bench"' },
-    logLevel: 'error',
-  })
+  const meteredAgent = bundleScript('metered-agent')
   const ports: number[] = []
   while (ports.length < count) ports.push(await freePort())
   const seeds = ports.slice(0, ZONES).map((port) => `127.0.0.1:${port}`)
@@ -155,7 +145,7 @@ async function runMeteredFleet(count: number): Promise<WorkSample[][]> {
       ...listFlags(`n${i}`, at(ports, i)),
       ...['--rack', `z${i % ZONES}`, '--seeds', seeds.join(), '--expect', String(count)],
     ]
-    return spawn(process.execPath, [METERED_AGENT, ...flags], {
+    return spawn(process.execPath, [meteredAgent, ...flags], {
       stdio: ['ignore', log, log, openSync(file, 'w')],
     })
   }

@@ -110,7 +110,11 @@ for (const { load, nodeOptions, run } of LOADS) {
     const samples: number[] = []
     const sampler = setInterval(() => samples.push(readHighest('RssAnon')), SAMPLE_INTERVAL_MS)
     await run(cluster).finally(() => clearInterval(sampler))
-printRecord('peak-memory', { load, residentMib: readHighest('VmHWM'), anonymousMib: Math.max(...samples) })
+    printRecord('peak-memory', {
+      load,
+      residentMib: readHighest('VmHWM'),
+      anonymousMib: Math.max(...samples),
+    })
   } finally {
     await cluster.close()
   }

@@ -108,5 +108,7 @@ export function listInstalledPeers() {
     { from: 'hashring', name: 'hashring', points: 256, make: hashring(256) },
     { from: 'cassandra-driver', name: 'cassandra-driver', points: 256, make: driver },
   ]
-  return all.filter(({ from }) => isInstalled(from)).map((peer) => ({ ...peer, version: String(load(`${peer.from}/package.json`).version) }))
+  return all
+    .filter(({ from }) => isInstalled(from))
+    .map((peer) => ({ ...peer, version: String(load(`${peer.from}/package.json`).version) }))
 }

@@ -120,7 +120,7 @@ function benchOwnRing(nodes: number, points: number): RecordOf<'ring'> {
   const grown = ring.with(joiner)
   const late = Ring.of([...all, joiner])
   return {
-system: 'murmur',
+    system: 'murmur',
     points,
     owners: measureRate((i) => ring.ownerOfKey(text(i))),
     lists: measureRate((i) => placement.replicasOfKey(text(i))),

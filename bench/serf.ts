@@ -15,13 +15,26 @@ const SYSTEMS = ['murmur', 'serf'] as const
 const DETECTION_CLUSTERS = 2
 
 const Spread = v.object({ median: v.number() })
-const IdleResult = v.object({ bytes_per_s: Spread, cpu_ms_per_s: Spread, rss_MiB: Spread, private_MiB: Spread })
-const DetectionResult = v.object({ runs: v.array(v.object({ last: v.nullable(v.number()) })), false_failed: v.number() })
+const IdleResult = v.object({
+  bytes_per_s: Spread,
+  cpu_ms_per_s: Spread,
+  rss_MiB: Spread,
+  private_MiB: Spread,
+})
+const DetectionResult = v.object({
+  runs: v.array(v.object({ last: v.nullable(v.number()) })),
+  false_failed: v.number(),
+})
 
 const [name = '', ...extraFlags] = process.argv.slice(2)
 
 async function runExperiment(system: System, experiment: string, flags: readonly string[]) {
-  const measured = await runLabExperiment(system, experiment, ['--n', '30', ...flags, ...extraFlags])
+  const measured = await runLabExperiment(system, experiment, [
+    '--n',
+    '30',
+    ...flags,
+    ...extraFlags,
+  ])
   if (measured === undefined) process.exitCode = 1
   return measured
 }

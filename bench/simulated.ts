@@ -12,7 +12,12 @@ import { printRecord } from './publish/records.js'
 const SUSPICION_FACTORS = { pauses: 2.1, jitter: 3, 'moving-pauses': 2.1 }
 const NOISY_FRACTION = 1 / 6
 
-const Spread = v.object({ median: v.number(), worst: v.number(), mean: v.number(), meanHigh: v.nullish(v.number()) })
+const Spread = v.object({
+  median: v.number(),
+  worst: v.number(),
+  mean: v.number(),
+  meanHigh: v.nullish(v.number()),
+})
 /** A measure has no spread if a run did not reach it. */
 const Group = v.object({ protocol: v.string(), spreads: v.record(v.string(), Spread) })
 type Group = v.InferOutput<typeof Group>

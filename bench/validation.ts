@@ -1,6 +1,6 @@
 /**
  * Validates the simulator: measures real agents and real memberlist in the lab, simulates both with
- * the same settings and link delay, and prints a table of docs/benchmarks.md. It takes about seven
+ * the same settings and link delay, and prints a table of the differences. It takes about seven
  * minutes, and needs root, Python 3, `ip`, `nsenter`, /dev/net/tun and Go.
  *
  *     npm run bench:validation -- [--nodes 30] [--updates 25] [--deaths 5] [--idle SECONDS]

@@ -141,7 +141,8 @@ export class Cassandra implements System {
       seed_provider: [
         { class_name: 'org.apache.cassandra.locator.SimpleSeedProvider', parameters: [{ seeds }] },
       ],
-      commitlog_sync: 'periodic', commitlog_sync_period: '10000ms',
+      commitlog_sync: 'periodic',
+      commitlog_sync_period: '10000ms',
     }
     mkdirSync(resolve(folder, 'triggers'), { recursive: true })
     // JSON is valid YAML.

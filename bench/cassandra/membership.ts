@@ -16,7 +16,11 @@ const PAUSE_BETWEEN_STEPS_MS = 3000
 const PAUSE_AFTER_LOAD_MS = 20_000
 
 /** If a step fails, its error becomes its result, and the later steps still run. */
-export async function measureMembership(cluster: Cluster, system: string, client: string): Promise<void> {
+export async function measureMembership(
+  cluster: Cluster,
+  system: string,
+  client: string,
+): Promise<void> {
   const seconds = await cluster.form()
   const version = await cluster.system.readVersion()
   printRecord('cassandra', { system, version, step: 'form', seconds })
@@ -61,7 +65,11 @@ async function decommission(cluster: Cluster, node: NodeName): Promise<number> {
   const { exit } = cluster.processes.get(node)
   const [seconds] = await Promise.all([
     cluster.timeChange(() => cluster.members.delete(node)),
-    awaitWithTimeout(cluster.system.decommission(node, exit), `the departure of ${node}`, STEP_TIMEOUT_MS),
+    awaitWithTimeout(
+      cluster.system.decommission(node, exit),
+      `the departure of ${node}`,
+      STEP_TIMEOUT_MS,
+    ),
   ])
   await cluster.processes.kill([node])
   return seconds

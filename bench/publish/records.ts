@@ -6,13 +6,20 @@ const numbers = v.array(v.number())
 const seconds = v.nullable(v.number())
 /** `murmur`, or the system that it is compared with. */
 const subject = { system: v.string(), version: v.optional(v.string()) }
-const cost = v.object({ bytesPerSecond: v.number(), cpuMsPerSecond: v.number(), residentMib: v.number() })
+const cost = v.object({
+  bytesPerSecond: v.number(),
+  cpuMsPerSecond: v.number(),
+  residentMib: v.number(),
+})
 
 export const RECORDS = {
   cassandra: v.object({ ...subject, step: v.string(), seconds, error: v.optional(v.string()) }),
   idle: v.object({ ...subject, isEncrypted: v.boolean(), ...cost.entries, privateMib: v.number() }),
   detection: v.object({ ...subject, seconds: v.array(seconds), falseDowns: v.number() }),
-  fleet: v.object({ ...subject, events: v.record(v.string(), v.object({ seconds, falseDowns: v.number() })) }),
+  fleet: v.object({
+    ...subject,
+    events: v.record(v.string(), v.object({ seconds, falseDowns: v.number() })),
+  }),
   operations: v.object({
     steps: v.record(
       v.string(),
@@ -27,12 +34,28 @@ export const RECORDS = {
     ),
     idle: v.nullable(v.omit(cost, ['residentMib'])),
   }),
-  size: v.object({ ...subject, nodes: v.number(), startCpuMs: v.number(), idle: cost, restarts: cost, falseSuspicions: v.number() }),
+  size: v.object({
+    ...subject,
+    nodes: v.number(),
+    startCpuMs: v.number(),
+    idle: cost,
+    restarts: cost,
+    falseSuspicions: v.number(),
+  }),
   scrape: v.object({ nodes: v.number(), cpuMs: v.number() }),
-  rate: v.object({ ...subject, operation: v.picklist(['read', 'write']), clients: v.number(), perSecond: numbers }),
+  rate: v.object({
+    ...subject,
+    operation: v.picklist(['read', 'write']),
+    clients: v.number(),
+    perSecond: numbers,
+  }),
   'server-memory': v.object({ ...subject, residentMib: numbers, anonymousMib: numbers }),
   lock: v.object({ ...subject, acquireMs: v.number(), acquireAndReleaseMs: v.number() }),
-  'peak-memory': v.object({ load: v.picklist(['import', 'overload']), residentMib: v.number(), anonymousMib: v.number() }),
+  'peak-memory': v.object({
+    load: v.picklist(['import', 'overload']),
+    residentMib: v.number(),
+    anonymousMib: v.number(),
+  }),
   ring: v.object({
     ...subject,
     /** Tokens per node. */

@@ -29,7 +29,11 @@ async function measureEtcdLocks(folder: string, client: string): Promise<void> {
   try {
     await etcd.start()
     const measured = await etcd.measureLocks(client, COUNTS)
-printRecord('lock', { system: 'etcd', version: await etcd.readVersion(), ...summarize(measured) })
+    printRecord('lock', {
+      system: 'etcd',
+      version: await etcd.readVersion(),
+      ...summarize(measured),
+    })
   } finally {
     await etcd.close()
   }
@@ -40,8 +44,8 @@ async function measureAgentLocks(): Promise<void> {
   try {
     await voters.start()
     const client = await voters.addClientAgent('program')
-const measured = await measureLocks(client, COUNTS, () => voters.cpuMillis)
-printRecord('lock', { system: 'murmur', ...summarize(measured) })
+    const measured = await measureLocks(client, COUNTS, () => voters.cpuMillis)
+    printRecord('lock', { system: 'murmur', ...summarize(measured) })
   } finally {
     await voters.close()
   }

@@ -1,7 +1,14 @@
 /** Compares the read and write rates of three agents with those of etcd, and then their memory. */
 import { join } from 'node:path'
 import { printRecord } from '../publish/records.js'
-import { describeServers, loadRows, readMemoryMib, runLoad, withClient, type Servers } from './comparison.js'
+import {
+  describeServers,
+  loadRows,
+  readMemoryMib,
+  runLoad,
+  withClient,
+  type Servers,
+} from './comparison.js'
 import { Etcd } from './etcd.js'
 import { createBenchKeyspace } from './keyspace.js'
 import { VoterCluster } from './voters.js'
@@ -33,7 +40,9 @@ export function compareRates(rounds: number, otherBuild?: string): Promise<void>
     const etcd = new Etcd(join(folder, 'etcd'))
     try {
       // Of two identical clusters that start in turn, the first is up to a quarter slower afterwards.
-      const builds = await Promise.all([...clusters].map(([system, cluster]) => startAgents(client, system, cluster)))
+      const builds = await Promise.all(
+        [...clusters].map(([system, cluster]) => startAgents(client, system, cluster)),
+      )
       const contenders = [await startEtcd(client, etcd), ...builds]
       for (const workload of WORKLOADS) await runInTurns(client, workload, contenders, rounds)
       for (const contender of contenders) printMemory(contender)
@@ -43,7 +52,11 @@ export function compareRates(rounds: number, otherBuild?: string): Promise<void>
   })
 }
 
-async function startAgents(client: string, system: string, cluster: VoterCluster): Promise<Contender> {
+async function startAgents(
+  client: string,
+  system: string,
+  cluster: VoterCluster,
+): Promise<Contender> {
   await cluster.start()
   await createBenchKeyspace(cluster)
   const servers = describeServers(cluster, PATH)
@@ -59,10 +72,16 @@ async function startEtcd(client: string, etcd: Etcd): Promise<Contender> {
 }
 
 /** One more round comes first, which only warms the servers up. */
-async function runInTurns(client: string, workload: Workload, contenders: readonly Contender[], rounds: number): Promise<void> {
+async function runInTurns(
+  client: string,
+  workload: Workload,
+  contenders: readonly Contender[],
+  rounds: number,
+): Promise<void> {
   const runs = contenders.map((contender) => ({ ...contender, rates: [] as number[] }))
   for (let round = 0; round <= rounds; round++)
-    for (const { servers, rates } of runs) rates.push((await runLoad(client, workload, servers)).rate)
+    for (const { servers, rates } of runs)
+      rates.push((await runLoad(client, workload, servers)).rate)
   const { operation, clients } = workload
   for (const { subject, rates } of runs)
     printRecord('rate', { ...subject, operation, clients, perSecond: rates.slice(1) })
@@ -70,5 +89,9 @@ async function runInTurns(client: string, workload: Workload, contenders: readon
 
 function printMemory({ subject, servers }: Contender): void {
   const read = (field: string): number[] => servers.pids.map((pid) => readMemoryMib(pid, field))
-  printRecord('server-memory', { ...subject, residentMib: read('VmRSS'), anonymousMib: read('RssAnon') })
+  printRecord('server-memory', {
+    ...subject,
+    residentMib: read('VmRSS'),
+    anonymousMib: read('RssAnon'),
+  })
 }

@@ -65,7 +65,7 @@ export async function startMurmurCluster(
   let isInRing = false
   measured.stdout?.on('data', (lines: Buffer) => (isInRing ||= lines.includes('ring.changed')))
   return {
-subject: { system: 'murmur' },
+    subject: { system: 'murmur' },
     measured,
     async waitUntilConverged() {
       while (performance.now() - emulated.quietSince < CONVERGED_AFTER_MS) await sleep(500)
@@ -84,14 +84,14 @@ export async function startMemberlistCluster(
 ): Promise<MeasuredCluster> {
   const readOutput = async ({ stdout }: ChildProcess): Promise<string> =>
     stdout === null ? '' : String(await once(stdout, 'data')).trim()
-const version = execFileSync(program, ['version'], { encoding: 'utf8' })
+  const version = execFileSync(program, ['version'], { encoding: 'utf8' })
   const emulated = spawnChild(program, ['peers', String(nodes - 1)])
   await readOutput(emulated)
   let falseSuspicions = 0
   emulated.stdout?.on('data', () => falseSuspicions++)
   const measured = spawnChild(program, ['agent'])
   return {
-subject: { system: 'memberlist', version },
+    subject: { system: 'memberlist', version },
     measured,
     waitUntilConverged: () => readOutput(measured),
     restart: (index) => emulated.stdin?.write(`${index}\n`),
@@ -135,17 +135,23 @@ export async function measureAgentCost(
     const before = readUsage(measured)
     await sleep(span)
     const after = readUsage(measured)
-const rate = (of: keyof ResourceUsage): number => ((after[of] - before[of]) * 1000) / (after.at - before.at)
-return { bytesPerSecond: rate('bytes'), packetsPerSecond: rate('packets'), cpuMsPerSecond: rate('cpu'), residentMib: readResidentMib(measured) }
+    const rate = (of: keyof ResourceUsage): number =>
+      ((after[of] - before[of]) * 1000) / (after.at - before.at)
+    return {
+      bytesPerSecond: rate('bytes'),
+      packetsPerSecond: rate('packets'),
+      cpuMsPerSecond: rate('cpu'),
+      residentMib: readResidentMib(measured),
+    }
   }
   await cluster.waitUntilConverged()
   const startCpuMs = readUsage(measured).cpu
   await sleep(Math.min(idleMs, HEAP_SHRINK_WAIT_MS))
   const idle = await measurePhase(idleMs)
   for (const { index, at } of scheduleRestarts(nodes)) setTimeout(() => cluster.restart(index), at)
-const restarts = await measurePhase(RESTART_PHASE_MS)
-const falseSuspicions = cluster.countFalseSuspicions()
-printRecord('size', { ...cluster.subject, nodes, startCpuMs, idle, restarts, falseSuspicions })
+  const restarts = await measurePhase(RESTART_PHASE_MS)
+  const falseSuspicions = cluster.countFalseSuspicions()
+  printRecord('size', { ...cluster.subject, nodes, startCpuMs, idle, restarts, falseSuspicions })
   if (cluster.metrics === undefined) return
   await sleep(2 * CONVERGED_AFTER_MS)
   await scrape(cluster.metrics, WARMUP_SCRAPES)

@@ -11,16 +11,16 @@ const WARMUP_MS: Millis = 3000
 const ETHERNET_HEADER_BYTES = 14
 
 function createCluster(nodes: number, isRestarting: boolean): World {
-const world = new World({ seed: 1 })
-    for (let i = 0; i < nodes; i++) world.add(`n${i}`)
-    world.settle(world.hosts)
-    world.run(WARMUP_MS)
-    for (const { index, at: when } of isRestarting ? scheduleRestarts(nodes) : []) {
-      const host = at(world.hosts, index)
-      world.after(when, () => world.sendCommand(host, { kind: 'drain' }))
-      world.after(when + RESTART_DOWNTIME_MS, () => void world.start(host, world.seedsOf(host)))
-    }
-return world
+  const world = new World({ seed: 1 })
+  for (let i = 0; i < nodes; i++) world.add(`n${i}`)
+  world.settle(world.hosts)
+  world.run(WARMUP_MS)
+  for (const { index, at: when } of isRestarting ? scheduleRestarts(nodes) : []) {
+    const host = at(world.hosts, index)
+    world.after(when, () => world.sendCommand(host, { kind: 'drain' }))
+    world.after(when + RESTART_DOWNTIME_MS, () => void world.start(host, world.seedsOf(host)))
+  }
+  return world
 }
 
 export function measureSimulatedTraffic(nodes: number, isRestarting: boolean, span: Millis): void {

@@ -1,0 +1,19 @@
+/** Puts the tables into the pages. Each follows a comment such as `<!-- bench:idle -->`. */
+import { assertDefined } from '../../src/base/assert.js'
+import type { Results } from './results.js'
+import { TABLES, type Table } from './tables.js'
+
+export const PAGES = ['docs/benchmarks.md', 'README.md']
+
+export function fillTables(page: string, results: Results): string {
+  return page.replace(/^<!-- bench:(\S+) -->\n(?:\n(?:\|.*\n)+)?/gm, (_, name: string) => {
+    const buildTable = assertDefined(TABLES[name], `a table named ${name}`)
+    return `<!-- bench:${name} -->\n\n${formatTable(buildTable(results))}`
+  })
+}
+
+function formatTable([header = [], ...rows]: Table): string {
+  const formatRow = (cells: readonly string[]): string => `| ${cells.join(' | ').trimStart()} |\n`
+  const rule = `|---|${'--:|'.repeat(header.length - 1)}\n`
+  return [formatRow(header), rule, ...rows.map(formatRow)].join('')
+}

@@ -1,0 +1,69 @@
+/** The published benchmarks. Each part has one file of results, and measures both sides of its comparison. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { bundleScript } from '../bundle.js'
+import type { PartRun } from './part-run.js'
+
+const CLUSTER_SIZES = ['10000', '1000', '100', '10']
+/** Keeps the start of one process, which is measured, from competing with that of the next. */
+const START_INTERVAL_MS = 8000
+const MEMORY_RUNS = 3
+
+export const PARTS = {
+  async cassandra(run) {
+    for (const system of ['murmur', 'cassandra']) await runScript(run, 'cassandra', system)
+  },
+  idle: (run) => runScript(run, 'serf', 'idle'),
+  crash: (run) => runScript(run, 'serf', 'crash'),
+  'dead-host': (run) => runScript(run, 'serf', 'dead-host'),
+  async fleet(run) {
+    await runPython(run, 'fleet', 'serf', '--events', '1')
+    await runPython(run, 'fleet', 'murmur')
+  },
+  size: measureClusterSizes,
+  rates: (run) => runScript(run, 'requests', 'rates'),
+  // The client of the locks is an agent in the benchmark's own process.
+  locks: (run) => runBundled(run, 'requests', 'locks'),
+  async memory(run) {
+    for (let i = 0; i < MEMORY_RUNS; i++) await runScript(run, 'memory')
+  },
+  ring: (run) => runBundled(run, 'ring'),
+  noise: (run) => runScript(run, 'simulated', 'noise'),
+  'heavy-loss': (run) => runScript(run, 'simulated', 'heavy-loss'),
+  'operations-1': (run) => runPython(run, 'operations', '90'),
+  'operations-2': (run) => runPython(run, 'operations', '90'),
+  'operations-3': (run) => runPython(run, 'operations', '90', '--encrypted'),
+} satisfies Record<string, (run: PartRun) => Promise<void>>
+
+export type PartName = keyof typeof PARTS
+
+export function isPartName(name: string): name is PartName {
+  return Object.hasOwn(PARTS, name)
+}
+
+/** The processes are idle for most of the time, so all sizes and both systems run side by side. */
+async function measureClusterSizes(run: PartRun): Promise<void> {
+  const commands = CLUSTER_SIZES.flatMap((nodes) => [
+    ['agent', nodes],
+    ['memberlist', nodes],
+  ])
+  await Promise.all(
+    commands.map(async (args, i) => {
+      await sleep(i * START_INTERVAL_MS)
+      await runScript(run, 'size', ...args)
+    }),
+  )
+}
+
+function runPython(run: PartRun, name: string, ...args: readonly string[]): Promise<void> {
+  return run.execute([name, ...args].join(' '), 'python3', [`bench/${name}.py`, ...args])
+}
+
+function runScript(run: PartRun, name: string, ...args: readonly string[]): Promise<void> {
+  const command = ['--import', 'tsx', `bench/${name}.ts`, ...args]
+  return run.execute([name, ...args].join(' '), process.execPath, command)
+}
+
+function runBundled(run: PartRun, name: string, ...args: readonly string[]): Promise<void> {
+  const command = ['--no-deprecation', bundleScript(name), ...args]
+  return run.execute([name, ...args].join(' '), process.execPath, command)
+}

@@ -1,0 +1,69 @@
+/** Reads the saved results of one build. */
+import { readdirSync, readFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import * as v from 'valibot'
+import type { PartName } from './parts.js'
+import { Provenance } from './provenance.js'
+import { RECORDS, type RecordKind, type RecordOf } from './records.js'
+
+export const RESULTS_FOLDER = 'bench/results'
+
+const SavedPart = v.object({
+  ...Provenance.entries,
+  failures: v.array(v.string()),
+  records: v.array(
+    v.looseObject({
+      kind: v.string(),
+      system: v.optional(v.string()),
+      version: v.optional(v.string()),
+    }),
+  ),
+})
+export type SavedPart = v.InferOutput<typeof SavedPart>
+
+export class Results {
+  readonly parts = new Map<string, SavedPart>()
+
+  /** @throws {Error} if the results are of different builds */
+  constructor(folder = RESULTS_FOLDER) {
+    const files = readdirSync(folder).filter((name) => name.endsWith('.json'))
+    for (const file of files.sort()) {
+      const saved: unknown = JSON.parse(readFileSync(join(folder, file), 'utf8'))
+      this.parts.set(basename(file, '.json'), v.parse(SavedPart, saved))
+    }
+    if (new Set([...this.parts.values()].map(describeBuild)).size <= 1) return
+    const lines = [...this.parts].map(([name, part]) => `\n  ${name}: ${describeBuild(part)}`)
+    throw new Error(
+      `The results are of different builds. Run the older parts again.${lines.join('')}`,
+    )
+  }
+
+  /** Returns the records of a part that have the given values. */
+  list<K extends RecordKind>(
+    part: PartName,
+    kind: K,
+    values: Partial<RecordOf<K>> = {},
+  ): RecordOf<K>[] {
+    const wanted = Object.entries({ ...values, kind })
+    return (this.parts.get(part)?.records ?? [])
+      .filter((record) => wanted.every(([field, value]) => record[field] === value))
+      .map((record) => v.parse(RECORDS[kind], record))
+  }
+
+  find<K extends RecordKind>(
+    part: PartName,
+    kind: K,
+    values: Partial<RecordOf<K>> = {},
+  ): RecordOf<K> | undefined {
+    return this.list(part, kind, values)[0]
+  }
+
+  /** Returns the version of a system that a part compares with. */
+  getVersion(part: PartName, system: string): string {
+    return this.parts.get(part)?.records.find((record) => record.system === system)?.version ?? ''
+  }
+}
+
+function describeBuild({ build, node }: Provenance): string {
+  return `${build.version}, source ${build.sourceHash}, Node.js ${node}`
+}

@@ -1,0 +1,58 @@
+/** Tests how the results of benchmarks are saved, read and put into a page. */
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fillTables } from '../../bench/publish/pages.js'
+import { PartRun } from '../../bench/publish/part-run.js'
+import { Results } from '../../bench/publish/results.js'
+
+const BUILD = { version: '1.0.0', commit: 'a', sourceHash: 'x' }
+const PROVENANCE = { build: BUILD, node: '24.0.0', machine: 'test', date: '2020-01-01' }
+
+let folder = ''
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'murmur-results-'))
+})
+afterEach(() => rmSync(folder, { recursive: true }))
+
+function save(part: string, records: readonly object[], build = BUILD): void {
+  const saved = { ...PROVENANCE, build, failures: [], records }
+  writeFileSync(join(folder, `${part}.json`), JSON.stringify(saved))
+}
+
+test('results may differ in their commit, but not in the source of the product', () => {
+  save('idle', [])
+  save('ring', [], { ...BUILD, commit: 'b' })
+  expect(new Results(folder).parts.size).toBe(2)
+  save('ring', [], { ...BUILD, sourceHash: 'y' })
+  expect(() => new Results(folder)).toThrow('different builds')
+})
+
+test('records are saved even if they fit no schema and their program fails', async () => {
+  const log = jest.spyOn(console, 'log').mockReturnValue()
+  const run = new PartRun([join(folder, 'idle.json')], PROVENANCE, new AbortController().signal)
+  await run.execute('idle', 'sh', ['-c', `echo '{"kind":"idle"}'; echo '{cut'; exit 3`])
+  log.mockRestore()
+  expect(new Results(folder).parts.get('idle')).toMatchObject({
+    records: [{ kind: 'idle' }, { line: '{cut' }],
+    failures: [expect.stringContaining('3')],
+  })
+})
+
+test('an unfinished step has no time, but keeps its false downs', () => {
+  const step = {
+    seconds: null,
+    secondsUntilCalm: null,
+    cpuSeconds: 9,
+    falseDowns: 7,
+    hasAllRows: null,
+  }
+  save('operations-1', [{ kind: 'operations', steps: { join: step }, idle: null }])
+  const results = new Results(folder)
+  const page = fillTables('<!-- bench:operations -->\n\n| outdated |\n\nText\n', results)
+  expect(page).toMatch(/join \| \*\*did not finish\*\*, 9 CPU s, \*\*7 false downs/)
+  expect(page).not.toMatch(/outdated|yes/)
+  expect(page).toMatch(/\|\n\nText\n$/)
+  expect(fillTables(page, results)).toBe(page)
+})
