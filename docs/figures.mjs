@@ -1,10 +1,10 @@
 /**
- * `npm run figures`: regenerates the simulated figures and tables of the README, the manual and the
+ * `npm run figures`: regenerates the simulated figures of the README, the manual and the
  * book, in about ten minutes of CPU time. The same code gives the same bytes. Names select some of
- * them: `npm run figures -- rounds thresholds book`.
+ * them: `npm run figures -- rounds book`.
  */
 import { execFileSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -55,77 +55,6 @@ function simulate(commandLine) {
   return runNode(['dist/murmur.js', 'simulate', ...commandLine.split(' ')])
 }
 
-/**
- * Returns the mean detection time and the mean number of live nodes marked down, for each group of
- * a sweep of the scenario `noise`.
- * @param {string} options
- */
-function measureNoise(options) {
-  /** @type {{ groups: { spreads: Record<'detectionMedianMs' | 'troubledCalledDown' | 'falseAlarms', { mean: number, meanHigh: number }> }[] }} */
-  const { groups } = JSON.parse(simulate(`noise ${options} --seeds 1-20 --json`))
-  return groups.map(({ spreads }) => ({
-    seconds: spreads.detectionMedianMs.mean / 1000,
-    verdicts: formatSum([spreads.troubledCalledDown, spreads.falseAlarms]),
-  }))
-}
-
-/**
- * Formats a sum of means. Adding their confidence intervals can only overstate that of the sum.
- * @param {{ mean: number, meanHigh: number }[]} spreads
- */
-function formatSum(spreads) {
-  const mean = spreads.reduce((sum, each) => sum + each.mean, 0)
-  const high = spreads.reduce((sum, each) => sum + each.meanHigh, 0)
-  return `${Math.round(mean)} ± ${Math.round(high - mean)}`
-}
-
-/** @param {number} seconds */
-const formatSeconds = (seconds) => `${seconds.toFixed(1)} s`
-
-/** Rewrites the table of thresholds in docs/benchmarks.md. */
-function writeThresholdTable() {
-  const rows = ['pauses', 'jitter'].flatMap((noise) => {
-    const groups = measureNoise(`--noise ${noise} --set phiThreshold=4,8,12,16`)
-    return [
-      [
-        `\`${noise}\`: detection by half the nodes`,
-        ...groups.map(({ seconds }) => formatSeconds(seconds)),
-      ],
-      ['Times that a live node was marked down', ...groups.map(({ verdicts }) => verdicts)],
-    ]
-  })
-  replaceRows('docs/benchmarks.md', '| `phiThreshold` | 4 |', rows)
-}
-
-/** Rewrites the comparison with a fixed timeout in docs/benchmarks.md. */
-function writeTimeoutTable() {
-  const factors = { pauses: '2.1', jitter: '3', 'moving-pauses': '2.1' }
-  const rows = Object.entries(factors).map(([noise, factor]) => {
-    const cells = ['', ` --set slowMemberTimeout=0 --set suspicionFactor=${factor}`].map((set) => {
-      const victims = noise === 'moving-pauses' ? 'regular' : 'regular,noisy'
-      const [regular, noisy = regular] = measureNoise(`--noise ${noise} --victim ${victims}${set}`)
-      if (regular === undefined || noisy === undefined) throw new Error('a group is missing')
-      // A sixth of the hosts are noisy, unless the noise moves and all are alike.
-      return `${regular.verdicts} at ${formatSeconds((5 * regular.seconds + noisy.seconds) / 6)}`
-    })
-    return [`\`${noise}\`, F = ${factor}`, ...cells]
-  })
-  replaceRows('docs/benchmarks.md', '| Noise |', rows)
-}
-
-/**
- * @param {string} file
- * @param {string} head the start of the table's first line
- * @param {string[][]} rows
- */
-function replaceRows(file, head, rows) {
-  const lines = readFileSync(join(root, file), 'utf8').split('\n')
-  const start = lines.findIndex((line) => line.startsWith(head))
-  if (start < 0) throw new Error(`${file} has no table that starts with ${head}`)
-  lines.splice(start + 2, rows.length, ...rows.map((cells) => `| ${cells.join(' | ')} |`))
-  writeFileSync(join(root, file), lines.join('\n'))
-}
-
 async function writeSpreadFigure() {
   const { tsImport } = await import('tsx/esm/api')
   /** @type {typeof import('./spread-figure.js')} */
@@ -142,8 +71,6 @@ const jobs = {
     ]),
   ),
   spread: writeSpreadFigure,
-  thresholds: writeThresholdTable,
-  'fixed-timeout': writeTimeoutTable,
   book: () => process.stdout.write(runNode(['scripts/record.mjs'])),
 }
 

@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { parse } from 'yaml'
+import { Results } from '../../bench/publish/results.js'
 import { getExitCode } from '../../src/agent/process/exit-codes.js'
 import { runAgent } from '../../src/compose/agent.js'
 import { SIGNAL_EXIT_CODES } from '../../src/compose/agent-process.js'
@@ -84,11 +85,9 @@ test('a pod that fails its startup or liveness probe is killed within 10 seconds
 })
 
 test('the memory request equals the limit, and limits exceed the measured peak of anonymous memory by at least 50%', () => {
-  const [, section = ''] = /^## Memory under load\n([^]*?)(?=^## |(?![^]))/m.exec(
-    read('docs/benchmarks.md'),
-  ) ?? ['']
-  const measured = [...section.matchAll(/ (\d+) MiB \|$/gm)].map(([, size]) => Number(size))
-  expect(measured.length).toBeGreaterThan(3)
+  const peaks = new Results().list('memory', 'peak-memory')
+  expect(peaks.map(({ load }) => load)).toContain('overload')
+  const measured = peaks.map(({ anonymousMib }) => anonymousMib)
   expect(values.resources.requests.memory).toBe(values.resources.limits.memory)
   const gibibytes = [values.resources.limits.memory, readSystemdUnit().get('MemoryMax') ?? '']
   for (const limit of gibibytes)

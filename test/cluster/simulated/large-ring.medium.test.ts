@@ -1,6 +1,6 @@
 /**
  * Tests changes in a ring so large that only a committee votes: 52 nodes, or 100 in the soak run.
- * See docs/benchmarks.md for 1,000 nodes.
+ * bench/large-rings/join.ts measures larger rings.
  */
 import { expect, test } from '@jest/globals'
 import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'

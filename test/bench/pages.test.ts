@@ -1,0 +1,18 @@
+/** Checks that the published tables are those that `npm run bench:tables` writes. */
+import { expect, test } from '@jest/globals'
+import { readFileSync } from 'node:fs'
+import { fillTables, PAGES } from '../../bench/publish/pages.js'
+import { Results } from '../../bench/publish/results.js'
+import { TABLES } from '../../bench/publish/tables.js'
+
+test.each(PAGES)('%s shows the saved results', (path) => {
+  const page = readFileSync(path, 'utf8')
+  expect(page).toBe(fillTables(page, new Results()))
+})
+
+test('each table is published once', () => {
+  const names = PAGES.flatMap(
+    (path) => readFileSync(path, 'utf8').match(/(?<=<!-- bench:)\S+/g) ?? [],
+  )
+  expect(names.sort()).toEqual(Object.keys(TABLES).sort())
+})
