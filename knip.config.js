@@ -75,7 +75,6 @@ const config = {
     'java',
     'mvn',
     'cc',
-    'etcd',
     'kube-controller-manager',
     'kube-scheduler',
     'psql',
