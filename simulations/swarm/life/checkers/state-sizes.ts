@@ -27,6 +27,8 @@ const SELF_LIMITED = new Set([
   'RowCache.old',
   // Deleted keys stay until they fill the quota of their member.
   'MemberPage.metadata',
+  // The free slots of the member table, which new members fill before it grows.
+  'MemberTable.freeIndexes',
   // The streaming journal keeps one movement until the next ends.
   'StreamingJournal.transfers',
   'VirtualWal.records',
