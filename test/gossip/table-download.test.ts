@@ -16,8 +16,8 @@ function addCluster(world: World, prefix: string): VirtualHost[] {
 }
 
 /** Starts a node, and lists each peer that it asks for most of a cluster's members. */
-function startJoiner(world: World, seeds: readonly string[]) {
-  const joiner = world.add('joiner', { seeds })
+function startJoiner(world: World, seeds: readonly string[], gossipOnly = false) {
+  const joiner = world.add('joiner', { seeds, gossipOnly })
   const sources: Address[] = []
   world.network.onSent = ({ from, to, bytes }) => {
     if (from !== joiner) return
@@ -55,4 +55,13 @@ test.each(SEEDS)('a new node downloads two different tables at once (seed %i)', 
   const { joiner } = startJoiner(world, ['a0', 'b0'])
   world.run(200)
   expect(joiner.node?.table.present).toBe(2 * NODES + 1)
+})
+
+test('a gossip-only member downloads from every seed, so a failed one does not delay its initial sync', () => {
+  const world = new World({ seed: 1 })
+  addCluster(world, 'a')
+  const { joiner, sources } = startJoiner(world, ['a0', 'a1', 'a2'], true)
+  world.network.passes = (from, to) => to !== joiner || from.address !== sources[0]
+  world.run(200)
+  expect(joiner.node?.table.present).toBeGreaterThanOrEqual(NODES)
 })

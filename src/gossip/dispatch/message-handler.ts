@@ -57,11 +57,12 @@ interface MessageHandlerDeps {
 
 export class MessageHandler {
   private readonly deps: MessageHandlerDeps
-  private readonly tableDownload: TableDownload
+  /** Only for an agent. The initial sync of a gossip-only member needs the reply of every seed. */
+  private readonly tableDownload: TableDownload | undefined
 
   constructor(deps: MessageHandlerDeps) {
     this.deps = deps
-    this.tableDownload = new TableDownload(deps.members)
+    this.tableDownload = deps.initialSync ? undefined : new TableDownload(deps.members)
   }
 
   dispatch(message: Message, from: Address, via: Channel, now: Millis): void {
@@ -216,8 +217,8 @@ export class MessageHandler {
     if (peer.index === NO_MEMBER) return
     if (message.buckets.length > 0) antiEntropy.handleBucketHashes(message.buckets, peer)
     if (message.memberDigests !== null) {
-      const digests = this.tableDownload.selectDigests(message.memberDigests, peer.via, now)
-      antiEntropy.handleMemberDigests(digests, peer)
+      const digests = this.tableDownload?.selectDigests(message.memberDigests, peer.via, now)
+      antiEntropy.handleMemberDigests(digests ?? message.memberDigests, peer)
     }
     if (message.fetchRequests.length > 0)
       antiEntropy.handleFetchRequests(message.fetchRequests, peer)
