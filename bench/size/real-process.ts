@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../src/base/machine.js'
+import { awaitWithTimeout } from '../../test/harness/until.js'
 import { readLoopbackTraffic } from '../proc.js'
 import { printRecord } from '../publish/records.js'
 import { emulatedAddress, AGENT_ADDRESS, CLUSTER, EmulatedCluster } from './emulated-cluster.js'
@@ -17,6 +18,7 @@ import { RESTART_PHASE_MS, scheduleRestarts } from './restart-schedule.js'
 
 /** Startup counts as finished after this long without a rumor. */
 const CONVERGED_AFTER_MS: Millis = 5000
+const CONVERGENCE_TIMEOUT_MS: Millis = 600_000
 /** Lets V8 release the memory that it used during startup. */
 const HEAP_SHRINK_WAIT_MS: Millis = 45_000
 
@@ -144,7 +146,7 @@ export async function measureAgentCost(
       residentMib: readResidentMib(measured),
     }
   }
-  await cluster.waitUntilConverged()
+  await awaitWithTimeout(cluster.waitUntilConverged(), 'convergence', CONVERGENCE_TIMEOUT_MS)
   const startCpuMs = readUsage(measured).cpu
   await sleep(Math.min(idleMs, HEAP_SHRINK_WAIT_MS))
   const idle = await measurePhase(idleMs)
