@@ -203,19 +203,25 @@ function operations(results: Results): Table {
     stepRow('18 more agents join', 'join'),
     stepRow('They are decommissioned', 'decommission'),
     stepRow('All are killed, and start again', 'power cut'),
-    row('False downs in all steps', ({ steps }) =>
-      formatCount(Object.values(steps).reduce((sum, step) => sum + step.falseDowns, 0)),
-    ),
-    row('All rows were read after each step', ({ steps }) => {
-      const checks = Object.values(steps).map(({ hasAllRows }) => hasAllRows)
-      if (checks.includes(false)) return '**no**'
-      return checks.includes(null) || !('import' in steps) ? NOT_MEASURED : 'yes'
+    row('False downs in all steps', (run) => {
+      const total = Object.values(run.steps).reduce((sum, step) => sum + step.falseDowns, 0)
+      return formatCount(total) + (isComplete(run) ? '' : ' **until the run was aborted**')
+    }),
+    row('All rows were read after each step', (run) => {
+      if (Object.values(run.steps).some((step) => step.hasAllRows === false)) return '**no**'
+      return isComplete(run) ? 'yes' : '**run aborted**'
     }),
     row('CPU time of an idle agent with those rows', (run) =>
       formatNumber(run.idle?.cpuMsPerSecond, ' ms/s'),
     ),
     row('Its traffic', (run) => formatNumber(run.idle?.bytesPerSecond, ' B/s')),
   ]
+}
+
+/** Whether the last step finished and its rows were checked. A run ends at its first failure. */
+function isComplete({ steps }: RecordOf<'operations'>): boolean {
+  const last = steps['power cut']
+  return last !== undefined && last.seconds !== null && last.hasAllRows !== null
 }
 
 function formatStep(step: RecordOf<'operations'>['steps'][string] | undefined): string {

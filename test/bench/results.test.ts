@@ -56,3 +56,13 @@ test('an unfinished step has no time, but keeps its false downs', () => {
   expect(page).toMatch(/\|\n\nText\n$/)
   expect(fillTables(page, results)).toBe(page)
 })
+
+test('the totals of an aborted run are marked', () => {
+  const step = { seconds: 1, secondsUntilCalm: 2, cpuSeconds: 9, falseDowns: 7, hasAllRows: true }
+  const run = { kind: 'operations', idle: null }
+  save('operations-1', [{ ...run, steps: { import: step } }])
+  save('operations-2', [{ ...run, steps: { import: step, 'power cut': step } }])
+  const page = fillTables('<!-- bench:operations -->\n\n| outdated |\n', new Results(folder))
+  expect(page).toContain('all steps | 7 **until the run was aborted** | 14 |')
+  expect(page).toContain('each step | **run aborted** | yes |')
+})
