@@ -239,10 +239,14 @@ function formatStep(step: RecordOf<'operations'>['steps'][string] | undefined): 
 
 function size(results: Results): Table {
   const sizes = [10, 100, 1000, 10_000]
-  const row = (label: string, read: (record: RecordOf<'size'>) => number): string[] => {
+  const row = (
+    label: string,
+    read: (record: RecordOf<'size'>) => number,
+    formatValue: (value: number | undefined) => string = formatNumber,
+  ): string[] => {
     const format = (system: string, nodes: number): string => {
       const record = results.find('size', 'size', { system, nodes })
-      return formatNumber(record && read(record))
+      return formatValue(record && read(record))
     }
     return [
       label,
@@ -260,6 +264,7 @@ function size(results: Results): Table {
     row('Idle resident memory, MiB', (record) => record.idle.residentMib),
     row('Traffic during restarts, B/s', ({ restarts }) => restarts.bytesPerSecond),
     row('CPU time during restarts, ms/s', ({ restarts }) => restarts.cpuMsPerSecond),
+    row('Suspicions of running members', ({ falseSuspicions }) => falseSuspicions, formatCount),
     row('CPU time to start and learn all members, ms', ({ startCpuMs }) => startCpuMs),
     scrapeRow("CPU time for a scrape of the agent's `/metrics`, ms", ({ cpuMs }) =>
       formatNumber(cpuMs),
