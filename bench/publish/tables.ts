@@ -68,7 +68,11 @@ function headlines(results: Results): Table {
     ),
     row('All of 30 agents know of a killed process', detectionTime('crash', formatMedian), 'Serf'),
     row('All of 30 agents know of a dead host', detectionTime('dead-host', formatMedian), 'Serf'),
-    row('99 agents with stores start at once, until all agree', fleetStart, 'Serf'),
+    row(
+      '99 agents start and find each other; ours also form a ring and open stores',
+      fleetStart,
+      'Serf',
+    ),
     row(
       'Idle traffic per agent with a ring and a store, encrypted',
       idleCost('bytesPerSecond', 'encrypted'),
