@@ -48,7 +48,10 @@ func load(args []string) {
 	case "etcd":
 		send = newEtcdRequest(urls, *what, value)
 	case "cql":
-		send = newCQLRequest(urls, *what, *clients, value)
+		if *what != "write" {
+			check(fmt.Errorf("kind cql supports only writes, not %q", *what))
+		}
+		send = newCQLWrite(urls, value)
 	default:
 		check(fmt.Errorf("unknown kind %s", *kind))
 	}
