@@ -52,14 +52,7 @@ export class VoterCluster {
       this.apiAddress(name),
     ]
     const shared = ['--expect', String(this.names.length), '--seeds', this.seeds.join()]
-    const store = ['--consul', this.consulAddress(name)]
-    const args = [
-      ...identity,
-      ...shared,
-      ...store,
-      ...this.flags,
-      '--data-dir',
-      join(this.folder, name),
+    const args = [...identity, ...shared, ...this.flags, '--data-dir', join(this.folder, name)]
     ]
     this.processes.start(name, [process.execPath, this.command, 'agent', ...args])
     await until(async () => {
@@ -72,11 +65,6 @@ export class VoterCluster {
   /** HOST:PORT of the voter's HTTP API. */
   apiAddress(name: VoterName): string {
     return `127.0.0.1:${this.port + this.names.length + this.names.indexOf(name)}`
-  }
-
-  /** HOST:PORT of the voter's Consul-compatible API. */
-  private consulAddress(name: VoterName): string {
-    return `127.0.0.1:${this.port + 2 * this.names.length + this.names.indexOf(name)}`
   }
 
   /** Total CPU time of the voters so far. */
