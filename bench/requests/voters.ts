@@ -53,7 +53,6 @@ export class VoterCluster {
     ]
     const shared = ['--expect', String(this.names.length), '--seeds', this.seeds.join()]
     const args = [...identity, ...shared, ...this.flags, '--data-dir', join(this.folder, name)]
-    ]
     this.processes.start(name, [process.execPath, this.command, 'agent', ...args])
     await until(async () => {
       if (this.processes.hasExited(name)) throw new Error(this.processes.describeExit(name))
