@@ -9,6 +9,7 @@ import type { VirtualHost } from '../../../engine/host.js'
 import type { RingChecks } from '../../ring/checkers/ring-checks.js'
 import type { WaitBounds } from '../../ring/checkers/wait-bounds.js'
 import type { Cause, Causes } from './causes.js'
+import { isTrueOfLayout } from './layout-findings.js'
 import { FINDING_RULES, LOG_RULES, UNSETTLED_RULE, type WarningRule } from './warning-rules.js'
 
 interface RaisedWarning {
@@ -42,7 +43,13 @@ export class WarningCheck {
   }
 
   /** @returns whether the finding is about to end, because its causes have ended */
-  checkFinding(host: VirtualHost, { code, what, evidence }: Finding<string>): boolean {
+  checkFinding(host: VirtualHost, finding: Finding<string>): boolean {
+    const record = host.node?.record?.record
+    if (record !== undefined && isTrueOfLayout(finding, record)) {
+      this.checks.exemptions.allow('planned changes have left the ring uneven')
+      return false
+    }
+    const { code, what, evidence } = finding
     const rule = FINDING_RULES[code]
     const warning = { label: `finding ${code}`, text: what, rule, nodes: listBlamed(evidence) }
     const causes = this.judge('warnings', host, warning)
