@@ -48,8 +48,12 @@ export function detectionTime(part: 'crash' | 'dead-host', format = formatSample
   }
 }
 
-export const fleetStart: Cell = (results, system) =>
-  formatNumber(results.find('fleet', 'fleet', { system })?.events['cold start']?.seconds, ' s')
+export function fleetStart(field: 'seconds' | 'cpuSeconds'): Cell {
+  return (results, system) => {
+    const start = results.find('fleet', 'fleet', { system })?.events['cold start']
+    return formatNumber(start?.seconds === null ? null : start?.[field], ' s')
+  }
+}
 
 const IDLE_UNITS = {
   bytesPerSecond: ' B/s',

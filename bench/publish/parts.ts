@@ -29,9 +29,7 @@ export const PARTS = {
   ring: (run) => runBundled(run, 'ring'),
   noise: (run) => runScript(run, 'simulated', 'noise'),
   'heavy-loss': (run) => runScript(run, 'simulated', 'heavy-loss'),
-  'operations-1': (run) => runPython(run, 'operations', '90'),
-  'operations-2': (run) => runPython(run, 'operations', '90'),
-  'operations-3': (run) => runPython(run, 'operations', '90', '--encrypted'),
+  operations: (run) => runPython(run, 'operations', '90'),
 } satisfies Record<string, (run: PartRun) => Promise<void>>
 
 export type PartName = keyof typeof PARTS

@@ -18,7 +18,10 @@ export const RECORDS = {
   detection: v.object({ ...subject, seconds: v.array(seconds), falseDowns: v.number() }),
   fleet: v.object({
     ...subject,
-    events: v.record(v.string(), v.object({ seconds, falseDowns: v.number() })),
+    events: v.record(
+      v.string(),
+      v.object({ seconds, cpuSeconds: v.number(), falseDowns: v.number() }),
+    ),
   }),
   operations: v.object({
     steps: v.record(

@@ -69,8 +69,8 @@ function headlines(results: Results): Table {
     row('All of 30 agents know of a killed process', detectionTime('crash', formatMedian), 'Serf'),
     row('All of 30 agents know of a dead host', detectionTime('dead-host', formatMedian), 'Serf'),
     row(
-      '99 agents start and find each other; ours also form a ring and open stores',
-      fleetStart,
+      'CPU time to start 99 agents; ours also form a ring and open stores',
+      fleetStart('cpuSeconds'),
       'Serf',
     ),
     row(
@@ -96,11 +96,13 @@ function headlines(results: Results): Table {
 function build(results: Results): Table {
   const list = (read: (part: SavedPart) => string): string =>
     [...new Set([...results.parts.values()].map(read))].sort().join(', ') || NOT_MEASURED
+  // All parts have the same product, so the commit of any one identifies it.
+  const [first] = results.parts.values()
   return [
     ['Murmuration', 'Commit', 'Node.js', 'Machine', 'Date'],
     [
       list((part) => part.build.version),
-      list((part) => part.build.commit),
+      first?.build.commit ?? NOT_MEASURED,
       list(({ node }) => node),
       list(({ machine }) => machine),
       list(({ date }) => date.slice(0, 10)),
@@ -160,7 +162,8 @@ function serf(results: Results): Table {
     row('All of 30 agents know of a killed process', detectionTime('crash')),
     row('All of 30 agents know of a dead host', detectionTime('dead-host')),
     row('False downs during those failures', falseDowns),
-    row('99 agents start at once, until all know each other', fleetStart),
+    row('99 agents start at once, until all know each other', fleetStart('seconds')),
+    row('The CPU time of all agents until then', fleetStart('cpuSeconds')),
   ]
 }
 
@@ -195,12 +198,11 @@ function zones(results: Results): Table {
 }
 
 function operations(results: Results): Table {
-  const parts = ['operations-1', 'operations-2', 'operations-3'] as const
-  const row = acrossColumns(parts.map((part) => results.find(part, 'operations')))
+  const row = acrossColumns([results.find('operations', 'operations')])
   const stepRow = (label: string, name: string) =>
     row(label, ({ steps }) => formatStep(steps[name]))
   return [
-    ['', 'Run 1', 'Run 2', 'Run 3, encrypted'],
+    ['', '90 agents'],
     stepRow('All start', 'cold start'),
     stepRow('Import of 20,000 rows of 200 bytes', 'import'),
     stepRow('Eight graceful restarts', 'graceful restarts'),

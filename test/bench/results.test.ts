@@ -48,7 +48,7 @@ test('an unfinished step has no time, but keeps its false downs', () => {
     falseDowns: 7,
     hasAllRows: null,
   }
-  save('operations-1', [{ kind: 'operations', steps: { join: step }, idle: null }])
+  save('operations', [{ kind: 'operations', steps: { join: step }, idle: null }])
   const results = new Results(folder)
   const page = fillTables('<!-- bench:operations -->\n\n| outdated |\n\nText\n', results)
   expect(page).toMatch(/join \| \*\*did not finish\*\*, 9 CPU s, \*\*7 false downs/)
@@ -59,10 +59,14 @@ test('an unfinished step has no time, but keeps its false downs', () => {
 
 test('the totals of an aborted run are marked', () => {
   const step = { seconds: 1, secondsUntilCalm: 2, cpuSeconds: 9, falseDowns: 7, hasAllRows: true }
-  const run = { kind: 'operations', idle: null }
-  save('operations-1', [{ ...run, steps: { import: step } }])
-  save('operations-2', [{ ...run, steps: { import: step, 'power cut': step } }])
-  const page = fillTables('<!-- bench:operations -->\n\n| outdated |\n', new Results(folder))
-  expect(page).toContain('all steps | 7 **until the run was aborted** | 14 |')
-  expect(page).toContain('each step | **run aborted** | yes |')
+  const render = (steps: object): string => {
+    save('operations', [{ kind: 'operations', idle: null, steps }])
+    return fillTables('<!-- bench:operations -->\n\n| outdated |\n', new Results(folder))
+  }
+  const aborted = render({ import: step })
+  expect(aborted).toContain('all steps | 7 **until the run was aborted** |')
+  expect(aborted).toContain('each step | **run aborted** |')
+  const complete = render({ import: step, 'power cut': step })
+  expect(complete).toContain('all steps | 14 |')
+  expect(complete).toContain('each step | yes |')
 })
