@@ -1,17 +1,12 @@
 /**
  * The child process of `signals.slow.test.ts`. It loads the signal module twice, each with a fake agent
- * that stops slowly, alongside `signal-exit` (a dependency of Jest).
+ * that stops slowly, alongside `signal-exit`.
  */
-import { createRequire } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { onExit } from 'signal-exit'
 import type * as signals from '../../../src/agent/process/signals.js'
 
-interface SignalExit {
-  readonly onExit: (callback: () => void) => void
-}
-
 const load = async <T>(name: string): Promise<T> => (await import(name)) as T
-const { onExit } = await load<SignalExit>(createRequire(import.meta.url).resolve('signal-exit'))
 if (!process.argv.includes('once')) onExit(() => console.log('cleaned up'))
 const keepAliveTimer = setInterval(() => undefined, 1000)
 if (process.argv.includes('once'))
