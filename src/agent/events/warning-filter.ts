@@ -50,7 +50,7 @@ interface WarningFilterDeps {
   readonly log: Log
   readonly scope: Scope
   readonly clock: Pick<AgentClock, 'now'>
-  readonly node: Pick<Node, 'evidence' | 'view' | 'ringView' | 'record' | 'getLastKnownAddress'>
+  readonly node: Pick<Node, 'evidence' | 'view' | 'lazyRingView' | 'record' | 'getLastKnownAddress'>
 }
 
 export class WarningFilter {
@@ -101,7 +101,7 @@ export class WarningFilter {
   /** Reads the state, because an ephemeral node abandons a frozen ring without a `ring.thawed`. */
   private warnIfStillFrozen(): void {
     const { log, node } = this.deps
-    if (node.ringView().frozen)
+    if (node.lazyRingView().frozen)
       log.say('warn', 'A ring change has waited for a quorum of the ring voters for a minute.')
   }
 

@@ -1,6 +1,7 @@
 /** Tests which warnings simulated agents log during planned work, failures and lasting conditions. */
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { Random } from '../../../src/base/random.js'
+import { Proposals } from '../../../src/cluster/changes/proposals/proposals.js'
 import { healPartition, partitionHosts } from '../../cluster/simulated/ring-helpers.js'
 import { AssembledCluster } from '../assembled-cluster.js'
 
@@ -95,6 +96,20 @@ test.each([
   expect(cluster.agent('n1').assembly.journal.counts.get('ring.frozen')).toBe(1)
   const warnings = listWarnings(cluster, 'n1').filter((each) => !/^(member|cut)\./.test(each))
   expect(warnings).toHaveLength(expected.warnings)
+})
+
+test('an agent does not run the planner to decide whether to warn of a frozen ring', async () => {
+  const cluster = await AssembledCluster.form(3)
+  const { world } = cluster
+  partitionHosts(world, [world.host('n1')])
+  const change = { kind: 'configure', name: 'app.color', value: 'blue' } as const
+  world.sendCommand(world.host('n1'), { kind: 'intend', change })
+  const listBlocked = jest.spyOn(Proposals.prototype, 'listBlocked')
+  await world.runAsync(90_000)
+  const plans = listBlocked.mock.calls.length
+  listBlocked.mockRestore()
+  expect(listWarnings(cluster, 'n1')).toContain('message')
+  expect(plans).toBe(0)
 })
 
 test('an ephemeral agent that has abandoned a frozen ring does not warn of it', async () => {
