@@ -6,7 +6,7 @@
  */
 import { type Millis, NEVER } from '../../../base/machine.js'
 import { getBackoffFactor, RetryTimer } from '../../../base/timers.js'
-import type { HostId } from '../../../gossip/identity.js'
+import type { HostId, InstanceId } from '../../../gossip/identity.js'
 import type { LocalHealth } from '../../../gossip/probes/local-health.js'
 import type { EncodedRecord } from '../../record/record-codec.js'
 import {
@@ -17,6 +17,7 @@ import {
   type RingRecord,
 } from '../../record/record.js'
 import type { RingAcceptor } from '../paxos/ring-acceptor.js'
+import { getQuorumStatus } from '../proposals/voter-agreement.js'
 import type { Peers } from '../state/peers.js'
 import type { RingOutbox } from '../state/ring-outbox.js'
 import type { RestoredRing } from '../wire/durable-ring.js'
@@ -29,8 +30,8 @@ import type { PersistedProgress } from './high-water-marks.js'
  */
 const MAX_STALE_CHECK_ROUNDS = 3
 /**
- * While the voters may only be slow or still starting, the check in a datacenter begins one round
- * later for this many members. They then have time to reply before every member queries every other.
+ * After a power cut, each voter must reply to every member. So it gets one more round for this many
+ * members, both before a query is repeated and before every member of a datacenter queries every other.
  */
 const MEMBERS_PER_EXTRA_ROUND = 16
 const MAX_EXTRA_ROUNDS = 8
@@ -42,6 +43,12 @@ const DATACENTER_REPLY_ROUNDS = 2
  * has also had the latest known record on disk. It never goes back.
  */
 type StaleCheckStage = 'waiting' | 'answered' | 'caught-up'
+
+interface Query {
+  readonly sentAt: Millis
+  /** The recipient's instance, if it was up. */
+  readonly instanceId: InstanceId | undefined
+}
 
 interface StaleDiskCheckDeps {
   readonly outbox: RingOutbox
@@ -60,7 +67,13 @@ export class StaleDiskCheck {
   private readonly voterTimer: RetryTimer
   /** The members that have answered the stale-disk check since startup. */
   private readonly responders = new Set<HostId>()
+  private readonly timeout: Millis
   private voterRounds = 0
+  /** Like `voterRounds`, but counts only one round in each reply time. */
+  private longRounds = 0
+  private lastLongRoundAt: Millis = -Infinity
+  /** Bounded by the voters, and cleared when the check is done. */
+  private readonly lastQueries = new Map<HostId, Query>()
   private lastTickAt: Millis = NEVER
   /** The stale-disk check among the ring voters. */
   private voterCheck: StaleCheckStage
@@ -78,6 +91,7 @@ export class StaleDiskCheck {
     { record }: Pick<RestoredRing, 'record'>,
   ) {
     this.self = self
+    this.timeout = timeout
     this.outbox = deps.outbox
     this.peers = deps.peers
     this.acceptor = deps.acceptor
@@ -143,7 +157,7 @@ export class StaleDiskCheck {
    * After startup, queries the other voters until a majority (including this node) has replied.
    * Waits up to `MAX_STALE_CHECK_ROUNDS` rounds for the remaining voters that are up. Without such a
    * majority, it also queries the members of its datacenter. Later rounds last longer and longer,
-   * but a member that comes up is queried at once.
+   * but a member that starts is queried at once.
    */
   tick({ record, digest }: EncodedRecord, now: Millis): void {
     if (this.isDone) return
@@ -154,25 +168,53 @@ export class StaleDiskCheck {
     const isAwaited = silent.some(({ hostId }) => peers.isPresent(hostId))
     if (enough && (!isAwaited || this.hasWaitedForVoters)) {
       this.voterCheck = 'answered'
+      this.lastQueries.clear()
       this.voterTimer.stop()
       this.datacenterTimer.stop()
       return
     }
     const isNewRound = this.voterTimer.isDue(now)
-    if (isNewRound) {
-      const lateRounds = Math.max(0, this.voterRounds++ - MAX_STALE_CHECK_ROUNDS)
-      this.voterTimer.restart(now, this.computeRoundFactor(lateRounds))
-    }
+    if (isNewRound) this.beginVoterRound(record, now)
     const listDue = (members: readonly RecordMember[], isRound: boolean): RecordMember[] =>
       members.filter(({ hostId }) => isRound || peers.hasComeUpSince(hostId, this.lastTickAt))
     const isDatacenterRound = this.datacenterTimer.isDue(now)
     if (isDatacenterRound) this.beginDatacenterRound(record, now)
     const silentLocalPeers = enough ? [] : this.advanceDatacenterCheck(record)
-    const due = [...listDue(silent, isNewRound), ...listDue(silentLocalPeers, isDatacenterRound)]
+    // The voters beyond a majority have only a few rounds to report a stale disk, and get a query in each.
+    const dueVoters = listDue(silent, isNewRound).filter(
+      ({ hostId }) => enough || this.admitQuery(hostId, record, now),
+    )
+    const due = [...dueVoters, ...listDue(silentLocalPeers, isDatacenterRound)]
     const body = { kind: 'fetchRecords', epoch: record.epoch, digest } as const
     for (const member of new Set(due))
       this.outbox.send(member.hostId, body, peers.getLastKnownAddress(member))
     this.lastTickAt = now
+  }
+
+  private beginVoterRound(record: RingRecord, now: Millis): void {
+    const lateRounds = Math.max(0, this.voterRounds++ - MAX_STALE_CHECK_ROUNDS)
+    this.voterTimer.restart(now, this.computeRoundFactor(lateRounds))
+    if (now - this.lastLongRoundAt < this.computeReplyTime(record)) return
+    this.longRounds++
+    this.lastLongRoundAt = now
+  }
+
+  /**
+   * Allows one query to a process in each reply time. Another would only add a connection to the queue
+   * of a slow voter.
+   */
+  private admitQuery(to: HostId, record: RingRecord, now: Millis): boolean {
+    const instanceId = this.peers.isPresent(to) ? this.peers.identity(to)?.tag : undefined
+    const last = this.lastQueries.get(to)
+    const isRepeated = last !== undefined && last.instanceId === instanceId
+    if (isRepeated && now - last.sentAt < this.computeReplyTime(record)) return false
+    this.lastQueries.set(to, { sentAt: now, instanceId })
+    return true
+  }
+
+  /** How long a voter may need to reply to all members. In a small ring, any round is long enough. */
+  private computeReplyTime({ members }: RingRecord): Millis {
+    return countExtraRounds(members.length - 1) * this.timeout * this.localHealth.multiplier
   }
 
   /** A node that is slow itself waits longer, because its peers' replies may only be queued. */
@@ -189,6 +231,7 @@ export class StaleDiskCheck {
   }
 
   /**
+   * While a majority of the voters is up, they may be busy replying, so only long rounds count.
    * The extra rounds are skipped if waiting is unlikely to help: a majority needs voters of other
    * datacenters that are not up, while most of this one is up and no more of it is coming up.
    */
@@ -196,8 +239,9 @@ export class StaleDiskCheck {
     const { peers, self } = this
     if (this.voterRounds < 2) return false
     const localPeers = listDatacenterPeers(record, self)
-    const extraRounds = Math.floor(localPeers.length / MEMBERS_PER_EXTRA_ROUND)
-    if (this.voterRounds >= 2 + Math.min(extraRounds, MAX_EXTRA_ROUNDS)) return true
+    const { present, needed } = getQuorumStatus(record, self, peers)
+    const rounds = present.length >= needed ? this.longRounds : this.voterRounds
+    if (rounds >= 2 + countExtraRounds(localPeers.length)) return true
     const dc = findRingMember(record, self)?.dc
     const voters = getRingVoters(record)
     const expected = voters.filter((voter) => voter.dc === dc || peers.isPresent(voter.hostId))
@@ -222,4 +266,8 @@ export class StaleDiskCheck {
       ({ hostId }) => !hasReplied(hostId) && this.peers.isPresent(hostId),
     )
   }
+}
+
+function countExtraRounds(peers: number): number {
+  return Math.min(Math.floor(peers / MEMBERS_PER_EXTRA_ROUND), MAX_EXTRA_ROUNDS)
 }
