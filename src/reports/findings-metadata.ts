@@ -7,6 +7,7 @@
 import { isLiveMember } from '../gossip/member-status.js'
 import { FINDINGS_METADATA_KEY, findMetadataValue } from '../base/metadata-keys.js'
 import { createAdvice, type AdvisedStep } from '../base/advice.js'
+import { memoize } from '../base/cache.js'
 import {
   decodePrefix,
   textTruncatedToBytes,
@@ -74,7 +75,8 @@ function encodeDetails({ evidence, steps }: PublishedFinding): string {
   return utf8Length(json) > MAX_DETAILS_BYTES ? '' : json
 }
 
-export function decodeFindings(bytes: Uint8Array): readonly Finding<string>[] {
+/** Cached, because a report reads each entry several times, and in an overload every member has one. */
+export const decodeFindings = memoize((bytes: Uint8Array): readonly Finding<string>[] => {
   const [[texts, steps], details] = decodePrefix(WithDetails, bytes) ?? [
     decodePrefix(WithSteps, bytes) ?? [decodePrefix(TextOnly, bytes) ?? [], []],
     [],
@@ -87,7 +89,7 @@ export function decodeFindings(bytes: Uint8Array): readonly Finding<string>[] {
       : { ...createAdvice(parseLegacyMessage(each.next)), ...each }
     return { ...each, impact: getFixedImpact(each.code), evidence: detail.evidence, ...advice }
   })
-}
+})
 
 function decodeDetails(json: string): {
   readonly evidence: object

@@ -527,18 +527,21 @@ export class AutomaticRules {
       .flatMap((move) => selectPartsOf(move, [...gone]).map(({ id }) => id))
     return listMoveParts(record).flatMap((move): readonly ChangeRequest[] => {
       if (move.stage === 'back') return this.planJoinerRemoval(move, context)
-      const rollback = createVoterRollback(move.id)
+      // Its ID is a digest, which is too costly to compute for every part of a batch in every tick.
+      const createRollback = (): ChangeRequest => createVoterRollback(move.id)
       // Once the rollback is pending, no change is reported as blocked by the movement, so count
       // the rollback itself.
       const blocksOtherChanges =
         blocked.some(({ behind }) => behind === move.whole.id) ||
         move.whole.nodes.length > move.nodes.length ||
-        requests.local.undecided.some(({ id }) => id === rollback.id) ||
+        requests.local.undecided.some(({ id }) => id === createRollback().id) ||
         this.pollAutoReplaceDue(move, context)
-      if (blocksOtherChanges && this.pollJoinerTimeout(move, now)) return [rollback]
-      if (this.pollAutoRemovalObsolete(move.whole, context)) return [rollback]
+      if (blocksOtherChanges && this.pollJoinerTimeout(move, now)) return [createRollback()]
+      if (this.pollAutoRemovalObsolete(move.whole, context)) return [createRollback()]
       if (!doomed.includes(move.id)) return []
-      return [isPostponable(record, move, gone) ? createVoterPostponement(move.id) : rollback]
+      return [
+        isPostponable(record, move, gone) ? createVoterPostponement(move.id) : createRollback(),
+      ]
     })
   }
 
