@@ -22,7 +22,11 @@ import type { GossipEvent } from '../gossip/event.js'
 import type { HostId } from '../gossip/identity.js'
 import type { PresetMember } from '../gossip/membership/preset-members.js'
 import type { RingChange } from '../cluster/change-request.js'
-import { isRingMessage, decodeRingMessage } from '../cluster/changes/wire/message.js'
+import {
+  isRingMessage,
+  decodeRingMessage,
+  type RingMessageBody,
+} from '../cluster/changes/wire/message.js'
 import { DeprecatedNodeMembers } from './deprecated-node-members.js'
 import { generateInitialTokens } from '../cluster/initial-tokens.js'
 import {
@@ -67,6 +71,14 @@ const RESERVED_TOKENS_KEY_REJECTION: Effect<NodeEvent> = {
     reason: `the key ${TOKENS_METADATA_KEY} is reserved: the node publishes its tokens under it`,
   },
 }
+
+/** The ring messages that only report their sender's state. A voter gets many of them at once. */
+const REPORT_KINDS: ReadonlySet<RingMessageBody['kind']> = new Set([
+  'voterState',
+  'ack',
+  'memberProgress',
+  'groupProgress',
+])
 
 const SELF_REMOVED: Effect<NodeEvent> = {
   kind: 'event',
@@ -138,7 +150,8 @@ export class Node
   }
 
   command(command: NodeCommand, now: Millis): Effects {
-    return concatEffects(this.catchUp(now), this.handleCommand(command, now))
+    const earlier = command.kind === 'publish' ? this.detectPause(now) : this.catchUp(now)
+    return concatEffects(earlier, this.handleCommand(command, now))
   }
 
   /** Handles the result of the disk write with this ticket. */
@@ -151,8 +164,8 @@ export class Node
   }
 
   /**
-   * Must precede every input of ring consensus. A voter would otherwise judge a removal by the
-   * downtimes from before a member's return.
+   * Must precede every input on which ring consensus decides. A voter would otherwise judge a removal
+   * by the downtimes from before a member's return.
    */
   private runDeferredTick(now: Millis): Effects {
     return this.hasDeferredTick ? this.runConsensus([], now) : []
@@ -183,22 +196,27 @@ export class Node
     const message = via === 'stream' && isRingMessage(bytes) ? decodeRingMessage(bytes) : undefined
     // Undecodable lock and ring messages also go to gossip, which counts malformed input.
     if (message === undefined) return this.handleGossipMessage(from, bytes, via, now)
-    const deferred = this.runDeferredTick(now)
+    const defersTick = REPORT_KINDS.has(message.body.kind) && this.isBehind(now)
+    const deferred = defersTick ? [] : this.runDeferredTick(now)
     this.consensus.receive(message, from, now)
-    return concatEffects(deferred, this.runConsensus([], now))
+    return concatEffects(deferred, this.runConsensus([], now, defersTick))
   }
 
   /**
-   * A node that is behind its timers leaves the ring's reaction to `wake`, which the host calls once
-   * it has read the waiting messages. The ring then reacts once to all of them.
+   * A node that is behind its timers leaves the ring's reaction to mere news to `wake`, which the host
+   * calls once it has read the waiting input. The ring then reacts once to all of it.
    */
+  private isBehind(now: Millis): boolean {
+    return this.wakeAt < now
+  }
+
   private handleGossipMessage(
     from: Address,
     bytes: Uint8Array,
     via: Channel,
     now: Millis,
   ): Effects {
-    const isBehind = this.wakeAt < now
+    const isBehind = this.isBehind(now)
     return this.runConsensusIfDue(this.gossip.receive(from, bytes, via, now), now, isBehind)
   }
 
@@ -209,8 +227,13 @@ export class Node
         return this.start(command, now)
       case 'publish': {
         if (command.key === TOKENS_METADATA_KEY) return [RESERVED_TOKENS_KEY_REJECTION]
+        const isBehind = this.isBehind(now)
         const isTakenOver = this.consensus.takeOverUpdate(command.key, command.value)
-        return this.runConsensus(isTakenOver ? [] : this.publishMetadata(command, now), now)
+        return this.runConsensus(
+          isTakenOver ? [] : this.publishMetadata(command, now),
+          now,
+          isBehind,
+        )
       }
       case 'intend':
         return this.runConsensus(this.requestChange(getRequestedChange(command), now), now)
@@ -307,13 +330,18 @@ export class Node
 
   /** Handles the end of the stream connection to a peer. */
   closed(peer: Address, why: StreamCloseReason, now: Millis): Effects {
-    return this.runConsensus(this.gossip.closed(peer, why, now), now)
+    const isBehind = this.isBehind(now)
+    return this.runConsensus(this.gossip.closed(peer, why, now), now, isBehind)
   }
 
   /** Runs the timers that are due. The host calls this at `wakeAt`. */
   wake(now: Millis): Effects {
     const isGossipDue = this.gossip.wakeAt <= now
-    const effects = this.runConsensusIfDue(isGossipDue ? this.gossip.wake(now) : [], now)
+    let effects = this.runConsensusIfDue(isGossipDue ? this.gossip.wake(now) : [], now)
+    if (this.consensus.allocateAt <= now) {
+      this.consensus.allocateTokens(now)
+      effects = concatEffects(effects, this.runConsensus([], now))
+    }
     return this.locksWakeAt > now ? effects : [...effects, ...this.runLocks(now)]
   }
 
@@ -334,12 +362,22 @@ export class Node
   }
 
   get wakeAt(): Millis {
-    return Math.min(this.gossip.wakeAt, this.consensusWakeAt, this.locksWakeAt)
+    return Math.min(
+      this.gossip.wakeAt,
+      this.consensusWakeAt,
+      this.consensus.allocateAt,
+      this.locksWakeAt,
+    )
   }
 
   /** `wakeAt` recomputed without caches, so that a checker can compare the two. */
   get deadline(): Millis {
-    return Math.min(this.gossip.deadline, this.consensus.wakeAt, this.locks.wakeAt)
+    return Math.min(
+      this.gossip.deadline,
+      this.consensus.wakeAt,
+      this.consensus.allocateAt,
+      this.locks.wakeAt,
+    )
   }
 
   /**

@@ -12,7 +12,7 @@ import type { Replication } from './replication.js'
 import { Ring } from './ring.js'
 import { collectOtherRackTokens } from './other-rack-tokens.js'
 import { createGapWindow, TokenPlacer } from './token-placer.js'
-import { compareTokens } from './token.js'
+import { compareTokens, type Token } from './token.js'
 import { findBalancingDomains, type BalancingDomain } from './balancing-domain.js'
 import { createZone } from './zone.js'
 
@@ -28,31 +28,63 @@ const SMALL_ZONE_GAPS_TRIED = 512
 
 type CountedRequest = Required<TokenRequest>
 
-/** Returns the joining nodes' assignments, sorted by ID. Deterministic for equal arguments. */
-export function allocateBatchTokens(
+/** A computation that pauses after each node. */
+type Steps<Result> = Generator<void, Result, void>
+
+/** An allocation that can proceed a node at a time. Its result depends only on its arguments. */
+export class BatchAllocation {
+  private readonly steps: Steps<readonly TokenAssignment[]>
+  private allocatedNodes = 0
+  private result: readonly TokenAssignment[] | undefined
+
+  constructor(...batch: Parameters<typeof allocateBatch>) {
+    this.steps = allocateBatch(...batch)
+  }
+
+  /** Continues until this many nodes have their tokens, or all. */
+  advanceTo(nodes: number): void {
+    for (; this.result === undefined && this.allocatedNodes < nodes; this.allocatedNodes++) {
+      const step = this.steps.next()
+      // A generator that has thrown is done without a value.
+      if (step.done === true) this.result = assertDefined(step.value, 'the allocated tokens')
+    }
+  }
+
+  /** Returns the joining nodes' assignments, sorted by ID. */
+  finish(): readonly TokenAssignment[] {
+    this.advanceTo(Infinity)
+    return assertDefined(this.result, 'the result of a finished allocation')
+  }
+}
+
+function* allocateBatch(
   ring: Ring,
   replication: Replication,
   requests: readonly CountedRequest[],
   seed: string,
   rules: AllocationRules,
-): TokenAssignment[] {
-  const joinerIds = new Set(requests.map(({ joiner }) => joiner.id))
-  const allocateAlone = (grown: Ring, request: CountedRequest): Ring => {
-    const tokens = allocateTokens(grown, replication, request, seed, true, rules)
-    return grown.with({ ...withoutTokens(request.joiner), tokens })
+): Steps<readonly TokenAssignment[]> {
+  let grown = ring
+  function* allocateAlone(joiners: readonly CountedRequest[]): Steps<void> {
+    for (const request of joiners) {
+      const tokens = allocateTokens(grown, replication, request, seed, true, rules)
+      grown = grown.with({ ...withoutTokens(request.joiner), tokens })
+      yield
+    }
   }
-  const allocateInDomain = (grown: Ring, domain: BalancingDomain): Ring => {
-    const ids = new Set(domain.nodes.map(({ id }) => id))
-    const joiners = requests.filter(({ joiner }) => ids.has(joiner.id))
-    // A zone can be shared only once it has more owners than replicas.
-    const aloneCount = Math.max(0, domain.replicationFactor + 1 - (ids.size - joiners.length))
-    const seeded = joiners.slice(0, aloneCount).reduce(allocateAlone, grown)
-    return allocateInSharedZone(seeded, domain, joiners.slice(aloneCount))
-  }
-  const grown =
+  const isSmall =
     requests.length <= MAX_SMALL_BATCH || ring.size + countTokens(requests) <= MAX_SMALL_RING_TOKENS
-      ? requests.reduce(allocateAlone, ring)
-      : findFinalDomains(ring, replication, requests).reduce(allocateInDomain, ring)
+  if (isSmall) yield* allocateAlone(requests)
+  else
+    for (const domain of findFinalDomains(ring, replication, requests)) {
+      const ids = new Set(domain.nodes.map(({ id }) => id))
+      const joiners = requests.filter(({ joiner }) => ids.has(joiner.id))
+      // A zone can be shared only once it has more owners than replicas.
+      const aloneCount = Math.max(0, domain.replicationFactor + 1 - (ids.size - joiners.length))
+      yield* allocateAlone(joiners.slice(0, aloneCount))
+      grown = yield* allocateInSharedZone(grown, domain, joiners.slice(aloneCount))
+    }
+  const joinerIds = new Set(requests.map(({ joiner }) => joiner.id))
   return grown.claims().filter(({ id }) => joinerIds.has(id))
 }
 
@@ -71,11 +103,11 @@ function findFinalDomains(
 }
 
 /** Returns the ring with these nodes added. */
-function allocateInSharedZone(
+function* allocateInSharedZone(
   ring: Ring,
   domain: BalancingDomain,
   requests: readonly CountedRequest[],
-): Ring {
+): Steps<Ring> {
   if (requests.length === 0) return ring
   const tokenCount = countTokens(requests)
   const zone = createZone(ring, domain, tokenCount)
@@ -83,10 +115,12 @@ function allocateInSharedZone(
   const indexes = new Map(zone.nodes.map(({ id }, i) => [id, i]))
   const isSmall = zone.size + tokenCount <= MAX_SMALL_ZONE_TOKENS
   const window = createGapWindow(isSmall ? SMALL_ZONE_GAPS_TRIED : undefined)
-  const placed = requests.flatMap(({ joiner, count }) => {
+  const placed: Token[] = []
+  for (const { joiner, count } of requests) {
     const node = assertDefined(indexes.get(joiner.id), 'a node of the domain')
-    return new TokenPlacer(zone, node, count, otherRacks, window).placeAll()
-  })
+    placed.push(...new TokenPlacer(zone, node, count, otherRacks, window).placeAll())
+    yield
+  }
   const tokens = resolveCollisions(ring, placed)
   const assignments = requests.map(({ joiner, count }) => {
     return { ...withoutTokens(joiner), tokens: tokens.splice(0, count).sort(compareTokens) }

@@ -1,6 +1,6 @@
 /** Tests the token allocation for many nodes that join together. */
 import { expect, test } from '@jest/globals'
-import { allocateBatchTokens } from '../../src/ring/allocate-batch.js'
+import { BatchAllocation } from '../../src/ring/allocate-batch.js'
 import { allocateTokens, allocateTokensForAll } from '../../src/ring/allocate.js'
 import { getRackOwnership } from '../../src/ring/ownership.js'
 import { Placement } from '../../src/ring/placement.js'
@@ -38,7 +38,13 @@ test.each<[string, (i: number) => [dc: string, rack: string]]>([
   const joins = requests.slice(FOUNDERS)
   const together = Ring.of([
     ...founders,
-    ...allocateBatchTokens(Ring.of(founders), REPLICATION, joins, '', LATEST_ALLOCATION_RULES),
+    ...new BatchAllocation(
+      Ring.of(founders),
+      REPLICATION,
+      joins,
+      '',
+      LATEST_ALLOCATION_RULES,
+    ).finish(),
   ])
   const inTurn = joins.reduce(
     (ring, join) =>

@@ -5,11 +5,14 @@
  * A batch runs alone. It would overlap with most other movements anyway, and the planner can then
  * tell that a change must wait without allocating tokens or comparing ranges.
  */
+import { BoundedMap } from '../../base/bounded-map.js'
+import { getOrCompute } from '../../base/cache.js'
 import { encodeUtf8 } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
-import { allocateBatchTokens } from '../../ring/allocate-batch.js'
+import { BatchAllocation } from '../../ring/allocate-batch.js'
 import type { ChangeRequest, JoiningNode } from '../change-request.js'
 import { digestHex } from '../record/digest.js'
+import type { EncodedRecord } from '../record/record-codec.js'
 import { getNodeName, type Move, type RingRecord } from '../record/record.js'
 import type { PlanReason } from '../record/reason.js'
 import {
@@ -48,6 +51,13 @@ interface JoinRequest extends NodeRequest {
 
 const NO_DECISIONS: BatchDecisions = new Map()
 const BATCH_ID_DIGITS = 16
+/** A batch takes a few tens of milliseconds at most if its tokens times the ring's are within this. */
+const MAX_CHEAP_BATCH_COST = 32 * 1024
+/** Limit per record. Voters that know of different requests propose different batches. */
+export const MAX_CACHED_ALLOCATIONS = 16
+
+/** By record, then by the IDs of the joins. A record has only one parent, and so only one seed. */
+const allocationCache = new WeakMap<RingRecord, BoundedMap<string, BatchAllocation>>()
 
 /** Whether a request may share a movement with others of its kind. */
 export function isBatchable({ change }: ChangeRequest, record: RingRecord): boolean {
@@ -66,15 +76,67 @@ export function planBatch(
   seed: string,
 ): BatchDecisions {
   return requests[0]?.change.kind === 'join'
-    ? planJoins(record, requests, seed)
+    ? startLargestBatch(record, admitJoins(record, requests), (joins) =>
+        startJoins(record, joins, seed),
+      )
     : planLeaves(record, requests)
 }
 
-function planJoins(
+/** Returns the joins among the requests if their batch takes long to plan, and otherwise none. */
+export function findCostlyJoins(
+  { members }: RingRecord,
+  requests: readonly ChangeRequest[],
+): readonly ChangeRequest[] {
+  const countTokens = ({ change }: ChangeRequest): number =>
+    change.kind === 'join' ? change.who.tokens : 0
+  const joins = requests.filter((request) => countTokens(request) > 0)
+  if (joins.length < 2) return []
+  const newTokens = joins.reduce((sum, join) => sum + countTokens(join), 0)
+  const ringTokens = members.reduce((sum, { tokens }) => sum + tokens.length, newTokens)
+  return newTokens * ringTokens > MAX_CHEAP_BATCH_COST ? joins : []
+}
+
+/**
+ * Allocates the tokens for the first nodes of a batch, so that its plan finds them in the cache.
+ * @param requests batchable joins, in plan order
+ */
+export function allocateAhead(
+  { record, digest }: EncodedRecord,
+  requests: readonly ChangeRequest[],
+  nodes: number,
+): void {
+  const joins = admitJoins(record, requests)
+  if (joins.length > 1) getAllocation(record, joins, digest).advanceTo(nodes)
+}
+
+function getAllocation(
+  record: RingRecord,
+  joins: readonly JoinRequest[],
+  seed: string,
+): BatchAllocation {
+  const byJoins = getOrCompute(
+    allocationCache,
+    record,
+    () => new BoundedMap(MAX_CACHED_ALLOCATIONS),
+  )
+  return getOrCompute(byJoins, joins.map(({ id }) => id).join(), () => {
+    const members = joins.map(({ joiner }) => createJoiningMember(joiner))
+    return new BatchAllocation(
+      getRingWithJoiners(record),
+      getAllocationReplication(withMembers(record, members), []),
+      joins.map(({ joiner }) => {
+        return { joiner: toRingMember(createJoiningMember(joiner)), count: joiner.tokens }
+      }),
+      seed,
+      getAllocationRules(record.features),
+    )
+  })
+}
+
+function admitJoins(
   record: RingRecord,
   requests: readonly ChangeRequest[],
-  seed: string,
-): BatchDecisions {
+): readonly JoinRequest[] {
   const admitted = new Map<HostId, JoinRequest>()
   const datacenters = new Set(record.members.map(({ dc }) => dc))
   for (const { id, change } of requests) {
@@ -85,9 +147,7 @@ function planJoins(
     admitted.set(joiner.hostId, { id, hostId: joiner.hostId, joiner })
     datacenters.add(joiner.dc)
   }
-  return startLargestBatch(record, [...admitted.values()], (joins) =>
-    startJoins(record, joins, seed),
-  )
+  return [...admitted.values()]
 }
 
 function startJoins(
@@ -99,15 +159,7 @@ function startJoins(
   const withJoiners = withMembers(record, members)
   const tokenCount = joins.reduce((sum, { joiner }) => sum + joiner.tokens, 0)
   if (checkTokensFit(withJoiners, tokenCount) !== undefined) return undefined
-  const assignments = allocateBatchTokens(
-    getRingWithJoiners(record),
-    getAllocationReplication(withJoiners, []),
-    joins.map(({ joiner }) => {
-      return { joiner: toRingMember(createJoiningMember(joiner)), count: joiner.tokens }
-    }),
-    seed,
-    getAllocationRules(record.features),
-  )
+  const assignments = getAllocation(record, joins, seed).finish()
   const tokens = assignments.map(({ id, tokens }) => ({ hostId: id, tokens }))
   const move = { ...createBatch(record, 'join', joins), tokens }
   return startBatch(withJoiners, move, joins, ({ joiner }, start) => {

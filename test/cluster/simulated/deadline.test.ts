@@ -7,7 +7,7 @@ import type { SentMessage } from '../../../simulations/engine/network.js'
 import { World } from '../../../simulations/engine/world.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { RingConsensus } from '../../../src/cluster/changes/ring-consensus.js'
-import { isRingMessage } from '../../../src/cluster/changes/wire/message.js'
+import { encodeRingMessage, isRingMessage } from '../../../src/cluster/changes/wire/message.js'
 import { nth } from '../../gossip/simulated/cluster-helpers.js'
 import { bootstrapCluster, createShopKeyspace } from './ring-helpers.js'
 
@@ -86,4 +86,33 @@ test('a late node runs its deferred tick before it handles a ring message (seed 
   const [receipt = 0] = receive.mock.invocationCallOrder
   jest.restoreAllMocks()
   expect(firstTick).toBeLessThan(receipt)
+})
+
+test('a late node runs the ring once for all waiting reports, closed connections and metadata (seed 1)', () => {
+  const { world, hosts } = bootstrapCluster(3, { seed: 1 })
+  world.run(5000)
+  const node = assertDefined(nth(hosts, 0).node, 'the running node')
+  const { hostId: sender, address } = nth(hosts, 1)
+  const { digest, record } = assertDefined(node.record, 'a record')
+  const head = {
+    sender,
+    clusterId: node.ringView().clusterId,
+    epoch: record.epoch,
+    digest,
+    voteCount: 0,
+  }
+  const body = { kind: 'voterState', generation: 0, requestsHash: 0 } as const
+  const report = assertDefined(encodeRingMessage({ head, body }), 'a message')
+  const now = node.wakeAt + 1
+  const tick = jest.spyOn(RingConsensus.prototype, 'tick')
+  for (let i = 0; i < 3; i++) {
+    node.receive(address, report, 'stream', now)
+    node.closed('10.9.9.9:7946', 'lost', now)
+    node.command({ kind: 'publish', key: 'colour', value: Uint8Array.of(i) }, now)
+  }
+  const ticks = [tick.mock.calls.length]
+  node.wake(now)
+  ticks.push(tick.mock.calls.length)
+  tick.mockRestore()
+  expect(ticks).toEqual([0, 1])
 })

@@ -81,7 +81,7 @@ const DECIDING_FILES: readonly string[] = [
 /** The functions of those files that no seed needs to reach, because they only report, measure or shut down. */
 const NON_DECIDING_FUNCTIONS: Readonly<Record<string, readonly string[]>> = {
   'cluster/changes/paxos/learner.ts': ['reportUnreadable', 'reportUnsupportedLevel'],
-  'cluster/changes/proposals/proposals.ts': ['blockOversizedMove'],
+  'cluster/changes/proposals/proposals.ts': ['blockOversizedMove', 'mayJoinsWait'],
   'locks/acceptor-reports.ts': ['inspectLock'],
   'locks/session-table.ts': ['timeSinceRenewal'],
   'locks/configuration-probe.ts': ['get isPending'],
@@ -96,6 +96,10 @@ const REJOIN: DirectedTest = [
 const OVERSIZED_CHANGE: DirectedTest = [
   'cluster/proposals.medium.test.ts',
   'would exceed the record size limit is blocked',
+]
+const COSTLY_BATCH: DirectedTest = [
+  'cluster/simulated/planning-steps.medium.test.ts',
+  'voters validate a costly batch in steps',
 ]
 const UNDECODABLE_VALUE: DirectedTest = [
   'cluster/simulated/full-record.medium.test.ts',
@@ -178,7 +182,9 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
   'cluster/changes/proposals/request-selector.ts': {
     shrinkOversizedProposal: OVERSIZED_CHANGE,
     restrictToFirstHalf: OVERSIZED_CHANGE,
+    listPlannable: COSTLY_BATCH,
   },
+  'cluster/changes/proposals/proposals.ts': { completesAllMoves: COSTLY_BATCH },
   [`${KV}/streaming/range-cleaner.ts`]: {
     compact: ['features/kv/agent/range-cleaner.test.ts', 'with a compaction after each'],
     // Few seeds drop a keyspace that has rows.

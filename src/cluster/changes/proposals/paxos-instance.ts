@@ -51,8 +51,8 @@ export class PaxosInstance {
   private readonly self: HostId
   private readonly deps: PaxosDeps
   /**
-   * The latest Paxos message per sender that arrived before this node reached its epoch or finished
-   * the stale-disk check. Bounded by `MAX_DEFERRED_MESSAGES`.
+   * The latest Paxos message per sender that arrived before this node reached its epoch, finished
+   * the stale-disk check or allocated the tokens to validate. Bounded by `MAX_DEFERRED_MESSAGES`.
    */
   private readonly deferredMessages = new Map<HostId, ReceivedMessage>()
 
@@ -77,7 +77,8 @@ export class PaxosInstance {
     const body = expandPaxosMessage(message.body, current)
     if (body === undefined) return 'handled'
     if (body.kind === 'prepare' || body.kind === 'accept') {
-      if (staleDiskCheck.isDone) return this.handlePrepareOrAccept(body, sender, current, now)
+      if (staleDiskCheck.isDone && this.prepareValidation(body, current, now))
+        return this.handlePrepareOrAccept(body, sender, current, now)
       this.deferMessage(message, from)
       return 'handled'
     }
@@ -86,7 +87,13 @@ export class PaxosInstance {
     return 'handled'
   }
 
-  /** Removes and returns the deferred messages, which may be handled under a new record. */
+  /** @returns false while the tokens of a proposal are being allocated */
+  private prepareValidation(body: RingMessageBody, current: EncodedRecord, now: Millis): boolean {
+    if (body.kind !== 'accept' || body.inputs === null) return true
+    return this.deps.proposals.allocations.prepare(current, body.inputs.requests, 'validation', now)
+  }
+
+  /** Removes and returns the deferred messages, for another attempt to handle them. */
   takeDeferredMessages(): readonly ReceivedMessage[] {
     const deferred = [...this.deferredMessages.values()]
     this.deferredMessages.clear()

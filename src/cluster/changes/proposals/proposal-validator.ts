@@ -2,7 +2,8 @@
  * Decides whether this node objects to a proposal or to a request in it. The planner is a pure
  * function, so it cannot see which nodes are alive; these checks use the local view of gossip.
  */
-import type { Millis } from '../../../base/machine.js'
+import { groupBy } from '../../../base/group-by.js'
+import type { Address, Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
 import {
   getRemovedHosts,
@@ -17,7 +18,7 @@ import type { BlockedChange, PlannerResult } from '../../plan/planner-result.js'
 import { withCurrentNames } from '../../record/current-names.js'
 import { digestHex } from '../../record/digest.js'
 import { encodeRecord, type EncodedRecord } from '../../record/record-codec.js'
-import { getNodeName, type RingRecord } from '../../record/record.js'
+import { getNodeName, type RecordMember, type RingRecord } from '../../record/record.js'
 import type { RingSettings } from '../../ring-settings.js'
 import { findObjectionToCancel } from '../rules/join-cancellation.js'
 import { findChangesBlockedByAbsence } from '../preview/absence-checks.js'
@@ -84,12 +85,14 @@ export class ProposalValidator {
    * node must not have a live member's address.
    *
    * @param self this node, if it checks the request as a proposer and not as a voter
+   * @param findHolders lets the checks of many requests share one index
    */
   findLivenessObjection(
     request: ChangeRequest,
     record: RingRecord,
     now: Millis,
     self?: HostId,
+    findHolders = this.indexAddresses(record),
   ): string | undefined {
     const { settings } = this
     const { peers, requests } = this.deps
@@ -121,16 +124,21 @@ export class ProposalValidator {
     if (joiner === undefined) return undefined
     if (peers.getEphemeralDeadline(joiner.hostId) !== undefined)
       return `${joiner.name} was ephemeral and has stopped`
-    const holder = record.members.find(
-      ({ hostId }) =>
-        hostId !== joiner.hostId &&
-        peers.address(hostId) === joiner.address &&
-        peers.isPresent(hostId),
-    )
+    const holder = findHolders(joiner.address).find(({ hostId }) => hostId !== joiner.hostId)
     return (
       holder &&
       `${joiner.name} is at ${joiner.address}, the address of ${holder.name}, which is alive`
     )
+  }
+
+  /** Returns a lookup of the live members by address. It reads the members once, on its first use. */
+  indexAddresses({ members }: RingRecord): (address: Address) => readonly RecordMember[] {
+    const { peers } = this.deps
+    let index: ReadonlyMap<Address | undefined, readonly RecordMember[]> | undefined
+    return (address) => {
+      index ??= groupBy(members, ({ hostId }) => peers.address(hostId))
+      return index.get(address)?.filter(({ hostId }) => peers.isPresent(hostId)) ?? []
+    }
   }
 
   /**

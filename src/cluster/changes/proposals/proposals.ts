@@ -9,7 +9,8 @@
  * through A, B and C.)
  *
  * A plan can take seconds, because it allocates tokens. A node therefore plans only when it acts on
- * the result, or when a report asks why a change is blocked.
+ * the result, or when a report asks why a change is blocked. A costly batch of joins first gets its
+ * tokens in short steps (`allocation-scheduler.ts`).
  */
 import { createAdvice } from '../../../base/advice.js'
 import { assert } from '../../../base/assert.js'
@@ -18,7 +19,8 @@ import { NEVER, type Millis } from '../../../base/machine.js'
 import type { Random } from '../../../base/random.js'
 import { getBackoffFactor } from '../../../base/timers.js'
 import type { HostId } from '../../../gossip/identity.js'
-import type { ChangeRequest } from '../../change-request.js'
+import { getJoiningNode, type ChangeRequest } from '../../change-request.js'
+import { findCostlyJoins } from '../../plan/batches.js'
 import { canImproveVoters } from '../../plan/plan.js'
 import { getPlan, withDownMembers, type PlannerInputs } from '../../plan/plan.js'
 import type { BlockedChange } from '../../plan/planner-result.js'
@@ -36,6 +38,7 @@ import type { RingSettings } from '../../ring-settings.js'
 import { collectAcksWithinLimit, hasMovesInFlight, type LocalAcks } from '../streaming/acks.js'
 import { usesMemberGroups } from '../state/member-groups.js'
 import { isProposalWithinLimit, type Ballot } from '../wire/message.js'
+import { AllocationScheduler } from './allocation-scheduler.js'
 import type { ProposalValidator } from './proposal-validator.js'
 import { RequestSelector, withoutBlocked, type PlannerAcks } from './request-selector.js'
 import type { ChangeRequests } from '../requests/requests.js'
@@ -101,6 +104,7 @@ export class Proposals {
   private readonly settings: RingSettings
   private readonly gossipPeriod: Millis
   private readonly selector: RequestSelector
+  readonly allocations = new AllocationScheduler()
   /** The last `VoterAgreement.fingerprint` seen. */
   private agreementFingerprint = ''
   /** When the voters' states last changed. */
@@ -168,14 +172,31 @@ export class Proposals {
   }: UnplannedState): readonly BlockedChange[] {
     const { acks, omittedMoves } = collectAcksWithinLimit(current, this.deps.peers, localAcks)
     const selector = this.selector.copy()
+    const inputs = this.withAbsent(acks, current)
+    const joins = findCostlyJoins(current.record, pending)
+    const omitted = joins.length > 0 && this.mayJoinsWait(joins, current, inputs) ? [] : joins
     // Each retry sets at least one request aside.
     for (let retries = 0; retries <= pending.length; retries++) {
-      const selection = selector.select(current, pending, this.withAbsent(acks, current), now)
+      const selection = selector.select(current, pending, inputs, now, omitted)
       if (selection.kind === 'retry') continue
       const blocked = [...omittedMoves.map(blockOversizedMove), ...selection.blocked]
-      return this.quorumLost ? addQuorumWaits(selection.proposable, blocked) : blocked
+      return this.quorumLost
+        ? addQuorumWaits([...selection.proposable, ...omitted], blocked)
+        : blocked
     }
     return []
+  }
+
+  /** Whether a plan could block joins. Only a movement or an absent node can. */
+  private mayJoinsWait(
+    joins: readonly ChangeRequest[],
+    current: EncodedRecord,
+    acks: PlannerAcks,
+  ): boolean {
+    const { members, moves } = current.record
+    if (moves.length > 0) return !completesAllMoves(current, acks)
+    const joiners = joins.flatMap(({ change }) => getJoiningNode(change) ?? [])
+    return [...members, ...joiners].some(({ hostId }) => this.isAbsent(hostId))
   }
 
   /** Plans the next record, and proposes it once gossip has converged. */
@@ -214,7 +235,9 @@ export class Proposals {
       this.stableSince = now
     }
     if (!hasOtherWork && this.awaitsTurnForJoins(state, agreement)) return this.observe(state)
-    const selection = this.selector.select(current, pending, acks, now)
+    const omitted = this.prepareJoins(state, acks)
+    if (omitted === 'allocating') return this.observe(state)
+    const selection = this.selector.select(current, pending, acks, now, omitted)
     if (selection.kind === 'retry') return this.scheduleReplan(now)
     const { proposable } = selection
     this.blocked = [...omittedMoves.map(blockOversizedMove), ...selection.blocked]
@@ -223,7 +246,8 @@ export class Proposals {
       return this.tickIdle(current, mayPropose, now)
     if (this.neededSince === NEVER) this.neededSince = now
     const { present, needed, agreeing } = agreement
-    if (present.length < needed) this.blocked = addQuorumWaits(proposable, this.blocked)
+    if (present.length < needed)
+      this.blocked = addQuorumWaits([...proposable, ...omitted], this.blocked)
     if (!mayPropose || this.deps.proposer.isBallotInFlight || agreeing < needed) return
     // Planning a batch takes long. Its ballot needs a current clock, and must yield to one that has
     // begun meanwhile.
@@ -235,6 +259,23 @@ export class Proposals {
     )
     const usedAcks = rollsBack ? { ...acks, applied: [] } : acks
     this.proposeInTurn({ current, acks: usedAcks, proposable, agreement }, now)
+  }
+
+  /** @returns the joins to leave out of the plan, once the others have their tokens */
+  private prepareJoins(
+    { current, pending, now }: UnplannedState,
+    acks: PlannerAcks,
+  ): readonly ChangeRequest[] | 'allocating' {
+    const all = findCostlyJoins(current.record, pending)
+    // The end of a movement is proposed without requests, so their tokens would be discarded.
+    if (all.length === 0 || completesAllMoves(current, acks)) return all
+    const joins = findCostlyJoins(
+      current.record,
+      this.selector.listPlannable(current, pending, now),
+    )
+    const late = this.allocations.chooseBatch(joins)
+    const batch = joins.filter((join) => !late.includes(join))
+    return this.allocations.prepare(current, batch, 'proposal', now) ? late : 'allocating'
   }
 
   /** Voters propose, and the author of a removal merges it with the removals that it waits for. */
@@ -268,9 +309,12 @@ export class Proposals {
 
   /** Adds the members that must not become voters to a plan's inputs. */
   private withAbsent(acks: PlannerAcks, { record }: EncodedRecord): PlannerAcks {
+    return withDownMembers(acks, record, (id) => id !== this.self && this.isAbsent(id))
+  }
+
+  private isAbsent(hostId: HostId): boolean {
     const { peers } = this.deps
-    const isAbsent = (id: HostId): boolean => !peers.isPresent(id) || peers.hasUnusableDisk(id)
-    return withDownMembers(acks, record, (id) => id !== this.self && isAbsent(id))
+    return !peers.isPresent(hostId) || peers.hasUnusableDisk(hostId)
   }
 
   /** Proposes when it is this voter's turn. A majority of the voters must have the same record. */
@@ -368,6 +412,7 @@ export class Proposals {
   }
 
   private propose(current: EncodedRecord, inputs: PlannerInputs, now: Millis): void {
+    if (!this.allocations.prepare(current, inputs.requests, 'proposal', now)) return
     const next = getPlan(current, inputs)
     if (next.kind === 'nothing') return
     const encoded = encodeRecord(next.record)
@@ -441,6 +486,7 @@ export class Proposals {
     this.recheckAt = 0
     this.throttledUntil = 0
     this.selector.reset()
+    this.allocations.reset()
     this.unplanned = undefined
     this.blocked = []
   }
@@ -498,6 +544,13 @@ export class Proposals {
     this.lastReportedLaggards = fingerprint
     this.deps.outbox.emit({ kind: 'ring.laggards', epoch: record.epoch, hostIds })
   }
+}
+
+/** Whether movements are in progress, and the next record ends all of them. */
+function completesAllMoves(current: EncodedRecord, acks: PlannerAcks): boolean {
+  if (current.record.moves.length === 0) return false
+  const plan = getPlan(current, { ...acks, requests: [] })
+  return plan.kind === 'next' && plan.record.moves.length === 0
 }
 
 /** Reports a movement as blocked because its acknowledgements do not fit in a proposal. */

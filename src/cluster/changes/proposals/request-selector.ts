@@ -86,11 +86,13 @@ export class RequestSelector {
     return copy
   }
 
+  /** @param omitted requests that are neither planned nor reported as blocked by the plan */
   select(
     encoded: EncodedRecord,
     pending: readonly ChangeRequest[],
     acks: PlannerAcks,
     now: Millis,
+    omitted: readonly ChangeRequest[],
   ): Selection {
     const { peers } = this.deps
     // Use the members' current names. This plan is never proposed, and its reasons are shown to
@@ -98,8 +100,7 @@ export class RequestSelector {
     const current = withCurrentNames(encoded, peers)
     this.forgetObsoleteObstacles(pending)
     const withheld = this.findWithheld(pending, current.record, now)
-    const unblocked = withoutBlocked(pending, withheld)
-    const proposable = unblocked.filter(({ id }) => this.allowedIds?.has(id) ?? true)
+    const proposable = this.filterAllowed(pending, withheld).filter((it) => !omitted.includes(it))
     const next = getPlan(current, { ...acks, requests: proposable })
     if (this.backOffPolicyViolations(proposable, current.record, next, now))
       return { kind: 'retry' }
@@ -123,6 +124,23 @@ export class RequestSelector {
     return withoutBlocked(pending, this.findWithheld(pending, record, now)).length > 0
   }
 
+  /** Returns the requests that `select` would plan. */
+  listPlannable(
+    { record }: EncodedRecord,
+    pending: readonly ChangeRequest[],
+    now: Millis,
+  ): readonly ChangeRequest[] {
+    this.forgetObsoleteObstacles(pending)
+    return this.filterAllowed(pending, this.findWithheld(pending, record, now))
+  }
+
+  private filterAllowed(
+    pending: readonly ChangeRequest[],
+    withheld: readonly BlockedChange[],
+  ): readonly ChangeRequest[] {
+    return withoutBlocked(pending, withheld).filter(({ id }) => this.allowedIds?.has(id) ?? true)
+  }
+
   private forgetObsoleteObstacles(pending: readonly ChangeRequest[]): void {
     const { presenceRevision } = this.deps.peers
     // A withdrawn request may have been what made other requests infeasible.
@@ -144,9 +162,10 @@ export class RequestSelector {
     now: Millis,
   ): readonly BlockedChange[] {
     const { peers, requests, validator } = this.deps
+    const findHolders = validator.indexAddresses(record)
     const opposed = pending.flatMap((request): BlockedChange[] => {
       const why =
-        validator.findLivenessObjection(request, record, now, this.self) ??
+        validator.findLivenessObjection(request, record, now, this.self, findHolders) ??
         validator.findEphemeralObjection(request, record, pending)
       return why === undefined ? [] : [{ id: request.id, why, missing: [] }]
     })

@@ -4,9 +4,11 @@
  */
 export { AcceptorStorage } from '../../../locks/acceptor-storage.js'
 export { Admission } from '../../../gossip/membership/admission.js'
+export { AllocationScheduler } from '../../../cluster/changes/proposals/allocation-scheduler.js'
 export { AntiEntropy } from '../../../gossip/dissemination/anti-entropy.js'
 export { AutomaticRules } from '../../../cluster/changes/rules/rules.js'
 export { AwaitedMembers } from '../../../gossip/table/awaited-members.js'
+export { BatchAllocation } from '../../../ring/allocate-batch.js'
 export { BoundedMap } from '../../../base/bounded-map.js'
 export { BrokenLinks } from '../../../gossip/probes/broken-links.js'
 export { Bug } from '../../../base/assert.js'
