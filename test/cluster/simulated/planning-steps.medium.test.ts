@@ -147,6 +147,7 @@ test('a batch gets its tokens although another join arrives after every fourth s
   }
   expect(steps).toBeLessThan(60)
   expect(scheduler.chooseBatch(joins)).toContain(joins.at(-1))
-  // If a chosen join is withdrawn, the batch must start again in any case.
-  expect(scheduler.chooseBatch(joins.slice(1))).toEqual([])
+  // The batch opens again only when all of its joins are gone.
+  expect(scheduler.chooseBatch(joins.slice(1))).toContain(joins.at(-1))
+  expect(scheduler.chooseBatch(joins.slice(-2))).toEqual([])
 })

@@ -75,3 +75,13 @@ test('a restarted member of a large ring asks a silent voter in every round befo
   expect(world.until(() => node.trusted, 6000, 100)).toBeDefined()
   expect(repeats).toBe(3)
 })
+
+test('a restarted member of a large ring still waits for a silent voter after all first replies were lost', () => {
+  const { world, node, silent } = restartWithoutReplies()
+  world.run(500)
+  // Only the first voter stays silent.
+  silent.splice(1)
+  world.run(7000)
+  expect(node.trusted).toBe(false)
+  expect(world.until(() => node.trusted, 20_000, 100)).toBeDefined()
+})

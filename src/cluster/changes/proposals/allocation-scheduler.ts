@@ -48,12 +48,10 @@ export class AllocationScheduler {
    * @returns the joins that are too late for it
    */
   chooseBatch(joins: readonly ChangeRequest[]): readonly ChangeRequest[] {
-    const { chosenIds } = this
-    const late = joins.filter(({ id }) => !chosenIds.has(id))
-    const isIntact = chosenIds.size > 0 && joins.length - late.length === chosenIds.size
-    if (isIntact && this.steps >= MAX_OPEN_STEPS) return late
-    this.chosenIds = new Set(joins.map(({ id }) => id))
-    return []
+    const kept = joins.filter(({ id }) => this.chosenIds.has(id))
+    const isClosed = this.steps >= MAX_OPEN_STEPS && kept.length > 0
+    this.chosenIds = new Set((isClosed ? kept : joins).map(({ id }) => id))
+    return joins.filter(({ id }) => !this.chosenIds.has(id))
   }
 
   /** @returns whether the requests may be planned now. If not, ask again once `step` returns true. */

@@ -534,7 +534,9 @@ export class AutomaticRules {
       const blocksOtherChanges =
         blocked.some(({ behind }) => behind === move.whole.id) ||
         move.whole.nodes.length > move.nodes.length ||
-        requests.local.undecided.some(({ id }) => id === createRollback().id) ||
+        requests.local.undecided.some(
+          ({ id, change }) => change.kind === 'cancel' && id === createRollback().id,
+        ) ||
         this.pollAutoReplaceDue(move, context)
       if (blocksOtherChanges && this.pollJoinerTimeout(move, now)) return [createRollback()]
       if (this.pollAutoRemovalObsolete(move.whole, context)) return [createRollback()]

@@ -69,9 +69,9 @@ export class StaleDiskCheck {
   private readonly responders = new Set<HostId>()
   private readonly timeout: Millis
   private voterRounds = 0
-  /** Like `voterRounds`, but counts only one round in each reply time. */
-  private longRounds = 0
-  private lastLongRoundAt: Millis = -Infinity
+  /** Like `voterRounds`, but until a majority has replied, counts only one in each reply time. */
+  private queryRounds = 0
+  private lastQueryRoundAt: Millis = -Infinity
   /** Bounded by the voters, and cleared when the check is done. */
   private readonly lastQueries = new Map<HostId, Query>()
   private lastTickAt: Millis = NEVER
@@ -166,7 +166,7 @@ export class StaleDiskCheck {
     const silent = others.filter(({ hostId }) => !this.responders.has(hostId))
     const enough = others.length - silent.length + 1 >= majority(others.length + 1)
     const isAwaited = silent.some(({ hostId }) => peers.isPresent(hostId))
-    if (enough && (!isAwaited || this.hasWaitedForVoters)) {
+    if (enough && (!isAwaited || this.queryRounds > MAX_STALE_CHECK_ROUNDS)) {
       this.voterCheck = 'answered'
       this.lastQueries.clear()
       this.voterTimer.stop()
@@ -174,7 +174,7 @@ export class StaleDiskCheck {
       return
     }
     const isNewRound = this.voterTimer.isDue(now)
-    if (isNewRound) this.beginVoterRound(record, now)
+    if (isNewRound) this.beginVoterRound(record, enough, now)
     const listDue = (members: readonly RecordMember[], isRound: boolean): RecordMember[] =>
       members.filter(({ hostId }) => isRound || peers.hasComeUpSince(hostId, this.lastTickAt))
     const isDatacenterRound = this.datacenterTimer.isDue(now)
@@ -191,12 +191,12 @@ export class StaleDiskCheck {
     this.lastTickAt = now
   }
 
-  private beginVoterRound(record: RingRecord, now: Millis): void {
+  private beginVoterRound(record: RingRecord, hasMajority: boolean, now: Millis): void {
     const lateRounds = Math.max(0, this.voterRounds++ - MAX_STALE_CHECK_ROUNDS)
     this.voterTimer.restart(now, this.computeRoundFactor(lateRounds))
-    if (now - this.lastLongRoundAt < this.computeReplyTime(record)) return
-    this.longRounds++
-    this.lastLongRoundAt = now
+    if (!hasMajority && now - this.lastQueryRoundAt < this.computeReplyTime(record)) return
+    this.queryRounds++
+    this.lastQueryRoundAt = now
   }
 
   /**
@@ -231,7 +231,7 @@ export class StaleDiskCheck {
   }
 
   /**
-   * While a majority of the voters is up, they may be busy replying, so only long rounds count.
+   * While a majority of the voters is up, they may be busy replying, so only `queryRounds` count.
    * The extra rounds are skipped if waiting is unlikely to help: a majority needs voters of other
    * datacenters that are not up, while most of this one is up and no more of it is coming up.
    */
@@ -240,7 +240,7 @@ export class StaleDiskCheck {
     if (this.voterRounds < 2) return false
     const localPeers = listDatacenterPeers(record, self)
     const { present, needed } = getQuorumStatus(record, self, peers)
-    const rounds = present.length >= needed ? this.longRounds : this.voterRounds
+    const rounds = present.length >= needed ? this.queryRounds : this.voterRounds
     if (rounds >= 2 + countExtraRounds(localPeers.length)) return true
     const dc = findRingMember(record, self)?.dc
     const voters = getRingVoters(record)
