@@ -317,6 +317,7 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
       }),
       isStopping: () => this.isStopping,
       probeStore: (timeout) => this.dataPlane?.probeStore(timeout) ?? Promise.resolve(true),
+      servesCoordinator: (hostId) => this.dataPlane === undefined || node.canServeRows(hostId),
       call: this.links.call,
     })
   }

@@ -79,7 +79,12 @@ export function applyConfirmations(
       reliable.add(hostId)
       unreachable.push([hostId, reply.missed])
       if (!reply.roles.replica && availability.counted.replica.has(hostId))
-        replicaNotes.push(describeExclusion(name, 'its store did not complete a write'))
+        replicaNotes.push(
+          describeExclusion(
+            name,
+            'its store did not complete a write, or serves only its datacenter',
+          ),
+        )
     } else if (replies.has(hostId)) unreliableNotes.push(describeExclusion(name, explain(reply)))
   }
   const counted = filterRoles(availability.counted, (hostId, role) => {

@@ -4,7 +4,7 @@
  * The node that wants to stop first notes its intention, and then asks the members of its quorums to
  * confirm. A member confirms if it has no such intention itself. It also reports which of its peers
  * are unstable, or do not respond over a new connection. A member that does not confirm does not count.
- * As a replica, it counts only if its store has just completed a write.
+ * As a replica, it counts only if its store has just completed a write, and it serves all running replicas.
  *
  * Safe stops therefore exclude each other, as in Dekker's algorithm: of the members of a quorum that
  * intend to stop, the last to note its intention finds all the others declining. When two attempts
@@ -20,6 +20,7 @@ import type { HostId } from '../gossip/identity.js'
 import { isLiveMember } from '../gossip/member-status.js'
 import type { GossipView } from '../gossip/view.js'
 import { encodeOrThrow } from '../cluster/record/fields.js'
+import { isTieBreaker } from '../cluster/record/record.js'
 import { findAvailability, type RecentObservations } from '../reports/availability.js'
 import type { QuorumRole } from '../reports/quorums.js'
 import type { RingView } from '../reports/ring-view.js'
@@ -58,6 +59,8 @@ export interface SafeStopDeps {
   isStopping(): boolean
   /** Resolves to whether this node's store completes a write in time; true if it has none. */
   probeStore(timeout: Millis): Promise<boolean>
+  /** Whether this node serves rows to a coordinator. Without a ring quorum, it may serve only its datacenter. */
+  servesCoordinator(hostId: HostId): boolean
   /**
    * Sends a request over a new connection, because an old one may work where a firewall admits no
    * more. The request and its response are padded with zeros, because a link may drop only large packets.
@@ -163,8 +166,13 @@ export class SafeStop implements Pick<Service, 'answer'> {
     if (deps.isStopping()) return { kind: 'declined', reason: 'stopping' }
     const { record, availability } = this.assess() ?? {}
     const can = (role: QuorumRole): boolean => availability?.capable[role].has(self) === true
+    const servesAll = (record?.members ?? [])
+      .filter(
+        (member) => !isTieBreaker(member) && availability?.reliable.has(member.hostId) === true,
+      )
+      .every(({ hostId }) => deps.servesCoordinator(hostId))
     const roles = {
-      replica: hasStoreAnswered && can('replica'),
+      replica: hasStoreAnswered && can('replica') && servesAll,
       ringVoter: can('ringVoter'),
       lockVoter: can('lockVoter'),
     }

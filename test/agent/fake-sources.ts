@@ -51,6 +51,7 @@ export function withFeatures(fake: FakeSources): AgentSources {
         ring: () => fake.ring(),
         recent: () => getRecentActivity(fake),
         isStopping: () => false,
+        servesCoordinator: () => true,
         probeStore: () => Promise.resolve(true),
         call: () => Promise.reject(new Error('there is no other agent')),
       }),

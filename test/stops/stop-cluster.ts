@@ -65,6 +65,7 @@ export class StopCluster {
         ring: () => this.createRingView(name),
         recent: () => ({ now: NOW, lockTtl: 5000, evidence: (id) => this.listEvidence(name, id) }),
         isStopping: () => process.state !== 'running',
+        servesCoordinator: () => true,
         probeStore: () => Promise.resolve(this.isStoreAnswering(name)),
         call: (to, method, body) => this.call(process, name, to, method, body),
       }),

@@ -4,6 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { checkDatacenterRemoval } from '../../../simulations/swarm/ring/checkers/final-removal-check.js'
+import { drawDrill } from '../../../simulations/swarm/ring/drills/draw-drill.js'
 import { RingCluster } from '../../../simulations/swarm/ring/ring-cluster.js'
 import { RingRun, runRing } from '../../../simulations/swarm/ring/ring-run.js'
 import { performAction, type RingScenario } from '../../../simulations/swarm/ring/ring-scenario.js'
@@ -831,4 +832,19 @@ test('a node with a stale disk recovers while other repairs are requested contin
   expect(violations).toEqual([])
   expect(counts['stale disks detected']).toBe(2)
   expect(counts['lost logs repaired']).toBe(2)
+})
+
+test('a safe stop does not rely on a replica that serves only its datacenter while another is up', async () => {
+  const scenario: RingScenario = {
+    ...drawDrill(510_119),
+    thresholds: {
+      membersWithoutCommittee: 3,
+      committeeSize: 3,
+      groupSize: 3,
+      summarizedMoves: 1,
+      chunkBytes: 512,
+    },
+    drill: { rounds: [{ fault: 'unconfirmed rows', movement: 'leave' }] },
+  }
+  expect((await runRing(scenario, 510_119)).violations).toEqual([])
 })
