@@ -78,8 +78,11 @@ export function getFindings(world: World, host: VirtualHost): Finding<string>[] 
 }
 
 /** Returns the two ends of each link that the first member's doctor reports as blocked. */
-export function listReportedLinks({ world, members }: RingCluster): VirtualHost[][] {
-  const { view } = readSources(world, at(members, 0))
+export function listReportedLinks(
+  { world, members }: RingCluster,
+  observer = at(members, 0),
+): VirtualHost[][] {
+  const { view } = readSources(world, observer)
   return listBlockedLinks(view).flatMap(([from, targets]) =>
     targets.map((to) =>
       [from, to].flatMap((id) => world.hosts.filter(({ hostId }) => hostId === id)),

@@ -1,5 +1,6 @@
 /** Faults of links that gossip does not notice. Each episode acts on the stops that are approved. */
 import type { Millis } from '../../../../src/base/machine.js'
+import { findMetadataValue, FINDINGS_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import type { RingCluster } from '../ring-cluster.js'
 import { GOSSIP_SPREAD_MS, listReportedLinks } from './agent-verdicts.js'
@@ -8,6 +9,8 @@ import { checkSafeStops, listSafeToStop } from './stop-checks.js'
 
 /** That of WireGuard. */
 const PACKET_LIMIT_BYTES = 1420
+/** Allows for the headers of IP, TCP and gossip. */
+const PACKET_OVERHEAD_BYTES = 120
 const LARGE_VALUE_BYTES = 4000
 /** A link that requests need must be reported within this time. */
 const REPORT_TIMEOUT_MS: Millis = 30_000
@@ -31,7 +34,12 @@ export async function checkPacketLimit(site: EpisodeSite): Promise<void> {
   const nodes = [subject.name]
   const end = cluster.paths.add({ kind: 'packet limit', nodes, way, bytes: PACKET_LIMIT_BYTES })
   if (stopsFirst) await checkStops()
-  await checkReported(site, cluster.tokenOwners, (ends) => ends.includes(subject))
+  await checkReported(
+    site,
+    cluster.tokenOwners,
+    (ends) => ends.includes(subject),
+    way === 'out' ? subject : undefined,
+  )
   if (!stopsFirst) await checkStops()
   end()
   await checkReportsEnd(cluster)
@@ -72,11 +80,15 @@ export async function checkDeadConnections(site: EpisodeSite): Promise<void> {
 
 type IsFaulty = (ends: readonly VirtualHost[]) => boolean
 
-/** Writes large rows, and waits for the report. Only faulty links may be reported. */
+/**
+ * Writes large rows, and waits for the report. Only faulty links may be reported.
+ * @param soleWitness the only node whose writes meet the fault, which also limits its gossip
+ */
 async function checkReported(
   { cluster, probes }: EpisodeSite,
   coordinators: readonly VirtualHost[],
   isFaulty: IsFaulty,
+  soleWitness?: VirtualHost,
 ): Promise<void> {
   const { world, checks } = cluster
   const deadline = world.now + REPORT_TIMEOUT_MS
@@ -84,8 +96,22 @@ async function checkReported(
   await probes.send(writes.map((write) => ({ ...write, valueBytes: LARGE_VALUE_BYTES })))
   await cluster.advance(deadline - world.now)
   if (listReportedLinks(cluster).some(isFaulty)) checks.count('blocked links reported')
-  else cluster.reportViolation('doctor', 'finds no blocked link, although writes have met one')
+  else if (soleWitness === undefined || !excusesUnsentReport(cluster, soleWitness))
+    cluster.reportViolation('doctor', 'finds no blocked link, although writes have met one')
   checkReportsAreTrue(cluster, isFaulty)
+}
+
+/** Whether a node reports its blocked link, but in an entry that exceeds its packet limit. */
+function excusesUnsentReport(cluster: RingCluster, host: VirtualHost): boolean {
+  const { facts = [] } = host.node?.view(cluster.world.now).members.find(({ self }) => self) ?? {}
+  const bytes = findMetadataValue(facts, FINDINGS_METADATA_KEY)?.length ?? 0
+  return (
+    bytes > PACKET_LIMIT_BYTES - PACKET_OVERHEAD_BYTES &&
+    listReportedLinks(cluster, host).some(([from]) => from === host) &&
+    cluster.checks.exemptions.allow(
+      'a large report does not cross the packet limit that it reports',
+    )
+  )
 }
 
 async function checkReportsEnd(cluster: RingCluster): Promise<void> {
