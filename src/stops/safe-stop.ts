@@ -20,7 +20,7 @@ import type { HostId } from '../gossip/identity.js'
 import { isLiveMember } from '../gossip/member-status.js'
 import type { GossipView } from '../gossip/view.js'
 import { encodeOrThrow } from '../cluster/record/fields.js'
-import { isTieBreaker } from '../cluster/record/record.js'
+import { isTieBreaker, type RingRecord } from '../cluster/record/record.js'
 import { findAvailability, type RecentObservations } from '../reports/availability.js'
 import type { QuorumRole } from '../reports/quorums.js'
 import type { RingView } from '../reports/ring-view.js'
@@ -166,17 +166,27 @@ export class SafeStop implements Pick<Service, 'answer'> {
     if (deps.isStopping()) return { kind: 'declined', reason: 'stopping' }
     const { record, availability } = this.assess() ?? {}
     const can = (role: QuorumRole): boolean => availability?.capable[role].has(self) === true
-    const servesAll = (record?.members ?? [])
-      .filter(
-        (member) => !isTieBreaker(member) && availability?.reliable.has(member.hostId) === true,
-      )
-      .every(({ hostId }) => deps.servesCoordinator(hostId))
     const roles = {
-      replica: hasStoreAnswered && can('replica') && servesAll,
+      replica: hasStoreAnswered && can('replica') && this.servesAllReplicas(record),
       ringVoter: can('ringVoter'),
       lockVoter: can('lockVoter'),
     }
     return { kind: 'confirmed', epoch: record?.epoch ?? 0, roles, missed }
+  }
+
+  private servesAllReplicas(record: RingRecord | undefined): boolean {
+    const { deps } = this
+    const refused = (record?.members ?? []).filter(
+      (member) => !isTieBreaker(member) && !deps.servesCoordinator(member.hostId),
+    )
+    if (refused.length === 0) return true
+    const live = new Set(
+      deps
+        .view()
+        .members.filter(isLiveMember)
+        .map(({ hostId }) => hostId),
+    )
+    return refused.every(({ hostId }) => !live.has(hostId))
   }
 
   /** The node that asks may have just started, and so may not know who is unstable. */

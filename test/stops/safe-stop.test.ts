@@ -60,6 +60,9 @@ const FAULTS: Readonly<Record<string, (cluster: StopCluster) => void>> = {
   'the store of a replica does not answer': (cluster) => {
     cluster.isStoreAnswering = (name) => name !== 'n3'
   },
+  'a replica refuses a running coordinator': (cluster) => {
+    cluster.servesCoordinator = (name, hostId) => name !== 'n3' || hostId !== hostIdFor('n2')
+  },
   'a replica has a newer ring record': (cluster) => {
     const newer = applyChanges(threeReplicas, [{ kind: 'configure', name: 'app.a', value: '1' }])
     cluster.getRecord = (observer) => (observer === 'n3' ? newer : threeReplicas)
@@ -172,4 +175,12 @@ test('a stop fails if an agent of version 0.5.0 reports that it cannot connect t
   const facts = [...OLD_BUILD.facts, ...publishing(FINDINGS_METADATA_KEY, findings).facts]
   cluster.getGossip = (_, member) => (member === 'n3' ? { facts } : {})
   expect(await requestStop(cluster, 'n1')).toContain('rows.unavailable')
+})
+
+test('a replica counts for a stop if it refuses only a coordinator that it sees as down', async () => {
+  const cluster = new StopCluster(threeReplicas)
+  cluster.servesCoordinator = (name, hostId) => name !== 'n3' || hostId !== hostIdFor('n1')
+  cluster.getGossip = (observer, member) =>
+    observer === 'n3' && member === 'n1' ? { liveness: 'down' } : {}
+  expect(await requestStop(cluster, 'n1')).toEqual([])
 })

@@ -41,6 +41,7 @@ export class StopCluster {
   readonly calls: { readonly from: string; readonly to: string }[] = []
   isLinkOpen: (from: string, to: string) => boolean = () => true
   isStoreAnswering: (name: string) => boolean = () => true
+  servesCoordinator: (name: string, hostId: string) => boolean = () => true
   /** What `observer` has in its gossip about a member, where that differs from a healthy member. */
   getGossip: (observer: string, member: string) => Partial<MemberView> = () => ({})
   getEvidence: (observer: string, member: string) => readonly string[] = () => []
@@ -65,7 +66,7 @@ export class StopCluster {
         ring: () => this.createRingView(name),
         recent: () => ({ now: NOW, lockTtl: 5000, evidence: (id) => this.listEvidence(name, id) }),
         isStopping: () => process.state !== 'running',
-        servesCoordinator: () => true,
+        servesCoordinator: (hostId) => this.servesCoordinator(name, hostId),
         probeStore: () => Promise.resolve(this.isStoreAnswering(name)),
         call: (to, method, body) => this.call(process, name, to, method, body),
       }),

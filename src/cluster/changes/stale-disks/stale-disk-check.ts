@@ -17,7 +17,6 @@ import {
   type RingRecord,
 } from '../../record/record.js'
 import type { RingAcceptor } from '../paxos/ring-acceptor.js'
-import { getQuorumStatus } from '../proposals/voter-agreement.js'
 import type { Peers } from '../state/peers.js'
 import type { RingOutbox } from '../state/ring-outbox.js'
 import type { RestoredRing } from '../wire/durable-ring.js'
@@ -239,11 +238,11 @@ export class StaleDiskCheck {
     const { peers, self } = this
     if (this.voterRounds < 2) return false
     const localPeers = listDatacenterPeers(record, self)
-    const { present, needed } = getQuorumStatus(record, self, peers)
-    const rounds = present.length >= needed ? this.queryRounds : this.voterRounds
+    const voters = getRingVoters(record)
+    const present = voters.filter(({ hostId }) => hostId === self || peers.isPresent(hostId))
+    const rounds = present.length >= majority(voters.length) ? this.queryRounds : this.voterRounds
     if (rounds >= 2 + countExtraRounds(localPeers.length)) return true
     const dc = findRingMember(record, self)?.dc
-    const voters = getRingVoters(record)
     const expected = voters.filter((voter) => voter.dc === dc || peers.isPresent(voter.hostId))
     return (
       expected.length < majority(voters.length) &&
