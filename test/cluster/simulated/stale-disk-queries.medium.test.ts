@@ -81,7 +81,7 @@ test('a restarted member of a large ring still waits for a silent voter after al
   world.run(500)
   // Only the first voter stays silent.
   silent.splice(1)
-  world.run(7000)
+  world.run(4000)
   expect(node.trusted).toBe(false)
   expect(world.until(() => node.trusted, 20_000, 100)).toBeDefined()
 })

@@ -34,6 +34,8 @@ const MAX_STALE_CHECK_ROUNDS = 3
  */
 const MEMBERS_PER_EXTRA_ROUND = 16
 const MAX_EXTRA_ROUNDS = 8
+/** A healthy node repeats a query after this many rounds, while its connection is still open. */
+const MAX_HEALTHY_REPLY_ROUNDS = 3
 /** The members of a datacenter have this many rounds in which to report a stale disk. */
 const DATACENTER_REPLY_ROUNDS = 2
 
@@ -45,7 +47,7 @@ type StaleCheckStage = 'waiting' | 'answered' | 'caught-up'
 
 interface Query {
   readonly sentAt: Millis
-  /** The recipient's instance, if it was up. */
+  /** The recipient's instance, unless it started before this node and so could receive every query. */
   readonly instanceId: InstanceId | undefined
 }
 
@@ -203,7 +205,9 @@ export class StaleDiskCheck {
    * of a slow voter.
    */
   private admitQuery(to: HostId, record: RingRecord, now: Millis): boolean {
-    const instanceId = this.peers.isPresent(to) ? this.peers.identity(to)?.tag : undefined
+    const { peers } = this
+    const { generation = 0, tag } = peers.identity(to) ?? {}
+    const instanceId = generation >= (peers.identity(this.self)?.generation ?? 0) ? tag : undefined
     const last = this.lastQueries.get(to)
     const isRepeated = last !== undefined && last.instanceId === instanceId
     if (isRepeated && now - last.sentAt < this.computeReplyTime(record)) return false
@@ -211,9 +215,12 @@ export class StaleDiskCheck {
     return true
   }
 
-  /** How long a voter may need to reply to all members. In a small ring, any round is long enough. */
+  /** How long a voter that is as slow as this node may need to reply to all members; 0 in a small ring. */
   private computeReplyTime({ members }: RingRecord): Millis {
-    return countExtraRounds(members.length - 1) * this.timeout * this.localHealth.multiplier
+    const { multiplier } = this.localHealth
+    const rounds = countExtraRounds(members.length - 1)
+    const factor = multiplier > 1 ? rounds * multiplier : Math.min(rounds, MAX_HEALTHY_REPLY_ROUNDS)
+    return factor * this.timeout
   }
 
   /** A node that is slow itself waits longer, because its peers' replies may only be queued. */
