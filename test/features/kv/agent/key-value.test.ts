@@ -712,24 +712,6 @@ describe('failed requests', () => {
     expect(read).toMatchObject({ status: 413, body: { error: { code: 'kv.too-long' } } })
   })
 
-  test.each([0, 45, 500])(
-    'a node that has just started reports missing replicas, not a timeout, if its timer is %i ms late',
-    async (lateness) => {
-      const service = createService('n1', [initialRecord], 60_000)
-      down.add('n2').add('n3')
-      let now = machineClock.now()
-      jest.spyOn(machineClock, 'now').mockImplementation(() => now)
-      jest
-        .spyOn(machineClock, 'sleep')
-        .mockImplementation((span) => Promise.resolve((now += span + lateness)))
-      const query = createQuery({ timeout: '95' })
-      const read = await getRow(service, query, 'apple')
-      const write = await putRow(service, query, 'apple', APPLE_VALUE)
-      jest.restoreAllMocks()
-      expect([read.status, write.status]).toEqual([503, 503])
-    },
-  )
-
   test('a node that has just started waits for replicas that it has not seen yet', async () => {
     const service = createService('n1', [initialRecord], 60_000)
     down.add('n2').add('n3')

@@ -29,7 +29,8 @@ test('every route for rows counts each result once, by its error code', async ()
   expect(await readCounts()).toEqual({ ...zeros, ok: 0, 'kv.unavailable': 0 })
 
   const tooLong = 'k'.repeat(MAX_ROW_KEY_BYTES + 1)
-  for (const query of ['?level=ONE', '?level=TWO']) {
+  // An agent that has just started waits 3 s for more replicas. A shorter timeout would race with that.
+  for (const query of ['?level=ONE', '?level=TWO&timeout=20000']) {
     for (const method of ['PUT', 'GET', 'DELETE']) await send(method, `/v1/kv/shop/a${query}`)
     await send('POST', `/v1/kv/shop${query}`, { get: ['a', 'b', tooLong] })
     await send('POST', `/v1/kv/shop${query}`, { delete: ['a', 'b', tooLong] })

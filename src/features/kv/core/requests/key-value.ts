@@ -104,8 +104,6 @@ const MAX_IDLE_TIMER_MS: Millis = 50
  * gossip may not have discovered them yet.
  */
 const STARTUP_GRACE_MS: Millis = 3000
-/** With less time left, as after a late timer, such a retry would turn `unavailable` into `timeout`. */
-const MIN_RETRY_TIME_MS: Millis = 5
 
 const TOO_MANY_WRITES = 'too many writes to it are in flight'
 /** Stands for the reply to a write that was not sent, because its replica has too many in flight. */
@@ -322,7 +320,6 @@ export class KeyValue implements Pick<Service, 'answer'> {
     })
     while (this.shouldRetryDuringStartup(done.outcome, deadline)) {
       await this.time.sleep(POLL_INTERVAL_MS)
-      if (deadline - this.time.now() < MIN_RETRY_TIME_MS) break
       const row = { request, key, deadline, attemptedEntry: done.tried }
       done = await new Promise((resolve) => this.runWrites([{ ...row, resolve }], deadline))
     }
@@ -347,8 +344,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     })
     if (!this.shouldRetryDuringStartup(outcome, deadline)) return { kind: 'ended', outcome }
     await this.time.sleep(POLL_INTERVAL_MS)
-    const timeLeft = deadline - this.time.now()
-    return timeLeft < MIN_RETRY_TIME_MS ? { kind: 'ended', outcome } : this.get(request, timeLeft)
+    return this.get(request, deadline - this.time.now())
   }
 
   private runWrites(
