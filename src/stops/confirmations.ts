@@ -1,6 +1,7 @@
 /** Decides whom a node asks before it stops, and what their replies mean. */
 import { getOrCompute } from '../base/cache.js'
 import type { HostId } from '../gossip/identity.js'
+import { isLiveMember } from '../gossip/member-status.js'
 import type { MemberView } from '../gossip/view.js'
 import { hasFeature } from '../cluster/record/features.js'
 import { findRingMember, majority, type RingRecord } from '../cluster/record/record.js'
@@ -22,7 +23,8 @@ export type StopReplies = ReadonlyMap<HostId, ConfirmReply | undefined>
 
 /**
  * Returns the members that would take this node's place, each with the peers that it would need.
- * Members that do not count anyway are left out, and so are those that are too old to reply.
+ * A running member that does not count still coordinates requests, so it tests its links too.
+ * Members that are too old to reply are left out.
  */
 export function planConfirmations(assessment: StopAssessment): Map<MemberView, HostId[]> {
   const { record, view, availability } = assessment
@@ -30,22 +32,26 @@ export function planConfirmations(assessment: StopAssessment): Map<MemberView, H
     hostId !== view.self && availability.reliable.has(hostId)
   const askable = new Map(
     view.members
-      .filter((member) => isOther(member.hostId) && canConfirm(member, record))
+      .filter(
+        (member) =>
+          member.hostId !== view.self && isLiveMember(member) && canConfirm(member, record),
+      )
       .map((member) => [member.hostId, member]),
   )
   const plan = new Map<MemberView, Set<HostId>>()
   const ask = (hostId: HostId, peers: readonly HostId[] = []): void => {
     const member = askable.get(hostId)
-    if (member === undefined) return
+    if (member === undefined || (!isOther(hostId) && peers.length === 0)) return
     const known = getOrCompute(plan, member, () => new Set<HostId>())
     for (const peer of peers) known.add(peer)
   }
   for (const { members } of listGroupsOf(record, view.self)) {
-    const others = members.filter((hostId) => askable.has(hostId))
+    const others = members.filter((hostId) => askable.has(hostId) && isOther(hostId))
     // Tests are not worth their cost in a group that would keep its majority if all of them failed.
     const tests = others.length - MAX_TESTED_PEERS < majority(members.length) ? MAX_TESTED_PEERS : 0
     for (const [i, hostId] of others.entries())
       ask(hostId, [...others.slice(i + 1), ...others.slice(0, i)].slice(0, tests))
+    for (const hostId of members) if (!isOther(hostId)) ask(hostId, others.slice(0, tests))
   }
   for (const { relays } of availability.brokenLinks)
     if (relays.some(({ hostId }) => hostId === view.self))
@@ -68,6 +74,9 @@ export function applyConfirmations(
 ): Availability {
   const reliable = new Set<HostId>()
   const unreachable = [...availability.unreachable]
+  // A member needs its quorums whether or not it counts in them.
+  for (const [hostId, reply] of replies)
+    if (reply?.kind === 'confirmed') unreachable.push([hostId, reply.missed])
   const unreliableNotes = [...availability.unreliableNotes]
   const replicaNotes = [...availability.replicaNotes]
   for (const member of view.members.filter(({ hostId }) => availability.reliable.has(hostId))) {
@@ -77,7 +86,6 @@ export function applyConfirmations(
     // With a newer record, other nodes may depend on this one.
     else if (reply?.kind === 'confirmed' && reply.epoch <= record.epoch) {
       reliable.add(hostId)
-      unreachable.push([hostId, reply.missed])
       if (!reply.roles.replica && availability.counted.replica.has(hostId))
         replicaNotes.push(
           describeExclusion(

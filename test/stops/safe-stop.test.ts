@@ -184,3 +184,32 @@ test('a replica counts for a stop if it refuses only a coordinator that it sees 
     observer === 'n3' && member === 'n1' ? { liveness: 'down' } : {}
   expect(await requestStop(cluster, 'n1')).toEqual([])
 })
+
+const fiveReplicas = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'), 5)
+
+const REASONS_NOT_TO_COUNT: Readonly<Record<string, (cluster: StopCluster) => void>> = {
+  'is unstable': (cluster) => {
+    cluster.getEvidence = (_, member) => (member === 'n4' ? CRASH_LOOP : [])
+  },
+  'is suspected': (cluster) => {
+    cluster.getGossip = (observer, member) =>
+      observer === 'n1' && member === 'n4' ? { liveness: 'suspect' } : {}
+  },
+  'has a newer ring record': (cluster) => {
+    const newer = applyChanges(fiveReplicas, [{ kind: 'configure', name: 'app.a', value: '1' }])
+    cluster.getRecord = (observer) => (observer === 'n4' ? newer : fiveReplicas)
+  },
+}
+
+test.each(Object.entries(REASONS_NOT_TO_COUNT))(
+  'a member that %s keeps its quorum as a coordinator, but need not reply',
+  async (_, impose) => {
+    const cluster = new StopCluster(fiveReplicas)
+    impose(cluster)
+    expect(await cluster.settle(Random.from(1), cluster.check('n1'))).toEqual([])
+    cluster.isLinkOpen = (from, to) => from !== 'n4' || to === 'n1' || to === 'n2'
+    expect(await requestStop(cluster, 'n1')).toContain('rows.unavailable')
+    cluster.end('n4')
+    expect(await requestStop(cluster, 'n1')).toEqual([])
+  },
+)
