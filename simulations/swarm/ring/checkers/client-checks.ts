@@ -48,6 +48,7 @@ export interface ClientObserver {
   /** Whether this coordinator's responses are subject to the consistency checks. */
   checkAuthoritative(host: VirtualHost): boolean
   getRowStore(hostId: string): RowStore
+  findAncestor(descendant: RingRecord, epoch: number): RingRecord | undefined
   /** Called when a write is acknowledged by the replicas of the given epoch. */
   onWriteAcknowledged(host: VirtualHost, key: string, version: Uint8Array, epoch: number): void
 }
@@ -107,7 +108,7 @@ export class ClientChecks {
     const level = getCheckedLevel(call)
     this.observer.combinations.record('write')
     return {
-      lowerBound: this.history.getLowerBound(key, level, describeCoordinator(call)),
+      lowerBound: this.history.getLowerBound(key, level, this.describeCoordinator(call)),
       operation: this.observer.operations.startWrite(key, value, { level, dc: call.host.dc }),
     }
   }
@@ -137,7 +138,7 @@ export class ClientChecks {
     if (fence !== undefined) history.tokenOrder.recordResult(fence, key, value)
     const violation = history.checkNotShadowed(key, lowerBound, version)
     if (violation !== undefined) observer.reportViolation('ahead', host, violation)
-    history.recordAck(key, level, describeCoordinator(call), version)
+    history.recordAck(key, level, this.describeCoordinator(call), version)
     observer.operations.acknowledgeWrite(operation, { level, dc: host.dc })
     operation.version = version
     observer.onWriteAcknowledged(host, key, version, epoch)
@@ -149,7 +150,7 @@ export class ClientChecks {
     const level = getCheckedLevel(call)
     this.observer.combinations.record('read')
     return {
-      lowerBound: history.getLowerBound(key, level, describeCoordinator(call)),
+      lowerBound: history.getLowerBound(key, level, this.describeCoordinator(call)),
       operation: this.observer.operations.startRead(key, { level, dc: call.host.dc }),
       // Only these levels observe everything that was acknowledged or returned to a lock holder.
       fencedResultCount: GLOBAL_QUORUM_LEVELS.has(level) ? history.tokenOrder.countResults(key) : 0,
@@ -174,7 +175,7 @@ export class ClientChecks {
     read.operation.version = version
     if (value !== null) this.checkValueWasWritten(call, value)
     this.checkFencingOrder(call, read, value)
-    if (version !== null) history.recordRead(key, level, describeCoordinator(call), version)
+    if (version !== null) history.recordRead(key, level, this.describeCoordinator(call), version)
   }
 
   /** Checks that a hung disk or an oversized key does not make an unrelated operation fail. */
@@ -231,6 +232,17 @@ export class ClientChecks {
     if (outcome.kind === 'row' && outcome.repaired.length > 0) observer.count('read repairs')
   }
 
+  /**
+   * The datacenter of a coordinator, and the record by which it chooses replicas. An external store
+   * may still use a record that its agent no longer has.
+   */
+  private describeCoordinator({ host, node }: ClientCall): CoordinatorInfo {
+    const record =
+      node.servingRecord ??
+      (node.record && this.observer.findAncestor(node.record.record, node.servingEpoch))
+    return { dc: host.dc, record: assertDefined(record, 'the record of a coordinator') }
+  }
+
   /** Returns the disks to which the coordinator sends a write of the call's key. */
   private listReplicaDisks({ node, request }: ClientCall): RowStore[] {
     const record = node.record?.record
@@ -263,11 +275,6 @@ export class ClientChecks {
 /** The level whose guarantees apply. A fencing token may raise it above the requested one. */
 function getCheckedLevel({ request }: ClientCall): ConsistencyLevel {
   return getPromisedLevel(request.level, request.fence !== undefined)
-}
-
-/** The datacenter of a coordinator, and the record by which it chooses replicas. */
-function describeCoordinator({ host, node }: ClientCall): CoordinatorInfo {
-  return { dc: host.dc, record: assertDefined(node.servingRecord, 'the record of a coordinator') }
 }
 
 /** Returns the version that replicas store for a write with this timestamp. */

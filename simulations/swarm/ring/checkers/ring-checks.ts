@@ -127,6 +127,10 @@ export class RingChecks implements ClientObserver, RingCheckContext {
     this.serving = new ServingChecks(this, this.chainChecks.records)
   }
 
+  findAncestor(descendant: RingRecord, epoch: number): RingRecord | undefined {
+    return this.chainChecks.findAncestor(descendant, epoch)
+  }
+
   findRowStore(hostId: HostId): RowStore | undefined {
     return this.stores.get(hostId)
   }
