@@ -3,6 +3,7 @@ import { describe, expect, test } from '@jest/globals'
 import { locateRow } from '../../simulations/swarm/ring/checkers/data-loss.js'
 import {
   findFutureRowExemption,
+  findHungReplicaExemption,
   findUntestedLinkExemption,
 } from '../../simulations/swarm/ring/drills/drill-exemptions.js'
 import { KEYSPACE } from '../../simulations/swarm/ring/keyspace.js'
@@ -62,6 +63,30 @@ describe('a request that fails after a stop, beside a blocked link', () => {
     ['the link has been reported', { blockedLink: [] }],
   ])('is not excused if %s', (_, change) => {
     expect(findUntestedLinkExemption(withVoters(voters), { ...failure, ...change })).toBeUndefined()
+  })
+})
+
+describe('a read that fails after a stop, beside a hung store', () => {
+  const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 2)
+  const replicas = locateRow(record, 'cart')?.plan.reads.members.map(({ id }) => id) ?? []
+  const others = record.members.map(({ hostId }) => hostId).filter((id) => !replicas.includes(id))
+  const failure = {
+    key: 'cart',
+    stopped: [at(others, 0)],
+    hung: [at(replicas, 0)],
+    wasUnwritable: true,
+  }
+
+  test('is excused if its quorum needed that store before the stop', () => {
+    expect(findHungReplicaExemption(record, failure)).toBeDefined()
+  })
+
+  test.each([
+    ['its row could be written before the stop', { wasUnwritable: false }],
+    ['a replica of its row has stopped', { stopped: [at(others, 0), at(replicas, 1)] }],
+    ['the store is no replica of its row', { hung: [at(others, 1)] }],
+  ])('is not excused if %s', (_, change) => {
+    expect(findHungReplicaExemption(record, { ...failure, ...change })).toBeUndefined()
   })
 })
 

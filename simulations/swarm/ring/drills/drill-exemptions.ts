@@ -2,6 +2,7 @@
 import { compareBytes } from '../../../../src/base/byte-order.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
+import { includesReplica } from '../../../../src/cluster/plan/replica-plan.js'
 import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.js'
 import { decodeRowVersion, decodeVersionMillis } from '../../../../src/features/kv/core/version.js'
 import type { HostId } from '../../../../src/gossip/identity.js'
@@ -46,6 +47,28 @@ function listGroups(record: RingRecord): (readonly HostId[])[] {
   })
   const ringVoters = getRingVoters(record).map(({ hostId }) => hostId)
   return [...replicaGroups, ringVoters, record.locks?.voters ?? []]
+}
+
+/** A request that fails after a stop, while some stores hang. */
+interface FailureBesideHang extends Pick<FailureAfterStop, 'key' | 'stopped'> {
+  readonly hung: readonly HostId[]
+  /** Whether a write of the row failed before the stop, at the same coordinator and level. */
+  readonly wasUnwritable: boolean
+}
+
+/**
+ * A hung store answers reads until its agent notices the hang. A quorum that needs it loses its
+ * writes at once and its reads later, with or without the stop of a node that is no replica.
+ */
+export function findHungReplicaExemption(
+  record: RingRecord,
+  { key, stopped, hung, wasUnwritable }: FailureBesideHang,
+): string | undefined {
+  const sets = locateRow(record, key)?.plan.writes ?? []
+  const isReplica = (hostId: HostId): boolean => sets.some((set) => includesReplica(set, hostId))
+  return wasUnwritable && hung.some(isReplica) && !stopped.some(isReplica)
+    ? 'a hung replica, and not the stop, makes a read fail'
+    : undefined
 }
 
 interface MissingRow {

@@ -10,7 +10,7 @@ import {
   requestSafeStops,
   seemsSafeToStop,
 } from './agent-verdicts.js'
-import { findUntestedLinkExemption } from './drill-exemptions.js'
+import { findHungReplicaExemption, findUntestedLinkExemption } from './drill-exemptions.js'
 import {
   describeRequest,
   findKeyPerRange,
@@ -147,6 +147,9 @@ async function checkStop(
     .flatMap((host) => levels.flatMap((level) => listRequests(host, keys, level)))
     .map((request): RowRequest => ({ ...request, valueBytes }))
   const stagesBefore = formatMoveStages(cluster)
+  const hung = cluster.tokenOwners
+    .map(({ hostId }) => hostId)
+    .filter((hostId) => checks.getRowStore(hostId).hangsUntil > world.now)
   const failedBefore = await probes.send(requests)
   const hadLocks = (await probes.acquireLock(client)) !== undefined
   const hadRingChanges = await probes.changeSetting(client)
@@ -157,13 +160,15 @@ async function checkStop(
   await cluster.advance(GOSSIP_SPREAD_MS)
 
   let failed = await probes.send(requests.filter((request) => !failedBefore.includes(request)))
-  failed = failed.filter(({ key, coordinator }) => {
-    const exemption = findUntestedLinkExemption(record, {
-      key,
-      coordinator: coordinator.hostId,
-      stopped: hosts.map(({ hostId }) => hostId),
-      blockedLink: unreportedLink.map(({ hostId }) => hostId),
-    })
+  const stopped = hosts.map(({ hostId }) => hostId)
+  const blockedLink = unreportedLink.map(({ hostId }) => hostId)
+  const failuresBefore = new Set(failedBefore.map(describeRequest))
+  failed = failed.filter((request) => {
+    const failure = { key: request.key, coordinator: request.coordinator.hostId, stopped }
+    const wasUnwritable = failuresBefore.has(describeRequest({ ...request, kind: 'write' }))
+    const exemption =
+      findUntestedLinkExemption(record, { ...failure, blockedLink }) ??
+      findHungReplicaExemption(record, { ...failure, hung, wasUnwritable })
     return exemption === undefined || !checks.exemptions.allow(exemption)
   })
   const losesLocks = hadLocks && (await probes.acquireLock(client)) === undefined
