@@ -320,3 +320,21 @@ describe('drain or leave with a node name', () => {
     expect(err.trimEnd().split('\n')).toHaveLength(1)
   })
 })
+
+test('drain --wait pauses longer after a check that took long', async () => {
+  const now = performance.now.bind(performance)
+  let requestCount = 0
+  // The first check takes ten seconds, which leaves time for more than one of the usual pauses.
+  const clock = jest
+    .spyOn(performance, 'now')
+    .mockImplementation(() => now() + (requestCount > 0 ? 10_000 : 0))
+  const handleRequest = (_: IncomingMessage, response: ServerResponse): void => {
+    requestCount++
+    sendJson(response, { safe: false, node: 'n5', reasons }, 503)
+  }
+  await withServer(handleRequest, async (api) => {
+    const args = ['drain', '--check', '--wait', '10.7', '--api', api]
+    expect(await runCli(args, new FakeContext())).toBe(1)
+  }).finally(() => clock.mockRestore())
+  expect(requestCount).toBe(2)
+})

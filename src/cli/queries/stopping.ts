@@ -22,6 +22,8 @@ import { resolveNodeUrl } from './url-of-node.js'
 import type { QueryOptions } from '../query-options.js'
 
 const POLL_INTERVAL_MS = 500
+/** A check that takes long keeps other nodes busy, so the pause after it is this many times as long. */
+const PAUSE_PER_CHECK_TIME = 2
 /** The agent itself waits up to four seconds for the confirmations of other nodes. */
 const CHECK_TIMEOUT_MS = 10_000
 
@@ -154,6 +156,7 @@ function waitUntilSafe(
     let isTimeUp = seconds === 0
     for (;;) {
       const isLast = isTimeUp || interrupt.aborted
+      const startedAt = performance.now()
       const response = await fetchStopSafety(url).catch((error: unknown) => {
         const mayRetry = !isLast && lastReasons !== '' && isAgentUnavailable(error)
         if (!mayRetry || ++failedPolls === MAX_FAILED_POLLS) throw error
@@ -169,9 +172,11 @@ function waitUntilSafe(
         lastReasons = why
       }
       const remainingMs = Math.max(0, deadline - performance.now())
+      const checkMs = response === undefined ? 0 : performance.now() - startedAt
+      const pauseMs = Math.max(POLL_INTERVAL_MS, PAUSE_PER_CHECK_TIME * checkMs)
       // Decided before the sleep, because a timer may fire slightly before the deadline.
-      isTimeUp = remainingMs <= POLL_INTERVAL_MS
-      await abortableSleep(Math.min(POLL_INTERVAL_MS, remainingMs), interrupt)
+      isTimeUp = remainingMs <= pauseMs
+      await abortableSleep(Math.min(pauseMs, remainingMs), interrupt)
     }
   })
 }
