@@ -307,6 +307,7 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
   private createSafeStop(): SafeStop {
     const { node, clock } = this
     return new SafeStop({
+      clock,
       self: () => node.self,
       view: () => node.view(clock.now()),
       ring: () => node.lazyRingView(),

@@ -75,8 +75,10 @@ export function applyConfirmations(
   const reliable = new Set<HostId>()
   const unreachable = [...availability.unreachable]
   // A member needs its quorums whether or not it counts in them.
-  for (const [hostId, reply] of replies)
+  for (const { hostId } of view.members) {
+    const reply = replies.get(hostId)
     if (reply?.kind === 'confirmed') unreachable.push([hostId, reply.missed])
+  }
   const unreliableNotes = [...availability.unreliableNotes]
   const replicaNotes = [...availability.replicaNotes]
   for (const member of view.members.filter(({ hostId }) => availability.reliable.has(hostId))) {

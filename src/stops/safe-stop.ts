@@ -32,6 +32,7 @@ import {
   type StopObjection,
 } from '../reports/stop-safety.js'
 import { applyConfirmations, planConfirmations, type StopReplies } from './confirmations.js'
+import { sendPaced, type PacingClock } from './pacing.js'
 import {
   CONFIRM_METHOD,
   ConfirmReply,
@@ -51,6 +52,7 @@ const YIELDED: StopObjection = {
 }
 
 export interface SafeStopDeps {
+  readonly clock: PacingClock
   self(): HostId
   view(): GossipView
   ring(): RingView
@@ -82,7 +84,7 @@ export class SafeStop implements Pick<Service, 'answer'> {
   /** Returns the reasons why this node should not stop now. It reserves nothing. */
   async check(): Promise<readonly StopObjection[]> {
     const predicted = this.predict()
-    return predicted.length > 0 ? predicted : this.decide(await this.collectReplies(false))
+    return predicted.length > 0 ? predicted : this.decide(await this.collectReplies())
   }
 
   /**
@@ -95,7 +97,7 @@ export class SafeStop implements Pick<Service, 'answer'> {
     const intention = Symbol('intention to stop')
     this.intentions.add(intention)
     try {
-      const replies = await this.collectReplies(true)
+      const replies = await this.collectReplies(intention)
       const objections = this.intentions.has(intention) ? this.decide(replies) : [YIELDED]
       if (objections.length === 0) stop()
       return objections
@@ -110,17 +112,21 @@ export class SafeStop implements Pick<Service, 'answer'> {
     return findStopObjections(deps.view(), deps.ring(), deps.recent())
   }
 
-  private async collectReplies(intendsToStop: boolean): Promise<StopReplies> {
+  /** @param intention undefined for a mere check */
+  private async collectReplies(intention?: symbol): Promise<StopReplies> {
     const assessment = this.assess()
     const from = this.deps.self()
-    const replies = [...(assessment ? planConfirmations(assessment) : [])].map(
-      async ([{ hostId: to, address }, peers]) => {
-        const body = encodeOrThrow(ConfirmRequest, { to, from, intendsToStop, peers })
-        const reply = await this.tryCall(address, CONFIRM_METHOD, body, CONFIRM_TIMEOUT_MS)
-        return [to, reply && decodePrefix(ConfirmReply, reply)] as const
-      },
-    )
-    return new Map(await Promise.all(replies))
+    const intendsToStop = intention !== undefined
+    const plan = assessment ? [...planConfirmations(assessment)] : []
+    const replies = new Map<HostId, ConfirmReply | undefined>()
+    await sendPaced(plan, this.deps.clock, async ([{ hostId: to, address }, peers]) => {
+      // An attempt that has given way must not make others give way.
+      if (intendsToStop && !this.intentions.has(intention)) return
+      const body = encodeOrThrow(ConfirmRequest, { to, from, intendsToStop, peers })
+      const reply = await this.tryCall(address, CONFIRM_METHOD, body, CONFIRM_TIMEOUT_MS)
+      replies.set(to, reply && decodePrefix(ConfirmReply, reply))
+    })
+    return replies
   }
 
   /** Gossip and the ring may have changed during the wait, so this reads both again. */

@@ -28,7 +28,7 @@ const ECHO_METHOD = `${LINK_SERVICE}/echo`
 
 /** More than a jumbo frame, and less than TCP's initial window, so it costs no further round trip. */
 const ECHO_BYTES = 10_000
-/** Three packets on Ethernet. A stop makes hundreds of calls at once, which larger ones would slow. */
+/** Three packets on Ethernet. A stop makes hundreds of calls, which larger ones would slow. */
 const PADDED_BYTES = 3000
 /** The pause before each round of tests. By the first, most members that have crashed are down. */
 const ROUND_INTERVAL_MS: Millis = 3000
