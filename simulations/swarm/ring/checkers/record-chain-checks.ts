@@ -148,12 +148,12 @@ export class RecordChainChecks {
   }
   // ANCHOR_END: look
 
-  /** Returns the chain that a record belongs to; an empty one if it is the first of a recovery. */
   /** Returns the agreed record of an epoch, in the chain to which `descendant` belongs. */
   findAncestor(descendant: RingRecord, epoch: number): RingRecord | undefined {
     return this.getChain(descendant)[epoch - 1]?.record
   }
 
+  /** Returns the chain that a record belongs to; an empty one if it is the first of a recovery. */
   private getChain({ generation }: RingRecord): readonly EncodedRecord[] {
     const isCurrent = generation === this.records.at(-1)?.generation
     return isCurrent ? this.agreed : (this.abandonedChains.get(generation) ?? [])
