@@ -5,6 +5,7 @@ import type { Node } from '../../src/node/node.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { HostClock, type Micros } from './clock.js'
 import { CpuMeter } from './cpu-costs.js'
+import { DatagramTurns } from './datagram-turns.js'
 import type { Processor } from './processor.js'
 
 /** An input to a process, other than its timer. */
@@ -107,6 +108,8 @@ export class VirtualHost<M = Node> {
   /** Inputs that arrived while the process was paused; bounded by the two limits above. */
   private backlog: ProcessInput[] = []
   private datagramsInBacklog = 0
+  /** Used only at an agent's costs. */
+  datagramTurns = new DatagramTurns<ProcessInput>()
 
   constructor(
     name: string,
@@ -158,7 +161,7 @@ export class VirtualHost<M = Node> {
   }
 
   get hasBacklog(): boolean {
-    return this.backlog.length > 0
+    return this.backlog.length > 0 || !this.datagramTurns.isEmpty
   }
 
   get backlogLength(): number {
@@ -193,6 +196,7 @@ export class VirtualHost<M = Node> {
     this.onLoaded = undefined
     this.backlog = []
     this.datagramsInBacklog = 0
+    this.datagramTurns = new DatagramTurns()
     this.cpu.endProcess()
   }
 
@@ -219,6 +223,6 @@ export class VirtualHost<M = Node> {
   }
 }
 
-function isDatagram(input: ProcessInput): boolean {
+export function isDatagram(input: ProcessInput): boolean {
   return input.kind === 'message' && input.via === 'datagram'
 }
