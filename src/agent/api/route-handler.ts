@@ -43,7 +43,9 @@ interface BivariantHandler<Request, Result> {
  */
 export type Handler<R extends Route> = BivariantHandler<
   RouteRequest<R>,
-  HttpResponse | DeepReadonly<RouteResponse<R>> | Promise<HttpResponse>
+  | HttpResponse
+  | DeepReadonly<RouteResponse<R>>
+  | Promise<HttpResponse | DeepReadonly<RouteResponse<R>>>
 >['handle']
 
 /** One handler per route. */
