@@ -156,7 +156,10 @@ export class Node
 
   /** Handles the result of the disk write with this ticket. */
   stored(ticket: Ticket, ok: boolean, now: Millis): Effects {
-    return concatEffects(this.catchUp(now), this.handleWriteResult(ticket, ok, now))
+    // Gossip writes each member that it admits, which is no input for a decision of the ring.
+    const defersTick = this.hasDeferredTick && this.tickets.resolve(ticket)?.source === 'gossip'
+    const earlier = defersTick ? this.detectPause(now) : this.catchUp(now)
+    return concatEffects(earlier, this.handleWriteResult(ticket, ok, now, defersTick))
   }
 
   private catchUp(now: Millis): Effects {
@@ -312,13 +315,18 @@ export class Node
     return hasFeature(this.record?.record.features ?? 0, 'valueRegisters')
   }
 
-  private handleWriteResult(ticket: Ticket, ok: boolean, now: Millis): Effects {
+  private handleWriteResult(
+    ticket: Ticket,
+    ok: boolean,
+    now: Millis,
+    defersTick: boolean,
+  ): Effects {
     const write = this.tickets.resolve(ticket)
     if (write === undefined) return []
     const { source, localTicket } = write
     switch (source) {
       case 'gossip':
-        return this.runConsensus(this.gossip.stored(localTicket, ok, now), now)
+        return this.runConsensus(this.gossip.stored(localTicket, ok, now), now, defersTick)
       case 'ring':
         this.consensus.handleWriteResult(localTicket, ok, now)
         return this.runConsensus([], now)

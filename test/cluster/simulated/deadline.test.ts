@@ -88,6 +88,31 @@ test('a late node runs its deferred tick before it handles a ring message (seed 
   expect(firstTick).toBeLessThan(receipt)
 })
 
+test('a late node does not run its deferred tick when gossip has stored a member (seed 1)', () => {
+  const { world, hosts } = bootstrapCluster(3, { seed: 1 })
+  world.run(5000)
+  const late = nth(hosts, 0)
+  const node = assertDefined(late.node, 'the running node')
+  const waiting: SentMessage[] = []
+  world.network.onSent = (sent) => {
+    if (sent.to === late.address && sent.via === 'datagram') waiting.push(sent)
+  }
+  world.stall(late, 60_000)
+  world.sendCommand(nth(hosts, 2), { kind: 'leave' })
+  world.run(2000)
+  const writes = waiting
+    .flatMap(({ from, bytes, via }) => node.receive(from.address, bytes, via, world.now))
+    .filter((effect) => effect.kind === 'persist')
+  expect(writes.length).toBeGreaterThan(0)
+  const tick = jest.spyOn(RingConsensus.prototype, 'tick')
+  for (const { ticket } of writes) node.stored(ticket, true, world.now)
+  const ticks = [tick.mock.calls.length]
+  node.wake(world.now)
+  ticks.push(tick.mock.calls.length)
+  tick.mockRestore()
+  expect(ticks).toEqual([0, 1])
+})
+
 test('a late node runs the ring once for all waiting reports, closed connections and metadata (seed 1)', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })
   world.run(5000)
