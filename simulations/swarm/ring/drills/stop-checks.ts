@@ -147,15 +147,15 @@ async function checkStop(
     .flatMap((host) => levels.flatMap((level) => listRequests(host, keys, level)))
     .map((request): RowRequest => ({ ...request, valueBytes }))
   const stagesBefore = formatMoveStages(cluster)
-  const hung = cluster.tokenOwners
-    .map(({ hostId }) => hostId)
-    .filter((hostId) => checks.getRowStore(hostId).hangsUntil > world.now)
   const failedBefore = await probes.send(requests)
   const hadLocks = (await probes.acquireLock(client)) !== undefined
   const hadRingChanges = await probes.changeSetting(client)
 
   const hosts = await perform()
   if (hosts.length === 0) return
+  const hung = cluster.tokenOwners
+    .map(({ hostId }) => hostId)
+    .filter((hostId) => checks.getRowStore(hostId).hangsUntil > world.now)
   for (const host of hosts) world.crash(host)
   await cluster.advance(GOSSIP_SPREAD_MS)
 
