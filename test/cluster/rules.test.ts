@@ -79,6 +79,7 @@ function createRules(name: string, replaces = '', others: readonly MemberEntry[]
       canVote,
       isDiskStale: false,
       blocked,
+      hasMetVoters: true,
       hasForeignRing: false,
       now,
     })

@@ -2,7 +2,8 @@
 import { expect, test } from '@jest/globals'
 import { injectFault } from '../../../simulations/engine/fault.js'
 import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
-import { assertDefined } from '../../../src/base/assert.js'
+import { assert, assertDefined } from '../../../src/base/assert.js'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
 import { decodeRingMessage } from '../../../src/cluster/changes/wire/message.js'
 import { isVoter } from '../../../src/cluster/record/record.js'
 
@@ -48,6 +49,25 @@ test('after a power cut of members that are short of CPU time, each asks only th
   expect(world.until(areConfirmed, 200_000, 500)).toBeDefined()
   expect(queries.ofVoters / MEMBERS / voters.length).toBeLessThan(2.5)
   expect(queries.ofOthers).toBe(0)
+})
+
+test('while members keep coming up after a power cut, they neither query each other nor replace voters', () => {
+  const { world, voters, queries } = startRing()
+  const others = world.hosts.filter((host) => !voters.includes(host))
+  const [early] = voters
+  assert(early !== undefined, 'the ring has a voter')
+  for (const host of world.hosts) world.crash(host)
+  for (const host of [early, ...others]) {
+    world.start(host, [early.address])
+    world.run(300)
+  }
+  expect({ queries: queries.ofOthers, hasRequest: early.disk.has(ringKeys.requests) }).toEqual({
+    queries: 0,
+    hasRequest: false,
+  })
+  expect(
+    world.until(() => early.node?.canServeRows(early.hostId) === true, 20_000, 500),
+  ).toBeDefined()
 })
 
 test('a restarted member of a large ring repeats a query whose reply was lost', () => {

@@ -237,7 +237,8 @@ export class StaleDiskCheck {
   }
 
   /**
-   * While a majority of the voters is up, they may be busy replying, so only `queryRounds` count.
+   * While a majority of the voters is up, they may be busy replying. While members are coming up, this
+   * node may just not have found the voters yet. In both cases only `queryRounds` count.
    * The extra rounds are skipped if waiting is unlikely to help: a majority needs voters of other
    * datacenters that are not up, while most of this one is up and no more of it is coming up.
    */
@@ -247,14 +248,18 @@ export class StaleDiskCheck {
     const localPeers = listDatacenterPeers(record, self)
     const voters = getRingVoters(record)
     const present = voters.filter(({ hostId }) => hostId === self || peers.isPresent(hostId))
-    const rounds = present.length >= majority(voters.length) ? this.queryRounds : this.voterRounds
+    const isDiscovering = localPeers.some(({ hostId }) =>
+      peers.hasComeUpSince(hostId, this.lastDatacenterTimeoutAt),
+    )
+    const mayBeBusy = isDiscovering || present.length >= majority(voters.length)
+    const rounds = mayBeBusy ? this.queryRounds : this.voterRounds
     if (rounds >= 2 + countExtraRounds(localPeers.length)) return true
     const dc = findRingMember(record, self)?.dc
     const expected = voters.filter((voter) => voter.dc === dc || peers.isPresent(voter.hostId))
     return (
       expected.length < majority(voters.length) &&
       hasDatacenterMajority(record, self, (hostId) => peers.isPresent(hostId)) &&
-      !localPeers.some(({ hostId }) => peers.hasComeUpSince(hostId, this.lastDatacenterTimeoutAt))
+      !isDiscovering
     )
   }
 
