@@ -17,7 +17,7 @@ test('members of a large ring that all miss a record spread their requests for i
   const requests: string[] = []
   const requesters = new Set<string>()
   world.network.onSent = ({ from, to, bytes }) => {
-    if (decodeRingMessage(bytes)?.body.kind !== 'fetchRecords') return
+    if (voters.includes(from) || decodeRingMessage(bytes)?.body.kind !== 'fetchRecords') return
     requests.push(to)
     requesters.add(from.name)
   }
@@ -33,7 +33,7 @@ test('members of a large ring that all miss a record spread their requests for i
   submitChange(world, nth(voters, 0), { kind: 'configure', name: 'app.mode', value: 'new' })
   const isSpread = (): boolean => world.hosts.every((host) => getRingEpoch(host) > record.epoch)
   expect(world.until(isSpread, 3000, 100)).toBeDefined()
-  expect(requesters.size).toBeGreaterThanOrEqual(MEMBERS - voters.length)
+  expect(requesters.size).toBe(MEMBERS - voters.length)
   const counts = world.hosts.map(({ address }) => requests.filter((to) => to === address).length)
   expect(Math.max(...counts)).toBeLessThan(MEMBERS / 4)
 })

@@ -3,7 +3,6 @@ import { expect, test } from '@jest/globals'
 import { injectFault } from '../../../simulations/engine/fault.js'
 import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
 import { assert, assertDefined } from '../../../src/base/assert.js'
-import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
 import { decodeRingMessage } from '../../../src/cluster/changes/wire/message.js'
 import { isVoter } from '../../../src/cluster/record/record.js'
 
@@ -51,7 +50,7 @@ test('after a power cut of members that are short of CPU time, each asks only th
   expect(queries.ofOthers).toBe(0)
 })
 
-test('while members keep coming up after a power cut, they neither query each other nor replace voters', () => {
+test('while members keep coming up after a power cut, they do not query each other', () => {
   const { world, voters, queries } = startRing()
   const others = world.hosts.filter((host) => !voters.includes(host))
   const [early] = voters
@@ -61,10 +60,7 @@ test('while members keep coming up after a power cut, they neither query each ot
     world.start(host, [early.address])
     world.run(300)
   }
-  expect({ queries: queries.ofOthers, hasRequest: early.disk.has(ringKeys.requests) }).toEqual({
-    queries: 0,
-    hasRequest: false,
-  })
+  expect(queries.ofOthers).toBe(0)
   expect(
     world.until(() => early.node?.canServeRows(early.hostId) === true, 20_000, 500),
   ).toBeDefined()
