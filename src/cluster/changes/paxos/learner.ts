@@ -288,8 +288,10 @@ export class Learner {
     const sources = madeProgress ? ahead : this.listRetrySources(ahead)
     const next =
       pickOtherPeer(sources, catchUpFetch.lastPeer, this.catchUpRandom) ?? catchUpFetch.lastPeer
+    // If no peer gossips the epoch, `lastPeer` is its only known holder, and must be remembered.
+    const substitute = madeProgress || ahead.length === 0 ? undefined : this.pickSubstitute()
     if (next === undefined) this.scheduleCatchUpRetry(now)
-    else this.requestNewerRecords(madeProgress ? next : (this.pickSubstitute() ?? next), now)
+    else this.requestNewerRecords(substitute ?? next, now)
   }
 
   /**
