@@ -603,6 +603,63 @@
     }
   };
 
+  // src/base/datagram-stack.ts
+  var SLOW_DATAGRAM_MS = 50;
+  var DATAGRAM_TURN_MS = 400;
+  var MAX_WAITING = 1024;
+  var MAX_AGE_MS = 2e4;
+  var DatagramStack = class {
+    /** Oldest first. */
+    waiting = [];
+    push(datagram, now) {
+      if (this.waiting.push({ datagram, receivedAt: now }) > MAX_WAITING) this.waiting.shift();
+    }
+    takeNewest(now) {
+      const newest = this.waiting.pop();
+      if (newest !== void 0 && now - newest.receivedAt <= MAX_AGE_MS) return newest.datagram;
+      this.clear();
+      return void 0;
+    }
+    get isEmpty() {
+      return this.waiting.length === 0;
+    }
+    clear() {
+      this.waiting = [];
+    }
+  };
+
+  // simulations/engine/datagram-turns.ts
+  var DatagramTurns = class {
+    waiting = new DatagramStack();
+    /** When the process began the datagram that it handles directly, if any. */
+    startedAt = NEVER;
+    isTurnScheduled = false;
+    turnEndsAt = NEVER;
+    /** Called whenever the process is ready for its next input. */
+    endStep(now) {
+      this.isTurnScheduled ||= now - this.startedAt >= SLOW_DATAGRAM_MS;
+      this.startedAt = NEVER;
+    }
+    /** @returns false if the datagram must be handled now */
+    setAside(datagram, now) {
+      if (this.isTurnScheduled) this.waiting.push(datagram, now);
+      else this.startedAt = now;
+      return this.isTurnScheduled;
+    }
+    /** Returns the next datagram of the turn that ends an iteration of the event loop. */
+    takeInTurn(now) {
+      this.turnEndsAt = Math.min(this.turnEndsAt, now + DATAGRAM_TURN_MS);
+      const datagram = now < this.turnEndsAt ? this.waiting.takeNewest(now) : void 0;
+      if (datagram !== void 0) return datagram;
+      this.turnEndsAt = NEVER;
+      this.isTurnScheduled = !this.isEmpty;
+      return void 0;
+    }
+    get isEmpty() {
+      return this.waiting.isEmpty;
+    }
+  };
+
   // simulations/engine/host.ts
   var MAX_BACKLOG = 200;
   var MAX_RELIABLE_BACKLOG = 1e5;
@@ -679,6 +736,8 @@
     /** Inputs that arrived while the process was paused; bounded by the two limits above. */
     backlog = [];
     datagramsInBacklog = 0;
+    /** Used only at an agent's costs. */
+    datagramTurns = new DatagramTurns();
     constructor(name, index, location, hostId, address) {
       this.name = name;
       this.index = index;
@@ -717,7 +776,7 @@
       return input;
     }
     get hasBacklog() {
-      return this.backlog.length > 0;
+      return this.backlog.length > 0 || !this.datagramTurns.isEmpty;
     }
     get backlogLength() {
       return this.backlog.length;
@@ -744,6 +803,7 @@
       this.onLoaded = void 0;
       this.backlog = [];
       this.datagramsInBacklog = 0;
+      this.datagramTurns = new DatagramTurns();
       this.cpu.endProcess();
     }
     /** Resets the per-process state for a new start. The disk is retained. */
@@ -1348,15 +1408,27 @@
     }
     /** Returns undefined if it is the timer's turn. */
     takeInputBeforeTimer(host) {
-      if (!host.paysAgentCosts)
+      const { datagramTurns } = host;
+      if (!host.paysAgentCosts && datagramTurns.isEmpty)
         return host.inputsSinceTimer++ < MAX_INPUTS_BEFORE_TIMER ? host.takeFromBacklog() : void 0;
-      if (host.inputsLeftInTick === 0) {
+      const now = this.readClock(host);
+      datagramTurns.endStep(now);
+      for (; ; ) {
+        const input = this.takeInputOfTick(host, now) ?? datagramTurns.takeInTurn(now);
+        if (input !== void 0) return input;
         if (!host.hasBacklog || host.ticksSinceTimer === MAX_TICKS_BEFORE_TIMER) return void 0;
         host.ticksSinceTimer++;
         host.inputsLeftInTick = host.backlogLength;
       }
-      host.inputsLeftInTick--;
-      return host.takeFromBacklog();
+    }
+    /** Returns the next input of the current iteration that is not set aside. */
+    takeInputOfTick(host, now) {
+      while (host.inputsLeftInTick > 0) {
+        host.inputsLeftInTick--;
+        const input = host.takeFromBacklog();
+        if (input && !(isDatagram(input) && host.datagramTurns.setAside(input, now))) return input;
+      }
+      return void 0;
     }
     /** Pauses a process that has used up its turn. */
     waitForCore(host) {
