@@ -19,6 +19,12 @@ import { CoalescingWriter } from './coalescing-writer.js'
 const MAX_UNSENT_BYTES = 2 * (MAX_FRAME_BYTES + 4)
 /** How long a closing connection may keep sending buffered data. */
 const CLOSE_TIMEOUT_MS: Millis = 1000
+/**
+ * Once the peer's host has accepted a connection, the TLS handshake may take this many idle timeouts.
+ * A busy peer would otherwise reach each connection in its queue only after it was given up, and the
+ * retries would keep that queue full. A plaintext frame survives such a wait in the peer's socket.
+ */
+const IDLE_TIMEOUTS_PER_HANDSHAKE = 12
 
 export interface ConnectionListener {
   onFrame(bytes: Uint8Array): void
@@ -47,6 +53,9 @@ export class Connection {
    * was ever received.
    */
   private liveness: { isWaiting: boolean; wasAnswered: boolean } | undefined
+  /** Whether this node has dialled with TLS, and its frames still wait for the handshake. */
+  private awaitsHandshake: boolean
+  private timeouts = 0
 
   constructor(peer: Address, socket: Socket, idleTimeoutMs: Millis, listener: ConnectionListener) {
     this.peer = peer
@@ -55,6 +64,8 @@ export class Connection {
     this.idleTimeoutMs = idleTimeoutMs
     this.listener = listener
     socket.setTimeout(idleTimeoutMs, () => this.handleTimeout())
+    this.awaitsHandshake = socket.connecting && 'encrypted' in socket
+    if (this.awaitsHandshake) socket.once('secureConnect', () => (this.awaitsHandshake = false))
     socket.on('data', (chunk: Buffer) => this.handleData(chunk))
     socket.on('end', () => this.handlePeerClose())
     socket.on('error', (error) => {
@@ -136,6 +147,10 @@ export class Connection {
 
   private handleTimeout(): void {
     const isUnanswered = this.socket.connecting || this.liveness?.isWaiting === true
+    if (!isUnanswered && this.awaitsHandshake && ++this.timeouts < IDLE_TIMEOUTS_PER_HANDSHAKE) {
+      this.socket.setTimeout(this.idleTimeoutMs, () => this.handleTimeout())
+      return
+    }
     if (!isUnanswered && this.writer.unsentBytes === 0) this.closeReason = 'idle'
     this.socket.destroy()
   }
