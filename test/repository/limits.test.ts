@@ -34,6 +34,7 @@ import { MAX_IN_FLIGHT_BYTES } from '../../src/features/channels/agent/channels.
 import { MAX_RPC_PAYLOAD_BYTES } from '../../src/base/rpc.js'
 import { coreAgentSettings } from '../../src/agent/configuration/settings.js'
 import { MAX_STORE_SUBSCRIBERS } from '../../src/features/kv/agent/external-store-handlers.js'
+import { IDLE_TIMEOUTS_PER_HANDSHAKE } from '../../src/agent/net/connection.js'
 import { MAX_FRAME_BYTES } from '../../src/agent/net/frames.js'
 import { MAX_SNAPSHOT_BYTES } from '../../src/features/recording/agent/segment.js'
 import { MAX_STATE_BATCH_BYTES } from '../../src/agent/disk/state-store.js'
@@ -44,7 +45,7 @@ import { MAX_CONFIGURATION_BYTES } from '../../src/agent/configuration/configura
 import { MAX_NESTING_DEPTH } from '../../src/base/json.js'
 import { MAX_TOPOLOGY_BYTES } from '../../src/features/planner/cli/topology-source.js'
 import { MAX_SCENARIO_BYTES } from '../../simulations/command/scenario-file.js'
-import { HELD_STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.js'
+import { HELD_STREAM_IDLE_TIMEOUT_MS, STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.js'
 import {
   MAX_IN_FLIGHT_ROW_BYTES,
   MAX_ROW_KEY_BYTES,
@@ -145,6 +146,9 @@ const limits: Readonly<Record<string, string>> = {
   'Metadata per node (`maxMetadataBytes`)': formatBytes(protocolSettings.maxMetadataBytes.default),
   'Gossip connections': formatCount(MAX_CONNECTIONS),
   'Liveness connection idle timeout': formatSeconds(HELD_STREAM_IDLE_TIMEOUT_MS),
+  'TLS handshake of a gossip connection': formatSeconds(
+    IDLE_TIMEOUTS_PER_HANDSHAKE * STREAM_IDLE_TIMEOUT_MS,
+  ),
   'Gossip frame': formatBytes(MAX_FRAME_BYTES),
   'Broken links that an agent reports': formatCount(MAX_BROKEN_LINKS),
   'Partially received gossip frames': formatBytes(MAX_PARTIAL_FRAME_BYTES),

@@ -24,7 +24,7 @@ const CLOSE_TIMEOUT_MS: Millis = 1000
  * A busy peer would otherwise reach each connection in its queue only after it was given up, and the
  * retries would keep that queue full. A plaintext frame survives such a wait in the peer's socket.
  */
-const IDLE_TIMEOUTS_PER_HANDSHAKE = 12
+export const IDLE_TIMEOUTS_PER_HANDSHAKE = 12
 
 export interface ConnectionListener {
   onFrame(bytes: Uint8Array): void

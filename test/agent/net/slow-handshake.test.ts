@@ -1,5 +1,5 @@
 /** Tests how long an encrypted connection waits for a peer that is too busy for the handshake. */
-import { afterEach, expect, test } from '@jest/globals'
+import { afterEach, expect, jest, test } from '@jest/globals'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { Connection } from '../../../src/agent/net/connection.js'
@@ -66,7 +66,9 @@ test('an encrypted frame arrives although its handshake takes several idle timeo
 
 test('a connection whose handshake is never answered is lost after twelve idle timeouts', async () => {
   const { socket, reasons, expire } = await sendToBusyPeer()
+  const restartTimer = jest.spyOn(socket, 'setTimeout')
   expect(expire()).toBe(12)
+  expect(restartTimer).toHaveBeenCalledTimes(11)
   await once(socket, 'close')
   expect(reasons).toEqual(['lost'])
 })

@@ -288,7 +288,7 @@ export class Learner {
     const sources = madeProgress ? ahead : this.listRetrySources(ahead)
     const next =
       pickOtherPeer(sources, catchUpFetch.lastPeer, this.catchUpRandom) ?? catchUpFetch.lastPeer
-    // If no peer gossips the epoch, `lastPeer` is its only known holder, and must be remembered.
+    // If no peer gossips the epoch, `lastPeer` may be its only known holder, and must be remembered.
     const substitute = madeProgress || ahead.length === 0 ? undefined : this.pickSubstitute()
     if (next === undefined) this.scheduleCatchUpRetry(now)
     else this.requestNewerRecords(substitute ?? next, now)
