@@ -3,10 +3,11 @@ import { describe, expect, test } from '@jest/globals'
 import { locateRow } from '../../simulations/swarm/ring/checkers/data-loss.js'
 import {
   findFutureRowExemption,
-  findHungReplicaExemption,
+  findBrokenQuorumExemption,
   findUntestedLinkExemption,
 } from '../../simulations/swarm/ring/drills/drill-exemptions.js'
 import { KEYSPACE } from '../../simulations/swarm/ring/keyspace.js'
+import { simpleStrategy } from '../../src/ring/replication.js'
 import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.js'
 import { assertDefined, at } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
@@ -66,27 +67,51 @@ describe('a request that fails after a stop, beside a blocked link', () => {
   })
 })
 
-describe('a read that fails after a stop, beside a hung store', () => {
+describe('a read that fails after a stop, beside an impaired store', () => {
   const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 2)
   const replicas = locateRow(record, 'cart')?.plan.reads.members.map(({ id }) => id) ?? []
   const others = record.members.map(({ hostId }) => hostId).filter((id) => !replicas.includes(id))
   const failure = {
     key: 'cart',
     stopped: [at(others, 0)],
-    hung: [at(replicas, 0)],
+    level: 'QUORUM' as const,
+    coordinator: at(others, 1),
+    impaired: [at(replicas, 0)],
     wasUnwritable: true,
   }
 
   test('is excused if its quorum needed that store before the stop', () => {
-    expect(findHungReplicaExemption(record, failure)).toBeDefined()
+    expect(findBrokenQuorumExemption(record, failure)).toBeDefined()
   })
+
+  test.each([
+    ['EACH_QUORUM', true],
+    ['LOCAL_QUORUM', false],
+    ['QUORUM', false],
+  ] as const)(
+    'in another datacenter than the stopped replica is excused at %s: %s',
+    (level, isExcused) => {
+      const members = record.members.map((each) =>
+        failure.impaired.includes(each.hostId) ? { ...each, dc: 'remote' } : each,
+      )
+      const keyspaces = record.keyspaces.map((each) => ({
+        ...each,
+        replication: simpleStrategy(4),
+      }))
+      const exemption = findBrokenQuorumExemption(
+        { ...record, members, keyspaces },
+        { ...failure, level },
+      )
+      expect(exemption !== undefined).toBe(isExcused)
+    },
+  )
 
   test.each([
     ['its row could be written before the stop', { wasUnwritable: false }],
     ['a replica of its row has stopped', { stopped: [at(others, 0), at(replicas, 1)] }],
-    ['the store is no replica of its row', { hung: [at(others, 1)] }],
+    ['the store is no replica of its row', { impaired: [at(others, 1)] }],
   ])('is not excused if %s', (_, change) => {
-    expect(findHungReplicaExemption(record, { ...failure, ...change })).toBeUndefined()
+    expect(findBrokenQuorumExemption(record, { ...failure, ...change })).toBeUndefined()
   })
 })
 

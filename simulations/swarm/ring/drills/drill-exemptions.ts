@@ -2,8 +2,12 @@
 import { compareBytes } from '../../../../src/base/byte-order.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
-import { includesReplica } from '../../../../src/cluster/plan/replica-plan.js'
-import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.js'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
+import {
+  findRingMember,
+  getRingVoters,
+  type RingRecord,
+} from '../../../../src/cluster/record/record.js'
 import { decodeRowVersion, decodeVersionMillis } from '../../../../src/features/kv/core/version.js'
 import type { HostId } from '../../../../src/gossip/identity.js'
 import { getPlacement } from '../../../../src/ring/placement.js'
@@ -49,25 +53,32 @@ function listGroups(record: RingRecord): (readonly HostId[])[] {
   return [...replicaGroups, ringVoters, record.locks?.voters ?? []]
 }
 
-/** A request that fails after a stop, while some stores hang. */
-interface FailureBesideHang extends Pick<FailureAfterStop, 'key' | 'stopped'> {
-  readonly hung: readonly HostId[]
+/** A request that fails after a stop, while some stores hang or some links drop large packets. */
+interface FailureBesideFault extends Omit<FailureAfterStop, 'blockedLink'> {
+  readonly level: ConsistencyLevel
+  readonly impaired: readonly HostId[]
   /** Whether a write of the row failed before the stop, at the same coordinator and level. */
   readonly wasUnwritable: boolean
 }
 
 /**
- * A hung store answers reads until its agent notices the hang. A quorum that needs it loses its
- * writes at once and its reads later, with or without the stop of a node that is no replica.
+ * A hung store answers reads until its agent notices the hang, and a packet limit lets them pass while
+ * the row is small. A quorum that needs such a replica loses its writes at once and its reads later,
+ * with or without the stop of a node outside that quorum.
  */
-export function findHungReplicaExemption(
+export function findBrokenQuorumExemption(
   record: RingRecord,
-  { key, stopped, hung, wasUnwritable }: FailureBesideHang,
+  { key, level, coordinator, stopped, impaired, wasUnwritable }: FailureBesideFault,
 ): string | undefined {
-  const sets = locateRow(record, key)?.plan.writes ?? []
-  const isReplica = (hostId: HostId): boolean => sets.some((set) => includesReplica(set, hostId))
-  return wasUnwritable && hung.some(isReplica) && !stopped.some(isReplica)
-    ? 'a hung replica, and not the stop, makes a read fail'
+  const replicas = (locateRow(record, key)?.plan.writes ?? []).flatMap(({ members }) => members)
+  const localDc = findRingMember(record, coordinator)?.dc
+  const isBroken = replicas.some(({ id, dc }) => {
+    if (!impaired.includes(id) || (level === 'LOCAL_QUORUM' && dc !== localDc)) return false
+    const group = replicas.filter((each) => level === 'QUORUM' || each.dc === dc)
+    return group.every((each) => !stopped.includes(each.id))
+  })
+  return wasUnwritable && isBroken
+    ? 'an impaired replica, and not the stop, makes a read fail'
     : undefined
 }
 

@@ -10,7 +10,7 @@ import {
   requestSafeStops,
   seemsSafeToStop,
 } from './agent-verdicts.js'
-import { findHungReplicaExemption, findUntestedLinkExemption } from './drill-exemptions.js'
+import { findBrokenQuorumExemption, findUntestedLinkExemption } from './drill-exemptions.js'
 import {
   describeRequest,
   findKeyPerRange,
@@ -162,13 +162,19 @@ async function checkStop(
   let failed = await probes.send(requests.filter((request) => !failedBefore.includes(request)))
   const stopped = hosts.map(({ hostId }) => hostId)
   const blockedLink = unreportedLink.map(({ hostId }) => hostId)
+  const impaired = [...hung, ...avoided.map(({ hostId }) => hostId)]
   const failuresBefore = new Set(failedBefore.map(describeRequest))
   failed = failed.filter((request) => {
     const failure = { key: request.key, coordinator: request.coordinator.hostId, stopped }
     const wasUnwritable = failuresBefore.has(describeRequest({ ...request, kind: 'write' }))
     const exemption =
       findUntestedLinkExemption(record, { ...failure, blockedLink }) ??
-      findHungReplicaExemption(record, { ...failure, hung, wasUnwritable })
+      findBrokenQuorumExemption(record, {
+        ...failure,
+        level: request.level,
+        impaired,
+        wasUnwritable,
+      })
     return exemption === undefined || !checks.exemptions.allow(exemption)
   })
   const losesLocks = hadLocks && (await probes.acquireLock(client)) === undefined
