@@ -10,13 +10,19 @@ export const MAX_EVIDENCE_ENTRIES = 32
 /** The least recently updated member is evicted first. */
 const MAX_LOGGED_MEMBERS = 512
 
+/** Its time is monotonic. After the wall clock is set back, an incident would otherwise stay recent. */
+interface LoggedEntry {
+  readonly entry: Omit<Evidence, 'time'>
+  readonly loggedAt: Millis
+}
+
 export class EvidenceLog {
   private readonly wallTime: WallTime
   /**
    * Least recently updated first. Bounded by `MAX_LOGGED_MEMBERS` members with
    * `MAX_EVIDENCE_ENTRIES` entries each.
    */
-  private readonly logs = new BoundedMap<HostId, Evidence[]>(MAX_LOGGED_MEMBERS)
+  private readonly logs = new BoundedMap<HostId, LoggedEntry[]>(MAX_LOGGED_MEMBERS)
 
   constructor(wallTime: WallTime) {
     this.wallTime = wallTime
@@ -24,13 +30,14 @@ export class EvidenceLog {
 
   append(hostId: HostId, entry: Omit<Evidence, 'time'>, now: Millis): void {
     const log = this.logs.get(hostId) ?? []
-    log.push({ time: this.wallTime.at(now), ...entry })
+    log.push({ entry, loggedAt: now })
     if (log.length > MAX_EVIDENCE_ENTRIES) log.shift()
     this.logs.delete(hostId)
     this.logs.set(hostId, log)
   }
 
   getEntries(hostId: HostId): readonly Evidence[] {
-    return [...(this.logs.get(hostId) ?? [])]
+    const log = this.logs.get(hostId) ?? []
+    return log.map(({ entry, loggedAt }) => ({ time: this.wallTime.at(loggedAt), ...entry }))
   }
 }
