@@ -6,7 +6,7 @@ shrinking and a power cut.
 
 For each step it prints the time, the CPU time of all agents above idling until they are calm again, how often an agent
 logged a running member as down, and whether all rows can be read afterwards. The last line has the same as JSON. It exits
-with 1 if a step does not end or a row is lost. It needs root, `ip` and `unshare`, and runs in a network namespace of its own.
+with 1 if a step does not end or a row is not read. It needs root, `ip` and `unshare`, and runs in a network namespace of its own.
 """
 import argparse
 import json
@@ -103,14 +103,20 @@ class Routine:
         stop_all(agents, how)
 
     def run_command(self, *words, agent=None):
+        """Runs the CLI. A command that does not end in time has the return code None."""
         command = [*self.executable, *words, "--api", (agent or self.members[1]).api]
         try:
             return subprocess.run(command, capture_output=True, text=True, check=False, timeout=STEP_LIMIT_S)
         except subprocess.TimeoutExpired:
-            return subprocess.CompletedProcess(command, returncode=1, stdout="")
+            return subprocess.CompletedProcess(command, returncode=None, stdout="")
 
     def succeeds(self, *words, agent=None):
         return self.run_command(*words, agent=agent).returncode == 0
+
+    def verify_rows(self):
+        """Returns whether all rows can be read, or None if the check does not end in time."""
+        code = self.run_command("kv", "verify", "shop", self.rows_file).returncode
+        return None if code is None else code == 0
 
     def read_usage(self):
         now = time.monotonic()
@@ -191,13 +197,13 @@ class Routine:
                 "falseDowns": false_downs,
                 "hasAllRows": None,
             }
-        has_all_rows = result["hasAllRows"] = not self.has_rows or self.succeeds("kv", "verify", "shop", self.rows_file)
+        has_all_rows = result["hasAllRows"] = not self.has_rows or self.verify_rows()
         parts = [
             f"{seconds} s" if is_done else f"not done after {seconds} s",
             f"calm after {result['secondsUntilCalm']} s" if calm_at else "not calm",
             f"{result['cpuSeconds']} CPU s with idling" if result["cpuSecondsAboveIdle"] is None else f"{result['cpuSecondsAboveIdle']} CPU s above idle",
             f"{false_downs} false down events",
-            *([] if has_all_rows else ["ROWS ARE MISSING"]),
+            *{True: [], False: ["NOT ALL ROWS WERE READ"], None: ["THE CHECK OF THE ROWS TIMED OUT"]}[has_all_rows],
         ]
         print(f"{title}: {', '.join(parts)}", flush=True)
         return calm_at is not None and has_all_rows
