@@ -1,6 +1,9 @@
 /**
  * Spreads the rows of all clients' batches over turns of the event loop, so that the agent answers
  * probes between them. A slow agent has fewer turns, and so starts only as many rows as it finishes.
+ *
+ * The responses to several slices can still arrive in one turn. A limit on unfinished rows would
+ * prevent that, but one slow or distant replica would then hold up the batches of all clients.
  */
 import type { ScheduleTimer } from '../../../base/timers.js'
 
