@@ -6,8 +6,10 @@
  * A silence counts only if a node that was in contact with the cluster has reported it. Otherwise one
  * bad link would make every member unstable. For the same reason, a node never judges itself.
  */
+import { at } from '../base/assert.js'
 import type { Millis, WallMillis } from '../base/machine.js'
 import { PHI_CRASH_PROOF } from '../gossip/accusation.js'
+import { MAX_EVIDENCE_ENTRIES } from '../gossip/table/evidence.js'
 import type { Evidence } from '../gossip/view.js'
 
 /** Incidents are counted over five minutes, as the texts of the findings state. */
@@ -31,10 +33,10 @@ export function findInstability(
   now: WallMillis,
 ): Instability | undefined {
   let failures = 0
-  let suspicions = 0
+  const refutationTimes: WallMillis[] = []
   let state: 'absent' | 'up' | 'suspected' | 'doubted' | 'stopping' = 'absent'
   for (const { kind, time, isDoubtful } of evidence) {
-    const weight = now - time < INCIDENT_WINDOW_MS ? 1 : 0
+    const isRecent = now - time < INCIDENT_WINDOW_MS
     switch (kind) {
       case 'suspect':
       case 'confirm':
@@ -42,7 +44,7 @@ export function findInstability(
         state = isDoubtful === true ? 'doubted' : 'suspected'
         break
       case 'refuted':
-        if (state !== 'doubted') suspicions += weight
+        if (isRecent && state !== 'doubted') refutationTimes.push(time)
         state = 'up'
         break
       case 'shutdown':
@@ -50,7 +52,7 @@ export function findInstability(
         break
       case 'down':
         // A report without a suspicion passes on an announced stop, or an old failure.
-        if (state === 'suspected') failures += weight
+        if (isRecent && state === 'suspected') failures++
         state = 'absent'
         break
       case 'left':
@@ -58,13 +60,35 @@ export function findInstability(
         break
       case 'up':
         // It has restarted before it could be marked down.
-        if (state !== 'absent' && state !== 'stopping') failures += weight
+        if (isRecent && state !== 'absent' && state !== 'stopping') failures++
         state = 'up'
         break
       default:
     }
   }
-  return failures + suspicions < MIN_INCIDENTS ? undefined : { failures, suspicions }
+  const suspicions = refutationTimes.length
+  // A log that has dropped recent entries cannot show that the suspicions were brief.
+  const isTruncated =
+    evidence.length >= MAX_EVIDENCE_ENTRIES && now - at(evidence, 0).time < INCIDENT_WINDOW_MS
+  const incidents = isTruncated ? suspicions : countSuspicionIncidents(refutationTimes, now)
+  return failures + incidents < MIN_INCIDENTS ? undefined : { failures, suspicions }
+}
+
+/**
+ * Counts a series of suspicions that was brief and is over as one incident. An agent that starts slowly
+ * is suspected several times in a few seconds, which must not hold up a rolling restart for minutes.
+ */
+function countSuspicionIncidents(refutationTimes: readonly WallMillis[], now: WallMillis): number {
+  let count = refutationTimes.length
+  let firstOfSeries = 0
+  for (const [i, time] of refutationTimes.entries()) {
+    const endsSeries = (refutationTimes[i + 1] ?? now) - time >= SUSPICION_COOLDOWN_MS
+    if (!endsSeries) continue
+    const isBrief = time - at(refutationTimes, firstOfSeries) < SUSPICION_COOLDOWN_MS
+    if (isBrief) count -= i - firstOfSeries
+    firstOfSeries = i + 1
+  }
+  return count
 }
 
 /**

@@ -52,7 +52,7 @@ export function checkFlappingMember(
 }
 // ANCHOR_END: text
 
-/** Counts a member's recent refutations. Returns 0 unless they alone make it unstable. */
+/** Counts an unstable member's recent refutations. Returns 0 if they are too few to report. */
 export function countRecentRefutations(evidence: readonly Evidence[], now: WallMillis): number {
   const { suspicions = 0 } = findInstability(evidence, now) ?? {}
   return suspicions < MIN_INCIDENTS ? 0 : suspicions

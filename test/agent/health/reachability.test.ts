@@ -51,7 +51,7 @@ function createFixture(
   const view = { members: [{ ...member, ...overrides }], seeds } as unknown as GossipView
   const evidence = Array.from({ length: refutations }, (_, i): Evidence => {
     return { time: NOW - i * 10_000, kind: 'refuted', by: 'n3', phi: null, detail: '' }
-  })
+  }).toReversed()
   const monitor: ConnectivityMonitor = new ConnectivityMonitor({
     address,
     findings: {
