@@ -84,6 +84,13 @@ describe('a read that fails after a stop, beside an impaired store', () => {
     expect(findBrokenQuorumExemption(record, failure)).toBeDefined()
   })
 
+  test('is not excused if the other replicas are a quorum', () => {
+    const keyspaces = record.keyspaces.map((each) => ({ ...each, replication: simpleStrategy(3) }))
+    expect(
+      findBrokenQuorumExemption({ ...record, keyspaces }, { ...failure, stopped: [] }),
+    ).toBeUndefined()
+  })
+
   test.each([
     ['EACH_QUORUM', true],
     ['LOCAL_QUORUM', false],

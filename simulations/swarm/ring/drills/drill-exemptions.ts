@@ -70,12 +70,18 @@ export function findBrokenQuorumExemption(
   record: RingRecord,
   { key, level, coordinator, stopped, impaired, wasUnwritable }: FailureBesideFault,
 ): string | undefined {
-  const replicas = (locateRow(record, key)?.plan.writes ?? []).flatMap(({ members }) => members)
+  const replicaSets = (locateRow(record, key)?.plan.writes ?? []).map(({ members }) => members)
   const localDc = findRingMember(record, coordinator)?.dc
-  const isBroken = replicas.some(({ id, dc }) => {
+  const isBroken = replicaSets.flat().some(({ id, dc }) => {
     if (!impaired.includes(id) || (level === 'LOCAL_QUORUM' && dc !== localDc)) return false
-    const group = replicas.filter((each) => level === 'QUORUM' || each.dc === dc)
-    return group.every((each) => !stopped.includes(each.id))
+    const groups = replicaSets.map((set) =>
+      set.filter((each) => level === 'QUORUM' || each.dc === dc),
+    )
+    const needsImpaired = groups.some((group) => {
+      const impairedCount = group.filter((each) => impaired.includes(each.id)).length
+      return impairedCount > 0 && 2 * impairedCount >= group.length
+    })
+    return needsImpaired && groups.flat().every((each) => !stopped.includes(each.id))
   })
   return wasUnwritable && isBroken
     ? 'an impaired replica, and not the stop, makes a read fail'
