@@ -77,9 +77,10 @@ export function removeDatacenters(
   })
   if (plan.kind === 'rejected') return undefined
   const preview = previewDatacenterRemoval(plan, request.datacenters, record)
+  const waiting = node.ringView().pendingRequests.map(({ change }) => change)
   for (const command of plan.commands) world.sendCommand(host, command)
   const isRejected = plan.isRecovery && node.ringView().recovery === undefined
-  return isRejected ? undefined : { record, preview }
+  return isRejected ? undefined : { record, preview, waiting }
 }
 
 export function removeDatacenter(world: World, host: VirtualHost, dc: string): DryRun | undefined {

@@ -1,4 +1,5 @@
 /** Compares the ring after a datacenter removal with what the operator's dry run said. */
+import type { RingChange } from '../../../../src/cluster/change-request.js'
 import type { DatacenterRemovalPreview } from '../../../../src/cluster/changes/recovery/datacenter-removal-preview.js'
 import {
   findBannedNode,
@@ -15,6 +16,8 @@ import type { Exemptions } from '../../../checkers/exemptions.js'
 export interface DryRun {
   readonly record: RingRecord
   readonly preview: DatacenterRemovalPreview
+  /** The requests that were waiting. The voters may decide them before or after the removal. */
+  readonly waiting: readonly RingChange[]
 }
 
 /**
@@ -22,11 +25,12 @@ export interface DryRun {
  * @param wasAltered whether a later command has determined the replication of a keyspace
  */
 export function findDeviations(
-  { record, preview }: DryRun,
+  dryRun: DryRun,
   outcome: RingRecord,
   wasAltered: (keyspace: string) => boolean,
   exemptions: Exemptions,
 ): string[] {
+  const { record, preview } = dryRun
   const announced = [...preview.nodes, ...preview.cancelledJoins]
   const members = record.members.flatMap(({ hostId, name, state }) => {
     const isMember = findRingMember(outcome, hostId) !== undefined
@@ -43,13 +47,27 @@ export function findDeviations(
     const predicted = preview.keyspaces.find(({ keyspace }) => keyspace === name)
     const expected = predicted?.after ?? predicted?.before
     const actual = formatReplicationOption(replication)
-    return actual === expected || wasAltered(name)
-      ? []
-      : `${name} has ${actual}, but the dry run said ${expected}`
+    const isExpected =
+      actual === expected ||
+      wasAltered(name) ||
+      (listWaitingReplications(dryRun, name).includes(actual) &&
+        exemptions.allow('an alter that was waiting during the dry run precedes the removal'))
+    return isExpected ? [] : `${name} has ${actual}, but the dry run said ${expected}`
   })
   const isRecovered = outcome.generation > record.generation
   const recovery = isRecovered === preview.recovery ? [] : ['the dry run is wrong about a recovery']
   return [...members, ...keyspaces, ...recovery]
+}
+
+/** Returns what the waiting alters of a keyspace ask for in the datacenters that remain. */
+function listWaitingReplications({ waiting, preview }: DryRun, keyspace: string): string[] {
+  return waiting.flatMap((change) => {
+    if (change.kind !== 'alter' || change.name !== keyspace) return []
+    const factors = listReplicationFactors(change.replication).filter(
+      ([dc]) => !preview.datacenters.includes(dc),
+    )
+    return formatReplicationOption({ kind: 'network', factors: new Map(factors) })
+  })
 }
 
 /** Describes the replicas that a datacenter has lost although its removal did not take place. */
