@@ -88,6 +88,15 @@ test('a waiting datagram keeps its content if the transport reuses the buffer', 
   expect(loop.handled.get('a')?.bytes[0]).toBe(7)
 })
 
+test('an oversized datagram is handled at once, and the backlog keeps its one turn', () => {
+  const { loop, backlog } = createLoop(100)
+  loop.receive('slow', 'waiting')
+  backlog.receive('oversized', new Uint8Array(65_000))
+  expect([...loop.handled.keys()]).toEqual(['slow', 'oversized'])
+  expect(loop.turns.size).toBe(1)
+  expect(loop.drain()).toEqual(['slow', 'oversized', 'waiting'])
+})
+
 test('a datagram whose handler throws does not block the backlog', () => {
   const { loop } = createLoop(100)
   loop.receive('slow', 'a', 'faulty')
