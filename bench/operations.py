@@ -108,14 +108,21 @@ class Routine:
         try:
             return subprocess.run(command, capture_output=True, text=True, check=False, timeout=STEP_LIMIT_S)
         except subprocess.TimeoutExpired:
-            return subprocess.CompletedProcess(command, returncode=None, stdout="")
+            return subprocess.CompletedProcess(command, returncode=None, stdout="", stderr="it did not end in time")
+
+    def run_required(self, *words, agent=None):
+        """Runs a command that the routine depends on, prints its output if it fails, and returns its return code."""
+        result = self.run_command(*words, agent=agent)
+        if result.returncode != 0:
+            print(f"murmur {words[0]} failed: {result.stdout}{result.stderr}", file=sys.stderr, flush=True)
+        return result.returncode
 
     def succeeds(self, *words, agent=None):
-        return self.run_command(*words, agent=agent).returncode == 0
+        return self.run_required(*words, agent=agent) == 0
 
     def verify_rows(self):
         """Returns whether all rows can be read, or None if the check does not end in time."""
-        code = self.run_command("kv", "verify", "shop", self.rows_file).returncode
+        code = self.run_required("kv", "verify", "shop", self.rows_file)
         return None if code is None else code == 0
 
     def read_usage(self):
@@ -249,7 +256,7 @@ class Routine:
             return False
         self.stop([agent], signal.SIGTERM)
         self.start([agent])
-        return wait_until(lambda: self.succeeds("health", agent=agent), 0.5)
+        return wait_until(lambda: self.run_command("health", agent=agent).returncode == 0, 0.5)
 
     def join(self):
         self.start(self.joiners)
@@ -295,10 +302,12 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     folder = tempfile.mkdtemp(prefix="murmur-operations-")
     executable = ["node", os.path.join(os.path.abspath(options.checkout), "dist/murmur.js")]
-    keyring = os.path.join(folder, "keyring")
+    # Agents watch the keyring's directory. Beside the logs, each line of any agent would wake all of them.
+    keyring = os.path.join(folder, "keys", "keyring")
     routine = Routine(executable, options.agents, folder, ["--keyring", keyring] if options.encrypted else [])
     try:
         if options.encrypted:
+            os.mkdir(os.path.dirname(keyring))
             subprocess.run([*executable, "key", "new", keyring], stdout=subprocess.DEVNULL, check=True)
         return 0 if all(step() for step in routine.list_steps()[: options.steps]) else 1
     finally:
