@@ -1,4 +1,4 @@
-/** `npm run bench:tables`: writes the tables of docs/benchmarks.md and the README from bench/results. */
+/** Writes the tables of docs/benchmarks.md and the README from bench/results. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { errorMessage } from '../src/base/error-details.js'
 import { fillTables, PAGES } from './publish/pages.js'

@@ -1,17 +1,8 @@
 /**
- * `npm run figures`: regenerates the simulated figures of the README, the manual and the
- * book, in about ten minutes of CPU time. The same code gives the same bytes. Names select some of
- * them: `npm run figures -- rounds book`.
+ * The arguments of `murmur simulate` for each figure of the README and the manual, at a size that
+ * shows its point. `npm run regenerate -- figures` runs them. The same code gives the same bytes.
  */
-import { execFileSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-
-const root = fileURLToPath(new URL('..', import.meta.url))
-
-/** The arguments of `murmur simulate` for each figure, at a size that shows its point. */
-const FIGURES = {
+export const FIGURES = {
   convergence: 'convergence --nodes 50 --seed 3',
   bootstrap: 'bootstrap --nodes 50 --spread 5000 --seed 7',
   detection: 'detection --nodes 50 --crash tenth --seed 7',
@@ -39,44 +30,4 @@ const FIGURES = {
   cost: 'convergence --nodes 100 --fanout 1,2,3,6 --compare push,pull,push-pull --measure factLastMs --against messages --seeds 1-10',
   'trade-off':
     'loss --nodes 12 --loss 40 --span 30s --protocols murmur,no-liveness-connections:suspicionFactor=0.2,1.4,4,swim:suspicionMult=1,2,5,lifeguard:suspicionMult=1,5,cassandra:phi_convict_threshold=1,1.5,2,8 --measure detectionLastMs --against falseAlarms --seeds 1-10',
-}
-
-/** @param {string[]} args */
-function runNode(args) {
-  return execFileSync(process.execPath, args, {
-    cwd: root,
-    encoding: 'utf8',
-    stdio: ['ignore', 'pipe', 'inherit'],
-  })
-}
-
-/** @param {string} commandLine the arguments of `murmur simulate` */
-function simulate(commandLine) {
-  return runNode(['dist/murmur.js', 'simulate', ...commandLine.split(' ')])
-}
-
-async function writeSpreadFigure() {
-  const { tsImport } = await import('tsx/esm/api')
-  /** @type {typeof import('./spread-figure.js')} */
-  const { renderSpreadFigure } = await tsImport('./spread-figure.ts', import.meta.url)
-  writeFileSync(join(root, 'docs/figures/spread.svg'), await renderSpreadFigure())
-}
-
-/** @type {Record<string, () => unknown>} */
-const jobs = {
-  ...Object.fromEntries(
-    Object.entries(FIGURES).map(([name, commandLine]) => [
-      name,
-      () => process.stdout.write(simulate(`${commandLine} --figure docs/figures/${name}.svg`)),
-    ]),
-  ),
-  spread: writeSpreadFigure,
-  book: () => process.stdout.write(runNode(['scripts/record.mjs'])),
-}
-
-for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(jobs)) {
-  const job = jobs[name]
-  if (job === undefined)
-    throw new Error(`unknown name ${name}: expected ${Object.keys(jobs).join(', ')}`)
-  await job()
 }

@@ -15,6 +15,8 @@ export const appendixRule: Rule = {
   name: 'the generated appendices are fresh',
   check: (book: Book): Breach[] =>
     [...appendicesNow()].flatMap(([path, text]) =>
-      book.pages.get(path) === text ? [] : [`${path} is not what is made now: npm run record`],
+      book.pages.get(path) === text
+        ? []
+        : [`${path} is not what is made now: npm run regenerate -- book`],
     ),
 }

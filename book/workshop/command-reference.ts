@@ -15,7 +15,7 @@ const MIN_COMMANDS_PER_SHARED_FLAG = 3
 
 const INTRODUCTION = `# Command reference
 
-<!-- Generated from the commands' declarations. Edit those, then run: npm run references -->
+<!-- Generated from the commands' declarations. Edit those, then run: npm run regenerate -- references -->
 
 \`--help\` after any command also explains its arguments.
 

@@ -10,7 +10,7 @@ export const playedRule: Rule = {
     return [
       ...[...made]
         .filter(([path, text]) => book.parts.get(path) !== text)
-        .map(([path]) => `${path} is not what its source makes: npm run record`),
+        .map(([path]) => `${path} is not what its source makes: npm run regenerate -- book`),
       ...kept.filter((path) => !made.has(path)).map((path) => `${path}: no source makes it`),
     ]
   },

@@ -65,7 +65,7 @@ function stale(book: Book, path: string, made: string): Breach[] {
   const recorded = book.parts.get(path)
   if (recorded === made) return []
   const line = firstDifference(recorded ?? '', made)
-  return [`${path}:${line} is not what its command makes: npm run record`]
+  return [`${path}:${line} is not what its command makes: npm run regenerate -- book`]
 }
 
 function firstDifference(one: string, other: string): number {

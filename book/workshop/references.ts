@@ -1,4 +1,4 @@
-/** `npm run references`: regenerates the reference pages of the manual and the book. */
+/** Regenerates the reference pages of the manual and the book. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { appendicesNow } from './appendices.js'

@@ -75,7 +75,7 @@ export function renderSettingsPage(): string {
     .join(' and ')
   return `# Settings
 
-<!-- Generated from the settings' declarations. Edit those, then run: npm run references -->
+<!-- Generated from the settings' declarations. Edit those, then run: npm run regenerate -- references -->
 
 Each agent setting is a key in the \`--config\` file (\`dataDir\`), an environment variable
 (\`MURMUR_DATA_DIR\`) and a flag of ${command('agent').text} (\`--data-dir\`). Flags override variables, and

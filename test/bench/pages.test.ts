@@ -1,4 +1,4 @@
-/** Checks that the published tables are those that `npm run bench:tables` writes. */
+/** Checks that the published tables are those that `npm run regenerate -- tables` writes. */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { fillTables, PAGES } from '../../bench/publish/pages.js'

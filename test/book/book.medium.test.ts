@@ -1,6 +1,7 @@
 /**
  * Checks the book against its lint rules, and checks that each rule detects a fault planted in a
- * small sample book. These tests write no files; `npm run record` updates the recorded outputs.
+ * small sample book. These tests write no files; `npm run regenerate -- book` updates the recorded
+ * outputs.
  */
 import { describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'

@@ -1,6 +1,7 @@
 /**
  * Runs the commands of docs/tour.md against real agents, and compares their output with the page.
- * `npm run tutorial` replaces each output that no longer matches; shorten it with `...` afterwards.
+ * `npm run regenerate -- tutorial` replaces each output that no longer matches; shorten it with
+ * `...` afterwards.
  */
 import { afterAll, expect, test } from '@jest/globals'
 import { readFileSync, writeFileSync } from 'node:fs'

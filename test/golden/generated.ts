@@ -2,7 +2,8 @@ import { expect } from '@jest/globals'
 import { readFileSync, writeFileSync } from 'node:fs'
 
 /**
- * Checks that a generated file is up to date. Under `npm run golden` it rewrites the file instead.
+ * Checks that a generated file is up to date. Under `npm run regenerate -- golden` it rewrites the
+ * file instead.
  *
  * @param path relative to the root of the repository
  */

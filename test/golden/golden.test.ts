@@ -1,6 +1,6 @@
 /**
  * Checks that the golden protocol scripts still produce their recorded output. After an intended
- * protocol change, regenerate them with `npm run golden` and review the diff.
+ * protocol change, regenerate them with `npm run regenerate -- golden` and review the diff.
  */
 import { describe, expect, test } from '@jest/globals'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -15,13 +15,16 @@ const folder = fileURLToPath(new URL('scripts/', import.meta.url))
 const scripts = readdirSync(folder).filter((name) => name.endsWith('.txt'))
 const rewriting = process.env['GOLDEN'] === 'rewrite'
 
-test.each(scripts)('%s produces its recorded output (update it with npm run golden)', (name) => {
-  const path = join(folder, name)
-  const script = readFileSync(path, 'utf8')
-  const actual = runScript(script)
-  if (rewriting) writeFileSync(path, actual)
-  else expect(actual).toBe(script)
-})
+test.each(scripts)(
+  '%s produces its recorded output (update it with npm run regenerate -- golden)',
+  (name) => {
+    const path = join(folder, name)
+    const script = readFileSync(path, 'utf8')
+    const actual = runScript(script)
+    if (rewriting) writeFileSync(path, actual)
+    else expect(actual).toBe(script)
+  },
+)
 
 describe('the golden scripts', () => {
   const all = scripts.map((name) => readFileSync(join(folder, name), 'utf8')).join('\n')

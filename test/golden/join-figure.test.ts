@@ -37,7 +37,7 @@ const GAP = 0.003
 const MIN_NAMED_RANGE = 0.035
 const CENTRED = { 'text-anchor': 'middle' }
 
-test('docs/figures/join.svg shows what the planner does (update it with npm run golden)', () => {
+test('docs/figures/join.svg shows what the planner does (update it with npm run regenerate -- golden)', () => {
   const createNode = (name: string) => createJoiningNode(name, TOKENS, MAX_FEATURE_LEVEL)
   const first = withKeyspace(createFirstRecord(MEMBERS.map(createNode), 0), REPLICAS)
   const last = finishMoves(applyChanges(first, [{ kind: 'join', who: createNode(JOINER) }]))

@@ -18,7 +18,7 @@ import { expectGeneratedFile } from './generated.js'
 
 const INTRODUCTION = `# Metrics
 
-<!-- Generated from src/agent/system/metric-definitions.ts by \`npm run golden\`. -->
+<!-- Generated from src/agent/system/metric-definitions.ts by \`npm run regenerate -- golden\`. -->
 
 Every agent serves these at \`GET /metrics\`; see [Monitoring](monitoring.md).
 Key-value metrics need \`--kv\`, and encryption metrics need a
@@ -39,7 +39,7 @@ function formatSection(title: string, metrics: Readonly<Record<string, MetricDef
   return [`## ${title}`, '', header, formatRow('---', '---', '---'), ...rows, ''].join('\n')
 }
 
-test('docs/metrics.md matches the metric definitions (update it with npm run golden)', () => {
+test('docs/metrics.md matches the metric definitions (update it with npm run regenerate -- golden)', () => {
   const sections = Object.entries(METRIC_SECTIONS).map((entry) => formatSection(...entry))
   expectGeneratedFile('docs/metrics.md', [INTRODUCTION, ...sections].join('\n'))
 })

@@ -17,9 +17,12 @@ const read = (path: string): string =>
 /** Flags that murmur passes to its own child processes. */
 const INTERNAL_FLAGS = ['--until-killed']
 
-test.each(GENERATED_PAGES)('%s equals the output of `npm run references`', (path, generate) => {
-  expect(read(path)).toBe(generate())
-})
+test.each(GENERATED_PAGES)(
+  '%s equals the output of `npm run regenerate -- references`',
+  (path, generate) => {
+    expect(read(path)).toBe(generate())
+  },
+)
 
 test('the references name every command and every flag that the CLI accepts', () => {
   const context = new FakeContext()

@@ -1,6 +1,6 @@
 /**
  * What each event means, for docs/api.md. The type requires every event and each of its fields.
- * Agents do not load this file. Run `npm run references` after a change.
+ * Agents do not load this file. Run `npm run regenerate -- references` after a change.
  */
 import type { EventDetails, EventName } from './events.js'
 

@@ -28,7 +28,7 @@ export interface FindingDefinition<Evidence> {
 
 /**
  * What a finding's section of docs/runbook.md adds to the texts above, in Markdown. Agents never
- * send it. Run `npm run references` after any change to a declaration.
+ * send it. Run `npm run regenerate -- references` after any change to a declaration.
  */
 export interface RunbookSection<Evidence> {
   /** The section shows the cause, the impact and the steps for each example. */

@@ -17,23 +17,26 @@ keepSeeds('each published figure is the recording of one run')
 /** One figure of each kind that a single run draws. Each takes about a second. */
 const QUICK_FIGURES = ['convergence', 'rolling', 'small']
 
-test.each(QUICK_FIGURES)('docs/figures/%s.svg is up to date (npm run figures)', async (name) => {
-  const published = readFileSync(
-    new URL(`../../../docs/figures/${name}.svg`, import.meta.url),
-    'utf8',
-  )
-  const [, command = ''] = /<desc>murmur (.*)<\/desc>/.exec(published) ?? []
-  const context = new FakeContext()
-  context.cwd = mkdtempSync(join(tmpdir(), 'murmur-figure-'))
-  try {
-    expect(await runCli([...command.split(' '), '--figure', 'new.svg'], context)).toBe(0)
-    expect(readFileSync(join(context.cwd, 'new.svg'), 'utf8') === published).toBe(true)
-  } finally {
-    rmSync(context.cwd, { recursive: true })
-  }
-})
+test.each(QUICK_FIGURES)(
+  'docs/figures/%s.svg is up to date (npm run regenerate -- figures)',
+  async (name) => {
+    const published = readFileSync(
+      new URL(`../../../docs/figures/${name}.svg`, import.meta.url),
+      'utf8',
+    )
+    const [, command = ''] = /<desc>murmur (.*)<\/desc>/.exec(published) ?? []
+    const context = new FakeContext()
+    context.cwd = mkdtempSync(join(tmpdir(), 'murmur-figure-'))
+    try {
+      expect(await runCli([...command.split(' '), '--figure', 'new.svg'], context)).toBe(0)
+      expect(readFileSync(join(context.cwd, 'new.svg'), 'utf8') === published).toBe(true)
+    } finally {
+      rmSync(context.cwd, { recursive: true })
+    }
+  },
+)
 
-test('docs/figures/spread.svg is up to date (npm run figures)', async () => {
+test('docs/figures/spread.svg is up to date (npm run regenerate -- figures)', async () => {
   const published = readFileSync(
     new URL('../../../docs/figures/spread.svg', import.meta.url),
     'utf8',

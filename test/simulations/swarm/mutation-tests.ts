@@ -114,7 +114,7 @@ export function defineMutationTests(...groups: readonly BugGroup[]): void {
     if (!isStillDetected)
       console.warn(
         `The recorded run no longer detects this bug, so up to ${seeds} seeds are searched: ${bug.bug}\n` +
-          `To save a new run in ${SAVED_SCENARIOS_DIR}, use: npm run soak -- planted`,
+          `To save a new run in ${SAVED_SCENARIOS_DIR}, use: npm run regenerate -- planted`,
       )
     const detectingRun = isStillDetected
       ? recordedRun
