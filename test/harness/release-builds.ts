@@ -11,8 +11,8 @@ import {
   type Entries,
 } from '../../scripts/install.mjs'
 
-/** The last release, 0.6.0. Checks of mixed-version clusters run it beside this build. */
-export const LAST_RELEASE = 'a37075624'
+/** The last release, 0.7.0. Checks of mixed-version clusters run it beside this build. */
+export const LAST_RELEASE = 'd02c54564'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const CACHE = join(root, '.murmur/released')

@@ -4,12 +4,14 @@
  */
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import { encodeUniformSettings } from '../../src/agent/configuration/uniform-settings.js'
+import { ECHO_METHOD } from '../../src/agent/health/link-monitor.js'
 import { encodeJoinToken } from '../../src/agent/keys/join-token.js'
 import { createKey } from '../../src/agent/keys/keyring.js'
 import { RESERVED_METADATA_KEYS } from '../../src/base/metadata-keys.js'
 import { createChangeRequest, encodeChangeRequests } from '../../src/cluster/change-request.js'
 import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.js'
 import {
+  encodeCountdowns,
   encodeDatacenters,
   encodeMemberAddresses,
   encodeRecoveryFence,
@@ -25,6 +27,7 @@ import { encodeReplicaState, REPLICA_STATES } from '../../src/reports/replica-st
 import { encodeStoreStatus } from '../../src/reports/store-metadata.js'
 import { encodeVotes } from '../../src/reports/vote-metadata.js'
 import * as channels from '../../src/features/channels/agent/channel-codec.js'
+import { PING_METHOD } from '../../src/features/common/agent/rpc/rpc-frame.js'
 import {
   CatchUpRequest,
   HINT_NOTICE_METHOD,
@@ -191,6 +194,7 @@ const messages: Readonly<Record<string, Uint8Array | null | undefined>> = {
     { hostId: hostA, address: '10.0.0.1:7946' },
     { hostId: hostB, address: '[fd00::2]:7947' },
   ]),
+  countdowns: encodeCountdowns([{ hostId: hostA, progress: 90_000, savedAt: time }]),
   'ping of a safe stop': encodeOrThrow(stops.PingRequest, { to: hostB }),
   'request to confirm a stop': encodeOrThrow(stops.ConfirmRequest, {
     to: hostB,
@@ -297,12 +301,14 @@ export const byteSamples: Readonly<Record<string, string>> = {
   ...texts,
   'RPC methods': methods.join(' '),
   'RPC methods of level 9': [stops.CONFIRM_METHOD, stops.PING_METHOD, HINT_NOTICE_METHOD].join(' '),
+  'RPC methods that test a link': [ECHO_METHOD, PING_METHOD.toString()].join(' '),
   'record size limit': String(MAX_RECORD_BYTES),
   ...Object.fromEntries(
     [...RESERVED_METADATA_KEYS].map(([name, role]) => [`metadata key ${name}`, role]),
   ),
   'stored key of the removed datacenters': ringKeys.removedDatacenters,
   'stored key of the last addresses': ringKeys.lastAddresses,
+  'stored key of the countdowns': ringKeys.countdowns,
   // A record stores the values of a reason by position.
   ...Object.fromEntries(
     Object.entries(REASON_VALUES).map(([code, values]) => [

@@ -13,7 +13,7 @@ import { reserveReleasedPorts } from '../harness/ports.js'
 import { LAST_RELEASE } from '../harness/release-builds.js'
 import { until } from '../harness/until.js'
 import { ArchivedCluster } from './archived-cluster.js'
-import { INTERRUPTED_MOVEMENTS, RELEASED_BUILDS } from './fixtures.js'
+import { INTERRUPTED_MOVEMENTS, RELEASES } from './fixtures.js'
 
 const MEMBERS = ['n1', 'n3', 'n4']
 const CONSUL_ADDRESS = '127.0.0.1:23050'
@@ -67,99 +67,96 @@ async function raiseFeatureLevel(cluster: ArchivedCluster, client: Client): Prom
   expect(result).toMatchObject({ code: 0 })
 }
 
-describe.each(RELEASED_BUILDS.map((build, index) => ({ build, level: index + 1 })))(
-  'the data directories of $build',
-  ({ build, level }) => {
-    const cluster = new ArchivedCluster()
-    const start = (...names: readonly string[]): Promise<void> =>
-      build === LAST_RELEASE ? cluster.startProcesses(...names) : cluster.startInProcess(...names)
-    let client: Client
+describe.each(RELEASES)('the data directories of $build', ({ build, level }) => {
+  const cluster = new ArchivedCluster()
+  const start = (...names: readonly string[]): Promise<void> =>
+    build === LAST_RELEASE ? cluster.startProcesses(...names) : cluster.startInProcess(...names)
+  let client: Client
 
-    beforeAll(async () => {
-      cluster.unpack(`data-${build}.tgz`)
-      await start('n3', 'n4')
-      // The stored flags put the Consul API on a random port. The test needs a known one for n1.
-      const layout = join(cluster.dir, 'cluster.json')
-      writeFileSync(layout, readFileSync(layout, 'utf8').replace('127.0.0.1:0', CONSUL_ADDRESS))
-      await start('n1')
-      client = new Client({ agents: cluster.url('n1') })
-      await until(async () => {
-        const statuses = await Promise.all(MEMBERS.map((name) => cluster.status(name)))
-        return statuses.every(({ settled, nodes }) => {
-          return settled && nodes.filter(({ liveness }) => liveness === 'up').length === 3
-        })
+  beforeAll(async () => {
+    cluster.unpack(`data-${build}.tgz`)
+    await start('n3', 'n4')
+    // The stored flags put the Consul API on a random port. The test needs a known one for n1.
+    const layout = join(cluster.dir, 'cluster.json')
+    writeFileSync(layout, readFileSync(layout, 'utf8').replace('127.0.0.1:0', CONSUL_ADDRESS))
+    await start('n1')
+    client = new Client({ agents: cluster.url('n1') })
+    await until(async () => {
+      const statuses = await Promise.all(MEMBERS.map((name) => cluster.status(name)))
+      return statuses.every(({ settled, nodes }) => {
+        return settled && nodes.filter(({ liveness }) => liveness === 'up').length === 3
       })
     })
+  })
 
-    afterAll(() => cluster.close())
+  afterAll(() => cluster.close())
 
-    test('keep their members, bans, keyspace, settings and feature level', async () => {
-      expect(await client.cluster()).toMatchObject({
-        features: level,
-        members: 3,
-        banned: [{ name: 'n2' }],
-        keyspaces: [{ name: 'shop' }],
-      })
+  test('keep their members, bans, keyspace, settings and feature level', async () => {
+    expect(await client.cluster()).toMatchObject({
+      features: level,
+      members: 3,
+      banned: [{ name: 'n2' }],
+      keyspaces: [{ name: 'shop' }],
+    })
+    const { settings } = await client.config()
+    // The archive of ec7a2f0c has only custom settings.
+    const changed = settings.filter(
+      ({ name, value }) => name === 'autoReplaceAfter' && value === 7200,
+    )
+    expect(changed).toHaveLength(build === 'ec7a2f0c' ? 0 : 1)
+  })
+
+  test('keep every row, and no deleted row returns', async () => {
+    await expectAllRows(cluster, client, 'QUORUM')
+    expect(await readValues(client, ['special'])).toEqual([expect.any(String)])
+  })
+
+  if (level >= 2)
+    test('keep the fenced row and the custom setting, and fencing tokens still rise', async () => {
+      expect(await readValues(client, ['fenced'])).toEqual([expect.any(String)])
       const { settings } = await client.config()
-      // The archive of ec7a2f0c has only custom settings.
-      const changed = settings.filter(
-        ({ name, value }) => name === 'autoReplaceAfter' && value === 7200,
-      )
-      expect(changed).toHaveLength(build === 'ec7a2f0c' ? 0 : 1)
+      expect(settings).toContainEqual(expect.objectContaining({ name: 'app.schema', value: '7' }))
+      const lock = await client.lock('nightly')
+      await lock.release()
+      expect(lock.token).toBeGreaterThan(1)
     })
 
-    test('keep every row, and no deleted row returns', async () => {
+  if (level >= 3)
+    test('keep the Consul keys of Patroni', async () => {
+      const response = await fetch(`http://${CONSUL_ADDRESS}/v1/kv/service/shop/?recurse=1`)
+      expect(await response.json()).toMatchObject([
+        { Key: 'service/shop/config' },
+        { Key: 'service/shop/initialize' },
+      ])
+    })
+
+  if (level >= 4)
+    test('keep the registered service', async () => {
+      expect(await client.services()).toMatchObject([{ name: 'web' }])
+    })
+
+  if (level >= 5)
+    test('keep the custom setting that names the level', async () => {
+      const { settings } = await client.config()
+      expect(settings).toContainEqual(
+        expect.objectContaining({ name: 'app.level', value: LEVEL_NAMES[level] }),
+      )
+    })
+
+  if (build === 'ec7a2f0c')
+    test('keep the changed weight', async () => {
+      const { nodes } = await cluster.status('n1')
+      expect(nodes).toContainEqual(expect.objectContaining({ name: 'n4', weight: 0.75 }))
+    })
+
+  if (level < MAX_FEATURE_LEVEL)
+    test('upgrade to the current feature level and keep their rows', async () => {
+      await raiseFeatureLevel(cluster, client)
+      await until(async () => (await client.cluster()).features === MAX_FEATURE_LEVEL)
       await expectAllRows(cluster, client, 'QUORUM')
       expect(await readValues(client, ['special'])).toEqual([expect.any(String)])
     })
-
-    if (level >= 2)
-      test('keep the fenced row and the custom setting, and fencing tokens still rise', async () => {
-        expect(await readValues(client, ['fenced'])).toEqual([expect.any(String)])
-        const { settings } = await client.config()
-        expect(settings).toContainEqual(expect.objectContaining({ name: 'app.schema', value: '7' }))
-        const lock = await client.lock('nightly')
-        await lock.release()
-        expect(lock.token).toBeGreaterThan(1)
-      })
-
-    if (level >= 3)
-      test('keep the Consul keys of Patroni', async () => {
-        const response = await fetch(`http://${CONSUL_ADDRESS}/v1/kv/service/shop/?recurse=1`)
-        expect(await response.json()).toMatchObject([
-          { Key: 'service/shop/config' },
-          { Key: 'service/shop/initialize' },
-        ])
-      })
-
-    if (level >= 4)
-      test('keep the registered service', async () => {
-        expect(await client.services()).toMatchObject([{ name: 'web' }])
-      })
-
-    if (level >= 5)
-      test('keep the custom setting that names the level', async () => {
-        const { settings } = await client.config()
-        expect(settings).toContainEqual(
-          expect.objectContaining({ name: 'app.level', value: LEVEL_NAMES[level] }),
-        )
-      })
-
-    if (build === 'ec7a2f0c')
-      test('keep the changed weight', async () => {
-        const { nodes } = await cluster.status('n1')
-        expect(nodes).toContainEqual(expect.objectContaining({ name: 'n4', weight: 0.75 }))
-      })
-
-    if (level < MAX_FEATURE_LEVEL)
-      test('upgrade to the current feature level and keep their rows', async () => {
-        await raiseFeatureLevel(cluster, client)
-        await until(async () => (await client.cluster()).features === MAX_FEATURE_LEVEL)
-        await expectAllRows(cluster, client, 'QUORUM')
-        expect(await readValues(client, ['special'])).toEqual([expect.any(String)])
-      })
-  },
-)
+})
 
 test.each(INTERRUPTED_MOVEMENTS)(
   'a movement that $build left in the stage $stage completes, and the ring reaches the highest level',

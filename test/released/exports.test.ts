@@ -6,6 +6,7 @@ import * as level8 from './exports-691f3849.js'
 import * as level9 from './exports-a37075624.js'
 import * as level5 from './exports-b1117093.js'
 import * as level4 from './exports-c9db32be.js'
+import * as version070 from './exports-d02c54564.js'
 import * as level1 from './exports-da68b56.js'
 import * as level6 from './exports-ec7a2f0c.js'
 import * as level7 from './exports-ed50286d.js'
@@ -20,6 +21,7 @@ test.each<[build: string, exports: object]>([
   ['ed50286d', level7],
   ['691f3849', level8],
   ['a37075624', level9],
+  ['d02c54564', version070],
 ])('the package defines every value that %s exported', (_, exports) => {
   const entries = Object.entries(exports)
   expect(entries.length).toBeGreaterThan(40)

@@ -3,17 +3,21 @@ import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import type { JoiningNode } from '../../src/cluster/change-request.js'
 
-export const RELEASED_BUILDS = [
-  'da68b56',
-  '62f1bdf',
-  '1ad6ef40',
-  'c9db32be',
-  'b1117093',
-  'ec7a2f0c',
-  'ed50286d',
-  '691f3849',
-  'a37075624',
+/** The releases, oldest first, each with the highest feature level that it supports. */
+export const RELEASES = [
+  { build: 'da68b56', level: 1 },
+  { build: '62f1bdf', level: 2 },
+  { build: '1ad6ef40', level: 3 },
+  { build: 'c9db32be', level: 4 },
+  { build: 'b1117093', level: 5 },
+  { build: 'ec7a2f0c', level: 6 },
+  { build: 'ed50286d', level: 7 },
+  { build: '691f3849', level: 8 },
+  { build: 'a37075624', level: 9 },
+  { build: 'd02c54564', level: 9 },
 ] as const
+
+export const RELEASED_BUILDS = RELEASES.map(({ build }) => build)
 
 export function readFixture(name: string): string {
   const bytes = readFileSync(`test/released/${name}`)
@@ -89,4 +93,5 @@ export const INTERRUPTED_MOVEMENTS = [
   { build: 'ed50286d', command: ['local', 'add'], stage: 'read-new' },
   { build: '691f3849', command: ['local', 'add'], stage: 'prepare' },
   { build: 'a37075624', command: ['local', 'add'], stage: 'read-new' },
+  { build: 'd02c54564', command: ['local', 'add'], stage: 'prepare' },
 ] as const

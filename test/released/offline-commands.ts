@@ -16,6 +16,7 @@ const SCENARIOS = [
   'rolling --nodes 3 --gap 0',
   'wan --nodes 3',
   'small',
+  'rebalance --nodes 3 --joins 1',
   'file gossip.json',
 ]
 const SWEEP = 'simulate detection --nodes 4 --seeds 1-2'

@@ -10,7 +10,7 @@ import {
   type RingFeature,
 } from '../../src/cluster/record/features.js'
 import { FAIR_SHARE_RULES, RACK_MEAN_RULES } from '../../src/ring/balance-rules.js'
-import { readJsonLines, RELEASED_BUILDS, type PlannerHistory } from './fixtures.js'
+import { readJsonLines, RELEASES, type PlannerHistory } from './fixtures.js'
 import { findDifference } from './planner-replay.js'
 
 const FIRST_FROZEN_LEVEL = 5
@@ -35,9 +35,10 @@ const MESSAGE_FEATURES: readonly string[] = [
   'hintNotices',
 ] satisfies RingFeature[]
 
-const histories = RELEASED_BUILDS.slice(FIRST_FROZEN_LEVEL - 1).flatMap((build) =>
-  readJsonLines<PlannerHistory>(`planner-${build}.jsonl.gz`),
-)
+/** A level is recorded once, by the first release that has it. */
+const histories = RELEASES.filter(
+  ({ level }, index) => level >= FIRST_FROZEN_LEVEL && level !== RELEASES[index - 1]?.level,
+).flatMap(({ build }) => readJsonLines<PlannerHistory>(`planner-${build}.jsonl.gz`))
 
 function getHistory(level: number, seed: number | undefined): PlannerHistory {
   const history = histories.find((each) => each.level === level && each.seed === seed)

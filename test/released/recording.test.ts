@@ -68,6 +68,16 @@ const LEVEL_9_RECORDING = {
   bootstrapStep: 34,
   traceHash: '6fa9766214a215f2',
 }
+const VERSION_0_7_RECORDING = {
+  file: 'test/released/recording-d02c54564.rec',
+  release: '0.7.0',
+  hostId: '28d9c063-e7db-4c50-9768-fbb32b8434ee',
+  began: '2027-01-01T16:23:20.460Z',
+  steps: 60,
+  receivedMessages: 20,
+  bootstrapStep: 34,
+  traceHash: '6eda7550d469b3c2',
+}
 const RECORDINGS = [
   LEVEL_4_RECORDING,
   LEVEL_5_RECORDING,
@@ -75,6 +85,7 @@ const RECORDINGS = [
   LEVEL_7_RECORDING,
   LEVEL_8_RECORDING,
   LEVEL_9_RECORDING,
+  VERSION_0_7_RECORDING,
 ]
 
 async function replay(

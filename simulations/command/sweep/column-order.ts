@@ -23,7 +23,7 @@ function listSpreadColumns(event: string): string[] {
   return ['FirstMs', 'MedianMs', 'P99Ms', 'LastMs', 'Missed'].map((suffix) => event + suffix)
 }
 
-/** The released columns after the parameters. A release appends those that it has added. */
+/** The columns after the parameters, as far as version 0.6.0 had them. */
 const RELEASED_RESULTS: readonly string[] = [
   ...['detection', 'departure', 'arrival', 'fact'].flatMap(listSpreadColumns),
   ...['factRounds', 'factHops', 'factMessages', 'factBytes', 'wholeMs', 'agreedMs'],
@@ -34,11 +34,28 @@ const RELEASED_RESULTS: readonly string[] = [
   ...['traceHash', 'violation', 'repeat', 'runMs'],
 ]
 
+/** The released options that follow `RELEASED_RESULTS`, because they came after those columns. */
+const LATER_OPTIONS: Readonly<Partial<Record<string, readonly string[]>>> = {
+  rebalance: [
+    ...['joins', 'leaves', 'deaths', 'tokens', 'racks', 'replicas'],
+    ...['loss', 'partition', 'minority'],
+  ],
+}
+
+/** The last of the released columns. A release appends those that it has added. */
+const LATER_RESULTS: readonly string[] = [
+  ...['ringFinalMs', 'ringCoverage', 'ringRequestsMs', 'ringRatifiedMs', 'ringEpochs'],
+  ...['ringProposers', 'ringProposals', 'ringCompeting', 'ringBytes', 'ringMovedPercent'],
+  ...['ringMinimumPercent', 'ringFullestBeforePercent', 'ringFullestAfterPercent'],
+]
+
 /** @param settings the names that `--set` gives, in its order */
 export function orderColumns(row: RunRow, scenario: string, settings: readonly string[]): RunRow {
   const released = [
     ...['run', 'scenario', 'protocol', 'seed', 'nodes', ...(RELEASED_OPTIONS[scenario] ?? [])],
     ...['delay', 'profile', ...settings, ...RELEASED_RESULTS],
+    ...(LATER_OPTIONS[scenario] ?? []),
+    ...LATER_RESULTS,
   ]
   const placeholders = released.filter((name) => name in row).map((name) => [name, null] as const)
   // A key keeps the position at which it first occurs.

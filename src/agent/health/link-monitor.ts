@@ -24,7 +24,7 @@ import { judgePort } from './blocked-port.js'
 import type { FindingReporter } from './local-findings.js'
 
 export const LINK_SERVICE = 'link'
-const ECHO_METHOD = `${LINK_SERVICE}/echo`
+export const ECHO_METHOD = `${LINK_SERVICE}/echo`
 
 /** More than a jumbo frame, and less than TCP's initial window, so it costs no further round trip. */
 const ECHO_BYTES = 10_000

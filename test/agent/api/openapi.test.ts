@@ -226,9 +226,11 @@ test.each([
   'ed50286d',
   '691f3849',
   'a37075624',
+  'd02c54564',
 ])('the API has every route, parameter and field of %s', async (build) => {
   const text = await readFile(`test/released/openapi-${build}.json`, 'utf8')
-  expect(findBreakingChanges(JSON.parse(text), document)).toEqual([])
+  const released = narrowSuccesses(JSON.parse(text) as typeof document)
+  expect(findBreakingChanges(released, document)).toEqual([])
 })
 
 test('the comparison with a released API reports a missing route', () => {
