@@ -15,7 +15,7 @@ const config = {
     'simulations/command/{swarm,runner}/worker.ts',
     'src/features/dashboard/page/main.tsx',
     'scripts/*.mjs',
-    'scripts/jest/{environment,framework,reporter,runner,sequencer,stalls}.mjs',
+    'scripts/jest/{cost-reporter,environment,framework,reporter,runner,sequencer,stalls}.mjs',
     'examples/**/*.ts',
     'examples/{engines,protocols}/*.mjs',
     'bench/{,large-rings/}*.ts',

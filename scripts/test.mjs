@@ -29,6 +29,7 @@ import { captureTool, root } from './run.mjs'
 const LINT_FLAGS = ['--type-aware', '--type-check', '--report-unused-disable-directives']
 /** Tests with real sockets and processes often wait, so more workers than cores are faster. */
 const EXTRA_WORKERS = 2
+const REPORTERS = ['reporter.mjs', 'cost-reporter.mjs']
 const SLOW_TIER_FILE = /\.(medium|slow)\.test\.ts$/
 
 /** @type {Tier} */
@@ -144,7 +145,7 @@ async function runTests(tier, files) {
   // Imported late, because Jest may only just have been installed.
   const { buildArgv, runCLI } = await import('jest')
   const argv = await buildArgv([...jestFlags, '--runTestsByPath', ...files])
-  argv.reporters ??= [join(root, 'scripts/jest/reporter.mjs')]
+  argv.reporters ??= REPORTERS.map((name) => join(root, 'scripts/jest', name))
   argv.maxWorkers ??= availableParallelism() + EXTRA_WORKERS
   const { results } = await runCLI(argv, [root])
 

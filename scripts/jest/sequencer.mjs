@@ -1,31 +1,36 @@
 /**
  * Starts the longest test files first, so that no core is idle at the end of a run. Jest does so
- * only for files that it has timed on this machine. In a fresh clone it starts with the largest
- * files, and the longest tests are in small ones.
+ * only for files that it has timed on this machine, which in a fresh clone is none.
  */
 import { createRequire } from 'node:module'
 import { relative } from 'node:path'
 import { root } from '../run.mjs'
-import { LONG_FILES } from './long-files.mjs'
+import { COMMITTED_COSTS, readCosts } from './cost-table.mjs'
 
 /** @type {typeof import('@jest/test-sequencer')} */
 const { default: JestSequencer } = createRequire(import.meta.url)('@jest/test-sequencer')
 
-/** @typedef {Parameters<InstanceType<typeof JestSequencer>['sort']>[0]} Tests */
-
 export default class LongestFirstSequencer extends JestSequencer {
   /**
    * @override
-   * @param {Tests} tests
+   * @param {Parameters<InstanceType<typeof JestSequencer>['sort']>[0]} tests
    */
-  async sort(tests) {
-    const sorted = await super.sort(tests)
-    return sorted.toSorted((a, b) => rank(a.path) - rank(b.path))
+  sort(tests) {
+    return sortLongestFirst(tests, readCosts(root, COMMITTED_COSTS), root)
   }
 }
 
-/** @param {string} path */
-function rank(path) {
-  const index = LONG_FILES.indexOf(relative(root, path))
-  return index < 0 ? LONG_FILES.length : index
+/**
+ * A file without a measurement may be long, so it comes first.
+ *
+ * @template {{ path: string }} Test
+ * @param {readonly Test[]} tests
+ * @param {import('./cost-table.mjs').Costs} costs
+ * @param {string} folder the one to which the paths in `costs` are relative
+ * @returns {Test[]}
+ */
+export function sortLongestFirst(tests, costs, folder) {
+  const getSeconds = (/** @type {Test} */ { path }) =>
+    costs.get(relative(folder, path))?.elapsedSeconds ?? Number.MAX_SAFE_INTEGER
+  return tests.toSorted((a, b) => getSeconds(b) - getSeconds(a))
 }

@@ -5,12 +5,11 @@ import Reporter from '../../scripts/jest/reporter.mjs'
 
 type FileResult = Parameters<Reporter['onTestResult']>[1]
 
-function report(...files: readonly Omit<FileResult, 'perfStats'>[]): string {
-  const testResults = files.map((file) => ({ ...file, perfStats: { runtime: 0 } }))
+function report(result: FileResult): string {
   const write = jest.spyOn(process.stderr, 'write').mockReturnValue(true)
   const reporter = new Reporter()
-  for (const result of testResults) reporter.onTestResult({}, result)
-  reporter.onRunComplete({}, { testResults })
+  reporter.onTestResult({}, result)
+  reporter.onRunComplete()
   const output = write.mock.calls.map(([text]) => String(text)).join('')
   write.mockRestore()
   return output
@@ -29,15 +28,6 @@ test('the reporter prints the warnings of a file that passes, but not its other 
 test('the reporter prints all output of a file that fails', () => {
   const output = report({ testFilePath: 'a.test.ts', console: logged, failureMessage: 'failure-1' })
   expect(output.match(/\w+-1/g)).toEqual(['warning-1', 'detail-1', 'failure-1'])
-})
-
-test('the reporter lists files by their CPU time, the heaviest first', () => {
-  const output = report(
-    { testFilePath: 'a.test.ts', cpuSeconds: 1 },
-    { testFilePath: 'b.test.ts', cpuSeconds: 30 },
-    { testFilePath: 'c.test.ts', cpuSeconds: 4 },
-  )
-  expect(output.match(/\w\.test\.ts/g)).toEqual(['b.test.ts', 'c.test.ts', 'a.test.ts'])
 })
 
 test('the summary names each failed test on one line, and a file that fails outside its tests', () => {

@@ -1,7 +1,6 @@
 /** Checks the rules of README.md that keep tests from dropping out of their tier. */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { LONG_FILES } from '../../scripts/jest/long-files.mjs'
 import { selectPlatformTests } from '../../scripts/jest/platform-tests.mjs'
 import { readSources } from '../harness/sources.js'
 
@@ -32,9 +31,4 @@ test('the oldest Node runs the golden traces, the released interfaces and a real
     .filter((path) => /^test\/(golden|released|end-to-end)\//.test(path))
   expect(required).toContain('test/end-to-end/smoke.test.ts')
   expect(await selectPlatformTests([...required, 'test/gossip/phi.test.ts'])).toEqual(required)
-})
-
-test('every file in the list of long test files exists', () => {
-  const paths = new Set(sources.map(({ path }) => path))
-  expect(LONG_FILES.filter((path) => !paths.has(path))).toEqual([])
 })

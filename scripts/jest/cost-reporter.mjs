@@ -1,0 +1,101 @@
+/**
+ * The second reporter of `npm test`. It saves the cost of each test file, and ends the run with the
+ * costliest files and the folders that exceed their budgets. It never fails a run, because times vary.
+ */
+import { relative } from 'node:path'
+import { findOverruns, formatOverruns, getBudgetFolder, readBudgets } from './budgets.mjs'
+import { COMMITTED_COSTS, MEASURED_COSTS, readCosts, updateCosts } from './cost-table.mjs'
+import { OrphanSampler } from './cpu-time.mjs'
+import { ReferenceSampler } from './reference-workload.mjs'
+
+const COSTLIEST_FILE_COUNT = process.env['CI'] === 'true' ? 30 : 5
+const REFERENCE_INTERVAL_MS = 5000
+
+/**
+ * @typedef {{
+ *   testFilePath: string,
+ *   perfStats: { runtime: number },
+ *   cpuSeconds?: number,
+ *   numPendingTests?: number,
+ *   failureMessage?: string | null
+ * }} FileResult framework.mjs adds `cpuSeconds`, unless the file crashes its worker
+ * @typedef {{ file: string, cpuSeconds: number, elapsedSeconds: number, isComplete: boolean }} Time
+ */
+
+export default class CostReporter {
+  #root
+  #orphans = new OrphanSampler()
+  #reference = new ReferenceSampler()
+  #referenceTimer = setInterval(() => this.#reference.sample(), REFERENCE_INTERVAL_MS).unref()
+
+  /** @param {{ rootDir: string }} config */
+  constructor({ rootDir }) {
+    this.#root = rootDir
+  }
+
+  /**
+   * @param {unknown} _contexts
+   * @param {{ testResults: readonly FileResult[] }} results
+   */
+  onRunComplete(_contexts, { testResults }) {
+    clearInterval(this.#referenceTimer)
+    this.#orphans.stop()
+    const times = testResults.map((result) => ({
+      file: relative(this.#root, result.testFilePath),
+      cpuSeconds: (result.cpuSeconds ?? 0) + this.#orphans.getSeconds(result.testFilePath),
+      elapsedSeconds: result.perfStats.runtime / 1000,
+      isComplete: !result.failureMessage && !result.numPendingTests,
+    }))
+    const lines = [...formatCostliestFiles(times), ...this.#saveAndCompare(times)]
+    process.stderr.write(`${lines.join('\n')}\n`)
+  }
+
+  /**
+   * Files that did not run count at their committed cost, so that one tier or one new file is
+   * enough to judge a folder.
+   *
+   * @param {readonly Time[]} times
+   * @returns {string[]} the lines to print
+   */
+  #saveAndCompare(times) {
+    const budgets = readBudgets(this.#root)
+    // Other versions of Node run the tests and the reference workload at other relative speeds.
+    if (parseInt(process.versions.node) !== budgets.node) return []
+    const referenceSeconds = this.#reference.getSeconds()
+    const measured = new Map(
+      times
+        .filter(({ isComplete }) => isComplete)
+        .map(({ file, cpuSeconds, elapsedSeconds }) => [
+          file,
+          { cpu: cpuSeconds / referenceSeconds, elapsedSeconds },
+        ]),
+    )
+    updateCosts(this.#root, MEASURED_COSTS, measured)
+    const folders = new Set([...measured.keys()].map(getBudgetFolder))
+    const costs = new Map([...readCosts(this.#root, COMMITTED_COSTS), ...measured])
+    const overruns = findOverruns(costs, budgets).filter(({ folder }) => folders.has(folder))
+    return [formatRow([referenceSeconds], 'the reference workload'), ...formatOverruns(overruns)]
+  }
+}
+
+/** @param {readonly Time[]} times */
+function formatCostliestFiles(times) {
+  const total = times.reduce((sum, { cpuSeconds }) => sum + cpuSeconds, 0)
+  const costliest = times
+    .toSorted((a, b) => b.cpuSeconds - a.cpuSeconds)
+    .slice(0, COSTLIEST_FILE_COUNT)
+  return [
+    '  CPU time   elapsed  the costliest files',
+    ...costliest.map((time) => formatRow([time.cpuSeconds, time.elapsedSeconds], time.file)),
+    formatRow([total], 'all files'),
+  ]
+}
+
+/**
+ * @param {readonly number[]} seconds the CPU time, and the elapsed time if there is one
+ * @param {string} label
+ */
+function formatRow(seconds, label) {
+  const cells = seconds.map((each) => `${each.toFixed(1)} s`.padStart(10))
+  return `${cells.join('').padEnd(20)}  ${label}`
+}

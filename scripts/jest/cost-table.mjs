@@ -1,0 +1,48 @@
+/** Reads and writes the tables of what each test file costs. test/README.md describes their use. */
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+
+/** The committed table, relative to the project. */
+export const COMMITTED_COSTS = 'test/costs.tsv'
+/** The last measurement of each file on this machine, which is not committed. */
+export const MEASURED_COSTS = '.murmur/test-costs.tsv'
+
+const HEADER = 'file\tCPU time in reference workloads\telapsed seconds'
+
+/**
+ * @typedef {{ cpu: number, elapsedSeconds: number }} Cost `cpu` is in reference workloads
+ * @typedef {ReadonlyMap<string, Cost>} Costs by the path of the test file, relative to the project
+ */
+
+/**
+ * @param {string} root the project's folder
+ * @param {string} table its path in the project
+ * @returns {Costs} those of the test files that still exist
+ */
+export function readCosts(root, table) {
+  const path = join(root, table)
+  const rows = existsSync(path) ? readFileSync(path, 'utf8').trim().split('\n').slice(1) : []
+  return new Map(
+    rows.flatMap((row) => {
+      const [file = '', cpu, elapsedSeconds] = row.split('\t')
+      const cost = { cpu: Number(cpu), elapsedSeconds: Number(elapsedSeconds) }
+      return existsSync(join(root, file)) ? [[file, cost]] : []
+    }),
+  )
+}
+
+/**
+ * Adds costs to a table, where they replace earlier ones of the same files.
+ *
+ * @param {string} root the project's folder
+ * @param {string} table its path in the project
+ * @param {Costs} costs
+ */
+export function updateCosts(root, table, costs) {
+  const rows = [...new Map([...readCosts(root, table), ...costs])].map(
+    ([file, { cpu, elapsedSeconds }]) => `${file}\t${cpu.toFixed(2)}\t${elapsedSeconds.toFixed(1)}`,
+  )
+  const path = join(root, table)
+  mkdirSync(dirname(path), { recursive: true })
+  writeFileSync(path, `${[HEADER, ...rows.sort()].join('\n')}\n`)
+}
