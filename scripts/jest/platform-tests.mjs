@@ -11,6 +11,13 @@ import { root } from '../run.mjs'
 
 const PLATFORM_MODULE =
   /^(node:(child_process|dgram|dns|fs|http|https|net|tls|worker_threads)|classic-level)(\/|$)/
+/** These import the whole agent, but replace its sockets and disks, so their imports do not count. */
+const SIMULATORS = [
+  /^simulations\/(?!command\/)/,
+  /^test\/agent\/virtual-agent\.ts$/,
+  /^test\/features\/kv\/core\/data-cluster\//,
+  /^test\/harness\/fleet\//,
+]
 
 /**
  * @param {readonly string[]} tests paths relative to the project
@@ -33,7 +40,8 @@ export async function selectPlatformTests(tests) {
   return tests.filter((test) => {
     const reached = new Set([test])
     for (const file of reached)
-      for (const { path } of metafile.inputs[file]?.imports ?? []) reached.add(path)
+      for (const { path } of metafile.inputs[file]?.imports ?? [])
+        if (!SIMULATORS.some((pattern) => pattern.test(path))) reached.add(path)
     return [...reached].some((path) => PLATFORM_MODULE.test(path))
   })
 }

@@ -25,10 +25,16 @@ test('no portable test can skip itself on another machine', () => {
   expect(skipping.map(({ path }) => path)).toEqual([])
 })
 
-test('the oldest Node runs the golden traces, the released interfaces and a real cluster, but no pure computation', async () => {
+test('the oldest Node runs the golden traces, the released interfaces and a real cluster, but no pure computation or simulation', async () => {
   const required = portable
     .map(({ path }) => path)
     .filter((path) => /^test\/(golden|released|end-to-end)\//.test(path))
   expect(required).toContain('test/end-to-end/smoke.test.ts')
-  expect(await selectPlatformTests([...required, 'test/gossip/phi.test.ts'])).toEqual(required)
+  const computations = [
+    'test/gossip/phi.test.ts',
+    'test/cluster/simulated/stability.test.ts',
+    'test/features/kv/core/batch-reads.test.ts',
+  ]
+  expect(portable.map(({ path }) => path)).toEqual(expect.arrayContaining(computations))
+  expect(await selectPlatformTests([...required, ...computations])).toEqual(required)
 })
