@@ -21,13 +21,17 @@ import { captureTool, root } from './run.mjs'
  * @typedef {{
  *   select: (paths: readonly string[]) => string[] | Promise<string[]>,
  *   staticChecks: Record<string, () => Promise<ToolResult>>,
- *   allowsSkips: boolean
+ *   allowsSkips: boolean,
+ *   extraWorkers: number
  * }} Tier
  */
 
 /** The linter also type-checks every file, each under its nearest tsconfig.json. */
 const LINT_FLAGS = ['--type-aware', '--type-check', '--report-unused-disable-directives']
-/** Tests with real sockets and processes often wait, so more workers than cores are faster. */
+/**
+ * Tests with real sockets and processes often wait, so more workers than cores are faster. The quick
+ * tier has no extra ones, because it mostly computes, and each worker compiles the same code again.
+ */
 const EXTRA_WORKERS = 2
 const REPORTERS = ['reporter.mjs', 'cost-reporter.mjs']
 const SLOW_TIER_FILE = /\.(medium|slow)\.test\.ts$/
@@ -37,6 +41,7 @@ const QUICK = {
   select: (paths) => paths.filter((path) => !SLOW_TIER_FILE.test(path)),
   staticChecks: { types: () => captureTool('tsc', ['-p', 'tsconfig.json']) },
   allowsSkips: false,
+  extraWorkers: 0,
 }
 
 /** @type {Tier} */
@@ -49,6 +54,7 @@ const SLOW = {
   },
   // A test whose system package is missing skips itself. CI installs them all.
   allowsSkips: process.env['CI'] !== 'true',
+  extraWorkers: EXTRA_WORKERS,
 }
 
 /** @type {Tier} */
@@ -60,6 +66,7 @@ const PLATFORM = {
   },
   staticChecks: {},
   allowsSkips: false,
+  extraWorkers: EXTRA_WORKERS,
 }
 
 const TIERS_BY_FLAG = new Map([
@@ -146,7 +153,7 @@ async function runTests(tier, files) {
   const { buildArgv, runCLI } = await import('jest')
   const argv = await buildArgv([...jestFlags, '--runTestsByPath', ...files])
   argv.reporters ??= REPORTERS.map((name) => join(root, 'scripts/jest', name))
-  argv.maxWorkers ??= availableParallelism() + EXTRA_WORKERS
+  argv.maxWorkers ??= availableParallelism() + tier.extraWorkers
   const { results } = await runCLI(argv, [root])
 
   const failures = listFailures(results.testResults)
