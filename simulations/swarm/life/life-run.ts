@@ -5,6 +5,7 @@ import { Random } from '../../../src/base/random.js'
 import { createProtocolSettings } from '../../../src/gossip/settings.js'
 import type { Violation } from '../../checkers/check.js'
 import { checkAllRowsReadable } from '../ring/checkers/final-read-checks.js'
+import { RunEnded } from '../ring/ring-cluster.js'
 import { createErrorTrial } from '../seed-trial.js'
 import { checkAging, measureFitness } from './checkers/aging-check.js'
 import { checkLevel, measureLevel } from './checkers/level-check.js'
@@ -21,7 +22,7 @@ import {
 import { growAndShrink, restartAll, spendWeekend } from './episodes/maintenance.js'
 import { flakeLink, loosenCable, loseHost, pauseProcess } from './episodes/mishaps.js'
 import { LifeOperator } from './life-operator.js'
-import { LifeEnded, LivingCluster } from './living-cluster.js'
+import { LivingCluster } from './living-cluster.js'
 
 export interface LifeOutcome {
   /** Each description begins with the episode in or after which it happened. */
@@ -58,7 +59,7 @@ const FIRST_DAY_MS = 16 * HOUR_MS
 
 /**
  * An error that is thrown counts as a violation, and so does an unhandled rejection.
- * @param failFast whether to stop soon after the first violation
+ * @param failFast whether to stop at the first violation
  */
 export async function runLife(life: Life, failFast = true): Promise<LifeOutcome> {
   const cluster = new LivingCluster(life)
@@ -71,7 +72,7 @@ export async function runLife(life: Life, failFast = true): Promise<LifeOutcome>
   try {
     await live(cluster, (name) => phases.push({ at: world.now, name }))
   } catch (error) {
-    if (!(error instanceof LifeEnded)) thrown.push(error)
+    if (!(error instanceof RunEnded)) thrown.push(error)
   }
   // Node.js reports unhandled rejections only after the microtask queue has drained.
   await setImmediate()

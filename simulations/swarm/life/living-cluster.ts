@@ -10,7 +10,7 @@ import type { VirtualHost } from '../../engine/host.js'
 import { skipIdleTime } from '../../engine/idle-time.js'
 import type { World } from '../../engine/world.js'
 import { computeWaitBounds, type WaitBounds } from '../ring/checkers/wait-bounds.js'
-import { RingCluster } from '../ring/ring-cluster.js'
+import { RingCluster, RunEnded } from '../ring/ring-cluster.js'
 import type { RingScenario } from '../ring/ring-scenario.js'
 import { setUpRing } from '../ring/ring-setup.js'
 import { DataNode } from '../ring/simulated-parts/data-node.js'
@@ -31,9 +31,6 @@ const REPAIR_JUMP_MS: Millis = 60_000
 const CLIENT_WORK_MS: Millis = 3000
 /** The most gossip-only members and additional agents that run at once. */
 const MAX_EXTRA_MEMBERS = 4
-
-/** Thrown to end a life at a violation that makes the rest of its routine impossible. */
-export class LifeEnded extends Error {}
 
 export class LivingCluster {
   readonly life: Life
@@ -96,18 +93,17 @@ export class LivingCluster {
 
   async advance(duration: Millis): Promise<void> {
     await this.ring.advance(duration)
-    if (this.ring.shouldStop) throw new LifeEnded()
   }
 
   /** Waits for something that must happen within a bound, and ends the life if it does not. */
   async expectWithin(bound: Millis, what: string, isDone: () => boolean): Promise<void> {
     if (!(await this.ring.waitFor(isDone, bound))) this.failWait(bound, what)
-    if (this.ring.shouldStop) throw new LifeEnded()
   }
 
+  /** Ends the life, because the rest of its routine is impossible. */
   failWait(bound: Millis, what: string): never {
     this.ring.reportViolation('waits', `${what} takes longer than ${Math.round(bound)} ms`)
-    throw new LifeEnded()
+    throw new RunEnded()
   }
 
   /** Waits until no change is pending, and every agent's status is settled. */

@@ -20,7 +20,7 @@ export async function runLongSpans(
   longSpans: readonly RingLongSpan[],
 ): Promise<void> {
   startClients(cluster)
-  for (const longSpan of longSpans) if (!cluster.shouldStop) await runLongSpan(cluster, longSpan)
+  for (const longSpan of longSpans) await runLongSpan(cluster, longSpan)
   cluster.clients.stop()
 }
 

@@ -56,7 +56,7 @@ export async function checkPoliciesFinish(
   const { checks } = cluster
   const listUnfinished = (): string[] =>
     checks.newest === undefined ? [] : checks.policies.findUnfinished(checks.newest, outage?.kept)
-  const isDone = (): boolean => cluster.shouldStop || listUnfinished().length === 0
+  const isDone = (): boolean => listUnfinished().length === 0
   await cluster.waitFor(isDone, within, OPERATOR_INTERVAL_MS)
   // Two killed ephemeral members can be most of a committee. Their successors have no `expect`,
   // so they bootstrap no new ring. No other policy scenario may cost the ring its quorum.
@@ -95,7 +95,7 @@ export async function checkWaitsForDeadNodes(
   const { world, checks, scenario } = cluster
   operator.abandonCrashedHosts()
   await checkWaits(world, checks)
-  if (scenario.followsAdvice !== true || cluster.shouldStop || !cluster.hasVoterQuorum) return
+  if (scenario.followsAdvice !== true || !cluster.hasVoterQuorum) return
   await operator.followDoctor()
   const isDone = (): boolean =>
     cluster.isConverged() &&

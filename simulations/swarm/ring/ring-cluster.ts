@@ -39,6 +39,9 @@ const CLEANUP_DELAY_MS: Millis = 1000
 /** In MiB per second. Mostly 0 (unlimited), because these runs have few rows. */
 const STREAMING_RATES = [0, 0, 1000 / 2 ** 20]
 
+/** Thrown to end a run whose violation has been reported. */
+export class RunEnded extends Error {}
+
 export class RingCluster {
   readonly scenario: RingScenario
   readonly seed: number
@@ -52,7 +55,7 @@ export class RingCluster {
    * with a new disk. Bounded by the scenario.
    */
   readonly initialMembers = new Set<HostId>()
-  /** Whether to stop soon after the first violation. */
+  /** Whether advancing the time throws `RunEnded` once there is a violation. */
   failFast = false
   /** Whether the run only waits for late messages or for time to pass. Repair then slows down. */
   isIdle = false
@@ -100,7 +103,10 @@ export class RingCluster {
     this.checks = checks
     this.clients = new SimulatedClients(world, checks, this.random.fork('clients'), scenario.load)
     this.traps = new Traps(world, (host) => checks.beforeDiskLoss(host, 'lost'))
-    world.drainPromises = () => this.promises.drain()
+    world.drainPromises = () => {
+      if (this.failFast && checks.violations.length > 0) throw new RunEnded()
+      return this.promises.drain()
+    }
     world.onStep = (host) => {
       // A banned ephemeral node continues under a new host ID, by which the checks must know it.
       host.hostId = host.node?.self ?? host.hostId
@@ -112,10 +118,6 @@ export class RingCluster {
       if (event.kind === 'ring.changed') this.handleRingChange(world.host(by))
       if (event.kind === 'store.failed') this.handleWriteFailure(world.host(by))
     }
-  }
-
-  get shouldStop(): boolean {
-    return this.failFast && this.checks.violations.length > 0
   }
 
   /** The highest feature level of the nodes that run the current build. */

@@ -28,7 +28,7 @@ import {
   checkWaitsForDeadNodes,
   runRecoveryPhase,
 } from './recovery-phase.js'
-import { RingCluster } from './ring-cluster.js'
+import { RingCluster, RunEnded } from './ring-cluster.js'
 import type { RingCounts } from './ring-counts.js'
 import { RingOperator } from './simulated-parts/ring-operator.js'
 import {
@@ -58,7 +58,7 @@ const LOST_RANGE_EXEMPTION = 'the final checks of rows need a majority in every 
 
 /**
  * Runs a scenario to completion.
- * @param failFast whether to stop soon after the first violation
+ * @param failFast whether to stop at the first violation
  */
 export function runRing(
   scenario: RingScenario,
@@ -82,15 +82,19 @@ export class RingRun {
     this.operator = new RingOperator(this.cluster)
   }
 
-  /** @param failFast whether to stop soon after the first violation */
+  /** @param failFast whether to stop at the first violation */
   async run(failFast: boolean): Promise<RingOutcome> {
     const { cluster } = this
     cluster.failFast = failFast
-    await setUpRing(cluster)
-    await this.runFaultPhase()
-    if (cluster.shouldStop) return this.createOutcome(null)
-    const agreedAfter = await this.runAfterFaults()
-    await checkQuietEnd(cluster)
+    let agreedAfter: Millis | null = null
+    try {
+      await setUpRing(cluster)
+      await this.runFaultPhase()
+      agreedAfter = await this.runAfterFaults()
+      await checkQuietEnd(cluster)
+    } catch (error) {
+      if (!(error instanceof RunEnded)) throw error
+    }
     return this.createOutcome(agreedAfter)
   }
 
@@ -122,7 +126,6 @@ export class RingRun {
     if (scenario.steps.some(isConfigureStep)) this.repeatCheck(() => checks.checkOverdueRequests())
     for (const { at, action } of scenario.steps) {
       await cluster.advance(start + at - world.now)
-      if (cluster.shouldStop) return
       this.perform(action)
     }
     await cluster.advance(start + scenario.faultPhase - world.now)
@@ -177,7 +180,6 @@ export class RingRun {
     const { cluster, operator } = this
     if (!cluster.isFullyConverged || !cluster.hasAllQuorums) return
     await runLongSpans(cluster, longSpans)
-    if (cluster.shouldStop) return
     const recovery = await runRecoveryPhase(cluster, operator)
     if (recovery.kind === 'converged') await this.verifyRows()
     if (recovery.kind === 'quorum lost') await this.verifySurvivingRanges()

@@ -43,9 +43,8 @@ export async function checkRepair(
  */
 export async function checkHandoverCompletes(cluster: RingCluster): Promise<boolean> {
   const { checks } = cluster
-  const isDone = (): boolean =>
-    cluster.shouldStop || checks.replicas.rowsAtFormerReplicas.length === 0
-  if (await cluster.waitFor(isDone, REPAIR_TIMEOUT_MS)) return !cluster.shouldStop
+  const isDone = (): boolean => checks.replicas.rowsAtFormerReplicas.length === 0
+  if (await cluster.waitFor(isDone, REPAIR_TIMEOUT_MS)) return true
   reportUnrepaired(cluster, checks.replicas.rowsAtFormerReplicas)
   return false
 }
@@ -76,8 +75,8 @@ async function checkReplicasConverge(
   operator: RingOperator,
 ): Promise<boolean> {
   const { checks } = cluster
-  const isDone = (): boolean => cluster.shouldStop || checks.replicas.unrepairedRows.length === 0
-  if (await cluster.waitFor(isDone, REPAIR_TIMEOUT_MS)) return !cluster.shouldStop
+  const isDone = (): boolean => checks.replicas.unrepairedRows.length === 0
+  if (await cluster.waitFor(isDone, REPAIR_TIMEOUT_MS)) return true
   // Ranges may be moving to a node that requested to join and was then lost.
   await operator.intervene()
   // Repair skips rows with future timestamps until that time arrives.

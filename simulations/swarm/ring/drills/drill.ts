@@ -38,10 +38,10 @@ export async function runDrill(
 ): Promise<Millis | null> {
   const run = new DrillRun(cluster)
   if (!(await run.prepare())) return null
-  for (const round of rounds) if (cluster.shouldStop || !(await run.runRound(round))) return null
+  for (const round of rounds) if (!(await run.runRound(round))) return null
   for (const episode of episodes) if (!(await run.runEpisode(episode))) return null
   await run.checkHealthyStop()
-  if (!cluster.shouldStop) await run.checkHungStore()
+  await run.checkHungStore()
   return run.stableAfter
 }
 
@@ -83,7 +83,6 @@ class DrillRun {
     if (!checks.isEphemeral && (isOtherLost || round.hasDownReplica === true)) world.crash(other)
     await this.checkVerdicts(subject)
     await checkStopSafety(cluster, probes, random, fault && subject)
-    if (cluster.shouldStop) return false
 
     // The ring cannot change without a quorum, so the subject restarts during the movement instead.
     if (fault === 'unconfirmed rows') endFault()
@@ -142,7 +141,7 @@ class DrillRun {
   private async checkVerdictsWhileMovementWaits(subject: VirtualHost): Promise<void> {
     const { cluster, probes, random } = this
     await cluster.advance(GOSSIP_SPREAD_MS)
-    if (cluster.shouldStop || cluster.checks.newest?.moves.length === 0) return
+    if (cluster.checks.newest?.moves.length === 0) return
     cluster.checks.count('verdicts while a movement waits')
     await checkDoctor(cluster, probes)
     await checkStopSafety(cluster, probes, random, subject)
@@ -300,10 +299,9 @@ class DrillRun {
           !checks.getRowStore(hostId).hasLostRows && node?.ringView().pendingRequests.length === 0,
       )
     const startedAt = cluster.world.now
-    const isDone = (): boolean => cluster.shouldStop || isStable()
-    const hasEnded = await cluster.waitFor(isDone, COMPLETION_TIMEOUT_MS, STABILITY_POLL_MS)
+    const hasEnded = await cluster.waitFor(isStable, COMPLETION_TIMEOUT_MS, STABILITY_POLL_MS)
     this.stableAfter = cluster.world.now - startedAt
-    if (hasEnded) return !cluster.shouldStop
+    if (hasEnded) return true
     cluster.reportViolation('liveness', `${after} did not end`)
     return false
   }

@@ -22,7 +22,6 @@ export async function checkHungStore(cluster: RingCluster, probes: Probes): Prom
   if (isEphemeral || (!usesExternalStores && random.int(BUILT_IN_STORE_ONE_IN) > 0)) return
   await cluster.waitFor(() => cluster.isServing, RESTART_TIMEOUT_MS)
   await cluster.advance(GOSSIP_SPREAD_MS)
-  if (cluster.shouldStop) return
   checkSilentStores(cluster, [])
 
   const subject = random.pick(cluster.tokenOwners)

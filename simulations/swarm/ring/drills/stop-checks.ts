@@ -85,7 +85,6 @@ export async function checkStopsInHealthyRing(
     await checkSafeStops(cluster, probes, random, others, { unreportedLink: ends })
     cluster.blockedDataLink = []
     await cluster.advance(GOSSIP_SPREAD_MS)
-    if (cluster.shouldStop) return
   }
   await checkSafeStops(cluster, probes, random, listSafeToStop(cluster))
 }
