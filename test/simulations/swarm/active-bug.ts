@@ -23,8 +23,12 @@ const evictionRecords = Array.from({ length: EVICTION_RECORD_COUNT }, (_, attemp
 )
 let previousRecord = flushRecordCache()
 
-/** @public The index of the active bug. The code that switches.ts generates reads it. */
-export let activeBug = NO_BUG
+let activeBug = NO_BUG
+
+/** @public The code that switches.ts generates calls this. */
+export function isBugActive(bug: number): boolean {
+  return bug === activeBug
+}
 
 parentPort?.on('message', ({ bug }: Pick<PlantedTask, 'bug'>) => {
   activeBug = NO_BUG

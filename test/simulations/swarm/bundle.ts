@@ -4,7 +4,7 @@
  */
 import { build, type Plugin } from 'esbuild'
 import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, posix } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { SourceChange, PlantedBug } from './planted.js'
 
@@ -22,11 +22,6 @@ export async function bundleCoveredWorker(folder: string): Promise<{ worker: URL
       [],
     ),
   }
-}
-
-/** Bundles the worker for mutation tests, with the bugs that `plugin` plants. */
-export function bundleThread(folder: string, name: string, plugin: Plugin): Promise<URL> {
-  return bundleEntry('test/simulations/swarm/thread.ts', join(folder, `${name}.mjs`), [plugin])
 }
 
 export async function bundleEntry(
@@ -49,22 +44,26 @@ export async function bundleEntry(
   return pathToFileURL(outfile)
 }
 
+/** Plants one bug, without a switch. */
 export function createBugPlugin(planted: PlantedBug): Plugin {
-  return createSourceChangePlugin(planted.bug, listSourceChanges(planted))
+  const sources = new Map<string, string>()
+  for (const change of listSourceChanges(planted)) {
+    const path = getSourcePath(change)
+    const text = sources.get(path) ?? readFileSync(join('src', path), 'utf8')
+    sources.set(path, applySourceChange(text, change))
+  }
+  return createSourcePlugin(sources)
 }
 
-export function createSourceChangePlugin(name: string, changes: readonly SourceChange[]): Plugin {
+/** @param sources the changed text, by path relative to `src` */
+export function createSourcePlugin(sources: ReadonlyMap<string, string>): Plugin {
   return {
-    name,
+    name: 'planted bugs',
     setup: (bundle) => {
-      for (const file of new Set(changes.map((change) => getSourcePath(change))))
-        bundle.onLoad({ filter: new RegExp(`src/${file}$`) }, ({ path }) => {
-          const fileChanges = changes.filter((change) => getSourcePath(change) === file)
-          return {
-            contents: fileChanges.reduce(applySourceChange, readFileSync(path, 'utf8')),
-            loader: 'ts',
-          }
-        })
+      for (const [path, contents] of sources) {
+        const filter = new RegExp(`${posix.join('src', path)}$`)
+        bundle.onLoad({ filter }, () => ({ contents, loader: 'ts' }))
+      }
     },
   }
 }

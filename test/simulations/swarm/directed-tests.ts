@@ -16,7 +16,7 @@ const JestReportSchema = v.object({
   ),
 })
 
-interface TestResults {
+export interface TestResults {
   /** The full titles of the tests, by their result. */
   readonly passed: readonly string[]
   readonly failed: readonly string[]

@@ -1,24 +1,30 @@
 /** Checks the tests that stand in for the swarm where its scenarios do not reach. */
-import { expect, test } from '@jest/globals'
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { getSourcePath, applySourceChange, listSourceChanges } from './bundle.js'
+import { beforeAll, describe, expect, test } from '@jest/globals'
 import { DIRECTLY_TESTED_FUNCTIONS } from './coverage-rules.js'
-import { runDirectedTests, traceFunctions } from './directed-tests.js'
+import { runDirectedTests, traceFunctions, type TestResults } from './directed-tests.js'
 import { directedBugs } from './planted-directed.js'
+import { plantBehindSwitches } from './switches.js'
 
 // Their own files show that the same tests pass without the bugs.
-test.each(directedBugs)('a directed test detects the planted bug: $bug', async (bug) => {
-  const sources = new Map<string, string>()
-  for (const change of listSourceChanges(bug)) {
-    const path = getSourcePath(change)
-    const text = sources.get(path) ?? readFileSync(join('src', path), 'utf8')
-    sources.set(path, applySourceChange(text, change))
-  }
-  const { passed, failed } = await runDirectedTests([bug.foundBy], sources)
-  expect({ passed, failed }).toEqual({
-    passed: [],
-    failed: [expect.stringContaining(bug.foundBy[1])],
+describe('with the planted bugs', () => {
+  let results: TestResults
+  beforeAll(async () => {
+    results = await runDirectedTests(
+      directedBugs.map(({ foundBy }) => foundBy),
+      plantBehindSwitches(directedBugs, 'test/simulations/swarm/directed-bug.ts'),
+    )
+  })
+
+  test.each(directedBugs)('a directed test detects: $bug', ({ foundBy: [, title] }) => {
+    const passed = results.passed.filter((name) => name.includes(title))
+    const failed = results.failed.filter((name) => name.includes(title))
+    expect({ passed, failed }).toEqual({ passed: [], failed: [expect.any(String)] })
+  })
+
+  test('no test runs with two bugs', () => {
+    const countBugs = (name: string): number =>
+      directedBugs.filter(({ foundBy: [, title] }) => name.includes(title)).length
+    expect(results.failed.filter((name) => countBugs(name) > 1)).toEqual([])
   })
 })
 

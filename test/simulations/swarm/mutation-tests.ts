@@ -15,13 +15,7 @@ import type { Violation } from '../../../simulations/checkers/check.js'
 import { WorkerPool as Pool } from '../../../simulations/command/worker-pool.js'
 import type { SwarmKind } from '../../../simulations/command/swarm/task.js'
 import { sample, soaking } from '../../harness/soak.js'
-import {
-  bundleThread,
-  applySourceChange,
-  listSourceChanges,
-  getSourcePath,
-  createBugPlugin,
-} from './bundle.js'
+import { bundleEntry, applySourceChange, listSourceChanges, getSourcePath } from './bundle.js'
 import { getScenarioPath, saveRun, SAVED_SCENARIOS_DIR, loadSavedRun } from './saved-scenarios.js'
 import type { PlantedBug } from './planted.js'
 import { SEEDS_PER_SWARM } from './seed-counts.js'
@@ -33,7 +27,7 @@ import {
   shrinkRun,
   type RunExecutor,
 } from './search.js'
-import { isSwitchable, createSwitchPlugin } from './switches.js'
+import { createSwitchPlugin } from './switches.js'
 
 /** One thread is enough if the recorded seed still detects the bug. */
 const THREADS = sample(2, 1)
@@ -51,18 +45,17 @@ export interface BugGroup {
 export function defineMutationTests(...groups: readonly BugGroup[]): void {
   const bugs = groups.flatMap(({ bugs, ...group }) => bugs.map((bug) => ({ ...bug, ...group })))
   let folder = ''
-  let switchedPool: WorkerPool | undefined
+  let pool: WorkerPool | undefined
   /** Serialized runs that are known to pass without a bug. */
   const passed = new Set<string>()
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'murmur-planted-'))
-    switchedPool = new Pool(
-      await bundleThread(folder, 'switches', createSwitchPlugin(bugs)),
-      THREADS,
-    )
+    const entry = 'test/simulations/swarm/thread.ts'
+    const thread = await bundleEntry(entry, join(folder, 'thread.mjs'), [createSwitchPlugin(bugs)])
+    pool = new Pool(thread, THREADS)
   })
   afterAll(async () => {
-    await switchedPool?.close()
+    await pool?.close()
     rmSync(folder, { recursive: true })
   })
 
@@ -88,16 +81,10 @@ export function defineMutationTests(...groups: readonly BugGroup[]): void {
   test.each(bugs)(
     'the swarm detects the planted bug: $bug',
     async (bug) => {
-      const shared = assertDefined(switchedPool, 'the threads')
-      const bugIndex = bugs.indexOf(bug)
-      // A bug in code that runs at module load cannot be switched on, so it needs its own bundle.
-      const dedicatedPool: WorkerPool | undefined = isSwitchable(bug)
-        ? undefined
-        : new Pool(await bundleThread(folder, `bug-${bugIndex}`, createBugPlugin(bug)), THREADS)
-      const runWithBug: RunExecutor = (run) =>
-        (dedicatedPool ?? shared).run({ ...run, bug: bugIndex })
-      const runWithoutBug: RunExecutor = (run) => shared.run({ ...run, bug: NO_BUG })
-      await expectDetection(bug, runWithBug, runWithoutBug).finally(() => dedicatedPool?.close())
+      const threads = assertDefined(pool, 'the threads')
+      const runWithBug: RunExecutor = (run) => threads.run({ ...run, bug: bugs.indexOf(bug) })
+      const runWithoutBug: RunExecutor = (run) => threads.run({ ...run, bug: NO_BUG })
+      await expectDetection(bug, runWithBug, runWithoutBug)
     },
     900_000,
   )

@@ -57,8 +57,8 @@ export const directedBugs: readonly DirectedBug[] = [
     also: [
       {
         file: 'gossip/probes/overload.ts',
-        right: `const MAX_WINDOW_MS: Millis = 12_000`,
-        wrong: `const MAX_WINDOW_MS: Millis = 30_000`,
+        right: `isSampled ? MAX_SAMPLE_WINDOW_MS : MAX_WINDOW_MS`,
+        wrong: `MAX_SAMPLE_WINDOW_MS`,
       },
     ],
   },
@@ -96,16 +96,10 @@ export const directedBugs: readonly DirectedBug[] = [
       'skipping reads changes no result',
     ],
     file: 'features/kv/core/store/overwrite-filter.ts',
+    // Byte 25 of a plain version is 1 in a tombstone.
     right: `if (value === null || compareBytes(key, ALL_ROWS.from) < 0) continue`,
     wrong: `if (value === null || compareBytes(key, ALL_ROWS.from) < 0) continue
-      if (decodeRowVersion(value)?.value === null) continue`,
-    also: [
-      {
-        file: 'features/kv/core/store/overwrite-filter.ts',
-        right: `import { decodeVersionMillis,`,
-        wrong: `import { decodeRowVersion, decodeVersionMillis,`,
-      },
-    ],
+      if (isPlainVersion(value) && value[25] === 1) continue`,
   },
   {
     bug: 'a split batch drops the second write of a key',

@@ -18,7 +18,7 @@ export interface PlantedBug extends SourceChange {
 export interface SourceChange {
   /** A path relative to src. A bare file name is relative to src/gossip. */
   readonly file: string
-  /** The source text to replace. It must occur exactly once in the file. */
+  /** The source text to replace. It must occur exactly once in the file, inside a function. */
   readonly right: string
   /** The faulty text that replaces it. */
   readonly wrong: string
@@ -36,14 +36,16 @@ export const gossipBugs: readonly PlantedBug[] = [
     bug: 'a refutation is accepted without a higher incarnation',
     seed: 19,
     file: 'gossip/precedence.ts',
-    right: `alive: precedenceRow('higher', 'higher', 'higher', 'never', 'never', 'never')`,
-    wrong: `alive: precedenceRow('higher', 'as high', 'as high', 'never', 'never', 'never')`,
+    right: `switch (PRECEDENCE[incoming.state][current.state])`,
+    wrong: `const isRefutation = incoming.state === 'alive' && ['suspect', 'down'].includes(current.state)
+  switch (isRefutation ? 'as high' : PRECEDENCE[incoming.state][current.state])`,
   },
   {
     bug: 'an alive update overrides a leave',
     file: 'gossip/precedence.ts',
-    right: `alive: precedenceRow('higher', 'higher', 'higher', 'never', 'never', 'never')`,
-    wrong: `alive: precedenceRow('higher', 'higher', 'higher', 'as high', 'never', 'never')`,
+    right: `switch (PRECEDENCE[incoming.state][current.state])`,
+    wrong: `const isReturn = incoming.state === 'alive' && current.state === 'left'
+  switch (isReturn ? 'as high' : PRECEDENCE[incoming.state][current.state])`,
   },
   {
     bug: 'a direct ack does not clear a broken link',

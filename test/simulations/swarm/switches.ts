@@ -1,13 +1,18 @@
 /**
  * Plants all bugs in one bundle, each behind a runtime switch. This avoids one build per bug, and a
  * warmed-up worker is several times faster than a new one. The body of each affected function is
- * duplicated: once unchanged, and once per bug.
+ * duplicated: once unchanged, and once per bug. Code that runs at module load cannot be switched.
  */
 import type { Plugin } from 'esbuild'
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import ts from 'typescript'
-import { applySourceChange, listSourceChanges, getSourcePath } from './bundle.js'
+import {
+  applySourceChange,
+  createSourcePlugin,
+  listSourceChanges,
+  getSourcePath,
+} from './bundle.js'
 import type { SourceChange, PlantedBug } from './planted.js'
 
 interface SwitchedChange {
@@ -16,52 +21,44 @@ interface SwitchedChange {
   readonly change: SourceChange
 }
 
-/**
- * Whether all changes of a bug are inside function bodies. Code that runs at module load cannot be
- * switched.
- */
-export function isSwitchable(bug: PlantedBug): boolean {
-  return listSourceChanges(bug).every((change) => {
-    const tree = getSyntaxTree(getSourcePath(change))
-    return findEnclosingBody(tree, tree.text, change) !== undefined
-  })
-}
-
-/** Caches syntax trees by path under src, because one file often has many bugs. */
-const trees = new Map<string, ts.SourceFile>()
-
-function getSyntaxTree(path: string): ts.SourceFile {
-  const tree = trees.get(path) ?? parseSource(readFileSync(join('src', path), 'utf8'))
-  trees.set(path, tree)
-  return tree
-}
-
+/** Plants the bugs in a worker thread, whose tasks select them. */
 export function createSwitchPlugin(bugs: readonly PlantedBug[]): Plugin {
+  return createSourcePlugin(plantBehindSwitches(bugs, 'test/simulations/swarm/active-bug.ts'))
+}
+
+/**
+ * Returns the changed text of each affected file, by path relative to `src`.
+ * @param selector the module that exports `isBugActive`, which takes an index in `bugs`
+ */
+export function plantBehindSwitches(
+  bugs: readonly PlantedBug[],
+  selector: string,
+): Map<string, string> {
   const all = bugs.flatMap((planted, bug) =>
-    isSwitchable(planted) ? listSourceChanges(planted).map((change) => ({ bug, change })) : [],
+    listSourceChanges(planted).map((change) => ({ bug, change })),
   )
-  return {
-    name: 'switches',
-    setup: (bundle) => {
-      for (const file of new Set(all.map(({ change }) => getSourcePath(change))))
-        bundle.onLoad({ filter: new RegExp(`src/${file}$`) }, ({ path }) => {
-          const changesHere = all.filter(({ change }) => getSourcePath(change) === file)
-          return { contents: insertSwitches(readFileSync(path, 'utf8'), changesHere), loader: 'ts' }
-        })
-    },
-  }
+  const header = `import { isBugActive } from ${JSON.stringify(resolve(selector))}`
+  const paths = new Set(all.map(({ change }) => getSourcePath(change)))
+  return new Map(
+    [...paths].map((path) => {
+      const changesHere = all.filter(({ change }) => getSourcePath(change) === path)
+      const text = readFileSync(join('src', path), 'utf8')
+      return [path, `${header}\n${insertSwitches(text, changesHere)}`]
+    }),
+  )
 }
 
 function insertSwitches(text: string, all: readonly SwitchedChange[]): string {
   const tree = parseSource(text)
   const bodies = new Map<ts.Node, SwitchedChange[]>()
   for (const entry of all) {
+    const { file, right } = entry.change
     const body = findEnclosingBody(tree, text, entry.change)
-    if (body !== undefined) bodies.set(body, [...(bodies.get(body) ?? []), entry])
+    if (body === undefined) throw new Error(`no function in ${file} contains: ${right}`)
+    bodies.set(body, [...(bodies.get(body) ?? []), entry])
   }
   // Rewrite from the end of the file, so that earlier offsets stay valid.
-  const rewritten = [...bodies].sort(([a], [b]) => b.pos - a.pos).reduce(withSwitch, text)
-  return `import { activeBug } from '${resolve('test/simulations/swarm/active-bug.ts')}'\n${rewritten}`
+  return [...bodies].sort(([a], [b]) => b.pos - a.pos).reduce(withSwitch, text)
 }
 
 function withSwitch(
@@ -75,8 +72,8 @@ function withSwitch(
     const changes = changesHere.filter((entry) => entry.bug === bug).map(({ change }) => change)
     const mutated = changes.reduce(applySourceChange, original)
     return ts.isBlock(body)
-      ? `{ if (activeBug === ${bug}) ${mutated} else ${otherwise} }`
-      : `(activeBug === ${bug} ? (${mutated}) : (${otherwise}))`
+      ? `{ if (isBugActive(${bug})) ${mutated} else ${otherwise} }`
+      : `(isBugActive(${bug}) ? (${mutated}) : (${otherwise}))`
   }, original)
   return text.slice(0, from) + switched + text.slice(to)
 }
