@@ -18,7 +18,7 @@ import { sample, soaking } from '../../harness/soak.js'
 import { bundleEntry, applySourceChange, listSourceChanges, getSourcePath } from './bundle.js'
 import { getScenarioPath, saveRun, SAVED_SCENARIOS_DIR, loadSavedRun } from './saved-scenarios.js'
 import type { PlantedBug } from './planted.js'
-import { SEEDS_PER_SWARM } from './seed-counts.js'
+import { isSeedOfSuite } from './seed-counts.js'
 import { NO_BUG, type PlantedTask } from './planted-task.js'
 import {
   drawRun,
@@ -107,12 +107,12 @@ export function defineMutationTests(...groups: readonly BugGroup[]): void {
       ? recordedRun
       : await findFirstFailure(generateCandidateRuns(bug, recordedRun, seeds), runWithBug, THREADS)
     const run = assertDefined(detectingRun, 'a run that finds the bug')
-    // The run must pass without the bug. For the first seeds, seeds.slow.test.ts already
-    // checks that.
+    // The run must pass without the bug. CI checks that once for each recorded run: here, or with
+    // the other seeds of its swarm.
     const text = JSON.stringify(run)
-    const isCoveredBySuite =
-      !soaking && isStillDetected && savedRun === undefined && run.seed <= SEEDS_PER_SWARM[swarm]
-    if (!isCoveredBySuite && !passed.has(text)) expect(await runWithoutBug(run)).toBeNull()
+    const isCheckedElsewhere =
+      isStillDetected && (soaking || (savedRun === undefined && isSeedOfSuite(swarm, run.seed)))
+    if (!isCheckedElsewhere && !passed.has(text)) expect(await runWithoutBug(run)).toBeNull()
     passed.add(text)
     if (soaking && !isStillDetected) saveRun(bug, await shrinkRun(run, runWithBug, runWithoutBug))
   }
