@@ -4,6 +4,7 @@
  */
 import type { PlantedBug } from './planted.js'
 import {
+  corruptsRows,
   hasSingleReplica,
   hasManyRows,
   fillsDisk,
@@ -95,6 +96,15 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     file: 'features/kv/core/streaming/span-transfer.ts',
     right: `await this.verifyDigests(request)`,
     wrong: `while (this.deps.isMoveActive()) await this.verifyDigests(request)`,
+  },
+  {
+    bug: 'corrupt rows are served',
+    seed: 12,
+    scenarioFilter: corruptsRows,
+    // The simulated disk decides which rows fail their checksum.
+    file: '../simulations/swarm/ring/simulated-parts/row-store.ts',
+    right: `return this.corruptKeys.has(keyToString(key))`,
+    wrong: `return false`,
   },
   {
     bug: 'one row that the engine rejects fails its whole batch',

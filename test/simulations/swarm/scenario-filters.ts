@@ -181,6 +181,9 @@ export const fillsDisk: ScenarioFilter = ({ steps, storeFailureInterval, faultPh
   faultPhase < 10_000 &&
   steps.some(({ action }) => action.kind === 'disk full')
 
+export const corruptsRows: ScenarioFilter = ({ steps }) =>
+  steps.some(({ action }) => action.kind === 'corrupt rows')
+
 /** Of several datacenters, one has at least two replicas of each row. */
 export const forwardsWrites: ScenarioFilter = ({ nodes, initialSize, replicationFactor }) => {
   const datacenters = nodes.slice(0, initialSize).map(({ dc }) => dc)
