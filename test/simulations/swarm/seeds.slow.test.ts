@@ -24,14 +24,14 @@ import type {
 } from '../../../simulations/command/swarm/task.js'
 import { surveySeeds, type SwarmSurvey } from '../../../simulations/command/swarm/survey.js'
 import { findCombinationGaps } from '../../../simulations/swarm/ring/drills/combinations.js'
-import { sample, soaking } from '../../harness/soak.js'
+import { soaking } from '../../harness/soak.js'
 import { bundleCoveredWorker } from './bundle.js'
 import { formatCoverage, mapCoverageToFiles, requestCoverage } from './coverage.js'
 import { findCoverageGaps, findObsoleteRules, PROTOCOL_FOLDERS } from './coverage-rules.js'
 import { SEEDS_PER_SWARM } from './seed-counts.js'
 
-/** CI leaves the second core to other test files. */
-const THREADS = sample(2, 1)
+/** With one thread, this file would outlast all others. */
+const THREADS = 2
 const SWARMS = ['gossip', 'ring', 'locks'] as const
 const TIMEOUT_MS = 7_200_000
 
