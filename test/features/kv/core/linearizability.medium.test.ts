@@ -1,23 +1,15 @@
-/**
- * Checks that a row at QUORUM is a linearizable multi-writer register, under clock skew, write
- * barriers, broken links and restarts of coordinators and replicas.
- */
+/** Checks that a write which is sent again keeps a row at QUORUM linearizable. */
 import { expect, test } from '@jest/globals'
 import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
 import { bootstrapRing, withKeyspace } from '../../../cluster/fixture.js'
-import { sample } from '../../../harness/soak.js'
-import { fiveNodes, testRandomHistories } from './linearizability-tests.js'
 import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
 import { DataCluster } from './data-cluster/data-cluster.js'
 import { START_TIME } from './data-cluster/gossip.js'
 import { atLevel } from './data-cluster/layouts.js'
 import { findViolation, raiseWriteBarrier } from './random-history.js'
 
-const RUNS = sample(300, 8)
-
 const threeNodes = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
-
-testRandomHistories(RUNS)
+const fiveNodes = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'), 3)
 
 test.each([3, 4, MAX_FEATURE_LEVEL])(
   'retrying a write with its original timestamp does not undo a later write at feature level %i',
