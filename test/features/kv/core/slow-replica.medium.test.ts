@@ -1,7 +1,7 @@
 /** Tests what a replica that is up but does not respond costs the other rows of a batch. */
+import { Session } from 'node:inspector/promises'
 import { setImmediate } from 'node:timers/promises'
-import { queryObjects } from 'node:v8'
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import {
   Coordinator,
   createRowFailure,
@@ -31,9 +31,15 @@ function submitBatch(cluster: DataCluster, value?: string): ClientOperation[] {
   )
 }
 
-/** Collects garbage first. */
-function countCoordinators(): number {
-  return queryObjects(Coordinator, { format: 'count' })
+/** Counts the objects that survive a garbage collection. */
+async function countRetained(references: readonly WeakRef<object>[]): Promise<number> {
+  // A new weak reference keeps its object until the current task ends.
+  await setImmediate()
+  const session = new Session()
+  session.connect()
+  await session.post('HeapProfiler.collectGarbage')
+  session.disconnect()
+  return references.filter((reference) => reference.deref() !== undefined).length
 }
 
 test('a row whose batch is refused for its epoch is retried without waiting for a hanging replica', async () => {
@@ -47,11 +53,14 @@ test('a row whose batch is refused for its epoch is retried without waiting for 
 })
 
 test('a message to a hanging replica keeps no step of its batch in memory', async () => {
-  const before = countCoordinators()
+  const begin = jest.spyOn(Coordinator.prototype, 'begin')
   const cluster = createCluster()
   const writes = submitBatch(cluster, 'value')
   await cluster.clients.runUntilIdle()
-  expect(countCoordinators()).toBeLessThanOrEqual(before)
+  const coordinators = begin.mock.contexts.map((each) => new WeakRef(each as Coordinator))
+  begin.mockRestore()
+  expect(coordinators.length).toBeGreaterThanOrEqual(writes.length)
+  expect(await countRetained(coordinators)).toBe(0)
   expect(writes.map(({ outcome }) => outcome?.kind)).toEqual(writes.map(() => 'written'))
   expect(cluster.network.calls).toContainEqual(expect.objectContaining({ to: 'n2' }))
 })
@@ -65,8 +74,6 @@ test('a hanging local disk keeps no request in memory whose client has its respo
   const { clients, held } = createClients()
   clients.beginWrite([])
   clients.respond({ kind: 'done', operation: 1, index: 0, outcome: createRowFailure('timeout', 1) })
-  await setImmediate()
-  countCoordinators()
-  expect(held.deref()).toBeUndefined()
+  expect(await countRetained([held])).toBe(0)
   clients.endWrite()
 })
