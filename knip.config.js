@@ -28,6 +28,7 @@ const config = {
     'test/wiring/{run,test-thread}.ts',
     'test/book/alternatives/*.ts',
     'test/deploy/chart/life-cycle.ts',
+    'test/harness/build-last-release.ts',
     'test/agent/process/http-instance.ts',
     'test/features/channels/socket-instance.ts',
     'test/linearizability/{run.ts,share.mjs,burst.mjs}',

@@ -1,10 +1,10 @@
 /**
- * Extends Jest's runner to bundle the selected tests first, and to build dist/ if one of them uses
- * it. Watch mode calls `runTests` again for each run.
+ * Extends Jest's runner to bundle the selected tests first, and to build dist/ and the last release
+ * if one of them uses those. Watch mode calls `runTests` again for each run.
  */
 import { createRequire } from 'node:module'
 import { build } from '../build.mjs'
-import { root } from '../run.mjs'
+import { root, runTypeScript } from '../run.mjs'
 import { bundleTests, removeBundle } from './bundle.mjs'
 
 /** @type {typeof import('jest-runner')} */
@@ -25,6 +25,8 @@ export default class BundlingRunner extends TestRunner {
     try {
       if (sources.includes('test/harness/built.ts') && !(await build({ library: true })))
         throw new Error('The build failed: see above.')
+      if (sources.includes('test/harness/release-builds.ts'))
+        runTypeScript('test/harness/build-last-release.ts', [])
       // Worker processes inherit both: test/harness/built.ts reads the first, and framework.mjs the second.
       process.env['DIST_IS_BUILT'] = 'all'
       process.env['TESTS_BUNDLE'] = folder

@@ -1,4 +1,8 @@
-/** Builds an earlier commit from this checkout's git history, and caches it in `.murmur/released`. */
+/**
+ * Builds an earlier commit from this checkout's git history, and caches it in `.murmur/released`.
+ * Jest's runner builds the last release for every run that imports this file, so that its workers do
+ * not build it concurrently.
+ */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync } from 'node:fs'
 import { renameSync, rmSync, symlinkSync } from 'node:fs'
@@ -11,8 +15,7 @@ import {
   type Entries,
 } from '../../scripts/install.mjs'
 
-/** The last release, 0.7.0. Checks of mixed-version clusters run it beside this build. */
-export const LAST_RELEASE = 'd02c54564'
+export { LAST_RELEASE } from '../released/fixtures.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const CACHE = join(root, '.murmur/released')

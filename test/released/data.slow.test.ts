@@ -10,10 +10,9 @@ import { Client } from '../../src/client/client.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { ensureBuilt } from '../harness/live-cluster.js'
 import { reserveReleasedPorts } from '../harness/ports.js'
-import { LAST_RELEASE } from '../harness/release-builds.js'
 import { until } from '../harness/until.js'
 import { ArchivedCluster } from './archived-cluster.js'
-import { INTERRUPTED_MOVEMENTS, RELEASES } from './fixtures.js'
+import { INTERRUPTED_MOVEMENTS, LAST_RELEASE, RELEASES } from './fixtures.js'
 
 const MEMBERS = ['n1', 'n3', 'n4']
 const CONSUL_ADDRESS = '127.0.0.1:23050'

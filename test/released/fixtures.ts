@@ -3,6 +3,9 @@ import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import type { JoiningNode } from '../../src/cluster/change-request.js'
 
+/** Version 0.7.0. Checks of mixed-version clusters run it beside this build. */
+export const LAST_RELEASE = 'd02c54564'
+
 /** The releases, oldest first, each with the highest feature level that it supports. */
 export const RELEASES = [
   { build: 'da68b56', level: 1 },

@@ -1,8 +1,7 @@
 /** Replays the released command lines that need no agent. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { ensureBuilt, LiveCluster } from '../harness/live-cluster.js'
-import { LAST_RELEASE } from '../harness/release-builds.js'
-import { readFixture } from './fixtures.js'
+import { LAST_RELEASE, readFixture } from './fixtures.js'
 import { writeInputFiles } from './offline-commands.js'
 import { listMissingFields, listOutputFields, readReleasedFields } from './output-fields.js'
 

@@ -4,9 +4,8 @@
  */
 import { expect, test } from '@jest/globals'
 import { getVersion } from '../../src/agent/system/release.js'
-import { LAST_RELEASE } from '../harness/release-builds.js'
 import { formatPublishedMembers, listClassMembers, type ClassMember } from './class-members.js'
-import { readFixture } from './fixtures.js'
+import { LAST_RELEASE, readFixture } from './fixtures.js'
 
 const released = new Set(readFixture(`members-${LAST_RELEASE}.txt`).match(/^\S+/gm))
 const current = listClassMembers(process.cwd(), () => false)
