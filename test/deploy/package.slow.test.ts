@@ -1,23 +1,26 @@
 /**
- * Tests the output of `npm pack`, installed in a project with only its declared dependencies. The
- * package is packed from a checkout without a built library, and its types are
- * compiled in strict mode.
+ * Tests the package as npm builds, packs and installs it from a git URL. The examples of the entry
+ * points run in that installation. The other tests use a copy with only the declared dependencies.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs'
-import { existsSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
+import { copyFileSync, cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, realpathSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join, posix } from 'node:path'
+import { basename, dirname, join, posix, relative, resolve } from 'node:path'
 import ts from 'typescript'
 import * as v from 'valibot'
-import { ensureBuilt } from '../harness/built.js'
+import { listFiles } from '../../scripts/files.mjs'
+import {
+  DECLARATION_FILES,
+  getExamplePath,
+  getExpectedOutput,
+  SUBPATHS,
+} from '../examples/entry-points.js'
 import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
 import { waitForExit } from '../harness/live-cluster.js'
+import { commitWorkingTree, installFromGit } from './git-installation.js'
 
-const PackOutput = v.tuple([
-  v.object({ filename: v.string(), files: v.array(v.object({ path: v.string() })) }),
-])
 const PackageLock = v.object({
   packages: v.record(v.string(), v.object({ dev: v.optional(v.boolean()) })),
 })
@@ -26,48 +29,37 @@ const Manifest = v.object({
   exports: v.record(v.string(), v.object({ types: v.string() })),
 })
 
-/** What `tsc` writes to dist/. */
-const LIBRARY_FILES =
-  /^(\.library|index\..*|agent|base|client|cluster|entry|gossip|membership|ring|store)$/
+const PACKAGE_PATH = 'node_modules/murmuration-cluster'
+const COMPILER_OPTIONS = {
+  strict: true,
+  skipLibCheck: false,
+  module: 'nodenext',
+  target: 'es2022',
+  types: ['node'],
+  outDir: 'out',
+}
 
 const read = (path: string): string => readFileSync(path, 'utf8')
 const folder = mkdtempSync(join(tmpdir(), 'murmur-package-'))
+/** The project into which npm installs the package, with what the examples need. */
+const examples = join(folder, 'examples')
+/** A project with only the package and its declared dependencies. */
 const project = join(folder, 'project')
-const installed = join(project, 'node_modules/murmuration-cluster')
+const installed = join(project, PACKAGE_PATH)
+let commit = ''
 let files: readonly string[] = []
 
-/** Creates a checkout like the one npm gets from a git URL: sources without the built library. */
-function createUnbuiltCheckout(): string {
-  const directory = join(folder, 'checkout')
-  const gitArgs = ['ls-files', '-z', '--cached', '--others', '--exclude-standard']
-  const sources = execFileSync('git', gitArgs, { encoding: 'utf8' }).split('\0')
-  for (const path of sources.filter((each) => each !== ''))
-    cpSync(path, join(directory, path), { force: true })
-  for (const name of readdirSync('dist').filter((each) => !LIBRARY_FILES.test(each)))
-    cpSync(join('dist', name), join(directory, 'dist', name), { recursive: true })
-  // The bundle names its commit, so without .git the copied one would be built again.
-  for (const name of ['node_modules', '.git'])
-    symlinkSync(join(process.cwd(), name), join(directory, name))
-  return directory
-}
-
-beforeAll(async () => {
-  await ensureBuilt()
-  // Set these explicitly so that the user's npm configuration cannot stop `prepare` from running.
-  const scripts = ['--ignore-scripts=false', '--foreground-scripts=false']
-  const args = ['pack', '--json', ...scripts, '--pack-destination', folder]
-  const cwd = createUnbuiltCheckout()
-  const output = execFileSync('npm', args, { cwd, encoding: 'utf8' })
-  const [packed] = v.parse(PackOutput, JSON.parse(output.slice(output.indexOf('['))))
-  files = packed.files.map(({ path }) => path)
-  mkdirSync(installed, { recursive: true })
-  const unpack = ['-xzf', join(folder, packed.filename), '-C', installed, '--strip-components=1']
-  execFileSync('tar', unpack)
+beforeAll(() => {
+  const repository = join(folder, 'repository')
+  commit = commitWorkingTree(repository)
+  installFromGit(examples, repository, ['@types/node', 'socket.io'])
+  cpSync(join(examples, PACKAGE_PATH), installed, { recursive: true })
+  files = listFiles(installed).map((path) => relative(installed, path))
   const { packages } = v.parse(PackageLock, JSON.parse(read('package-lock.json')))
   for (const [path, { dev }] of Object.entries(packages))
     if (path !== '' && dev !== true) cpSync(path, join(project, path), { recursive: true })
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
-}, TEST_TIMEOUT_MS)
+}, 2 * TEST_TIMEOUT_MS)
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
@@ -228,5 +220,44 @@ describe('the package', () => {
     for (const name of ['commander', '@observablehq/plot', 'd3-scale', 'linkedom', 'valibot'])
       expect(text).toMatch(new RegExp(`^${name} \\d+\\.\\d+\\.\\d+ \\(`, 'm'))
     expect(text).toContain('Permission is hereby granted')
+  })
+})
+
+describe('the installed package', () => {
+  let diagnostics = ''
+
+  // The compiler's output is what the other tests run.
+  beforeAll(() => {
+    const tsconfig = JSON.stringify({ compilerOptions: COMPILER_OPTIONS })
+    writeFileSync(join(examples, 'tsconfig.json'), tsconfig)
+    for (const path of SUBPATHS.map(getExamplePath))
+      copyFileSync(path, join(examples, basename(path)))
+    const tsc = resolve('node_modules/typescript/bin/tsc')
+    const result = spawnSync(process.execPath, [tsc], { cwd: examples, encoding: 'utf8' })
+    diagnostics = result.stdout + result.stderr
+  })
+
+  test('compiles every example in strict mode without skipLibCheck', () => {
+    expect(diagnostics).toBe('')
+  })
+
+  test.each(SUBPATHS)('runs the example of the entry point %s', (subpath) => {
+    const script = join('out', `${basename(getExamplePath(subpath), '.ts')}.js`)
+    const { status, stdout, stderr } = spawnSync(process.execPath, [script], {
+      cwd: examples,
+      encoding: 'utf8',
+      timeout: TEST_TIMEOUT_MS,
+    })
+    expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
+    expect(stdout).toMatch(getExpectedOutput(subpath))
+  })
+
+  test('has its command, and every entry point with its types', () => {
+    const options = { cwd: examples, encoding: 'utf8' } as const
+    expect(DECLARATION_FILES.filter((path) => !existsSync(join(installed, path)))).toEqual([])
+    const imports = SUBPATHS.map((subpath) => `import 'murmuration-cluster${subpath.slice(1)}'`)
+    execFileSync(process.execPath, ['--input-type=module', '--eval', imports.join('\n')], options)
+    const version = execFileSync('node_modules/.bin/murmur', ['version', '--json'], options)
+    expect(JSON.parse(version)).toMatchObject({ commit: commit.slice(0, 8) })
   })
 })

@@ -1,0 +1,50 @@
+/** Installs the working tree from a git URL, for which npm builds and packs it. Needs an npm registry. */
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import * as v from 'valibot'
+import { withResolvedUrls, type Entries } from '../../scripts/install.mjs'
+import { getRegistryUrl } from '../../scripts/run.mjs'
+
+/**
+ * Creates a repository whose only commit has the working tree, with its uncommitted changes. Its lock
+ * file names the packages' URLs, which spares npm the download of their metadata.
+ * @returns the commit
+ */
+export function commitWorkingTree(repository: string): string {
+  const git = (args: readonly string[], input = ''): string =>
+    execFileSync('git', ['--git-dir', repository, ...args], { input, encoding: 'utf8' }).trim()
+  git(['init', '--bare', '--quiet'])
+  git(['--work-tree', '.', 'add', '--all'])
+  const lock = JSON.parse(readFileSync('package-lock.json', 'utf8')) as { packages: Entries }
+  lock.packages = withResolvedUrls(lock.packages, getRegistryUrl())
+  const blob = git(['hash-object', '-w', '--stdin'], JSON.stringify(lock))
+  git(['update-index', '--cacheinfo', `100644,${blob},package-lock.json`])
+  const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.org']
+  const commit = git([...author, 'commit-tree', '-m', 'The working tree', git(['write-tree'])])
+  git(['update-ref', 'HEAD', commit])
+  return commit
+}
+
+/**
+ * Creates a project, and installs the package into it.
+ * @param others packages to install too, in the versions that this project is developed with
+ */
+export function installFromGit(
+  project: string,
+  repository: string,
+  others: readonly string[],
+): void {
+  mkdirSync(project)
+  writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
+  const packages = [`git+${pathToFileURL(repository).href}`, ...others.map(withInstalledVersion)]
+  // The user's npm configuration must not stop `prepare` from running.
+  const flags = ['--ignore-scripts=false', '--no-audit', '--no-fund', '--prefer-offline']
+  execFileSync('npm', ['install', ...flags, ...packages], { cwd: project, stdio: 'pipe' })
+}
+
+function withInstalledVersion(name: string): string {
+  const manifest: unknown = JSON.parse(readFileSync(`node_modules/${name}/package.json`, 'utf8'))
+  return `${name}@${v.parse(v.object({ version: v.string() }), manifest).version}`
+}
