@@ -1,6 +1,6 @@
 /**
- * Deletes features from a copy of the source, or adds the example in CONTRIBUTING.md. Each copy
- * must pass the type check and build, and its agent must join the ring of a complete agent.
+ * Deletes features from a copy of the source, and adds the example in CONTRIBUTING.md. The copy must
+ * pass the type check and build, and its agent must join the ring of a complete agent.
  */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { execFile, spawn, type ChildProcess } from 'node:child_process'
@@ -113,16 +113,8 @@ async function buildAndJoinRing(): Promise<void> {
   })
 }
 
-// One build serves all three. test/repository/contributing.test.ts shows for each feature on its
-// own that no other code refers to it.
-test('an agent without locks, services and monitoring builds, joins a ring and reports its status', async () => {
-  for (const name of ['locks', 'services', 'monitoring']) deleteFeature(name)
-  await buildAndJoinRing()
-  const help = await runNode('dist/murmur.js', 'help', '--all')
-  expect(help.match(/^ +(locks|services|top) /gm)).toBeNull()
-})
-
-test('the example in CONTRIBUTING.md needs one new folder and one line', async () => {
+/** Adds one folder and one line. */
+function addExampleFeature(): void {
   const section = readFileSync('CONTRIBUTING.md', 'utf8').split('## Add a feature')[1] ?? ''
   const [code = '', commands = '', line = ''] = [...section.matchAll(/```ts\n(.*?)```/gs)].map(
     (match) => match[1],
@@ -131,7 +123,16 @@ test('the example in CONTRIBUTING.md needs one new folder and one line', async (
   writeFileSync(join(copy, 'src/features/load/cli/index.ts'), commands)
   writeFileSync(join(copy, 'src/features/load/index.ts'), code)
   edit('src/features/list.ts', (text) => text.replace(/^]$/m, `${line}]`))
+}
+
+// One build serves all changes. test/repository/contributing.test.ts shows for each feature on its
+// own that no other code refers to it.
+test('an agent builds and joins a ring without locks, services and monitoring, and with the example in CONTRIBUTING.md', async () => {
+  for (const name of ['locks', 'services', 'monitoring']) deleteFeature(name)
+  addExampleFeature()
   await buildAndJoinRing()
+  const help = await runNode('dist/murmur.js', 'help', '--all')
+  expect(help.match(/^ +(locks|services|top) /gm)).toBeNull()
   expect(await query('explain', 'changed')).toMatchObject({
     evidence: expect.arrayContaining([expect.objectContaining({ kind: 'load', by: 'changed' })]),
   })
