@@ -1,10 +1,12 @@
 /**
- * Derives the renamed members of the exported classes from the source, and demands a probe for each
- * place in which a released build would have consulted an override of one.
+ * Compares the members of the exported classes with the released ones. A renamed member needs a probe
+ * for each place in which a released build would have consulted an override of it. A release promises
+ * every member in its published types for ever, so a new one gets there only by decision.
  */
 import { expect, test } from '@jest/globals'
-import { listClassMembers } from './class-members.js'
-import { readFixture, RELEASED_BUILDS } from './fixtures.js'
+import { getVersion } from '../../src/agent/system/release.js'
+import { formatPublishedMembers, listClassMembers, type ClassMember } from './class-members.js'
+import { LAST_RELEASE, readFixture, RELEASED_BUILDS } from './fixtures.js'
 import { PROBES } from './override-probes.js'
 
 const CURRENT_CLASS_NAMES: Readonly<Record<string, string>> = {
@@ -50,12 +52,17 @@ for (const build of RELEASED_BUILDS)
   }
 
 // One reader of each member is enough, and searching for all of them takes several times longer.
-const current = new Map(
-  listClassMembers(process.cwd(), ({ exportNames: [className = ''], name, readers }, reader) => {
+const members = listClassMembers(
+  process.cwd(),
+  ({ exportNames: [className = ''], name, readers }, reader) => {
     const key = toKey(className, name)
     return readers.size === 0 && Boolean(released.get(key)?.length) && canSeeSubclass(key, reader)
-  }).flatMap((member) => member.exportNames.map((name) => [toKey(name, member.name), member])),
+  },
 )
+const current = new Map(
+  members.flatMap((member) => member.exportNames.map((name) => [toKey(name, member.name), member])),
+)
+const lastPublished = new Set(readFixture(`members-${LAST_RELEASE}.txt`).match(/^\S+/gm))
 
 test('the exported classes have every member that they had in a released build', () => {
   expect([...released.keys()].filter((key) => !current.has(key)).sort()).toEqual(REMOVED)
@@ -76,4 +83,32 @@ test('a probe covers every released read of a member that is now deprecated or u
   )
   expect(reads.map(({ key }) => key)).toContain('Node.isForgetful')
   expect([...new Set(uncovered.map(({ key, reader }) => `${key} in ${reader}`))]).toEqual([])
+})
+
+function isReleased({ exportNames, name }: ClassMember): boolean {
+  return exportNames.some((className) => lastPublished.has(`${className}.${name}`))
+}
+
+test('a new member of an exported class is internal, unless the library reference documents it', () => {
+  const accidental = members.filter((member) => !isReleased(member) && !member.isDocumented)
+  const advice = formatPublishedMembers(accidental).map(
+    (member) =>
+      `${member} would become a public interface. Make it private, or add @internal to its doc comment. ` +
+      `If users are meant to call it, describe it there and add "@since ${getVersion()}".`,
+  )
+  expect(advice).toEqual([])
+})
+
+test('no member that the last release published has become internal', () => {
+  const advice = members
+    .filter((member) => isReleased(member) && member.isInternal)
+    .map(({ exportNames, name }) => `${exportNames[0]}.${name} is released. Remove its @internal.`)
+  expect(advice).toEqual([])
+})
+
+test('a freeze records published members, also static ones, and no internal member', () => {
+  const recorded = formatPublishedMembers(members).map((line) => line.split(' ')[0])
+  expect(recorded).toEqual(expect.arrayContaining(['Gossip.informingBudget', 'Ring.static:of']))
+  expect(members).toContainEqual(expect.objectContaining({ name: 'getOverload', isInternal: true }))
+  expect(recorded).not.toContain('Node.getOverload')
 })
