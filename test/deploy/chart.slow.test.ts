@@ -7,10 +7,12 @@ import { spawn, spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import * as v from 'valibot'
 import { parse } from 'yaml'
 import { findOnPath } from '../../scripts/mdbook.mjs'
 import { ensureBuilt } from '../harness/built.js'
+import { bundleTestProgram } from '../harness/bundled.js'
 import { waitForExit } from '../harness/live-cluster.js'
 import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
 import { TEST_TIMEOUT_MS } from '../harness/until.js'
@@ -46,10 +48,19 @@ testWithKubernetes(
     // This may install packages, which is impossible in the network namespace of the scripts.
     buildCommit(LAST_RELEASE)
     const WORK = mkdtempSync(join(tmpdir(), 'murmur-chart-'))
+    const lifeCycle = fileURLToPath(await bundleTestProgram('test/deploy/chart/life-cycle.ts'))
     // Both scripts share one API server, because it takes long to start.
     const scripts = `test/deploy/chart.sh inside &&
-      unshare --mount --mount-proc "$0" --import tsx test/deploy/chart/life-cycle.ts`
-    const args = ['test/deploy/cluster.sh', 'api', 'bash', '-c', scripts, process.execPath]
+      unshare --mount --mount-proc "$0" "$1"`
+    const args = [
+      'test/deploy/cluster.sh',
+      'api',
+      'bash',
+      '-c',
+      scripts,
+      process.execPath,
+      lifeCycle,
+    ]
     const env = { ...process.env, PATH, WORK, HOME: WORK }
     // Ending the scripts before Jest gives up reports their output and leaves no server running.
     const child = spawn('bash', args, { env, timeout: SCRIPTS_TIMEOUT_MS, killSignal: 'SIGKILL' })

@@ -4,12 +4,14 @@
  */
 import { expect, test } from '@jest/globals'
 import { spawn } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { bundleTestProgram } from '../harness/bundled.js'
 import { LAST_RELEASE } from '../harness/release-builds.js'
 import { waitForExit } from '../harness/live-cluster.js'
 
 test(`a rolling upgrade from ${LAST_RELEASE} under load loses no row and rejects no request`, async () => {
-  const script = 'test/end-to-end/rolling-upgrade.ts'
-  const args = ['--import', 'tsx', script, '--seed', '1', '--rows', '500', '--pause', '50']
+  const script = fileURLToPath(await bundleTestProgram('test/end-to-end/rolling-upgrade.ts'))
+  const args = [script, '--seed', '1', '--rows', '500', '--pause', '50']
   const { code, out, err } = await waitForExit(spawn(process.execPath, args))
   // The output is included only to make a failure readable.
   expect({ code, output: code === 0 ? '' : out + err }).toEqual({ code: 0, output: '' })
