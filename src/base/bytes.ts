@@ -17,6 +17,9 @@ const TWO_POW_MINUS_32 = 1 / 4294967296
  */
 const SLAB_BYTES = 32768
 
+/** Up to this size, a loop copies bytes in less time than it takes to create a view of them. */
+const MAX_LOOP_COPY_BYTES = 64
+
 /**
  * Writes messages of bounded size. A value that does not fit, or that a reader would reject, sets
  * `full`, and later writes are ignored.
@@ -318,8 +321,12 @@ export class Reader {
 
   /** A copy of the last `size` bytes that were read. */
   copyLastRead(size: number): Uint8Array {
+    const { bytes, offset } = this
     // `Buffer.slice` does not copy, so it would keep the entire packet in memory.
-    return new Uint8Array(this.bytes.subarray(this.offset - size, this.offset))
+    if (size > MAX_LOOP_COPY_BYTES) return new Uint8Array(bytes.subarray(offset - size, offset))
+    const copy = new Uint8Array(size)
+    for (let i = 0; i < size; i++) copy[i] = bytes[offset - size + i] ?? 0
+    return copy
   }
 
   skip(size: number): void {
@@ -353,25 +360,19 @@ export class Reader {
 
   /** Reads a length-prefixed byte string into a copy. */
   blob(maxBytes: number): Uint8Array {
-    return new Uint8Array(this.view(maxBytes))
+    return this.raw(this.readSize(maxBytes))
   }
 
   /** Like `blob`, but returns a view of the input instead of a copy. */
   view(maxBytes: number): Uint8Array {
-    const size = this.varint()
-    if (size > maxBytes) this.markLimitExceeded()
-    if (size > this.remaining) this.fail()
-    if (this.failed) return new Uint8Array(0)
+    const size = this.readSize(maxBytes)
     this.offset += size
     return this.bytes.subarray(this.offset - size, this.offset)
   }
 
   /** Reads a length-prefixed UTF-8 string. */
   text(maxBytes: number): string {
-    const size = this.varint()
-    if (size > maxBytes) this.markLimitExceeded()
-    if (size > this.remaining) this.fail()
-    if (this.failed) return ''
+    const size = this.readSize(maxBytes)
     const value = readUtf8(this.bytes, this.offset, this.offset + size)
     this.offset += size
     if (value === undefined) this.fail()
@@ -406,6 +407,14 @@ export class Reader {
     this.failed = true
     this.offset = this.end
     return 0
+  }
+
+  /** Reads the length prefix of a string. Returns 0 if the reader has failed. */
+  private readSize(maxBytes: number): number {
+    const size = this.varint()
+    if (size > maxBytes) this.markLimitExceeded()
+    if (size > this.remaining) this.fail()
+    return this.failed ? 0 : size
   }
 }
 

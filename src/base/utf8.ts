@@ -43,25 +43,19 @@ export function encodeUtf8(text: string): Uint8Array {
 }
 
 /**
- * ASCII runs of this length are decoded in one call, which is much faster than one character at a
- * time.
+ * Decoded code units become a string in batches of this size. That is faster than appending them
+ * one by one, and stays within the limit on a function's arguments.
  */
-const ASCII_RUN_BYTES = 1024
+const BATCH_UNITS = 1024
 
 /** Decodes UTF-8, or returns undefined if the bytes are malformed. */
 export function readUtf8(bytes: Uint8Array, from = 0, to = bytes.length): string | undefined {
   let text = ''
-  for (let i = from, checkedUpTo = from; i < to;) {
-    // Test each byte for the fast path only once. Otherwise every character before a non-ASCII one
-    // would rescan a run.
-    if (i >= checkedUpTo && to - i >= ASCII_RUN_BYTES) {
-      checkedUpTo = i + ASCII_RUN_BYTES
-      const run = bytes.subarray(i, checkedUpTo)
-      if (run.every((byte) => byte < 0x80)) {
-        text += String(Reflect.apply(String.fromCharCode, undefined, run))
-        i += ASCII_RUN_BYTES
-        continue
-      }
+  let units: number[] = []
+  for (let i = from; i < to;) {
+    if (units.length >= BATCH_UNITS) {
+      text += String.fromCharCode(...units)
+      units = []
     }
     const lead = bytes[i] ?? 0
     const size =
@@ -69,10 +63,11 @@ export function readUtf8(bytes: Uint8Array, from = 0, to = bytes.length): string
     if (size === 4 && !(lead >= 0xf0 && lead < 0xf5)) return undefined
     const point = size === 1 ? lead : readCodePoint(bytes, i, size, to)
     if (point === undefined) return undefined
-    text += String.fromCodePoint(point)
+    if (point < 0x10000) units.push(point)
+    else units.push(0xd800 | ((point - 0x10000) >> 10), 0xdc00 | (point & 0x3ff))
     i += size
   }
-  return text
+  return text + String.fromCharCode(...units)
 }
 
 /**
