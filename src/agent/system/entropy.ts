@@ -20,5 +20,5 @@ export function createSystemRandom(): Random {
 }
 
 export function sha256(bytes: Uint8Array): Buffer {
-  return loadCrypto().createHash('sha256').update(bytes).digest()
+  return loadCrypto().hash('sha256', bytes, 'buffer')
 }

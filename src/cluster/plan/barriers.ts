@@ -54,7 +54,8 @@ export function checkBarrier(
   move: Move,
   acks: AckLookup,
 ): BarrierWait | undefined {
-  const { targets, participants, ...groups } = getAffectedReplicas(record, move)
+  const affected = getAffectedReplicas(record, move)
+  const { targets, participants } = affected
   // Nodes that are being removed no longer count among the replicas that lose the range in this
   // stage. If the movement cannot be cancelled, nodes removed with data loss do not count among
   // those that keep it either.
@@ -63,11 +64,11 @@ export function checkBarrier(
     ? { ...NO_ABANDONED_NODES, withDataLoss: acks.abandoned.withDataLoss }
     : NO_ABANDONED_NODES
   const oldGroups = excludeAbandoned(
-    groups.oldGroups,
+    affected.oldGroups,
     move.stage === 'read-new' ? acks.abandoned : excludedFromOwners,
   )
   const newGroups = excludeAbandoned(
-    groups.newGroups,
+    affected.newGroups,
     move.stage === 'back' ? acks.abandoned : excludedFromOwners,
   )
   const lagging = excuseRemoteReplicas(

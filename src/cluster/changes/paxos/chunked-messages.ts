@@ -71,10 +71,16 @@ export class ChunkedMessages {
 
   /**
    * Stores a body for its receivers to fetch.
+   * @param sizeHint the expected size of the encoded body, if it is known
    * @returns the message to send in its place, or undefined if the body cannot be encoded
    */
-  offer(body: RingMessageBody, now: Millis, maxChunkBytes = Infinity): RingMessageBody | undefined {
-    const bytes = encodeRingMessageBody(body)
+  offer(
+    body: RingMessageBody,
+    now: Millis,
+    maxChunkBytes = Infinity,
+    sizeHint?: number,
+  ): RingMessageBody | undefined {
+    const bytes = encodeRingMessageBody(body, sizeHint)
     if (bytes === undefined) return undefined
     const digest = digestHex(bytes)
     this.outgoing.delete(digest)

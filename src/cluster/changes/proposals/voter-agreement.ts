@@ -39,7 +39,7 @@ export function measureAgreement(
   self: HostId,
   peers: Peers,
 ): VoterAgreement {
-  const requestsHash = hashRequestIds(pending.map(({ id }) => id))
+  const requestsHash = hashRequestIds(pending)
   const localState = { epoch: record.epoch, digest, requestsHash }
   const { present, needed } = getQuorumStatus(record, self, peers)
   const states = present.map((hostId) => {

@@ -102,14 +102,26 @@ export function isExemptFromAutoReplace(
   hostId: HostId,
   generation: number,
 ): boolean {
-  const { settled, horizon } = record
-  if (settled.length === 0) return false
+  if (record.settled.length === 0) return false
+  const known = getKnownExemptions(record)
+  const cached = known.get(hostId)
+  if (cached?.generation === generation) return cached.isExempt
   // Exemptions stored below level 3 use the `horizon` at their creation, which is 0 for the first
   // 256 requests.
-  const bases = [ANY_EPOCH, horizon, 0]
+  const bases = [ANY_EPOCH, record.horizon, 0]
   const ids = bases.map((base) => buildExemptionRequest(base, hostId, generation).id)
-  return settled.some(({ id }) => ids.includes(id))
+  const isExempt = record.settled.some(({ id }) => ids.includes(id))
+  known.set(hostId, { generation, isExempt })
+  return isExempt
 }
+
+/**
+ * The last result for each member of a record. Cached, because it takes three digests, and the rules
+ * ask for every member that is down at each evaluation.
+ */
+const getKnownExemptions = memoize(
+  (_: RingRecord) => new Map<HostId, { readonly generation: number; readonly isExempt: boolean }>(),
+)
 
 function buildExemptionRequest(base: number, hostId: HostId, generation: number): ChangeRequest {
   // The text is part of the request's ID, so it must not be reworded.

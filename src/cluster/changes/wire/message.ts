@@ -192,9 +192,15 @@ export function encodeRingMessage(message: RingMessage): Uint8Array | undefined 
   return tryEncode((out) => RingMessage.write(out, message))
 }
 
-/** Encodes the body of a chunked message. Returns undefined if it exceeds `MAX_BODY_BYTES`. */
-export function encodeRingMessageBody(body: RingMessageBody): Uint8Array | undefined {
-  return tryEncode((out) => RingMessageBody.write(out, body), MAX_BODY_BYTES, MAX_BODY_BYTES)
+/**
+ * Encodes the body of a chunked message. Returns undefined if it exceeds `MAX_BODY_BYTES`.
+ * @param sizeHint the expected size in bytes
+ */
+export function encodeRingMessageBody(
+  body: RingMessageBody,
+  sizeHint = MAX_BODY_BYTES,
+): Uint8Array | undefined {
+  return tryEncode((out) => RingMessageBody.write(out, body), sizeHint, MAX_BODY_BYTES)
 }
 
 export function decodeRingMessageBody(bytes: Uint8Array): RingMessageBody | undefined {

@@ -4,7 +4,6 @@
  * take longer, but safety does not depend on it.
  */
 import { memoize } from '../../../base/cache.js'
-import { Writer } from '../../../base/bytes.js'
 import {
   decodePrefix,
   checked,
@@ -14,6 +13,7 @@ import {
   decodeBytes,
   struct,
   u32,
+  withWriter,
   type Infer,
 } from '../../../base/codec.js'
 import { digestHex, NO_DIGEST } from '../../record/digest.js'
@@ -59,18 +59,18 @@ export function decodeRingState(bytes: Uint8Array | null): GossipedRingState | u
  * Returns an order-independent 32-bit hash of request IDs, by which voters check that they know the
  * same requests.
  */
-export function hashRequestIds(ids: readonly string[]): number {
-  return ids.length === 0 ? (hashOfNoIds ??= computeHash(ids)) : computeHash(ids)
+export function hashRequestIds(requests: readonly { readonly id: string }[]): number {
+  return hashOnce(requests.length === 0 ? NONE : requests)
 }
 
-/** Every tick of the ring hashes its pending requests, and there are usually none. */
-let hashOfNoIds: number | undefined
-
-function computeHash(ids: readonly string[]): number {
-  const out = new Writer(24 * ids.length + 1)
-  for (const id of [...ids].sort()) out.text(id)
-  return parseInt(digestHex(out.take()).slice(0, 8), 16)
-}
+/** Every tick of the ring hashes its pending requests, which rarely change. */
+const hashOnce = memoize((requests: readonly { readonly id: string }[]): number => {
+  const bytes = withWriter(24 * requests.length + 1, (out) => {
+    for (const id of requests.map((each) => each.id).sort()) out.text(id)
+    return out.take()
+  })
+  return parseInt(digestHex(bytes).slice(0, 8), 16)
+})
 
 const StreamedMovesCodec = truncatedList(name, MAX_STREAMED_MOVES)
 
