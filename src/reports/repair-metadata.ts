@@ -3,6 +3,7 @@
  * consistent, and for which members it stores hints. It lets any agent show the repair status of
  * the whole cluster.
  */
+import { memoize } from '../base/cache.js'
 import {
   mapCodec,
   decodePrefix,
@@ -98,6 +99,8 @@ export function encodeRepairMetadata({ keyspaces, hints }: RepairMetadata): Uint
   return encodeToBytes(RepairMetadata, { keyspaces: oldestFirst, hints }, MAX_ENTRY_BYTES)
 }
 
-export function decodeRepairMetadata(bytes: Uint8Array): RepairMetadata {
-  return decodePrefix(RepairMetadata, bytes) ?? { keyspaces: [], hints: [] }
-}
+/** Cached, because repair polls the entries of all members, which rarely change. */
+export const decodeRepairMetadata = memoize(
+  (bytes: Uint8Array): RepairMetadata =>
+    decodePrefix(RepairMetadata, bytes) ?? { keyspaces: [], hints: [] },
+)

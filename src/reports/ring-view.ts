@@ -141,13 +141,7 @@ export function createRingView(
     clusterId: log.clusterId,
     history: log.history,
     isFetchingHistory: learner.history.isFetching,
-    get blockedChanges() {
-      return (blockedChanges ??= proposals.listBlocked())
-    },
     frozen: proposals.hasLostQuorum,
-    ...(recovery.isFenced && {
-      recovery: { lost: recovery.lost, waitingFor: recovery.waitingFor },
-    }),
     votes: acceptor.canVote,
     localRequests: requests.local.undecided,
     pendingRequests: requests.pending.all,
@@ -166,5 +160,12 @@ export function createRingView(
     obstacle: current === null ? (bootstrap.obstacle ?? null) : null,
     votedDigest: current === null ? (bootstrap.votedRecord?.digest ?? '') : '',
     initialMembers: current === null ? (bootstrap.votedRecord?.record.members ?? []) : [],
+    // These come last, because V8 defines the fields after them one by one, which is much slower.
+    get blockedChanges() {
+      return (blockedChanges ??= proposals.listBlocked())
+    },
+    ...(recovery.isFenced && {
+      recovery: { lost: recovery.lost, waitingFor: recovery.waitingFor },
+    }),
   }
 }
