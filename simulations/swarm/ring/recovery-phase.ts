@@ -99,7 +99,7 @@ export async function checkWaitsForDeadNodes(
   await operator.followDoctor()
   const isDone = (): boolean =>
     cluster.isConverged() &&
-    world.live.every(({ node }) => node?.ringView().pendingRequests.length === 0)
+    world.live.every(({ node }) => node?.lazyRingView().pendingRequests.length === 0)
   if (await cluster.waitFor(isDone, CONVERGENCE_TIMEOUT_MS, ADVICE_POLL_MS)) return
   const blocked = formatBlockedChanges(world)
   cluster.reportViolation('waits', `the doctor's advice does not end a wait: ${blocked}`)

@@ -295,13 +295,13 @@ function toRingChange(world: World, request: OperatorRequest, by: string): RingC
       return move && { kind: 'cancel', move: move.id }
     }
     case 'cancel intent': {
-      const intents = world.host(by).node?.ringView().pendingRequests ?? []
+      const intents = world.host(by).node?.lazyRingView().pendingRequests ?? []
       const pending = intents.find(({ change }) => OPERATOR_CHANGE_KINDS.has(change.kind))
       return pending && { kind: 'cancel', move: pending.id }
     }
     case 'cancel join': {
       const { hostId } = world.host(request.node)
-      const intents = world.host(by).node?.ringView().pendingRequests ?? []
+      const intents = world.host(by).node?.lazyRingView().pendingRequests ?? []
       const join = intents.find(
         ({ change }) => change.kind === 'join' && change.who.hostId === hostId,
       )

@@ -30,7 +30,7 @@ export class LaterAlter {
     const replication = networkTopologyStrategy(Object.fromEntries(factors))
     const change = { kind: 'alter', name: keyspace.name, replication } as const
     world.sendCommand(host, { kind: 'intend', change })
-    if (!host.node?.ringView().localRequests.some((each) => isSameChange(each.change, change)))
+    if (!host.node?.lazyRingView().localRequests.some((each) => isSameChange(each.change, change)))
       return
     this.requested = {
       keyspace: keyspace.name,

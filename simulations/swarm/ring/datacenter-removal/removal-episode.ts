@@ -73,13 +73,13 @@ export function removeDatacenters(
     record,
     isUp: (hostId) => node.isPresent(hostId),
     hasUnusableDisk: (hostId) => node.hasUnusableDisk(hostId),
-    fenced: node.ringView().recovery?.lost ?? [],
+    fenced: node.lazyRingView().recovery?.lost ?? [],
   })
   if (plan.kind === 'rejected') return undefined
   const preview = previewDatacenterRemoval(plan, request.datacenters, record)
-  const waiting = node.ringView().pendingRequests.map(({ change }) => change)
+  const waiting = node.lazyRingView().pendingRequests.map(({ change }) => change)
   for (const command of plan.commands) world.sendCommand(host, command)
-  const isRejected = plan.isRecovery && node.ringView().recovery === undefined
+  const isRejected = plan.isRecovery && node.lazyRingView().recovery === undefined
   return isRejected ? undefined : { record, preview, waiting }
 }
 
@@ -90,7 +90,7 @@ export function removeDatacenter(world: World, host: VirtualHost, dc: string): D
 /** Cancels the removals that a host has requested, or whose movements it knows of. */
 function cancelRemovals(world: World, host: VirtualHost): void {
   const moves = host.node?.record?.record.moves ?? []
-  const requests = host.node?.ringView().localRequests ?? []
+  const requests = host.node?.lazyRingView().localRequests ?? []
   const changes = [...moves, ...requests.map(({ id, change: { kind } }) => ({ id, kind }))]
   for (const { id, kind } of changes)
     if (kind === 'remove')
@@ -111,7 +111,7 @@ export function canRunRemovalEpisode({ live }: World): boolean {
   if (record === undefined) return false
   const healthy = live.filter(isHealthy)
   const leaving = live
-    .flatMap(({ node }) => node?.ringView().pendingRequests ?? [])
+    .flatMap(({ node }) => node?.lazyRingView().pendingRequests ?? [])
     .flatMap(({ change }) => (change.kind === 'leave' ? [change.hostId] : []))
   const owners = record.members.filter(
     ({ hostId, state, tokens }) =>

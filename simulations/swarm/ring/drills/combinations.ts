@@ -112,9 +112,11 @@ export class CombinationTracker {
   record(operation: Operation): void {
     const { context } = this
     const running = context.hosts().filter(({ node }) => node !== undefined)
-    for (const condition of NODE_CONDITIONS)
-      if (running.some((host) => CONDITION_TESTS[condition](host, context)))
+    for (const condition of NODE_CONDITIONS) {
+      const hasCondition = CONDITION_TESTS[condition]
+      if (running.some((host) => hasCondition(host, context)))
         this.reached.add(formatPair(condition, operation))
+    }
   }
 
   /** Records the movements of the newest ring record. */

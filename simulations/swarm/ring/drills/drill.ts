@@ -296,7 +296,8 @@ class DrillRun {
       cluster.isServing &&
       cluster.members.every(
         ({ hostId, node }) =>
-          !checks.getRowStore(hostId).hasLostRows && node?.ringView().pendingRequests.length === 0,
+          !checks.getRowStore(hostId).hasLostRows &&
+          node?.lazyRingView().pendingRequests.length === 0,
       )
     const startedAt = cluster.world.now
     const hasEnded = await cluster.waitFor(isStable, COMPLETION_TIMEOUT_MS, STABILITY_POLL_MS)

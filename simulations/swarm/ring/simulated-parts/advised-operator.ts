@@ -269,7 +269,7 @@ export class SimulatedOperator {
     const live = world.hosts.filter(({ node }) => node !== undefined)
     const members = new Set(this.host.node?.record?.record.members.map(({ hostId }) => hostId))
     const voters = live.filter(
-      ({ node, hostId }) => members.has(hostId) && node?.ringView().votes === true,
+      ({ node, hostId }) => members.has(hostId) && node?.lazyRingView().votes === true,
     )
     const survivors = section === 'voter.mute' ? voters.slice(0, 1) : voters
     const first = assertDefined(survivors[0], 'a survivor')

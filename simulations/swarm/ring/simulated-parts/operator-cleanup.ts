@@ -142,5 +142,5 @@ function createSurvivorPredicate(world: World): SurvivorPredicate {
  * later.
  */
 function isMuted({ node, disk }: VirtualHost): boolean {
-  return node !== undefined && !node.ringView().votes && disk.has(ringKeys.staleDiskReason)
+  return disk.has(ringKeys.staleDiskReason) && node?.lazyRingView().votes === false
 }

@@ -161,10 +161,13 @@ export class RowStore {
     const first = keyToString(from)
     const end = to && keyToString(to)
     const all: ReadonlyMap<string, Entry> = isMetadataKey(first) ? this.metadata : this.rows
-    return [...all]
-      .filter(([keyString]) => keyString >= first && (end === null || keyString < end))
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([, { key, value }]) => ({ key, value }))
+    return [...all.keys()]
+      .filter((keyString) => keyString >= first && (end === null || keyString < end))
+      .sort()
+      .map((keyString) => {
+        const { key, value } = assertDefined(all.get(keyString), 'an entry')
+        return { key, value }
+      })
   }
 
   /** The bytes of the rows in a span, or of all rows. An engine estimates them without a scan. */
@@ -331,7 +334,7 @@ export class RowStore {
   }
 
   isCorrupt(key: Uint8Array): boolean {
-    return this.corruptKeys.has(keyToString(key))
+    return this.corruptKeys.size > 0 && this.corruptKeys.has(keyToString(key))
   }
 
   hasDropped(key: Uint8Array): boolean {

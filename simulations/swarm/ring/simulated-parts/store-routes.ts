@@ -67,7 +67,7 @@ export class SimulatedStoreRoutes implements StoreApi {
   /** Has the rows checked that the store has deleted, against the ranges that it was given. */
   onDeleted(entries: readonly Entry[], epoch: number): void {
     const { rows } = this.deps
-    const record = this.node.ringView().history.find((each) => each.record.epoch === epoch)?.record
+    const record = this.node.records.find((each) => each.record.epoch === epoch)?.record
     for (const entry of entries) {
       const { keyspace, token } = assertDefined(decodeRowLocation(entry.key), 'the place of a row')
       const obsolete = rows.obsoleteRanges
@@ -89,12 +89,7 @@ export class SimulatedStoreRoutes implements StoreApi {
     const { node } = this
     const keyspace = node.record && findKeyspace(node.record.record, name)
     if (keyspace === undefined) throw new Error(`the keyspace ${name} does not exist`)
-    return createRangesReport(
-      node.view(this.deps.process.now),
-      keyspace,
-      node.record,
-      node.ringView().history,
-    )
+    return createRangesReport(node.view(this.deps.process.now), keyspace, node.record, node.records)
   }
 
   async reportEpoch(epoch: number): Promise<void> {
@@ -120,14 +115,15 @@ export class SimulatedStoreRoutes implements StoreApi {
 
   reportStreamed(move: string): void {
     const { assembly, rows } = this.deps
-    const stream = this.node.ringView().copies.find((copy) => copy.move === move)
+    const stream = this.node.lazyRingView().copies.find((copy) => copy.move === move)
     if (stream === undefined) return
     rows.recordStream(stream.epoch)
     assembly.submitCommand({ kind: 'copied', move })
   }
 
   reportCleaned(epoch: number): void {
-    if (this.node.ringView().drop?.epoch === epoch) this.plane.store.replica.reportCleaned(epoch)
+    if (this.node.lazyRingView().drop?.epoch === epoch)
+      this.plane.store.replica.reportCleaned(epoch)
   }
 
   reportCompared(round: string, reached: readonly HostId[]): void {

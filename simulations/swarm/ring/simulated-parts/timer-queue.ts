@@ -1,6 +1,6 @@
 /** The timers of a simulated node. They are discarded when it crashes. */
 import { NEVER, type Effect, type Millis } from '../../../../src/base/machine.js'
-import { partitionPoint } from '../../../../src/base/binary-search.js'
+import { assertDefined, at } from '../../../../src/base/assert.js'
 import type { NodeEvent } from '../../../../src/node/node.js'
 
 /** The effects of one step of a node. Timer callbacks append to them. */
@@ -22,8 +22,11 @@ export class TimerQueue {
   add(time: Millis, callback: TimerCallback): () => void {
     const { timers } = this
     const due = { at: time, callback }
-    const index = partitionPoint(timers, (other) => other.at > time)
-    timers.splice(index, 0, due)
+    // Most timers are due soon, so they belong near the end.
+    let index = timers.push(due) - 1
+    for (; index > 0 && at(timers, index - 1).at <= time; index--)
+      timers[index] = at(timers, index - 1)
+    timers[index] = due
     this.next = Math.min(this.next, time)
     return () => this.remove(due)
   }
@@ -33,12 +36,13 @@ export class TimerQueue {
    * @returns their callbacks, earliest first
    */
   takeDue(now: Millis): TimerCallback[] {
-    if (now < this.next) return []
     const { timers } = this
-    const left = timers.findLastIndex((due) => due.at > now) + 1
-    const due = timers.splice(left)
-    this.next = timers.at(-1)?.at ?? NEVER
-    return due.reverse().map(({ callback }) => callback)
+    const callbacks: TimerCallback[] = []
+    while (this.next <= now) {
+      callbacks.push(assertDefined(timers.pop(), 'the next timer').callback)
+      this.next = timers.at(-1)?.at ?? NEVER
+    }
+    return callbacks
   }
 
   private remove(due: Timer): void {

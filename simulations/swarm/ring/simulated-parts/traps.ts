@@ -83,7 +83,7 @@ export class Traps {
   private onProposal(by: string): void {
     const { world } = this
     if (this.returns.length === 0) return
-    const pending = world.host(by).node?.ringView().pendingRequests ?? []
+    const pending = world.host(by).node?.lazyRingView().pendingRequests ?? []
     const removed = pending.flatMap(({ change }) => getRemovedHosts(change))
     const index = this.returns.findIndex(({ node }) => removed.includes(world.host(node).hostId))
     for (const each of index < 0 ? [] : this.returns.splice(index, 1))

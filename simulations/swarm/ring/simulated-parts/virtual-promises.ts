@@ -9,15 +9,16 @@ import type { World } from '../../../engine/world.js'
 import { VirtualAgent } from './virtual-agent.js'
 
 export class VirtualPromises {
-  /** By host, in the order of their steps; bounded by the hosts. */
-  private readonly pendingFlushes = new Map<string, () => void>()
+  /** One per host, in the order of their steps; bounded by the hosts. */
+  private pendingFlushes: { readonly host: string; readonly flush: () => void }[] = []
 
   /**
    * Marks a host as having async code that can resume.
    * @param flush runs the host's deferred actions afterwards
    */
   markRunnable(host: string, flush: () => void): void {
-    this.pendingFlushes.set(host, flush)
+    if (this.pendingFlushes.every((pending) => pending.host !== host))
+      this.pendingFlushes.push({ host, flush })
   }
 
   /**
@@ -25,18 +26,18 @@ export class VirtualPromises {
    * @returns undefined if there is nothing to run
    */
   drain(): Promise<void> | undefined {
-    return this.pendingFlushes.size === 0 ? undefined : this.drainAll()
+    return this.pendingFlushes.length === 0 ? undefined : this.drainAll()
   }
 
   private async drainAll(): Promise<void> {
-    while (this.pendingFlushes.size > 0) {
-      const all = [...this.pendingFlushes.values()]
-      this.pendingFlushes.clear()
+    while (this.pendingFlushes.length > 0) {
+      const all = this.pendingFlushes
+      this.pendingFlushes = []
       // Node.js runs this callback once the microtask queue is empty.
       await new Promise<void>((resolve) => {
         nextTick(resolve)
       })
-      for (const flush of all) flush()
+      for (const { flush } of all) flush()
     }
   }
 }

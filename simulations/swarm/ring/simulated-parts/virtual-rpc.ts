@@ -2,7 +2,7 @@
  * An `Rpc` over the simulated network: request-response calls, and streams with windowed flow
  * control. As in an agent, calls to a node share one connection per lane.
  */
-import { Reader, Writer } from '../../../../src/base/bytes.js'
+import { Reader } from '../../../../src/base/bytes.js'
 import { getOrCompute } from '../../../../src/base/cache.js'
 import type { LinkObserver } from '../../../../src/base/link-observer.js'
 import type { Address, Millis } from '../../../../src/base/machine.js'
@@ -19,6 +19,7 @@ import { StallWatch } from '../../../../src/features/common/core/rpc/stall-watch
 import type { ServiceClock } from '../../../../src/base/timers.js'
 import { RpcError, unknownMethodError } from '../../../../src/base/rpc.js'
 import type { CallOptions, StreamChunk, Rpc, Service } from '../../../../src/base/rpc.js'
+import { getFrameWriter } from './frames.js'
 import { OPEN_PATH, type Path } from './path-faults.js'
 
 /** The maximum number of chunks that are sent but not yet consumed. */
@@ -46,7 +47,7 @@ interface RpcMessage {
   /** The method name. */
   readonly method?: string
   /** For `chunk` and `end`: the number of chunks sent before this message. */
-  readonly sequence?: number
+  readonly sequence?: number | undefined
   /** The position in a stream, or the error code of a rejection. */
   readonly position?: Uint8Array
   readonly body?: Uint8Array
@@ -208,21 +209,13 @@ export class VirtualRpc implements Rpc {
 
   handleMessage(bytes: Uint8Array, from: Address): void {
     const message = decodeRpcMessage(bytes)
-    const name = `${from} ${message.id}`
-    const stream = this.outgoingStreams.get(name)
     switch (message.kind) {
       case 'request':
         return void this.handleCall(message, from)
       case 'open':
-        // A message may arrive twice.
-        if (stream === undefined) void this.serveStream(message, from, name)
-        return
       case 'credit':
-        if (stream === undefined) return
-        stream.credit++
-        return stream.wake()
       case 'cancel':
-        return stream && cancelStream(stream)
+        return this.handleReaderMessage(message, from)
       case 'ping':
         return this.sendMessage(from, { kind: 'response', id: message.id })
       case 'probe':
@@ -235,6 +228,20 @@ export class VirtualRpc implements Rpc {
         call.connection.received++
         call.handle(message)
       }
+    }
+  }
+
+  /** Handles a message from the reader of a stream that this side sends. */
+  private handleReaderMessage(message: RpcMessage, from: Address): void {
+    const name = `${from} ${message.id}`
+    const stream = this.outgoingStreams.get(name)
+    // A message may arrive twice, or after the end of its stream.
+    if (stream === undefined) {
+      if (message.kind === 'open') void this.serveStream(message, from, name)
+    } else if (message.kind === 'cancel') cancelStream(stream)
+    else if (message.kind === 'credit') {
+      stream.credit++
+      stream.wake()
     }
   }
 
@@ -461,7 +468,7 @@ function encodeRpcMessage({
   position = EMPTY_BYTES,
   body = EMPTY_BYTES,
 }: RpcMessage): Uint8Array {
-  const out = new Writer(64 + 3 * method.length + position.length + body.length)
+  const out = getFrameWriter(64 + 3 * method.length + position.length + body.length)
   out.u8(MESSAGE_KINDS.indexOf(kind))
   out.varint(id)
   if (sequence !== undefined) out.varint(sequence)
@@ -476,11 +483,10 @@ export function decodeRpcMessage(bytes: Uint8Array): RpcMessage {
   const from = new Reader(bytes)
   const kind = MESSAGE_KINDS[from.u8()] ?? 'end'
   const id = from.varint()
-  const sequence = kind === 'chunk' || kind === 'end' ? { sequence: from.varint() } : {}
   return {
     kind,
     id,
-    ...sequence,
+    sequence: kind === 'chunk' || kind === 'end' ? from.varint() : undefined,
     method: from.text(MAX_FIELD_BYTES),
     position: from.blob(MAX_FIELD_BYTES),
     body: from.raw(from.remaining),
