@@ -67,7 +67,7 @@ export class CommandEffectChecks {
     const pending =
       parent.record.moves.length === 0
         ? []
-        : hosts.flatMap(({ node }) => node?.ringView().pendingRequests ?? [])
+        : hosts.flatMap(({ node }) => node?.lazyRingView().pendingRequests ?? [])
     for (const request of pending) this.requests.set(request.id, request)
     this.trackRollbacks(decisions, pending)
     return [

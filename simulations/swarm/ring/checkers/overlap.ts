@@ -9,6 +9,7 @@
  *   succeed.
  */
 import { assertDefined } from '../../../../src/base/assert.js'
+import { getOrCompute } from '../../../../src/base/cache.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import {
   getReplicaPlan,
@@ -122,8 +123,9 @@ export class QuorumOverlapCheck {
   }
 
   private updatePlacements(label: string, name: string): KeyPlacements {
-    const placements = this.placements.get(`${label} ${name}`) ?? createKeyPlacements(label, name)
-    this.placements.set(`${label} ${name}`, placements)
+    const placements = getOrCompute(this.placements, `${label} ${name}`, () =>
+      createKeyPlacements(label, name),
+    )
     const { location, periods } = placements
     for (const record of this.records.slice(
       Math.max(placements.recordsSeen, this.abandonedRecords),

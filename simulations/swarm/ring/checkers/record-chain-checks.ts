@@ -12,6 +12,8 @@
  *
  * A recovery starts a second chain. The lost nodes may continue the first, which must stay a chain.
  */
+import { compareBytes } from '../../../../src/base/byte-order.js'
+import { getOrCompute } from '../../../../src/base/cache.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import {
   restoreRing,
@@ -24,6 +26,7 @@ import {
   getLastStreamId,
   listMoveParts,
 } from '../../../../src/cluster/record/batch.js'
+import { digestHex, type RecordDigest } from '../../../../src/cluster/record/digest.js'
 import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
 import { getRingVoters, type Move, type RingRecord } from '../../../../src/cluster/record/record.js'
 import type { Exemptions } from '../../../checkers/exemptions.js'
@@ -80,8 +83,8 @@ export class RecordChainChecks {
   private readonly lastStepAt = new Map<string, Millis>()
   /** The last vote seen on each disk; bounded by the nodes of the run. */
   private readonly votes = new Map<string, Uint8Array | undefined>()
-  /** When the first voter accepted a record, by its bytes; bounded by the ballots of one epoch. */
-  private readonly accepted = new Map<string, Millis>()
+  /** When the first voter accepted a record, by its digest; bounded by the ballots of one epoch. */
+  private readonly accepted = new Map<RecordDigest, Millis>()
   /** When the last record was agreed on that changed any tokens, or followed one with a movement. */
   private ownershipChangedAt: Millis = 0
 
@@ -164,10 +167,10 @@ export class RecordChainChecks {
     if (vote === this.votes.get(hostId)) return
     this.votes.set(hostId, vote)
     // A single voter sends no proposal in which its requests could be seen.
-    this.requestCheck.recordRequests(node?.ringView().pendingRequests ?? [])
+    this.requestCheck.recordRequests(node?.lazyRingView().pendingRequests ?? [])
     const value = restoreRingKeys(disk, 'vote')?.vote.accepted?.value
-    if (value === undefined || this.accepted.has(String(value))) return
-    this.accepted.set(String(value), this.observer.now())
+    if (value !== undefined)
+      getOrCompute(this.accepted, digestHex(value), () => this.observer.now())
   }
 
   private checkNewRecord(host: VirtualHost, encoded: EncodedRecord): void {
@@ -277,8 +280,8 @@ export class RecordChainChecks {
    * Describes movements whose streaming target was already dead when the first voter accepted them.
    * A later death is no violation, because from then on Paxos may be forced to choose this record.
    */
-  private findMovementsToDeadNodes({ record, bytes }: EncodedRecord): string[] {
-    const acceptedAt = this.accepted.get(String(bytes)) ?? this.observer.now()
+  private findMovementsToDeadNodes({ record, digest }: EncodedRecord): string[] {
+    const acceptedAt = this.accepted.get(digest) ?? this.observer.now()
     const isDead = (hostId: string): boolean =>
       acceptedAt - (this.lastStepAt.get(hostId) ?? 0) > FAILURE_DETECTION_MS
     const started = record.moves.filter(
@@ -312,7 +315,7 @@ export class RecordChainChecks {
     if (stored === undefined) return this.exemptLostDisk(hostId, parentEpoch)
     const { vote, record } = stored
     const value = vote.epoch === encoded.record.epoch ? vote.accepted?.value : undefined
-    const same = value !== undefined && String(value) === String(encoded.bytes)
+    const same = value !== undefined && compareBytes(value, encoded.bytes) === 0
     return (
       same ||
       (record?.record.epoch ?? 0) >= encoded.record.epoch ||

@@ -218,7 +218,7 @@ function findAbandonedJoiners(
   exemptions: Exemptions,
 ): HostId[] {
   const known = [...record.members, ...record.banned].map(({ hostId }) => hostId)
-  const pending = proposer.node?.ringView().pendingRequests ?? []
+  const pending = proposer.node?.lazyRingView().pendingRequests ?? []
   return listMoveParts(record).flatMap((move) => {
     const isAutomaticCancel = ({ id, author, stamp, change }: ChangeRequest): boolean => {
       const isBySuccessor = stamp === 0 && author !== NO_AUTHOR && !known.includes(author)

@@ -4,6 +4,7 @@
  * tombstones of fenced rows are retained.
  */
 import { compareBytes } from '../../../../src/base/byte-order.js'
+import { getOrCompute, memoize } from '../../../../src/base/cache.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import { getWatermarkTime } from '../../../../src/features/kv/core/store/write-rules.js'
 import {
@@ -43,36 +44,52 @@ export function findWatermarkViolations(
   isExcused: (key: Uint8Array) => boolean,
 ): readonly string[] {
   const stores = record.members.map(({ hostId }) => getRowStore(hostId))
-  return [...collectRows(record, stores)].flatMap(([row, { key, location }]) => {
+  const violations: string[] = []
+  for (const [row, { key, location }] of collectRows(record, stores)) {
     const replicaPlan = getCachedReplicaPlan(record, row, location)
     // While a range moves, some replicas have not streamed its rows yet.
-    if (replicaPlan === undefined || replicaPlan.writes.length > 1) return []
+    if (replicaPlan === undefined || replicaPlan.writes.length > 1) continue
     const owners = replicaPlan.reads.members.map(({ id }) => getRowStore(id))
+    const versions = listComparedVersions(row, includeFormerReplicas ? stores : owners)
+    if (isRowMissingBelowWatermark(row, key, versions, owners) && !isExcused(key))
+      violations.push(`${decodeClientKey(key)} is unknown to a replica whose floor lies above it`)
+  }
+  return violations
+}
+
+/** Returns the versions of a row on these disks that the purge watermarks apply to. */
+function listComparedVersions(row: string, stores: readonly RowStore[]): Uint8Array[] {
+  const versions: Uint8Array[] = []
+  for (const rows of stores) {
     // A stale disk has rows that all other replicas have deleted.
-    const holders = (includeFormerReplicas ? stores : owners).filter(({ isStale }) => !isStale)
+    const version = rows.isStale ? null : rows.getByKeyString(row)
     // Fenced rows are ordered by fencing token, not by timestamp.
-    const versions = holders
-      .flatMap((rows) => rows.getByKeyString(row) ?? [])
-      .filter((version) => !hasGuardOrToken(version))
-    const [first = null] = versions
-    const equalsFirst = (value: Uint8Array | null): boolean =>
-      value !== null && isSameValue(value, first)
-    // Fast path: all replicas are equal.
-    if (
-      versions.every(equalsFirst) &&
-      owners.every((rows) => equalsFirst(rows.getByKeyString(row)))
+    if (version !== null && !hasGuardOrToken(version)) versions.push(version)
+  }
+  return versions
+}
+
+/** Whether any owner lacks a required version of a row that its purge watermark covers. */
+function isRowMissingBelowWatermark(
+  row: string,
+  key: Uint8Array,
+  versions: readonly Uint8Array[],
+  owners: readonly RowStore[],
+): boolean {
+  const latest = findLatestVersion(versions)
+  return owners.some((rows) => {
+    const stored = rows.getByKeyString(row)
+    if (compareVersions(latest, stored) <= 0) return false
+    const { purgeWatermark } = rows.watermarks.at(key)
+    return selectRequiredVersions(versions, owners.length).some((version) =>
+      isMissingBelowWatermark(version, stored, purgeWatermark),
     )
-      return []
-    const required = selectRequiredVersions(versions, owners.length)
-    const isViolated = owners.some((rows) => {
-      const stored = rows.getByKeyString(row)
-      const { purgeWatermark } = rows.watermarks.at(key)
-      return required.some((version) => isMissingBelowWatermark(version, stored, purgeWatermark))
-    })
-    return isViolated && !isExcused(key)
-      ? [`${decodeClientKey(key)} is unknown to a replica whose floor lies above it`]
-      : []
   })
+}
+
+function findLatestVersion(versions: readonly Uint8Array[]): Uint8Array | null {
+  if (versions.length === 0) return null
+  return versions.reduce((latest, each) => (compareBytes(each, latest) > 0 ? each : latest))
 }
 
 /** Selects the latest version of a row, and those that a majority of its replicas holds. */
@@ -80,7 +97,7 @@ function selectRequiredVersions(
   versions: readonly Uint8Array[],
   replicaCount: number,
 ): Uint8Array[] {
-  const latest = [...versions].sort(compareBytes).at(-1) ?? null
+  const latest = findLatestVersion(versions)
   return versions.filter((version) => {
     const copies = versions.filter((other) => compareBytes(other, version) === 0)
     return compareVersions(version, latest) === 0 || copies.length >= majority(replicaCount)
@@ -178,17 +195,14 @@ function collectRows(
 }
 
 /** Caches the replicas of each row under each ring record, because every check needs them. */
-const replicaPlanCache = new WeakMap<RingRecord, Map<string, ReplicaPlan | undefined>>()
+const getReplicaPlanCache = memoize((_: RingRecord) => new Map<string, ReplicaPlan | undefined>())
 
 function getCachedReplicaPlan(
   record: RingRecord,
   row: string,
   location: RowLocation,
 ): ReplicaPlan | undefined {
-  const cache = replicaPlanCache.get(record) ?? new Map<string, ReplicaPlan | undefined>()
-  replicaPlanCache.set(record, cache)
-  if (!cache.has(row)) cache.set(row, getReplicaPlan(record, location))
-  return cache.get(row)
+  return getOrCompute(getReplicaPlanCache(record), row, () => getReplicaPlan(record, location))
 }
 
 /** Extracts the client's key from a storage key. */

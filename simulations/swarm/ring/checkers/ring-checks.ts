@@ -263,7 +263,7 @@ export class RingChecks implements ClientObserver, RingCheckContext {
   private onRequestSubmitted(host: VirtualHost, id: string): void {
     this.chainChecks.requestCheck.recordOperatorRequest(id)
     this.policies.noteOperatorRequest(id)
-    const intent = host.node?.ringView().localRequests.find((own) => own.id === id)
+    const intent = host.node?.lazyRingView().localRequests.find((own) => own.id === id)
     if (intent === undefined) return
     this.requestChecks.recordRequest(host, intent)
     this.commandEffects.recordRequest(host, intent)

@@ -3,6 +3,7 @@
  * because the checks query them often and they depend only on the replica's immutable ring records.
  */
 import { assertDefined } from '../../../../src/base/assert.js'
+import { getOrCompute } from '../../../../src/base/cache.js'
 import {
   hasPlanChangedSince,
   checkEpochFence,
@@ -12,32 +13,32 @@ import type { RingRecord } from '../../../../src/cluster/record/record.js'
 import type { HostId } from '../../../../src/gossip/identity.js'
 
 type RecordHistory = readonly RingRecord[]
-type DecisionsByRequest = Map<string, boolean>
+type RequestKind = 'read' | 'write'
+/** By the epoch of the request. */
+type Decisions = Map<number, boolean>
+type DecisionsByKey = Map<Uint8Array, Record<RequestKind, Decisions>>
 
 export class ServeDecisionCache {
   /**
-   * By the records of a replica, the key and the request; bounded by the records that replicas
-   * hold.
+   * By the records of a replica, its host ID, the key and the request; bounded by the records that
+   * replicas hold.
    */
-  private readonly decisions = new WeakMap<RecordHistory, Map<Uint8Array, DecisionsByRequest>>()
+  private readonly decisions = new WeakMap<RecordHistory, Map<HostId, DecisionsByKey>>()
   /** By the key and both epochs; bounded by the keys and epochs of a run. */
-  private readonly staleDecisions = new Map<Uint8Array, DecisionsByRequest>()
+  private readonly staleDecisions = new Map<Uint8Array, Map<number, Decisions>>()
 
   /** Whether a replica with these records serves a request of an epoch. */
   serves(
     history: RecordHistory,
     by: HostId,
     epoch: number,
-    kind: 'read' | 'write',
+    kind: RequestKind,
     key: Uint8Array,
   ): boolean {
-    const byKey = getOrCreate(
-      this.decisions,
-      history,
-      () => new Map<Uint8Array, DecisionsByRequest>(),
-    )
-    const decisions = getOrCreate(byKey, key, (): DecisionsByRequest => new Map())
-    return getOrCreate(decisions, `${kind} ${epoch} ${by}`, () => {
+    const byHost = getOrCompute(this.decisions, history, () => new Map())
+    const byKey = getOrCompute(byHost, by, () => new Map())
+    const byKind = getOrCompute(byKey, key, () => ({ read: new Map(), write: new Map() }))
+    return getOrCompute(byKind[kind], epoch, () => {
       const command =
         kind === 'read' ? ({ kind, key } as const) : { kind, entry: { key, value: key } }
       const decision = checkEpochFence({ epoch, by, to: by, ask: command }, by, history)
@@ -51,8 +52,9 @@ export class ServeDecisionCache {
    */
   isEpochStale(records: RecordHistory, applied: number, epoch: number, key: Uint8Array): boolean {
     if (applied <= epoch) return false
-    const decisions = getOrCreate(this.staleDecisions, key, (): DecisionsByRequest => new Map())
-    return getOrCreate(decisions, `${applied} ${epoch}`, () => {
+    const byApplied = getOrCompute(this.staleDecisions, key, () => new Map())
+    const decisions = getOrCompute(byApplied, applied, () => new Map())
+    return getOrCompute(decisions, epoch, () => {
       const history = records.filter((record) => record.epoch <= applied)
       return hasPlanChangedSince(
         history,
@@ -61,17 +63,4 @@ export class ServeDecisionCache {
       )
     })
   }
-}
-
-interface MapLike<K, V> {
-  get(key: K): V | undefined
-  set(key: K, value: V): unknown
-}
-
-function getOrCreate<K, V>(store: MapLike<K, V>, key: K, create: () => V): V {
-  const existing = store.get(key)
-  if (existing !== undefined) return existing
-  const created = create()
-  store.set(key, created)
-  return created
 }
