@@ -103,7 +103,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     scenarioFilter: corruptsRows,
     // The simulated disk decides which rows fail their checksum.
     file: '../simulations/swarm/ring/simulated-parts/row-store.ts',
-    right: `return this.corruptKeys.has(keyToString(key))`,
+    right: `return this.corruptKeys.size > 0 && this.corruptKeys.has(keyToString(key))`,
     wrong: `return false`,
   },
   {
