@@ -29,6 +29,7 @@ export class LinkTable<Link> {
   }
 
   get(from: LocatedNode, to: LocatedNode): Link {
+    if (this.overrides.length === 0) return this.base
     const { namedNodes, byDatacenters } = this
     if (namedNodes.has(from.name) || namedNodes.has(to.name)) return this.compute(from, to)
     const cached = byDatacenters.get(from.dc)?.get(to.dc)

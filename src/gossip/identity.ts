@@ -133,8 +133,14 @@ function parseHex(text: string, from: number, digits: number): number {
   return value
 }
 
-/** A direct-mapped cache of recently decoded host IDs, most of which recur immediately. */
-const hostIdCache: (CachedHostId | undefined)[] = Array.from({ length: 256 })
+/** A power of two, at which few of a hundred host IDs share a slot. */
+const HOST_ID_CACHE_SLOTS = 2048
+
+/**
+ * A direct-mapped cache of recently decoded host IDs. Besides the formatting it saves comparisons,
+ * because equal IDs are then usually the same string.
+ */
+const hostIdCache: (CachedHostId | undefined)[] = Array.from({ length: HOST_ID_CACHE_SLOTS })
 
 interface CachedHostId {
   readonly words: HostIdWords
@@ -142,7 +148,7 @@ interface CachedHostId {
 }
 
 export function hostIdFromWords(a: number, b: number, c: number, d: number): HostId {
-  const slot = (a ^ d) & 255
+  const slot = (a ^ d) & (HOST_ID_CACHE_SLOTS - 1)
   const cached = hostIdCache[slot]
   if (cached !== undefined) {
     const { words } = cached

@@ -18,6 +18,7 @@ import type { Counters } from '../counters.js'
 import {
   findMetadataEntry,
   metadataSize,
+  metadataSizeWith,
   withMetadataEntry,
   type MetadataEntry,
   type MetadataSet,
@@ -185,10 +186,13 @@ export class NodeMetadata {
     if (update.version <= knownVersion) return
     if (update.previousVersion > knownVersion) return this.fetches.add(update, from, now)
     const { key, version, value } = update
-    const entries = withMetadataEntry(this.members.metadata(index), { key, version, value })
-    if (metadataSize(entries) > this.largestQuota * PEER_QUOTA_FACTOR)
+    const entry = { key, version, value }
+    if (
+      metadataSizeWith(this.members.metadata(index), entry) >
+      this.largestQuota * PEER_QUOTA_FACTOR
+    )
       return this.counters.add('facts.overquota')
-    this.apply(index, { key, version, value }, !isSelfIntroduction, now)
+    this.apply(index, entry, !isSelfIntroduction, now)
     this.counters.add('facts.heard')
     this.emitChange(index, key)
   }

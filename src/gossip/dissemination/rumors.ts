@@ -198,6 +198,7 @@ export class RumorQueue {
     },
   ): number {
     const bucket = this.getBucket(sendCount)
+    if (bucket.length === 0) return 0
     const skipped: MemberIndex[] = []
     let fitFailures = 0
     let next = 0
@@ -220,8 +221,7 @@ export class RumorQueue {
       rumor.sendCount++
       batch.sent.push(rumor)
     }
-    this.buckets[sendCount] =
-      skipped.length === 0 ? bucket.slice(next) : [...skipped, ...bucket.slice(next)]
+    this.buckets[sendCount] = next < bucket.length ? skipped.concat(bucket.slice(next)) : skipped
     return fitFailures
   }
 
@@ -237,7 +237,8 @@ export class RumorQueue {
    */
   private compactBuckets(): void {
     if (this.byMember.size === 0) this.buckets = []
-    for (const [sendCount, bucket] of this.buckets.entries()) {
+    for (let sendCount = 0; sendCount < this.buckets.length; sendCount++) {
+      const bucket = this.getBucket(sendCount)
       if (bucket.length <= 2 * this.byMember.size + MAX_STALE_ENTRIES) continue
       this.buckets[sendCount] = [...new Set(bucket)].filter(
         (index) => this.byMember.get(index)?.sendCount === sendCount,

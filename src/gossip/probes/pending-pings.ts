@@ -200,9 +200,8 @@ export class PendingPings {
 
   /** Extends every deadline by a pause of this process. No round trip is measured across a long one. */
   compensateForPause(duration: Millis): void {
-    for (const [seq, ping] of this.pending) {
-      this.pending.set(seq, { ...ping, deadline: ping.deadline + duration })
-    }
+    for (const { seq, purpose, sentAt, deadline } of this.pending.values())
+      this.pending.set(seq, { seq, purpose, sentAt, deadline: deadline + duration })
     this.earliestDeadline += duration
     if (duration > LONG_PAUSE_MS) this.recentSendTimes.fill(NEVER)
   }

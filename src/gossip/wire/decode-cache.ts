@@ -34,8 +34,9 @@ export class DecodeCache<T> {
    */
   add(bytes: Uint8Array, decoded?: T): T | undefined {
     if (bytes.length > MAX_ENTRY_BYTES) return undefined
-    const key = new Reader(bytes).peekHash(this.hashOffset)
-    const cached = this.readCached(new Reader(bytes))
+    const reader = new Reader(bytes)
+    const key = reader.peekHash(this.hashOffset)
+    const cached = this.readCached(reader)
     if (cached !== undefined) return cached
     const value = decoded ?? this.decodeExactly(bytes)
     if (value === undefined) return undefined

@@ -40,8 +40,9 @@ export function metadataUpdatesAfter(
   const updates: MetadataUpdate[] = []
   let previousVersion = 0
   for (const entry of entries) {
+    const { key, value } = entry
     if (entry.version > version)
-      updates.push({ kind: 'metadata', about, previousVersion, ...entry })
+      updates.push({ kind: 'metadata', about, previousVersion, version: entry.version, key, value })
     previousVersion = entry.version
   }
   return updates
@@ -50,6 +51,13 @@ export function metadataUpdatesAfter(
 /** The number of bytes that the entries count against the quota. */
 export function metadataSize(entries: MetadataSet): number {
   return entries.reduce((sum, entry) => sum + metadataEntrySize(entry), 0)
+}
+
+/** The size that the entries would have after `withMetadataEntry`. */
+export function metadataSizeWith(entries: MetadataSet, entry: MetadataEntry): number {
+  let size = metadataEntrySize(entry)
+  for (const other of entries) if (other.key !== entry.key) size += metadataEntrySize(other)
+  return size
 }
 
 export function metadataEntrySize(entry: MetadataEntry): number {
