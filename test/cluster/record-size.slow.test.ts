@@ -271,7 +271,10 @@ test('a change whose acknowledgements no longer fit can still be cancelled', () 
     appliedEpoch: epoch,
     streamedMoves: moves.map(({ id }) => id),
   }
-  const peers = { get: () => outcome } as unknown as Peers
+  const peers = {
+    get: () => outcome,
+    getStreamedMoves: () => outcome.streamedMoves,
+  } as unknown as Peers
   const localAcks = {
     hostId: hostIdFor('n10000'),
     clusterId,

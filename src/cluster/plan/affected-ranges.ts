@@ -28,6 +28,8 @@ interface AffectedReplicas {
    * The nodes that replicate an affected range before or after the movement, ordered by host ID.
    */
   readonly participants: readonly HostId[]
+  /** The nodes in `oldGroups`, each once. */
+  readonly oldReplicas: readonly HostId[]
   /** The distinct replica sets, per datacenter, of the affected ranges before the movement. */
   readonly oldGroups: readonly ReplicaGroup[]
   /** The same after the movement. */
@@ -149,12 +151,14 @@ function computeAffectedReplicas(record: RingRecord, move: Move): AffectedReplic
       if (after.quotas.length > 1) newCrossDcGroups.push(replicas.newReplicas.map(({ id }) => id))
     }
   }
+  const oldReplicas = [...new Set([...oldGroups.values()].flat())]
   let share: number | undefined
   return {
     targets: [...targets].sort(),
     participants: [
-      ...new Set([...targets, ...[...oldGroups.values(), ...newGroups.values()].flat()]),
+      ...new Set([...targets, ...oldReplicas, ...[...newGroups.values()].flat()]),
     ].sort(),
+    oldReplicas,
     oldGroups: [...oldGroups.values()],
     newGroups: [...newGroups.values()],
     newCrossDcGroups,

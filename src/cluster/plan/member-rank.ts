@@ -5,7 +5,8 @@ import type { RecordMember } from '../record/record.js'
 
 /** Sorts members by `rankHash`, lowest first. */
 export function sortByRank(members: readonly RecordMember[], seed: string): RecordMember[] {
-  const ranked = members.map((member) => ({ member, rank: rankHash(member.hostId, seed) }))
+  const seedWord = parseSeed(seed)
+  const ranked = members.map((member) => ({ member, rank: hashHostId(member.hostId, seedWord) }))
   return ranked.sort((a, b) => a.rank - b.rank).map(({ member }) => member)
 }
 
@@ -14,5 +15,13 @@ export function sortByRank(members: readonly RecordMember[], seed: string): Reco
  * communicating, and each record gives a different order.
  */
 export function rankHash(hostId: HostId, seed: string): number {
-  return [parseInt(seed.slice(0, 8) || '0', 16), ...hostIdWords(hostId)].reduce(scramble)
+  return hashHostId(hostId, parseSeed(seed))
+}
+
+function parseSeed(seed: string): number {
+  return parseInt(seed.slice(0, 8) || '0', 16)
+}
+
+function hashHostId(hostId: HostId, seedWord: number): number {
+  return hostIdWords(hostId).reduce(scramble, seedWord)
 }

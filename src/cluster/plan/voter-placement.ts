@@ -110,17 +110,25 @@ function pickEvenly(
   const getPreference = ({ hostId }: RecordMember): string =>
     isDown(hostId) ? 'down' : incumbents.includes(hostId) ? 'incumbent' : 'up'
   const byPreference = groupBy(sortByRank(pool, seed), getPreference)
-  const ordered = ['incumbent', 'up', 'down'].flatMap((each) => byPreference.get(each) ?? [])
+  const select = (preference: string): RecordMember[] => byPreference.get(preference) ?? []
+  const ordered = [...select('incumbent'), ...select('up'), ...select('down')]
   // Only the first few of a rack can be picked. Every plan runs this, even for 10,000 members.
-  const racks = groupBy(ordered, ({ dc, rack }) => `${dc.length} ${dc}${rack}`)
-  const eligible = new Set([...racks.values()].flatMap((members) => members.slice(0, maxVoters)))
+  const eligible = new Set<RecordMember>()
+  for (const inDatacenter of groupBy(ordered, ({ dc }) => dc).values())
+    for (const inRack of groupBy(inDatacenter, ({ rack }) => rack).values())
+      for (const member of inRack.slice(0, maxVoters)) eligible.add(member)
   const remaining = ordered.filter((member) => eligible.has(member))
   const picked: RecordMember[] = []
   const getCrowding = ({ dc, rack }: RecordMember): number => {
-    const inDatacenter = picked.filter((voter) => voter.dc === dc)
-    const inRack = inDatacenter.filter((voter) => voter.rack === rack)
-    const turn = 2 * inDatacenter.length + (dc === majorityDatacenter ? 0 : 1)
-    return turn * maxVoters + inRack.length
+    let inDatacenter = 0
+    let inRack = 0
+    for (const voter of picked) {
+      if (voter.dc !== dc) continue
+      inDatacenter++
+      if (voter.rack === rack) inRack++
+    }
+    const turn = 2 * inDatacenter + (dc === majorityDatacenter ? 0 : 1)
+    return turn * maxVoters + inRack
   }
   while (picked.length < maxVoters && remaining.length > 0) {
     const crowding = remaining.map(getCrowding)
@@ -147,7 +155,7 @@ function isBetterSpread(
     -voters.length,
     voters.filter(({ dc }) => dc === majorityDatacenter).length >= majority(voters.length) ? 0 : 1,
     sumOfSquares(countBy(voters, ({ dc }) => dc)),
-    sumOfSquares(countBy(voters, ({ dc, rack }) => JSON.stringify([dc, rack]))),
+    sumOfSquares(countBy(voters, ({ dc, rack }) => `${dc.length} ${dc}${rack}`)),
   ]
   const costsOfB = computeCosts(b)
   const differences = computeCosts(a).map((cost, i) => cost - (costsOfB[i] ?? 0))

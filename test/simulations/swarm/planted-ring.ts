@@ -206,8 +206,8 @@ export const ringBugs: readonly PlantedBug[] = [
     bug: 'a cached plan is reused after the acknowledgements have changed',
     seed: 12,
     file: 'cluster/plan/plan.ts',
-    right: `return \`\${ids} \${applied.join()} \${streamed.join()}\``,
-    wrong: `return \`\${ids} \${applied.length} \${streamed.length}\``,
+    right: `return a.every(([key, value], i) => key === b[i]?.[0] && value === b[i]?.[1])`,
+    wrong: `return true`,
   },
   {
     bug: 'a proposal skips validation, and any accepted value is adopted',

@@ -4,6 +4,7 @@
  * A record's `settled` lists its recent
  * decisions, back to the epoch `horizon`.
  */
+import { memoize } from '../../../base/cache.js'
 import {
   createChangeRequest,
   NO_AUTHOR,
@@ -35,8 +36,14 @@ export function isFinished(request: ChangeRequest, record: RingRecord): boolean 
  * listed.
  */
 export function isDecided(request: ChangeRequest, record: RingRecord): boolean {
-  return containsRequest(record.settled, request) || containsRequest(listMoveParts(record), request)
+  return getDecidedIds(record).has(request.id)
 }
+
+/** Cached, because each gossiped request is looked up whenever any of them changes. */
+const getDecidedIds = memoize(
+  (record: RingRecord): ReadonlySet<string> =>
+    new Set([...record.settled, ...listMoveParts(record)].map(({ id }) => id)),
+)
 
 export function wasApplied(id: string, { settled }: RingRecord): boolean {
   return settled.some((each) => each.id === id && each.outcome === 'done')
@@ -50,11 +57,11 @@ export function containsRequest(
 }
 
 export function isSameChange(a: RingChange, b: RingChange): boolean {
-  return (
-    a.kind === b.kind &&
-    createChangeRequest(NO_AUTHOR, 0, 0, a).id === createChangeRequest(NO_AUTHOR, 0, 0, b).id
-  )
+  return a.kind === b.kind && hashChange(a) === hashChange(b)
 }
+
+/** Cached, because the rules compare their changes with the pending ones at each evaluation. */
+const hashChange = memoize((change: RingChange) => createChangeRequest(NO_AUTHOR, 0, 0, change).id)
 
 /** Whether two changes concern the same setting, keyspace or weight. */
 export function hasSameSubject(a: RingChange, b: RingChange): boolean {

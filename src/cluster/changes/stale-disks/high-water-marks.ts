@@ -69,10 +69,11 @@ export class VoterHighWaterMarks {
     // The disk of a non-voter can be stale too. In a large ring only the voters remember all
     // members, which spares thousands of nodes a long list.
     const persistsAll = !usesMemberGroups(record) || isVoter(record, self)
-    const entries = (persistsAll ? record.members : getRingVoters(record)).flatMap(({ hostId }) => {
-      const current = this.highest.get(hostId)
-      return current === undefined ? [] : [{ hostId, ...current }]
-    })
+    const entries: VoterHighWaterMark[] = []
+    for (const { hostId } of persistsAll ? record.members : getRingVoters(record)) {
+      const mark = this.highest.get(hostId)
+      if (mark !== undefined) entries.push({ hostId, epoch: mark.epoch, voteCount: mark.voteCount })
+    }
     const bytes = encodeHighWaterMarks(entries)
     if (sameBytes(bytes, this.written)) return
     this.written = bytes

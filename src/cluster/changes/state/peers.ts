@@ -187,13 +187,22 @@ export class Peers {
   }
 
   get(hostId: HostId): RingPeer | undefined {
+    const peer = this.findPeer(hostId)
+    return peer && this.applySummaries(peer)
+  }
+
+  /** Like the `streamedMoves` of `get`, which no summary changes. */
+  getStreamedMoves(hostId: HostId): readonly string[] {
+    return this.findPeer(hostId)?.streamedMoves ?? NONE
+  }
+
+  private findPeer(hostId: HostId): RingPeer | undefined {
     const peer = this.peers.get(hostId)
-    if (peer !== undefined) return this.applySummaries(peer)
+    if (peer !== undefined || this.summaries.isEmpty) return peer
     // A member that a simulation has preloaded has no entry until its metadata changes.
-    if (this.summaries.isEmpty) return undefined
     const metadata = this.members.getMetadata(hostId)
     const ringState = decodeRingState(getMetadataValue(metadata, RING_METADATA_KEY))
-    return ringState && this.applySummaries(this.buildPeer(hostId, ringState, metadata))
+    return ringState && this.buildPeer(hostId, ringState, metadata)
   }
 
   *all(): IterableIterator<RingPeer> {
@@ -274,9 +283,10 @@ export class Peers {
 
   /** Returns the peers whose ring state may have changed since the last call. */
   takeChangedPeers(): readonly RingPeer[] {
-    const found = [...this.changedHostIds].flatMap((hostId) => this.peers.get(hostId) ?? [])
+    if (this.changedHostIds.size === 0) return NONE
+    const found = [...this.changedHostIds].map((hostId) => this.peers.get(hostId))
     this.changedHostIds.clear()
-    return found
+    return found.filter((peer) => peer !== undefined)
   }
 
   /** Whether a member is alive or suspect. */

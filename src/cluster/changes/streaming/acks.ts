@@ -52,11 +52,11 @@ export function collectAcks(
     for (const id of getStreamedMoveIds(hostId, peers, localAcks))
       if (id === getLockHandoverId(record) || id === getStaleLockVoterAckId(record))
         streamed.push([id, hostId])
-  const applied = [...participants].sort().flatMap((hostId) => {
-    const epoch = getAppliedEpoch(hostId, peers, localAcks)
-    return epoch === 0 ? [] : [[hostId, epoch] as const]
-  })
-  streamed.sort(([a, b], [c, d]) => (`${a} ${b}` < `${c} ${d}` ? -1 : 1))
+  const applied = [...participants]
+    .sort()
+    .map((hostId) => [hostId, getAppliedEpoch(hostId, peers, localAcks)] as const)
+    .filter(([, epoch]) => epoch !== 0)
+  streamed.sort(([a, b], [c, d]) => ((a === c ? b < d : `${a} ${b}` < `${c} ${d}`) ? -1 : 1))
   return { applied, streamed }
 }
 
@@ -105,9 +105,7 @@ export function getAppliedEpoch(hostId: HostId, peers: Peers, localAcks: LocalAc
 }
 
 function getStreamedMoveIds(hostId: HostId, peers: Peers, localAcks: LocalAcks): readonly string[] {
-  return hostId === localAcks.hostId
-    ? localAcks.streamedMoves
-    : (peers.get(hostId)?.streamedMoves ?? [])
+  return hostId === localAcks.hostId ? localAcks.streamedMoves : peers.getStreamedMoves(hostId)
 }
 
 /**

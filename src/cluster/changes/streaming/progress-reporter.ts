@@ -87,6 +87,8 @@ export class ProgressReporter {
   /** Whether this node reports to its relay, as of the last tick. */
   private isReporting = false
   private pending: PendingReport | undefined
+  /** The record whose voters' summarized epochs were last remembered. */
+  private recordAtLastRead: RingRecord | undefined
   /** Identifies the state last sent to the other voters. */
   private voterFingerprint = ''
   private readonly asRelay = new ProgressAggregator(RELAY_DELAY)
@@ -143,8 +145,12 @@ export class ProgressReporter {
     const { peers, log } = this.deps
     if (!usesMemberGroups(record)) return
     const voters = getRingVoters(record)
-    const published = voters.flatMap(({ hostId }) => peers.getSummary(hostId) ?? [])
-    peers.summaries.update(published, record, (digest) => log.findByDigest(digest))
+    const published = voters
+      .map(({ hostId }) => peers.getSummary(hostId))
+      .filter((summary) => summary !== undefined)
+    const hasNews = peers.summaries.update(published, record, (digest) => log.findByDigest(digest))
+    if (!hasNews && record === this.recordAtLastRead) return
+    this.recordAtLastRead = record
     // The voters' high-water marks are persisted, because this node may restart together with them.
     for (const { hostId } of voters) peers.rememberSummarizedEpoch(hostId)
   }

@@ -166,16 +166,12 @@ export class RangeStreaming {
    */
   private canStartStreaming(record: RingRecord, move: Move, localAcks: LocalAcks): boolean {
     if (move.stage !== 'prepare') return false
-    const { targets, oldGroups: oldReplicas } = getAffectedReplicas(record, move)
+    const { targets, oldReplicas, oldGroups } = getAffectedReplicas(record, move)
     if (!targets.includes(this.self)) return false
     const isLagging = (hostId: HostId): boolean =>
       getAppliedEpoch(hostId, this.peers, localAcks) < move.since
-    const lagging = excuseRemoteReplicas(
-      record,
-      move,
-      new Set(oldReplicas.flat().filter(isLagging)),
-    )
-    return oldReplicas.every((group) => {
+    const lagging = excuseRemoteReplicas(record, move, new Set(oldReplicas.filter(isLagging)))
+    return oldGroups.every((group) => {
       const replicas = move.loseData ? filterSurvivors(group, move) : group
       // All old replicas are being removed with data loss, so there is no source to wait for.
       if (replicas.length === 0) return true

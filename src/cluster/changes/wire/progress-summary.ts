@@ -129,12 +129,14 @@ export class ProgressSummaries {
   /**
    * Adds the summaries that the voters publish now. A member's index has a meaning only in its
    * record, so a summary is skipped until this node has that record.
+   * @returns whether any was added
    */
   update(
     published: readonly ProgressSummary[],
     current: RingRecord,
     findRecord: (digest: RecordDigest) => EncodedRecord | undefined,
-  ): void {
+  ): boolean {
+    const before = this.entries
     this.lastAdded = published.filter((summary) => {
       if (this.lastAdded.includes(summary)) return true
       const encoded = findRecord(summary.digest)
@@ -143,6 +145,7 @@ export class ProgressSummaries {
       this.dropOldSummaries(current)
       return true
     })
+    return this.entries !== before
   }
 
   /** Returns the newest record for which a summary gives the member this flag. */

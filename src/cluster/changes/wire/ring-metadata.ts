@@ -78,8 +78,10 @@ export function encodeStreamedMoves(moves: readonly string[]): Uint8Array {
   return encodeOrThrow(StreamedMovesCodec, moves)
 }
 
+const decodeMovesOnce = memoize((bytes: Uint8Array) => decodePrefix(StreamedMovesCodec, bytes))
+
 export function decodeStreamedMoves(bytes: Uint8Array | null): readonly string[] {
-  return (bytes && decodePrefix(StreamedMovesCodec, bytes)) ?? NONE
+  return (bytes && decodeMovesOnce(bytes)) ?? NONE
 }
 
 export function encodeEpoch(epoch: number): Uint8Array {
