@@ -20,6 +20,7 @@ type MetadataKeyPurpose = 'deciding' | 'informing'
 
 const rolesByKey = new Map<string, MetadataKeyRole>()
 const informingKeys = new Set<string>()
+const sharedKeys = new Map<string, string>()
 
 /** A key that `reserveKey` has declared. A feature can publish no other. */
 export type ReservedKey = string & { readonly isReserved: true }
@@ -30,9 +31,18 @@ export function reserveKey(
   purpose: MetadataKeyPurpose,
 ): ReservedKey {
   rolesByKey.set(key, role)
+  sharedKeys.set(key, key)
   if (purpose === 'informing') informingKeys.add(key)
   // oxlint-disable-next-line typescript/consistent-type-assertions -- the only source of the type
   return key as ReservedKey
+}
+
+/**
+ * Returns the declared string for a decoded key, if it is reserved. The entries of all members then
+ * share it, which saves memory and makes their keys quick to compare.
+ */
+export function toSharedKey(key: string): string {
+  return sharedKeys.get(key) ?? key
 }
 
 export function isInformingKey(key: string): boolean {

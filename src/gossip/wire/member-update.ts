@@ -6,6 +6,7 @@
 import { at } from '../../base/assert.js'
 import { readAddress, writeAddress } from '../../base/address.js'
 import { Writer, type Reader } from '../../base/bytes.js'
+import { toSharedKey } from '../../base/metadata-keys.js'
 import { fromReleasedPhi, toReleasedPhi, type Accusation } from '../accusation.js'
 import {
   hostIdFromWords,
@@ -237,7 +238,7 @@ function readMetadataUpdate(reader: Reader, deleted: boolean): MetadataUpdate {
   const about = reader.u48()
   const previousVersion = readBoundedNumber(reader)
   const version = readBoundedNumber(reader)
-  const key = reader.text(MAX_NAME_BYTES)
+  const key = toSharedKey(reader.text(MAX_NAME_BYTES))
   const value = deleted ? null : reader.blob(MAX_METADATA_VALUE_BYTES)
   if (previousVersion >= version || key === '') reader.fail()
   return { kind: 'metadata', about, previousVersion, version, key, value }
