@@ -114,12 +114,18 @@ function getMetadataVersion({ node }: VirtualHost): number | undefined {
   return node?.table.metadataVersion(0)
 }
 
-test('after a change in a large ring all nodes know all epochs, although non-voters gossip nothing', () => {
+test('after a change in a large ring all nodes know all epochs and persist those of the voters, although non-voters gossip nothing', () => {
   const ring = new RingWithStores(1)
+  const voters = ring.listMembers('voter')
   const nonVoters = ring.listMembers('non-voter')
   const versions = nonVoters.map(getMetadataVersion)
-  ring.change(nth(ring.listMembers('voter'), 0))
-  ring.world.run(SETTLE_MS)
+  ring.change(nth(voters, 0))
+  ring.world.run(10_000)
+  // The checks for stale disks need these.
+  expect(restoreRing(nth(nonVoters, 5).disk)).toMatchObject({
+    ring: { highWaterMarks: voters.map(() => ({ epoch: 2 })) },
+  })
+  ring.world.run(SETTLE_MS - 10_000)
   expect(ring.world.hosts.map((host) => getRingView(host).drop?.epoch)).toEqual(
     ring.world.hosts.map(() => 2),
   )
@@ -179,15 +185,6 @@ describe('in a large ring with faults', () => {
       ![collector, member].every((it) => it === from || it === to)
     world.run(15_000)
     expect(getRingEpoch(member)).toBe(2)
-  })
-
-  test('a non-voter persists the summarized epochs of the voters for stale-disk checks', () => {
-    const ring = new RingWithStores(1)
-    const voters = ring.listMembers('voter')
-    ring.change(nth(voters, 0))
-    ring.world.run(10_000)
-    const result = restoreRing(nth(ring.listMembers('non-voter'), 5).disk)
-    expect(result).toMatchObject({ ring: { highWaterMarks: voters.map(() => ({ epoch: 2 })) } })
   })
 
   test('when the collector restarts, the members report again instead of gossiping', () => {
