@@ -70,26 +70,12 @@ describe.each([30, 99, 270])('a cluster of %i in three zones (seed 1)', (size) =
   )
 })
 
-/** Takes 99 nodes on two cores through an outage, and measures the way back. */
-function runOnTwoCores(outage: OutageEvent, wayBack: OutageEvent, seed: number) {
-  const world = createZonedCluster(99, seed)
+// `cluster/simulated/fleet.slow.test.ts` takes as many starved nodes through a partition.
+test('with 99 nodes on two cores, no running member is reported down when the zone returns (seed 1)', () => {
+  const world = createZonedCluster(99, 1)
   world.limitCpu(2)
   const falseReports = watchFalseReports(world)
-  runEvent(world, outage)
-  return { ...runEvent(world, wayBack), falseReports }
-}
-
-test('with 99 nodes on two cores, no running member is reported down when the zone returns (seed 1)', () => {
-  const { tookMs, falseReports } = runOnTwoCores('a zone loses power', 'the zone returns', 1)
-  expect(tookMs).toBeLessThanOrEqual(25_000)
+  runEvent(world, 'a zone loses power')
+  expect(runEvent(world, 'the zone returns').tookMs).toBeLessThanOrEqual(25_000)
   expect(falseReports).toEqual([])
-}, 600_000)
-
-// In about one run of four, a member of the small side has so many messages queued that it is marked down.
-test('with 99 nodes on two cores, a partition heals within 15 s, and in most runs no running member is reported down', () => {
-  const runs = [1, 2, 3].map((seed) =>
-    runOnTwoCores('a partition starts', 'the partition heals', seed),
-  )
-  expect(Math.max(...runs.map(({ tookMs }) => tookMs))).toBeLessThanOrEqual(15_000)
-  expect(runs.filter(({ falseReports }) => falseReports.length > 0).length).toBeLessThanOrEqual(1)
 }, 600_000)
