@@ -1,24 +1,14 @@
-/**
- * Tests course parts that run as external programs in other languages. A misbehaving program must
- * produce a clear error, and the book's solutions must pass their chapters' checks.
- */
+/** The book's Go and Rust solutions of chapters 17 to 20 must pass their chapters' checks. */
 import { afterAll, describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { AnyCheck, Chapter, Subject } from '../../book/course/chapter.js'
-import { balanceProgram, ballotProgram, ringProgram } from '../../book/course/given/adapters.js'
-import { chosen, firstRing, listed } from '../../book/course/given/agreed.js'
-import { clusterOf, Crash } from '../../book/course/given/cluster.js'
-import { faultsProgram } from '../../book/course/given/faults-adapter.js'
-import { interfacesProgram } from '../../book/course/given/interfaces-adapter.js'
+import { clusterOf } from '../../book/course/given/cluster.js'
 import { Part, type Start } from '../../book/course/given/node.js'
-import { planProgram } from '../../book/course/given/plan-adapter.js'
 import { built, endPrograms, program } from '../../book/course/given/program.js'
-import type { ProgramPart, Recipe } from '../../book/course/given/program.js'
-import { rowsProgram } from '../../book/course/given/rows-adapter.js'
-import { judge } from '../../book/course/judge.js'
+import type { ProgramPart } from '../../book/course/given/program.js'
 import {
   LANGUAGES,
   layOut,
@@ -28,33 +18,23 @@ import {
 } from '../../book/course/languages.js'
 import { reportOf, SEED } from '../../book/course/report.js'
 import { unseeded } from '../../book/course/seeded.js'
-import { rebalance, tokensFor } from '../../book/course/solution/balance.js'
 import { LocalHealth } from '../../book/course/solution/health.js'
 import { Facts } from '../../book/course/solution/facts.js'
 import { Members } from '../../book/course/solution/members.js'
-import * as ring from '../../book/course/solution/ring.js'
-import * as stages from '../../book/course/solution/stages.js'
 import { Swim } from '../../book/course/solution/swim.js'
-import { chapters, skeleton, solution } from '../../book/course/subjects.js'
+import { skeleton, solution } from '../../book/course/subjects.js'
 import { assertDefined } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
 import { seeds } from '../harness/soak.js'
+import { findFailedChecks, getChapter } from './chapters.js'
 import { Checkout } from './checkout.js'
 import { isLargeClusterCheck } from './large-cluster.js'
 import { isInstalled } from './reader.js'
 
-const allChapters = await chapters()
 const folder = mkdtempSync(join(tmpdir(), 'murmur-languages-'))
 afterAll(() => {
   endPrograms()
   rmSync(folder, { recursive: true, force: true })
 })
-
-const chapter = (number: number): Chapter =>
-  assertDefined(
-    allChapters.find((each) => each.number === number),
-    `chapter ${number}`,
-  )
 
 /**
  * Returns `describe`, or `describe.skip` if the tool is missing or its minor version is too low.
@@ -66,14 +46,9 @@ function describeIfInstalled(
   return isInstalled(commandLine, minMinorVersion) ? describe : describe.skip
 }
 
-const createStart = (disk = new Map<string, string>()): Start => {
-  const nodes = { self: 'a', peers: ['b', 'c'], founders: [] }
-  return { ...nodes, random: Random.from(SEED), now: 0.5, program: 1, disk }
-}
-
 /** Returns the checks of a chapter whose titles begin with these words. */
 function selectChecks(number: number, ...titles: readonly string[]): AnyCheck[] {
-  const { checks } = chapter(number)
+  const { checks } = getChapter(number)
   return titles.map((title) =>
     assertDefined(
       checks.find(({ promise }) => promise.startsWith(title)),
@@ -81,295 +56,6 @@ function selectChecks(number: number, ...titles: readonly string[]): AnyCheck[] 
     ),
   )
 }
-
-async function findFailedChecks(subject: Subject, checks: readonly AnyCheck[], seed = SEED) {
-  const failed = (await judge(subject, checks, seed)).filter(({ verdict }) => !verdict.ok)
-  return failed.map(({ check, verdict }) => `${check.promise}: ${verdict.saw} (seed ${seed})`)
-}
-
-const createSinglePartSubject = (name: string, PartClass: ProgramPart): Subject => ({
-  cluster: clusterOf((start) => ({ [name]: new PartClass(start) })),
-  file: () => undefined,
-})
-
-let scripts = 0
-
-function createScriptPart(text: string, recipe: Partial<Recipe> = {}): ProgramPart {
-  writeFileSync(join(folder, `${++scripts}.sh`), text)
-  return program({ folder, run: `sh ${scripts}.sh`, ...recipe })
-}
-
-describe('an external program used as a course part', () => {
-  const faults = [
-    ['crashes', 'exit 3', /given "1 start 0.5 a b,c \d+", and ended with status 3. Begin with/],
-    [
-      'gives an invalid time',
-      'echo done NaN',
-      /wrote "done NaN". Write `done TIME` or `done never`/,
-    ],
-    ['reads one line only', 'echo done 1', /given "1 due 1", and ended with status 0. It has to/],
-    ['prints for debugging', 'echo here I am', /wrote "here I am". A line begins .* stderr/],
-    ['prints after its response', 'printf "done 1\\nx\\n"', /wrote "x" after `done`/],
-    ['is killed', 'kill -9 $$', /ended with SIGKILL/],
-    ['does not escape a space', 'echo tell fact a k two words', /`tell fact OF KEY VALUE`.*%20/],
-    ['does not escape a percent sign', 'echo tell answer 90%', /write the sign itself as %25/],
-    ['sends at its start', 'printf "send b x\\ndone 1\\n"', /answer `done 0`, and do it when/],
-    ['calls an inner part that does not exist', 'echo inner due 1', /Give it an inner module/],
-    ['writes lines for ever', 'exec yes send b x', /10000 lines without `done`/],
-    ['writes one line for ever', 'exec cat /dev/zero', /a line without an end/],
-  ] as const
-
-  test.each(faults)('produces an actionable error if it %s', (_, text, expectedError) => {
-    const PartClass = createScriptPart(`read line; ${text}`)
-    expect(() => new PartClass(createStart()).due(1)).toThrow(expectedError)
-  })
-
-  test.each([
-    ['calls an unknown function', 'call nothing', /`call start-ring`/],
-    ['passes a truncated ring', 'call describe {', /with a whole RING/],
-    ['emits a truncated ring', 'tell ring {', /`tell ring RING`/],
-    ['emits a token that is no integer', 'tell leads 1.5', /`tell leads TOKEN`/],
-    ['does not escape a space in a saved value', 'save vote 1 2', /`save KEY TEXT`.*%20/],
-    ['stores a row outside chapter 25', 'keep k 1 v', /`save KEY TEXT`/],
-    ['stores a row without a timestamp', 'keep k v', /`keep KEY TIMESTAMP VALUE`/],
-    ['ends a step with return', 'return', /ends with `done`/],
-  ])('names the valid lines if it %s', (_, line, expectedError) => {
-    writeFileSync(join(folder, `${++scripts}.sh`), `read line; echo ${line}; read line`)
-    const { Ballot } = ballotProgram({ folder, run: `sh ${scripts}.sh` })
-    expect(() => new Ballot(createStart())).toThrow(expectedError)
-  })
-
-  test.each(['return 1 n1', 'return x n1 r1', 'done never'])(
-    'names the valid response if it responds to `call ring` with "%s"',
-    (line) => {
-      writeFileSync(join(folder, `${++scripts}.sh`), `read line; echo ${line}; read line`)
-      const { ringOf } = ringProgram({ folder, run: `sh ${scripts}.sh` })
-      expect(() => ringOf([])).toThrow('`return TOKEN NAME RACK...`')
-    },
-  )
-
-  test.each([
-    ['tokens', 'return 1.5', '`return TOKEN...`'],
-    ['rebalance', 'return n1 r1', '`return NAME RACK TOKENS...`'],
-    ['rebalance', 'return n1 r1 1,,2', '`return NAME RACK TOKENS...`'],
-  ])('names the valid response if it responds to `call %s` with "%s"', (name, line, form) => {
-    writeFileSync(join(folder, `${++scripts}.sh`), `read line; echo ${line}; read line`)
-    const [allocate, move] = balanceProgram({ folder, run: `sh ${scripts}.sh` })
-    expect(() => (name === 'tokens' ? allocate : move)([])).toThrow(form)
-  })
-
-  test.each([
-    ['return 1 n1 r1 5', '`return EPOCH MEMBERS | GRANTED | OLD`'],
-    ['return 1 n1 r1 5 | n1 join 1 |', '`return EPOCH MEMBERS | GRANTED | OLD`'],
-    ['call tokens n1', '`call tokens NAME RACK TOKENS...`'],
-  ])('names the valid lines if it responds to `call plan` with "%s"', (line, form) => {
-    writeFileSync(join(folder, `${++scripts}.sh`), `read line; echo '${line}'; read line`)
-    const { nextRing } = planProgram({ folder, run: `sh ${scripts}.sh` }, [tokensFor, rebalance])
-    expect(() => nextRing(firstRing(['n1']), new Map())).toThrow(form)
-  })
-
-  test.each(['melt n1 5', 'cut n1 5', 'cut n9 5 n1', 'drift n1 -5 2', 'stall n1 5 0 0'])(
-    'names the valid faults if it responds to `call inject` with "return %s"',
-    (words) => {
-      writeFileSync(join(folder, `${++scripts}.sh`), `read line; echo return ${words}; read line`)
-      const [injectFault] = faultsProgram({ folder, run: `sh ${scripts}.sh` })
-      const nodes = clusterOf(() => ({}))(2, SEED)
-      expect(() => injectFault(nodes, Random.from(SEED))).toThrow('`cut NODES SPAN FROM`')
-    },
-  )
-
-  test('injects each documented fault of chapter 35', () => {
-    const words = 'cut n1 9 n2,n3 lag n1 9 n2 4 stall n1,n2 9 2 1 drift n3 9 1.5 duplicate n1 9 1 7'
-    writeFileSync(join(folder, `${++scripts}.sh`), `read line; echo return ${words}; read line`)
-    const [injectFault] = faultsProgram({ folder, run: `sh ${scripts}.sh` })
-    const faults: unknown[] = []
-    const nodes = clusterOf(() => ({}))(3, SEED)
-    injectFault({ ...nodes, fault: (fault) => faults.push(fault) }, Random.from(SEED))
-    expect(faults).toEqual([
-      { kind: 'cut', from: ['n2', 'n3'], to: ['n1'], span: 9 },
-      { kind: 'lag', from: ['n2'], to: ['n1'], by: 4, span: 9 },
-      { kind: 'intermittent stall', nodes: ['n1', 'n2'], stop: 2, run: 1, span: 9 },
-      { kind: 'drift', nodes: ['n3'], rate: 1.5, span: 9 },
-      { kind: 'duplicate', nodes: ['n1'], share: 1, late: 7, span: 9 },
-    ])
-  })
-
-  test.each(['return 0', 'return 0 0g', 'return x 00'])(
-    'names the valid response if it responds to `call read` with "%s"',
-    async (line) => {
-      const text = `read line; echo return 0; read line; echo ${line}; read line`
-      writeFileSync(join(folder, `${++scripts}.sh`), text)
-      const { Log } = interfacesProgram({ folder, run: `sh ${scripts}.sh` })
-      const records = new Log().read(0)[Symbol.asyncIterator]()
-      await expect(records.next()).rejects.toThrow('`return POSITION RECORD...`')
-    },
-  )
-
-  test('exchanges the documented lines of chapter 25, and shares its rows with later modules', () => {
-    writeFileSync(
-      join(folder, `${++scripts}.sh`),
-      `take() { IFS= read -r line && printf '%s\\n' "$line" >>rows-input; }
-      read line; echo call stored k; take; echo done never
-      take; echo call epoch; take; echo call stage; take; echo call keepers k; take
-      echo keep k 2 green%20tea; echo keep k 1 milk then ack; echo pass ballot show b; echo done never
-      take; echo done never
-      take; echo call stored k; take; echo tell read r1 ''; echo done never`,
-    )
-    const Rows = rowsProgram({ folder, run: `sh ${scripts}.sh` }, { ...ring, ...stages })
-    const rows = new Rows({ ...createStart(), founders: ['a'] })
-    const outputs: unknown[] = []
-    const writes: (() => void)[] = []
-    rows.save = (_key, _text, then) => writes.push(assertDefined(then, 'a callback'))
-    rows.pass = (...command) => outputs.push(command)
-    rows.tell = (event) => outputs.push(event)
-    rows.noticed(chosen({ ...listed(firstRing(['a']), 'b'), stage: 1 }))
-    rows.due(2)
-    for (const then of writes) then()
-    expect(readFileSync(join(folder, 'rows-input'), 'utf8').split('\n')).toEqual([
-      'return',
-      '1 due 2',
-      'return 1',
-      'return old,new old',
-      'return a b',
-      '1 saved 2 k',
-      '1 saved 2 k ack',
-      'return 2 green%20tea',
-      '',
-    ])
-    expect(outputs).toEqual([['ballot', ['show', 'b'], 2], { kind: 'read', id: 'r1', value: '' }])
-    expect([...rows.rows.values()]).toEqual([{ key: 'k', value: 'green tea', time: 2 }])
-    expect([...rows.copiesFor('write', 'k')]).toEqual(['a', 'b'])
-    expect(rows.isEnough('read', 'k', new Set('a'))).toBe(true)
-    expect(rows.isEnough('write', 'k', new Set('a'))).toBe(false)
-  })
-
-  test('times out once if it hangs, and is not run again', () => {
-    const PartClass = createScriptPart('exec sleep 600', { stepTimeout: 200 })
-    expect(() => new PartClass(createStart())).toThrow(
-      /silent for 0.2 s. End each step .* and flush/,
-    )
-    writeFileSync(join(folder, `${scripts}.sh`), 'exit 3')
-    expect(() => new PartClass(createStart())).toThrow(/silent/)
-  })
-
-  test('is restarted for the next check after a crash', () => {
-    const PartClass = createScriptPart('read line; [ -e crashed ] && echo done 7; : >crashed')
-    expect(() => new PartClass(createStart())).toThrow(/ended/)
-    expect(new PartClass(createStart()).wakeAt).toBe(7)
-  })
-
-  test('ends the report at its first crash, with the whole input line and no hint', async () => {
-    const PartClass = createScriptPart('read -r line; printf "%s\\n" "$line" >>inputs; exit 3')
-    const subject = createSinglePartSubject('swim', PartClass)
-    const { lines, failures } = await reportOf(chapter(18), [chapter(17), chapter(18)], subject)
-    const [input = '', ...rest] = readFileSync(join(folder, 'inputs'), 'utf8').split('\n')
-    expect({ failures, rest }).toEqual({ failures: 1, rest: [''] })
-    expect(input.length).toBeGreaterThan(100)
-    expect(lines.filter((line) => line.includes(input))).toHaveLength(1)
-    expect(lines.join()).not.toContain(chapter(17).checks[0]?.question)
-  })
-
-  test('is not run again after a crash in the test for determinism', () => {
-    const subject = createSinglePartSubject('swim', createScriptPart('exit 3'))
-    expect(() => unseeded(subject)).toThrow(Crash)
-  })
-
-  test('produces a specific error if it is missing or fails to compile', () => {
-    const PartClass = program({ folder, run: 'no-such-program' })
-    expect(() => new PartClass(createStart())).toThrow(
-      /`no-such-program` cannot be started .* Install it/,
-    )
-    expect(built({ folder, run: '', build: 'no-such-tool' })).toMatch(/install it/)
-    expect(built({ folder, run: '', build: 'false' })).toMatch(/`false` failed in/)
-    expect(built({ folder: join(folder, 'none'), run: '' })).toMatch(/There is no folder/)
-  })
-
-  test('exchanges the documented protocol lines, including those for an inner part', () => {
-    const PartClass = createScriptPart(`
-      take() { IFS= read -r line && printf '%s\\n' "$line" >>heard; }
-      take; echo inner start 0 'a#2' b; take; echo done never
-      take; echo done never
-      take; echo inner command 3 x%20y; take; take; take; echo save k v; echo done 1.5e3
-      take; echo inner saved 3 own; take; take; echo tell fact a '' %C3%A4%0A; echo done 0`)
-    class Echo extends Part {
-      constructor(start: Start) {
-        super()
-        this.command = (words) => {
-          this.send(start.peers.join(), start.self, ...words)
-          this.save('own', '', () => this.tell({ kind: 'up', peer: 'b' }))
-        }
-      }
-    }
-    const start = { ...createStart(new Map([['a key', '']])), peers: ['b'] }
-    const part = new PartClass(start, (own) => new Echo(own))
-    const outputs: unknown[] = []
-    part.save = (key, text, next) => {
-      outputs.push([key, text, part.wakeAt])
-      next?.()
-    }
-    part.tell = (event) => outputs.push(event)
-    start.peers.push('c')
-    part.command(['90 %', '', 'ä\n'], 2)
-    expect(readFileSync(join(folder, 'heard'), 'utf8').split('\n')).toEqual([
-      `1 start 0.5 a b ${Random.from(SEED).bits()} a%20key `,
-      'done never',
-      '1 meet 2 c',
-      '1 command 2 90%20%25  ä%0A',
-      'send b a#2 x%20y',
-      'save own ',
-      'done never',
-      '1 saved 2 k',
-      'tell up b',
-      'done never',
-      '',
-    ])
-    expect(outputs).toEqual([['k', 'v', 1500], { kind: 'fact', of: 'a', key: '', value: 'ä\n' }])
-  })
-
-  test('is reported as nondeterministic if its messages differ between processes', () => {
-    const createSender = (word: string): Subject => {
-      const due = `[ $verb = due ] && echo send 10.0.0.1:7946 ${word}`
-      const done = '[ $verb = start ] && echo done 0 || echo done never'
-      return createSinglePartSubject(
-        'swim',
-        createScriptPart(`while read n verb rest; do ${due}; ${done}; done`),
-      )
-    }
-    expect(unseeded(createSender('same'))).toBeUndefined()
-    expect(unseeded(createSender('$$'))).toMatch(/first in a message of the module `swim`/)
-  })
-})
-
-test('the trace of a failing run shows node names, even for URL-encoded addresses', async () => {
-  class Greeting extends Part {
-    constructor({ self, peers }: Start) {
-      super()
-      this.command = () => this.send(peers[0] ?? '', self, encodeURIComponent(self))
-    }
-  }
-  const firstCheckOnly = { ...chapter(17), checks: chapter(17).checks.slice(0, 1) }
-  const { lines } = await reportOf(
-    firstCheckOnly,
-    [firstCheckOnly],
-    createSinglePartSubject('facts', Greeting),
-    {
-      show: true,
-    },
-  )
-  expect(lines.at(-1)).toMatch(/facts (n\d+) \1\b/)
-})
-
-describeIfInstalled('python3 --version', 7)('the part in Python of the appendix', () => {
-  test('passes the checks of chapter 12', async () => {
-    const run = 'python3 heartbeat.py'
-    const subject = createSinglePartSubject(
-      'heartbeat',
-      program({ folder: 'book/course/python', run }),
-    )
-    const checks = chapter(12).checks.filter(({ until }) => until === undefined)
-    expect(await findFailedChecks(subject, checks)).toEqual([])
-  })
-})
 
 interface Classes {
   readonly facts: ProgramPart
@@ -437,12 +123,12 @@ function expectSilent(commandLine: string, cwd: string): void {
   })
 }
 
-const PORTED_CHAPTERS = [17, 18, 19, 20].map(chapter)
+const PORTED_CHAPTERS = [17, 18, 19, 20].map(getChapter)
 /**
  * The later chapters whose checks depend on gossip or on failure detection. The others only repeat
  * course.slow.test.ts, with the ported modules idle or absent.
  */
-const DEPENDENT_CHAPTERS = [24, 25, 26, 27, 31, 32, 33, 34, 35].map(chapter)
+const DEPENDENT_CHAPTERS = [24, 25, 26, 27, 31, 32, 33, 34, 35].map(getChapter)
 
 /** All languages use one checkout, each with a new `mine/`. */
 const checkout = await Checkout.create()
@@ -455,13 +141,13 @@ for (const language of LANGUAGES) {
 
   describeIfInstalled(version[0], version[1])(`the course in ${language.name}`, () => {
     test('the ported LocalHealth part can pause the clock of a TypeScript inner part', async () => {
-      const subject = await createMixedNode(19, compileChapters('solution', [chapter(19)]))
+      const subject = await createMixedNode(19, compileChapters('solution', [getChapter(19)]))
       const checks = selectChecks(19, 'after 8 s of isolation')
       expect(await findFailedChecks(subject, checks)).toEqual([])
     })
 
     test('the ported Members part can wrap the TypeScript Facts part', async () => {
-      const subject = await createMixedNode(20, compileChapters('solution', [chapter(20)]))
+      const subject = await createMixedNode(20, compileChapters('solution', [getChapter(20)]))
       const checks = selectChecks(20, 'twenty nodes start', 'after a rolling restart')
       expect(await findFailedChecks(subject, checks)).toEqual([])
     })
@@ -469,7 +155,7 @@ for (const language of LANGUAGES) {
     test('ported parts work inside TypeScript outer parts', async () => {
       const subject = await createMixedNode(
         20,
-        compileChapters('solution', [chapter(17), chapter(18)]),
+        compileChapters('solution', [getChapter(17), getChapter(18)]),
       )
       const checks = [
         ...selectChecks(19, 'after 8 s of isolation', 'two of three nodes crash'),
@@ -540,7 +226,7 @@ for (const language of LANGUAGES) {
       expect(runMine('20 --only')).toMatch(/^20 .*\n( {2}ok .*\n){4}status 0/)
       writeFileSync(
         checkout.path('health.ts'),
-        standIn(chapter(19), { folder: 'mine', run: 'false' }),
+        standIn(getChapter(19), { folder: 'mine', run: 'false' }),
       )
       expect(runMine('draw 19')).toMatch(/^`false` was given .* above\.\nstatus 1$/)
     })
