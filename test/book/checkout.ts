@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Chapter } from '../../book/course/chapter.js'
 import { preserveImportMeta } from '../../scripts/jest/bundle.mjs'
+import { configureCargo } from './reader.js'
 
 const COMMAND = 'book/course/mine.ts'
 const BUNDLED_COMMAND = 'mine.mjs'
@@ -25,6 +26,7 @@ export class Checkout {
     cpSync('book/course', join(this.folder, 'book/course'), { recursive: true })
     for (const name of ['src', 'simulations', 'node_modules', 'tsconfig.json', 'package.json'])
       symlinkSync(resolve(name), join(this.folder, name))
+    configureCargo(this.folder)
   }
 
   /** Tests should share a checkout, because tsx compiles the course again for each new folder. */
@@ -73,6 +75,11 @@ export class Checkout {
       .replaceAll("'../given/", "'../book/course/given/")
       .replaceAll("'../../../src/", "'../src/")
     writeFileSync(this.path(`${file}.ts`), solution)
+  }
+
+  /** Deletes `mine/`, so that the next test begins as a new reader. */
+  reset(): void {
+    rmSync(this.path(), { recursive: true, force: true })
   }
 
   remove(): void {

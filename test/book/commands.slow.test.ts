@@ -1,9 +1,14 @@
-/** Runs `npm run mine -- start CHAPTER` in a copy of the course, as a reader would. */
-import { afterAll, expect, test } from '@jest/globals'
-import { existsSync, writeFileSync } from 'node:fs'
+/** Runs the commands of `npm run mine` in a copy of the course, as a reader would. */
+import { afterAll, beforeEach, expect, test } from '@jest/globals'
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { LANGUAGES, standIn } from '../../book/course/languages.js'
+import { getChapter } from './chapters.js'
 import { Checkout } from './checkout.js'
+import { hasGo, hasRust } from './reader.js'
 
 const checkout = await Checkout.create()
+beforeEach(() => checkout.reset())
 afterAll(() => checkout.remove())
 
 test('start writes a skeleton that compiles and fails its checks, and never overwrites it', () => {
@@ -31,3 +36,40 @@ test.each([
   expect(stderr).toContain(`take ${missing}`)
   expect(existsSync(checkout.path(file))).toBe(false)
 })
+
+test('--as solution prints the output that the book shows, and needs no mine/', () => {
+  const { status, stdout } = checkout.runMine('14', '--as', 'solution')
+  expect(status).toBe(0)
+  expect(readFileSync('book/src/outputs/mine-14.txt', 'utf8')).toBe(
+    `$ npm run mine -- 14 --as solution\n${stdout}`,
+  )
+})
+
+for (const { name, place, source } of LANGUAGES) {
+  const testIfInstalled = (name === 'go' ? hasGo() : hasRust()) ? test : test.skip
+
+  testIfInstalled(`start, take and draw work with --in ${name}`, () => {
+    const runMine = (args: string): string => {
+      const { status, stdout, stderr } = checkout.runMine(...args.split(' '))
+      return `${stderr}${stdout}status ${status}`
+    }
+    expect(runMine(`start 20 --in ${name}`)).toContain(`take 17 --in ${name}\nstatus 2`)
+    expect(runMine(`take 17 --in ${name}`)).toContain(
+      `mine/${name}/${place('facts')} is the book's`,
+    )
+    expect(runMine(`start 20 --in ${name}`)).toContain('npm run mine -- 20\nstatus 0')
+    expect(runMine('20 --only')).toMatch(/FAIL {2}twenty nodes start[^]*status 1/)
+    const partFile = checkout.path(join(name, place('members')))
+    writeFileSync(partFile, 'no program')
+    expect(runMine('20 --only')).toContain('fix the errors above.\nstatus 1')
+    rmSync(checkout.path('members.ts'))
+    expect(runMine(`take 20 --in ${name}`)).toContain(`${place('members')} is left as it was`)
+    cpSync(join('book/course', name, 'solution', source('members')), partFile)
+    expect(runMine('20 --only')).toMatch(/^20 .*\n( {2}ok .*\n){4}status 0/)
+    writeFileSync(
+      checkout.path('health.ts'),
+      standIn(getChapter(19), { folder: 'mine', run: 'false' }),
+    )
+    expect(runMine('draw 19')).toMatch(/^`false` was given .* above\.\nstatus 1$/)
+  })
+}

@@ -16,7 +16,7 @@ function unpack(archive: string): void {
 }
 
 beforeEach(() => {
-  rmSync(checkout.path(), { recursive: true, force: true })
+  checkout.reset()
   unpack('mine-b1117093.tgz')
 })
 

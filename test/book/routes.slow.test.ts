@@ -1,8 +1,10 @@
-/** Follows the introduction's main path in a copy of the course, with the book's solutions. */
-import { afterAll, expect, test } from '@jest/globals'
-import { existsSync, readFileSync } from 'node:fs'
+/** Follows the introduction's main path and weekend route in a copy of the course, with the book's solutions. */
+import { afterAll, beforeEach, expect, test } from '@jest/globals'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { reportOf } from '../../book/course/report.js'
-import { chapters, solutionOf } from '../../book/course/subjects.js'
+import { solutionOf } from '../../book/course/subjects.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { allChapters, getChapter } from './chapters.js'
 import { Checkout } from './checkout.js'
 
 const readPage = (name: string): string => readFileSync(`book/src/${name}`, 'utf8')
@@ -16,8 +18,8 @@ const stages = findAll(section, /^\|.*\]\(.*/gm).map((row) => ({
 }))
 const pages = stages.flatMap((stage) => stage.pages)
 
-const allChapters = await chapters()
 const checkout = await Checkout.create()
+beforeEach(() => checkout.reset())
 afterAll(() => checkout.remove())
 
 test('the contents mark the chapters of the main path, and each leads to the next', () => {
@@ -51,4 +53,22 @@ test('each exercise of the main path starts and passes with only the files befor
   }
   expect(solved).toEqual([11, 12, 13, 17, 18, 19, 21, 22, 23.1, 25, 29, 34, 35])
   expect(checkout.runMine('35', '--only')).toMatchObject({ status: 0, stderr: '' })
+})
+
+/** Returns the chapter numbers in the column "Build" of the weekend route's table. */
+function readWeekendRoute(): string[] {
+  const rows = readPage('introduction.md').match(/^\| (Satur|Sun)day .*/gm)
+  return (rows ?? []).flatMap((row) => row.split('|')[3]?.match(/(?<=\[)[\d.]+/g) ?? [])
+}
+
+test('the exercises of the weekend route start and pass without any other chapter', () => {
+  const route = readWeekendRoute()
+  for (const number of route) checkout.solve(getChapter(Number(number)))
+
+  const { status, stdout } = checkout.runMine(assertDefined(route.at(-1), 'the last chapter'))
+  expect(stdout.match(/^ {2}FAIL.*/gm)).toBeNull()
+  expect(status).toBe(0)
+  // `start` also writes node.ts and the example module.
+  const sources = readdirSync(checkout.path()).filter((name) => name.endsWith('.ts'))
+  expect(sources).toHaveLength(route.length + 2)
 })

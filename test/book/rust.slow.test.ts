@@ -1,13 +1,8 @@
 /**
- * Runs the checks of chapters 11 to 13, 21 to 23.1, 25, 29, 34 and 35 against the Rust programs:
- * each solution passes, each skeleton fails, and a solution with one mistake fails the check that is
- * meant to find it.
+ * Tests the book's programs in Rust: each solution passes its chapter's checks, and each skeleton
+ * fails. Beyond chapters 17 to 20, a solution with one mistake fails the check that is meant to find it.
  */
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { afterAll, describe, expect, test } from '@jest/globals'
 import { balanceProgram, ballotProgram } from '../../book/course/given/adapters.js'
 import { leaseProgram, ringProgram } from '../../book/course/given/adapters.js'
 import { listed, ringAt, ringIn, type Ring } from '../../book/course/given/agreed.js'
@@ -16,18 +11,20 @@ import { doctorProgram } from '../../book/course/given/doctor-adapter.js'
 import { faultsProgram } from '../../book/course/given/faults-adapter.js'
 import { interfacesProgram } from '../../book/course/given/interfaces-adapter.js'
 import { planProgram } from '../../book/course/given/plan-adapter.js'
-import { built, endPrograms, program, type Recipe } from '../../book/course/given/program.js'
+import { program, type Recipe } from '../../book/course/given/program.js'
 import { rowsProgram } from '../../book/course/given/rows-adapter.js'
 import { slosProgram } from '../../book/course/given/slos-adapter.js'
 import { judge, type Judged } from '../../book/course/judge.js'
-import { LANGUAGES, layOut } from '../../book/course/languages.js'
 import { SEED } from '../../book/course/report.js'
 import { rebalance, tokensFor } from '../../book/course/solution/balance.js'
 import * as ring from '../../book/course/solution/ring.js'
 import * as stages from '../../book/course/solution/stages.js'
-import { chapters, planted, solution } from '../../book/course/subjects.js'
+import { planted, solution } from '../../book/course/subjects.js'
 import { assertDefined } from '../../src/base/assert.js'
-import { hasRust } from './reader.js'
+import { allChapters } from './chapters.js'
+import { testMembershipPorts } from './membership-ports.js'
+import { Project, type Variant } from './project.js'
+import { configureCargo, hasRust } from './reader.js'
 
 const loadRows = (recipe: Recipe) => ({ Rows: rowsProgram(recipe, { ...ring, ...stages }) })
 const loadPlan = (recipe: Recipe) => planProgram(recipe, [tokensFor, rebalance])
@@ -131,53 +128,22 @@ const CASES = [
   },
 ] as const
 
-const allChapters = await chapters()
-const rust = assertDefined(
-  LANGUAGES.find(({ name }) => name === 'rust'),
-  'Rust',
-)
 const describeIfInstalled = hasRust() ? describe : describe.skip
 
-describeIfInstalled('the core chapters in Rust', () => {
-  let folder = ''
+const project = new Project('rust')
+configureCargo(project.folder)
+afterAll(() => project.remove())
 
-  beforeAll(() => {
-    folder = mkdtempSync(join(tmpdir(), 'murmur-rust-'))
-    for (const { file, edit } of CASES) {
-      layOut(rust, 'solution', file, folder, `${file}_solution`)
-      layOut(rust, 'skeleton', file, folder, `${file}_skeleton`)
-      const source = readFileSync(join(folder, rust.place(`${file}_solution`)), 'utf8')
-      expect(source.split(edit[0])).toHaveLength(2)
-      writeFileSync(join(folder, rust.place(`${file}_mistake`)), source.replace(edit[0], edit[1]))
-    }
-    expect(
-      built({
-        folder,
-        build: 'cargo build --quiet --target-dir target --config profile.dev.debug=false',
-        run: '',
-      }),
-    ).toBeUndefined()
-  })
-
-  afterAll(() => {
-    endPrograms()
-    rmSync(folder, { recursive: true, force: true })
-  })
-
+describeIfInstalled('the course in Rust', () => {
   test.each(['cargo fmt --check', 'cargo clippy --quiet --locked -- -D warnings'])(
     '%s finds nothing',
-    (command) => {
-      const { status, stdout, stderr } = spawnSync(command, {
-        cwd: folder,
-        shell: true,
-        encoding: 'utf8',
-      })
-      expect({ status, output: stdout + stderr }).toEqual({ status: 0, output: '' })
-    },
+    (command) => project.lint(command),
   )
 
+  testMembershipPorts(project)
+
   test('a ring that a TypeScript module proposes to the Rust ballot module is chosen', () => {
-    const { Ballot } = ballotProgram({ folder, run: rust.commands('ballot_solution').run })
+    const { Ballot } = ballotProgram(project.compile('ballot', 'solution'))
     let next: Ring | undefined
     const nodes = clusterOf((start) => {
       const ballot = new Ballot(start)
@@ -194,7 +160,7 @@ describeIfInstalled('the core chapters in Rust', () => {
     [27, 'rows', 'all ranges move to other nodes', loadRows],
     [28, 'rows', 'a hint reaches a replica', loadRows],
   ])('chapter %d works on top of %s in Rust: %s', async (number, file, title, load) => {
-    const exports = load({ folder, run: rust.commands(`${file}_solution`).run })
+    const exports = load(project.compile(file, 'solution'))
     const checks = allChapters.flatMap((each) => each.checks)
     const results = await judge(
       await solution(number, new Map([[file, exports]])),
@@ -204,7 +170,7 @@ describeIfInstalled('the core chapters in Rust', () => {
     expect(results.map(({ verdict }) => verdict)).toMatchObject([{ ok: true }])
   })
 
-  describe.each(CASES)('$file', ({ file, load, mistake, breaks }) => {
+  describe.each(CASES)('$file', ({ file, load, mistake, edit, breaks }) => {
     const { number, checks: allChecks } = assertDefined(
       allChapters.find((each) => each.file === file),
       file,
@@ -212,8 +178,8 @@ describeIfInstalled('the core chapters in Rust', () => {
     const checks = allChecks.filter(({ until }) => until === undefined)
 
     /** Runs checks on the book's TypeScript solution, with this chapter's file replaced. */
-    async function check(variant: string, selected = checks): Promise<Judged[]> {
-      const plant = (): unknown => load({ folder, run: rust.commands(`${file}_${variant}`).run })
+    async function check(variant: Variant, selected = checks): Promise<Judged[]> {
+      const plant = (): unknown => load(project.compile(file, variant))
       const results = await judge(
         await planted(number, { bug: variant, breaks, plant }),
         selected,
@@ -232,6 +198,7 @@ describeIfInstalled('the core chapters in Rust', () => {
     })
 
     test(`the checks detect that ${mistake}`, async () => {
+      project.plant(file, edit[0], edit[1])
       const selected = checks.filter(({ promise }) => promise.startsWith(breaks))
       expect((await check('mistake', selected)).map(({ verdict }) => verdict.ok)).toEqual([false])
     })

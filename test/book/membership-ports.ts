@@ -1,0 +1,142 @@
+/** The tests of chapters 17 to 20, which the book has both in Go and in Rust. */
+import { describe, expect, test } from '@jest/globals'
+import type { AnyCheck, Chapter, Subject } from '../../book/course/chapter.js'
+import { clusterOf } from '../../book/course/given/cluster.js'
+import { Part, type Start } from '../../book/course/given/node.js'
+import { program } from '../../book/course/given/program.js'
+import type { ProgramPart } from '../../book/course/given/program.js'
+import type { Stand } from '../../book/course/languages.js'
+import { reportOf, SEED } from '../../book/course/report.js'
+import { unseeded } from '../../book/course/seeded.js'
+import { LocalHealth } from '../../book/course/solution/health.js'
+import { Facts } from '../../book/course/solution/facts.js'
+import { Members } from '../../book/course/solution/members.js'
+import { Swim } from '../../book/course/solution/swim.js'
+import { skeleton, solution } from '../../book/course/subjects.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { seeds } from '../harness/soak.js'
+import { findFailedChecks, getChapter } from './chapters.js'
+import { isLargeClusterCheck } from './large-cluster.js'
+import type { Project } from './project.js'
+
+/** Returns the checks of a chapter whose titles begin with these words. */
+function selectChecks(number: number, ...titles: readonly string[]): AnyCheck[] {
+  const { checks } = getChapter(number)
+  return titles.map((title) =>
+    assertDefined(
+      checks.find(({ promise }) => promise.startsWith(title)),
+      title,
+    ),
+  )
+}
+
+interface Classes {
+  readonly facts: ProgramPart
+  readonly swim: ProgramPart
+  readonly health: ProgramPart
+  readonly members: ProgramPart
+}
+
+const TYPESCRIPT = { facts: Facts, swim: Swim, health: LocalHealth, members: Members } as Classes
+
+/**
+ * Builds the book's solution up to a chapter, substituting the given classes for chapters 17 to 20.
+ */
+async function createMixedNode(upTo: number, overrides: Partial<Classes>): Promise<Subject> {
+  const book = await solution(upTo)
+  const current = { ...TYPESCRIPT, ...overrides }
+  const swim = (start: Start): Part =>
+    upTo < 19 ? new current.swim(start) : new current.health(start, new current.swim(start))
+  const facts = (start: Start): Part =>
+    upTo < 20
+      ? new current.facts(start)
+      : new current.members(start, (own) => new current.facts(own))
+  return {
+    cluster: clusterOf((start) => ({
+      ...book.partsOf(start),
+      facts: facts(start),
+      ...(upTo < 18 ? {} : { swim: swim(start) }),
+    })),
+    file: (name) => (name === 'health' ? { LocalHealth: current.health } : book.file(name)),
+  }
+}
+
+const PORTED_CHAPTERS = [17, 18, 19, 20].map(getChapter)
+/**
+ * The later chapters whose checks depend on gossip or on failure detection. The others only repeat
+ * course.slow.test.ts, with the ported modules idle or absent.
+ */
+const DEPENDENT_CHAPTERS = [24, 25, 26, 27, 31, 32, 33, 34, 35].map(getChapter)
+
+export function testMembershipPorts(project: Project): void {
+  /** The tests share the process of each program. */
+  const parts = new Map<string, ProgramPart>()
+
+  function compilePart(file: string, variant: Stand): ProgramPart {
+    const key = `${file} ${variant}`
+    const part = parts.get(key) ?? program(project.compile(file, variant))
+    parts.set(key, part)
+    return part
+  }
+
+  const compileChapters = (variant: Stand, selected: readonly Chapter[]): Partial<Classes> =>
+    Object.fromEntries(selected.map(({ file }) => [file, compilePart(file, variant)]))
+
+  test('the ported LocalHealth part can pause the clock of a TypeScript inner part', async () => {
+    const subject = await createMixedNode(19, compileChapters('solution', [getChapter(19)]))
+    const checks = selectChecks(19, 'after 8 s of isolation')
+    expect(await findFailedChecks(subject, checks)).toEqual([])
+  })
+
+  test('the ported Members part can wrap the TypeScript Facts part', async () => {
+    const subject = await createMixedNode(20, compileChapters('solution', [getChapter(20)]))
+    const checks = selectChecks(20, 'twenty nodes start', 'after a rolling restart')
+    expect(await findFailedChecks(subject, checks)).toEqual([])
+  })
+
+  test('ported parts work inside TypeScript outer parts', async () => {
+    const subject = await createMixedNode(
+      20,
+      compileChapters('solution', [getChapter(17), getChapter(18)]),
+    )
+    const checks = [
+      ...selectChecks(19, 'after 8 s of isolation', 'two of three nodes crash'),
+      ...selectChecks(20, 'twenty nodes start', 'after a rolling restart'),
+    ]
+    expect(await findFailedChecks(subject, checks)).toEqual([])
+  })
+
+  describe.each(PORTED_CHAPTERS)('chapter $number', (current) => {
+    test.each(seeds(SEED, 8, 9))('the solution passes with the seed %d', async (seed) => {
+      const subject = await createMixedNode(
+        current.number,
+        compileChapters('solution', PORTED_CHAPTERS),
+      )
+      expect(unseeded(subject)).toBeUndefined()
+      expect(await findFailedChecks(subject, current.checks, seed)).toEqual([])
+    })
+
+    test('the skeleton fails with the same report as the TypeScript skeleton', async () => {
+      const report = await reportOf(
+        current,
+        [current],
+        await createMixedNode(current.number, compileChapters('skeleton', [current])),
+      )
+      expect(report.failures).toBe(current.checks.length)
+      expect(report).toEqual(await reportOf(current, [current], await skeleton(current.number)))
+    })
+  })
+
+  test.each(DEPENDENT_CHAPTERS)(
+    'chapter $number passes on top of the ported parts',
+    async ({ number, checks }) => {
+      const applicable = checks.filter((check) => !isLargeClusterCheck(check))
+      expect(
+        await findFailedChecks(
+          await createMixedNode(number, compileChapters('solution', PORTED_CHAPTERS)),
+          applicable,
+        ),
+      ).toEqual([])
+    },
+  )
+}
