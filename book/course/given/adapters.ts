@@ -32,12 +32,9 @@ export function ringProgram(recipe: Recipe): RingFile {
         parseEntries,
       ),
     replicasOf: (ring, position, replicationFactor) => {
-      const words = ring.flatMap(({ token, name, rack }) => [token, name, rack])
-      return running.call(
-        ['replicas', position, replicationFactor, ...words],
-        '`return NAME...`',
-        (names) => [...names],
-      )
+      const words = ['replicas', position, replicationFactor]
+      for (const { token, name, rack } of ring) words.push(token, name, rack)
+      return running.call(words, '`return NAME...`', (names) => [...names])
     },
   }
 }

@@ -13,7 +13,6 @@ import type {
   Ticket,
 } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
-import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { countOne, Counters } from './counters.js'
 
 /** An event that a node emits. The checks see only events and messages, never internal state. */
@@ -75,6 +74,7 @@ export interface Start {
 
 type Word = string | number
 
+const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
 /** A module. Override the handlers that it needs; the node supplies `send`, `tell` and `save`. */
@@ -182,7 +182,7 @@ export class Node implements Machine<readonly string[], NodeEvent> {
   private connect(name: string, part: Part): void {
     part.send = (to, ...words) => {
       countOne(this.counters.sent, to)
-      this.effects.push({ kind: 'send', to, bytes: encodeUtf8([name, ...words].join(' ')) })
+      this.effects.push({ kind: 'send', to, bytes: encoder.encode([name, ...words].join(' ')) })
     }
     part.tell = (event) => {
       this.effects.push({ kind: 'event', event })
@@ -191,7 +191,7 @@ export class Node implements Machine<readonly string[], NodeEvent> {
     part.pass = (other, words, now) => this.parts[other]?.command(words, now)
     part.save = (key, text, then = nothing) => {
       this.waiting.set(++this.tickets, then)
-      const written = { ticket: this.tickets, key, bytes: encodeUtf8(text) }
+      const written = { ticket: this.tickets, key, bytes: encoder.encode(text) }
       this.effects.push({ kind: 'persist', ...written })
     }
   }

@@ -70,9 +70,16 @@ const FORMS = new Map([
   ['done', '`done TIME` or `done never`'],
 ])
 
+const ESCAPED_CHARACTERS = /[% \p{Cc}]/gu
+
 export function lineOf(words: readonly (string | number)[]): string {
-  const escaped = words.map((word) => String(word).replace(/[% \p{Cc}]/gu, encodeURIComponent))
-  return `${escaped.join(' ')}\n`
+  return `${words.map(escapeWord).join(' ')}\n`
+}
+
+/** Searches first, because a replacement is slow even without a match, and few words have one. */
+function escapeWord(word: string | number): string | number {
+  if (typeof word === 'number' || word.search(ESCAPED_CHARACTERS) < 0) return word
+  return word.replace(ESCAPED_CHARACTERS, encodeURIComponent)
 }
 
 export function eventLine(event: NodeEvent): string {

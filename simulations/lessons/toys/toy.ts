@@ -5,7 +5,7 @@
 import { NEVER } from '../../../src/base/machine.js'
 import type { Address, Channel, Effect, Machine, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
-import { encodeUtf8, readUtf8 } from '../../../src/base/utf8.js'
+import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { injectDisturbance, type Disturbance } from '../../engine/disturbance.js'
 import { Kernel } from '../../engine/kernel.js'
 import type { MachineEvent } from '../../engine/process-driver.js'
@@ -13,6 +13,8 @@ import type { Link } from '../../engine/links.js'
 
 /** A message or a command: its name, followed by its arguments. */
 export type Words = readonly string[]
+
+const decoder = new TextDecoder()
 
 export abstract class Toy<Event extends MachineEvent> implements Machine<Words, Event> {
   /** Emptied at the end of every call, and so bounded. */
@@ -45,7 +47,7 @@ export abstract class Toy<Event extends MachineEvent> implements Machine<Words, 
   }
 
   receive(from: Address, bytes: Uint8Array, _via: Channel, now: Millis): Effect<Event>[] {
-    this.onMessage(from, (readUtf8(bytes) ?? '').split(' '), now)
+    this.onMessage(from, decoder.decode(bytes).split(' '), now)
     return this.drainOutbox()
   }
 
