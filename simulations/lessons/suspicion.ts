@@ -102,17 +102,18 @@ export const suspicionLesson = defineLesson(
           [`${name}Messages`, Number(formatFixed(at(outcomes, i).messages))],
         ]),
       ),
-      // The figure needs five times as many runs as the table.
+      // The figure needs the table's runs at each of five loss rates.
       get figure() {
         return renderLessonPlot({
           title: 'Live nodes declared dead in one minute, by the share of lost messages',
           x: { label: 'messages lost, %', from: 0, to: 20, ticks: [0, 5, 10, 15, 20] },
           y: { label: 'called dead, but alive', from: 0, to: 160, ticks: [0, 40, 80, 120, 160] },
-          series: variants.map(([name, settings]) => ({
+          series: variants.map(([name, settings], i) => ({
             name,
-            points: LOSS_RATES.map(
-              (lossRate) => [lossRate * 100, run(settings, lossRate).falseDeaths] as const,
-            ),
+            points: LOSS_RATES.map((lossRate) => {
+              const outcome = lossRate === loss ? at(outcomes, i) : run(settings, lossRate)
+              return [lossRate * 100, outcome.falseDeaths] as const
+            }),
           })),
         })
       },
