@@ -38,8 +38,8 @@ export async function solutionOf(
 }
 
 /** The complete solution, or that as of this chapter if its module is later replaced or wrapped. */
-export async function shownFor(chapter: Chapter): Promise<Written> {
-  return solution(isReplaced(chapter, await chapters()) ? chapter.number : Infinity)
+export async function shownFor(chapter: Chapter, replaced?: Files): Promise<Written> {
+  return solution(isReplaced(chapter, await chapters()) ? chapter.number : Infinity, replaced)
 }
 
 /** The solutions of all earlier chapters, with the skeleton of this one. */

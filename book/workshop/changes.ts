@@ -1,16 +1,17 @@
 /**
  * Verifies the "Change it" exercises. Each shows a diff and a command. Its answer is followed by
  * `<!-- changed: epidemic: pullAll = 1 -->`, or for a chapter's checks by `<!-- fails: 3: TEXT -->`
- * or `<!-- fails: none -->`. The rule applies the diff to a copy and runs the command.
+ * or `<!-- fails: none -->`. The rule applies the diff to a copy, and runs the lesson or the checks.
  */
-import { build } from 'esbuild'
 import { execFile } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { assertDefined } from '../../src/base/assert.js'
+import { reportOf } from '../course/report.js'
+import { chapters as exercises, shownFor } from '../course/subjects.js'
 import { changeOf, COMMAND, failuresIn, type Change } from '../interactive/change.js'
 import type * as lessons from './answer.js'
-import { breach, chapters, fences, root, type Book, type Rule } from './book.js'
+import { breach, chapters, fences, type Book, type Rule } from './book.js'
+import { loadChangedSolution, withBundle, type ChangedFiles } from './changed-bundle.js'
 import { claimsOf, untrue } from './claims.js'
 import { conclusionsOf, refute, SEED_FLAGS } from './conclusions.js'
 
@@ -63,7 +64,7 @@ function unfit({ path, source, before, behind }: Asked): string[] {
 async function tried(change: Asked): Promise<string[]> {
   const [, wanted, words = ''] = FAILS.exec(change.behind) ?? []
   if (wanted !== undefined) {
-    const failures = failuresIn(await inTerminal(change))
+    const failures = failuresIn(await checkChapter(change))
     const failing = failures.map(({ check }) => check).join(', ') || 'none'
     const seen = failures.map(({ saw }) => saw).join('; ')
     if (failing !== wanted) return [`the checks that fail are ${failing}, not ${wanted}`]
@@ -74,7 +75,7 @@ async function tried(change: Asked): Promise<string[]> {
   // The changed lesson is loaded into this process, once for all seeds.
   const { answer } = await withBundle(
     'book/workshop/answer.ts',
-    change,
+    apply(change),
     (file) => import(pathToFileURL(file).href) as Promise<typeof lessons>,
   )
   const problems: string[] = []
@@ -90,6 +91,24 @@ async function tried(change: Asked): Promise<string[]> {
   return problems
 }
 
+function apply({ path, source = '', before, after }: Asked): ChangedFiles {
+  return { [path]: source.split(before).join(after) }
+}
+
+/** Returns the report of the chapter that a change's command names, with the change made. */
+async function checkChapter(change: Asked): Promise<string> {
+  const [, , number] = COMMAND.exec(change.behind) ?? []
+  // A lesson has no checks.
+  if (number === undefined) return ''
+  const all = await exercises()
+  const chapter = assertDefined(
+    all.find((each) => String(each.number) === number),
+    `chapter ${number}`,
+  )
+  const subject = await shownFor(chapter, await loadChangedSolution(apply(change)))
+  return (await reportOf(chapter, [chapter], subject)).lines.join('\n')
+}
+
 /** What the command of a change prints, with the change made. */
 export function inTerminal(change: Asked): Promise<string> {
   const [, lesson, chapter = ''] = COMMAND.exec(change.behind) ?? []
@@ -97,7 +116,7 @@ export function inTerminal(change: Asked): Promise<string> {
     lesson === undefined
       ? ['book/course/mine.ts', [chapter, '--as', 'solution']]
       : ['book/workshop/lesson.ts', lesson.split(' ')]
-  return withBundle(entry, change, (program) => runNode([program, ...call]))
+  return withBundle(entry, apply(change), (program) => runNode([program, ...call]))
 }
 
 function runNode(args: readonly string[]): Promise<string> {
@@ -108,48 +127,5 @@ function runNode(args: readonly string[]): Promise<string> {
         ? resolve(out)
         : reject(new Error(error.message)),
     )
-  })
-}
-
-/** Bundles a module with the change made, and deletes the bundle after its use. */
-async function withBundle<T>(
-  entry: string,
-  change: Asked,
-  use: (file: string) => Promise<T>,
-): Promise<T> {
-  // Under node_modules, so that packages are found from there.
-  const cache = join(root, 'node_modules/.cache')
-  mkdirSync(cache, { recursive: true })
-  const folder = mkdtempSync(join(cache, 'change-'))
-  try {
-    const file = join(folder, 'program.mjs')
-    await bundle(join(root, entry), file, change)
-    return await use(file)
-  } finally {
-    rmSync(folder, { recursive: true })
-  }
-}
-
-/** A program as one file, with one of its sources changed. */
-async function bundle(entry: string, outfile: string, change: Asked): Promise<void> {
-  const contents = (change.source ?? '').split(change.before).join(change.after)
-  await build({
-    entryPoints: [entry],
-    outfile,
-    bundle: true,
-    packages: 'external',
-    platform: 'node',
-    format: 'esm',
-    define: { 'import.meta': JSON.stringify({ url: pathToFileURL(entry).href }) },
-    plugins: [
-      {
-        name: 'change',
-        setup: (all) => {
-          all.onLoad({ filter: /[.]ts$/ }, ({ path }) =>
-            path === join(root, change.path) ? { contents, loader: 'ts' } : null,
-          )
-        },
-      },
-    ],
   })
 }

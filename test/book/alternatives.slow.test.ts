@@ -2,25 +2,22 @@
  * Chapters 21 and 23.1 each leave a decision to the reader. A solution that decides otherwise than
  * the book must pass their checks, and those of the later chapters that call it.
  */
-import { afterAll, expect, test } from '@jest/globals'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { expect, test } from '@jest/globals'
+import { readFileSync } from 'node:fs'
 import { judge } from '../../book/course/judge.js'
 import { SEED } from '../../book/course/report.js'
-import { chapters, solution } from '../../book/course/subjects.js'
+import { solution } from '../../book/course/subjects.js'
+import { loadChangedSolution } from '../../book/workshop/changed-bundle.js'
 import * as plan from './alternatives/plan.js'
 import * as ring from './alternatives/ring.js'
-import { Checkout } from './checkout.js'
+import { allChapters, findFailedChecks } from './chapters.js'
 import { isLargeClusterCheck } from './large-cluster.js'
 
 /** The chapters whose solution calls the ring or the planner, or whose checks move rows. */
 const LATER_CHAPTERS = [22, 24, 25, 26, 27, 28, 29, 31, 32, 32.2]
 
-const allChapters = await chapters()
 const listChecks = (...numbers: number[]) =>
   allChapters.filter(({ number }) => numbers.includes(number)).flatMap(({ checks }) => checks)
-
-const checkout = await Checkout.create()
-afterAll(() => checkout.remove())
 
 test.each([
   { number: 21, file: 'ring', exports: ring, consequence: ', 0 % of the keys have three' },
@@ -36,33 +33,13 @@ test.each([
   },
 )
 
-test('the later chapters pass on top of the other ring and the other planner', () => {
-  // The later solutions import both files, so only a reader's folder can replace them.
-  expect(checkout.runMine('take', '32.2').status).toBe(0)
-  for (const name of ['ring.ts', 'plan.ts']) {
-    const source = readFileSync(`test/book/alternatives/${name}`, 'utf8')
-      .replace("'../../../book/course/solution/", "'./")
-      .replace("'../../../book/", "'../book/")
-    writeFileSync(checkout.path(name), source)
-  }
-  const titles = listChecks(...LATER_CHAPTERS)
-    .filter((check) => !isLargeClusterCheck(check))
-    .map(({ promise }) => promise)
-  const program = `
-    import { judge } from './book/course/judge.ts'
-    import { chapters, mine } from './book/course/subjects.ts'
-    const titles = ${JSON.stringify(titles)}
-    const checks = (await chapters()).flatMap(({ checks }) => checks)
-    const selected = checks.filter(({ promise }) => titles.includes(promise))
-    const judged = await judge(await mine(), selected, ${SEED})
-    console.log(JSON.stringify(judged.map(({ check, verdict }) => [check.promise, verdict.ok || verdict.saw])))`
-  const { stdout, stderr } = checkout.runNode(
-    '--import',
-    'tsx',
-    '--input-type=module',
-    '-e',
-    program,
-  )
-  expect(stderr).toBe('')
-  expect(JSON.parse(stdout)).toEqual(titles.map((title) => [title, true]))
+test('the later chapters pass on top of the other ring and the other planner', async () => {
+  // The later solutions import both files, so they are replaced in a copy of the solution.
+  const files = await loadChangedSolution({
+    'book/course/solution/ring.ts': readFileSync('test/book/alternatives/ring.ts', 'utf8'),
+    'book/course/solution/plan.ts': readFileSync('test/book/alternatives/plan.ts', 'utf8'),
+  })
+  expect((files.get('ring') as typeof ring).tokenOf('key')).toBe(ring.tokenOf('key'))
+  const checks = listChecks(...LATER_CHAPTERS).filter((check) => !isLargeClusterCheck(check))
+  expect(await findFailedChecks(await solution(32.2, files), checks)).toEqual([])
 })
