@@ -1,5 +1,7 @@
 /** Tests the book's skeletons and solutions in Go. */
 import { afterAll, describe, test } from '@jest/globals'
+import { SEED } from '../../book/course/report.js'
+import { seeds } from '../harness/soak.js'
 import { testMembershipPorts } from './membership-ports.js'
 import { Project } from './project.js'
 import { hasGo } from './reader.js'
@@ -12,5 +14,5 @@ afterAll(() => project.remove())
 describeIfInstalled('the course in Go', () => {
   test.each(['gofmt -l .', 'go vet ./...'])('%s finds nothing', (command) => project.lint(command))
 
-  testMembershipPorts(project)
+  testMembershipPorts(project, seeds(SEED, 8, 9))
 })

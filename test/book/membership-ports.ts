@@ -2,11 +2,11 @@
 import { describe, expect, test } from '@jest/globals'
 import type { AnyCheck, Chapter, Subject } from '../../book/course/chapter.js'
 import { clusterOf } from '../../book/course/given/cluster.js'
-import { Part, type Start } from '../../book/course/given/node.js'
+import type { Part, Start } from '../../book/course/given/node.js'
 import { program } from '../../book/course/given/program.js'
 import type { ProgramPart } from '../../book/course/given/program.js'
 import type { Stand } from '../../book/course/languages.js'
-import { reportOf, SEED } from '../../book/course/report.js'
+import { reportOf } from '../../book/course/report.js'
 import { unseeded } from '../../book/course/seeded.js'
 import { LocalHealth } from '../../book/course/solution/health.js'
 import { Facts } from '../../book/course/solution/facts.js'
@@ -14,9 +14,7 @@ import { Members } from '../../book/course/solution/members.js'
 import { Swim } from '../../book/course/solution/swim.js'
 import { skeleton, solution } from '../../book/course/subjects.js'
 import { assertDefined } from '../../src/base/assert.js'
-import { seeds } from '../harness/soak.js'
 import { findFailedChecks, getChapter } from './chapters.js'
-import { isLargeClusterCheck } from './large-cluster.js'
 import type { Project } from './project.js'
 
 /** Returns the checks of a chapter whose titles begin with these words. */
@@ -62,13 +60,13 @@ async function createMixedNode(upTo: number, overrides: Partial<Classes>): Promi
 }
 
 const PORTED_CHAPTERS = [17, 18, 19, 20].map(getChapter)
-/**
- * The later chapters whose checks depend on gossip or on failure detection. The others only repeat
- * course.slow.test.ts, with the ported modules idle or absent.
- */
-const DEPENDENT_CHAPTERS = [24, 25, 26, 27, 31, 32, 33, 34, 35].map(getChapter)
+/** The checks of later chapters that use a port in a way that those of chapters 17 to 20 do not. */
+const LATER_CHECKS = [
+  { use: 'JSON as a value', number: 24, title: 'five nodes leave at once' },
+  { use: 'a fact that is published at the start', number: 33, title: 'the feature level rises' },
+]
 
-export function testMembershipPorts(project: Project): void {
+export function testMembershipPorts(project: Project, seeds: readonly number[]): void {
   /** The tests share the process of each program. */
   const parts = new Map<string, ProgramPart>()
 
@@ -107,7 +105,7 @@ export function testMembershipPorts(project: Project): void {
   })
 
   describe.each(PORTED_CHAPTERS)('chapter $number', (current) => {
-    test.each(seeds(SEED, 8, 9))('the solution passes with the seed %d', async (seed) => {
+    test.each(seeds)('the solution passes with the seed %d', async (seed) => {
       const subject = await createMixedNode(
         current.number,
         compileChapters('solution', PORTED_CHAPTERS),
@@ -127,16 +125,11 @@ export function testMembershipPorts(project: Project): void {
     })
   })
 
-  test.each(DEPENDENT_CHAPTERS)(
-    'chapter $number passes on top of the ported parts',
-    async ({ number, checks }) => {
-      const applicable = checks.filter((check) => !isLargeClusterCheck(check))
-      expect(
-        await findFailedChecks(
-          await createMixedNode(number, compileChapters('solution', PORTED_CHAPTERS)),
-          applicable,
-        ),
-      ).toEqual([])
+  test.each(LATER_CHECKS)(
+    'the ported parts gossip $use, as chapter $number needs',
+    async ({ number, title }) => {
+      const subject = await createMixedNode(number, compileChapters('solution', PORTED_CHAPTERS))
+      expect(await findFailedChecks(subject, selectChecks(number, title))).toEqual([])
     },
   )
 }

@@ -21,6 +21,7 @@ import * as ring from '../../book/course/solution/ring.js'
 import * as stages from '../../book/course/solution/stages.js'
 import { planted, solution } from '../../book/course/subjects.js'
 import { assertDefined } from '../../src/base/assert.js'
+import { seeds } from '../harness/soak.js'
 import { allChapters } from './chapters.js'
 import { testMembershipPorts } from './membership-ports.js'
 import { Project, type Variant } from './project.js'
@@ -140,7 +141,7 @@ describeIfInstalled('the course in Rust', () => {
     (command) => project.lint(command),
   )
 
-  testMembershipPorts(project)
+  testMembershipPorts(project, seeds(SEED, 8, 9))
 
   test('a ring that a TypeScript module proposes to the Rust ballot module is chosen', () => {
     const { Ballot } = ballotProgram(project.compile('ballot', 'solution'))
