@@ -6,7 +6,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { readdirSync, readFileSync } from 'node:fs'
-import type { AnyCheck, Chapter, Subject } from '../../book/course/chapter.js'
+import type { AnyCheck, Chapter } from '../../book/course/chapter.js'
 import { FILES, inEarlierForm } from '../../book/course/earlier/form.js'
 import { figureOf } from '../../book/course/figure.js'
 import { Journal } from '../../book/course/given/journal.js'
@@ -20,50 +20,20 @@ import {
   withPart,
 } from '../../book/course/node-text.js'
 import { Log } from '../../book/course/solution/interfaces.js'
-import {
-  chapters,
-  earlier,
-  ours,
-  planted,
-  shownFor,
-  skeleton,
-  solution,
-} from '../../book/course/subjects.js'
+import { earlier, ours, planted, shownFor, skeleton, solution } from '../../book/course/subjects.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { sample } from '../harness/soak.js'
+import { allChapters, findFailedChecks } from './chapters.js'
 import { isLargeClusterCheck } from './large-cluster.js'
 
 /** Seeds that the soak tries in addition to the one used in the book. */
 const EXTRA_SEEDS = sample([8, 9, 10, 11], [])
 
-const allChapters = await chapters()
-
-/** Returns a description of each check that fails with any of the seeds. */
-async function findFailures(
-  subject: Subject,
-  checks: readonly AnyCheck[],
-  seeds: readonly number[],
-): Promise<string[]> {
-  const failures: string[] = []
-  for (const seed of seeds) failures.push(...(await findFailuresForSeed(subject, checks, seed)))
-  return failures
-}
-
-async function findFailuresForSeed(
-  subject: Subject,
-  checks: readonly AnyCheck[],
-  seed: number,
-): Promise<string[]> {
-  const judged = await judge(subject, checks, seed)
-  const failed = judged.filter(({ verdict }) => !verdict.ok)
-  return failed.map(({ check, verdict }) => `${check.promise}: ${verdict.saw} (seed ${seed})`)
-}
-
 /** Results for the production node, cached by check description because chapters share checks. */
 const productionResults = new Map<string, Promise<string[]>>()
 
 function findProductionFailures(check: AnyCheck): Promise<string[]> {
-  const failures = productionResults.get(check.promise) ?? findFailuresForSeed(ours, [check], SEED)
+  const failures = productionResults.get(check.promise) ?? findFailedChecks(ours, [check])
   productionResults.set(check.promise, failures)
   return failures
 }
@@ -174,7 +144,7 @@ describe.each(
       // Use only the seed that readers run with, since they would not see a failure under any
       // other.
       expect(
-        await findFailuresForSeed(subject, expectedCheck ? [expectedCheck] : [], SEED),
+        await findFailedChecks(subject, expectedCheck ? [expectedCheck] : [], SEED),
       ).not.toEqual([])
     },
   )
@@ -186,14 +156,15 @@ describe.each(
 
   if (number >= 23)
     test('a solution in the legacy layout passes', async () => {
-      expect(await findFailures(await earlier(number), currentChecks, [SEED])).toEqual([])
+      expect(await findFailedChecks(await earlier(number), currentChecks)).toEqual([])
     })
 
-  test('the solution up to this chapter passes', async () => {
-    expect(
-      await findFailures(await solution(number), currentChecks, [SEED, ...EXTRA_SEEDS]),
-    ).toEqual([])
-  })
+  // The recorded output of a replaced module comes from this same node, as does the last chapter's.
+  const isRecorded = isReplaced(chapter, allChapters) || chapter === allChapters.at(-1)
+  for (const seed of isRecorded ? EXTRA_SEEDS : [SEED, ...EXTRA_SEEDS])
+    test(`the solution up to this chapter passes with the seed ${seed}`, async () => {
+      expect(await findFailedChecks(await solution(number), currentChecks, seed)).toEqual([])
+    })
 
   test('the skeleton fails each new check', async () => {
     const judged = await judge(await skeleton(number), currentChecks, SEED)

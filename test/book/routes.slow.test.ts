@@ -44,10 +44,18 @@ test('each exercise of the main path starts and passes with only the files befor
     for (const chapter of allChapters.filter(({ number }) => numbers.includes(number))) {
       checkout.solve(chapter)
       const imported = findAll(checkout.read(`${chapter.file}.ts`), /(?<=from '\.\/)\w+/g)
-      expect(imported.filter((file) => !hasFile(file))).toEqual([])
-      // The checks run in this process, because the command would type-check the folder each time.
-      const node = await solutionOf(allChapters.filter(({ file }) => hasFile(file)))
-      expect(await reportOf(chapter, [chapter], node)).toMatchObject({ failures: 0 })
+      const checks = readFileSync(`book/course/chapters/${chapter.number}.ts`, 'utf8')
+      const requested = findAll(checks, /(?<=\bfile\(')\w+/g)
+      expect([...imported, ...requested].filter((file) => !hasFile(file))).toEqual([])
+      // course.slow.test.ts checks the node that has all earlier modules.
+      const skipped = allChapters.filter(
+        ({ number, file }) => number < chapter.number && !hasFile(file),
+      )
+      if (skipped.some(({ part }) => part !== undefined)) {
+        // The checks run in this process, because the command would type-check the folder each time.
+        const node = await solutionOf(allChapters.filter(({ file }) => hasFile(file)))
+        expect(await reportOf(chapter, [chapter], node)).toMatchObject({ failures: 0 })
+      }
       solved.push(chapter.number)
     }
   }
