@@ -5,6 +5,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { appendicesNow } from '../../book/workshop/appendices.js'
 import { answer, WrongCall } from '../../book/workshop/answer.js'
@@ -200,4 +201,11 @@ test('the generated appendices list commands and settings', () => {
   for (const name of ['murmur status', 'murmur local up', '--data-dir', 'suspicion']) {
     expect(pages).toContain(name)
   }
+})
+
+test('the configuration in book/ differs from the one in the root only by its paths', () => {
+  const expected = readFileSync('book.toml', 'utf8')
+    .replaceAll('"book/', '"')
+    .replace(/(?<=[" ])(dist|scripts)\//g, '../$&')
+  expect(readFileSync('book/book.toml', 'utf8').replace(/^#.*\n/, '')).toBe(expected)
 })

@@ -1,8 +1,8 @@
 /**
- * Tests the built book: mdBook prints no warnings, all pages exist and all links resolve. In
- * Chromium, at phone width and in dark mode, it checks accessibility (axe), overflow and the
- * interactive figures. Each "Change it" exercise must print the same in the page as in a terminal.
- * Skipped if Chromium or mdBook is missing.
+ * Tests the built book: mdBook prints no warnings, all pages exist, all links resolve and the search
+ * finds the right chapters. In Chromium, at phone width and in dark mode, it checks accessibility
+ * (axe), overflow and the interactive figures. Each "Change it" exercise must print the same in the
+ * page as in a terminal. Skipped if Chromium or mdBook is missing.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -27,6 +27,7 @@ import { findMdbook } from '../../scripts/mdbook.mjs'
 import { bundleExerciseWorker } from '../../scripts/toys.mjs'
 import { assertDefined } from '../../src/base/assert.js'
 import { findBrokenLinks } from './broken-links.js'
+import { loadSearch } from './search.js'
 import { browserPath } from '../harness/browser.js'
 import { sample } from '../harness/soak.js'
 import { TEST_TIMEOUT_MS } from '../harness/until.js'
@@ -46,6 +47,24 @@ const VIEWPORTS = [
   { name: 'on a phone', width: 390, height: 844, theme: 'light' },
   { name: 'in dark mode', width: 1200, height: 900, theme: 'navy' },
 ] as const
+
+/** Each term, with the chapters that teach it. */
+const SEARCHES = [
+  { term: 'failure detection', chapters: ['04', '18'] },
+  { term: 'phi accrual', chapters: ['04'] },
+  { term: 'anti-entropy', chapters: ['03', '17'] },
+  { term: 'consistent hashing', chapters: ['05', '21'] },
+  { term: 'rebalancing', chapters: ['22', '27'] },
+  { term: 'Paxos', chapters: ['23'] },
+  { term: 'Raft', chapters: ['22.1'] },
+  { term: 'quorum', chapters: ['25'] },
+  { term: 'hinted handoff', chapters: ['28'] },
+  { term: 'Merkle tree', chapters: ['28'] },
+  { term: 'leader election', chapters: ['29'] },
+  { term: 'fencing token', chapters: ['29.1'] },
+  { term: 'write-ahead log', chapters: ['13', '30'] },
+  { term: 'rolling upgrade', chapters: ['33'] },
+]
 
 const CONTENT_TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html',
@@ -105,6 +124,8 @@ describeIfAvailable(
       rmSync(folder, { recursive: true })
     })
 
+    const read = (name: string): string => readFileSync(join(folder, name), 'utf8')
+
     const newPage = async (options: BrowserContextOptions = {}): Promise<Page> => {
       const page = await browser.newPage(options)
       page.setDefaultTimeout(TEST_TIMEOUT_MS)
@@ -148,6 +169,33 @@ describeIfAvailable(
 
     test('have no broken links', () => {
       expect(findBrokenLinks(folder)).toEqual([])
+    })
+
+    test("a chapter's old address redirects to its page", () => {
+      expect(read('18-one-ping-a-second.html')).toContain('URL=18-swim.html')
+    })
+
+    test('a source file named in a code tour links to a copy of that file', () => {
+      const path = 'src/gossip/probes/prober.ts'
+      expect(read('18-swim.html')).toContain(`<a href="source/${path}.txt">`)
+      expect(read(`source/${path}.txt`)).toBe(readFileSync(path, 'utf8'))
+    })
+
+    describe('the search', () => {
+      let search: (term: string) => string[]
+
+      beforeAll(() => {
+        search = loadSearch(folder)
+      })
+
+      test.each(SEARCHES)('for "$term" ranks its chapter first or second', (expected) => {
+        const topChapters = search(expected.term)
+          .slice(0, 2)
+          .map((url) => url.split('-')[0])
+        expect(topChapters.join(' ')).toMatch(
+          new RegExp(`(^| )(${expected.chapters.join('|')})( |$)`),
+        )
+      })
     })
 
     describe.each(VIEWPORTS)('$name', ({ width, height, theme }) => {
