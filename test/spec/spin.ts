@@ -13,8 +13,9 @@ export const hasSpin =
 /**
  * Safety only, and no partial order reduction, since every step touches global state. States are
  * stored in full: Spin's hash compaction has had collisions within 3,000 states of these models.
+ * Masking their unused bytes would save a tenth of the memory, and take a fifth longer.
  */
-const VERIFIER_FLAGS = ['-DSAFETY', '-DNOFAIR', '-DNOREDUCE', '-DVECTORSZ=4096']
+const VERIFIER_FLAGS = ['-DSAFETY', '-DNOFAIR', '-DNOREDUCE', '-DNOCOMP', '-DVECTORSZ=4096']
 
 export interface RunOptions {
   /** Passed in the environment: see parameters.pml. */
