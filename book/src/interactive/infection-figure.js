@@ -473,9 +473,10 @@
   }
 
   // src/gossip/identity.ts
-  var hostIdCache = Array.from({ length: 256 });
+  var HOST_ID_CACHE_SLOTS = 2048;
+  var hostIdCache = Array.from({ length: HOST_ID_CACHE_SLOTS });
   function hostIdFromWords(a, b, c, d) {
-    const slot = (a ^ d) & 255;
+    const slot = (a ^ d) & HOST_ID_CACHE_SLOTS - 1;
     const cached = hostIdCache[slot];
     if (cached !== void 0) {
       const { words } = cached;
@@ -885,6 +886,7 @@
       this.namedNodes = new Set(overrides.flatMap(({ from = [], to = [] }) => [...from, ...to]));
     }
     get(from, to) {
+      if (this.overrides.length === 0) return this.base;
       const { namedNodes, byDatacenters } = this;
       if (namedNodes.has(from.name) || namedNodes.has(to.name)) return this.compute(from, to);
       const cached = byDatacenters.get(from.dc)?.get(to.dc);
@@ -2020,28 +2022,25 @@
     writeUtf8(text2, bytes, 0);
     return bytes;
   }
-  var ASCII_RUN_BYTES = 1024;
+  var BATCH_UNITS = 1024;
   function readUtf8(bytes, from = 0, to = bytes.length) {
     let text2 = "";
-    for (let i = from, checkedUpTo = from; i < to; ) {
-      if (i >= checkedUpTo && to - i >= ASCII_RUN_BYTES) {
-        checkedUpTo = i + ASCII_RUN_BYTES;
-        const run = bytes.subarray(i, checkedUpTo);
-        if (run.every((byte) => byte < 128)) {
-          text2 += String(Reflect.apply(String.fromCharCode, void 0, run));
-          i += ASCII_RUN_BYTES;
-          continue;
-        }
+    let units = [];
+    for (let i = from; i < to; ) {
+      if (units.length >= BATCH_UNITS) {
+        text2 += String.fromCharCode(...units);
+        units = [];
       }
       const lead = bytes[i] ?? 0;
       const size = lead < 128 ? 1 : lead >= 194 && lead < 224 ? 2 : lead >= 224 && lead < 240 ? 3 : 4;
       if (size === 4 && !(lead >= 240 && lead < 245)) return void 0;
       const point = size === 1 ? lead : readCodePoint(bytes, i, size, to);
       if (point === void 0) return void 0;
-      text2 += String.fromCodePoint(point);
+      if (point < 65536) units.push(point);
+      else units.push(55296 | point - 65536 >> 10, 56320 | point & 1023);
       i += size;
     }
-    return text2;
+    return text2 + String.fromCharCode(...units);
   }
   var MIN_CODE_POINT_BY_LENGTH = [0, 0, 128, 2048, 65536];
   function readCodePoint(bytes, from, size, to) {
