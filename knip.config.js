@@ -79,6 +79,7 @@ const config = {
     'kube-controller-manager',
     'kube-scheduler',
     'psql',
+    'murmur',
     'mount',
     'umount',
     'debootstrap',
