@@ -17,7 +17,7 @@ const HELP = `npm run regenerate -- [PART...]
   figures       the simulated figures of the README and the manual
   figures/NAME  one of them: docs/figures/NAME.svg
 
-Without a PART, all run. The last two parts take minutes, and the others seconds.`
+Without a PART, all run. The parts planted and figures take minutes, and the others seconds.`
 
 /**
  * Each step returns whether it succeeded. They run in this order, because the book quotes what the
