@@ -2,8 +2,6 @@
  * Parses, formats and encodes HOST:PORT addresses. On the wire an address is one family byte, 4 or
  * 16 bytes of IP address, and a 16-bit port.
  */
-import { BoundedMap } from './bounded-map.js'
-import { getOrCompute } from './cache.js'
 import type { Address } from './machine.js'
 import type { Reader, Writer } from './bytes.js'
 import type { Codec } from './codec.js'
@@ -17,9 +15,7 @@ const IPV6 = 6
  */
 export const address: Codec<Address> = {
   write: (out, value) =>
-    value === '' || encodeNumericAddress(value) !== undefined
-      ? writeAddress(out, value)
-      : out.reject(),
+    value === '' || isNumericAddress(value) ? writeAddress(out, value) : out.reject(),
   read: readAddress,
 }
 
@@ -69,24 +65,19 @@ export function joinAddress(host: string, port: number): Address {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
-const MAX_CACHED_ADDRESSES = 1024
-/** Every ring record and every indirect probe repeats the addresses of members. */
-const encodedAddresses = new BoundedMap<string, Uint8Array | undefined>(MAX_CACHED_ADDRESSES)
-
-/** Returns undefined unless the text is an IP address with a port. The wire cannot carry DNS names. */
-function encodeNumericAddress(text: string): Uint8Array | undefined {
-  return getOrCompute(encodedAddresses, text, () => {
-    const parts = splitAddress(text)
-    const ip = parts && parseIpAddress(parts.host)
-    if (parts === undefined || ip === undefined) return undefined
-    return Uint8Array.of(ip.length === 4 ? IPV4 : IPV6, ...ip, parts.port >> 8, parts.port & 255)
-  })
+/** Whether the text is an IP address with a port. The wire format cannot carry DNS names. */
+function isNumericAddress(text: string): boolean {
+  const parts = splitAddress(text)
+  return parts !== undefined && parseIpAddress(parts.host) !== undefined
 }
 
 export function writeAddress(out: Writer, address: Address): void {
-  const bytes = encodeNumericAddress(address)
-  if (bytes === undefined) out.u8(0)
-  else out.raw(bytes)
+  const parts = splitAddress(address)
+  const bytes = parts && parseIpAddress(parts.host)
+  if (parts === undefined || bytes === undefined) return out.u8(0)
+  out.u8(bytes.length === 4 ? IPV4 : IPV6)
+  for (const byte of bytes) out.u8(byte)
+  out.u16(parts.port)
 }
 
 /**
