@@ -10,6 +10,14 @@ const KEY_COUNT = 1000
 const MIN_SAMPLES = 5
 
 /**
+ * Reads this thread's time where Node can, because Jest runs a single test file, with all its
+ * threads, in the process of the reporter.
+ */
+const readCpuUsage = /** @type {typeof process.cpuUsage} */ (
+  Reflect.get(process, 'threadCpuUsage') ?? Reflect.get(process, 'cpuUsage')
+)
+
+/**
  * Times single rounds of the workload while the tests run. The speed of a shared core varies by a
  * factor of two, so a measurement before or after the tests would not compare with theirs.
  */
@@ -23,9 +31,9 @@ export class ReferenceSampler {
   }
 
   sample() {
-    const start = process.cpuUsage()
+    const start = readCpuUsage()
     runRound()
-    const { user, system } = process.cpuUsage(start)
+    const { user, system } = readCpuUsage(start)
     this.#sampledSeconds += (user + system) / 1e6
     this.#sampleCount++
   }
