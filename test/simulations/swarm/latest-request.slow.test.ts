@@ -36,7 +36,9 @@ function listGeneratorsOutsideSwarm(): ScenarioGenerator[] {
 test(
   'the latest request wins in every kind of scenario with requests',
   async () => {
-    for (const draw of soaking ? GENERATORS : listGeneratorsOutsideSwarm())
+    const generators = soaking ? GENERATORS : listGeneratorsOutsideSwarm()
+    expect(generators).not.toHaveLength(0)
+    for (const draw of generators)
       for (const seed of listSeeds(sample(20, 1))) {
         const { scenario, violations } = await runRing(draw(seed), seed, true)
         expect({ scenario, violations }).toEqual({ scenario, violations: [] })
