@@ -39,7 +39,7 @@ const MAX_PRINTED_MESSAGES = 200
 
 /** Listens to a run's network, and retains the most recent messages that match a filter. */
 export class Transcript {
-  private readonly filter: TranscriptFilter
+  readonly filter: TranscriptFilter
   /** At most twice `MAX_PRINTED_MESSAGES`. */
   private messages: RecordedMessage[] = []
   private droppedCount = 0

@@ -64,7 +64,7 @@ const FIRST_DAY_MS = 16 * HOUR_MS
 export async function runLife(life: Life, failFast = true): Promise<LifeOutcome> {
   const cluster = new LivingCluster(life)
   const { world, checks } = cluster.ring
-  cluster.ring.failFast = failFast
+  if (failFast) cluster.ring.failFastAfter = 0
   const thrown: unknown[] = []
   const onRejection = (error: unknown): unknown => thrown.push(error)
   const phases: { readonly at: number; readonly name: string }[] = []

@@ -55,8 +55,8 @@ export class RingCluster {
    * with a new disk. Bounded by the scenario.
    */
   readonly initialMembers = new Set<HostId>()
-  /** Whether advancing the time throws `RunEnded` once there is a violation. */
-  failFast = false
+  /** After this time, advancing throws `RunEnded` once there is a violation. */
+  failFastAfter: Millis = Infinity
   /** Whether the run only waits for late messages or for time to pass. Repair then slows down. */
   isIdle = false
   /** External stores lose their connections only before the recovery phase. */
@@ -104,7 +104,7 @@ export class RingCluster {
     this.clients = new SimulatedClients(world, checks, this.random.fork('clients'), scenario.load)
     this.traps = new Traps(world, (host) => checks.beforeDiskLoss(host, 'lost'))
     world.drainPromises = () => {
-      if (this.failFast && checks.violations.length > 0) throw new RunEnded()
+      if (checks.violations.length > 0 && world.now > this.failFastAfter) throw new RunEnded()
       return this.promises.drain()
     }
     world.onStep = (host) => {

@@ -66,10 +66,7 @@ export function runRing(
   failFast = false,
   transcript?: Transcript,
 ): Promise<RingOutcome> {
-  const run = new RingRun(scenario, seed)
-  const { world, checks } = run.cluster
-  transcript?.listen(world, () => checks.violations.length > 0)
-  return run.run(failFast)
+  return new RingRun(scenario, seed).run(failFast, transcript)
 }
 
 export class RingRun {
@@ -82,10 +79,11 @@ export class RingRun {
     this.operator = new RingOperator(this.cluster)
   }
 
-  /** @param failFast whether to stop at the first violation */
-  async run(failFast: boolean): Promise<RingOutcome> {
+  /** @param failFast whether to stop at the first violation, once the transcript is complete */
+  async run(failFast: boolean, transcript?: Transcript): Promise<RingOutcome> {
     const { cluster } = this
-    cluster.failFast = failFast
+    transcript?.listen(cluster.world, () => cluster.checks.violations.length > 0)
+    if (failFast) cluster.failFastAfter = transcript?.filter.during?.to ?? 0
     let agreedAfter: Millis | null = null
     try {
       await setUpRing(cluster)
