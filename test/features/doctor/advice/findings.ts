@@ -5,6 +5,7 @@
 // timeout.
 import '../../../../src/agent/api/changes.js'
 import { openApi } from '../../../../src/agent/api/server.js'
+import { getStepCommand, type AdvisedStep } from '../../../../src/base/advice.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { runCli } from '../../../../src/cli/run.js'
 import { diagnose } from '../../../../src/features/doctor/core/doctor.js'
@@ -22,6 +23,13 @@ const WORLD_START_MS = 1_700_000_000_000
 export function diagnoseHost(world: World, host: VirtualHost): Finding<string>[] {
   const ring = assertDefined(host.node, `running node of ${host.name}`).ringView()
   return diagnose(getGossipView(world, host), ring, WORLD_START_MS + world.now)
+}
+
+/** Returns the labels by which a state's `forbidden` list can forbid this step. */
+export function listStepLabels(step: AdvisedStep): string[] {
+  const command = step.do === 'run' ? (getStepCommand(step) ?? []).join(' ') : ''
+  const locationLabels = step.do === 'start' && step.at !== undefined ? ['start at'] : []
+  return [step.do, ...locationLabels, command.split(' ').slice(0, 2).join(' '), command]
 }
 
 /** Runs a murmur command against the host's agent and returns the fake process with its output. */

@@ -1,19 +1,19 @@
 /**
- * Follows the doctor's advice literally until none is left, in every failure state, from each agent
- * and starting with each finding. Afterwards there must be one ring, no acknowledged row may be
- * lost, and writes must be at least as available as before. No lock may have two holders at any
- * time.
+ * In every failure state, checks the doctor's findings, and follows its advice literally until none
+ * is left, from each agent and starting with each finding. Afterwards there must be one ring, no
+ * acknowledged row may be lost, and writes must be at least as available as before. No lock may
+ * have two holders at any time.
  */
 import { describe, expect, test } from '@jest/globals'
 import { formatSteps, type AdvisedStep } from '../../../../src/base/advice.js'
 import type { Finding } from '../../../../src/reports/finding.js'
 import { assertDefined } from '../../../../src/base/assert.js'
-import { diagnoseHost, runCliAt } from './findings.js'
+import { diagnoseHost, listStepLabels, runChecksAt, runCliAt } from './findings.js'
 import { LAYOUT_CODES } from '../../../../simulations/swarm/ring/simulated-parts/advice-follower.js'
 import { SimulatedOperator } from '../../../../simulations/swarm/ring/simulated-parts/advised-operator.js'
 import { LockWorkload, LOCK_NAMES } from './lock-workload.js'
 import { RowModel } from './row-model.js'
-import { withRecoveredAndOldRing, STATES, type Scenario } from './states.js'
+import { withRecoveredAndOldRing, SELF_REPORTED_FINDINGS, STATES, type Scenario } from './states.js'
 import { sample } from '../../../harness/soak.js'
 
 /** Advice that needs more rounds than this to reach a healthy cluster counts as a dead end. */
@@ -125,8 +125,38 @@ function findDownHostIds({ hosts }: Scenario): ReadonlySet<string> {
 }
 
 describe.each(STATES)('$title', (state) => {
+  // This scenario is only inspected. Each test that follows advice builds its own.
   const scenario = state.build()
   const live = scenario.hosts.filter(({ node }) => node !== undefined)
+
+  test('reports the expected findings, whose checks run, and advises no harmful step', async () => {
+    const { diagnosedHosts, required, forbidden } = state
+    const diagnosed = live.filter(({ name }) => diagnosedHosts?.includes(name) ?? true)
+    expect(diagnosed).not.toHaveLength(0)
+    for (const host of diagnosed) {
+      const findings = diagnoseHost(scenario.world, host)
+      const codes = findings.map(({ code }) => code)
+      const steps = findings.flatMap((each) => each.steps.flatMap(listStepLabels))
+      expect({ host: host.name, codes }).toEqual({
+        host: host.name,
+        codes: expect.arrayContaining([...required]),
+      })
+      expect({
+        host: host.name,
+        forbidden: [...codes, ...steps].filter((each) => forbidden.some((label) => label === each)),
+      }).toEqual({
+        host: host.name,
+        forbidden: [],
+      })
+    }
+    const asked = assertDefined(diagnosed[0], 'a running host')
+    // An injected finding has no cause that a check could show.
+    const provoked = diagnoseHost(scenario.world, asked).filter(({ code }) =>
+      SELF_REPORTED_FINDINGS.every((injected) => injected !== code),
+    )
+    await runChecksAt(scenario.world, asked, provoked)
+  })
+
   // Identical advice leads to the same outcome, so each distinct advice is tested once.
   const startingPoints = new Map(
     live.flatMap((host) =>

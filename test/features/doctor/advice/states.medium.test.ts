@@ -1,13 +1,12 @@
 /**
- * Checks which findings the doctor reports in each failure state, and that it advises no harmful
- * step.
+ * Checks that a test provokes every finding, and the doctor's advice in single situations.
+ * `follow.slow.test.ts` checks the findings and the advice in each state of `states.ts`.
  */
-import { describe, expect, test } from '@jest/globals'
+import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { getStepCommand, type AdvisedStep } from '../../../../src/base/advice.js'
 import { FINDINGS, type FindingCode } from '../../../../src/reports/finding.js'
 import { assertDefined } from '../../../../src/base/assert.js'
-import { diagnoseHost, runChecksAt, runCliAt } from './findings.js'
+import { diagnoseHost, listStepLabels, runCliAt } from './findings.js'
 import {
   createClusterWithKeyspace,
   withRecoveredAndOldRing,
@@ -15,13 +14,6 @@ import {
   withSwappedDisks,
   SELF_REPORTED_FINDINGS,
 } from './states.js'
-
-/** Returns the labels by which a state's `forbidden` list can forbid this step. */
-function listStepLabels(step: AdvisedStep): string[] {
-  const command = step.do === 'run' ? (getStepCommand(step) ?? []).join(' ') : ''
-  const locationLabels = step.do === 'start' && step.at !== undefined ? ['start at'] : []
-  return [step.do, ...locationLabels, command.split(' ').slice(0, 2).join(' '), command]
-}
 
 /**
  * Findings covered by other test files, because they need other versions, skewed clocks or many
@@ -211,36 +203,4 @@ test('every finding code is required by at least one test state', () => {
 test('a healthy ring has no findings', () => {
   const { world, hosts } = createClusterWithKeyspace(4)
   expect(hosts.flatMap((host) => diagnoseHost(world, host))).toEqual([])
-})
-
-describe.each(STATES)('$title', ({ build, diagnosedHosts, required, forbidden }) => {
-  test('reports the expected findings, whose checks run, and advises no harmful step', async () => {
-    const scenario = build()
-    const live = scenario.hosts.filter(
-      ({ node, name }) => node && (diagnosedHosts?.includes(name) ?? true),
-    )
-    expect(live).not.toHaveLength(0)
-    for (const host of live) {
-      const findings = diagnoseHost(scenario.world, host)
-      const codes = findings.map(({ code }) => code)
-      const steps = findings.flatMap((each) => each.steps.flatMap(listStepLabels))
-      expect({ host: host.name, codes }).toEqual({
-        host: host.name,
-        codes: expect.arrayContaining([...required]),
-      })
-      expect({
-        host: host.name,
-        forbidden: [...codes, ...steps].filter((each) => forbidden.some((label) => label === each)),
-      }).toEqual({
-        host: host.name,
-        forbidden: [],
-      })
-    }
-    const asked = assertDefined(live[0], 'a running host')
-    // An injected finding has no cause that a check could show.
-    const provoked = diagnoseHost(scenario.world, asked).filter(({ code }) =>
-      SELF_REPORTED_FINDINGS.every((injected) => injected !== code),
-    )
-    await runChecksAt(scenario.world, asked, provoked)
-  })
 })
