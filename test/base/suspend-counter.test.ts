@@ -31,14 +31,18 @@ test('the count never decreases, and its error does not grow with the number of 
   const property = fc.property(resolutions, fc.nat(), steps, (resolution, bootedAgoMs, all) => {
     const { host, count } = createHost(resolution, bootedAgoMs)
     let previous = 0
+    const rises: number[] = []
+    const errors: number[] = []
     for (const { field, by } of all) {
       host[field] += by
       const counted = count()
-      expect(counted).toBeGreaterThanOrEqual(previous)
-      expect(counted - host.suspended).toBeLessThanOrEqual(resolution)
-      expect(host.suspended - counted).toBeLessThanOrEqual(2 * resolution + 20)
+      rises.push(counted - previous)
+      errors.push(counted - host.suspended)
       previous = counted
     }
+    expect(Math.min(...rises)).toBeGreaterThanOrEqual(0)
+    expect(Math.max(...errors)).toBeLessThanOrEqual(resolution)
+    expect(Math.min(...errors)).toBeGreaterThanOrEqual(-2 * resolution - 20)
   })
   fc.assert(property, { seed: 1, numRuns: 50 })
 })

@@ -34,10 +34,11 @@ test('two slow members among prompt ones never count as an overload', () => {
   fc.assert(
     fc.property(anyAcks, (acks) => {
       const detector = createDetector()
-      acks.forEach(({ member, delay }, now) => {
+      const extraTimes = acks.map(({ member, delay }, now) => {
         detector.recordAck(member, member <= 2 ? delay : delay % 201, 100 * now)
-        expect(detector.extraTime(100 * now)).toBe(0)
+        return detector.extraTime(100 * now)
       })
+      expect(extraTimes).toEqual(acks.map(() => 0))
     }),
   )
 })
@@ -46,10 +47,11 @@ test('no distance between two datacenters counts as an overload', () => {
   fc.assert(
     fc.property(anyAcks, fc.nat(5000), (acks, distance) => {
       const detector = createDetector()
-      acks.forEach(({ member, delay }, now) => {
+      const extraTimes = acks.map(({ member, delay }, now) => {
         detector.recordAck(member, (member % 2) * distance + (delay % 200), 100 * now)
-        expect(detector.extraTime(100 * now)).toBe(0)
+        return detector.extraTime(100 * now)
       })
+      expect(extraTimes).toEqual(acks.map(() => 0))
     }),
   )
 })
@@ -179,10 +181,11 @@ test('after any round trips and any absences, the extra time is within slowMembe
   forAll(fc.array(ack, { size: 'medium' }), (acks) => {
     const detector = createDetector()
     let now = 0
-    for (const { member, gap, delay } of acks) {
+    const extraTimes = acks.map(({ member, gap, delay }) => {
       detector.recordAck(member, delay, (now += gap))
-      expect(detector.extraTime(now)).toBeGreaterThanOrEqual(0)
-      expect(detector.extraTime(now)).toBeLessThanOrEqual(settings.slowMemberTimeout)
-    }
+      return detector.extraTime(now)
+    })
+    const isWithin = (time: number): boolean => time >= 0 && time <= settings.slowMemberTimeout
+    expect(extraTimes.filter((time) => !isWithin(time))).toEqual([])
   })
 })

@@ -24,10 +24,9 @@ describe('the ack timeout', () => {
       fc.property(fc.array(fc.tuple(fc.nat(20), roundTripMs), { minLength: 1 }), (measured) => {
         const estimator = new RttEstimator(settings, new MemberLifetime())
         for (const [index, millis] of measured) estimator.addSample(index, millis)
-        for (let index = 0; index < 30; index++) {
-          expect(estimator.probeTimeout(index)).toBeGreaterThanOrEqual(150)
-          expect(estimator.probeTimeout(index)).toBeLessThanOrEqual(500)
-        }
+        const timeouts = Array.from({ length: 30 }, (_, index) => estimator.probeTimeout(index))
+        expect(Math.min(...timeouts)).toBeGreaterThanOrEqual(150)
+        expect(Math.max(...timeouts)).toBeLessThanOrEqual(500)
       }),
     )
   })

@@ -52,17 +52,22 @@ test('each served range lists its write replicas, its read replicas and the epoc
       const token = tokenOf(`key ${i}`)
       const location = { keyspace: keyspaceLabel, token }
       const plan = assertDefined(getReplicaPlan(newest, location), 'a replica plan')
-      const [found, ...others] = ranges.filter(({ bounds }) => rangeContains(bounds, token))
-      expect(others).toEqual([])
+      const found = ranges.filter(({ bounds }) => rangeContains(bounds, token))
       const served = assertDefined(
         computeKeyReplicaSets(upTo, keyspaceLabel, token),
         'the replicas of the key',
       )
-      expect(found?.served).toMatchObject(served)
-      expect(served.writes).toEqual(plan.writes.map(({ members }) => members.map(({ id }) => id)))
-      expect(served.reads).toEqual(plan.reads.members.map(({ id }) => id))
-      for (let epoch = 2; epoch <= newest.epoch; epoch++)
-        expect(epoch < served.since).toBe(hasPlanChangedSince(upTo, location, epoch))
+      expect(found).toMatchObject([{ served }])
+      const epochs = Array.from({ length: newest.epoch - 1 }, (_, i) => i + 2)
+      expect({
+        writes: served.writes,
+        reads: served.reads,
+        staleEpochs: epochs.filter((epoch) => epoch < served.since),
+      }).toEqual({
+        writes: plan.writes.map(({ members }) => members.map(({ id }) => id)),
+        reads: plan.reads.members.map(({ id }) => id),
+        staleEpochs: epochs.filter((epoch) => hasPlanChangedSince(upTo, location, epoch)),
+      })
     }
   }
 })

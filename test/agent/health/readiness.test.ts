@@ -1,4 +1,5 @@
 /** Checks the definition of readiness for every combination of its inputs. */
+import { isDeepStrictEqual } from 'node:util'
 import { expect, test } from '@jest/globals'
 import {
   computeReadiness,
@@ -48,13 +49,14 @@ const NOT_READY: readonly (readonly [string, (node: ReadinessInputs) => boolean]
 
 test('a node is ready unless a listed condition holds, and reports the first that does', () => {
   expect(ALL_INPUTS).toHaveLength(20_480)
-  for (const node of ALL_INPUTS) {
+  const mismatches = ALL_INPUTS.flatMap((node) => {
     const [code] = NOT_READY.find(([, holds]) => holds(node)) ?? []
     const { ready, reasons } = computeReadiness(node)
-    expect([node, ready, reasons.map((reason) => reason.code)]).toEqual(
-      code === undefined ? [node, true, []] : [node, false, [code]],
-    )
-  }
+    const actual = [ready, ...reasons.map((reason) => reason.code)]
+    const expected = code === undefined ? [true] : [false, code]
+    return isDeepStrictEqual(actual, expected) ? [] : [{ node, actual, expected }]
+  })
+  expect(mismatches[0]).toBeUndefined()
 })
 
 test('a ready node warns exactly if it has lost its address, has no ring, serves no rows or has met no other member', () => {
@@ -78,13 +80,14 @@ test('the problem of an external store is a warning, and leaves readiness as it 
 
 test('after the search for peers, the readiness of a ring member does not depend on them', () => {
   const members = ALL_INPUTS.filter((node) => node.ringSize > 0 && node.uptimeMs >= PEER_SEARCH_MS)
-  for (const node of members) {
+  const dependsOnPeers = (node: ReadinessInputs): boolean => {
     const withPeers = {
       ...node,
       seedProblems: [],
       // Only the end of a stall does not depend on peers.
       replicaState: node.replicaState === 'stalled' ? node.replicaState : undefined,
     }
-    expect([node, computeReadiness(node).ready]).toEqual([node, computeReadiness(withPeers).ready])
+    return computeReadiness(node).ready !== computeReadiness(withPeers).ready
   }
+  expect(members.find(dependsOnPeers)).toBeUndefined()
 })

@@ -13,7 +13,10 @@ function createProber() {
     tasks.add(task)
     return () => void tasks.delete(task)
   }
-  const prober = new StoreProber({ every: register(polls), after: register(timeouts) }, jest.fn())
+  const prober = new StoreProber(
+    { every: register(polls), after: register(timeouts) },
+    () => undefined,
+  )
   const probes: StoreProbe[] = []
   return {
     prober,
