@@ -18,7 +18,8 @@ import { Ring } from '../../../../src/ring/ring.js'
 import { parseToken } from '../../../../src/ring/token.js'
 import { until } from '../../../harness/until.js'
 import { createRows } from '../core/memory-fixtures.js'
-import { toHex, mustExist } from './streaming-fixtures.js'
+import { mustExist } from './must-exist.js'
+import { toHex } from './streaming-fixtures.js'
 
 let base = ''
 /** The agents to stop after each test. */

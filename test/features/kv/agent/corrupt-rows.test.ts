@@ -62,7 +62,8 @@ import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture
 import { bootstrapCluster, getRingView } from '../../../cluster/simulated/ring-helpers.js'
 import { nth, getGossipView } from '../../../gossip/simulated/cluster-helpers.js'
 import { MemoryWal } from '../core/memory-fixtures.js'
-import { TEST_MOVE_ID, mustExist } from './streaming-fixtures.js'
+import { mustExist } from './must-exist.js'
+import { TEST_MOVE_ID } from './streaming-fixtures.js'
 
 const NAMES = ['n1', 'n2', 'n3'] as const
 type Name = (typeof NAMES)[number]

@@ -40,7 +40,7 @@ import {
   withKeyspace,
 } from '../../../cluster/fixture.js'
 import { until } from '../../../harness/until.js'
-import { mustExist } from './streaming-fixtures.js'
+import { mustExist } from './must-exist.js'
 
 const NAMES = ['n1', 'n2', 'n3'] as const
 const initialRecord = withKeyspace(bootstrapRing(...NAMES))

@@ -21,7 +21,8 @@ import {
 import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
 import { token } from '../../../ring/arbitrary.js'
 import { createRow, createRows } from '../core/memory-fixtures.js'
-import { toHex, StreamingTestCluster, mustExist } from './streaming-fixtures.js'
+import { mustExist } from './must-exist.js'
+import { toHex, StreamingTestCluster } from './streaming-fixtures.js'
 import { until } from '../../../harness/until.js'
 import { hostIdFor } from '../../../cluster/fixture.js'
 

@@ -14,7 +14,7 @@ import { DOWNGRADE_BLOCKER_FILE, readLog } from '../../../../src/agent/disk/log-
 import { ALL_ROWS, decodeRowEntry } from '../../../../src/features/kv/core/row.js'
 import { CorruptRowError, type Storage } from '../../../../src/base/storage.js'
 import { createRows } from '../core/memory-fixtures.js'
-import { mustExist } from './streaming-fixtures.js'
+import { mustExist } from './must-exist.js'
 
 let directory = ''
 

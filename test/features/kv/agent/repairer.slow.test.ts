@@ -10,7 +10,8 @@ import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
 import type { Entry } from '../../../../src/base/storage.js'
 import { until } from '../../../harness/until.js'
 import { createRow, createRows } from '../core/memory-fixtures.js'
-import { toHex, mustExist } from './streaming-fixtures.js'
+import { mustExist } from './must-exist.js'
+import { toHex } from './streaming-fixtures.js'
 
 const ROW_COUNT = 300
 const DELETED_COUNT = 20

@@ -24,7 +24,7 @@ import { VersionedStore } from '../../../../src/features/kv/core/store/versioned
 import { token } from '../../../ring/arbitrary.js'
 import { VirtualTime } from '../../../harness/virtual-time.js'
 import { MemoryWal, createRow, createRows } from '../core/memory-fixtures.js'
-import { TEST_MOVE_ID, mustExist } from './streaming-fixtures.js'
+import { mustExist } from './must-exist.js'
 
 const MIB = 1024 * 1024
 const HOUR = 3_600_000
@@ -154,7 +154,7 @@ async function runThrottledStream(
     quorums: [{ of: ['c'], needed: 1 }],
     share: 0.25,
   }))
-  streamer.startMove({ move: TEST_MOVE_ID, epoch: 5, tasks })
+  streamer.startMove({ move: 'm1', epoch: 5, tasks })
   let received = 0
   /** The bytes received when the progress first reported 75 %. */
   let bytesAtThreeQuarters = 0
@@ -242,7 +242,7 @@ async function createTwoSources(others: readonly string[]) {
       settings: { rate: 0, linkRate: 0, parallel: 1 },
       onMoveStreamed: () => (isDone = true),
     })
-    streamer.startMove({ move: TEST_MOVE_ID, epoch: 5, tasks })
+    streamer.startMove({ move: 'm1', epoch: 5, tasks })
     return time.until(() => isDone, time.now + 1000)
   }
   return { deleted, repaired, storage, wal, tryStreaming }

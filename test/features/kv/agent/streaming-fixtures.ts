@@ -6,7 +6,6 @@ import { connect, createServer, type Server, type Socket } from 'node:net'
 import { once } from 'node:events'
 import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
 import { machineClock } from '../../../../src/agent/system/clock.js'
-import { assertDefined } from '../../../../src/base/assert.js'
 import { StreamingSource } from '../../../../src/features/kv/core/streaming/streaming-source.js'
 import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.js'
 import type {
@@ -230,8 +229,4 @@ export class DataNode implements StreamingView {
 
 export function toHex(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('hex')
-}
-
-export function mustExist<T>(value: T | undefined): T {
-  return assertDefined(value, 'a defined value')
 }

@@ -12,12 +12,8 @@ import type { RangeStreamer } from '../../../../src/features/kv/core/streaming/r
 import { until } from '../../../harness/until.js'
 import { token } from '../../../ring/arbitrary.js'
 import { createRow } from '../core/memory-fixtures.js'
-import {
-  mustExist,
-  StreamingTestCluster,
-  TEST_MOVE_ID,
-  type DataNode,
-} from './streaming-fixtures.js'
+import { mustExist } from './must-exist.js'
+import { StreamingTestCluster, TEST_MOVE_ID, type DataNode } from './streaming-fixtures.js'
 
 const MIB = 1024 * 1024
 const MIN_FREE_BYTES = 16 * MIB
