@@ -2,7 +2,6 @@
  * Tests offline ring planning: topology file validation, what-if plans, warnings and deterministic
  * rendering.
  */
-import { readFileSync } from 'node:fs'
 import { describe, expect, test } from '@jest/globals'
 import { formatBytes, formatSeconds } from '../../../src/base/quantity.js'
 import { renderPlanPage } from '../../../src/features/planner/core/plan-report.js'
@@ -49,12 +48,8 @@ function createPlan(input: unknown, ...changes: WhatIf[]): Plan {
 }
 
 describe('a topology file', () => {
-  test('is parsed if valid, as are the bundled examples', () => {
+  test('is parsed if valid', () => {
     expect(parseValidTopology(validTopology).nodes.map(({ id }) => id)).toEqual(['a', 'b', 'c'])
-    for (const name of ['three-racks', 'two-datacenters']) {
-      const file = new URL(`../../../examples/topologies/${name}.json`, import.meta.url)
-      expect(listProblems(JSON.parse(readFileSync(file, 'utf8')))).toEqual([])
-    }
   })
 
   test('reports every problem with its path', () => {

@@ -10,6 +10,7 @@ import * as v from 'valibot'
 import { CommandFailure } from '../../../src/cli/failure.js'
 import { commands as planner } from '../../../src/features/planner/cli/index.js'
 import { addTokenCommand } from '../../../src/cli/token-command.js'
+import { parseTopology } from '../../../src/ring/topology.js'
 import { FakeContext } from '../../cli/fake-context.js'
 
 const file = new URL('../../../examples/topologies/three-racks.json', import.meta.url)
@@ -229,4 +230,9 @@ test('a plan does not depend on how the topology path is spelled', async () => {
   const planWithPath = (path: string): Promise<string> =>
     runCli('plan', 'change', '--topology', path, '--add', 'n7:dc2:r1', '--rf', 'dc2=1', '--json')
   expect(await planWithPath('./ring.json')).toBe(await planWithPath('ring.json'))
+})
+
+test.each(['three-racks', 'two-datacenters'])('the example topology %s is valid', async (name) => {
+  const text = await readFile(new URL(`${name}.json`, file), 'utf8')
+  expect(parseTopology(JSON.parse(text))).not.toHaveProperty('problems')
 })
