@@ -1,4 +1,5 @@
 /** Runs a small cluster of a build's exported `Node`, and lists the fields that a host can read. */
+import { getOrCompute } from '../../src/base/cache.js'
 import type * as Core from '../../src/entry/core.js'
 import type { Effect, Node, NodeCommand, NodeEvent } from '../../src/entry/core.js'
 
@@ -8,6 +9,7 @@ const STEP_MS = 100
 const PHASE_MS = 30_000
 /** Matches a key that is data, such as a host ID, and not a field name. */
 const DATA_KEY = /^\d/
+const ITEMS = '[]'
 
 function getHostId(number: number): string {
   return `00000000-0000-4000-8000-00000000000${number}`
@@ -17,17 +19,26 @@ function getAddress(number: number): string {
   return `10.0.0.${number}:7946`
 }
 
-/** Adds the path of every field below `value`. The items of a collection share the path `[]`. */
-function collectPaths(value: unknown, path: string, paths: Set<string>): void {
+/** The fields seen so far, each with those below it. The items of a collection share `ITEMS`. */
+type FieldTree = Map<string, FieldTree>
+
+function collectFields(value: unknown, name: string, parent: FieldTree): void {
   if (value === undefined) return
-  paths.add(path)
+  const fields = getOrCompute(parent, name, () => new Map())
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return
   if (Array.isArray(value) || value instanceof Map || value instanceof Set)
-    for (const item of value.values()) collectPaths(item, `${path}[]`, paths)
+    for (const item of value.values()) collectFields(item, ITEMS, fields)
   // The fields of a class instance may be private, which cannot be seen at run time.
   else if (Object.getPrototypeOf(value) === Object.prototype)
-    for (const [name, field] of Object.entries(value))
-      collectPaths(field, DATA_KEY.test(name) ? `${path}[]` : `${path}.${name}`, paths)
+    for (const [key, field] of Object.entries(value))
+      collectFields(field, DATA_KEY.test(key) ? ITEMS : key, fields)
+}
+
+function listPaths(fields: FieldTree, prefix = ''): string[] {
+  return [...fields].flatMap(([name, below]) => {
+    const path = prefix === '' || name === ITEMS ? prefix + name : `${prefix}.${name}`
+    return [path, ...listPaths(below, path)]
+  })
 }
 
 function readPublicData(node: Node, now: number): Record<string, unknown> {
@@ -51,7 +62,7 @@ function readPublicData(node: Node, now: number): Record<string, unknown> {
 
 /** Hosts nodes in virtual time, with an instant network and disk. */
 class Cluster {
-  readonly paths = new Set<string>()
+  readonly fields: FieldTree = new Map()
   private readonly nodes = new Map<string, Node>()
   private readonly build: Build
   private now = 0
@@ -98,7 +109,7 @@ class Cluster {
         if (node.wakeAt <= this.now) this.call(address, () => node.wake(this.now))
         if (this.now % 1000 !== 0) continue
         for (const [name, value] of Object.entries(readPublicData(node, this.now)))
-          collectPaths(value, name, this.paths)
+          collectFields(value, name, this.fields)
       }
   }
 
@@ -108,7 +119,7 @@ class Cluster {
       const node = this.nodes.get(from)
       for (const effect of node ? apply(node) : [])
         if (effect.kind === 'event')
-          collectPaths(effect.event, `event(${effect.event.kind})`, this.paths)
+          collectFields(effect.event, `event(${effect.event.kind})`, this.fields)
         else if (effect.kind === 'persist')
           pending.push({ address: from, input: (to) => to.stored(effect.ticket, true, this.now) })
         else {
@@ -148,7 +159,7 @@ function listFieldsOfBlockedJoin(build: Build, crashed: readonly number[]): stri
   cluster.run(5 * STEP_MS)
   for (const number of crashed) cluster.crash(number)
   cluster.run()
-  return [...cluster.paths]
+  return listPaths(cluster.fields)
 }
 
 /** Returns sorted paths such as `record.record.locks.since` and `event(member.up).hostId`. */
@@ -165,5 +176,5 @@ export function listNodeFields(build: Build): string[] {
   for (const number of [1, 2]) cluster.crash(number)
   cluster.run()
   const blocked = [[4], [2, 3]].flatMap((crashed) => listFieldsOfBlockedJoin(build, crashed))
-  return [...new Set([...cluster.paths, ...blocked])].sort()
+  return [...new Set([...listPaths(cluster.fields), ...blocked])].sort()
 }
