@@ -10,6 +10,7 @@ import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
 import { Journal } from '../../src/agent/events/journal.js'
 import { silentLog } from '../../src/agent/events/log.js'
 import { assertDefined } from '../../src/base/assert.js'
+import { getOrCompute } from '../../src/base/cache.js'
 import { Random } from '../../src/base/random.js'
 import { parseReplicationFlag } from '../../src/cli/changes/changes.js'
 import { formatOwnershipNote } from '../../src/cli/layout/ownership.js'
@@ -28,6 +29,12 @@ import { sample } from '../harness/soak.js'
 import { FakeContext } from './fake-context.js'
 
 const SEEDS = Array.from({ length: sample(1000, 60) }, (_, i) => i + 1)
+
+const clusters = new Map<number, DrawnCluster>()
+
+function getCluster(seed: number): DrawnCluster {
+  return getOrCompute(clusters, seed, () => drawCluster(Random.from(seed)))
+}
 
 let api: Api
 let cluster: DrawnCluster
@@ -137,12 +144,19 @@ describe.each(SEEDS)('in the cluster of seed %i', (seed) => {
   /** The nodes that have not left. */
   let present: NodeResponse[]
   let owners: NodeResponse[]
+  let ringJson: string
+  let doctor: v.InferOutput<typeof changeSchemas.doctor>
+  /** Undefined in a cluster without a ring record. */
+  let planFailures: v.InferOutput<typeof PlanFailures> | undefined
 
   beforeAll(async () => {
-    cluster = drawCluster(Random.from(seed))
+    cluster = getCluster(seed)
     status = await runJson(responseSchemas.status, ['status'])
     present = status.nodes.filter(({ state }) => state !== 'left')
     owners = present.filter(({ owns }) => (owns ?? 0) > 0)
+    ringJson = await run(['ring', '--json'])
+    doctor = await runJson(changeSchemas.doctor, ['doctor'])
+    if (status.epoch !== null) planFailures = await runJson(PlanFailures, ['plan', 'failures'])
   })
 
   test('status says so if its shares rest on assumed factors or tokens', () => {
@@ -153,8 +167,8 @@ describe.each(SEEDS)('in the cluster of seed %i', (seed) => {
     ])
   })
 
-  test('ring describes every node as status does', async () => {
-    const ring = await runJson(responseSchemas.ring, ['ring'])
+  test('ring describes every node as status does', () => {
+    const ring = v.parse(responseSchemas.ring, JSON.parse(ringJson))
     const withoutTokens = ({ tokens: _, since: _since, api: _api, ...rest }: NodeResponse) => rest
     expect(ring.nodes).toMatchObject(present.map(withoutTokens))
     expect(ring.ownershipBasis).toEqual(status.ownershipBasis)
@@ -204,12 +218,12 @@ describe.each(SEEDS)('in the cluster of seed %i', (seed) => {
     const description = await runJson(changeSchemas.cluster, ['describecluster'])
     expect(description).toMatchObject({ epoch: status.epoch, members: members.length })
     expect(description.unreachable.toSorted()).toEqual(expected)
-    const { findings } = await runJson(changeSchemas.doctor, ['doctor'])
-    const reported = findings.filter(({ code }) => code === 'node.down')
+    const reported = doctor.findings.filter(({ code }) => code === 'node.down')
     expect(reported.map(({ node = '' }) => node).sort()).toEqual(expected)
-    if (status.epoch === null) return
-    const plan = await runJson(PlanFailures, ['plan', 'failures'])
-    expect(plan.down.toSorted()).toEqual(listNames(down.filter((it) => it.state !== 'joining')))
+    if (planFailures === undefined) return
+    expect(planFailures.down.toSorted()).toEqual(
+      listNames(down.filter((it) => it.state !== 'joining')),
+    )
   })
 
   test('plan has the shares of status, from the agent and from the JSON of ring', async () => {
@@ -218,7 +232,7 @@ describe.each(SEEDS)('in the cluster of seed %i', (seed) => {
       primary: expect.closeTo(owns ?? NaN, 9),
       effective: expect.closeTo(ownership ?? NaN, 9),
     }))
-    for (const input of [undefined, await run(['ring', '--json'])]) {
+    for (const input of [undefined, ringJson]) {
       const plan = await runJson(PlanOwnership, ['plan', 'ownership'], input)
       expect(listNames(plan.nodes)).toEqual(listNames(owners))
       for (const node of expected)
@@ -259,8 +273,7 @@ describe.each(SEEDS)('in the cluster of seed %i', (seed) => {
   test('plan and doctor name the failures that would leave a quorum short', async () => {
     const record = cluster.ring.current?.record
     if (record === undefined) return
-    const plan = await runJson(PlanFailures, ['plan', 'failures'])
-    const doctor = await runJson(changeSchemas.doctor, ['doctor'])
+    const plan = assertDefined(planFailures, 'a plan')
     if (record.keyspaces.length > 0) expect(plan.failures).toEqual(doctor.singleFailures)
 
     const ringVoters = getRingVoters(record).map(({ hostId }) => hostId)
@@ -301,7 +314,7 @@ describe.each(SEEDS)('in the cluster of seed %i', (seed) => {
 test('the seeds cover every state of a node and every condition', async () => {
   const seen = new Set<string>()
   for (const seed of SEEDS) {
-    cluster = drawCluster(Random.from(seed))
+    cluster = getCluster(seed)
     if (cluster.ring.awaitsRecord === true) seen.add('awaits the record')
     for (const condition of cluster.conditions.values()) seen.add(condition)
     for (const { state } of (await runJson(responseSchemas.status, ['status'])).nodes)
@@ -314,7 +327,7 @@ test('the seeds cover every state of a node and every condition', async () => {
 test('--replication can name a datacenter with = in its name, and a missing comma is still an error', async () => {
   const isSuitable = ({ ring }: DrawnCluster) =>
     ring.current?.record.members.some(({ dc }) => dc === 'a=b') === true
-  const drawn = SEEDS.map((seed) => drawCluster(Random.from(seed))).find(isSuitable)
+  const drawn = SEEDS.map(getCluster).find(isSuitable)
   cluster = assertDefined(drawn, 'a cluster with that datacenter')
   const ring = await runJson(responseSchemas.ring, ['ring', 'other', '--replication', 'a=b=1'])
   expect(ring.ownershipBasis?.factors).toMatchObject([{ dc: 'a=b', replicas: 1 }])

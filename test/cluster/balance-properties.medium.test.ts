@@ -1,5 +1,5 @@
 /** Checks the planner and the doctor against an independent measure of balance, on random rings. */
-import { expect, test } from '@jest/globals'
+import { beforeAll, describe, expect, test } from '@jest/globals'
 import {
   countOwnership,
   findHighest,
@@ -39,21 +39,47 @@ function hasEnoughTokens(ring: EncodedRecord): boolean {
   return listOwners(ring).every(({ tokens }) => tokens.length >= 8)
 }
 
-test.each(SEEDS)('autoRebalance evens out the random ring of seed %i', (seed) => {
-  let ring = drawRing(Random.from(seed), LEVEL)
-  const placement = place(ring)
-  const ideal = findIdealShares(placement)
-  placement.ring.members.forEach(({ id }, i) => {
-    expect(at(getFairShares(placement), i)).toBeCloseTo(ideal.get(id) ?? 0, 9)
-  })
-  expect(getImbalance(placement)).toBeCloseTo(measure(ring), 9)
+describe.each(SEEDS)('in the random ring of seed %i', (seed) => {
+  const random = Random.from(seed)
+  let drawn: EncodedRecord
 
-  for (let pass = 0; pass < MAX_PASSES && isWorthRebalancing(ring.record); pass++)
-    ring = completeChange(ring, REBALANCE)
-  expect(judgeBalance(ring.record)).not.toBe('due')
-  if (measure(ring) < 1.050001)
-    expect(planOutcome(ring, REBALANCE).reason?.code).toBe('rebalance.within-target')
-  if (hasEnoughTokens(ring)) expect(measure(ring)).toBeLessThanOrEqual(1.1)
+  beforeAll(() => {
+    drawn = drawRing(random, LEVEL)
+  })
+
+  test('autoRebalance evens out the shares', () => {
+    let ring = drawn
+    const placement = place(ring)
+    const ideal = findIdealShares(placement)
+    placement.ring.members.forEach(({ id }, i) => {
+      expect(at(getFairShares(placement), i)).toBeCloseTo(ideal.get(id) ?? 0, 9)
+    })
+    expect(getImbalance(placement)).toBeCloseTo(measure(ring), 9)
+
+    for (let pass = 0; pass < MAX_PASSES && isWorthRebalancing(ring.record); pass++)
+      ring = completeChange(ring, REBALANCE)
+    expect(judgeBalance(ring.record)).not.toBe('due')
+    if (measure(ring) < 1.050001)
+      expect(planOutcome(ring, REBALANCE).reason?.code).toBe('rebalance.within-target')
+    if (hasEnoughTokens(ring)) expect(measure(ring)).toBeLessThanOrEqual(1.1)
+  })
+
+  test('a new weight takes effect in its own datacenter only', () => {
+    const { hostId, dc, weight } = random.pick(listOwners(drawn))
+    const newWeight = Math.round(weight * random.pick([0.5, 1.1, 1.5]))
+    const change = { kind: 'reweight', hostId, weight: newWeight } as const
+    const { kind, reason } = planOutcome(drawn, change)
+    const after = completeChange(drawn, change)
+    const isConcerned = (member: { dc: string }): boolean =>
+      kind === 'done' && (member.dc === dc || place(drawn).replication.kind === 'simple')
+    const listOthers = (ring: EncodedRecord) => listOwners(ring).filter((it) => !isConcerned(it))
+    expect(listOthers(after)).toEqual(listOthers(drawn))
+    if (reason?.code !== 'reweight.started') return
+    const owned = countOwnership(place(after)).get(hostId) ?? 0
+    const deviation = Math.abs(owned / (findIdealShares(place(after)).get(hostId) ?? 0) - 1)
+    if (reason.isTargetMet) expect(deviation).toBeLessThan(0.1 + 1e-9)
+    else expect(deviation).toBeGreaterThan(0.1 - 1e-9)
+  })
 })
 
 test.each(SEEDS)(
@@ -90,23 +116,4 @@ test('the doctor reports an uneven ring that autoRebalance leaves alone for lack
     return checkRingBalance(record, new Map(loads)).map(({ code }) => code)
   }
   expect([listCodes(1e12), listCodes(0)]).toEqual([[], ['policy.waits']])
-})
-
-test.each(SEEDS)('a new weight takes effect in its own datacenter only (seed %i)', (seed) => {
-  const random = Random.from(seed)
-  const before = drawRing(random, LEVEL)
-  const { hostId, dc, weight } = random.pick(listOwners(before))
-  const newWeight = Math.round(weight * random.pick([0.5, 1.1, 1.5]))
-  const change = { kind: 'reweight', hostId, weight: newWeight } as const
-  const { kind, reason } = planOutcome(before, change)
-  const after = completeChange(before, change)
-  const isConcerned = (member: { dc: string }): boolean =>
-    kind === 'done' && (member.dc === dc || place(before).replication.kind === 'simple')
-  const listOthers = (ring: EncodedRecord) => listOwners(ring).filter((it) => !isConcerned(it))
-  expect(listOthers(after)).toEqual(listOthers(before))
-  if (reason?.code !== 'reweight.started') return
-  const owned = countOwnership(place(after)).get(hostId) ?? 0
-  const deviation = Math.abs(owned / (findIdealShares(place(after)).get(hostId) ?? 0) - 1)
-  if (reason.isTargetMet) expect(deviation).toBeLessThan(0.1 + 1e-9)
-  else expect(deviation).toBeGreaterThan(0.1 - 1e-9)
 })

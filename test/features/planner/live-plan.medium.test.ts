@@ -1,5 +1,5 @@
 /** `murmur plan` on a running cluster must predict what the agents' own dry run predicts. */
-import { expect, test } from '@jest/globals'
+import { beforeAll, describe, expect, test } from '@jest/globals'
 import { createClusterReport } from '../../../src/agent/api/ring-reports.js'
 import { at } from '../../../src/base/assert.js'
 import { Random } from '../../../src/base/random.js'
@@ -92,59 +92,67 @@ function drawChanges(random: Random, ring: EncodedRecord, name: string): [string
   ]
 }
 
-test.each(SEEDS)('a plan has the tokens and streams of the dry run (seed %i)', async (seed) => {
+describe.each(SEEDS)('in the cluster of seed %i', (seed) => {
   const random = Random.from(seed)
-  const ring = drawCluster(random)
-  const { record } = ring
-  const keyspace = random.pick(record.keyspaces).name
-  for (const [flags, change] of drawChanges(random, ring, keyspace)) {
-    const outcome = previewChange(ring, change, at(record.members, 0).hostId)
-    // A plan also analyzes changes that the agents would refuse as unsafe.
-    if (outcome.kind === 'refused') continue
-    const started = outcome.kind === 'done' ? outcome.record : record
-    const dryRun = createChangePreview(record, started, new Map())
-    const flows = dryRun.copies.find((each) => each.keyspace === keyspace)?.flows ?? []
-    const expected = dryRun.nodes.map(({ name, after }) => {
-      const received = flows.reduce((sum, { to, share }) => sum + (to === name ? share : 0), 0)
-      return [
+  let drawn: EncodedRecord
+
+  beforeAll(() => {
+    drawn = drawCluster(random)
+  })
+
+  test('a plan has the tokens and streams of the dry run', async () => {
+    const ring = drawn
+    const { record } = ring
+    const keyspace = random.pick(record.keyspaces).name
+    for (const [flags, change] of drawChanges(random, ring, keyspace)) {
+      const outcome = previewChange(ring, change, at(record.members, 0).hostId)
+      // A plan also analyzes changes that the agents would refuse as unsafe.
+      if (outcome.kind === 'refused') continue
+      const started = outcome.kind === 'done' ? outcome.record : record
+      const dryRun = createChangePreview(record, started, new Map())
+      const flows = dryRun.copies.find((each) => each.keyspace === keyspace)?.flows ?? []
+      const expected = dryRun.nodes.map(({ name, after }) => {
+        const received = flows.reduce((sum, { to, share }) => sum + (to === name ? share : 0), 0)
+        return [
+          name,
+          { primary: expect.closeTo(after ?? 0, 9), receives: expect.closeTo(received, 9) },
+        ]
+      })
+      const { nodes } = await runPlan(ring, ['change', '--keyspace', keyspace, ...flags])
+      const actual = nodes.map(({ name, after, receives }) => [
         name,
-        { primary: expect.closeTo(after ?? 0, 9), receives: expect.closeTo(received, 9) },
-      ]
-    })
-    const { nodes } = await runPlan(ring, ['change', '--keyspace', keyspace, ...flags])
-    const actual = nodes.map(({ name, after, receives }) => [
-      name,
-      { primary: after?.primary ?? 0, receives },
-    ])
-    expect([flags, Object.fromEntries(actual)]).toEqual([flags, Object.fromEntries(expected)])
-  }
-})
+        { primary: after?.primary ?? 0, receives },
+      ])
+      expect([flags, Object.fromEntries(actual)]).toEqual([flags, Object.fromEntries(expected)])
+    }
+  })
 
-test.each(SEEDS)('a plan without a keyspace agrees with the doctor (seed %i)', async (seed) => {
-  const manual = { kind: 'configure', name: 'autoRebalance', value: 'false' } as const
-  const ring = completeChange(drawCluster(Random.from(seed)), manual)
-  const [finding] = checkRingBalance(ring.record, new Map())
-  const { warnings } = await runPlan(ring, ['ownership'])
-  const advised = warnings.filter(({ says }) => says.endsWith('rebalance the ring'))
-  expect(advised.length > 0).toBe(finding !== undefined)
+  test('a plan without a keyspace agrees with the doctor', async () => {
+    const manual = { kind: 'configure', name: 'autoRebalance', value: 'false' } as const
+    const ring = completeChange(drawn, manual)
+    const [finding] = checkRingBalance(ring.record, new Map())
+    const { warnings } = await runPlan(ring, ['ownership'])
+    const advised = warnings.filter(({ says }) => says.endsWith('rebalance the ring'))
+    expect(advised.length > 0).toBe(finding !== undefined)
 
-  const { record } = ring
-  const outcome = previewChange(
-    ring,
-    { kind: 'rebalance', bar: 1050 },
-    at(record.members, 0).hostId,
-  )
-  const dryRun = createChangePreview(
-    record,
-    outcome.kind === 'done' ? outcome.record : record,
-    new Map(),
-  )
-  const { nodes } = await runPlan(ring, ['change', '--rebalance'])
-  expect(Object.fromEntries(nodes.map(({ name, after }) => [name, after?.effective]))).toEqual(
-    Object.fromEntries(
-      dryRun.nodes.map(({ name, ownership }) => [name, expect.closeTo(ownership.after ?? 0, 9)]),
-    ),
-  )
+    const { record } = ring
+    const outcome = previewChange(
+      ring,
+      { kind: 'rebalance', bar: 1050 },
+      at(record.members, 0).hostId,
+    )
+    const dryRun = createChangePreview(
+      record,
+      outcome.kind === 'done' ? outcome.record : record,
+      new Map(),
+    )
+    const { nodes } = await runPlan(ring, ['change', '--rebalance'])
+    expect(Object.fromEntries(nodes.map(({ name, after }) => [name, after?.effective]))).toEqual(
+      Object.fromEntries(
+        dryRun.nodes.map(({ name, ownership }) => [name, expect.closeTo(ownership.after ?? 0, 9)]),
+      ),
+    )
+  })
 })
 
 test('neither the doctor nor a plan calls a datacenter without replicas uneven', async () => {

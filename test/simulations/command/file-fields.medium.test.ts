@@ -20,9 +20,12 @@ const FILE = JSON.stringify({
 })
 
 let cwd: string
-beforeAll(() => {
+/** The run of the unchanged file. */
+let original: Record<string, unknown> | undefined
+beforeAll(async () => {
   cwd = mkdtempSync(join(tmpdir(), 'murmur-fields-'))
   writeFileSync(join(cwd, 'mine.json'), FILE)
+  original = (await listRuns('mine.json'))[0]
 })
 afterAll(() => rmSync(cwd, { recursive: true }))
 
@@ -53,7 +56,6 @@ test.each([
   ['recoveryPhase', 8000, '9s', 9000],
 ])('a sweep of %s gives the runs of the edited files', async (path, old, typed, value) => {
   writeFileSync(join(cwd, 'edited.json'), FILE.replace(`:${old}`, `:${value}`))
-  const [original] = await listRuns('mine.json')
   const [edited] = await listRuns('edited.json')
   expect(edited?.['traceHash']).not.toBe(original?.['traceHash'])
   const swept = await listRuns(`mine.json --set ${path}=${old},${typed}`)
