@@ -9,12 +9,13 @@ import { formatSteps, type AdvisedStep } from '../../../../src/base/advice.js'
 import type { Finding } from '../../../../src/reports/finding.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { diagnoseHost, listStepLabels, runChecksAt, runCliAt } from './findings.js'
+import type { VirtualHost } from '../../../../simulations/engine/host.js'
 import { LAYOUT_CODES } from '../../../../simulations/swarm/ring/simulated-parts/advice-follower.js'
 import { SimulatedOperator } from '../../../../simulations/swarm/ring/simulated-parts/advised-operator.js'
 import { LockWorkload, LOCK_NAMES } from './lock-workload.js'
 import { RowModel } from './row-model.js'
 import { withRecoveredAndOldRing, SELF_REPORTED_FINDINGS, STATES, type Scenario } from './states.js'
-import { sample } from '../../../harness/soak.js'
+import { soaking } from '../../../harness/soak.js'
 
 /** Advice that needs more rounds than this to reach a healthy cluster counts as a dead end. */
 const MAX_ROUNDS = 12
@@ -157,24 +158,29 @@ describe.each(STATES)('$title', (state) => {
     await runChecksAt(scenario.world, asked, provoked)
   })
 
+  const listAdviceOf = (host: VirtualHost) =>
+    listActionableAdvice(diagnoseHost(scenario.world, host))
   // Identical advice leads to the same outcome, so each distinct advice is tested once.
   const startingPoints = new Map(
     live.flatMap((host) =>
-      listActionableAdvice(diagnoseHost(scenario.world, host)).map((steps, i) => {
-        return [formatSteps(steps), [host.name, i] as const] as const
-      }),
+      listAdviceOf(host).map((steps, i) => [formatSteps(steps), [host.name, i] as const] as const),
     ),
   )
   const starts = [...startingPoints.values()]
-  if (startingPoints.size > 0)
-    test.each(sample(starts, starts.slice(0, 1)))(
+  const hasFurtherAdvice = (name: string): boolean =>
+    live.some((host) => host.name === name && listAdviceOf(host).length > 1)
+  // Without further advice, following all of it at once is the same run as following the first.
+  const inTurn = starts.filter(([name], i) => soaking || i === 0 || !hasFurtherAdvice(name))
+  const atOnce = starts.filter(([name]) => hasFurtherAdvice(name))
+  if (inTurn.length > 0)
+    test.each(inTurn)(
       'following the advice of %s, starting with finding %i, restores the cluster',
       async (name, firstFindingIndex) => {
         await followAdviceUntilHealthy(state.build(), name, firstFindingIndex)
       },
     )
-  if (startingPoints.size > 1)
-    test.each(starts)(
+  if (atOnce.length > 0)
+    test.each(atOnce)(
       'following all advice of %s at once, finding %i first, restores the cluster',
       async (name, firstFindingIndex) => {
         await followAdviceUntilHealthy(state.build(), name, firstFindingIndex, true)
