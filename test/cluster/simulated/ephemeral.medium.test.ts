@@ -6,7 +6,6 @@ import { deflateSync } from 'node:zlib'
 import { describe, expect, test } from '@jest/globals'
 import { Recording } from '../../../src/features/recording/agent/recording.js'
 import { HASH_BYTES, encodeSegmentHeader } from '../../../src/features/recording/agent/segment.js'
-import { getVersion } from '../../../src/agent/system/release.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import type { Millis } from '../../../src/base/machine.js'
 import { WORK_STOP_MS } from '../../../src/cluster/lock-durations.js'
@@ -58,7 +57,7 @@ function hasExactMembers(hosts: readonly VirtualHost[]): (record: RingRecord) =>
 function replayedHostId(node: Node, hostId: string, now: Millis): string {
   const hash = new Uint8Array(HASH_BYTES)
   const head = {
-    release: getVersion(),
+    release: '1.2.3',
     hostId,
     name: 'n3',
     number: 2,
@@ -70,7 +69,7 @@ function replayedHostId(node: Node, hostId: string, now: Millis): string {
   const recording = new Recording(
     encodeSegmentHeader(head, deflateSync(serializeNode(node))),
     'n3.rec',
-    getVersion(),
+    head.release,
   )
   const replayer = new Replayer(recording)
   return createReplayReport('n3.rec', recording, replayer, replayer.run({ kind: 'end' })).hostId
