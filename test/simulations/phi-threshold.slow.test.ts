@@ -1,9 +1,12 @@
 /** Asserts the shape of the failure detector's trade-off, which docs/benchmarks.md tabulates. */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
+import { getOrCompute } from '../../src/base/cache.js'
 import { Random } from '../../src/base/random.js'
-import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
+import { protocolSettings, type ProtocolSettings } from '../../src/gossip/protocol-settings.js'
 import { MeasuredRun } from '../../simulations/scenarios/measures/measured.js'
+import { findScope, type RunScope } from '../../simulations/scenarios/measures/scope.js'
+import type { Summary } from '../../simulations/scenarios/measures/summary.js'
 import { detectionScenario } from '../../simulations/scenarios/built-in/detection.js'
 import type { NamedScenario } from '../../simulations/scenarios/built-in/named.js'
 import { noiseScenario } from '../../simulations/scenarios/built-in/noise.js'
@@ -13,41 +16,63 @@ const SEEDS = [1, 2, 3, 4, 5, 6]
 const MORE_SEEDS = [...SEEDS, 7, 8, 9, 10, 11, 12]
 const THRESHOLDS = [4, 8, 12, 16]
 
-/** Returns means over the seeds. */
-function measure(
+/** The summaries of the runs so far, kept because two tests need the same ones. */
+const summaries = new Map<string, Summary>()
+
+function runScenario(
   named: NamedScenario,
+  options: Record<string, unknown>,
+  settings: Partial<ProtocolSettings>,
+  seed: number,
+  scope: RunScope = 'all',
+): Summary {
+  const built = named.build(options, Random.from(seed))
+  if (built.kind === 'refused') throw new RangeError('the options were rejected')
+  const scenario = { ...built.scenario, settings: { ...built.scenario.settings, ...settings } }
+  return getOrCompute(summaries, JSON.stringify([scenario, seed, scope]), () => {
+    const run = new MeasuredRun(scenario, seed, { checked: false, scope })
+    while (run.step(1000)) continue
+    return run.measured.summary
+  })
+}
+
+function computeMean(runs: readonly Summary[], name: string): number {
+  const values = runs.map((summary) => assertDefined(summary[name] ?? undefined, name))
+  return values.reduce((sum, value) => sum + value) / values.length
+}
+
+/** Returns means over the seeds. */
+function measureNoise(
   options: Record<string, unknown>,
   settings: Partial<ProtocolSettings>,
   seeds = SEEDS,
 ) {
-  const means = { detectionMs: 0, falseAlarms: 0 }
-  for (const seed of seeds) {
-    const built = named.build(options, Random.from(seed))
-    if (built.kind === 'refused') throw new RangeError('the options were rejected')
-    const scenario = { ...built.scenario, settings: { ...built.scenario.settings, ...settings } }
-    const run = new MeasuredRun(scenario, seed, { checked: false })
-    while (run.step(1000)) continue
-    const { summary } = run.measured
-    const read = (name: string) => assertDefined(summary[name] ?? undefined, name)
-    means.detectionMs += read('detectionMedianMs') / seeds.length
-    means.falseAlarms += (read('troubledCalledDown') + read('falseAlarms')) / seeds.length
+  const runs = seeds.map((seed) => runScenario(noiseScenario, options, settings, seed))
+  return {
+    detectionMs: computeMean(runs, 'detectionMedianMs'),
+    falseAlarms: computeMean(runs, 'troubledCalledDown') + computeMean(runs, 'falseAlarms'),
   }
-  return means
+}
+
+/** Returns the mean over the seeds. Each run ends once all hosts have detected the death. */
+function measureDetection(nodes: number, settings: Partial<ProtocolSettings>): number {
+  const scope = findScope(['detectionMedianMs'])
+  const runs = SEEDS.map((seed) => runScenario(detectionScenario, { nodes }, settings, seed, scope))
+  return computeMean(runs, 'detectionMedianMs')
 }
 
 /** The detection time is that of a randomly chosen host, which is irregular one time in six. */
 function measureAnyHost(noise: string, settings: Partial<ProtocolSettings>) {
-  const regular = measure(noiseScenario, { noise, victim: 'regular' }, settings)
-  const noisy = measure(noiseScenario, { noise, victim: 'noisy' }, settings)
+  const regular = measureNoise({ noise, victim: 'regular' }, settings)
+  const noisy = measureNoise({ noise, victim: 'noisy' }, settings)
   return { ...regular, detectionMs: (5 * regular.detectionMs + noisy.detectionMs) / 6 }
 }
 
 test.each([3, 12, 30])(
   'each step of phiThreshold from 4 to 16 detects a dead host among %i later, by at least half in all',
   (nodes) => {
-    const times = THRESHOLDS.map(
-      (phiThreshold) =>
-        measure(detectionScenario, { nodes }, { phiThreshold, crashTimeout: 0 }).detectionMs,
+    const times = THRESHOLDS.map((phiThreshold) =>
+      measureDetection(nodes, { phiThreshold, crashTimeout: 0 }),
     )
     expect(times).toEqual([...new Set(times)].sort((a, b) => a - b))
     expect(Math.max(...times)).toBeGreaterThan(1.5 * Math.min(...times))
@@ -60,13 +85,13 @@ describe.each([
 ])('with $noise', ({ noise, suspicionFactor }) => {
   test('each step of phiThreshold from 4 to 16 raises fewer false alarms', () => {
     const alarms = THRESHOLDS.map(
-      (phiThreshold) => measure(noiseScenario, { noise }, { phiThreshold }, MORE_SEEDS).falseAlarms,
+      (phiThreshold) => measureNoise({ noise }, { phiThreshold }, MORE_SEEDS).falseAlarms,
     )
     expect(alarms).toEqual([...new Set(alarms)].sort((a, b) => b - a))
   })
 
   test('phi raises fewer false alarms than a fixed timeout that detects later', () => {
-    const learning = measureAnyHost(noise, {})
+    const learning = measureAnyHost(noise, { phiThreshold: protocolSettings.phiThreshold.default })
     const fixed = measureAnyHost(noise, { slowMemberTimeout: 0, suspicionFactor })
     expect(learning.detectionMs).toBeLessThan(fixed.detectionMs)
     expect(learning.falseAlarms).toBeLessThan(fixed.falseAlarms)

@@ -2,7 +2,8 @@
 import { expect, test } from '@jest/globals'
 import { injectFault } from '../../../simulations/engine/fault.js'
 import { World } from '../../../simulations/engine/world.js'
-import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
+import { getOrCompute } from '../../../src/base/cache.js'
+import { protocolSettings, type ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
 import { findEvents, listHostNames, measureDetectionTime, nth } from './cluster-helpers.js'
 
 const SEEDS = [1, 2, 3, 4, 5, 6, 7]
@@ -37,12 +38,12 @@ const irregularVictim: Condition = (world) => {
 
 /**
  * Powers off the first of twelve hosts.
- * @returns the medians over all seeds of the time until the next five hosts have marked it down, from
- *   its death and from its first suspicion
+ * @returns the median over all seeds of the time from its first suspicion until the next five hosts
+ *   have marked it down
  */
-function measureDetection(condition: Condition, settings: Partial<ProtocolSettings> = {}) {
-  const runs = SEEDS.map((seed) => {
-    const { world, hosts } = createCluster(12, seed, settings)
+function measureSuspicion(condition: Condition, phiThreshold: number): number {
+  const times = SEEDS.map((seed) => {
+    const { world, hosts } = createCluster(12, seed, { phiThreshold })
     const victim = nth(hosts, 0)
     condition(world)
     const since = world.now
@@ -51,23 +52,24 @@ function measureDetection(condition: Condition, settings: Partial<ProtocolSettin
     world.until(() => measure() !== undefined, 90_000, 1000)
     const suspicions = findEvents(world, 'member.suspect', since)
     const suspectedAt = suspicions.find(({ event }) => event.member.name === victim.name)?.at ?? NaN
-    const total = measure() ?? Infinity
-    return { total, suspected: since + total - suspectedAt }
+    return since + (measure() ?? Infinity) - suspectedAt
   })
-  const median = (times: number[]) =>
-    nth(
-      times.sort((a, b) => a - b),
-      times.length >> 1,
-    )
-  return {
-    total: median(runs.map(({ total }) => total)),
-    suspected: median(runs.map(({ suspected }) => suspected)),
-  }
+  return nth(
+    times.sort((a, b) => a - b),
+    times.length >> 1,
+  )
+}
+
+const THRESHOLD = protocolSettings.phiThreshold.default
+/** The times at the default threshold, kept because two tests need the same runs. */
+const defaultTimes = new Map<Condition, number>()
+
+function measureAtDefault(condition: Condition): number {
+  return getOrCompute(defaultTimes, condition, () => measureSuspicion(condition, THRESHOLD))
 }
 
 test('two slow members do not delay the detection of a fast host, in the median of seven seeds', () => {
-  const { suspected } = measureDetection(twoSlowMembers)
-  expect(suspected).toBeLessThan(1.3 * measureDetection(calm).suspected)
+  expect(measureAtDefault(twoSlowMembers)).toBeLessThan(1.3 * measureAtDefault(calm))
 })
 
 test.each([
@@ -78,10 +80,9 @@ test.each([
 ])(
   'with $name, half the threshold nearly halves the time from a suspicion to the verdict, in the median of seven seeds',
   ({ condition }) => {
-    const [half = NaN, full = NaN] = [8, 16].map(
-      (phiThreshold) => measureDetection(condition, { phiThreshold }).suspected,
+    expect(measureAtDefault(condition)).toBeLessThan(
+      0.75 * measureSuspicion(condition, 2 * THRESHOLD),
     )
-    expect(half).toBeLessThan(0.75 * full)
   },
 )
 

@@ -122,8 +122,9 @@ test('without phiSuspicion, failure detection on the wan profile is slower', () 
       const since = world.now
       const dead = hosts.slice(2, 3)
       injectFault(world, { kind: 'outage', nodes: ['n3'] })
-      world.run(14_000)
-      sum += measureDetectionTime(world, dead, world.live, since) ?? Infinity
+      const measure = () => measureDetectionTime(world, dead, world.live, since)
+      world.until(() => measure() !== undefined, 14_000, 1000)
+      sum += measure() ?? Infinity
     }
     return sum
   }

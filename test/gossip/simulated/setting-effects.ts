@@ -5,6 +5,7 @@
 import { injectFault, type Fault } from '../../../simulations/engine/fault.js'
 import type { SentMessage } from '../../../simulations/engine/network.js'
 import { World } from '../../../simulations/engine/world.js'
+import { getOrCompute } from '../../../src/base/cache.js'
 import { MAX_RECEIVED_FRAME_BYTES } from '../../../src/gossip/dissemination/message-sender.js'
 import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
 import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
@@ -35,13 +36,17 @@ export function experiment(
   measure: Measure,
   idleMs = 15_000,
 ): Experiment {
-  return (settings, seed) => {
+  const run: Experiment = (settings, seed) => {
     const world = new World({ seed, settings })
     world.settle(Array.from({ length: CLUSTER_SIZE }, (_, index) => world.add(`n${index + 1}`)))
     world.run(idleMs)
     for (const fault of faults) injectFault(world, fault)
     return measure(world)
   }
+  // Several settings are compared with the same run.
+  const outcomes = new Map<string, number>()
+  return (settings, seed) =>
+    getOrCompute(outcomes, JSON.stringify([settings, seed]), () => run(settings, seed))
 }
 
 export function delayLinks(delayMs: number): Fault {
