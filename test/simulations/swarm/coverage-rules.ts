@@ -82,6 +82,7 @@ const DECIDING_FILES: readonly string[] = [
 const NON_DECIDING_FUNCTIONS: Readonly<Record<string, readonly string[]>> = {
   'cluster/changes/paxos/learner.ts': ['reportUnreadable', 'reportUnsupportedLevel'],
   'cluster/changes/proposals/proposals.ts': ['blockOversizedMove', 'mayJoinsWait'],
+  'cluster/plan/affected-ranges.ts': ['get streamedFraction', 'computeStreamedFraction'],
   'locks/acceptor-reports.ts': ['inspectLock'],
   'locks/session-table.ts': ['timeSinceRenewal'],
   'locks/configuration-probe.ts': ['get isPending'],
