@@ -1,11 +1,11 @@
 /** A tokens file is briefly empty while it is being rewritten. That must not revoke any token. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
+import { EventEmitter, once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { IncomingMessage } from 'node:http'
 import { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setImmediate as turn } from 'node:timers/promises'
 import { openAccessControl } from '../../../../src/features/security/api/access.js'
 import { createGrant } from '../../../../src/features/security/api/grants.js'
 import { reloadWatchedFiles } from '../../../../src/agent/system/file-watch.js'
@@ -23,13 +23,6 @@ afterEach(() => {
   rmSync(base, { recursive: true })
 })
 
-/** Advances the fake timers, then lets pending file reads finish, which take real time. */
-async function advanceTime(millis: number): Promise<void> {
-  jest.advanceTimersByTime(millis)
-  do await turn()
-  while (process.getActiveResourcesInfo().some((type) => /^(FSReq|CloseReq)/.test(type)))
-}
-
 test('a token is revoked only if it stays absent from the file', async () => {
   const file = join(base, 'tokens')
   const { token, line } = createGrant('ann', 'read')
@@ -38,19 +31,33 @@ test('a token is revoked only if it stays absent from the file', async () => {
   const access = await openAccessControl(scope, file, () => undefined)
   const request = new IncomingMessage(new Socket())
   request.headers.authorization = `Bearer ${token}`
-  const write = async (text: string): Promise<void> => {
-    writeFileSync(file, text)
+  // File reads take real time. After each, the reload either pauses or ends, and then clears its finding.
+  const steps = new EventEmitter()
+  const sleep = scope.sleep.bind(scope)
+  scope.sleep = (delayMs) => {
+    steps.emit('paused')
+    return sleep(delayMs)
+  }
+  access.startReporting({ report: () => undefined, clear: () => void steps.emit('ended') })
+  const advanceUntil = (step: string, millis: number): Promise<unknown> => {
+    jest.advanceTimersByTime(millis)
+    return once(steps, step)
+  }
+  const emptyFile = (): Promise<unknown> => {
+    writeFileSync(file, '')
     reloadWatchedFiles()
-    await advanceTime(200)
+    return advanceUntil('paused', 200)
   }
   const isKnown = (): boolean => access.getGrant(request) !== undefined
-  await write('')
+
+  await emptyFile()
   expect(isKnown()).toBe(true)
-  await write(line)
-  await advanceTime(500)
+  writeFileSync(file, line)
+  await advanceUntil('ended', 500)
   expect(isKnown()).toBe(true)
-  await write('')
-  await advanceTime(500)
+
+  await emptyFile()
+  await advanceUntil('ended', 500)
   expect(isKnown()).toBe(false)
   await scope.close()
 })
