@@ -75,6 +75,8 @@ export interface FeatureState {
   withdraw?(): Promise<unknown>
   /** The second step: finishes or hands over work. Later features in the list drain first. */
   drain?(): Promise<void>
+  /** The last step, once peers know of the stop: finishes what they have already asked for. */
+  finish?(): Promise<void>
   /** Returns the URLs that the members' applications have published. */
   readonly getMemberUrls?: () => ReadonlyMap<HostId, string>
   /** Returns the locks that a stop would release. */
@@ -178,7 +180,7 @@ export interface DataPlaneHooks extends DataPlaneStatus {
 
 /** Provided by the feature that has an RPC transport on every agent. Safe stops and the tests of links need it. */
 export interface PeerRpc extends Pick<SafeStopDeps, 'call'> {
-  serve(prefix: string, service: Partial<Service>): void
+  serve(prefix: string, service: Pick<Service, 'answer'>): void
 }
 
 /** Provided by the feature that protects the agent's API and its traffic. */

@@ -106,7 +106,7 @@ export class Shutdown {
   }
 
   private async leaveGracefully(how: StopMode): Promise<void> {
-    const { api, configuration, node } = this.components
+    const { api, configuration, features, node } = this.components
     this.deps.onStopping()
     this.deps.emit('agent.stopping', { how })
     if (how === 'now' || !node.view(monotonic()).started) return
@@ -124,6 +124,8 @@ export class Shutdown {
         ? toProtocolSettings(configuration.gossip).leaveTimeout + LEAVE_GOSSIP_TIMEOUT_MS
         : LEAVE_GOSSIP_TIMEOUT_MS
     await within(Promise.race([this.leftGossip.promise, this.immediateStop.promise]), timeoutMs)
+    const finished = Promise.all(features.states.flatMap((state) => state.finish?.() ?? []))
+    await Promise.race([finished, this.immediateStop.promise])
   }
 
   private async drainFeatures(): Promise<void> {

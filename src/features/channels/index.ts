@@ -1,5 +1,6 @@
 /** Messages between the instances of an application, and the URLs of those instances. */
 import { APPLICATION_METADATA_KEY } from '../../base/metadata-keys.js'
+import { warnApplication } from '../../agent/events/application-warning.js'
 import type { Feature, FeatureState, Host } from '../../agent/feature.js'
 import {
   callOverNewConnection,
@@ -82,6 +83,12 @@ function openChannels(host: Host): ChannelsState {
     },
     start() {
       if (options.server !== undefined) publishServerUrl(options.server, host.address, facade)
+    },
+    async finish() {
+      const count = await rpc.finishCalls()
+      if (count === 0 || scope.isClosed) return
+      const text = `The agent stops without waiting longer for ${count} calls of \`answer\` or \`ask\`.`
+      warnApplication(host.log, 'unfinished calls', text)
     },
     getMemberUrls: () =>
       new Map(

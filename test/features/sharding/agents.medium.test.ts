@@ -11,6 +11,7 @@ import {
   type AgentSettings,
   type Share,
 } from '../../../src/index.js'
+import { deferred } from '../../../src/agent/system/deferred.js'
 import { until } from '../../harness/until.js'
 
 const SHARD_COUNT = 256
@@ -147,3 +148,26 @@ test('a new agent takes over its shards, and a drained agent hands over all of i
   await until(() => isFullyAssigned(shares.slice(1)))
   expect(ownershipConflicts).toEqual([])
 })
+
+test.each([false, true])(
+  'a stopping agent answers the calls that it has received (ephemeral: %s)',
+  async (ephemeral) => {
+    const a = await startAgent('a', { expect: 1, ephemeral })
+    await a.joined
+    const b = await startAgent('b', { expect: 1, ephemeral })
+    await b.joined
+    const received = deferred<undefined>()
+    const answer = deferred<Uint8Array>()
+    b.channel('jobs', { answer: () => (received.resolve(undefined), answer.promise) })
+    const jobs = a.channel('jobs')
+    await until(() => jobs.others.length === 1)
+    const reply = jobs.send(b.hostId, new Uint8Array(), { wait: 60_000 })
+    reply.catch(() => undefined)
+    await received.promise
+    const stopped = b.stop('drain')
+    await until(() => jobs.others.length === 0)
+    answer.resolve(Uint8Array.of(7))
+    expect([...(await reply)]).toEqual([7])
+    await stopped
+  },
+)

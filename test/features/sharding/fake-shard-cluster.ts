@@ -55,9 +55,9 @@ export class FakeShardCluster {
   readonly unresponsive = new Set<string>()
   /** Agents that are marked down but are still members. */
   readonly down = new Set<string>()
+  private readonly announcedStops = new Set<string>()
   /** The remaining lease that every granted lock reports. */
   leaseLeftMs = Infinity
-  /** The feature level of the ring. */
   /** If true, each agent sees only its own metadata. */
   isGossipBlocked = false
   private readonly lockStates = new Map<string, LockState>()
@@ -71,7 +71,9 @@ export class FakeShardCluster {
       listeners.add(listener)
       return () => listeners.delete(listener)
     }
+    const scope = createTestScope()
     const rpc = new ApplicationRpc({
+      scope,
       rpc: {
         ask: (to, method, body, { timeout }) =>
           this.unresponsive.has(to)
@@ -81,11 +83,12 @@ export class FakeShardCluster {
       },
       addressOf: (peer) => (this.agents.has(peer) ? peer : undefined),
       isPresent: (peer) => this.agents.has(peer) && !this.down.has(peer),
+      wasStopPlanned: (peer) => this.announcedStops.has(peer),
       subscribe,
       serve: () => undefined,
     })
     const shares = new SharedGroups({
-      scope: createTestScope(),
+      scope,
       hostId,
       address: hostId,
       locks: { lock: (name, options) => this.lock(hostId, name, options) },
@@ -138,8 +141,15 @@ export class FakeShardCluster {
   kill(hostId: string): void {
     this.agents.delete(hostId)
     for (const owners of this.owners.values()) owners.delete(hostId)
-    this.emit('member.down', {})
+    this.emit('member.down', {}, hostId)
     this.rebuildRing()
+  }
+
+  /** Marks an agent down at its own request. Its connections stay open. */
+  announceStop(hostId: string): void {
+    this.announcedStops.add(hostId)
+    this.down.add(hostId)
+    this.emit('member.down', {}, hostId)
   }
 
   /** Releases the locks of all killed agents. */
@@ -174,20 +184,19 @@ export class FakeShardCluster {
     this.emitRingChanged()
   }
 
-  /** @param only the one agent to notify; by default all are notified */
-  emit(event: string, details: EmittedEvent['details'], only?: string): void {
+  /** @param hostId the member that the event concerns */
+  private emit(event: string, details: EmittedEvent['details'], hostId = ''): void {
     const fields = {
       id: '',
       time: '',
       level: 'info',
       event,
       node: '',
-      hostId: '',
+      hostId,
       agent: '',
     } as const
-    for (const [hostId, { listeners }] of this.agents)
-      if (only === undefined || only === hostId)
-        for (const listener of listeners) listener({ ...fields, details })
+    for (const { listeners } of this.agents.values())
+      for (const listener of listeners) listener({ ...fields, details })
   }
 
   private recordOwner(shard: string, hostId: string, token: number): void {

@@ -1,6 +1,6 @@
 /** Tests shard groups from the application's point of view: shard handover and request routing. */
 import { expect, jest, test } from '@jest/globals'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import { assertDefined } from '../../../src/base/assert.js'
 import { RpcError } from '../../../src/base/rpc.js'
 import { WORK_STOP_MS } from '../../../src/cluster/lock-durations.js'
@@ -8,6 +8,7 @@ import { deferred } from '../../../src/agent/system/deferred.js'
 import { forwardToOwner } from '../../../src/features/sharding/agent/forwarding.js'
 import type { ShareReply } from '../../../src/features/sharding/agent/share-messages.js'
 import type { Share, ShareOptions } from '../../../src/features/sharding/agent/shared-group.js'
+import { advanceUntil, withFakeTimers } from '../../harness/fake-timers.js'
 import { awaitWithTimeout, until } from '../../harness/until.js'
 import { FakeShardCluster } from './fake-shard-cluster.js'
 
@@ -26,6 +27,23 @@ function addGroupMember(
   const echo = (_shard: number, key: string, request: Uint8Array): Uint8Array =>
     encodeText(`${hostId} has ${key}: ${decodeText(request)}`)
   return cluster.joinGroup(hostId, 'rooms', { parts: SHARD_COUNT, answer: echo, ...options })
+}
+
+/** Returns a key of the given shard. */
+function findKey(share: Share, part: number | undefined): string {
+  return assertDefined(
+    KEYS.find((key) => share.partOf(key) === part),
+    'a key',
+  )
+}
+
+/** Advances virtual time in steps, between which promises and immediates run. */
+async function advanceBy(durationMs: number): Promise<void> {
+  for (let elapsedMs = 0; elapsedMs < durationMs; elapsedMs += 250) {
+    await turn()
+    jest.advanceTimersByTime(250)
+  }
+  await turn()
 }
 
 /** Returns whether every shard has exactly one owner and every member owns some. */
@@ -186,6 +204,85 @@ test('no request is sent to an owner that is known to be down', async () => {
   await expect(a.ask(key, encodeText('1'), { wait: 500 })).rejects.toMatchObject({
     code: 'share.late',
   })
+})
+
+test('a request to an owner that announces its stop, and then dies, ends before its timeout', () =>
+  withFakeTimers(async () => {
+    const cluster = new FakeShardCluster()
+    const a = addGroupMember(cluster, 'a', { parts: 2 })
+    const b = addGroupMember(cluster, 'b', { parts: 2, answer: () => new Promise(() => undefined) })
+    await advanceUntil(() => a.own.length === 1 && b.own.length === 1)
+    const key = findKey(b, b.own[0])
+    const reply = a.ask(key, encodeText('1'), { wait: Infinity }).catch((error: unknown) => error)
+    cluster.announceStop('b')
+    await advanceBy(1000)
+    expect(await Promise.race([reply, Promise.resolve('pending')])).toBe('pending')
+    await advanceBy(10_000)
+    expect(await reply).toMatchObject({ code: 'share.unsure' })
+  }))
+
+test('in stop, the owner of a key is the instance that starts its shard next', async () => {
+  const cluster = new FakeShardCluster()
+  const named = new Map<number, string | undefined>()
+  const handovers: [string | undefined, string][] = []
+  const shares = new Map<string, Share>()
+  const join = (hostId: string): void => {
+    const share: Share = addGroupMember(cluster, hostId, {
+      parts: 8,
+      start: (part) => named.has(part) && handovers.push([named.get(part), hostId]),
+      stop: (part) => named.set(part, share.owner(findKey(share, part))?.hostId),
+    })
+    shares.set(hostId, share)
+  }
+  const isSettled = (): boolean =>
+    [...shares.values()].every(({ own }) => own.length >= Math.floor(8 / shares.size)) &&
+    [...shares.values()].flatMap(({ own }) => own).length === 8
+  for (const hostId of ['a', 'b', 'c', 'd']) {
+    join(hostId)
+    await until(isSettled)
+  }
+  for (const hostId of ['a', 'b', 'c']) {
+    await shares.get(hostId)?.close()
+    shares.delete(hostId)
+    await until(isSettled)
+  }
+  expect(handovers.length).toBeGreaterThan(8)
+  expect(handovers.filter(([expected, actual]) => expected !== actual)).toEqual([])
+  await shares.get('d')?.close()
+  expect(new Set(named.values())).toEqual(new Set([undefined]))
+})
+
+test('requests that a leaving instance has begun, or needs for an answer, reach the next owner', async () => {
+  const cluster = new FakeShardCluster()
+  const called = deferred<undefined>()
+  const resumed = deferred<undefined>()
+  const a: Share = addGroupMember(cluster, 'a', {
+    parts: 2,
+    answer: async () => {
+      called.resolve(undefined)
+      await resumed.promise
+      return a.ask(findKey(a, 1), encodeText('nested'))
+    },
+  })
+  await until(() => a.own.length === 2)
+  const outer = a.ask(findKey(a, 0), encodeText('outer'))
+  await called.promise
+  addGroupMember(cluster, 'b', { parts: 2 })
+  const closed = a.close()
+  const begun = a.ask(findKey(a, 0), encodeText('begun'))
+  resumed.resolve(undefined)
+  expect((await Promise.all([outer, begun])).map(decodeText)).toEqual([
+    `b has ${findKey(a, 1)}: nested`,
+    `b has ${findKey(a, 0)}: begun`,
+  ])
+  await closed
+})
+
+test('a request of the last instance fails with share.closed when that instance leaves', async () => {
+  const a = addGroupMember(new FakeShardCluster(), 'a')
+  const reply = a.ask('lobby', encodeText('1'), { wait: Infinity })
+  void a.close()
+  await expect(reply).rejects.toMatchObject({ code: 'share.closed' })
 })
 
 test("a lost lock aborts the shard's signal, and the shard restarts", async () => {

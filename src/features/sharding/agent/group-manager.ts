@@ -4,7 +4,7 @@
  */
 import { SHARES_METADATA_KEY, type ReservedKey } from '../../../base/metadata-keys.js'
 import type { Address } from '../../../base/machine.js'
-import type { Service } from '../../../base/rpc.js'
+import { RpcError, type Service } from '../../../base/rpc.js'
 import {
   MAX_SHARED_GROUPS,
   isValidShardCount,
@@ -34,7 +34,7 @@ const RPC_SERVICE_NAME = 'share'
 const RPC_METHOD = `${RPC_SERVICE_NAME}/ask`
 
 /** What the shared groups need from the agent. */
-export interface ShareHost extends Omit<GroupHost, 'send' | 'refreshOwners'> {
+export interface ShareHost extends Omit<GroupHost, 'send' | 'finishBeforeStop' | 'refreshOwners'> {
   readonly scope: Scope
   ring(): Ring
   /** Returns the value of a metadata key for every present member, including this agent. */
@@ -48,7 +48,7 @@ export interface ShareHost extends Omit<GroupHost, 'send' | 'refreshOwners'> {
   time(): number
   /** Subscribes to all events for the lifetime of the agent. */
   subscribe(listener: (event: EmittedEvent) => void): void
-  readonly rpc: Pick<ApplicationRpc, 'ask' | 'serve'>
+  readonly rpc: Pick<ApplicationRpc, 'ask' | 'serve' | 'finishBeforeStop'>
 }
 
 /** A joined group, and the entry that advertises it to the other agents. */
@@ -62,10 +62,10 @@ export class SharedGroups implements Pick<Service, 'answer'> {
   /** Keyed by name; at most `MAX_SHARED_GROUPS`. */
   private readonly groups = new Map<string, JoinedGroup>()
   /**
-   * Groups that the application has left but whose shards are still stopping; bounded by the groups
-   * left at the same time.
+   * Groups that the application has left. Their assignment stays current until their shards have
+   * stopped and their requests have ended. Bounded by the groups left at the same time.
    */
-  private readonly leaving = new Set<Promise<void>>()
+  private readonly leaving = new Set<SharedGroup>()
   /** Coalesces a burst of events into one recomputation. */
   private readonly refreshTimer: Timer
 
@@ -98,14 +98,14 @@ export class SharedGroups implements Pick<Service, 'answer'> {
         return host.hostId
       },
       send: (to, request, timeout) => this.send(to, request, timeout),
+      finishBeforeStop: (request) => host.rpc.finishBeforeStop(request),
       refreshOwners: () => this.refreshOwners(),
     }
     const instance = new SharedGroup(group, options, groupHost, () => {
       this.groups.delete(group)
       this.publish()
-      const closing = instance.close()
-      this.leaving.add(closing)
-      void closing.finally(() => this.leaving.delete(closing))
+      this.leaving.add(instance)
+      this.reassignLeavingGroup(instance)
     })
     this.groups.set(group, { membership: { group, parts, since: this.host.time() }, instance })
     const rejection =
@@ -127,7 +127,7 @@ export class SharedGroups implements Pick<Service, 'answer'> {
   /** Leaves all groups. Resolves once other instances can take over the shards. */
   async close(): Promise<void> {
     for (const { instance } of this.groups.values()) void instance.close()
-    await Promise.all(this.leaving)
+    await Promise.all([...this.leaving].map((instance) => instance.close()))
   }
 
   async answer(method: string, body: Uint8Array, from: Address): Promise<Uint8Array> {
@@ -140,6 +140,7 @@ export class SharedGroups implements Pick<Service, 'answer'> {
   }
 
   private async send(to: HostId, request: ShareRequest, timeout: number): Promise<ShareReply> {
+    if (this.host.scope.isClosed) throw new RpcError('closed', 'the agent has stopped')
     const reply = decodeShareReply(
       await this.host.rpc.ask(to, RPC_METHOD, encodeShareRequest(request), { timeout }),
     )
@@ -149,6 +150,9 @@ export class SharedGroups implements Pick<Service, 'answer'> {
 
   private refreshOwners(): void {
     const ring = this.host.ring()
+    for (const instance of this.leaving)
+      if (instance.isFinished) this.leaving.delete(instance)
+      else this.reassignLeavingGroup(instance)
     for (const [group, { membership, instance }] of this.groups) {
       const all = this.listParticipants(group)
       const [first = membership] = all
@@ -161,6 +165,16 @@ export class SharedGroups implements Pick<Service, 'answer'> {
         instance.reassignShards(ring, new Set(compatible.map(({ hostId }) => hostId)))
       }
     }
+  }
+
+  /**
+   * Assigns the shards to the instances that remain. None remains if the group was left because it
+   * has another shard count.
+   */
+  private reassignLeavingGroup(instance: SharedGroup): void {
+    const all = this.listParticipants(instance.group)
+    const remaining = all.filter(({ parts }) => parts === instance.parts && parts === all[0]?.parts)
+    instance.reassignShards(this.host.ring(), new Set(remaining.map(({ hostId }) => hostId)))
   }
 
   /** Returns the present participants, in the order in which they joined the group. */

@@ -73,7 +73,8 @@ export interface Share extends AsyncDisposable {
   partOf(key: string): number
   /**
    * Returns the node that is assigned the key's shard according to the local view, or undefined if
-   * the group has no participants. The previous owner may briefly still hold the shard.
+   * the group has no participants. The previous owner may briefly still hold the shard. In `stop`,
+   * it is the shard's next owner, also when this instance is leaving.
    */
   owner(key: string): ProgramNode | undefined
   /**
@@ -83,6 +84,7 @@ export interface Share extends AsyncDisposable {
   ask(key: string, bytes: Uint8Array, options?: AskOptions): Promise<Uint8Array>
   /**
    * Leaves the group. Resolves once all local shards have stopped and others can take them over.
+   * From then on, `ask` rejects new requests.
    */
   close(): Promise<void>
 }
@@ -95,6 +97,8 @@ export interface GroupHost {
   endpoint(hostId: HostId): ProgramNode | undefined
   /** Sends a request to another participant. */
   send(to: HostId, request: ShareRequest, timeout: number): Promise<ShareReply>
+  /** Runs a request that a graceful stop of the agent waits for. */
+  finishBeforeStop<T>(request: () => Promise<T>): Promise<T>
   /** Recomputes the shard assignment immediately, instead of at the end of this event loop tick. */
   refreshOwners(): void
   warn(text: string): void
@@ -124,8 +128,12 @@ export class SharedGroup implements Share {
    * finishing their backoff.
    */
   private readonly ownersChanged = new Condition()
-  /** The error with which requests are rejected once the application has left the group. */
+  /** Why the application has left the group, once it has. */
   private closedError: ShareError | undefined
+  /** Whether all shards have stopped since then. Until they have, callbacks may need to `ask`. */
+  private hasStopped = false
+  /** The number of calls of `ask` in progress. */
+  private askCount = 0
   private warnedAt = -WARNING_INTERVAL_MS
   /** Number of times that a shard was acquired since the application joined the group. */
   acquiredCount = 0
@@ -153,6 +161,11 @@ export class SharedGroup implements Share {
     return [...this.shards.keys()].filter((part) => this.shards[part]?.isOwned)
   }
 
+  /** Whether the group has been left, and nothing needs its assignment any more. */
+  get isFinished(): boolean {
+    return this.hasStopped && this.askCount === 0
+  }
+
   partOf(key: string): number {
     return computeShard(key, this.parts)
   }
@@ -173,10 +186,13 @@ export class SharedGroup implements Share {
       const message = `The request is too large: the limits are ${MAX_SHARE_KEY_BYTES} bytes for the key and ${MAX_SHARE_PAYLOAD_BYTES} for the payload.`
       throw new ShareError('share.long', message)
     }
+    if (this.closedError !== undefined && this.hasStopped) throw this.closedError
     const part = this.partOf(key)
     const owner = (): HostId | undefined => {
-      if (this.closedError !== undefined) throw this.closedError
-      return this.findOwner(part)
+      const hostId = this.findOwner(part)
+      const isElsewhere = hostId !== undefined && hostId !== this.host.hostId
+      if (this.closedError !== undefined && !isElsewhere) throw this.closedError
+      return hostId
     }
     const send = async (to: HostId, maxWaitMs: number, timeout: number): Promise<ShareReply> => {
       const request = { group: this.group, key, maxWaitMs, bytes }
@@ -185,16 +201,19 @@ export class SharedGroup implements Share {
       if (reply === undefined) throw new RpcError('timeout', '`answer` did not return in time')
       return reply
     }
+    const backOff = (maxMs: Millis): Promise<void> => this.ownersChanged.wait(maxMs)
+    this.askCount++
     try {
-      return await forwardToOwner(
-        { findOwner: owner, send, backOff: (maxMs) => this.ownersChanged.wait(maxMs) },
-        options,
+      return await this.host.finishBeforeStop(() =>
+        forwardToOwner({ findOwner: owner, send, backOff }, options),
       )
     } catch (error) {
       const why = this.shards[part]?.failure
       if (why === undefined || !(error instanceof ShareError) || error.code !== 'share.late')
         throw error
       throw new ShareError('share.late', `${error.message} ${why}`, error)
+    } finally {
+      this.askCount--
     }
   }
 
@@ -208,10 +227,10 @@ export class SharedGroup implements Share {
 
   /** Recomputes the shard assignment after the ring or the participants may have changed. */
   reassignShards(ring: Ring, participants: ReadonlySet<HostId>): void {
-    if (this.closedError !== undefined) return
     this.ring = ring
     this.owners = assignShards(ring, this.parts, ({ id }) => participants.has(id))
     this.ownersChanged.notify()
+    if (this.closedError !== undefined) return
     const localIndex = ring.indexOf(this.host.hostId) ?? NO_OWNER
     this.owners.forEach((owner, shard) => {
       if (owner === localIndex && localIndex !== NO_OWNER) this.shards[shard]?.assign()
@@ -231,7 +250,7 @@ export class SharedGroup implements Share {
 
   /**
    * Leaves the group.
-   * @param why the error with which requests are rejected from now on
+   * @param why the error with which requests are rejected once the shards have stopped
    */
   async closeWithError(why: ShareError): Promise<void> {
     if (this.closedError === undefined) {
@@ -241,6 +260,7 @@ export class SharedGroup implements Share {
       this.onClose()
     }
     await Promise.all(this.shards.map((part) => part.unassign()))
+    this.hasStopped = true
   }
 
   /** Calls the application's handler for an owned shard, and converts the result to a reply. */
