@@ -2,10 +2,13 @@
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { maxHeaderSize } from 'node:http'
-import { MAX_BODY_BYTES } from '../../src/agent/api/body.js'
 import { READ_AHEAD_BYTES, READ_AHEAD_ROWS } from '../../src/features/kv/agent/batch-reads.js'
 import { MAX_UNSENT_BATCH_BYTES } from '../../src/features/kv/agent/kv-handlers.js'
-import { MAX_SLOW_UPLOAD_BYTES, MAX_UPLOAD_BYTES } from '../../src/agent/api/upload-memory.js'
+import {
+  MAX_BODY_BYTES,
+  MAX_INCOMPLETE_BYTES,
+  MAX_UPLOAD_BYTES,
+} from '../../src/agent/api/upload-memory.js'
 import { MAX_API_BATCH_ROWS } from '../../src/client/request-schemas.js'
 import {
   MAX_LOCK_STREAMS,
@@ -94,7 +97,7 @@ const limits: Readonly<Record<string, string>> = {
   'Concurrent reads per batch': formatCount(READ_AHEAD_ROWS),
   'Read-ahead per batch': formatBytes(READ_AHEAD_BYTES),
   'Request bodies over 64 KiB': formatBytes(MAX_UPLOAD_BYTES),
-  'Such bodies that take over 1 s to arrive': formatBytes(MAX_SLOW_UPLOAD_BYTES),
+  'The part of that for incomplete bodies': formatBytes(MAX_INCOMPLETE_BYTES),
   'Client data in flight': formatBytes(MAX_IN_FLIGHT_ROW_BYTES),
   'Writes in flight to one replica': formatBytes(MAX_IN_FLIGHT_BYTES_PER_REPLICA),
   'Unread batch responses': formatBytes(MAX_UNSENT_BATCH_BYTES),

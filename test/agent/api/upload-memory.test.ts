@@ -1,102 +1,221 @@
-/** Request bodies stay within their memory limits, and slow uploads lock no other client out. */
-import { expect, test } from '@jest/globals'
-import { MAX_BODY_BYTES } from '../../../src/agent/api/body.js'
-import { Random } from '../../../src/base/random.js'
+/** Request bodies stay within their memory limits, and only bytes that have arrived count. */
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
+import { IncomingMessage, ServerResponse } from 'node:http'
+import { Socket } from 'node:net'
+import { setImmediate as turn } from 'node:timers/promises'
+import { gzipSync } from 'node:zlib'
+import { withBody } from '../../../src/agent/api/body.js'
+import { HttpResponse } from '../../../src/agent/api/http-response.js'
 import {
-  MAX_SLOW_UPLOAD_BYTES,
+  MAX_BODY_BYTES,
+  MAX_INCOMPLETE_BYTES,
   MAX_UPLOAD_BYTES,
-  SLOW_UPLOAD_MS,
-  UNRESERVED_BODY_BYTES,
-  UploadMemory,
+  UNCOUNTED_BODY_BYTES,
 } from '../../../src/agent/api/upload-memory.js'
-import { VirtualTime } from '../../harness/virtual-time.js'
+import { Random } from '../../../src/base/random.js'
 
-const BODY = new Uint8Array(MAX_BODY_BYTES)
+const BODY = Buffer.alloc(MAX_BODY_BYTES, 'abcdefg')
+const CHUNK_BYTES = 64 * 1024
+const STEP_MS = 100
+const HANDLING_MS = 100
+const TOO_LONG = new HttpResponse(413, {})
+const CAPACITY = MAX_UPLOAD_BYTES / MAX_BODY_BYTES
 
 interface Upload {
   readonly bytes: number
-  /** How long the body takes to arrive, once the agent reads it. */
-  readonly uploadMs: number
-  readonly isChunked?: boolean
+  readonly framing?: 'length' | 'chunked' | 'gzip'
+  /** The client sends this many bytes at once, and the rest after `pauseMs`. */
+  readonly firstBytes?: number
+  readonly pauseMs?: number
+  /** After the pause, the client disconnects instead. */
+  readonly isAborted?: boolean
 }
 
-/** Clients that count the bytes of the bodies that are being read or handled. */
-class Clients {
-  readonly time = new VirtualTime()
-  heldBytes = 0
-  peakBytes = 0
-  private readonly memory = new UploadMemory(MAX_BODY_BYTES, (ms, callback) =>
-    this.time.after(ms, callback),
-  )
+type Outcome = 'served' | 'refused' | 'failed'
 
-  /** @returns whether the request was served */
-  async send({ bytes, uploadMs, isChunked = false }: Upload): Promise<boolean> {
-    const headers = isChunked
-      ? { 'transfer-encoding': 'chunked' }
-      : { 'content-length': `${bytes}` }
-    const read = (signal?: AbortSignal): Promise<Uint8Array | 'aborted'> => {
-      this.heldBytes += bytes
-      this.peakBytes = Math.max(this.peakBytes, this.heldBytes)
-      return new Promise((resolve) => {
-        this.time.after(uploadMs, () => resolve(BODY.subarray(0, bytes)))
-        signal?.addEventListener('abort', () => {
-          this.heldBytes -= bytes
-          resolve('aborted')
-        })
-      })
-    }
-    const result = await this.memory.withBody({ headers }, read, async () => {
-      await this.time.clock().sleep(50)
-      this.heldBytes -= bytes
-      return true
+/** A client whose connection, like TCP, delivers no more while the agent leaves a chunk unread. */
+class Client {
+  readonly outcome: Promise<Outcome>
+  isDone = false
+  private readonly request = new IncomingMessage(new Socket())
+  private readonly wireBytes: Buffer
+  private sendableBytes: number
+  private sentBytes = 0
+
+  constructor({ bytes, framing = 'length', firstBytes = bytes, pauseMs = 0, isAborted }: Upload) {
+    const body = BODY.subarray(0, bytes)
+    this.wireBytes = framing === 'gzip' ? gzipSync(body) : body
+    this.sendableBytes = Math.min(firstBytes, this.wireBytes.length)
+    const { request } = this
+    if (framing === 'chunked') request.headers['transfer-encoding'] = 'chunked'
+    else request.headers['content-length'] = `${this.wireBytes.length}`
+    if (framing === 'gzip') request.headers['content-encoding'] = 'gzip'
+    setTimeout(() => {
+      if (isAborted === true) request.destroy(new Error('aborted'))
+      else this.sendableBytes = this.wireBytes.length
+    }, pauseMs)
+    this.outcome = withBody(request, new ServerResponse(request), TOO_LONG, async (received) => {
+      if (received instanceof HttpResponse) return 'failed'
+      await new Promise((resolve) => setTimeout(resolve, HANDLING_MS))
+      return body.equals(received) ? 'served' : 'failed'
+    }).then((outcome) => {
+      this.isDone = true
+      return outcome ?? 'refused'
     })
-    return result === true
   }
 
-  async run(durationMs: number): Promise<void> {
-    const end = this.time.now + durationMs
-    await this.time.until(() => false, end)
-    this.time.now = end
+  /** The bytes that the agent has taken from the connection, and still holds. */
+  get heldBytes(): number {
+    return this.isDone ? 0 : this.sentBytes - this.request.readableLength
+  }
+
+  /** @returns whether the connection delivered a chunk */
+  deliver(): boolean {
+    const end = Math.min(this.sentBytes + CHUNK_BYTES, this.sendableBytes)
+    const { request } = this
+    if (this.isDone || request.destroyed || request.readableLength > 0) return false
+    if (end === this.sentBytes) return false
+    request.push(this.wireBytes.subarray(this.sentBytes, end))
+    this.sentBytes = end
+    if (end === this.wireBytes.length) {
+      request.complete = true
+      request.push(null)
+    }
+    return true
   }
 }
+
+let clients: Client[] = []
+/** The most that the agent has held, without the part of each body that it does not count. */
+let peakBytes = 0
+
+beforeEach(() => {
+  jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate'] })
+  clients = []
+  peakBytes = 0
+})
+
+afterEach(() => {
+  jest.useRealTimers()
+})
+
+function send(upload: Upload, count = 1): Promise<Outcome[]> {
+  const added = Array.from({ length: count }, () => new Client(upload))
+  clients.push(...added)
+  return Promise.all(added.map(({ outcome }) => outcome))
+}
+
+/** Delivers all that the agent accepts, a chunk of each client in turn. No time passes. */
+async function deliverAll(): Promise<void> {
+  do {
+    await turn()
+    clients = clients.filter(({ isDone }) => !isDone)
+    const counted = clients.map(({ heldBytes }) =>
+      heldBytes > UNCOUNTED_BODY_BYTES ? heldBytes : 0,
+    )
+    peakBytes = Math.max(
+      peakBytes,
+      counted.reduce((sum, bytes) => sum + bytes, 0),
+    )
+  } while (clients.filter((client) => client.deliver()).length > 0)
+}
+
+async function run(durationMs: number): Promise<void> {
+  for (let now = 0; now < durationMs; now += STEP_MS) {
+    await deliverAll()
+    jest.advanceTimersByTime(STEP_MS)
+  }
+  await deliverAll()
+}
+
+async function runToEnd(): Promise<void> {
+  while (clients.length > 0) await run(STEP_MS)
+}
+
+const count = (outcomes: readonly Outcome[], outcome: Outcome): number =>
+  outcomes.filter((each) => each === outcome).length
 
 test.each([1, 2, 3])(
   'any mix of uploads stays within the limits, and returns all of its memory (seed %i)',
   async (seed) => {
     const random = Random.from(seed)
-    const clients = new Clients()
-    for (let i = 0; i < 500; i++) {
-      const bytes = UNRESERVED_BODY_BYTES + 1 + random.int(MAX_BODY_BYTES - UNRESERVED_BODY_BYTES)
-      const upload = { bytes, uploadMs: random.pick([1, 900, 8000]), isChunked: i % 3 === 0 }
-      clients.time.after(random.int(3000), () => void clients.send(upload))
+    const finished: Promise<Outcome[]>[] = []
+    for (let i = 0; i < 400; i++) {
+      const bytes = 2 + random.int(MAX_BODY_BYTES - 1)
+      const upload = {
+        bytes,
+        framing: random.pick(['length', 'chunked'] as const),
+        firstBytes: random.int(bytes),
+        pauseMs: random.pick([0, 900, 4000]),
+        isAborted: random.int(5) === 0,
+      }
+      const outcome = send(upload)
+      if (!upload.isAborted) finished.push(outcome)
+      if (random.int(40) === 0) await run(STEP_MS)
     }
-    await clients.run(20_000)
-    expect(clients.peakBytes).toBeGreaterThan(MAX_UPLOAD_BYTES / 2)
-    expect(clients.peakBytes).toBeLessThanOrEqual(MAX_UPLOAD_BYTES + MAX_SLOW_UPLOAD_BYTES)
-    expect(clients.heldBytes).toBe(0)
+    await runToEnd()
+    expect(count((await Promise.all(finished)).flat(), 'failed')).toBe(0)
+    expect(peakBytes).toBeGreaterThan(MAX_INCOMPLETE_BYTES)
+    expect(peakBytes).toBeLessThanOrEqual(MAX_UPLOAD_BYTES)
 
-    const fitting = MAX_UPLOAD_BYTES / MAX_BODY_BYTES
-    for (let i = 0; i <= fitting; i++) void clients.send({ bytes: MAX_BODY_BYTES, uploadMs: 100 })
-    await clients.run(1)
-    expect(clients.heldBytes).toBe(MAX_UPLOAD_BYTES)
+    peakBytes = 0
+    for (let i = 0; i <= CAPACITY; i++) {
+      void send({ bytes: MAX_BODY_BYTES })
+      await deliverAll()
+    }
+    expect(peakBytes).toBe(MAX_UPLOAD_BYTES)
+    await runToEnd()
+    const paused = { bytes: MAX_BODY_BYTES, firstBytes: MAX_BODY_BYTES - 1, pauseMs: 2500 }
+    const slow = send(paused, MAX_INCOMPLETE_BYTES / MAX_BODY_BYTES)
+    await runToEnd()
+    expect(count(await slow, 'refused')).toBe(0)
   },
 )
 
-test('uploads that stall lock out neither small nor prompt requests, and some of them finish', async () => {
-  const clients = new Clients()
-  const slow = Array.from({ length: 500 }, () =>
-    clients.send({ bytes: MAX_BODY_BYTES, uploadMs: 50_000 }),
-  )
-  const small = clients.send({ bytes: UNRESERVED_BODY_BYTES, uploadMs: 1 })
-  await clients.run(100)
-  expect(await small).toBe(true)
+test.each([
+  { bytes: 20, firstBytes: 10, framing: 'chunked' },
+  { bytes: 20, firstBytes: 10, framing: 'gzip' },
+  { bytes: MAX_BODY_BYTES, firstBytes: 8, framing: 'length' },
+  { bytes: MAX_BODY_BYTES, firstBytes: 200_000, framing: 'length' },
+  { bytes: 300_000, firstBytes: 200_000, framing: 'chunked' },
+] as const)(
+  'no request waits or is refused beside 300 uploads that pause after $firstBytes of $bytes bytes ($framing)',
+  async (upload) => {
+    const slow = send({ ...upload, pauseMs: 3000 }, 300)
+    await deliverAll()
+    for (const framing of ['length', 'chunked'] as const) {
+      const prompt = send({ bytes: MAX_BODY_BYTES, framing })
+      await run(HANDLING_MS)
+      expect(clients).toHaveLength(300)
+      expect(await prompt).toEqual(['served'])
+    }
+    await run(2900)
+    // Decompression takes real time, in which no timer may expire.
+    if (upload.framing === 'gzip') while (jest.getTimerCount() < 300) await turn()
+    await runToEnd()
+    expect(count(await slow, 'served')).toBe(300)
+  },
+)
 
-  await clients.run(3 * SLOW_UPLOAD_MS)
-  const prompt = clients.send({ bytes: MAX_BODY_BYTES, uploadMs: 10 })
-  await clients.run(100)
-  expect(await prompt).toBe(true)
+test('500 prompt uploads of the largest size are all served', async () => {
+  const outcomes = send({ bytes: MAX_BODY_BYTES }, 500)
+  await runToEnd()
+  expect(count(await outcomes, 'served')).toBe(500)
+})
 
-  await clients.run(60_000)
-  const servedCount = (await Promise.all(slow)).filter(Boolean).length
-  expect(servedCount).toBe(MAX_SLOW_UPLOAD_BYTES / MAX_BODY_BYTES)
+test('uploads that fill the memory and stall lock out neither small nor prompt requests, and some of them finish', async () => {
+  const stalling = { bytes: MAX_BODY_BYTES, firstBytes: MAX_BODY_BYTES - 1, pauseMs: 5000 }
+  const slow = send(stalling, 500)
+  await deliverAll()
+  const small = send({ bytes: UNCOUNTED_BODY_BYTES, framing: 'chunked' })
+  await run(HANDLING_MS)
+  expect(await small).toEqual(['served'])
+
+  await run(3000)
+  const prompt = send({ bytes: MAX_BODY_BYTES })
+  await run(HANDLING_MS)
+  expect(await prompt).toEqual(['served'])
+
+  await runToEnd()
+  expect(count(await slow, 'served')).toBeGreaterThanOrEqual(CAPACITY / 3)
 })

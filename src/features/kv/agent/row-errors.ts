@@ -1,5 +1,5 @@
 /** The error responses of the key-value API, each with advice. */
-import { MAX_BODY_BYTES } from '../../../agent/api/body.js'
+import { MAX_BODY_BYTES } from '../../../agent/api/upload-memory.js'
 import {
   createErrorBody,
   errorResponse,

@@ -3,7 +3,7 @@
  * as much work as a node finishes well within the default timeout. Otherwise all admitted rows would
  * compete, and time out together.
  */
-import { MAX_BODY_BYTES } from '../../../agent/api/body.js'
+import { MAX_BODY_BYTES } from '../../../agent/api/upload-memory.js'
 import { MAX_API_BATCH_ROWS } from '../../../client/request-schemas.js'
 import type { ByteSemaphore } from '../../../base/byte-semaphore.js'
 import type { RowSlicer } from './row-slicer.js'
