@@ -3,10 +3,11 @@
  * An event's own level is fixed, because it is public, and planned work causes some of those events too.
  *
  * - What planned work explains is logged as information.
- * - A wait that every start or join can have becomes a warning only if it lasts.
+ * - A wait that planned work explains is logged again at its own level if it lasts.
  * - The repetitions of a lasting condition are counted, and logged only at the level debug.
  */
 import type { Address, Millis } from '../../base/machine.js'
+import { getRingVoters, majority } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Node } from '../../node/node.js'
 import { wasStopPlanned } from '../../reports/stability.js'
@@ -14,6 +15,7 @@ import type { AgentClock } from '../system/clock.js'
 import type { Scope } from '../system/scope.js'
 import type { EmittedEvent, LogLevel } from './event-types.js'
 import { isEvent, type EventName } from './events.js'
+import { formatIsoTime } from './iso-time.js'
 import { LastingConditions } from './lasting-conditions.js'
 import type { Log } from './log.js'
 
@@ -34,22 +36,14 @@ const SUBJECT_BY_REPEATING_EVENT: ReadonlyMap<string, string | null> = new Map<
   ['seed.unresolvable', 'seed'],
 ])
 
-/**
- * A ban follows a request, or a failure that was logged. A record that stays unconfirmed is a finding.
- * The ring does not wait for laggards.
- */
-const ROUTINE_EVENTS: ReadonlySet<string> = new Set<EventName>([
-  'member.removed',
-  'ring.doubted',
-  'ring.laggards',
-  'ring.frozen',
-  'seed.silent',
-])
+interface Member {
+  readonly hostId: HostId
+}
 
 interface WarningFilterDeps {
   readonly log: Log
   readonly scope: Scope
-  readonly clock: Pick<AgentClock, 'now'>
+  readonly clock: Pick<AgentClock, 'now' | 'wall'>
   readonly node: Pick<Node, 'evidence' | 'view' | 'lazyRingView' | 'record' | 'getLastKnownAddress'>
 }
 
@@ -75,50 +69,86 @@ export class WarningFilter {
       const about = subject === null ? '' : ` ${JSON.stringify(entry.details[subject])}`
       if (!this.conditions.record(`${entry.event}${about}`)) return 'debug'
     }
-    this.watchWaits(entry)
-    return ROUTINE_EVENTS.has(entry.event) || this.isPlanned(entry) ? 'info' : entry.level
+    if (entry.event === 'ring.frozen') this.cancelFrozenWarning?.()
+    if (!this.isPlanned(entry)) return entry.level
+    // This reads the state, because an ephemeral node abandons a frozen ring without a `ring.thawed`.
+    if (entry.event === 'ring.frozen')
+      this.cancelFrozenWarning = this.warnIfLasting(
+        entry,
+        () => this.deps.node.lazyRingView().frozen,
+      )
+    else if (isEvent(entry, 'seed.silent'))
+      this.warnIfLasting(entry, () => this.isSeedMissing(entry.details.address))
+    return 'info'
   }
 
   private isPlanned(entry: EmittedEvent): boolean {
-    const hasStopped = ({ hostId }: { readonly hostId: HostId }): boolean =>
-      wasStopPlanned(this.deps.node.evidence(hostId))
-    if (isEvent(entry, 'cut.detected')) return entry.details.members.every(hasStopped)
-    if (!isEvent(entry, 'service.down')) return entry.event === 'member.down' && hasStopped(entry)
-    const { state } = entry.details
-    return state === 'down' ? hasStopped(entry) : state !== 'failing'
-  }
-
-  private watchWaits(entry: EmittedEvent): void {
-    const { scope } = this.deps
-    if (isEvent(entry, 'seed.silent'))
-      scope.after(MAX_ROUTINE_WAIT_MS, () => this.warnIfStillSilent(entry.details.address))
-    else if (entry.event === 'ring.frozen') {
-      this.cancelFrozenWarning?.()
-      this.cancelFrozenWarning = scope.after(MAX_ROUTINE_WAIT_MS, () => this.warnIfStillFrozen())
+    if (isEvent(entry, 'member.down')) return this.hasStopped(entry)
+    if (isEvent(entry, 'cut.detected')) return entry.details.members.every(this.hasStopped)
+    if (isEvent(entry, 'member.removed')) {
+      // A new agent also reports earlier bans, of members that it has never seen.
+      const kinds = this.listEvidence(entry)
+      const isUnknown = !kinds.includes('up') && !kinds.includes('down')
+      return isUnknown || kinds.includes('left') || this.hasStopped(entry)
     }
+    if (isEvent(entry, 'ring.frozen')) return !this.hasFailureCostQuorum()
+    if (isEvent(entry, 'ring.laggards')) return entry.details.hostIds.every(this.hasJustStarted)
+    if (isEvent(entry, 'seed.silent'))
+      return !this.listMembersAt(entry.details.address).some(this.hasFailed)
+    if (!isEvent(entry, 'service.down')) return false
+    const { state } = entry.details
+    return state === 'down' ? this.hasStopped(entry) : state !== 'failing'
   }
 
-  /** Reads the state, because an ephemeral node abandons a frozen ring without a `ring.thawed`. */
-  private warnIfStillFrozen(): void {
-    const { log, node } = this.deps
-    if (node.lazyRingView().frozen)
-      log.say('warn', 'A ring change has waited for a quorum of the ring voters for a minute.')
+  /** Returns a function that cancels the warning. */
+  private warnIfLasting(entry: EmittedEvent, isLasting: () => boolean): () => void {
+    const { log, scope, clock } = this.deps
+    return scope.after(MAX_ROUTINE_WAIT_MS, () => {
+      if (isLasting()) log.event({ ...entry, time: formatIsoTime(clock.wall()) })
+    })
   }
 
-  /** The absence of a seed that is a member has already been logged, as planned or not. */
-  private warnIfStillSilent(seed: Address): void {
-    const { log, node, clock } = this.deps
-    const { seeds, members } = node.view(clock.now())
+  /** A voter that an agent has not contacted since its start is absent, but not down. */
+  private hasFailureCostQuorum(): boolean {
+    const { record } = this.deps.node
+    const voters = record === undefined ? [] : getRingVoters(record.record)
+    const down = voters.filter((voter) => this.listEvidence(voter).includes('down'))
+    return voters.length - down.length < majority(voters.length) && down.some(this.hasFailed)
+  }
+
+  /** Whether a seed is still silent, other than as a member that was stopped. */
+  private isSeedMissing(seed: Address): boolean {
+    const { seeds } = this.deps.node.view(this.deps.clock.now())
     const isSilent = seeds.some(({ address, state }) => address === seed && state === 'trying')
-    // Gossip forgets a member that was stopped days ago, but the ring does not.
-    const known = [
-      ...members.map(({ address }) => address),
-      ...(node.record?.record.members ?? []).map((member) => node.getLastKnownAddress(member)),
+    const members = this.listMembersAt(seed)
+    return isSilent && (members.length === 0 || members.some(this.hasFailed))
+  }
+
+  /** Gossip forgets a member that was stopped days ago, but the ring does not. */
+  private listMembersAt(address: Address): Member[] {
+    const { node, clock } = this.deps
+    const ringMembers = node.record?.record.members ?? []
+    return [
+      ...node.view(clock.now()).members.filter((member) => member.address === address),
+      ...ringMembers.filter((member) => node.getLastKnownAddress(member) === address),
     ]
-    if (isSilent && !known.includes(seed))
-      log.say(
-        'warn',
-        `Seed ${seed} has not responded for a minute. Start it, or correct the seeds.`,
-      )
+  }
+
+  private readonly hasStopped = ({ hostId }: Member): boolean =>
+    wasStopPlanned(this.deps.node.evidence(hostId))
+
+  private readonly hasFailed = (member: Member): boolean =>
+    this.listEvidence(member).includes('down') && !this.hasStopped(member)
+
+  private readonly hasJustStarted = (hostId: HostId): boolean => {
+    const { node, clock } = this.deps
+    const upAt = node.evidence(hostId).findLast(({ kind }) => kind === 'up')?.time
+    return upAt !== undefined && clock.wall() - upAt < MAX_ROUTINE_WAIT_MS
+  }
+
+  /** Returns the kinds of a member's evidence, from when it last came up. */
+  private listEvidence({ hostId }: Member): string[] {
+    const kinds = this.deps.node.evidence(hostId).map(({ kind }) => kind)
+    return kinds.slice(Math.max(0, kinds.lastIndexOf('up')))
   }
 }

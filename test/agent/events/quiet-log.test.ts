@@ -2,7 +2,7 @@
 import { expect, jest, test } from '@jest/globals'
 import { Random } from '../../../src/base/random.js'
 import { Proposals } from '../../../src/cluster/changes/proposals/proposals.js'
-import { healPartition, partitionHosts } from '../../cluster/simulated/ring-helpers.js'
+import { partitionHosts } from '../../cluster/simulated/ring-helpers.js'
 import { AssembledCluster } from '../assembled-cluster.js'
 
 /** Returns the names of the events that an agent has logged as warnings, then its other warnings. */
@@ -14,7 +14,7 @@ function listWarnings(cluster: AssembledCluster, name: string): string[] {
   ]
 }
 
-test('a cold start, rolling restarts and a join log no warning', async () => {
+test('a cold start, rolling restarts, a join and a decommission log no warning', async () => {
   const cluster = new AssembledCluster(3)
   const { world } = cluster
   const random = Random.from(1)
@@ -32,15 +32,20 @@ test('a cold start, rolling restarts and a join log no warning', async () => {
     cluster.start(name)
     await cluster.waitForRing(3)
   }
-  cluster.start('n4')
+  const { log: joinerLog } = cluster.start('n4')
   await cluster.waitForRing(4)
-  expect([...names, 'n4'].flatMap((name) => listWarnings(cluster, name))).toEqual([])
+  const change = { kind: 'leave', hostId: world.host('n4').hostId, force: false } as const
+  world.sendCommand(world.host('n4'), { kind: 'intend', change })
+  await cluster.waitFor(() => cluster.agent('n1').record?.record.members.length === 3)
+  await world.runAsync(70_000)
+  expect(joinerLog.events.filter(({ level }) => level === 'warn')).toEqual([])
+  expect(names.flatMap((name) => listWarnings(cluster, name))).toEqual([])
   const { missed } = cluster.agent('n1').assembly.journal.getEventsSince('')
   const downs = missed.filter(({ event }) => event === 'member.down')
   expect(downs.map(({ level }) => level)).toEqual(['warn', 'warn'])
 })
 
-test('a crash is logged as a warning, but the ban of the dead node is not', async () => {
+test('a crash and the ban that follows are warnings, but not for an agent that joins later', async () => {
   const cluster = await AssembledCluster.form(3)
   const { world } = cluster
   world.crash(world.host('n3'))
@@ -50,7 +55,7 @@ test('a crash is logged as a warning, but the ban of the dead node is not', asyn
   await cluster.waitForRing(2)
   const { log } = cluster.start('n4')
   await cluster.waitFor(() => log.events.some(({ event }) => event === 'member.removed'))
-  expect(listWarnings(cluster, 'n1')).toEqual(['member.down', 'cut.detected'])
+  expect(listWarnings(cluster, 'n1')).toEqual(['member.down', 'cut.detected', 'member.removed'])
   expect(listWarnings(cluster, 'n4')).toEqual([])
 })
 
@@ -78,37 +83,72 @@ test('a seed that stays silent is one warning, after a minute', async () => {
   await cluster.world.runAsync(55_000)
   expect(listWarnings(cluster, 'n2')).toEqual([])
   await cluster.world.runAsync(600_000)
-  expect(listWarnings(cluster, 'n2')).toEqual(['message'])
+  expect(listWarnings(cluster, 'n2')).toEqual(['seed.silent'])
 })
 
-test.each([
-  { frozenMs: 30_000, warnings: 0 },
-  { frozenMs: 90_000, warnings: 1 },
-])('a ring that is frozen for $frozenMs ms is $warnings warnings', async (expected) => {
+const CHANGE = { kind: 'configure', name: 'app.color', value: 'blue' } as const
+const FAILURES = ['crash', 'partition'] as const
+type Absence = 'drain' | (typeof FAILURES)[number]
+
+/** Takes n2 and n3 out of a ring of three, and requests a change on n1. */
+async function freezeRing(absences: readonly Absence[]): Promise<AssembledCluster> {
   const cluster = await AssembledCluster.form(3)
   const { world } = cluster
-  partitionHosts(world, [world.host('n1')])
-  const change = { kind: 'configure', name: 'app.color', value: 'blue' } as const
-  world.sendCommand(world.host('n1'), { kind: 'intend', change })
-  await world.runAsync(expected.frozenMs)
-  healPartition(world)
-  await world.runAsync(60_000)
-  expect(cluster.agent('n1').assembly.journal.counts.get('ring.frozen')).toBe(1)
-  const warnings = listWarnings(cluster, 'n1').filter((each) => !/^(member|cut)\./.test(each))
-  expect(warnings).toHaveLength(expected.warnings)
+  for (const [i, absence] of absences.entries()) {
+    const host = world.host(`n${i + 2}`)
+    if (absence === 'drain') world.sendCommand(host, { kind: 'drain' })
+    else if (absence === 'partition') partitionHosts(world, [world.host('n1')])
+    else world.crash(host)
+    await world.runAsync(1000)
+  }
+  world.sendCommand(world.host('n1'), { kind: 'intend', change: CHANGE })
+  await cluster.waitFor(() => cluster.agent('n1').assembly.journal.counts.has('ring.frozen'))
+  return cluster
+}
+
+const countFrozen = (cluster: AssembledCluster): number =>
+  listWarnings(cluster, 'n1').filter((event) => event === 'ring.frozen').length
+
+test.each(
+  FAILURES.flatMap((failure): [Absence, Absence][] => [
+    ['drain', failure],
+    [failure, failure],
+  ]),
+)('after a %s and a %s, the log has every warning of the event stream', async (...absences) => {
+  const cluster = await freezeRing(absences)
+  expect(countFrozen(cluster)).toBe(1)
+  await cluster.world.runAsync(90_000)
+  const { assembly } = cluster.agent('n1')
+  const { missed } = assembly.journal.getEventsSince('')
+  const emitted = missed.filter(({ level }) => level === 'warn').map(({ event }) => event)
+  expect(new Set(listWarnings(cluster, 'n1'))).toEqual(new Set(emitted))
+  expect(countFrozen(cluster)).toBe(1)
+})
+
+test('a ring that planned stops have frozen is a warning after a minute', async () => {
+  const cluster = await freezeRing(['drain', 'drain'])
+  await cluster.world.runAsync(55_000)
+  expect(listWarnings(cluster, 'n1')).toEqual([])
+  await cluster.world.runAsync(600_000)
+  expect(listWarnings(cluster, 'n1')).toEqual(['ring.frozen'])
+})
+
+test('a ring that thaws within a minute of planned stops is no warning', async () => {
+  const cluster = await freezeRing(['drain', 'drain'])
+  await cluster.world.runAsync(30_000)
+  for (const name of ['n2', 'n3']) cluster.start(name)
+  await cluster.world.runAsync(90_000)
+  expect(listWarnings(cluster, 'n1')).toEqual([])
 })
 
 test('an agent does not run the planner to decide whether to warn of a frozen ring', async () => {
-  const cluster = await AssembledCluster.form(3)
+  const cluster = await freezeRing(['drain', 'drain'])
   const { world } = cluster
-  partitionHosts(world, [world.host('n1')])
-  const change = { kind: 'configure', name: 'app.color', value: 'blue' } as const
-  world.sendCommand(world.host('n1'), { kind: 'intend', change })
   const listBlocked = jest.spyOn(Proposals.prototype, 'listBlocked')
   await world.runAsync(90_000)
   const plans = listBlocked.mock.calls.length
   listBlocked.mockRestore()
-  expect(listWarnings(cluster, 'n1')).toContain('message')
+  expect(listWarnings(cluster, 'n1')).toContain('ring.frozen')
   expect(plans).toBe(0)
 })
 
@@ -116,12 +156,13 @@ test('an ephemeral agent that has abandoned a frozen ring does not warn of it', 
   const cluster = await AssembledCluster.form(3, { ephemeral: true })
   const { world } = cluster
   for (const name of ['n2', 'n3']) world.crash(world.host(name))
-  const change = { kind: 'configure', name: 'app.color', value: 'blue' } as const
-  world.sendCommand(world.host('n1'), { kind: 'intend', change })
+  world.sendCommand(world.host('n1'), { kind: 'intend', change: CHANGE })
   const { log, assembly } = cluster.agent('n1')
   await cluster.waitFor(() => assembly.journal.counts.has('ring.frozen'))
   for (const name of ['n4', 'n5']) cluster.start(name, { ephemeral: true })
   await cluster.waitFor(() => assembly.journal.counts.has('self.reborn'))
+  const warnings = countFrozen(cluster)
   await world.runAsync(70_000)
+  expect(countFrozen(cluster)).toBe(warnings)
   expect(log.levels).not.toContain('warn')
 })

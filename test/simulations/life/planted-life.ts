@@ -72,8 +72,8 @@ export const lifeBugs: readonly LifeBug[] = [
     check: 'warnings',
     episode: 'rolling restart',
     file: 'agent/events/warning-filter.ts',
-    right: ` || this.isPlanned(entry)`,
-    wrong: ``,
+    right: `if (!this.isPlanned(entry)) return entry.level`,
+    wrong: `if (entry.level !== undefined) return entry.level`,
   },
   {
     bug: 'no tombstone is ever dropped',

@@ -17,7 +17,7 @@ interface RaisedWarning {
   readonly label: string
   readonly text: string
   readonly rule: WarningRule | undefined
-  /** The nodes that it blames, each by its name or host ID. */
+  /** The nodes that it blames, each by its name, host ID or address. */
   readonly nodes: readonly string[]
 }
 
@@ -61,8 +61,9 @@ export class WarningCheck {
   /** @param line a warning or an error */
   checkLogLine(host: VirtualHost, { message, fields }: LoggedLine): void {
     const event = typeof fields['event'] === 'string' ? fields['event'] : 'message'
-    // An event about several members has the reporting agent as its `node`.
-    const nodes = listBlamed(fields['members'] ?? fields['node'])
+    // An event that is not about one member has the reporting agent as its `node`.
+    const subject = event === 'seed.silent' ? fields['address'] : fields['node']
+    const nodes = event === 'ring.frozen' ? [] : listBlamed(fields['members'] ?? subject)
     const warning = { label: `log ${event}`, text: message, rule: LOG_RULES[event], nodes }
     this.judge('warnings', host, warning)
   }
@@ -87,7 +88,10 @@ export class WarningCheck {
   }
 
   private toName(node: string): string {
-    return this.checks.hosts().find(({ hostId }) => hostId === node)?.name ?? node
+    return (
+      this.checks.hosts().find(({ hostId, address }) => node === hostId || node === address)
+        ?.name ?? node
+    )
   }
 
   private findCauses(host: VirtualHost, rule: WarningRule, blamed: readonly string[]): Cause[] {

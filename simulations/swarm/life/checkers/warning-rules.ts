@@ -55,6 +55,9 @@ export const FINDING_RULES: Readonly<Record<string, WarningRule>> = {
 export const LOG_RULES: Readonly<Record<string, WarningRule>> = {
   'member.down': FAULT,
   'cut.detected': FAULT,
+  'seed.silent': FAULT,
+  'member.removed': { causes: ['failure', 'failed join'], lingers: 'settling' },
+  'ring.frozen': { ...FAULT, minNodes: 2 },
   'node.stalled': { causes: ['pause'], lingers: 'spread' },
 }
 
