@@ -55,6 +55,17 @@ export interface CallOptions {
    * Requests in the same lane may queue behind each other. Requests in different lanes should not.
    */
   readonly lane?: string
+  /**
+   * Whether the lane keeps its order when its connection is replaced, which can delay requests. All
+   * requests of a lane must agree.
+   * @internal
+   */
+  readonly isOrdered?: boolean
+  /**
+   * Bytes that precede the body, so that requests to many peers can share one body.
+   * @internal
+   */
+  readonly bodyPrefix?: Uint8Array
 }
 
 // ANCHOR: rpc

@@ -6,13 +6,20 @@ import type { Socket } from 'node:net'
 import { PendingCalls, type PendingCall } from '../../core/rpc/pending-calls.js'
 import { StallWatch } from '../../core/rpc/stall-watch.js'
 import type { LinkObserver } from '../../../../base/link-observer.js'
-import type { Address } from '../../../../base/machine.js'
+import type { Address, Millis } from '../../../../base/machine.js'
+import { StopSignal } from '../../../../base/timers.js'
 import { RpcError, type StreamChunk, STREAM_WINDOW_BYTES } from '../../../../base/rpc.js'
 import { machineClock, monotonic } from '../../../../agent/system/clock.js'
 import { decodeRpcRejection } from '../../core/rpc/rpc-rejection.js'
 import { DENY_CONNECTION_LIMIT, PING_METHOD, type Frame } from './rpc-frame.js'
 import { encodeRpcHandshake, RPC_MAGIC, type RpcHandshake } from './rpc-handshake.js'
 import { RpcSocket, type Traffic, type RpcCloseReason } from './rpc-socket.js'
+
+/**
+ * Nothing waits for a connection that has been silent for this long. TCP doubles its pauses between
+ * retransmissions, so an outage can silence a connection for twice as long as it lasts.
+ */
+const MAX_SILENCE_MS: Millis = 8000
 
 /** An in-flight request or stream. */
 interface FramedCall extends PendingCall {
@@ -34,6 +41,10 @@ export class ClientConnection {
   private readonly listener: ConnectionListener
   private readonly calls: PendingCalls<FramedCall>
   private stallWatch: StallWatch | undefined
+  /** When data last arrived, or the connection last ceased to be idle. */
+  private silentSince: Millis = 0
+  /** The request that follows all others, and the signal of its response. See `waitUntilRead`. */
+  private marker: { readonly call: number; readonly ended: StopSignal } | undefined
   private lastCallId = 0
   private isHandshakeComplete = false
   private closeReason: RpcError | undefined
@@ -54,6 +65,7 @@ export class ClientConnection {
       onFrame: (frame) => this.handleFrame(frame),
       onClosed: (reason) => this.handleClose(reason),
     })
+    socket.on('data', () => (this.silentSince = monotonic()))
     this.rpcSocket.writeRaw(RPC_MAGIC)
     this.rpcSocket.send('hello', 0, undefined, encodeRpcHandshake(handshake))
   }
@@ -73,7 +85,12 @@ export class ClientConnection {
     })
   }
 
-  request(method: string, body: Uint8Array, timeout: number): Promise<Uint8Array> {
+  request(
+    method: string,
+    body: Uint8Array,
+    timeout: number,
+    bodyPrefix?: Uint8Array,
+  ): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       const call = this.nextCallId()
       this.startCall(call, {
@@ -87,7 +104,7 @@ export class ClientConnection {
         onTimeout: () =>
           reject(new RpcError('timeout', `no response to ${method} within ${timeout} ms`)),
       })
-      this.rpcSocket.send('request', call, Buffer.from(method), body)
+      this.rpcSocket.send('request', call, Buffer.from(method), body, bodyPrefix)
     })
   }
 
@@ -110,6 +127,17 @@ export class ClientConnection {
     yield* stream.readChunks(timeout)
   }
 
+  /**
+   * Resolves when the peer has read all requests, which need not be answered yet, or when the
+   * connection has closed or seems dead. Call it once, after the last request.
+   */
+  async waitUntilRead(): Promise<void> {
+    const { call, ended } = (this.marker = { call: this.nextCallId(), ended: new StopSignal() })
+    this.rpcSocket.send('request', call, PING_METHOD)
+    const getRemaining = (): Millis => this.silentSince + MAX_SILENCE_MS - monotonic()
+    while (!ended.isStopped && getRemaining() > 0) await machineClock.sleep(getRemaining(), ended)
+  }
+
   /** Closes the connection once all in-flight calls have finished. */
   closeWhenIdle(): void {
     this.calls.retire()
@@ -130,6 +158,7 @@ export class ClientConnection {
   }
 
   private startCall(callId: number, call: FramedCall): void {
+    if (this.isIdle) this.silentSince = monotonic()
     if (this.rpcSocket.isClosed)
       call.fail(this.closeReason ?? new RpcError('broken', 'the connection is closed'))
     else this.calls.add(callId, call)
@@ -145,12 +174,14 @@ export class ClientConnection {
         this.close(decodeDenial(frame))
         return
       default:
+        if (frame.call === this.marker?.call) this.marker.ended.stop()
         if (this.calls.get(frame.call)?.onFrame(frame) === true) this.calls.finish(frame.call)
     }
   }
 
   private handleClose(reason: RpcCloseReason): void {
     this.stallWatch?.stop()
+    this.marker?.ended.stop()
     this.calls.failAll(this.closeReason ?? createCloseError(reason, this.isHandshakeComplete))
     this.listener.onClosed()
   }

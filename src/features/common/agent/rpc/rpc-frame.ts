@@ -45,7 +45,7 @@ export const DENY_CONNECTION_LIMIT = Buffer.from('no room')
 
 /**
  * The method of a request with call ID 0, whose response shows only that the connection works. An
- * older agent rejects it, which shows the same.
+ * older agent rejects it, which shows the same. With another call ID, every agent rejects it.
  */
 export const PING_METHOD = Buffer.from('rpc/ping')
 
@@ -70,15 +70,17 @@ export function encodeRpcFrame(
   call: number,
   head: Uint8Array = EMPTY,
   body: Uint8Array = EMPTY,
+  bodyPrefix: Uint8Array = EMPTY,
 ): Uint8Array[] {
-  const end = RPC_HEADER_BYTES + head.length
+  const end = RPC_HEADER_BYTES + head.length + bodyPrefix.length
   const isBodyInline = body.length <= MAX_INLINE_BODY_BYTES
   const prefix = Buffer.allocUnsafe(isBodyInline ? end + body.length : end)
-  prefix.writeUInt32BE(head.length + body.length, 4)
+  prefix.writeUInt32BE(head.length + bodyPrefix.length + body.length, 4)
   prefix.writeUInt32BE(call, 8)
   prefix.writeUInt32BE(head.length, 12)
   prefix.writeUInt8(FRAME_KINDS.indexOf(kind), 12)
   prefix.set(head, RPC_HEADER_BYTES)
+  if (bodyPrefix.length > 0) prefix.set(bodyPrefix, RPC_HEADER_BYTES + head.length)
   if (isBodyInline) prefix.set(body, end)
   const checksum = crc32(prefix.subarray(4))
   prefix.writeUInt32BE(isBodyInline ? checksum : extendCrc32(body, checksum), 0)

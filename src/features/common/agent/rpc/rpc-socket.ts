@@ -89,9 +89,15 @@ export class RpcSocket {
     this.writer.write(bytes)
   }
 
-  send(kind: FrameKind, call: number, head?: Uint8Array, body?: Uint8Array): void {
+  send(
+    kind: FrameKind,
+    call: number,
+    head?: Uint8Array,
+    body?: Uint8Array,
+    bodyPrefix?: Uint8Array,
+  ): void {
     if (this.isClosed || this.socket.destroyed) return
-    for (const part of encodeRpcFrame(kind, call, head, body)) this.writeRaw(part)
+    for (const part of encodeRpcFrame(kind, call, head, body, bodyPrefix)) this.writeRaw(part)
   }
 
   /**

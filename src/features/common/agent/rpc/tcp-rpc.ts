@@ -3,6 +3,9 @@
  * peer share one connection per lane. Each stream has a connection to itself, so that requests do
  * not queue behind bulk data; the next stream may reuse it. If a connection breaks, its requests
  * fail, while a stream resumes on a new connection.
+ *
+ * A connection that is silent or stale is replaced, and its requests may still arrive. An ordered
+ * lane therefore sends nothing more until the peer has read them.
  */
 import type { Socket } from 'node:net'
 import type { LinkObserver } from '../../../../base/link-observer.js'
@@ -13,6 +16,7 @@ import { machineClock } from '../../../../agent/system/clock.js'
 import { ConnectionLimiter } from '../../../../agent/net/connection-limiter.js'
 import { STALE_SOCKET_EVENT } from '../../../../agent/net/transport-cipher.js'
 import { openResumableStream } from '../../core/rpc/resumable-stream.js'
+import { HeldRequests } from './held-requests.js'
 import { ServerConnection } from './rpc-server.js'
 import { ClientConnection } from './rpc-client.js'
 import type { RpcHandshake } from './rpc-handshake.js'
@@ -64,6 +68,8 @@ export class TcpRpc implements Rpc {
    * Outbound request connections by peer and lane, oldest first; at most `MAX_REQUEST_CONNECTIONS`.
    */
   private readonly requestConnections = new Map<string, ClientConnection>()
+  /** By peer and lane, while a replaced connection is waited for; bounded by `clients`. */
+  private readonly heldRequests = new Map<string, HeldRequests>()
   /** The connections of finished streams; bounded by the streams that were open at once. */
   private readonly idleStreamConnections = new Map<ClientConnection, IdleConnection>()
   /** Connections that are unresponsive or stale, and must not be reused. */
@@ -121,9 +127,17 @@ export class TcpRpc implements Rpc {
     to: Address,
     method: string,
     body: Uint8Array,
-    { timeout, lane = '' }: CallOptions,
+    options: CallOptions,
   ): Promise<Uint8Array> {
-    return await this.getRequestConnection(to, lane).request(method, body, timeout)
+    const { timeout, lane = '', isOrdered = false, bodyPrefix } = options
+    const key = `${to} ${lane}`
+    const held = isOrdered ? this.heldRequests.get(key) : undefined
+    if (held !== undefined)
+      return await held.add(timeout, (rest) =>
+        this.ask(to, method, body, { ...options, timeout: rest }),
+      )
+    const client = this.getRequestConnection(to, key, isOrdered)
+    return await client.request(method, body, timeout, bodyPrefix)
   }
 
   open(
@@ -188,12 +202,11 @@ export class TcpRpc implements Rpc {
     return `this node has reached its limit of ${this.servers.size} incoming connections`
   }
 
-  private getRequestConnection(to: Address, lane: string): ClientConnection {
-    const key = `${to} ${lane}`
+  private getRequestConnection(to: Address, key: string, isOrdered: boolean): ClientConnection {
     const existing = this.requestConnections.get(key)
     if (existing !== undefined) return existing
     this.evictIdleIfFull()
-    const client = this.dial(to, key)
+    const client = this.dial(to, key, isOrdered)
     this.requestConnections.set(key, client)
     return client
   }
@@ -202,7 +215,7 @@ export class TcpRpc implements Rpc {
    * Connects to a node.
    * @param key the connection's key in the request pool; empty for a stream
    */
-  private dial(to: Address, key = ''): ClientConnection {
+  private dial(to: Address, key = '', isOrdered = false): ClientConnection {
     if (this.isClosed) throw createClosedError()
     const { dial, introduce, links } = this.options
     const socket = dial(to)
@@ -210,7 +223,9 @@ export class TcpRpc implements Rpc {
     // own deadline.
     const replace = (): void => {
       this.outdatedConnections.add(client)
-      if (this.removeFromPool(key, client)) client.closeWhenIdle()
+      if (!this.removeFromPool(key, client)) return
+      if (isOrdered && !client.isIdle) void this.holdRequests(key, client)
+      client.closeWhenIdle()
     }
     const client = new ClientConnection(socket, introduce(), this.traffic, {
       onUnresponsive: replace,
@@ -228,6 +243,14 @@ export class TcpRpc implements Rpc {
     // Emitted when the connection's encryption keys are outdated, or the peer has a new instance.
     socket.once(STALE_SOCKET_EVENT, replace)
     return client
+  }
+
+  private async holdRequests(key: string, replaced: ClientConnection): Promise<void> {
+    const held = new HeldRequests()
+    this.heldRequests.set(key, held)
+    await replaced.waitUntilRead()
+    this.heldRequests.delete(key)
+    held.release()
   }
 
   /**
