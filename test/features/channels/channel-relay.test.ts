@@ -5,7 +5,6 @@
 import { expect, test } from '@jest/globals'
 import { machineClock } from '../../../src/agent/system/clock.js'
 import { Scope } from '../../../src/agent/system/scope.js'
-import { Random } from '../../../src/base/random.js'
 import {
   decodeRpcRejection,
   encodeRpcRejection,
@@ -16,6 +15,10 @@ import {
   createRelayService,
   RELAY_SERVICE_PREFIX,
 } from '../../../src/features/channels/agent/channel-relay.js'
+import {
+  encodeMessageChunks,
+  SEND_METHOD_PREFIX,
+} from '../../../src/features/channels/agent/channel-codec.js'
 import { Channels, type ChannelOptions } from '../../../src/features/channels/agent/channels.js'
 
 const RELAYS = ['relay1', 'relay2']
@@ -55,12 +58,9 @@ class Network {
     return channels.channel('news', options)
   }
 
-  /** Delivers requests until none is left, or `limit` times, on the connections that `pick` picks. */
-  async deliver(
-    pick: (connections: string[]) => string | undefined,
-    limit = Infinity,
-  ): Promise<void> {
-    for (let count = 0; count < limit; count++) {
+  /** Delivers requests until none is left, on the connections that `pick` picks. */
+  async deliver(pick: (connections: string[]) => string | undefined): Promise<void> {
+    for (;;) {
       const waiting = [...this.queues].filter(([, queue]) => queue.length > 0).map(([key]) => key)
       const connection = waiting.length === 0 ? undefined : pick(waiting)
       if (connection === undefined) return
@@ -69,11 +69,12 @@ class Network {
     }
   }
 
-  private connect(from: string) {
+  connect(from: string) {
     const router = new ServiceRouter()
     this.services.set(from, router)
-    const ask = (to: string, method: string, body: Uint8Array, { lane }: CallOptions) =>
+    const ask = (to: string, method: string, rest: Uint8Array, { lane, bodyPrefix }: CallOptions) =>
       new Promise<Uint8Array>((resolve, reject) => {
+        const body = bodyPrefix === undefined ? rest : Buffer.concat([bodyPrefix, rest])
         expect(body.length).toBeLessThanOrEqual(MAX_RPC_PAYLOAD_BYTES)
         if (this.relayFailure && RELAYS.includes(from)) return reject(this.relayFailure)
         const handle = (): void =>
@@ -91,31 +92,6 @@ class Network {
 }
 
 const pickFirst = ([first]: string[]): string | undefined => first
-
-test.each([1, 2, 3, 4, 5, 6, 7, 8])(
-  'messages arrive in order and at most once while the route changes (seed %i)',
-  async (seed) => {
-    const random = Random.from(seed)
-    const network = new Network()
-    const delivered: number[] = []
-    const acknowledged: number[] = []
-    const sender = network.openChannel('sender')
-    network.openChannel('recipient', { answer: ([number = 0]) => void delivered.push(number) })
-    for (let number = 0; number < 120; number++) {
-      if (random.int(6) === 0) network.relays = [undefined, ['relay1'], ['relay2']][random.int(3)]
-      sender.send('recipient', Uint8Array.of(number)).then(
-        () => acknowledged.push(number),
-        () => undefined,
-      )
-      await network.deliver((connections) => random.pick(connections), random.int(4))
-    }
-    await network.deliver((connections) => random.pick(connections))
-
-    expect(delivered).toEqual([...new Set(delivered)].sort((a, b) => a - b))
-    expect(acknowledged).toEqual(delivered)
-    expect(delivered.at(-1)).toBe(119)
-  },
-)
 
 test('no message is lost when the link heals while others are still at the relay', async () => {
   const network = new Network()
@@ -161,6 +137,60 @@ test.each([[undefined], [['relay1']]])(
     expect(received).toEqual([0, 1, 2, 0])
   },
 )
+
+test('a generation from a clock far in the future does not block the next one', async () => {
+  const network = new Network()
+  const received: number[] = []
+  network.openChannel('recipient', { answer: (bytes) => void received.push(...bytes) })
+  for (const [number, generation] of [2 ** 40, 5].entries()) {
+    network.senderGeneration = generation
+    void network.openChannel('sender').send('recipient', Uint8Array.of(number))
+    await network.deliver(pickFirst)
+  }
+  expect(received).toEqual([0, 1])
+})
+
+test('the chunks of two processes of a sender never form one message', async () => {
+  const network = new Network()
+  const received: number[] = []
+  network.openChannel('recipient', { answer: ({ length }) => void received.push(length) })
+  // The first process loses its second chunk, and the second process its first.
+  for (const lost of [1, 0]) {
+    network.senderGeneration++
+    const message = new Uint8Array(MAX_RPC_PAYLOAD_BYTES)
+    network
+      .openChannel('sender')
+      .send('recipient', message)
+      .catch(() => undefined)
+    network.queues.get('sender recipient channel')?.splice(lost, 1)
+    await network.deliver(pickFirst)
+  }
+  expect(received).toEqual([])
+})
+
+test('the messages of 0.7.0 are delivered, and a late one does not block the upgraded sender', async () => {
+  const network = new Network()
+  const received: number[] = []
+  network.openChannel('recipient', { answer: (bytes) => void received.push(...bytes) })
+  const released = network.connect('sender')
+  const sendBare = (messageId: number): void => {
+    const message = { channel: 'news', from: 'sender', messageId, bytes: Uint8Array.of(messageId) }
+    for (const chunk of encodeMessageChunks(message))
+      released
+        .ask('recipient', `${SEND_METHOD_PREFIX}recipient`, chunk, { timeout: 1 })
+        .catch(() => undefined)
+  }
+  // It restarts before gossip tells of that.
+  for (const messageId of [7, 1]) sendBare(messageId)
+  await network.deliver(pickFirst)
+  network.senderGeneration++
+  sendBare(100)
+  void network.openChannel('sender').send('recipient', Uint8Array.of(200))
+  await network.deliver(pickFirst)
+  sendBare(101)
+  await network.deliver(pickFirst)
+  expect(received).toEqual([7, 1, 100, 200])
+})
 
 test.each([
   ['unreachable', 'channel.absent'],

@@ -19,11 +19,11 @@ import { MAX_NAME_BYTES } from '../../../gossip/identity.js'
 /** The RPC service of the recipient. */
 export const SERVICE_PREFIX = 'channel'
 /**
- * The method for direct messages. Its name ends in the recipient's host ID, because another
- * instance may have taken over the address.
+ * The method for a bare `ChannelChunk`, which only agents up to 0.7.0 send. Its name ends in the
+ * recipient's host ID.
  */
 export const SEND_METHOD_PREFIX = `${SERVICE_PREFIX}/send/`
-/** The method for messages from a relay. */
+/** The method for a `RelayedChunk`, whether it comes from its sender or from a relay. */
 export const RELAYED_METHOD = `${SERVICE_PREFIX}/relayed`
 /** The rejection code if a message was not delivered, as when the channel is not open. */
 export const ABSENT_CODE = 'channel.absent'
@@ -52,7 +52,7 @@ export function decodeApplicationMetadata(bytes: Uint8Array): ApplicationMetadat
 }
 
 export const MAX_CHANNEL_MESSAGE_BYTES: number = 16 * 1024 * 1024
-/** An upper bound on the fields before a chunk's payload, including those for a relay. */
+/** An upper bound on the fields before a chunk's payload, including those of `RelayedChunk`. */
 const MAX_CHUNK_HEADER_BYTES = 256
 /** A chunk must fit in one RPC request. */
 const MAX_CHUNK_PAYLOAD_BYTES = MAX_RPC_PAYLOAD_BYTES - MAX_CHUNK_HEADER_BYTES
@@ -62,7 +62,7 @@ const ChannelChunk = struct({
   channel: text(MAX_NAME_BYTES),
   /** The sender's host ID. */
   from: text(MAX_NAME_BYTES),
-  /** The message's sequence number, unique per sender. */
+  /** Rises with each message of the sender's process. */
   messageId: varint,
   /** The chunk's byte offset in the message. */
   offset: varint,
@@ -96,9 +96,9 @@ export function decodeChannelChunk(body: Uint8Array): ChannelChunk | undefined {
   return decodePrefix(ChannelChunk, body)
 }
 
-/** A chunk on its way through a relay, which forwards it unchanged. */
+/** A chunk as it travels on every route. A relay forwards it unchanged. */
 const RelayedChunk = struct({
-  /** The recipient's host ID. */
+  /** The recipient's host ID, because another instance may have taken over its address. */
   to: text(MAX_NAME_BYTES),
   /** The sender's generation. */
   generation: varint,

@@ -1,7 +1,7 @@
 /**
  * Routes channel messages around a broken link, through a member that reaches both ends.
  *
- * The relay forwards each chunk as it arrives, on one connection per sender, so a route preserves
+ * The relay forwards each chunk as it arrives, on one ordered lane per sender, so a route preserves
  * order. Nothing is retried on another route, so delivery stays at most once. When the route
  * changes, a message on the old one may arrive late, and `delivery-order.ts` rejects it.
  */
@@ -15,7 +15,6 @@ import {
   decodeRelayedChunk,
   encodeRelayedChunk,
   RELAYED_METHOD,
-  SEND_METHOD_PREFIX,
   SERVICE_PREFIX,
 } from './channel-codec.js'
 
@@ -23,6 +22,7 @@ export const RELAY_SERVICE_PREFIX = 'channel-relay'
 const FORWARD_METHOD = `${RELAY_SERVICE_PREFIX}/forward`
 /** The rejection code if the relay forwarded a chunk but got no response. */
 const UNANSWERED_CODE = 'channel.unanswered'
+const NO_CHUNK = new Uint8Array()
 
 /** Creates the service with which an agent forwards the messages of other instances. */
 export function createRelayService(rpc: Pick<ApplicationRpc, 'ask'>): Pick<Service, 'answer'> {
@@ -30,7 +30,11 @@ export function createRelayService(rpc: Pick<ApplicationRpc, 'ask'>): Pick<Servi
     async answer(method, body, caller) {
       const relayed = method === FORWARD_METHOD ? decodeRelayedChunk(body) : undefined
       if (relayed === undefined) throw unknownMethodError(method)
-      const options = { timeout: relayed.timeout, lane: `${RELAY_SERVICE_PREFIX}/${caller}` }
+      const options = {
+        timeout: relayed.timeout,
+        lane: `${RELAY_SERVICE_PREFIX}/${caller}`,
+        isOrdered: true,
+      }
       try {
         return await rpc.ask(relayed.to, RELAYED_METHOD, body, options)
       } catch (error) {
@@ -80,12 +84,22 @@ export class ChannelRouter {
    * @throws {RpcError}
    */
   send(to: HostId, chunks: readonly Uint8Array[], timeout: Millis): Promise<Uint8Array[]> {
+    const { rpc, hostId } = this.deps
+    const bodyPrefix = encodeRelayedChunk({
+      to,
+      generation: this.deps.getGeneration(hostId),
+      timeout: Math.min(Math.ceil(timeout), MAX_TIMER_MS),
+      chunk: NO_CHUNK,
+    })
+    const sendChunks = (peer: HostId, method: string, lane: string): Promise<Uint8Array[]> => {
+      const options = { timeout, lane, isOrdered: true, bodyPrefix }
+      return Promise.all(chunks.map((chunk) => rpc.ask(peer, method, chunk, options)))
+    }
     const route = this.chooseRoute(to)
-    if (route !== undefined) return this.sendThroughRelay(route, to, chunks, timeout)
-    const options = { timeout, lane: SERVICE_PREFIX }
-    return Promise.all(
-      chunks.map((chunk) => this.deps.rpc.ask(to, SEND_METHOD_PREFIX + to, chunk, options)),
-    )
+    if (route === undefined) return sendChunks(to, RELAYED_METHOD, SERVICE_PREFIX)
+    // With one lane per recipient, a slow one does not hold up messages to the others.
+    const lane = `${RELAY_SERVICE_PREFIX}/${to}`
+    return this.awaitRelay(route, to, sendChunks(route.relay, FORWARD_METHOD, lane))
   }
 
   /**
@@ -102,27 +116,15 @@ export class ChannelRouter {
     return relay === undefined ? undefined : { relay, messagesInFlight: 0 }
   }
 
-  private async sendThroughRelay(
+  private async awaitRelay(
     route: RelayRoute,
     to: HostId,
-    chunks: readonly Uint8Array[],
-    timeout: Millis,
+    responses: Promise<Uint8Array[]>,
   ): Promise<Uint8Array[]> {
-    const generation = this.deps.getGeneration(this.deps.hostId)
-    const header = { to, generation, timeout: Math.min(Math.ceil(timeout), MAX_TIMER_MS) }
-    // With one lane per recipient, a slow one does not hold up messages to the others.
-    const options = { timeout, lane: `${RELAY_SERVICE_PREFIX}/${to}` }
-    const forward = (chunk: Uint8Array): Promise<Uint8Array> =>
-      this.deps.rpc.ask(
-        route.relay,
-        FORWARD_METHOD,
-        encodeRelayedChunk({ ...header, chunk }),
-        options,
-      )
     this.routes.set(to, route)
     route.messagesInFlight++
     try {
-      return await Promise.all(chunks.map(forward))
+      return await responses
     } catch (error) {
       const isUnanswered = error instanceof RpcError && error.code === UNANSWERED_CODE
       throw isUnanswered ? new RpcError('broken', error.message, error) : error

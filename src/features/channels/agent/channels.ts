@@ -2,9 +2,10 @@
  * Messaging between the instances of an application. Each agent gossips its application's URL and
  * open channels, so messages go only to instances that listen.
  *
- * Messages from one instance to another share a connection and are delivered in order. Delivery is
- * at most once: a message without a response may have arrived, and is never resent. If the
- * link between them is broken, messages go through a third member (`channel-relay.ts`).
+ * Messages from one instance to another are delivered in order: the recipient rejects one that was
+ * overtaken (`delivery-order.ts`), which an ordered lane of the RPC makes rare. Delivery is at most
+ * once: a message without a response may have arrived, and is never resent. If the link between the
+ * instances is broken, messages go through a third member (`channel-relay.ts`).
  */
 import { APPLICATION_METADATA_KEY, type ReservedKey } from '../../../base/metadata-keys.js'
 import { describeValue } from '../../../base/describe-value.js'
@@ -39,7 +40,7 @@ import {
 } from './channel-codec.js'
 import { ChannelError, type ChannelErrorCode } from './channel-error.js'
 import { ChannelRouter, type ChannelRouterDeps } from './channel-relay.js'
-import { DeliveryOrder } from './delivery-order.js'
+import { DeliveryOrder, FIRST_MESSAGE_ID } from './delivery-order.js'
 import type { ApplicationRpc } from './application-rpc.js'
 import type { Scope, Timer } from '../../../agent/system/scope.js'
 
@@ -137,6 +138,7 @@ interface PeerInstance {
 }
 
 interface PartialMessage {
+  readonly generation: number | undefined
   readonly messageId: number
   readonly chunks: Uint8Array[]
   length: number
@@ -155,7 +157,7 @@ export class Channels implements Pick<Service, 'answer'> {
   private readonly router: ChannelRouter
   private readonly order = new DeliveryOrder()
   private readonly refreshTimer: Timer
-  private lastMessageId = 0
+  private nextMessageId = FIRST_MESSAGE_ID
   private ownUrl = ''
 
   constructor(deps: ChannelsDeps) {
@@ -245,7 +247,7 @@ export class Channels implements Pick<Service, 'answer'> {
         'channel.long',
         `The message has ${size} bytes; the limit is ${MAX_CHANNEL_MESSAGE_BYTES}.`,
       )
-    const messageId = ++this.lastMessageId
+    const messageId = this.nextMessageId++
     return encodeMessageChunks({ channel, from: this.deps.hostId, messageId, bytes })
   }
 
@@ -291,24 +293,29 @@ export class Channels implements Pick<Service, 'answer'> {
     const { from, messageId } = chunk
     const isInOrder =
       relayed === undefined
-        ? this.order.admitDirect(from, this.deps.getGeneration(from), messageId)
-        : this.order.admitRelayed(from, relayed.generation, messageId)
-    if (!isInOrder)
-      throw new ServiceRejection(ABSENT_CODE, 'a later message has arrived by another route')
+        ? this.order.admitBare(from, this.deps.getGeneration(from), messageId)
+        : this.order.admit(from, relayed.generation, messageId)
+    if (!isInOrder) throw new ServiceRejection(ABSENT_CODE, 'a later message has overtaken it')
     const channel = this.open.get(chunk.channel)
     if (channel === undefined)
       throw new ServiceRejection(ABSENT_CODE, `the channel ${chunk.channel} is not open there`)
-    const bytes = this.reassemble(chunk)
+    const bytes = this.reassemble(chunk, relayed?.generation)
     return bytes === undefined ? EMPTY_RESPONSE : channel.handleMessage(bytes, chunk.from)
   }
 
   /** Returns the message once its last chunk has arrived, and undefined before that. */
-  private reassemble(chunk: ChannelChunk): Uint8Array | undefined {
+  private reassemble(chunk: ChannelChunk, generation?: number): Uint8Array | undefined {
     const { from, messageId, offset, size, bytes } = chunk
     if (offset === 0 && bytes.length === size) return bytes
     const partial =
-      offset === 0 ? { messageId, chunks: [], length: 0 } : this.partialMessages.get(from)
-    if (partial?.messageId !== messageId || partial.length !== offset)
+      offset === 0
+        ? { generation, messageId, chunks: [], length: 0 }
+        : this.partialMessages.get(from)
+    if (
+      partial?.messageId !== messageId ||
+      partial.generation !== generation ||
+      partial.length !== offset
+    )
       throw new Error('an earlier chunk of the message is missing')
     partial.chunks.push(bytes)
     partial.length += bytes.length

@@ -1,59 +1,78 @@
 /**
- * Keeps a sender's messages in order when its route changes. A message may be stuck on a broken
- * link or at a relay while later ones arrive another way. The recipient rejects it when it finally
- * arrives: channels promise order, but not delivery.
+ * Keeps a sender's messages in order, whatever connection or route they take. A message may be stuck
+ * on a silent connection or at a relay while later ones arrive another way. The recipient rejects it
+ * when it finally arrives: channels promise order, but not delivery.
  *
- * Message IDs rise within one process of the sender, which its generation identifies.
+ * Messages are ordered by the sender's generation, and then by their ID.
  */
+import type { Millis } from '../../../base/machine.js'
+import { machineClock, wallTime } from '../../../agent/system/clock.js'
 import type { HostId } from '../../../gossip/identity.js'
+import { isOlderGeneration } from '../../../gossip/table/generation.js'
+
+/**
+ * Above the ID of every bare chunk. A late one from before its sender's upgrade may be taken for the
+ * new generation's, and must not make the messages of that generation look overtaken.
+ */
+export const FIRST_MESSAGE_ID: number = 2 ** 41
+
+/** Linux retransmits for about 15 minutes. */
+const MAX_MESSAGE_DELAY_MS: Millis = 20 * 60_000
 
 interface SenderPosition {
   readonly generation: number
   lastId: number
-  /** The ID of the last message that came through a relay; 0 if none did. */
-  lastRelayedId: number
+  /** The ID of the last message that stated its generation; 0 if none did. */
+  lastStatedId: number
+  heardAt: Millis
 }
 
 export class DeliveryOrder {
-  /** By sender. Bounded by the members, through `forgetSenders`. */
+  /** By sender. Bounded by the members and the recent senders, through `forgetSenders`. */
   private readonly positions = new Map<HostId, SenderPosition>()
 
   /**
-   * Records a message that came directly, unless a later one came through a relay.
+   * Records a message, unless a later one has arrived.
    *
-   * @param generation the sender's generation according to gossip, because the message has none
    * @returns whether the message may be delivered
    */
-  admitDirect(from: HostId, generation: number, messageId: number): boolean {
+  admit(from: HostId, generation: number, messageId: number): boolean {
     const position = this.advanceTo(from, generation)
-    if (messageId < position.lastRelayedId) return false
+    if (generation !== position.generation || messageId < position.lastId) return false
     position.lastId = messageId
+    position.lastStatedId = messageId
     return true
   }
 
   /**
-   * Records a message that came through a relay, unless a later one came any way.
+   * Records a bare chunk, which states no generation. It is not compared with other bare chunks,
+   * because a lower ID may also mean that the sender has restarted.
    *
+   * @param generation the sender's generation according to gossip
    * @returns whether the message may be delivered
    */
-  admitRelayed(from: HostId, generation: number, messageId: number): boolean {
+  admitBare(from: HostId, generation: number, messageId: number): boolean {
     const position = this.advanceTo(from, generation)
-    if (generation < position.generation || messageId < position.lastId) return false
+    if (messageId < position.lastStatedId) return false
     position.lastId = messageId
-    position.lastRelayedId = messageId
     return true
   }
 
-  forgetSenders(isGone: (hostId: HostId) => boolean): void {
-    for (const from of this.positions.keys()) if (isGone(from)) this.positions.delete(from)
+  /** Forgets the senders that are no members, once none of their messages can still arrive. */
+  forgetSenders(isUnknown: (hostId: HostId) => boolean): void {
+    const cutoff = machineClock.now() - MAX_MESSAGE_DELAY_MS
+    for (const [from, { heardAt }] of this.positions)
+      if (heardAt < cutoff && isUnknown(from)) this.positions.delete(from)
   }
 
   /** Returns the sender's position, which starts over if the generation is a later one. */
   private advanceTo(from: HostId, generation: number): SenderPosition {
-    const current = this.positions.get(from)
-    if (current !== undefined && current.generation >= generation) return current
-    const position = { generation, lastId: 0, lastRelayedId: 0 }
-    this.positions.set(from, position)
+    let position = this.positions.get(from)
+    if (position === undefined || isOlderGeneration(position, { generation }, wallTime())) {
+      position = { generation, lastId: 0, lastStatedId: 0, heardAt: 0 }
+      this.positions.set(from, position)
+    }
+    if (position.generation === generation) position.heardAt = machineClock.now()
     return position
   }
 }
