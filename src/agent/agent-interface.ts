@@ -111,8 +111,32 @@ export interface AgentCore {
    * Stops the agent. `drain` announces that it goes down, and `leave` that it leaves gossip. Both
    * release all locks: their signals abort, and the work that they protect has one second to
    * finish. `now` announces nothing, like a crash, and ends that wait if a stop is in progress.
+   * Unless the agent is `ephemeral`, it remains a member of the ring, and a voter, in every mode.
    *
    * @param how defaults to `drain`
    */
   stop(how?: StopMode): Promise<void>
+  /**
+   * Leaves the cluster for good, as in a scale-down: hands over this instance's shards, then its
+   * rows and votes, and stops the agent. Its data directory cannot join again. The call waits for as
+   * long as the ring needs, unless `stop` ends the wait. For an `ephemeral` agent, it equals `stop`.
+   *
+   * @param options `force` accepts that a keyspace has fewer nodes or racks than replicas afterwards
+   * @throws {OperatorError} `change.refused` if the ring cannot do without this member. The agent
+   *   keeps running. If it lost to a simultaneous change, it has already left its shard groups.
+   *   `agent.stopped` if the agent stops first.
+   * @since 0.8.0
+   */
+  decommission(options?: { readonly force?: boolean | undefined }): Promise<void>
+  /**
+   * Removes members that are down and will not return, so that they no longer count as voters or
+   * replicas. They can never rejoin. Resolves once the ring is without them, which needs a majority
+   * of its voters.
+   *
+   * @param nodes names or host IDs
+   * @throws {OperatorError} `node.unknown`; `change.refused` if one is up, or if rows could be lost;
+   *   `agent.stopped` if the agent stops first
+   * @since 0.8.0
+   */
+  remove(nodes: readonly string[]): Promise<void>
 }

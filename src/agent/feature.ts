@@ -4,6 +4,7 @@
  */
 import type { AdvisedRejection } from '../base/advice.js'
 import type { Address, Machine, Millis } from '../base/machine.js'
+import type { MessageText } from '../base/message.js'
 import type { Service } from '../base/rpc.js'
 import type { Node, NodeCommand, NodeEvent } from '../node/node.js'
 import type { Finding } from '../reports/finding.js'
@@ -73,7 +74,9 @@ export interface FeatureState {
   onKeysChanged?(): void
   /** The first step of a graceful stop: makes clients send new work to other nodes. */
   withdraw?(): Promise<unknown>
-  /** The second step: finishes or hands over work. Later features in the list drain first. */
+  /** The second step: hands over the application's state, for which it may still need the API. */
+  handOver?(): Promise<void>
+  /** The third step: finishes the remaining work. Later features in the list drain first. */
   drain?(): Promise<void>
   /** The last step, once peers know of the stop: finishes what they have already asked for. */
   finish?(): Promise<void>
@@ -141,6 +144,8 @@ export interface Host extends CoreHost {
   explainNoRing(): Finding | undefined
   /** Call when the application needs a ring. If none forms soon, the agent logs advice. */
   expectRing(): void
+  /** Warns of a state of the cluster, which can recur. Without a log, each call is a process warning. */
+  warn(text: MessageText): void
 }
 
 /** This agent's node with its initial host ID and its name. */

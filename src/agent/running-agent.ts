@@ -72,6 +72,8 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
   /** Resolves to the address that a restart would advertise, once the current one is lost. */
   readonly newAddress = this.addressChange.promise
   private startedAt = monotonic()
+  /** Whether the data directory is that of a node that has left the ring. */
+  private hadLeftAtStart = false
 
   constructor(components: AgentComponents) {
     const system = new SystemPlatform(components)
@@ -194,16 +196,33 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
     return this.shutdown.stop(how)
   }
 
+  async decommission({ force = false } = {}): Promise<void> {
+    if (this.configuration.ephemeral) return this.stop()
+    const { leaveRing } = await import('./runtime/ring-departures.js')
+    await leaveRing(this, force, () => this.shutdown.handOver())
+    // A node that has left stops by itself, once the remaining members no longer need it for that.
+    await (this.joinStatus.hasLeftRing && !this.hadLeftAtStart ? this.ended : this.stop('leave'))
+  }
+
+  async remove(nodes: readonly string[]): Promise<void> {
+    const { removeFromRing } = await import('./runtime/ring-departures.js')
+    await removeFromRing(this, nodes)
+  }
+
+  warn(text: MessageText): void {
+    this.logAdvice(text, 'warn')
+  }
+
   explainNoRing(): Finding | undefined {
     return this.joinStatus.explainNoRing()
   }
 
   /** Logs advice, or emits a process warning if the application supplied no log. */
-  private logAdvice(text: MessageText): void {
+  private logAdvice(text: MessageText, level: 'info' | 'warn' = 'info'): void {
     const { log, configuration } = this.components
     const message = renderForOrigins(configuration.origins, text)
     if (log === silentLog) process.emitWarning(message, { type: 'MurmurationWarning' })
-    else log.say('info', message)
+    else log.say(level, message)
   }
 
   /** Watches the sockets, the certificate and the tokens file. */
@@ -240,6 +259,7 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
       case 'gossip.started':
         this.manifest.update(event.self)
         this.markDirectoryIfLeft()
+        this.warnIfLeftBefore()
         this.emitReady(event.self.generation)
         break
       case 'self.reborn':
@@ -289,6 +309,16 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
   private markDirectoryIfLeft(): void {
     const reason = this.joinStatus.hasLeftRing ? this.joinStatus.banReason : undefined
     if (reason !== undefined) this.manifest.markLeft(reason)
+  }
+
+  /** A scale-up may reuse the directory of a decommissioned instance, which then gets no shards. */
+  private warnIfLeftBefore(): void {
+    this.hadLeftAtStart = this.joinStatus.hasLeftRing
+    if (this.hadLeftAtStart)
+      this.warn(
+        `The node in ${resolve(this.configuration.dataDir)} has left the ring for good. To join ` +
+          'as a new node, stop this instance and delete that directory.',
+      )
   }
 
   private createSeedContact(): SeedContact {

@@ -105,12 +105,18 @@ export class Shutdown {
     for (const state of this.components.features.states) await state.withdraw?.()
   }
 
+  /** Resolves once the application has handed over its state. */
+  async handOver(): Promise<void> {
+    for (const state of this.components.features.states) await state.handOver?.()
+  }
+
   private async leaveGracefully(how: StopMode): Promise<void> {
     const { api, configuration, features, node } = this.components
     this.deps.onStopping()
     this.deps.emit('agent.stopping', { how })
     if (how === 'now' || !node.view(monotonic()).started) return
     await Promise.race([this.withdraw(), this.immediateStop.promise])
+    await Promise.race([this.handOver(), this.immediateStop.promise])
     // Finish client requests before peers learn that this node is gone.
     const drained = Promise.all([api?.drain(), this.drainFeatures()])
     await Promise.race([drained, this.immediateStop.promise])

@@ -12,6 +12,7 @@ import { createLockReportHandlers } from './agent/lock-reports.js'
 import { AgentLocks, type LockOptions } from './agent/locks.js'
 import type { Lock } from './agent/lock-handle.js'
 import { ReleaseOnExit } from './agent/release-on-exit.js'
+import { describeVoterShortage, findVoterShortage, VoterWatch } from './agent/voter-watch.js'
 
 /** The members of `Agent` for locks and leader election. */
 export interface LocksFacade {
@@ -84,9 +85,12 @@ function openLocks(host: Host): LocksState {
       collectSelfReportedFindings(node.view(monotonic())).find(
         ({ code }) => code === 'locks.resting',
       ),
+    findVoterShortage: () => findVoterShortage(node),
     warn: (text) => host.log.say('warn', text),
   })
   const watchLease = createLeaseWatch(locks)
+  /** Starts with the first request for a lock, because nobody else misses the voters. */
+  let voterWatch: VoterWatch | undefined
   const releaseOnExit = new ReleaseOnExit(() =>
     node
       .createExitMessages()
@@ -109,6 +113,10 @@ function openLocks(host: Host): LocksState {
         : findings.report(
             createFinding('locks.resting', { resetAt: wallTime(), until: wallTime() + event.left }),
           )
+    if ('claim' in event)
+      voterWatch ??= new VoterWatch(scope, node, (shortage) =>
+        host.warn(describeVoterShortage(shortage)),
+      )
     // Prepare the release on exit first, because the process may die as soon as the application has
     // the lock.
     if (event.kind === 'lock.granted') {
@@ -130,6 +138,7 @@ function openLocks(host: Host): LocksState {
       const { kind } = event
       if (kind === 'ring.changed' || kind === 'member.up' || kind === 'self.reborn')
         releaseOnExit.updateDatagrams()
+      if (kind === 'ring.changed' || kind.startsWith('member.')) voterWatch?.update()
     },
     // The prepared release must be encrypted with the current key.
     onKeysChanged: () => releaseOnExit.updateDatagrams(),

@@ -4,6 +4,7 @@ import { monotonic } from '../../agent/system/clock.js'
 import { within } from '../../agent/system/deferred.js'
 import type { Millis } from '../../base/machine.js'
 import { feature as channelsFeature } from '../channels/index.js'
+import { explainUnavailableLocks } from '../locks/agent/lock-error.js'
 import { feature as locksFeature } from '../locks/index.js'
 import { ShareError } from './agent/share-error.js'
 import type { Share, ShareOptions } from './agent/shared-group.js'
@@ -48,7 +49,7 @@ export const feature: Feature<ShardingState> = {
           return groups.share(group, options)
         }),
     }
-    return { facade, drain: handOver, getGroups: () => groups?.joinedGroups ?? [] }
+    return { facade, handOver, getGroups: () => groups?.joinedGroups ?? [] }
   },
 
   metrics({ features }, report) {
@@ -73,6 +74,7 @@ function createShareHost(host: Host): ShareHost {
     },
     address,
     locks: sources.features.get(locksFeature).locks,
+    explainNoLocks: () => explainUnavailableLocks(sources.features.get(locksFeature).locks.host),
     rpc: sources.features.get(channelsFeature).getRpc(),
     ring: () => owners.ring,
     endpoint: (hostId) => owners.findNode(hostId),

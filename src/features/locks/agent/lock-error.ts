@@ -10,6 +10,7 @@ import { getNodeName, type RingRecord } from '../../../cluster/record/record.js'
 import type { Finding } from '../../../reports/finding.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { AdvisedError, type AdviceByCode } from '../../../agent/advised-error.js'
+import { describeDownVoters, type VoterShortage } from './voter-watch.js'
 
 /** The holder of a lock, in a form for display. */
 export interface LockHolder {
@@ -103,6 +104,8 @@ export interface LockRingView {
   explainNotJoined(): Pick<Finding, 'what' | 'next'> | undefined
   /** Explains why live voters grant no locks yet. Undefined if no voter is in a grace period. */
   explainGracePeriod?(): Pick<Finding, 'what' | 'next'> | undefined
+  /** Undefined if the lock voters have a member to spare. */
+  findVoterShortage?(): VoterShortage | undefined
 }
 
 export type LockEventByKind<Kind extends LockEvent['kind']> = Extract<
@@ -132,6 +135,11 @@ export function createNoResponseError(
   return why === 'ring' ? createNoVotersError(ring) : createNoMajorityError(ring)
 }
 
+/** Returns why no lock at all can be granted, if the agent knows that without asking the voters. */
+export function explainUnavailableLocks(ring: LockRingView): LockError | undefined {
+  return ring.record()?.locks ? explainNoMajority(ring) : createNoVotersError(ring)
+}
+
 /** Creates the error that explains why a lock was lost. */
 export function createLostLockError({ name, why }: LockEventByKind<'lock.lost'>): LockError {
   const reason =
@@ -156,9 +164,21 @@ function formatHolderSuffix(holder: LockHolder | null): string {
 }
 
 function createNoMajorityError(ring: LockRingView): LockError {
+  return (
+    explainNoMajority(ring) ??
+    new LockError('lock.majority', 'No majority of the lock voters is responding.')
+  )
+}
+
+function explainNoMajority(ring: LockRingView): LockError | undefined {
+  const shortage = ring.findVoterShortage?.()
+  if (shortage?.hasMajority === false)
+    return new LockError(
+      'lock.majority',
+      `No majority of the lock voters is responding: ${describeDownVoters(shortage)}.`,
+    )
   const gracePeriod = ring.explainGracePeriod?.()
-  if (gracePeriod === undefined)
-    return new LockError('lock.majority', 'No majority of the lock voters is responding.')
+  if (gracePeriod === undefined) return undefined
   const message = msg`Locks are not available yet: ${gracePeriod.what}.`
   return new LockError('lock.majority', message, null, gracePeriod.next)
 }

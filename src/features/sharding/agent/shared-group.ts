@@ -94,6 +94,8 @@ export interface GroupHost {
   readonly hostId: HostId
   readonly address: Address
   readonly locks: Pick<AgentLocks, 'lock'>
+  /** Returns why no lock can be granted, if the agent knows of a reason. */
+  explainNoLocks?(): Error | undefined
   endpoint(hostId: HostId): ProgramNode | undefined
   /** Sends a request to another participant. */
   send(to: HostId, request: ShareRequest, timeout: number): Promise<ShareReply>
@@ -208,7 +210,7 @@ export class SharedGroup implements Share {
         forwardToOwner({ findOwner: owner, send, backOff }, options),
       )
     } catch (error) {
-      const why = this.shards[part]?.failure
+      const why = this.host.explainNoLocks?.()?.message ?? this.shards[part]?.failure
       if (why === undefined || !(error instanceof ShareError) || error.code !== 'share.late')
         throw error
       throw new ShareError('share.late', `${error.message} ${why}`, error)

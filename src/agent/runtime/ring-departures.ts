@@ -1,0 +1,137 @@
+/**
+ * Takes members out of the ring for an application, which may have no API to ask. The changes pass
+ * the same checks as an operator's.
+ */
+import { describeSteps, type AdvisedStep } from '../../base/advice.js'
+import { msg, type MessageText } from '../../base/message.js'
+import { toSentence } from '../../base/sentence.js'
+import { getRemovedHosts, type RingChange } from '../../cluster/change-request.js'
+import { findRingMember } from '../../cluster/record/record.js'
+import type { HostId } from '../../gossip/identity.js'
+import { forecastChange } from '../api/change-forecast.js'
+import { HttpResponse } from '../api/http-response.js'
+import { resolveRingMember } from '../api/resolve-node.js'
+import type { ApiSources } from '../api/sources.js'
+import { OperatorError } from '../failure.js'
+import { deferred } from '../system/deferred.js'
+
+type Departure = Extract<RingChange, { kind: 'leave' | 'remove' }>
+
+interface DepartureDeps {
+  readonly sources: ApiSources
+  warn(text: MessageText): void
+}
+
+/**
+ * Resolves once this node is no member of a ring.
+ *
+ * @param handOver ends the application's work. It comes first, because replicas reject the
+ *   requests of a node that has left, so the application could no longer save its state.
+ * @throws {OperatorError} change.refused, agent.stopped
+ */
+export async function leaveRing(
+  deps: DepartureDeps,
+  force: boolean,
+  handOver: () => Promise<void>,
+): Promise<void> {
+  const change = { kind: 'leave', hostId: deps.sources.view().self, force } as const
+  checkChange(change, deps)
+  await handOver()
+  await applyChange(change, deps)
+}
+
+/**
+ * Resolves once these nodes are no members of the ring.
+ * @throws {OperatorError} node.unknown, change.refused, agent.stopped
+ */
+export async function removeFromRing(deps: DepartureDeps, nodes: readonly string[]): Promise<void> {
+  const hostIds = new Set(nodes.map((node) => resolveDownMember(node, deps.sources)))
+  const change = { kind: 'remove', hostIds: [...hostIds].sort(), loseData: false } as const
+  checkChange(change, deps)
+  await applyChange(change, deps)
+}
+
+function resolveDownMember(node: string, sources: ApiSources): HostId {
+  const hostId = resolveRingMember(node, sources)
+  if (hostId instanceof HttpResponse)
+    throw new OperatorError(
+      'node.unknown',
+      `${node} does not name exactly one member of the ring.`,
+      'Pass a host ID from `agent.ring().members`.',
+    )
+  if (sources.view().members.some((each) => each.hostId === hostId && each.liveness === 'up'))
+    throw createRefusal(`${node} is up`, 'Call `agent.decommission()` in that instance instead.')
+  return hostId
+}
+
+/** Throws if the ring would refuse the change, and warns if it needs an operator to proceed. */
+function checkChange(change: Departure, deps: DepartureDeps): void {
+  const { sources } = deps
+  const record = sources.record()
+  if (record === undefined || getProgress(change, sources) !== 'not requested') return
+  const { preview, advisedSteps } = forecastChange([change], record, sources, false)
+  if (preview.kind === 'refused' || preview.kind === 'cycle')
+    throw createRefusal(preview.why, advisedSteps)
+  if (preview.kind === 'waits' && advisedSteps.length > 0)
+    deps.warn(msg`A change of the ring has to wait: ${preview.why}. ${describeSteps(advisedSteps)}`)
+}
+
+/**
+ * Requests the change and waits for its end. It follows the members, not the request, because the
+ * ring may resubmit a request under another ID, and another agent may have made the same one.
+ */
+async function applyChange(change: Departure, deps: DepartureDeps): Promise<void> {
+  const { sources } = deps
+  const { signal } = sources.scope
+  if (!signal.aborted && getProgress(change, sources) === 'not requested') {
+    const rejection = sources.command({ kind: 'intend', change })
+    if (rejection !== undefined) throw createRefusal(rejection.reason, rejection.steps ?? [])
+  }
+  const ended = deferred<undefined>()
+  const update = (): void => {
+    if (signal.aborted || getProgress(change, sources) !== 'requested') ended.resolve(undefined)
+  }
+  const unsubscribe = sources.journal.subscribe(({ event }) => {
+    if (event.startsWith('ring.')) update()
+  })
+  signal.addEventListener('abort', update)
+  update()
+  await ended.promise
+  unsubscribe()
+  signal.removeEventListener('abort', update)
+
+  if (getProgress(change, sources) === 'done') return
+  if (signal.aborted)
+    throw new OperatorError(
+      'agent.stopped',
+      'The agent stopped before the ring had changed.',
+      'Check `agent.members()` in another instance, and `remove` the members that will not return.',
+    )
+  // A change that was possible may have lost to another one, as when two members leave at once.
+  checkChange(change, deps)
+  throw createRefusal('the change was cancelled', 'Request it again if you still need it.')
+}
+
+function getProgress(
+  change: Departure,
+  sources: ApiSources,
+): 'not requested' | 'requested' | 'done' {
+  const record = sources.record()?.record
+  const remaining = listDeparting(change).filter((id) => record && findRingMember(record, id))
+  if (record === undefined || remaining.length === 0) return 'done'
+  const departing = [
+    ...sources.ring().localRequests.flatMap((request) => listDeparting(request.change)),
+    ...record.moves.flatMap(({ kind, nodes, stage }) =>
+      kind === change.kind && stage !== 'back' ? nodes : [],
+    ),
+  ]
+  return remaining.every((hostId) => departing.includes(hostId)) ? 'requested' : 'not requested'
+}
+
+function listDeparting(change: RingChange): readonly HostId[] {
+  return change.kind === 'leave' ? [change.hostId] : getRemovedHosts(change)
+}
+
+function createRefusal(why: string, next: string | readonly AdvisedStep[]): OperatorError {
+  return new OperatorError('change.refused', toSentence(why), next)
+}
