@@ -81,7 +81,15 @@ export type GossipEvent =
   /**
    * This node started a new generation, for example because other nodes reported that it had left.
    */
-  | { readonly kind: 'self.reborn'; readonly self: Identity }
+  | {
+      readonly kind: 'self.reborn'
+      readonly self: Identity
+      /**
+       * Set if the node ran without a break, and only discarded deleted metadata.
+       * @internal
+       */
+      readonly isRenewal?: true
+    }
   | { readonly kind: 'seed.joined'; readonly address: Address; readonly member: Identity }
   | { readonly kind: 'seed.silent'; readonly address: Address; readonly tries: number }
   /** This node exchanged a message with a node of another cluster or ring. Nothing was merged. */

@@ -402,7 +402,7 @@ export const protocolSettings = {
     min: 1024,
     max: 1048576,
     why:
-      'Maximum size of the metadata that one node publishes, keys included. Once deleted keys fill it, ' +
+      'Maximum size of the metadata that one node publishes, keys included. Once deleted keys take as much again, ' +
       'the node discards them by starting a new generation, and keeps its locks.',
   },
   inlineMetadataBytes: {

@@ -34,7 +34,7 @@ export class MemberMachine implements Machine<MemberCommand, MemberEvent> {
   /** When gossip's table became complete. */
   private syncedAt: Millis = NEVER
   private isListComplete = false
-  /** Gossip cannot announce a leave until it has stored a new generation, as after compaction. */
+  /** Gossip cannot announce a leave while it is storing the generation that it starts in. */
   private isLeaveDeferred = false
 
   constructor(

@@ -60,7 +60,6 @@ export type NodeCommand = GossipCommand | RingCommand | LockCommand
 /** The events that a node emits to its host, which turns them into the public agent events. */
 export type NodeEvent = GossipEvent | RingEvent | LockEvent
 
-type PublishCommand = Extract<GossipCommand, { readonly kind: 'publish' }>
 type Effects = readonly Effect<NodeEvent>[]
 
 const RESERVED_TOKENS_KEY_REJECTION: Effect<NodeEvent> = {
@@ -119,11 +118,6 @@ export class Node
    * Whether this ephemeral node was removed from the cluster while it was paused or partitioned.
    */
   private isBanned = false
-  /**
-   * Whether the generation that is starting only discards deleted keys. The lock sessions then go on
-   * under the earlier one, which the lock voters never compare with gossip's.
-   */
-  private isCompactingMetadata = false
   /**
    * When the lock lease of the previous host ID ended. Holders are notified of the loss only after
    * the identity has changed.
@@ -233,7 +227,7 @@ export class Node
         const isBehind = this.isBehind(now)
         const isTakenOver = this.consensus.takeOverUpdate(command.key, command.value)
         return this.runConsensus(
-          isTakenOver ? [] : this.publishMetadata(command, now),
+          isTakenOver ? [] : this.gossip.command(command, now),
           now,
           isBehind,
         )
@@ -254,15 +248,6 @@ export class Node
       default:
         return this.runConsensus(this.gossip.command(command, now), now)
     }
-  }
-
-  /** Discards the deleted keys first, if only they keep the entry from fitting into the quota. */
-  private publishMetadata(command: PublishCommand, now: Millis): Effects {
-    const { gossip } = this
-    const deletedKeys = gossip.nodeMetadata.findKeysToDiscard(command.key, command.value)
-    if (deletedKeys.size === 0) return gossip.command(command, now)
-    this.isCompactingMetadata ||= gossip.running
-    return [...gossip.compactMetadata(deletedKeys, now), ...gossip.command(command, now)]
   }
 
   private start(command: GossipCommand, now: Millis): Effects {
@@ -499,8 +484,8 @@ export class Node
         case 'self.reborn':
           this.consensus.start()
           this.peers.refreshPeer(this.self)
-          if (!this.isCompactingMetadata) this.locks.setGeneration(event.self.generation, now)
-          this.isCompactingMetadata = false
+          // Lock sessions outlast a renewal: the voters never compare their generation with gossip's.
+          if (!('isRenewal' in event)) this.locks.setGeneration(event.self.generation, now)
           this.locksWakeAt = this.locks.wakeAt
           break
         case 'self.banned':
@@ -555,7 +540,6 @@ export class Node
     this.tickets.startNewIdentity()
     this.propagatedRecord = undefined
     this.isBanned = false
-    this.isCompactingMetadata = false
     const published = metadata.flatMap(({ key, value }) =>
       this.gossip.command({ kind: 'publish', key, value }, now),
     )

@@ -312,10 +312,20 @@ test('a leave is announced if it directly follows a change that discards deleted
   world.run(1000)
   takeEvents(seed)
   setMetadata(world, member, { b: 'x'.repeat(990) })
+  const entries = getLibrary(member).machine.gossip.getMetadata(member.hostId)
+  expect(entries.map(({ key }) => key)).toEqual(['tag.b'])
   world.sendCommand(member, { kind: 'leave' })
   world.run(5000)
-  expect(findEvents(world, 'self.reborn')).toHaveLength(1)
   expect(takeEvents(seed).at(-1)).toBe('leave m1')
+})
+
+test('a leave waits for the generation if it directly follows the start', () => {
+  const world = new World({ seed: 15 })
+  const member = world.add('m0', { gossipOnly: true })
+  world.start(member)
+  world.sendCommand(member, { kind: 'leave' })
+  world.run(5000)
+  expect(findEvents(world, 'self.left')).toHaveLength(1)
 })
 
 test('a node that left does not bring back a member whose tombstone expired while it was isolated', () => {

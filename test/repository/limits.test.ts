@@ -68,6 +68,7 @@ import {
 import { MAX_SERVICES } from '../../src/reports/service-metadata.js'
 import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
 import { MAX_HINT_BYTES_PER_REPLICA } from '../../src/features/kv/core/repair/hints.js'
+import { MAX_DELETED_EXCESS_BYTES } from '../../src/gossip/dissemination/node-metadata.js'
 import { MAX_NAME_BYTES } from '../../src/gossip/identity.js'
 import { MAX_BROKEN_LINKS } from '../../src/gossip/probes/broken-links.js'
 import { MAX_METADATA_VALUE_BYTES } from '../../src/gossip/wire/member-update.js'
@@ -147,6 +148,8 @@ const limits: Readonly<Record<string, string>> = {
   'Metadata key': formatBytes(MAX_NAME_BYTES),
   'Metadata value': formatBytes(MAX_METADATA_VALUE_BYTES),
   'Metadata per node (`maxMetadataBytes`)': formatBytes(protocolSettings.maxMetadataBytes.default),
+  'Deleted metadata keys beyond `maxMetadataBytes`, while the disk accepts no write':
+    formatBytes(MAX_DELETED_EXCESS_BYTES),
   'Gossip connections': formatCount(MAX_CONNECTIONS),
   'Liveness connection idle timeout': formatSeconds(HELD_STREAM_IDLE_TIMEOUT_MS),
   'TLS handshake of a gossip connection': formatSeconds(

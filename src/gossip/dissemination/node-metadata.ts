@@ -5,6 +5,9 @@
  *
  * An update that decides something becomes a rumor. One that only informs is left to anti-entropy,
  * and may first wait for its budget (`informing-budget.ts`).
+ *
+ * A deleted key keeps its entry, so that the deletion spreads. Such entries have a quota of their own,
+ * beyond which the node discards them by renewing its generation (`membership/local-member.ts`).
  */
 import { isInformingKey, RESERVED_METADATA_KEYS } from '../../base/metadata-keys.js'
 import type { Millis } from '../../base/machine.js'
@@ -40,10 +43,16 @@ const RESERVED_QUOTA_FACTOR = 2
 
 /**
  * A peer's metadata is limited to this multiple of the largest configurable quota, because each
- * node sets its own. The margin allows for a partly applied delta, in which old values coexist with
- * new ones.
+ * node sets its own. The margin allows for deleted keys, and for a partly applied delta, in which old
+ * values coexist with new ones.
  */
 const PEER_QUOTA_FACTOR = 2 + RESERVED_QUOTA_FACTOR
+
+/**
+ * Deleted keys may exceed their quota by this much while the renewal waits for the disk. New keys are
+ * then rejected, because every member stores them all.
+ */
+export const MAX_DELETED_EXCESS_BYTES = 65536
 
 /** Gossip does not interpret values, so the layer above says what decisions read in them. */
 export interface DecidingPartReader {
@@ -104,7 +113,8 @@ export class NodeMetadata {
     const problem = this.validateEntry(key, value)
     if (problem === undefined && isSameValue(findMetadataEntry(current, key)?.value ?? null, value))
       return
-    const reason = problem ?? this.checkQuota(withMetadataEntry(current, entry), key)
+    const existing = withMetadataEntry(current, entry).filter((each) => each.value !== null)
+    const reason = problem ?? this.checkQuota(existing, key) ?? this.checkDeletedKeys(key)
     if (reason !== undefined) {
       return this.outbox.event({ kind: 'command.refused', command: 'publish', reason })
     }
@@ -113,14 +123,20 @@ export class NodeMetadata {
     this.emitChange(SELF, key)
   }
 
-  /** Returns this node's deleted keys if an entry fits into the quota only without them, else none. */
-  findKeysToDiscard(key: string, value: Uint8Array | null): ReadonlySet<string> {
-    const entries = withMetadataEntry(this.localEntries, { key, version: 0, value })
-    if (value === null || this.checkQuota(entries, key) === undefined) return new Set()
-    const existing = entries.filter((entry) => entry.value !== null)
-    const problem = this.validateEntry(key, value) ?? this.checkQuota(existing, key)
-    const deleted = entries.filter((entry) => entry.value === null)
-    return new Set(problem === undefined ? deleted.map((entry) => entry.key) : [])
+  /**
+   * Whether to discard the deleted keys after an attempt to publish this key. A reserved key never
+   * prompts that, because the agent reports a failed write with one, which would cause the next.
+   */
+  shouldDiscardAfter(key: string): boolean {
+    return !RESERVED_METADATA_KEYS.has(key) && this.deletedBytes > this.quota
+  }
+
+  /** The size of the application's deleted keys. The reserved keys are few. */
+  private get deletedBytes(): number {
+    const entries = this.members.metadata(SELF)
+    return metadataSize(
+      entries.filter(({ key, value }) => value === null && !RESERVED_METADATA_KEYS.has(key)),
+    )
   }
 
   /** This node's latest entries, including those that wait for the budget. */
@@ -229,6 +245,15 @@ export class NodeMetadata {
     )
     if (size <= quota) return undefined
     return `the metadata of this node would take ${size} bytes; its quota is ${quota}`
+  }
+
+  /** Returns an error message if the key is new, and too many deleted ones await the renewal. */
+  private checkDeletedKeys(key: string): string | undefined {
+    if (RESERVED_METADATA_KEYS.has(key) || findMetadataEntry(this.members.metadata(SELF), key))
+      return undefined
+    const size = this.deletedBytes
+    if (size <= this.quota + MAX_DELETED_EXCESS_BYTES) return undefined
+    return `the deleted metadata keys of this node take ${size} bytes, and it can discard them only after a write to its disk`
   }
 
   private emitChange(index: MemberIndex, key: string): void {

@@ -4,6 +4,9 @@
  *
  * A generation identifies one run of the node and increases with each start. The incarnation
  * increases within a generation. A drain announces a shutdown without leaving the cluster.
+ *
+ * A node whose generation has ended is silent until the next is persisted. A renewal replaces a
+ * generation that is still valid, so the node keeps running in it for as long as the write takes.
  */
 import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import {
@@ -11,6 +14,7 @@ import {
   type MemberUpdate,
   type MemberIntroduction,
 } from '../wire/member-update.js'
+import { withoutDeletedEntries } from '../wire/metadata-set.js'
 import type { ClusterClock } from '../table/cluster-clock.js'
 import type { Counters } from '../counters.js'
 import {
@@ -80,6 +84,10 @@ export class LocalMember {
    * is then not updated, so that another restart also treats the persisted members as stale.
    */
   private isStale = false
+  /** Whether a renewal was requested, and no generation has started since. */
+  private isRenewalDue = false
+  /** The renewal's write, while it is in flight. */
+  private renewalWrite: Ticket | undefined
 
   /** @param highestGeneration the highest generation used by any previous run */
   constructor(deps: LocalMemberDeps, cluster: string, highestGeneration = 0) {
@@ -140,6 +148,44 @@ export class LocalMember {
     if (this.pendingWrites.size > 0 || this.currentPhase !== 'starting') return false
     this.activate(now)
     return true
+  }
+
+  /**
+   * Requests a new generation without the deleted metadata entries, which peers discard only with
+   * their generation. Does nothing unless the node is running.
+   */
+  requestRenewal(): void {
+    if (!this.running || this.renewalWrite !== undefined) return
+    this.isRenewalDue = true
+    const bytes = encodeStoredNumber(this.renewedGeneration)
+    this.renewalWrite = this.deps.outbox.persist(GOSSIP_STORAGE_KEYS.generation, bytes)
+  }
+
+  /**
+   * Handles the result of a write that is not awaited. Writes complete in order, so a later one's
+   * result shows that the renewal's was lost. A failed renewal is retried once any write succeeds.
+   * @returns whether the generation was renewed
+   */
+  advanceRenewal(ticket: Ticket, ok: boolean, now: Millis): boolean {
+    const write = this.renewalWrite
+    if (write !== undefined && ticket >= write) this.renewalWrite = undefined
+    if (!ok || !this.isRenewalDue || !this.running) return false
+    if (ticket !== write) {
+      this.requestRenewal()
+      return false
+    }
+    const generation = this.renewedGeneration
+    this.nextIdentity = createIdentity({ ...this.deps.members.identity(SELF), generation })
+    this.activate(now, { isRenewal: true })
+    return true
+  }
+
+  /**
+   * Not taken from the clock: peers would see a member that has just started, and wait for it to
+   * contact them (see `deferPing` in `admission.ts`).
+   */
+  private get renewedGeneration(): number {
+    return this.deps.members.identity(SELF).generation + 1
   }
 
   /**
@@ -280,6 +326,7 @@ export class LocalMember {
     if (this.currentPhase === 'running') this.inactiveSince = now
     this.nextIdentity = createIdentity({ ...this.deps.members.identity(SELF), generation })
     this.currentPhase = 'starting'
+    this.renewalWrite = undefined
     this.persistGeneration()
     return false
   }
@@ -306,12 +353,14 @@ export class LocalMember {
     return this.running ? this.nextLastSeenWriteAt : NEVER
   }
 
-  private activate(now: Millis): void {
+  private activate(now: Millis, cause?: { readonly isRenewal: true }): void {
     const { members, rumors, outbox, counters } = this.deps
     const previous = members.identity(SELF)
     this.currentPhase = 'running'
     if (previous.generation !== this.nextIdentity.generation) {
-      const metadata = members.metadata(SELF)
+      const entries = members.metadata(SELF)
+      const metadata = this.isRenewalDue ? withoutDeletedEntries(entries) : entries
+      this.isRenewalDue = false
       const version = members.metadataVersion(SELF)
       members.replaceGeneration(
         SELF,
@@ -325,7 +374,7 @@ export class LocalMember {
       outbox.event({ kind: 'gossip.started', self: this.nextIdentity })
     } else {
       counters.add('reborn')
-      outbox.event({ kind: 'self.reborn', self: this.nextIdentity })
+      outbox.event({ kind: 'self.reborn', self: this.nextIdentity, ...cause })
     }
     outbox.event({ kind: 'member.up', member: this.nextIdentity, incarnation: 0 })
   }

@@ -14,7 +14,7 @@ export interface MetadataEntry {
   readonly value: Uint8Array | null
 }
 
-/** In ascending version order; bounded by the metadata quota. */
+/** In ascending version order; bounded by the limits of `dissemination/node-metadata.ts`. */
 export type MetadataSet = readonly MetadataEntry[]
 
 export const NO_METADATA: MetadataSet = []
@@ -25,6 +25,11 @@ const QUOTA_OVERHEAD_BYTES = 16
 /** Returns a copy with the entry added or replaced. The entry must have the highest version. */
 export function withMetadataEntry(entries: MetadataSet, entry: MetadataEntry): MetadataSet {
   return [...entries.filter((other) => other.key !== entry.key), entry]
+}
+
+/** Keeps the last entry even if it is deleted, because peers reach a version only with its entry. */
+export function withoutDeletedEntries(entries: MetadataSet): MetadataSet {
+  return entries.filter((entry) => entry.value !== null || entry === entries.at(-1))
 }
 
 export function findMetadataEntry(entries: MetadataSet, key: string): MetadataEntry | undefined {

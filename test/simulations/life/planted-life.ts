@@ -63,9 +63,9 @@ export const lifeBugs: readonly LifeBug[] = [
     bug: 'deleted tags fill the quota of metadata',
     check: 'level',
     episode: 'tags',
-    file: 'node/node.ts',
-    right: `if (deletedKeys.size === 0) return gossip.command(command, now)`,
-    wrong: `if (deletedKeys.size >= 0) return gossip.command(command, now)`,
+    file: 'gossip/dissemination/node-metadata.ts',
+    right: `withMetadataEntry(current, entry).filter((each) => each.value !== null)`,
+    wrong: `withMetadataEntry(current, entry)`,
   },
   {
     bug: 'a planned stop is logged as a warning',
