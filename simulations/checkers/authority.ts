@@ -4,6 +4,8 @@
  */
 import type { MetadataEntry } from '../../src/gossip/wire/metadata-set.js'
 import type { Identity } from '../../src/gossip/identity.js'
+import { isGone } from '../../src/gossip/precedence.js'
+import { FORGOTTEN_INCARNATION } from '../../src/gossip/table/forgotten.js'
 import { SELF, type MemberSnapshot } from '../../src/gossip/table/members.js'
 import type { VirtualHost } from '../engine/host.js'
 import { formatMemberEntry, type Check, type MemberChange } from './check.js'
@@ -24,7 +26,11 @@ export class ProvenanceCheck implements Check {
     if (instance === undefined)
       return this.context.report(host, `believes in ${formatMemberEntry(after)}`)
     if (before?.identity !== after.identity) this.checkIdentity(host, after.identity, instance)
-    if (after.incarnation > instance.incarnation || after.version > instance.version) {
+    const hasIncarnation = !isGone(after.state) || after.incarnation !== FORGOTTEN_INCARNATION
+    if (
+      (hasIncarnation && after.incarnation > instance.incarnation) ||
+      after.version > instance.version
+    ) {
       const { incarnation, version } = instance
       const actual = `incarnation ${incarnation}, version ${version}`
       this.context.report(

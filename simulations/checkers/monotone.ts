@@ -1,6 +1,7 @@
 /**
  * Checks that the generation, incarnation and version of a member never decrease in a member table.
  */
+import { isForgotten } from '../../src/gossip/table/forgotten.js'
 import { formatMemberEntry, type Check, type MemberChange } from './check.js'
 import type { CheckContext } from './check-context.js'
 
@@ -19,7 +20,7 @@ export class MonotonicityCheck implements Check {
     const isSameGeneration = older === newer
     const regressed =
       newer < older ||
-      (isSameGeneration && after.incarnation < before.incarnation) ||
+      (isSameGeneration && !isForgotten(before) && after.incarnation < before.incarnation) ||
       (isSameGeneration && after.version < before.version)
     if (regressed)
       this.context.report(

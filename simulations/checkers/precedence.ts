@@ -2,6 +2,7 @@
  * Checks that within a generation a state is replaced only by one that takes precedence (SWIM,
  * section 4.2). The rules are deliberately reimplemented here, independently of the node's code.
  */
+import { isForgotten } from '../../src/gossip/table/forgotten.js'
 import { SELF, type MemberSnapshot } from '../../src/gossip/table/members.js'
 import { formatMemberEntry, type Check, type MemberChange } from './check.js'
 import type { CheckContext } from './check-context.js'
@@ -26,6 +27,8 @@ export class PrecedenceCheck implements Check {
 }
 
 function takesPrecedence(after: MemberSnapshot, before: MemberSnapshot): boolean {
+  if (isForgotten(after)) return before.state === 'down'
+  if (isForgotten(before) && after.state === 'alive') return true
   const isNewer = after.incarnation > before.incarnation
   const isNotOlder = after.incarnation >= before.incarnation
   switch (after.state) {

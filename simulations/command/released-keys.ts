@@ -75,8 +75,6 @@ const EXEMPTION_KEYS: Readonly<Record<string, string>> = {
   'a key is too long for some engines': 'a key that some engines do not take',
   'a node is silent until it has persisted its generation':
     'a node that has not stored its generation yet looks dead',
-  'a node with a stale disk lists a departed member as down':
-    'a node with an earlier disk knows the dead as down',
   'a paused process learns late that its lock is lost':
     'a process that stood still learns late that its lock is lost',
   'an operation needs a hung disk': 'an operation that needs the disk that hangs',

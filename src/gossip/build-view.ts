@@ -131,7 +131,7 @@ function buildMemberView(
     liveness,
     gone,
     generation,
-    incarnation: members.incarnation(index),
+    incarnation: members.isForgotten(index) ? 0 : members.incarnation(index),
     tokenCount,
     ...(isGossipOnly(identity) && { gossipOnly: true }),
     phi: detector.phi(index, now),

@@ -445,9 +445,13 @@ export class Node
         output.push(SELF_REMOVED)
         return
       case 'publish':
+      case 'forget':
       case 'ban': {
         if (task.kind === 'ban' && !this.shouldBan(task.hostId)) return
-        const effects = this.gossip.command(task, now)
+        const effects =
+          task.kind === 'forget'
+            ? this.gossip.forgetMember(task.hostId, now)
+            : this.gossip.command(task, now)
         this.handleGossipEvents(effects, now)
         output.push(...this.tickets.assign('gossip', effects))
       }

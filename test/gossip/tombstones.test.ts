@@ -113,21 +113,26 @@ describe('a tombstone', () => {
     expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 4)).toHaveLength(1)
   })
 
-  test('of a member that rejoined and left again needs new acknowledgements', () => {
-    const { members, tombstones } = createWithTombstone()
-    const sweepAt = tombstones.wakeAt
-    tombstones.takeDroppable(sweepAt)
-    acknowledgeByAll(members)
-    // The member rejoins and leaves between two sweeps, while member 3 is down.
-    const identity = createTestIdentity(GONE, { generation: 2000 })
-    members.set(3, 'down', 0, sweepAt + 1)
-    members.replaceGeneration(GONE, { identity, state: 'alive', incarnation: 0 }, sweepAt + 2)
-    members.set(GONE, 'left', 0, sweepAt + 3)
-    members.recordAgreement(2)
-    expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 3)).toEqual([])
-    members.recordAgreement(3)
-    expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 4)).toHaveLength(1)
-  })
+  test.each(['rejoined', 'was only forgotten'])(
+    'of a member that %s and left again needs new acknowledgements',
+    (how) => {
+      const { members, tombstones } = createWithTombstone()
+      const sweepAt = tombstones.wakeAt
+      tombstones.takeDroppable(sweepAt)
+      acknowledgeByAll(members)
+      // The member rejoins and leaves between two sweeps, while member 3 is down.
+      const identity = createTestIdentity(GONE, { generation: 2000 })
+      members.set(3, 'down', 0, sweepAt + 1)
+      if (how === 'rejoined')
+        members.replaceGeneration(GONE, { identity, state: 'alive', incarnation: 0 }, sweepAt + 2)
+      else members.set(GONE, 'alive', 0, sweepAt + 2)
+      members.set(GONE, 'left', 0, sweepAt + 3)
+      members.recordAgreement(2)
+      expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 3)).toEqual([])
+      members.recordAgreement(3)
+      expect(collectDrops({ members, tombstones }, MIN_AGE_MS * 4)).toHaveLength(1)
+    },
+  )
 })
 
 test('banned members and down members are never dropped', () => {

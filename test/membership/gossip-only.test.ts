@@ -5,6 +5,7 @@ import type { VirtualHost } from '../../simulations/engine/host.js'
 import { LibraryNode } from '../../simulations/engine/library-node.js'
 import { World, type WorldOptions } from '../../simulations/engine/world.js'
 import { assert } from '../../src/base/assert.js'
+import { RUMOR_CONTENT } from '../../src/gossip/dissemination/rumors.js'
 import { NO_MEMBER, SELF } from '../../src/gossip/table/members.js'
 import type { MemberMetadata } from '../../src/membership/metadata.js'
 import {
@@ -123,7 +124,57 @@ describe('past instances of a gossip-only member', () => {
     expect(hosts.flatMap(takeEvents).filter((event) => event.startsWith('leave'))).toEqual([])
     expect(findEvents(world, 'self.reborn')).toEqual([])
   })
+
+  test('that two members hold down for long have not left for the others', () => {
+    const settings = { minTombstoneAge: MINUTE_MS }
+    const { world, hosts } = formMembers(4, { seed: 17, settings })
+    const first = nth(hosts, 2)
+    injectFault(world, { kind: 'partition', sides: [['m2', 'm3']], span: 50_000 })
+    world.run(49_900)
+    // Version 0.2.0 introduces failed members in anti-entropy.
+    world.drive(first, (node, now) => {
+      const { members, rumors } = getLibrary(first).machine.gossip
+      rumors.spread(members.indexOfHost(nth(hosts, 1).hostId), RUMOR_CONTENT.introduction)
+      return node.wake(now)
+    })
+    world.run(20_000)
+    expect(findEvents(world, 'member.left').map(({ by }) => by)).toEqual([first.name])
+    expect(findEvents(world, 'self.reborn')).toEqual([])
+    expect(listNames(first)).toEqual(['m0', 'm1', 'm2', 'm3'])
+    expect(hasGossipConverged(world)).toBe(true)
+  })
 })
+
+test.each([
+  { fault: 'partition', expect: 0 },
+  { fault: 'partition', expect: 3 },
+  { fault: 'stall', expect: 0 },
+  { fault: 'stall', expect: 3 },
+] as const)(
+  'a member that has missed a whole tombstone in a $fault keeps no later one (ring of $expect)',
+  ({ fault, expect: ringSize }) => {
+    const settings = { minTombstoneAge: 20_000 }
+    const { world, hosts } = formCluster(3, { seed: 18, expect: ringSize, settings })
+    const seed = nth(hosts, 0)
+    addMember(world, 'app', seed)
+    const missed = world.add('missed')
+    const later = world.add('later')
+    for (const host of [missed, later]) world.start(host, [seed.address])
+    world.run(10_000)
+    const span = 80_000
+    injectFault(world, { kind: 'partition', sides: [['app']], span })
+    // A paused member still lists the departed agent as alive when it returns.
+    if (fault === 'stall') injectFault(world, { kind: fault, nodes: ['app'], span })
+    world.sendCommand(missed, { kind: 'leave' })
+    world.run(span)
+    expect(seed.node?.table.size).toBe(4)
+    world.run(20_000)
+    world.sendCommand(later, { kind: 'leave' })
+    world.run(40_000)
+    const remaining = world.live.filter((host) => host !== missed && host !== later)
+    expect(remaining.map(({ node }) => node?.table.size)).toEqual([4, 4, 4, 4])
+  },
+)
 
 describe('a quick restart', () => {
   test.each([

@@ -261,9 +261,11 @@ export class FailureDetector {
 
   /**
    * Handles the incarnation in a message from the member itself. A higher one can refute a
-   * suspicion or bring the member back up.
+   * suspicion or bring the member back up. Any message brings back a forgotten member.
    */
   handleDirectMessage(index: MemberIndex, incarnation: Incarnation, now: Millis): void {
+    if (this.members.isForgotten(index))
+      return this.markAlive(index, incarnation, now, 'responded after it was forgotten')
     if (incarnation <= this.members.incarnation(index)) return
     if (this.settings.trustsRumors && !this.settings.implicitRefutation) return
     const state = this.members.state(index)
@@ -293,6 +295,8 @@ export class FailureDetector {
 
   /** Handles gossip that another member is alive, suspected or down. */
   handleLivenessUpdate(index: MemberIndex, update: MemberUpdate, now: Millis): void {
+    if (this.members.isForgotten(index) && update.state !== 'down')
+      return this.verifyReturn(index, update.incarnation)
     const current = this.members.member(index)
     const isSameState = update.state === current.state && update.incarnation === current.incarnation
     if (isSameState && current.state === 'suspect')

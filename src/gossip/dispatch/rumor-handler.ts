@@ -19,10 +19,12 @@ import { isBanned, isPresent } from '../precedence.js'
 import type { ProtocolSettings } from '../protocol-settings.js'
 import type { ClusterClock } from '../table/cluster-clock.js'
 import type { EvidenceLog } from '../table/evidence.js'
+import { FORGOTTEN_INCARNATION } from '../table/forgotten.js'
 import { isPlausibleGeneration } from '../table/generation.js'
 import { NO_MEMBER, SELF, type MemberTable } from '../table/members.js'
 import { EXPIRED_TOMBSTONE_AGE_MS, type PastInstances } from '../table/past-instances.js'
 import type { RejectedMembers } from '../table/rejected-members.js'
+import type { TombstoneCollector } from '../table/tombstones.js'
 import type { ClusterIdentity } from '../wire/cluster-identity.js'
 import { SECTION } from '../wire/codec.js'
 import { writeRumor, type MemberIntroduction, type Rumor } from '../wire/member-update.js'
@@ -38,6 +40,7 @@ type RumorHandlerSettings = Pick<ProtocolSettings, 'buddy' | 'syncDelay'> & Base
 interface RumorHandlerDeps {
   readonly members: MemberTable
   readonly pastInstances: PastInstances
+  readonly tombstones: TombstoneCollector
   readonly evidence: EvidenceLog
   readonly clocks: ClusterClock
   readonly clusterIdentity: ClusterIdentity
@@ -68,7 +71,9 @@ export class RumorHandler {
     const isRingless = clusterIdentity.isFromRinglessNode(message)
     let accused = false
     for (const rumor of message.rumors) {
-      if (isRingless && !this.isTrustedFromRinglessNode(rumor, message.sender))
+      if (rumor.kind === 'introduction' && this.isDroppedMember(rumor, message.sender))
+        this.expireAtSender(rumor.identity, message)
+      else if (isRingless && !this.isTrustedFromRinglessNode(rumor, message.sender))
         this.fetchFromOwner(rumor, now)
       else if ('state' in rumor && this.isStaleDownReport(rumor, message.sender, now))
         this.forwardToAccused(rumor, now)
@@ -81,6 +86,11 @@ export class RumorHandler {
     if (accused && !ackRefutes && this.settings.buddy && !this.settings.gossipedRefutation)
       messageSender.send({ kind: 'gossip' }, { to: from, via, introduce: true })
     this.correctOutdatedSender(message, from, via)
+  }
+
+  /** Whether a sender that has missed a member's whole tombstone still lists that member as down. */
+  private isDroppedMember({ identity, state }: MemberIntroduction, sender: InstanceId): boolean {
+    return state === 'down' && identity.tag !== sender && this.deps.tombstones.hasDropped(identity)
   }
 
   /**
@@ -189,7 +199,7 @@ export class RumorHandler {
     ) {
       if (isFirstHand) rejectedMembers.remove(identity)
       admission.handleIntroduction(introduction, isFirstHand, now)
-      if (isKnown && !isFirstHand) this.expireAtSender(introduction, message, now)
+      if (isKnown && !isFirstHand) this.expireIfAbandoned(introduction, message, now)
       if (!isKnown && isFirstHand && isPresent(introduction.state)) this.notifyIfRejected(identity)
     } else this.rejectImplausibleGeneration(identity, isFirstHand, now)
     return false
@@ -208,22 +218,33 @@ export class RumorHandler {
    * without a ring, so the reply repeats the agent's cluster fingerprint. It cannot carry gossip of
    * another ring, because it names only a member that the agent itself has just reported as down.
    */
-  private expireAtSender(
+  private expireIfAbandoned(
     { identity, state }: MemberIntroduction,
     message: Message,
     now: Millis,
   ): void {
-    const { members, pastInstances, messageSender } = this.deps
+    const { members, pastInstances } = this.deps
     const index = members.indexOfInstance(identity.tag)
+    if (state === 'down' && index !== NO_MEMBER && pastInstances.isAbandoned(index, now))
+      this.expireAtSender(identity, message, message.clusterFingerprint)
+  }
+
+  /** Tells the sender to forget a member that it holds down, with a tombstone that has expired. */
+  private expireAtSender(identity: Identity, message: Message, clusterFingerprint?: number): void {
+    const { members, messageSender } = this.deps
     const sender = members.indexOfInstance(message.sender)
-    if (state !== 'down' || sender === NO_MEMBER || index === NO_MEMBER) return
-    if (!pastInstances.isAbandoned(index, now)) return
-    const age = EXPIRED_TOMBSTONE_AGE_MS / 1000
-    const expired = { kind: 'introduction', identity, state: 'left', incarnation: 0, age } as const
+    if (sender === NO_MEMBER) return
+    const expired = {
+      kind: 'introduction',
+      identity,
+      state: 'left',
+      incarnation: FORGOTTEN_INCARNATION,
+      age: EXPIRED_TOMBSTONE_AGE_MS / 1000,
+    } as const
     const to = members.identity(sender).address
     messageSender.send(
       { kind: 'gossip' },
-      { to, via: 'datagram', skipRumors: true, clusterFingerprint: message.clusterFingerprint },
+      { to, via: 'datagram', skipRumors: true, clusterFingerprint },
       [{ section: SECTION.rumors, write: (out) => writeRumor(out, expired) }],
     )
   }

@@ -22,7 +22,12 @@ import type { Counters } from '../counters.js'
 import { metadataSize } from '../wire/metadata-set.js'
 import type { InstanceId } from '../identity.js'
 import { isGone } from '../precedence.js'
-import { NO_MEMBER, type MemberTable, type MemberIndex } from '../table/members.js'
+import {
+  isPresentStateVersion,
+  NO_MEMBER,
+  type MemberTable,
+  type MemberIndex,
+} from '../table/members.js'
 import type { Message, MemberDigest, MemberDigestSection, FetchRequest } from '../wire/message.js'
 import type { MessageSender, RumorWriter } from './message-sender.js'
 
@@ -244,7 +249,9 @@ export class AntiEntropy {
   handleFetchRequests(requests: readonly FetchRequest[], peer: MessageOrigin): void {
     const deltas = requests.flatMap(({ about, afterVersion }): MemberDelta[] => {
       const index = this.members.indexOfInstanceOrHost(about)
-      return index === NO_MEMBER ? [] : [{ index, introduce: afterVersion === 0, afterVersion }]
+      // A peer that has some of a forgotten member's metadata may list it as present.
+      if (index === NO_MEMBER || (afterVersion > 0 && this.members.isForgotten(index))) return []
+      return [{ index, introduce: afterVersion === 0, afterVersion }]
     })
     this.sendDeltas(deltas, peer)
   }
@@ -310,7 +317,8 @@ export class AntiEntropy {
     }
     const version = this.members.metadataVersion(index)
     const sameState = this.members.stateVersion(index) === theirs.stateVersion
-    if (!sameState || version > theirs.metadataVersion) {
+    const isOutdated = this.members.isForgotten(index) && isPresentStateVersion(theirs.stateVersion)
+    if (!isOutdated && (!sameState || version > theirs.metadataVersion)) {
       deltas.push({ index, introduce: false, afterVersion: theirs.metadataVersion })
     }
     if (!sameState || version < theirs.metadataVersion)

@@ -67,7 +67,7 @@ export interface GossipSendOptions {
   /** Whether the stream stays open after this message. */
   readonly hold?: StreamHoldMode | undefined
   /** Replaces this node's own, which makes a ring trust the rumors of a node without a ring. */
-  readonly clusterFingerprint?: number
+  readonly clusterFingerprint?: number | undefined
 }
 
 /** Writes one section's content. */
@@ -207,7 +207,7 @@ export class MessageSender {
 
   /** Whether the message notifies its receiver that it is not considered alive. */
   private shouldNotifyOfState({ kind }: MessageBody, { index = SELF }: GossipSendOptions): boolean {
-    if (index <= SELF || !this.members.has(index)) return false
+    if (index <= SELF || !this.members.has(index) || this.members.isForgotten(index)) return false
     const state = this.members.state(index)
     const { buddy, noStateNotices } = this.settings
     if (state === 'suspect') return buddy && (kind === 'ping' || !noStateNotices)

@@ -11,6 +11,7 @@ import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
 import type { Identity, Incarnation } from '../identity.js'
 import { isBanned, isGone, isPresent, supersedes } from '../precedence.js'
 import type { Prober } from '../probes/prober.js'
+import { isForgotten } from '../table/forgotten.js'
 import { isOlderGeneration } from '../table/generation.js'
 import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/members.js'
 import type { MissingMembers } from '../table/missing-members.js'
@@ -43,7 +44,7 @@ interface AdmissionDeps {
   readonly prober: Prober
   readonly unverifiedMembers: UnverifiedMembers
   readonly missing: MissingMembers
-  readonly tombstones: Pick<TombstoneCollector, 'scheduleRetirement'>
+  readonly tombstones: Pick<TombstoneCollector, 'scheduleRetirement' | 'hasDropped'>
   readonly clocks: { timeAt(now: Millis): number }
   readonly counters: Counters
 }
@@ -103,6 +104,7 @@ export class Admission {
     const current = this.members.identity(index)
     if (isBanned(state)) return this.handleBan(index, introduction, state, now)
     if (isBanned(this.members.state(index))) return
+    if (isForgotten(introduction) && this.members.isPresent(index)) return
     const isOlder = isOlderGeneration(identity, current, this.deps.clocks.timeAt(now))
     // Anti-entropy skips retired tombstones, so only a rumor can update nodes that still have an
     // older generation.
@@ -121,6 +123,7 @@ export class Admission {
       this.deps.detector.handleAnnouncedShutdown(index)
     }
     if (state === 'left' && !isGone(this.members.state(index))) {
+      if (isForgotten(introduction)) return this.forget(index, now, now - introduction.age * 1000)
       this.markGone(index, state, now, now - introduction.age * 1000)
       return this.deps.rumors.spread(index, RUMOR_CONTENT.introduction) // Includes the tombstone's age.
     }
@@ -138,7 +141,22 @@ export class Admission {
     if (index === NO_MEMBER || index === SELF) return this.deps.counters.add('rumors.unknown')
     const { state } = update
     if (!isGone(state)) this.deps.detector.handleLivenessUpdate(index, update, now)
+    else if (isForgotten(update)) this.forget(index, now)
     else if (supersedes(update, this.members.member(index))) this.markGone(index, state, now)
+  }
+
+  /**
+   * Forgets a member if this node holds it down. See `table/forgotten.ts`.
+   * @param forgottenAt when this node or a peer decided that
+   */
+  forget(index: MemberIndex, now: Millis, forgottenAt = now): void {
+    if (this.members.state(index) !== 'down') return
+    // The ring measures an absence from this time, so a peer's view must not lengthen it.
+    const isExpired = now - forgottenAt >= this.settings.minTombstoneAge
+    const since = isExpired ? forgottenAt : Math.max(forgottenAt, this.members.since(index))
+    this.deps.detector.forgetMember(index)
+    this.deps.transitions.markForgotten(index, since, now)
+    this.retireOrScheduleTombstone(index, since, now)
   }
 
   /**
@@ -187,7 +205,8 @@ export class Admission {
     if (isPresent(state) && (isFirstHand || this.settings.trustsRumors))
       return this.admit(introduction, now)
     if (isPresent(state)) {
-      this.deps.missing.addFromRumor(identity, incarnation)
+      if (!this.deps.tombstones.hasDropped(identity))
+        this.deps.missing.addFromRumor(identity, incarnation)
       return this.deps.unverifiedMembers.add(identity, incarnation, this.deferPing(identity, now))
     }
     const expired = state === 'left' && age * 1000 >= this.settings.minTombstoneAge
@@ -199,10 +218,11 @@ export class Admission {
     // Nodes disagree on tombstone ages, so an old tombstone dropped here may come back from a peer.
     // It gets no second event.
     const isOld = state === 'left' && age * 1000 >= this.settings.minTombstoneAge / 2
+    const isNews = isKnown || !(isOld || isForgotten(introduction))
     this.forgetInstance(identity)
     const since = now - age * 1000
     const member = { identity, state, incarnation }
-    const index = this.deps.transitions.recordInactive(member, since, now, isKnown || !isOld)
+    const index = this.deps.transitions.recordInactive(member, since, now, isNews)
     if (index === NO_MEMBER || state !== 'left') return
     this.deps.counters.add('tombstones.made')
     this.retireOrScheduleTombstone(index, since, now)

@@ -96,12 +96,13 @@ export class Discovery {
     unverifiedMembers.handleTimeout(tag, clusterSize, sentAt, now)
   }
 
-  /** Whether the table has meanwhile got a later instance, or this one as anything but down. */
+  /** Whether the table has meanwhile got a later instance, or this one as anything but down or forgotten. */
   private isObsolete(identity: Identity, now: Millis): boolean {
     const { members, clocks } = this.deps
     const index = members.indexOfIdentity(identity)
     if (index === NO_MEMBER) return false
-    if (members.instanceId(index) === identity.tag) return members.state(index) !== 'down'
+    if (members.instanceId(index) === identity.tag)
+      return members.state(index) !== 'down' && !members.isForgotten(index)
     return isOlderGeneration(identity, members.identity(index), clocks.timeAt(now))
   }
 

@@ -17,6 +17,7 @@ import type { Accuser } from '../event.js'
 import type { AwaitedMembers } from '../table/awaited-members.js'
 import type { ClusterClock } from '../table/cluster-clock.js'
 import type { EvidenceLog } from '../table/evidence.js'
+import { FORGOTTEN_INCARNATION, isForgotten } from '../table/forgotten.js'
 import type { WallTime } from '../table/wall-time.js'
 import { isGossipOnly, type HostId, type Identity, type Incarnation } from '../identity.js'
 import type { MemberStore } from '../table/member-store.js'
@@ -140,8 +141,9 @@ export class MemberTransitions {
     if (wasPresent || (isGone(member.state) && !hadSameState && emitTombstoneEvent))
       this.emitStateEvent(index, member.state, [])
     else this.silentChanges++
+    if (isForgotten(member)) this.deps.rumors.forget(index)
     // Passing on a past instance would teach it to nodes that have already forgotten it.
-    if (wasPresent || !this.members.isPastInstance(index) || member.state !== 'down')
+    else if (wasPresent || !this.members.isPastInstance(index) || member.state !== 'down')
       this.deps.rumors.spread(index, RUMOR_CONTENT.introduction)
     return index
   }
@@ -174,7 +176,7 @@ export class MemberTransitions {
     this.setState(index, 'alive', incarnation, now)
     const member = this.members.identity(index)
     if (before === 'alive') return
-    this.logEvidence(index, before === 'down' ? 'up' : 'refuted', detail, now)
+    this.logEvidence(index, before === 'suspect' ? 'refuted' : 'up', detail, now)
     if (before === 'suspect')
       this.deps.outbox.event({ kind: 'member.refuted', member, incarnation })
     else {
@@ -274,6 +276,18 @@ export class MemberTransitions {
       now,
     )
     this.emitStateEvent(index, state, [])
+  }
+
+  /** Turns a down member into a tombstone that it can still end, and spreads no rumor of that. */
+  markForgotten(index: MemberIndex, since: Millis, now: Millis): void {
+    assert(this.members.state(index) === 'down', 'only a down member is forgotten')
+    this.members.set(index, 'left', FORGOTTEN_INCARNATION, now)
+    this.members.backdate(index, since)
+    this.deps.rumors.forget(index)
+    this.persist(index, now)
+    this.deps.counters.add('tombstones.made')
+    this.logEvidence(index, 'left', 'it was down for so long that it is forgotten', now)
+    this.emitStateEvent(index, 'left', [])
   }
 
   /** Corrects a tombstone to a later departure time, which includes it in anti-entropy again. */

@@ -11,6 +11,7 @@ import { scramble } from '../../base/random.js'
 import { assert, at, assertDefined } from '../../base/assert.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { MAX_HASH_BUCKETS } from '../wire/codec.js'
+import { FORGOTTEN_INCARNATION } from './forgotten.js'
 import { IntegerColumn } from './integer-column.js'
 import { NO_METADATA, type MetadataSet } from '../wire/metadata-set.js'
 import {
@@ -243,6 +244,11 @@ export class MemberTable {
   isPastInstance(index: MemberIndex): boolean {
     const code = this.stateCode(index)
     return (code === DOWN || code === LEFT) && this.has(index) && isGossipOnly(this.identity(index))
+  }
+
+  /** Whether the entry is a tombstone that the member can still end. See `forgotten.ts`. */
+  isForgotten(index: MemberIndex): boolean {
+    return this.stateCode(index) === LEFT && this.incarnation(index) === FORGOTTEN_INCARNATION
   }
 
   /** Whether the entry is present and still holds this instance. */

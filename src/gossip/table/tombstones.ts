@@ -6,16 +6,22 @@
  * At the minimum age a tombstone is first retired: it no longer counts towards the table hash, so
  * nodes that have dropped it still match those that have not. For a gossip-only member,
  * `past-instances.ts` then takes over.
+ *
+ * No tombstone waits for a forgotten member, which may yet return and list the departed one. So the
+ * generations of the last dropped tombstones stay in memory, and gossip does not bring them back.
  */
+import { BoundedMap } from '../../base/bounded-map.js'
 import { NEVER, type Millis } from '../../base/machine.js'
-import type { InstanceId } from '../identity.js'
+import type { HostId, Identity } from '../identity.js'
 import type { MemberStore } from './member-store.js'
-import { SELF, type MemberTable, type MemberIndex } from './members.js'
+import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from './members.js'
 import type { MissingMembers } from './missing-members.js'
 import { isGone } from '../precedence.js'
 
 /** How many times the tombstones are scanned during one minimum tombstone age. */
 const SCANS_PER_MIN_AGE = 60
+
+const MAX_DROPPED_GENERATIONS = 4096
 
 export class TombstoneCollector {
   private readonly minAge: Millis
@@ -23,13 +29,14 @@ export class TombstoneCollector {
   private readonly store: Pick<MemberStore, 'areTombstonesPersisted'>
   private readonly missing: Pick<MissingMembers, 'pruneAndCheckAny'>
   /**
-   * The table revision at which each tombstone was first seen. The instance ID is included because
-   * a member may rejoin and leave again between two scans. Bounded by the tombstones in the table.
+   * The table revision at which each tombstone was first seen. Its time is included because
+   * a member may return and leave again between two scans. Bounded by the tombstones in the table.
    */
   private readonly revisions = new Map<
     MemberIndex,
-    { readonly instanceId: InstanceId; readonly revision: number }
+    { readonly leftAt: Millis; readonly revision: number }
   >()
+  private readonly droppedGenerations = new BoundedMap<HostId, number>(MAX_DROPPED_GENERATIONS)
   private nextScanAt: Millis = NEVER
 
   constructor(
@@ -83,8 +90,18 @@ export class TombstoneCollector {
       else if (this.checkTombstone(index, now) && !this.members.isPastInstance(index))
         dropped.push(index)
     }
-    for (const index of dropped) this.revisions.delete(index)
+    for (const index of dropped) {
+      this.revisions.delete(index)
+      const { hostId, generation } = this.members.identity(index)
+      this.droppedGenerations.set(hostId, generation)
+    }
     return dropped
+  }
+
+  /** Whether the host has no entry since a tombstone of this or a later generation was dropped. */
+  hasDropped({ hostId, generation }: Identity): boolean {
+    const dropped = this.droppedGenerations.get(hostId) ?? -Infinity
+    return generation <= dropped && this.members.indexOfHost(hostId) === NO_MEMBER
   }
 
   get wakeAt(): Millis {
@@ -93,11 +110,10 @@ export class TombstoneCollector {
 
   // ANCHOR: look
   private checkTombstone(index: MemberIndex, now: Millis): boolean {
-    const instanceId = this.members.instanceId(index)
-    const tracked = this.revisions.get(index)
-    const { revision } = tracked?.instanceId === instanceId ? tracked : this.members
-    if (tracked?.instanceId !== instanceId) this.revisions.set(index, { instanceId, revision })
     const leftAt = this.members.since(index)
+    const tracked = this.revisions.get(index)
+    const { revision } = tracked?.leftAt === leftAt ? tracked : this.members
+    if (tracked?.leftAt !== leftAt) this.revisions.set(index, { leftAt, revision })
     // Use the same sum as `scheduleRetirement`. With different rounding the scan could be due
     // forever.
     if (now < leftAt + this.minAge) {

@@ -48,7 +48,7 @@ export const lifeBugs: readonly LifeBug[] = [
     check: 'level',
     episode: 'ephemeral deployment',
     file: 'cluster/changes/state/dead-ephemeral-nodes.ts',
-    right: `if (dueAt <= now) outbox.ban(hostId, 'left')`,
+    right: `if (dueAt <= now) outbox.forget(hostId)`,
     wrong: `if (dueAt <= now) continue`,
   },
   {

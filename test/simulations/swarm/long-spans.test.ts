@@ -1,4 +1,4 @@
-/** Tests the long spans that the seeds of CI draw, their scenario files, and their one exemption. */
+/** Tests the long spans that the seeds of CI draw, their scenario files, and a leave that is missed in one. */
 import { expect, test } from '@jest/globals'
 import { Random } from '../../../src/base/random.js'
 import { parseLockScenario } from '../../../simulations/command/lock-file.js'
@@ -11,7 +11,6 @@ import { drawRingScenario } from '../../../simulations/swarm/ring/generators/dra
 import { SEEDS_PER_SWARM } from './seed-counts.js'
 
 const HOUR_MS = 3_600_000
-const FORGOTTEN_MEMBER_EXEMPTION = 'a forgotten gossip-only member reports a departed agent as down'
 
 const listSeeds = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1)
 
@@ -48,12 +47,9 @@ test.each(SWARMS)('a $swarm file keeps its long spans, and rejects an unknown no
   })
 })
 
-test.each([
-  { gossipOnly: true, isExempt: true },
-  { gossipOnly: false, isExempt: false },
-])(
-  'a member that is paused throughout a tombstone revives the departed agent as down only if it is gossip-only: $gossipOnly',
-  ({ gossipOnly, isExempt }) => {
+test.each([true, false])(
+  'a member that is paused throughout a tombstone does not bring the departed agent back (gossip-only: %s)',
+  (gossipOnly) => {
     const nodes = ['n1', 'n2', 'n3'].map((name) => ({ name, dc: 'dc1', rack: 'r1', startAt: 0 }))
     const scenario: Scenario = {
       name: 'missed leave',
@@ -68,8 +64,6 @@ test.each([
       recoveryPhase: 60_000,
       skipsIdleTime: true,
     }
-    const { violations, excused } = runScenario(scenario, 1)
-    expect(violations).toEqual([])
-    expect(FORGOTTEN_MEMBER_EXEMPTION in excused).toBe(isExempt)
+    expect(runScenario(scenario, 1).violations).toEqual([])
   },
 )

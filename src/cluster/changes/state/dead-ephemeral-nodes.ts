@@ -1,7 +1,7 @@
 /**
- * Forgets the dead ephemeral nodes that the ring does not list, as `murmur forget` would. Such a node
- * never returns, but as a down member it would keep every later tombstone from being dropped. One
- * that was only cut off learns that it has left, and continues with a new generation.
+ * Forgets the dead ephemeral nodes that the ring does not list. Such a node never returns, but as a
+ * down member it would keep every later tombstone from being dropped. One that was only cut off
+ * comes back with its next message (`gossip/table/forgotten.ts`).
  *
  * Ring members are removed by the voters instead (`rules/rules.ts`), because the view of a minority
  * must not cost a member its locks.
@@ -28,7 +28,7 @@ export class DeadEphemeralNodes {
     for (const hostId of peers.downEphemeral) {
       if (record !== undefined && findRingMember(record, hostId) !== undefined) continue
       const dueAt = peers.getEphemeralDeadline(hostId, this.retention) ?? NEVER
-      if (dueAt <= now) outbox.ban(hostId, 'left')
+      if (dueAt <= now) outbox.forget(hostId)
       else this.wakeAt = Math.min(this.wakeAt, dueAt)
     }
   }

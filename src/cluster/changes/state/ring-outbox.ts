@@ -41,8 +41,10 @@ export type RingTask =
   | { readonly kind: 'store.failed'; readonly key: string }
   /** Publishes a gossip metadata entry; null deletes it. */
   | { readonly kind: 'publish'; readonly key: string; readonly value: Uint8Array | null }
-  /** Notifies gossip that the record bans a host ID, or that a dead node is to be forgotten. */
+  /** Notifies gossip that the record bans a host ID. */
   | Extract<GossipCommand, { readonly kind: 'ban' }>
+  /** Makes gossip forget a node that it holds down. */
+  | { readonly kind: 'forget'; readonly hostId: HostId }
   /** A recovery has removed this node, which must stop. */
   | { readonly kind: 'removed' }
 
@@ -98,8 +100,12 @@ export class RingOutbox {
     this.tasks.push({ kind: 'publish', key, value })
   }
 
-  ban(hostId: HostId, as: 'removed' | 'replaced' | 'left'): void {
+  ban(hostId: HostId, as: 'removed' | 'replaced'): void {
     this.tasks.push({ kind: 'ban', hostId, as })
+  }
+
+  forget(hostId: HostId): void {
+    this.tasks.push({ kind: 'forget', hostId })
   }
 
   persist(key: string, bytes: Uint8Array | null): Ticket {
