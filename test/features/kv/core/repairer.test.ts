@@ -178,19 +178,35 @@ test('a replica that stays behind is repaired within minutes, and rounds then st
   expect(await countRounds(600)).toBe(0)
 })
 
-test('a replica with unhinted misses is repaired at once, and again two minutes after the last one', async () => {
-  let missedAt = START_TIME
+test.each([
+  { cleanup: 'done', view: CLEANED_VIEW },
+  { cleanup: 'pending', view: {} },
+])(
+  'a replica that keeps missing writes without hints is repaired at once, and then every two minutes (cleanup $cleanup)',
+  async ({ view }) => {
+    let missedAt = START_TIME
+    const { countRounds, countLed } = startCounting({
+      isN3Behind: () => true,
+      getMissedAt: () => missedAt,
+      view,
+    })
+    expect(await countRounds(10)).toBeGreaterThanOrEqual(countLed())
+    for (let minute = 1; minute <= 10; minute++) {
+      missedAt += 60_000
+      expect(await countRounds(59)).toBe(minute % 2 === 0 ? countLed() : 0)
+    }
+  },
+)
+
+test('a replica that misses no more writes but stays behind is repaired at doubling intervals', async () => {
   const { countRounds, countLed } = startCounting({
     isN3Behind: () => true,
-    getMissedAt: () => missedAt,
+    getMissedAt: () => START_TIME,
     view: CLEANED_VIEW,
   })
-  expect(await countRounds(10)).toBeGreaterThanOrEqual(countLed())
-  for (let minute = 0; minute < 5; minute++) {
-    missedAt += 60_000
-    expect(await countRounds(60)).toBe(0)
-  }
-  expect(await countRounds(70)).toBe(countLed())
+  await countRounds(10)
+  for (const seconds of [120, 240, 480])
+    expect([await countRounds(seconds - 20), await countRounds(19)]).toEqual([0, countLed()])
 })
 
 test('the repair of a replica that stays behind is not repeated while no watermark can rise', async () => {

@@ -1,23 +1,25 @@
 /**
- * Decides when a replica that is behind gets prompt repair. Being behind is no evidence by itself:
- * every replica is behind just after its start, and hints deliver most missed writes. So the first
- * repair waits until a report shows that hints will not do, or until the replica stays behind.
+ * Decides when a replica that is behind gets prompt repair. Being behind is no evidence by itself,
+ * because hints deliver most missed writes. So the first repair waits until a report shows that hints
+ * will not do, or until the replica stays behind.
  */
 import type { Millis } from '../../../../base/machine.js'
 import type { HostId } from '../../../../gossip/identity.js'
 
 /**
  * A round does not cover the last minute. A replica that is still behind after this delay is repaired
- * again, and the delay doubles each time.
+ * again. The delay doubles each time, as long as the replica misses no further write.
  */
 const RETRY_DELAY_MS: Millis = 120_000
+const NO_MISS: Millis = -1
 
 interface Lag {
   hasBeenRepaired: boolean
-  /** The time of the last missed write that only repair can deliver, as it was reported. */
-  missedAt: Millis | undefined
-  retryAt: Millis
-  retryDelay: Millis
+  /** The time of the last missed write that only repair can deliver, as known at the last repair. */
+  missedAt: Millis
+  /** When the replica was last repaired, or else when it fell behind. */
+  since: Millis
+  delay: Millis
 }
 
 export interface LaggingReplicasDeps {
@@ -52,32 +54,28 @@ export class LaggingReplicas {
     if (behind.length === 0) return []
     const awaiting = this.deps.findAwaitingRepair(behind)
     return [...this.lags].flatMap(([hostId, lag]) =>
-      this.advance(lag, awaiting.get(hostId), now) ? [hostId] : [],
+      this.advance(lag, awaiting.get(hostId) ?? NO_MISS, now) ? [hostId] : [],
     )
   }
 
   /** @returns whether the replica is to be repaired now */
-  private advance(lag: Lag, missedAt: Millis | undefined, now: Millis): boolean {
+  private advance(lag: Lag, missedAt: Millis, now: Millis): boolean {
     const { hasBeenRepaired } = lag
-    // A replica catches up when its watermarks pass its last miss. A repetition only serves that, so
-    // it waits until they can.
-    if (missedAt !== undefined && missedAt > (lag.missedAt ?? -1)) {
-      Object.assign(lag, createLag(now), { hasBeenRepaired: true, missedAt })
-      return !hasBeenRepaired
-    }
-    if (now < lag.retryAt || (hasBeenRepaired && !this.deps.canRaiseWatermarks())) return false
+    const hasNewMiss = missedAt > lag.missedAt
+    if (hasNewMiss) lag.delay = hasBeenRepaired ? RETRY_DELAY_MS : 0
+    if (now < lag.since + lag.delay) return false
+    // A replica catches up when its watermarks pass its last miss. Without a new miss, a repetition
+    // only serves that, so it waits until they can.
+    const isRepetition = hasBeenRepaired && !hasNewMiss
+    if (isRepetition && !this.deps.canRaiseWatermarks()) return false
     lag.hasBeenRepaired = true
-    lag.retryAt = now + lag.retryDelay
-    lag.retryDelay *= 2
+    lag.missedAt = Math.max(lag.missedAt, missedAt)
+    lag.since = now
+    lag.delay = isRepetition ? 2 * lag.delay : RETRY_DELAY_MS
     return true
   }
 }
 
 function createLag(now: Millis): Lag {
-  return {
-    hasBeenRepaired: false,
-    missedAt: undefined,
-    retryAt: now + RETRY_DELAY_MS,
-    retryDelay: RETRY_DELAY_MS,
-  }
+  return { hasBeenRepaired: false, missedAt: NO_MISS, since: now, delay: RETRY_DELAY_MS }
 }
