@@ -1,6 +1,7 @@
 /**
- * Counts the synced writes, repair requests and connections of agents with their real timings. Without
- * evidence of missing rows, no event may cause more than repair at its steady pace.
+ * Counts the synced writes, repair requests and connections of agents with their real timings. A restart
+ * may cause one round for each segment of the restarted agent. Without evidence of missing rows, no
+ * other event may cause more than repair at its steady pace.
  */
 import { expect, test } from '@jest/globals'
 import { injectFault } from '../../../simulations/engine/fault.js'
@@ -19,6 +20,7 @@ import {
   startAll,
 } from '../../harness/fleet/operations.js'
 import { SimulatedFleet } from '../../harness/fleet/simulated-fleet.js'
+import { killZone, restartZone } from '../../harness/fleet/zone-events.js'
 
 const AGENTS = 6
 const STEADY_GAP_MS: Millis = 20_000
@@ -26,6 +28,8 @@ const STEADY_GAP_MS: Millis = 20_000
 const PER_ROUND = { requests: 4, syncs: 6 }
 /** An agent leads about 17 segments. */
 const PASS_MS: Millis = 30 * STEADY_GAP_MS
+/** An agent is a replica of about half of all segments. */
+const SEGMENTS_PER_AGENT = 52
 const AFTERMATH_MS: Millis = 40_000
 
 /** The work of all agents. */
@@ -114,9 +118,7 @@ const pause = async (fleet: SimulatedFleet): Promise<void> => {
 }
 
 test.each([
-  { event: 'a restart', act: (fleet: SimulatedFleet) => restart(fleet, at(fleet.world.hosts, 5)) },
   { event: 'a pause', act: pause },
-  { event: 'a power cut', act: cutPower },
   // The joiner stores each of its ranges.
   { event: 'a join', act: (fleet: SimulatedFleet) => join(fleet, fleet.addHosts(1)), syncs: 100 },
 ])('$event without writes leaves repair at its steady pace', async ({ act, syncs }) => {
@@ -126,6 +128,33 @@ test.each([
   expectSteadyPace(work, syncs)
   // Both ends count a connection.
   expect(work.connections).toBeLessThanOrEqual(30 * AGENTS)
+})
+
+async function restartInTurn(fleet: SimulatedFleet): Promise<void> {
+  for (const host of fleet.world.hosts) await restart(fleet, host)
+}
+
+async function restartLastZone(fleet: SimulatedFleet): Promise<void> {
+  await killZone(fleet)
+  await restartZone(fleet)
+}
+
+test.each([
+  {
+    event: 'a restart',
+    act: (fleet: SimulatedFleet) => restart(fleet, at(fleet.world.hosts, 5)),
+    restarts: 1,
+  },
+  { event: 'a rolling restart', act: restartInTurn, restarts: AGENTS },
+  // Replicas that return together share their rounds, and each zone has one replica of each segment.
+  { event: "a zone's return", act: restartLastZone, restarts: 2 },
+  { event: 'a power cut', act: cutPower, restarts: 2 },
+])('$event compares the segments of the restarted agents once', async ({ act, restarts }) => {
+  const fleet = await startFleet()
+  await createKeyspace(fleet)
+  const work = await fleet.count(() => act(fleet))
+  expectSteadyPace({ ...work, steadyRounds: work.steadyRounds + restarts * SEGMENTS_PER_AGENT })
+  expect(work.connections).toBeLessThanOrEqual(30 * AGENTS * restarts)
 })
 
 /** Makes the last agent miss the writes of the second, and returns both. */
@@ -150,11 +179,11 @@ async function missWrites(fleet: CountedFleet) {
   return { holder, replica, isBehind, hasAllRows }
 }
 
-test('a replica that gets its hints catches up without prompt repair', async () => {
+test('a replica that gets its hints needs no more repair than after any restart', async () => {
   const fleet = await startFleet()
   const { replica, isBehind, hasAllRows } = await missWrites(fleet)
   const { requests, steadyRounds } = await fleet.count(() => fleet.start([replica]), 30_000)
-  expect(requests).toBeLessThanOrEqual(steadyRounds * PER_ROUND.requests)
+  expect(requests).toBeLessThanOrEqual((steadyRounds + SEGMENTS_PER_AGENT) * PER_ROUND.requests)
   expect(hasAllRows()).toBe(true)
   expect(isBehind()).toEqual({ inStatus: false, forReads: false })
 })

@@ -34,6 +34,7 @@ import { AdaptiveRateLimiter } from './rate-limiter.js'
 import { TimeSlicer } from './time-slicer.js'
 import { RepairReplica } from './repair/repair-replica.js'
 import { findReplicasAwaitingRepair } from './repair/missed-write-reports.js'
+import { ReplicaRestarts } from './repair/replica-restarts.js'
 import { RepairNow } from './repair/repair-now.js'
 import { RepairService } from './repair/repair-service.js'
 import { Repairer, type RepairTimes } from './repair/repairer.js'
@@ -118,6 +119,7 @@ export class RowServices {
   private readonly diskMonitor: DiskMonitor
   private readonly router = new ServiceRouter()
   private readonly catchUp: CatchUp
+  private readonly restarts: ReplicaRestarts
   /** Limits the rate at which this node sends rows to other nodes. */
   private readonly outboundLimiter: AdaptiveRateLimiter
   private readonly lostRowsRecovery: LostRowsRecovery
@@ -153,6 +155,7 @@ export class RowServices {
     this.cleaner = this.createCleaner(common)
     this.repairReplica = this.createRepairReplica(common)
     this.repairer = this.createRepairer(common)
+    this.restarts = new ReplicaRestarts(cluster, this.repairer)
     const hintBatches = new HintBatches({ ...common, storage: rawStorage })
     this.hintReplayer = this.createHintReplayer(common, hintBatches)
     this.catchUp = this.createCatchUp(common)
@@ -189,7 +192,7 @@ export class RowServices {
     if (event.kind === 'ring.copy') this.streamer.startMove(event)
     else if (event.kind === 'ring.drop') this.cleaner.enqueue(event)
     else if (event.kind === 'ring.changed' || event.kind === 'member.down') this.keyValue.tick()
-    else if (event.kind === 'member.up') this.repairer.onReplicaReturned(event.member.hostId)
+    this.restarts.handleEvent(event)
   }
 
   /**

@@ -4,7 +4,10 @@ import { Probes } from '../../../../simulations/swarm/ring/drills/probes.js'
 import { RingCluster } from '../../../../simulations/swarm/ring/ring-cluster.js'
 import type { RingScenario } from '../../../../simulations/swarm/ring/ring-scenario.js'
 import { setUpRing } from '../../../../simulations/swarm/ring/ring-setup.js'
-import { DataNode } from '../../../../simulations/swarm/ring/simulated-parts/data-node.js'
+import {
+  DataNode,
+  type DataNodeOptions,
+} from '../../../../simulations/swarm/ring/simulated-parts/data-node.js'
 import type { RowStore } from '../../../../simulations/swarm/ring/simulated-parts/row-store.js'
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
 import type { Millis } from '../../../../src/base/machine.js'
@@ -38,8 +41,11 @@ const SCENARIO: RingScenario = {
 export class AssembledRing extends RingCluster {
   private readonly probes = new Probes(this, Random.from(1))
 
-  static async start(overrides: Partial<RingScenario> = {}): Promise<AssembledRing> {
-    const ring = new AssembledRing({ ...SCENARIO, ...overrides }, 1)
+  static async start(
+    overrides: Partial<RingScenario> = {},
+    agentOptions: Partial<DataNodeOptions> = {},
+  ): Promise<AssembledRing> {
+    const ring = new AssembledRing({ ...SCENARIO, ...overrides }, 1, () => agentOptions)
     await setUpRing(ring)
     return ring
   }

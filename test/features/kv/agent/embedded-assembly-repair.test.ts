@@ -61,6 +61,8 @@ test('a stale disk is logged and repaired, and is reported even after a restart'
   await ring.until(() => ring.finding('n2', 'rows.old-disk') === 'critical')
   expect(say.mock.calls.filter(([level]) => level === 'error')).toHaveLength(1)
   await ring.until(() => ring.checks.counts['lost logs repaired'] === 1)
+  // The simulated barriers lag at random, so those of the recovery may still look stale.
+  await awaitRepair(ring)
 
   ring.restart('n2')
   await ring.advance(1000)

@@ -290,7 +290,19 @@ test.each([true, false])(
   },
 )
 
-test('an urgent round that lacked a replica is urgent again only when all replicas are up', () => {
+test('the segments of a replica that has restarted are urgent until all replicas have compared them', () => {
+  const { schedule, down, countRounds, led, n2, n3 } = createRepairedSchedule()
+  down.add(n2)
+  schedule.onReplicaRestarted(n3)
+  countRounds(false, { ...CLEAN_RESULT, allParticipated: false })
+  down.clear()
+  schedule.onReplicaReturned(n2)
+  expect(countRounds(false, { ...CLEAN_RESULT, awaitsCleanup: true })).toBe(led)
+  schedule.onCleanupDone()
+  expect([countRounds(false), countRounds(true)]).toEqual([0, led])
+})
+
+test('an urgent round that lacked a replica is urgent again only when that replica returns', () => {
   const { schedule, down, countRounds, led, n2, n3 } = createRepairedSchedule()
   const incomplete = { ...CLEAN_RESULT, allParticipated: false }
   down.add(n3)
@@ -302,6 +314,16 @@ test('an urgent round that lacked a replica is urgent again only when all replic
   down.clear()
   schedule.onReplicaReturned(n3)
   expect(countRounds(false)).toBe(led)
+})
+
+test('an urgent round that lacked two replicas is urgent again when either returns', () => {
+  const { schedule, down, countRounds, led, n2, n3 } = createRepairedSchedule()
+  down.add(n2).add(n3)
+  schedule.expedite()
+  countRounds(false, { ...CLEAN_RESULT, allParticipated: false })
+  down.delete(n2)
+  schedule.onReplicaReturned(n2)
+  expect(countRounds(false)).toBeGreaterThanOrEqual(led)
 })
 
 test.each([true, false])(

@@ -158,6 +158,11 @@ function startCounting(options: RepairerOptions) {
   return { repairer, countRounds, countLed }
 }
 
+test('a node repairs the segments that it leads at once after its start, and only once', async () => {
+  const { countRounds, countLed } = startCounting({ view: CLEANED_VIEW })
+  expect([await countRounds(5), await countRounds(600)]).toEqual([countLed(), 0])
+})
+
 test('a replica that stays behind is repaired within minutes, and rounds then stop', async () => {
   const writeBarriers: number[] = []
   const onRequestToN3 = (_: VirtualTime, { writeBarrier }: RepairRoundRequest): Promise<void> => {
@@ -170,7 +175,8 @@ test('a replica that stays behind is repaired within minutes, and rounds then st
     isN3Behind: () => isBehind,
     view: CLEANED_VIEW,
   })
-  expect(await countRounds(110)).toBeLessThanOrEqual(6)
+  await countRounds(5)
+  expect(await countRounds(105)).toBe(0)
   writeBarriers.length = 0
   expect(await countRounds(20)).toBeGreaterThanOrEqual(countLed())
   expect(Math.min(...writeBarriers)).toBeGreaterThan(START_TIME)
@@ -211,7 +217,7 @@ test('a replica that misses no more writes but stays behind is repaired at doubl
 
 test('the repair of a replica that stays behind is not repeated while no watermark can rise', async () => {
   const { countRounds, countLed } = startCounting({ isN3Behind: () => true, getMissedAt: () => 0 })
-  expect(await countRounds(10)).toBe(countLed())
+  expect(await countRounds(10)).toBeGreaterThanOrEqual(countLed())
   expect(await countRounds(600)).toBe(0)
 })
 
@@ -231,12 +237,16 @@ test('urgent rounds that fail once are repeated without waiting for the steady p
 })
 
 test('routine rounds wait for pending cleanups, but only for a minute', async () => {
-  const { countRounds } = startCounting({})
-  expect([await countRounds(58), await countRounds(60)]).toEqual([0, 3])
+  const { repairer, countRounds } = startCounting({})
+  await countRounds(3)
+  repairer.onReplicaReturned(hostIdFor('n3'))
+  expect([await countRounds(54), await countRounds(60)]).toEqual([0, 3])
 })
 
 test('routine rounds of a large store are frequent enough to lead all segments in three hours', async () => {
   const { repairer, countRounds } = startCounting({ storedBytes: 2 ** 35, view: CLEANED_VIEW })
+  await countRounds(3)
+  repairer.onReplicaReturned(hostIdFor('n3'))
   const rounds = await countRounds(180)
   // Each turn is rounded up to a poll.
   expect(rounds).toBeGreaterThanOrEqual((0.8 * repairer.segments.length) / 60)

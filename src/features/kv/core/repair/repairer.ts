@@ -98,6 +98,8 @@ export class Repairer implements RepairControl {
   private readonly times: RepairTimes
   private readonly shutdown = new StopSignal()
   private isRepairing = false
+  /** The start of this node makes its segments urgent, but it has none until it can lead rounds. */
+  private hasJustStarted = true
   /** Whether a segment may be due before the next turn of the steady pace. */
   private mayBeUrgent = true
   /** When the segments of the last failed or incomplete rounds are due again. */
@@ -229,6 +231,12 @@ export class Repairer implements RepairControl {
     this.startGrace()
   }
 
+  /** Schedules prompt repair of the segments shared with a replica whose disk may be stale. */
+  onReplicaRestarted(hostId: HostId): void {
+    this.schedule.onReplicaRestarted(hostId)
+    this.startGrace()
+  }
+
   /** Schedules prompt repair of the segments shared with a replica that lacks writes. */
   onReplicaBehind(hostId: HostId): void {
     this.schedule.onReplicaBehind(hostId)
@@ -349,6 +357,8 @@ export class Repairer implements RepairControl {
     this.watermarks = await store.readWatermarks()
     if (this.shutdown.isStopped || this.time.now() < this.graceUntil) return undefined
     if (findTargetRejection(cluster) !== undefined || !this.updateSegments()) return undefined
+    if (this.hasJustStarted) this.schedule.onReplicaRestarted(cluster.self)
+    this.hasJustStarted = false
     const allowsRoutine = this.steadyPace.takeTurn(this.time.now())
     const segment = this.schedule.takeNext(cluster.time(this.time.now()), allowsRoutine)
     if (allowsRoutine && segment) this.steadyPace.onTurnUsed(this.time.now(), this.segments.length)

@@ -3,8 +3,9 @@
  * the first live replica does; the others step in only if the segment is overdue by a quarter of
  * the interval. Overlapping rounds are harmless, so the replicas need not agree on a leader.
  *
- * A segment is urgent only on evidence: a replica that is behind, lost rows, a dispute, or an
- * operator's request. All other rounds are routine, and wait for a turn of `SteadyPace`.
+ * A segment is urgent if a replica is behind, has lost rows or has restarted, if a deletion is
+ * disputed, or if an operator asks. A restart counts because the disk may have been rolled back, which
+ * also erases the evidence. All other rounds are routine, and wait for a turn of `SteadyPace`.
  */
 import type { MemberLifetime } from '../../../../base/member-lifetime.js'
 import type { Millis } from '../../../../base/machine.js'
@@ -44,8 +45,11 @@ const FAILURE_BACKOFF_STEP_MS: Millis = 1000
  */
 const MAX_HALVINGS = 8
 
-/** How soon a segment needs a round. A higher need includes the lower ones. */
-const NEED = { none: 0, routine: 1, urgent: 2 } as const
+/**
+ * How soon a segment needs a round. A higher need includes the lower ones. `urgentRows` is met once
+ * all replicas have compared their rows, and `urgent` only once the purge watermark has risen too.
+ */
+const NEED = { none: 0, routine: 1, urgentRows: 2, urgent: 3 } as const
 type Need = (typeof NEED)[keyof typeof NEED]
 
 /** The scheduling state of a segment. Times are epoch milliseconds. */
@@ -70,8 +74,11 @@ interface SegmentState {
   failures: number
   /** The time of the last failed round. */
   failedAt: Millis
-  /** Why the last round could not raise the purge watermark, and the need that returns once it can. */
-  unfinished: { readonly awaits: 'replica' | 'cleanup'; readonly need: Need } | undefined
+  /**
+   * Why the last round could not raise the purge watermark: a cleanup, or these replicas that were
+   * down. Its need returns with the end of the cleanup, or with each of those replicas.
+   */
+  unfinished: { readonly awaits: readonly HostId[] | 'cleanup'; readonly need: Need } | undefined
   /** A dispute arrived after the last round began, so that round may not have resolved it. */
   hasNewDispute: boolean
 }
@@ -179,7 +186,9 @@ export class RepairSchedule {
     if (record.epoch === this.record?.epoch) return
     this.sizes.atLastSplit = this.sizes.latest
     const before = new Map(this.states.map((state) => [toSegmentKey(state.segment), state]))
-    const urgent = this.states.filter(hasUrgentNeed).map(({ segment }) => segment)
+    const urgent = this.states
+      .filter((state) => getUnmetNeed(state) > NEED.routine)
+      .map(({ segment }) => segment)
     this.record = record
     this.states = computeRepairSegments(record, this.input.self, segmentCount).map((segment) => {
       const existing = before.get(toSegmentKey(segment))
@@ -189,16 +198,25 @@ export class RepairSchedule {
   }
 
   /**
-   * Makes the segments of a replica that is up again due. It may have missed writes that no member
-   * knows of.
+   * Makes the segments of a replica that is up again, without a restart, due. It may have missed
+   * writes that no member knows of.
    */
   onReplicaReturned(hostId: HostId): void {
     for (const state of this.states) {
       const { segment, unfinished } = state
       if (!segment.replicas.includes(hostId)) continue
-      const canFinish = unfinished?.awaits === 'replica' && segment.replicas.every(this.isUp)
-      this.mark(state, canFinish ? unfinished.need : NEED.routine)
+      const wasMissed =
+        unfinished !== undefined &&
+        unfinished.awaits !== 'cleanup' &&
+        unfinished.awaits.includes(hostId)
+      this.mark(state, wasMissed ? unfinished.need : NEED.routine)
     }
+  }
+
+  /** Makes the segments of a replica that has restarted compare their rows at once. */
+  onReplicaRestarted(hostId: HostId): void {
+    for (const state of this.states)
+      if (state.segment.replicas.includes(hostId)) this.mark(state, NEED.urgentRows)
   }
 
   /** Marks the segments of a replica that lacks writes as urgent. */
@@ -273,8 +291,9 @@ export class RepairSchedule {
   ): void {
     const state = this.states.find((each) => each.segment === segment)
     if (state === undefined) return
-    const need = hasUrgentNeed(state) ? NEED.urgent : NEED.routine
-    const awaits = allParticipated ? 'cleanup' : 'replica'
+    const unmet = getUnmetNeed(state)
+    const need = allParticipated && unmet === NEED.urgentRows ? NEED.routine : unmet
+    const awaits = allParticipated ? 'cleanup' : segment.replicas.filter((id) => !this.isUp(id))
     state.unfinished = allParticipated && !awaitsCleanup ? undefined : { awaits, need }
     state.failures = 0
     state.since = now
@@ -323,7 +342,7 @@ export class RepairSchedule {
   }
 
   /**
-   * Replicas may lack writes after a restart or a range movement, so a new segment is due.
+   * Replicas may lack writes after a range movement, so a new segment is due.
    * @param urgent the earlier segments whose urgent need has not been met
    */
   private createState(segment: RepairSegment, urgent: readonly RepairSegment[]): SegmentState {
@@ -397,12 +416,14 @@ interface Candidate {
 }
 
 function isUrgent({ need, disputed, isRecovering }: SegmentState): boolean {
-  return need === NEED.urgent || disputed || isRecovering
+  return need >= NEED.urgentRows || disputed || isRecovering
 }
 
-/** Whether a segment is urgent, or will be again once its round can finish. */
-function hasUrgentNeed(state: SegmentState): boolean {
-  return isUrgent(state) || state.unfinished?.need === NEED.urgent
+/** Returns the need that a segment has, or will have again once its round can finish. */
+function getUnmetNeed({ need, unfinished, disputed, isRecovering }: SegmentState): Need {
+  if (disputed || isRecovering) return NEED.urgent
+  const earlier = unfinished?.need ?? NEED.routine
+  return need > earlier ? need : earlier
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Spaces out the rounds that no evidence asks for. A node gets a turn at a fixed interval, whatever
- * has happened, so that no restart, movement or false down event adds to the cluster's load.
+ * Spaces out the rounds that are not urgent. A node gets a turn at a fixed interval, whatever
+ * has happened, so that no movement or false down event adds to the cluster's load.
  */
 import type { Millis } from '../../../../base/machine.js'
 
