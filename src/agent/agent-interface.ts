@@ -10,6 +10,7 @@ import type { LegacyNameValues } from './disk/legacy-names.js'
 import type { AgentEvent, EventName } from './events/events.js'
 import type { AgentEventListener } from './events/journal.js'
 import type { Log, PinoLogger, WinstonLogger } from './events/log.js'
+import type { AddressMove } from './health/address-watch.js'
 import type { ProgramNode } from './key-owners.js'
 import type { Resolver } from './net/seeds.js'
 import type { HttpServer } from './process/server-shutdown.js'
@@ -43,6 +44,11 @@ export interface AgentOptions {
    * The engine gets a directory of its own. Requires `kv`.
    */
   readonly storage?: OpenEngine | undefined
+  /**
+   * The change of address for which the agent restarts.
+   * @internal
+   */
+  readonly lastMove?: AddressMove | undefined
 }
 
 /** The read-only methods of a node. */

@@ -29,6 +29,7 @@ import { isEvent, type AgentEvent, type EventName } from './events/events.js'
 import type { AgentEventListener } from './events/journal.js'
 import { silentLog } from './events/log.js'
 import type { AgentSources, Host } from './feature.js'
+import type { AddressMove } from './health/address-watch.js'
 import { startListenerWatchdog } from './health/listener-watchdog.js'
 import { createNoRingAdvisor } from './health/no-ring-advice.js'
 import { isUnauthenticatedApi } from './health/unauthenticated-api.js'
@@ -68,9 +69,9 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
   private readonly joinStatus: JoinStatus
   private readonly shutdown: Shutdown
   private readonly becameReady = deferred<undefined>()
-  private readonly addressChange = deferred<Address>()
-  /** Resolves to the address that a restart would advertise, once the current one is lost. */
-  readonly newAddress = this.addressChange.promise
+  private readonly addressChange = deferred<AddressMove>()
+  /** Resolves once the agent should restart at another address. */
+  readonly addressMove = this.addressChange.promise
   private startedAt = monotonic()
   /** Whether the data directory is that of a node that has left the ring. */
   private hadLeftAtStart = false
@@ -243,7 +244,9 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
       onReopened: (address) => this.emit('address.opened', { address }),
     })
     this.network.start()
-    watchAddress(this.components, this.background, findings, (to) => this.addressChange.resolve(to))
+    watchAddress(this.components, this.background, findings, (move) =>
+      this.addressChange.resolve(move),
+    )
   }
 
   /** Makes clients send new work to other nodes, and resolves once they have had time to do so. */

@@ -70,6 +70,7 @@ import { identifyNodeAt, queryPeersForIdentity } from './net/identity-check.js'
 import { systemResolver } from './net/seeds.js'
 import { bindSockets, type BoundSockets } from './net/sockets.js'
 import { AgentTransport } from './net/transport.js'
+import { withMovedHosts } from './process/restart-configuration.js'
 import { createIdentityInUseError } from './process/fatal.js'
 import { maintainHealthFile } from './process/health-file.js'
 import { checkServer, prepareGracefulShutdown, type HttpServer } from './process/server-shutdown.js'
@@ -211,7 +212,8 @@ class AgentStartup {
     return agent
   }
 
-  private async openNetwork(configuration: Configuration) {
+  private async openNetwork(given: Configuration) {
+    const configuration = withMovedHosts(given, this.options.lastMove)
     const bound = await bindNodeSockets(configuration)
     const transport = new AgentTransport(bound)
     this.scopes.node.defer(() => transport.close())

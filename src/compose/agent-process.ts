@@ -13,6 +13,7 @@ import type { Configuration, ConfigurationResult } from '../agent/configuration/
 import { getExitCode } from '../agent/process/exit-codes.js'
 import { getRestartConfiguration } from '../agent/process/restart-configuration.js'
 import { OperatorError } from '../agent/failure.js'
+import type { AddressMove } from '../agent/health/address-watch.js'
 import { RunningAgent } from '../agent/running-agent.js'
 import { reloadWatchedFiles } from '../agent/system/file-watch.js'
 import { loadApplication, runApplication } from './application.js'
@@ -89,8 +90,8 @@ export async function runAgentProcess(
     if (failure !== undefined) throw failure
     for (const warning of warnings) log.say('warn', warning)
     const application = program === '' ? undefined : await loadApplication(program)
-    const start = async (settings: Configuration): Promise<Agent> => {
-      const started = await runAgent(settings, { log, misread })
+    const start = async (settings: Configuration, lastMove?: AddressMove): Promise<Agent> => {
+      const started = await runAgent(settings, { log, misread, lastMove })
       logIdentity.name = started.name
       logIdentity.hostId = started.hostId
       signals.setAgent(started)
@@ -130,20 +131,20 @@ export async function runAgentProcess(
  */
 async function followAddress(
   first: Agent,
-  start: (configuration: Configuration) => Promise<Agent>,
+  start: (configuration: Configuration, move: AddressMove) => Promise<Agent>,
   signals: { readonly isStopping: () => boolean },
   log: Log,
 ): Promise<void> {
   for (let agent = first; ;) {
     assert(agent instanceof RunningAgent, 'runAgent returns a RunningAgent')
-    const address = await Promise.race([agent.newAddress, agent.ended])
-    if (address === undefined || agent.isStopping) return agent.ended
-    log.say('info', `Restarting the agent to advertise ${address}.`)
+    const move = await Promise.race([agent.addressMove, agent.ended])
+    if (move === undefined || agent.isStopping) return agent.ended
+    log.say('info', `Restarting the agent to advertise ${move.to}.`)
     const configuration = getRestartConfiguration(agent.configuration, listOtherMembers(agent))
     await agent.stop('drain')
     await agent.ended
     if (signals.isStopping()) return
-    agent = await start(configuration)
+    agent = await start(configuration, move)
   }
 }
 

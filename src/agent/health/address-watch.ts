@@ -1,101 +1,264 @@
 /**
  * Checks every few seconds that the advertised address still leads to this agent. DHCP, DNS and a
  * network that comes up late can all make the address that was chosen at startup wrong.
+ *
+ * An agent with a name in `advertise` has one of that name's addresses. An agent that chooses its
+ * own keeps it while the host has it, and otherwise takes another of the same subnet until it is
+ * back. Any other address is fixed.
  */
+import { isIP } from 'node:net'
+import { isLoopback } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { createFinding } from '../../reports/finding.js'
-import { isProvisionalAddress, splitValidAddress } from '../net/advertised-address.js'
+import { isProvisionalAddress, isWildcard, splitValidAddress } from '../net/advertised-address.js'
+import { canonicalAddress, getIpVersion } from '../net/endpoints.js'
 import type { FindingReporter } from './local-findings.js'
 
 export const ADDRESS_CHECK_INTERVAL_MS: Millis = 5000
-/** A problem counts once this many checks in a row agree on it, so a short outage moves nothing. */
+/** A problem counts once this many checks in a row find one, so a short outage moves nothing. */
 export const CONFIRMING_CHECKS = 5
+/** After an hour without a problem, earlier moves no longer delay the next one. */
+export const SETTLING_CHECKS = 3_600_000 / ADDRESS_CHECK_INTERVAL_MS
+const MAX_LOST_HOSTS = 4
+/** Reserved for documentation (RFC 5737 and RFC 3849), so no host has them. */
+const UNUSED_HOSTS = { 4: '192.0.2.213', 6: '2001:db8::d5' }
+
+/** What the operating system and DNS say now. All hosts are IP addresses. */
+export interface AddressEnvironment {
+  /** Undefined if that cannot be determined. */
+  canBind(host: string): Promise<boolean | undefined>
+  /** Whether an interface that is up and connected has the address. */
+  isListed(host: string): boolean
+  /** Whether the address is that of a container bridge or a tunnel. */
+  isVirtual(host: string): boolean
+  /** Returns a test for the subnet that a local address has now. */
+  captureSubnet(host: string): (other: string) => boolean
+  /** Returns no address if the lookup fails. */
+  lookUp(name: string): Promise<readonly string[]>
+  /** The source address of the route to the seeds, if there is one. */
+  findRouteSource(): Promise<string | undefined>
+  /** The address that an agent without `advertise` would choose at a start. */
+  choose(): Promise<string | undefined>
+  /** The address that a restart would bind. Undefined if a name that it needs does not resolve. */
+  resolveBind(): Promise<string | undefined>
+}
+
+/**
+ * A decision to restart at another address, with what the next watch must remember. The restart
+ * takes these addresses without asking DNS, whose next answer may differ or fail.
+ */
+export interface AddressMove {
+  readonly to: Address
+  readonly boundHost: string
+  /** The addresses that the agent has left because the host lost them. At most `MAX_LOST_HOSTS`. */
+  readonly lostHosts: readonly string[]
+  /** The number of moves since the address was last settled. */
+  readonly count: number
+}
 
 export interface AddressWatchDeps {
   readonly address: Address
-  /** Whether this host has that IP address now, or undefined if that cannot be determined. */
-  readonly isAssigned: (host: string) => Promise<boolean | undefined>
-  /** Whether an IP address is in the subnet that the advertised one had at startup. */
-  readonly isInSubnet: (host: string) => boolean
-  /** Whether the agent has itself chosen the address of a container bridge or a tunnel. */
-  readonly isVirtual: boolean
-  /** The source address of the route to the seeds, unless there is none or it is loopback. */
-  readonly findRouteSource: () => Promise<string | undefined>
-  /** The IP addresses that the name in `advertise` has now. Undefined without a name or an answer. */
-  readonly lookUpName: () => Promise<readonly string[] | undefined>
-  /** The address that a restart would advertise, unless that is unknown or useless to other hosts. */
-  readonly chooseAgain: () => Promise<Address | undefined>
+  readonly settings: { readonly bind: string; readonly advertise: string }
+  readonly boundHost: string
+  /** The move that has started this agent, if any. */
+  readonly lastMove: AddressMove | undefined
+  readonly network: AddressEnvironment
   /** Whether a seed or a member is on another host. */
   readonly hasRemotePeers: () => boolean
   readonly findings: FindingReporter
-  /** Called once per confirmed problem. `replacement` is the address that a restart would take. */
+  /** Called when `address.lost` is reported. */
   readonly onLost: (replacement: Address | undefined) => void
+  /** Called at most once per problem. */
+  readonly onMove: (move: AddressMove) => void
+}
+
+type Target = Pick<AddressMove, 'to' | 'boundHost'>
+
+interface Problem {
+  /**
+   * - `lost`: the host no longer has the address, or it is one that no other host can use.
+   * - `outdated`: the name, or the route to the seeds, has another address.
+   * - `returned`: the address works, but only stands in for one that is back.
+   */
+  readonly kind: 'lost' | 'outdated' | 'returned'
+  readonly replacement: string | undefined
+}
+
+/** An unbroken series of checks that have found a problem. */
+interface Episode {
+  /** The checks that confirm a problem other than a loss. */
+  readonly patience: number
+  checks: number
+  checksWithReplacement: number
+  isReported: boolean
+  hasMoved: boolean
 }
 
 export class AddressWatch {
   private readonly deps: AddressWatchDeps
   private readonly host: string
+  private readonly port: number
+  /** The name in `advertise`, if it has one. */
+  private readonly name: string | undefined
+  private readonly isSelfChosen: boolean
+  private readonly isInSubnet: (host: string) => boolean
+  private readonly lostHosts: readonly string[]
   /** An address that this host has never had is one behind NAT. */
-  private wasAssigned = false
-  /** Whether the address is a virtual one that the route to the seeds has never used. */
+  private wasAssigned: boolean
+  /** Whether the address is a bridge's or a move's, and the route to the seeds has never used it. */
   private isFallback: boolean
-  /** The problem that the last checks have found, if any. */
-  private problem: { readonly replacement: Address | undefined; checks: number } | undefined
+  private moveCount: number
+  private quietChecks = 0
+  private episode: Episode | undefined
 
   constructor(deps: AddressWatchDeps) {
+    const { address, settings, boundHost, lastMove, network } = deps
+    const [host, port] = splitValidAddress(address)
+    const [given] = splitValidAddress(settings.advertise)
+    const isGiven = given !== '' && !isWildcard(given)
     this.deps = deps
-    this.host = splitValidAddress(deps.address)[0]
-    this.isFallback = deps.isVirtual
+    this.host = host
+    this.port = port
+    this.name = isGiven && isIP(given) === 0 ? given : undefined
+    this.isSelfChosen = !isGiven && isWildcard(boundHost)
+    this.isInSubnet = network.captureSubnet(host)
+    this.lostHosts = lastMove?.lostHosts ?? []
+    this.wasAssigned = this.isSelfChosen
+    this.isFallback = lastMove !== undefined || network.isVirtual(host)
+    this.moveCount = lastMove?.count ?? 0
+  }
+
+  /** False if the operator has chosen an address such as loopback, which a host never loses. */
+  get isNeeded(): boolean {
+    const isFixed = this.name === undefined && !this.isSelfChosen
+    return !isLoopback(this.deps.boundHost) && !(isFixed && isProvisionalAddress(this.host))
   }
 
   async check(): Promise<void> {
-    const { address, findings, onLost } = this.deps
-    const isValid = await this.isValid()
-    const isSuperseded = await this.isSuperseded()
-    if (isValid && !isSuperseded) {
-      this.problem = undefined
-      findings.clear('address.lost')
-      return
-    }
-    const replacement = await this.findReplacement(isSuperseded)
-    if (this.problem === undefined || this.problem.replacement !== replacement)
-      this.problem = { replacement, checks: 0 }
+    const problem = await this.findProblem()
+    this.quietChecks = problem === undefined ? this.quietChecks + 1 : 0
+    if (this.quietChecks >= SETTLING_CHECKS) this.moveCount = 0
+    if (problem !== undefined) return this.confirm(problem)
+    this.episode = undefined
+    this.deps.findings.clear('address.lost')
+  }
+
+  private async confirm({ kind, replacement }: Problem): Promise<void> {
+    const { address, findings, hasRemotePeers, onLost } = this.deps
+    const target = replacement === undefined ? undefined : await this.planRestart(replacement)
+    // Each round trip doubles the patience, until it outlasts the period of a name that rotates.
+    const episode = (this.episode ??= {
+      patience: CONFIRMING_CHECKS << Math.floor(this.moveCount / 2),
+      checks: 0,
+      checksWithReplacement: 0,
+      isReported: false,
+      hasMoved: false,
+    })
+    episode.checks++
+    episode.checksWithReplacement = target === undefined ? 0 : episode.checksWithReplacement + 1
     // An address such as loopback will never start to work, so its replacement need not wait.
-    const isUrgent = replacement !== undefined && isProvisionalAddress(this.host)
-    if (++this.problem.checks !== (isUrgent ? 1 : CONFIRMING_CHECKS)) return
-    findings.report(createFinding('address.lost', { address, replacement: replacement ?? null }))
-    onLost(replacement)
+    const isUrgent = target !== undefined && isProvisionalAddress(this.host)
+    const needed = isUrgent ? 1 : kind === 'lost' ? CONFIRMING_CHECKS : episode.patience
+
+    if (kind === 'returned' || !hasRemotePeers()) {
+      episode.isReported = false
+      findings.clear('address.lost')
+    } else if (episode.isReported || episode.checks >= needed) {
+      findings.report(createFinding('address.lost', { address, replacement: target?.to ?? null }))
+      if (!episode.isReported) onLost(target?.to)
+      episode.isReported = true
+    }
+    if (target === undefined || episode.hasMoved || episode.checksWithReplacement < needed) return
+    episode.hasMoved = true
+    this.move(target, kind)
   }
 
-  private async isValid(): Promise<boolean> {
-    const { host, deps } = this
-    const isAssigned = await deps.isAssigned(host)
+  private move(target: Target, kind: Problem['kind']): void {
+    const lost = kind === 'lost' ? [...this.lostHosts, this.host] : this.lostHosts
+    // A return also ends the moves that followed that loss.
+    const index = lost.indexOf(splitValidAddress(target.to)[0])
+    const lostHosts = index < 0 ? lost.slice(-MAX_LOST_HOSTS) : lost.slice(0, index)
+    this.deps.onMove({ ...target, lostHosts, count: ++this.moveCount })
+  }
+
+  private async findProblem(): Promise<Problem | undefined> {
+    const isAssigned = await this.isAssigned(this.host)
     this.wasAssigned ||= isAssigned === true
-    if (isProvisionalAddress(host) && deps.hasRemotePeers()) return false
-    if (this.wasAssigned) return isAssigned !== false
-    // Behind NAT, only a name can show that the address has changed.
-    return (await deps.lookUpName())?.includes(host) ?? true
+    const isLost = isProvisionalAddress(this.host)
+      ? this.deps.hasRemotePeers()
+      : this.wasAssigned && isAssigned === false
+    if (this.name !== undefined) return this.checkName(this.name, isLost)
+    if (this.isSelfChosen) return this.checkOwnChoice(isLost)
+    return isLost ? { kind: 'lost', replacement: undefined } : undefined
   }
 
-  /** Whether the address was only a fallback, and the seeds can now be reached from another. */
-  private async isSuperseded(): Promise<boolean> {
-    const source = this.isFallback ? await this.deps.findRouteSource() : undefined
-    if (source === this.host) this.isFallback = false
-    return this.isFallback && source !== undefined
+  /** An answer without a usable address, such as loopback, counts as none. */
+  private async checkName(name: string, isLost: boolean): Promise<Problem | undefined> {
+    const all = await this.deps.network.lookUp(name)
+    const version = getIpVersion(this.deps.boundHost)
+    const usable = all.filter((host) => isUsable(host) && getIpVersion(host) <= version)
+    if (usable.length > 0 && !all.includes(this.host))
+      return { kind: isLost ? 'lost' : 'outdated', replacement: usable[0] }
+    // While the name lists a lost address, its others may be lost too.
+    return isLost ? { kind: 'lost', replacement: await this.findAssigned(usable) } : undefined
   }
 
   /**
-   * An agent that had a usable address of its own host moves only within that subnet. An address on
-   * another network, such as a management network, would stay valid although no peer can reach it.
+   * A usable address is replaced only within its subnet. An address on another network, such as a
+   * management network, would stay valid although no peer can reach it.
    */
-  private async findReplacement(isSuperseded: boolean): Promise<Address | undefined> {
-    const chosen = await this.deps.chooseAgain()
-    if (chosen === undefined || chosen === this.deps.address) return undefined
-    const [host] = splitValidAddress(chosen)
-    if (isProvisionalAddress(host)) return undefined
-    if (!this.wasAssigned) return chosen
-    const wasUsable = !isSuperseded && !isProvisionalAddress(this.host)
-    if (wasUsable && !this.deps.isInSubnet(host)) return undefined
-    return (await this.deps.isAssigned(host)) === true ? chosen : undefined
+  private async checkOwnChoice(isLost: boolean): Promise<Problem | undefined> {
+    const { host, lostHosts } = this
+    const { network } = this.deps
+    const source = this.isFallback ? await network.findRouteSource() : undefined
+    const isRouted = source !== undefined && isUsable(source)
+    // Choosing looks up the seeds, which a settled agent should not do every few seconds.
+    if (!isLost && !isRouted && (await this.findAssigned(lostHosts)) === undefined) return undefined
+    const chosen = await network.choose()
+    if (chosen === host && isRouted) this.isFallback = false
+    const isCandidate =
+      chosen !== undefined && chosen !== host && isUsable(chosen) && !network.isVirtual(chosen)
+    const other = isCandidate ? await this.findAssigned([chosen]) : undefined
+    if (other === undefined) return isLost ? { kind: 'lost', replacement: undefined } : undefined
+    if (isRouted) return { kind: isLost ? 'lost' : 'outdated', replacement: other }
+    const isNear = !isUsable(host) || this.isInSubnet(other)
+    if (isLost) return { kind: 'lost', replacement: isNear ? other : undefined }
+    return isNear && lostHosts.includes(other)
+      ? { kind: 'returned', replacement: other }
+      : undefined
   }
+
+  /**
+   * Undefined if the restart would fail, which ends the process, or would listen on loopback, from
+   * where an agent never moves again.
+   */
+  private async planRestart(replacement: string): Promise<Target | undefined> {
+    const { network, settings } = this.deps
+    const resolved = await network.resolveBind()
+    if (resolved === undefined) return undefined
+    const boundHost = splitValidAddress(settings.bind)[0] === this.name ? replacement : resolved
+    if (isLoopback(boundHost) || (await network.canBind(boundHost)) !== true) return undefined
+    return { to: canonicalAddress(replacement, this.port), boundHost }
+  }
+
+  private async findAssigned(hosts: readonly string[]): Promise<string | undefined> {
+    for (const host of hosts) if ((await this.isAssigned(host)) === true) return host
+    return undefined
+  }
+
+  /**
+   * The list of interfaces omits one whose cable is unplugged, although that keeps its address, so
+   * a bind decides. But it proves nothing where every bind succeeds, as with `ip_nonlocal_bind`.
+   */
+  private async isAssigned(host: string): Promise<boolean | undefined> {
+    const { network } = this.deps
+    const canBind = await network.canBind(host)
+    if (canBind !== true || network.isListed(host)) return canBind
+    return (await network.canBind(UNUSED_HOSTS[getIpVersion(host)])) !== true
+  }
+}
+
+/** Whether other hosts could reach an agent at this address. */
+function isUsable(host: string): boolean {
+  return !isProvisionalAddress(host) && !isWildcard(host)
 }

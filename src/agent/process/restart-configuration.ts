@@ -1,6 +1,9 @@
 /** Derives the settings with which an agent restarts itself from those with which it runs. */
+import { joinAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
 import type { Configuration } from '../configuration/configuration.js'
+import type { AddressMove } from '../health/address-watch.js'
+import { splitValidAddress } from '../net/advertised-address.js'
 
 const MAX_ADDED_SEEDS = 8
 
@@ -25,4 +28,19 @@ export function getRestartConfiguration(
     // Local discovery would replace seeds that do not count as set.
     origins: { ...origins, of: { seeds: origins.usual, ...origins.of } },
   })
+}
+
+/** Puts the hosts of a move into `bind` and `advertise`. The ports stay, since they may be 0. */
+export function withMovedHosts(
+  configuration: Configuration,
+  move: AddressMove | undefined,
+): Configuration {
+  if (move === undefined) return configuration
+  const withHost = (address: string, host: string): string =>
+    joinAddress(host, splitValidAddress(address)[1])
+  return {
+    ...configuration,
+    bind: withHost(configuration.bind, move.boundHost),
+    advertise: withHost(configuration.advertise, splitValidAddress(move.to)[0]),
+  }
 }

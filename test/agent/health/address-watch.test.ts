@@ -1,125 +1,178 @@
 import { expect, test } from '@jest/globals'
-import { AddressWatch, CONFIRMING_CHECKS } from '../../../src/agent/health/address-watch.js'
+import { CONFIRMING_CHECKS, SETTLING_CHECKS } from '../../../src/agent/health/address-watch.js'
 import { captureSubnet } from '../../../src/agent/net/advertised-address.js'
 import { preferLastingAddress } from '../../../src/agent/net/lasting-address.js'
-import type { Finding } from '../../../src/reports/finding.js'
+import {
+  ANY,
+  BRIDGE,
+  LOOPBACK,
+  MANAGEMENT,
+  NAME,
+  NEW,
+  OLD,
+  OTHER_PUBLIC,
+  PUBLIC,
+  WatchedHost,
+  type Conditions,
+  type Setup,
+} from './watched-host.js'
 
-interface Surroundings {
-  readonly assigned: readonly string[]
-  /** The host that a restart would advertise. */
-  readonly chosen?: string
-  readonly named?: readonly string[]
-  readonly isAlone?: boolean
-  /** The source address of the route to the seeds. */
-  readonly routed?: string | undefined
-}
+const CHOOSING: Setup = { bind: ANY }
+const NAMED: Setup = { bind: ANY, advertise: NAME }
+const AT_OLD: Conditions = { assigned: [OLD], routed: OLD }
+const AT_NEW: Conditions = { assigned: [NEW], routed: NEW }
+const OFFLINE: Conditions = { assigned: [] }
+const named = (...hosts: string[]): Conditions => ({ ...AT_OLD, named: hosts })
+const LOST = 'address.lost'
 
-const OLD = '10.0.0.3'
-const NEW = '10.0.0.33'
-const PUBLIC = '203.0.113.5'
-const BRIDGE = '172.17.0.1'
-const LOOPBACK = '127.0.0.1'
-
-function createWatch(host: string) {
-  let now: Surroundings = { assigned: [] }
-  const findings = new Map<string, Finding>()
-  const losses: (string | undefined)[] = []
-  const watch = new AddressWatch({
-    address: `${host}:7946`,
-    isAssigned: (each) => Promise.resolve([LOOPBACK, ...now.assigned].includes(each)),
-    isInSubnet: (each) => each.split('.')[0] === host.split('.')[0],
-    isVirtual: host === BRIDGE,
-    findRouteSource: () => Promise.resolve(now.routed),
-    lookUpName: () => Promise.resolve(now.named),
-    chooseAgain: () => Promise.resolve(now.chosen && `${now.chosen}:7946`),
-    hasRemotePeers: () => now.isAlone !== true,
-    findings: {
-      report: (finding) => void findings.set(finding.code, finding),
-      clear: (code) => void findings.delete(code),
-    },
-    onLost: (replacement) => losses.push(replacement),
-  })
-  const run = async (surroundings: Surroundings, checks: number): Promise<void> => {
-    now = surroundings
-    for (let check = 0; check < checks; check++) await watch.check()
-  }
-  return { run, findings, losses }
-}
-
-const MOVES = [`${NEW}:7946`]
-const IS_REPORTED = [undefined]
-const STAYS: readonly string[] = []
-const AT_OLD = { assigned: [OLD], chosen: OLD }
-const OFFLINE = { assigned: [], chosen: LOOPBACK }
-
-test.each<[string, string, Surroundings, readonly (string | undefined)[]]>([
+/** Each row ends with the addresses that the agent moves to, and the finding that remains. */
+test.each<[string, Setup, readonly Conditions[], readonly string[]]>([
+  ['moves to the address that DHCP has given its host', CHOOSING, [AT_OLD, AT_NEW], [NEW]],
   [
-    'moves to the address that DHCP has given its host',
-    OLD,
-    { assigned: [NEW], chosen: NEW },
-    MOVES,
+    'moves although any address can be bound',
+    { ...CHOOSING, bindsAnything: true },
+    [AT_OLD, AT_NEW],
+    [NEW],
   ],
   [
-    'leaves loopback once its host has an address',
-    LOOPBACK,
-    { assigned: [NEW], chosen: NEW },
-    MOVES,
+    'returns to an address that is back',
+    CHOOSING,
+    [AT_OLD, AT_NEW, { assigned: [OLD, NEW] }, { assigned: [NEW, OLD] }],
+    [NEW, OLD],
   ],
-  ['follows its name behind NAT', PUBLIC, { assigned: [OLD], chosen: NEW, named: [NEW] }, MOVES],
-  ['reports the loss of the network', OLD, OFFLINE, IS_REPORTED],
-  ['reports loopback while it has remote peers', LOOPBACK, OFFLINE, IS_REPORTED],
-  ['does not move to another network', OLD, { assigned: [PUBLIC], chosen: PUBLIC }, IS_REPORTED],
-  ['reports the loss of a fixed address', OLD, { assigned: [NEW], chosen: OLD }, IS_REPORTED],
+  ['leaves loopback once its host has an address', CHOOSING, [OFFLINE, AT_NEW], [NEW]],
   [
-    'does not follow its name to another host',
-    OLD,
-    { assigned: [], chosen: NEW, named: [NEW] },
-    IS_REPORTED,
+    'leaves the network that came up first for that of its seeds',
+    CHOOSING,
+    [OFFLINE, { assigned: [MANAGEMENT] }, { assigned: [MANAGEMENT, OLD], routed: OLD }],
+    [MANAGEMENT, OLD],
   ],
-  ['keeps a working address if another appears', OLD, { assigned: [OLD, NEW], chosen: NEW }, STAYS],
-  ['keeps an address behind NAT, also without DNS', PUBLIC, { assigned: [NEW] }, STAYS],
+  [
+    'keeps the address to which it has moved when its route ends',
+    CHOOSING,
+    [OFFLINE, AT_OLD, { assigned: [MANAGEMENT, OLD], routed: MANAGEMENT }],
+    [OLD],
+  ],
+  ['reports the loss of the network', CHOOSING, [AT_OLD, OFFLINE], [LOST]],
+  ['recovers when the address returns', CHOOSING, [AT_OLD, OFFLINE, AT_OLD], []],
+  ['reports loopback while it has remote peers', CHOOSING, [OFFLINE], [LOST]],
+  [
+    'does not move to another network',
+    CHOOSING,
+    [AT_OLD, { assigned: [MANAGEMENT], routed: MANAGEMENT }],
+    [LOST],
+  ],
+  ['reports the loss of a fixed address', { bind: OLD }, [AT_OLD, AT_NEW], [LOST]],
+  [
+    'keeps a working address if another appears',
+    CHOOSING,
+    [AT_OLD, { ...AT_NEW, assigned: [NEW, OLD] }],
+    [],
+  ],
+  [
+    'keeps the address of an unplugged interface',
+    CHOOSING,
+    [AT_OLD, { ...AT_NEW, unplugged: [OLD] }],
+    [],
+  ],
+  ['stays on loopback without remote peers', { ...CHOOSING, isAlone: true }, [OFFLINE, AT_OLD], []],
+  [
+    'leaves a bridge once the route to the seeds uses another address',
+    CHOOSING,
+    [{ assigned: [BRIDGE] }, { ...AT_NEW, assigned: [BRIDGE, NEW] }],
+    [NEW],
+  ],
+  [
+    'stays on a bridge without a route to any seed',
+    CHOOSING,
+    [{ assigned: [BRIDGE] }, { assigned: [BRIDGE, NEW] }],
+    [],
+  ],
+  [
+    'stays on a bridge that the route to the seeds has ever used',
+    CHOOSING,
+    [
+      { assigned: [BRIDGE], routed: BRIDGE },
+      { ...AT_NEW, assigned: [BRIDGE, NEW] },
+    ],
+    [],
+  ],
+  ['follows its name behind NAT', NAMED, [named(PUBLIC), named(OTHER_PUBLIC)], [OTHER_PUBLIC]],
+  [
+    'returns to its NAT after a DNS outage',
+    NAMED,
+    [named(PUBLIC), named(OLD), named(PUBLIC)],
+    [OLD, PUBLIC],
+  ],
+  ['keeps an address behind NAT, also without DNS', NAMED, [named(PUBLIC), named()], []],
+  [
+    'ignores answers that it cannot use',
+    NAMED,
+    [named(PUBLIC), named(LOOPBACK, ANY, 'fd00::3')],
+    [],
+  ],
   [
     'keeps one of several addresses of its name',
-    PUBLIC,
-    { assigned: [], chosen: NEW, named: [NEW, PUBLIC] },
-    STAYS,
+    NAMED,
+    [named(PUBLIC), named(OTHER_PUBLIC, PUBLIC)],
+    [],
   ],
-  ['stays on loopback without remote peers', LOOPBACK, { ...OFFLINE, isAlone: true }, STAYS],
-])('an agent %s', async (_, host, surroundings, expected) => {
-  const { run, findings, losses } = createWatch(host)
-  await run(host === LOOPBACK ? OFFLINE : AT_OLD, 1)
-  await run(surroundings, 10 * CONFIRMING_CHECKS)
-  expect(losses).toEqual(expected)
-  expect([...findings.keys()]).toEqual(expected.map(() => 'address.lost'))
-})
-
-test.each<[string, string | undefined, string | undefined, readonly string[]]>([
-  ['gives way once the route to the seeds uses another', undefined, NEW, MOVES],
-  ['stays without a route to any seed', undefined, undefined, STAYS],
-  ['stays if the route to the seeds has ever used it', BRIDGE, NEW, STAYS],
-])('the address of a container bridge %s', async (_, before, after, expected) => {
-  const { run, losses } = createWatch(BRIDGE)
-  await run({ assigned: [BRIDGE], chosen: BRIDGE, routed: before }, 1)
-  await run({ assigned: [BRIDGE, NEW], chosen: NEW, routed: after }, 10 * CONFIRMING_CHECKS)
-  expect(losses).toEqual(expected)
+  [
+    'does not follow its name to another host, where it cannot listen',
+    { ...NAMED, bind: NAME },
+    [named(OLD), { ...OFFLINE, named: [NEW] }],
+    [LOST],
+  ],
+  [
+    'that cannot restart reports a new address of its name',
+    { ...NAMED, isEmbedded: true },
+    [named(OLD), named(PUBLIC)],
+    [LOST],
+  ],
+])('an agent %s', async (_, setup, sequence, expected) => {
+  const agent = await WatchedHost.start(setup, sequence[0] ?? OFFLINE)
+  for (const conditions of sequence) await agent.run(conditions, 4 * CONFIRMING_CHECKS)
+  expect([...agent.moves, ...agent.findings.keys()]).toEqual(expected)
 })
 
 test('short losses of the address move nothing, however many there are', async () => {
-  const { run, losses } = createWatch(OLD)
+  const agent = await WatchedHost.start(CHOOSING, AT_OLD)
   for (let outage = 0; outage < 100; outage++) {
-    await run(AT_OLD, 1)
-    await run({ assigned: [NEW], chosen: NEW }, CONFIRMING_CHECKS - 1)
+    await agent.run(AT_OLD, 1)
+    await agent.run(AT_NEW, CONFIRMING_CHECKS - 1)
   }
-  expect(losses).toEqual([])
+  expect([agent.moves, agent.reports]).toEqual([[], 0])
 })
 
-test('the finding ends when the address returns', async () => {
-  const { run, findings } = createWatch(OLD)
-  await run(AT_OLD, 1)
-  await run(OFFLINE, CONFIRMING_CHECKS)
-  expect(findings.size).toBe(1)
-  await run(AT_OLD, 1)
-  expect(findings.size).toBe(0)
+test('a sole agent is healthy on another network until it has a remote peer', async () => {
+  const elsewhere = { assigned: [MANAGEMENT] }
+  const agent = await WatchedHost.start({ ...CHOOSING, isAlone: true }, AT_OLD)
+  await agent.run(elsewhere, 4 * CONFIRMING_CHECKS)
+  expect([agent.findings.size, agent.reports]).toEqual([0, 0])
+  agent.isAlone = false
+  await agent.run(elsewhere, 4 * CONFIRMING_CHECKS)
+  expect([agent.findings.size, agent.reports]).toEqual([1, 1])
+})
+
+test('a name that keeps changing is followed more slowly, until it has been stable for an hour', async () => {
+  const agent = await WatchedHost.start(NAMED, named(PUBLIC))
+  const countChecksUntilAt = async (host: string): Promise<number> => {
+    let checks = 0
+    for (; agent.host !== host && checks < SETTLING_CHECKS; checks++)
+      await agent.run(named(host), 1)
+    return checks / CONFIRMING_CHECKS
+  }
+  const waits: number[] = []
+  for (const host of [OLD, PUBLIC, OLD, PUBLIC, OLD]) waits.push(await countChecksUntilAt(host))
+  await agent.run(named(OLD), SETTLING_CHECKS)
+  expect([...waits, await countChecksUntilAt(PUBLIC)]).toEqual([1, 1, 2, 2, 4, 1])
+})
+
+test('an agent that cannot restart stops reporting a name that rotates', async () => {
+  const agent = await WatchedHost.start({ ...NAMED, isEmbedded: true }, named(OLD))
+  for (let round = 0; round < 20; round++)
+    for (const host of [OLD, PUBLIC]) await agent.run(named(host), 3 * CONFIRMING_CHECKS)
+  expect(agent.reports).toBe(4)
 })
 
 test('the subnet of a local address is that of its interface', () => {
