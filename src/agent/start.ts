@@ -56,13 +56,14 @@ import {
   resolveBootstrapOptions,
 } from './joining/bootstrap-options.js'
 import {
+  describeDoubt,
   discoverLocalPeers,
   usesDefaultBind,
   withFreeDataDirectory,
   withFreePort,
   type LocalPeers,
 } from './joining/local-discovery.js'
-import { describeGuess, isNamed, readLocalIdentity } from './joining/local-identity.js'
+import { readLocalIdentity } from './joining/local-identity.js'
 import { LoadedFeatures } from './loaded-features.js'
 import { resolveInternalAddress, splitValidAddress } from './net/advertised-address.js'
 import { resolveLastingAddress } from './net/lasting-address.js'
@@ -86,16 +87,18 @@ import { NO_WAIT, Scope } from './system/scope.js'
 /**
  * Starts an agent with the given features, and adds their facades to it.
  *
+ * @param caller the file of the application's module that starts the agent
  * @throws {OperatorError} if the agent cannot start. Nothing is left open in that case.
  */
 export async function startAgent(
   entries: readonly FeatureEntry[],
   requested: Configuration,
   options: AgentOptions,
+  caller?: string,
 ): Promise<AgentCore> {
   try {
     return await withFreeDataDirectory(requested, (configuration) =>
-      runStartupSteps(entries, configuration, options),
+      runStartupSteps(entries, configuration, options, caller),
     )
   } catch (error) {
     throw renderErrorForOrigins(requested.origins, error)
@@ -106,6 +109,7 @@ async function runStartupSteps(
   entries: readonly FeatureEntry[],
   requested: Configuration,
   options: AgentOptions,
+  caller: string | undefined,
 ): Promise<AgentCore> {
   const logIdentity = await readLogIdentity(requested)
   const baseLog = options.log === undefined ? silentLog : adaptLogger(options.log)
@@ -114,7 +118,7 @@ async function runStartupSteps(
     createMessageStyle(requested.origins),
   )
   if (options.server !== undefined) checkServer(options.server)
-  const startup = new AgentStartup(options, log, logIdentity)
+  const startup = new AgentStartup(options, log, logIdentity, caller)
   try {
     return await startup.run(entries, requested)
   } catch (error) {
@@ -134,10 +138,12 @@ class AgentStartup {
   private readonly log: Log
   /** The fields that the log adds to each line. They are completed once the node exists. */
   private readonly logIdentity: LogIdentity
+  private readonly caller: string | undefined
   private hasStarted = false
 
-  constructor(options: AgentOptions, log: Log, logIdentity: LogIdentity) {
+  constructor(options: AgentOptions, log: Log, logIdentity: LogIdentity, caller?: string) {
     this.options = options
+    this.caller = caller
     this.resolver = options.resolver ?? systemResolver
     this.log = log
     this.logIdentity = logIdentity
@@ -273,13 +279,11 @@ class AgentStartup {
     opened: OpenedDataDirectory,
     address: Address,
   ): Promise<LocalPeers> {
-    const { origins, program } = configuration
-    const identity = await readLocalIdentity(configuration, opened)
-    const runsApplication = origins.usual === 'program' || program !== ''
-    if (runsApplication && !isNamed(identity)) logMessage(this.log, 'info', describeGuess(identity))
+    const identity = await readLocalIdentity(configuration, opened, this.caller)
     const peers = await discoverLocalPeers(identity, address)
-    if (peers.warning === undefined) return peers
-    const warning = renderForOrigins(origins, peers.warning)
+    const doubt = describeDoubt(identity, peers)
+    if (doubt === undefined) return peers
+    const warning = renderForOrigins(configuration.origins, doubt)
     if (this.log === silentLog) warnOnce('local peers', warning)
     else this.log.say('warn', warning)
     return peers

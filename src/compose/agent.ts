@@ -65,9 +65,10 @@ export function runAgent<Text extends string>(
 ): Promise<Agent>
 export async function runAgent(settings: unknown, options: AgentOptions = {}): Promise<Agent> {
   const configuration = toConfiguration(settings)
-  const start = () => startAgent(FEATURES, configuration, options)
+  const caller = usesDefaultBind(configuration) ? findCallingModule() : undefined
+  const start = () => startAgent(FEATURES, configuration, options, caller?.file)
   const starting = usesDefaultBind(configuration)
-    ? startAfterReload(configuration, findCallingModule(), start)
+    ? startAfterReload(configuration, caller, start)
     : start()
   // oxlint-disable-next-line typescript/consistent-type-assertions -- features add their facades
   return (await starting) as Agent

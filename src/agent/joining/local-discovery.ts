@@ -4,22 +4,24 @@
  * user's home directory. Agents of other hosts or users are never contacted. `local-identity.ts`
  * decides which of them belong together.
  */
-import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
+import { mkdir, readdir, realpath, rm } from 'node:fs/promises'
 import { homedir, hostname } from 'node:os'
-import { join, resolve } from 'node:path'
+import { dirname, join } from 'node:path'
 import * as v from 'valibot'
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { msg, setting, type MessageText } from '../../base/message.js'
+import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.js'
 import type { Configuration } from '../configuration/configuration.js'
-import { agentSettings } from '../configuration/settings.js'
 import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
 import { readJsonFile, replaceFile } from '../disk/atomic-file.js'
-import { readNodeManifest } from '../disk/node-manifest.js'
 import { OperatorError } from '../failure.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
 import { isExplicitlySet } from '../configuration/origins.js'
 import {
+  identifyScript,
+  isNameEnough,
+  isUncertainJoin,
   LocalIdentitySchema,
   mayBeSameApplication,
   selectPeers,
@@ -117,8 +119,10 @@ export interface LocalPeers {
   readonly seeds: readonly Address[]
   /** Whether this agent may bootstrap: none of them has a ring, or is to bootstrap one first. */
   readonly isFirst: boolean
-  /** Set if an agent that is not among them may belong to this application all the same. */
-  readonly warning?: MessageText | undefined
+  /** One of them that may belong to another application. */
+  readonly uncertainPeer?: Registration | undefined
+  /** An agent that is not among them, but may belong to this application. */
+  readonly lookalike?: Registration | undefined
   /** Records that this agent has a ring, so that later agents join it. Never rejects. */
   registerRing(hostId: string): Promise<void>
   /** Deletes this agent's registration file. */
@@ -153,16 +157,16 @@ export async function discoverLocalPeers(
       identity,
       others.toSorted((a, b) => (isOlder(a, b) ? -1 : 1)),
     )
-    const lookalike = others.find(
-      (each) => !peers.includes(each) && mayBeSameApplication(identity, each),
-    )
     return {
       seeds: peers.map((each) => each.address),
       isFirst: peers.every(
         (each) =>
           each.hasRing !== true && (isOlder(registration, each) || !yieldsTo(identity, each)),
       ),
-      warning: lookalike && describeLookalike(lookalike),
+      uncertainPeer: peers.find((each) => isUncertainJoin(identity, each)),
+      lookalike: others.find(
+        (each) => !peers.includes(each) && mayBeSameApplication(identity, each),
+      ),
       ...ownFile,
     }
   } catch {
@@ -194,31 +198,58 @@ async function createRegistrationFile(
   }
 }
 
-function describeLookalike({ address, pid, program }: Registration): MessageText {
-  return msg`The agent at ${address} (process ${pid}, ${program}) may be an instance of this
-    application, but is not taken as one. If their clusters are separate, each has its own leaders
-    and lock holders. Give each application its own working directory and its own
-    ${setting('cluster', 'NAME')}. A new name needs new data directories.`
+/** Returns a warning if discovery may have joined two applications, or split one. */
+export function describeDoubt(
+  self: LocalIdentity,
+  { uncertainPeer, lookalike }: LocalPeers,
+): MessageText | undefined {
+  const name = setting('cluster', 'NAME')
+  if (uncertainPeer !== undefined)
+    return msg`This agent joins ${describeAgent(uncertainPeer)}, although their scripts or working
+      directories differ. They share leaders and keys, and a member with a data directory counts
+      towards the majority even after it has stopped. If they are two applications, give each its own
+      ${name}. A new name needs new data directories.`
+  if (lookalike === undefined) return undefined
+  const howToJoin =
+    self.cluster === DEFAULT_CLUSTER_NAME && isNameEnough(self, lookalike)
+      ? msg`give both one ${name}`
+      : msg`give this one a new ${setting('dataDir')}, its own ${setting('bind')}, and
+          ${setting('seeds', lookalike.address)} in place of ${setting('expect')}`
+  return msg`This agent does not join ${describeAgent(lookalike)}. Unless they are members of one ring
+    already, each has its own leaders and lock holders. If they belong together, ${howToJoin}.
+    Otherwise give each its own ${name} and working directory. A new name needs new data directories.`
+}
+
+function describeAgent({
+  address,
+  pid,
+  program,
+  script = program,
+  directory,
+}: Registration): string {
+  const place = directory === undefined ? '' : ` in ${directory}`
+  return `the agent at ${address} (process ${pid}, ${script}${place})`
 }
 
 /**
- * Adds what the registration of version 0.6.0 or earlier lacks, if that agent has one of the
- * numbered data directories in the working directory.
+ * Adds what the registration of version 0.7.0 lacks. What cannot be found out is assumed to be as for
+ * this agent, so that an upgrade does not split an application.
  */
 async function completeRegistration(
   registration: Registration,
-  { dataParent = process.cwd() }: LocalIdentity,
+  self: LocalIdentity,
 ): Promise<Registration> {
-  if (registration.script !== undefined) return registration
-  for (let instance = 1; instance <= MAX_LOCAL_AGENTS; instance++) {
-    const directory = resolve(dataParent, getNumberedPath(agentSettings.dataDir.default, instance))
-    const manifest = await readNodeManifest(directory)
-    if (manifest?.address !== registration.address) continue
-    const pid = await readFile(join(directory, 'agent.pid'), 'utf8').catch(() => '')
-    if (Number(pid) === registration.pid)
-      return { ...registration, dataParent, hostId: manifest.hostId, hasRing: manifest.hasRing }
+  const { pid, script, scriptId, dataParent } = registration
+  if (script === undefined || scriptId !== undefined) return registration
+  const directory = dataParent ?? (await realpath(`/proc/${pid}/cwd`).catch(() => self.directory))
+  const isSibling = dirname(directory ?? '') === dirname(self.directory ?? '')
+  return {
+    ...registration,
+    scriptId: await identifyScript(script),
+    directory,
+    link: isSibling ? self.link : undefined,
+    ephemeral: dataParent === undefined,
   }
-  return registration
 }
 
 function isOlder(a: Registration, b: Registration): boolean {

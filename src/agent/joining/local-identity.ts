@@ -1,12 +1,12 @@
 /**
- * Decides which agents on this machine are instances of one application. An application names
- * itself with the setting `cluster`. Without a name, the agent guesses from what launchers
- * preserve: the working directory, the main script and the package around it.
+ * Decides which agents on this machine are instances of one application. A member with a disk votes
+ * until it is removed, so a name or a directory alone is not enough: a cron script and a staging copy
+ * have those too.
  */
-import { realpathSync } from 'node:fs'
+import { realpathSync, statSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { basename, dirname, join, relative, sep } from 'node:path'
 import * as v from 'valibot'
-import { msg, setting, type MessageText } from '../../base/message.js'
 import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { isExplicitlySet } from '../configuration/origins.js'
@@ -25,7 +25,7 @@ export const LocalIdentitySchema = v.object({
    * that PM2 was asked to run, if any.
    */
   project: v.optional(v.string()),
-  /** The script's path within its package, which stays the same from release to release. */
+  /** The script's path within that package. */
   entry: v.optional(v.string()),
   /** The directory whose numbered data directories the agent shares with others, if it does. */
   dataParent: v.optional(v.string()),
@@ -38,21 +38,36 @@ export const LocalIdentitySchema = v.object({
   hostId: v.optional(v.string()),
   /** The host IDs of its stored peers. */
   peers: v.optional(v.array(v.string())),
+
+  // Version 0.7.0 lacks the remaining fields.
+  /** Names the script in every release and under every launcher. */
+  scriptId: v.optional(v.string()),
+  /** The same for the module that started an agent with a name. A launcher may have imported it. */
+  callerId: v.optional(v.string()),
+  /** The working directory. */
+  directory: v.optional(v.string()),
+  /** The link `current`, if it pointed to the working directory at the start. */
+  link: v.optional(v.string()),
+  ephemeral: v.optional(v.boolean()),
 })
 
 export type LocalIdentity = v.InferOutput<typeof LocalIdentitySchema>
 
 const PM2_CONTAINER_PATTERN = /^ProcessContainer\w*\.js$/
 
-const PackageSchema = v.object({ name: v.string() })
+const PackageSchema = v.object({ name: v.optional(v.string()) })
+const NamedPackageSchema = v.required(PackageSchema)
 
+/** @param caller the file of the module that started the agent */
 export async function readLocalIdentity(
   { cluster, ephemeral, expect, origins }: Configuration,
   { restored, restoredRing }: Pick<OpenedDataDirectory, 'restored' | 'restoredRing'>,
+  caller: string | undefined,
 ): Promise<LocalIdentity> {
   const main = process.argv[1] ?? ''
   const script = findScript(main, process.env)
-  const found = await findPackage(script)
+  const found = await findPackage(script, NamedPackageSchema)
+  const directory = process.cwd()
   const hostId = restored?.hostId
   const members = restored?.members.map(({ identity }) => identity.hostId) ?? []
   const peers = members.filter((each) => each !== hostId)
@@ -63,12 +78,17 @@ export async function readLocalIdentity(
     script,
     project: found?.name ?? (script === main ? undefined : basename(script)),
     entry: found && relative(found.directory, script),
-    dataParent: ephemeral || isExplicitlySet(origins, 'dataDir') ? undefined : process.cwd(),
+    dataParent: ephemeral || isExplicitlySet(origins, 'dataDir') ? undefined : directory,
     isNew: !hasRing && peers.length === 0,
     hasRing,
     expect,
     hostId,
     peers,
+    scriptId: await identifyScript(script),
+    callerId: caller && isNamed({ cluster }) ? await identifyScript(caller) : undefined,
+    directory,
+    link: findReleaseLink(directory),
+    ephemeral,
   }
 }
 
@@ -80,9 +100,9 @@ export function findScript(main: string, env: NodeJS.ProcessEnv): string {
 /**
  * Returns those of the other agents that this one must take as seeds.
  *
- * Stored state and the script come first: they keep together the agents that have met, and keep
- * apart the clusters that exist. A name or a working directory only decides where a new agent
- * belongs, and leads it to one ring at most.
+ * Stored state and the script's file come first: they keep together the agents that have met, and
+ * keep apart the clusters that exist. Any other likeness only decides where a new agent belongs, and
+ * leads it to one ring at most.
  *
  * @param all oldest first, so that new agents choose the same ring
  */
@@ -90,7 +110,7 @@ export function selectPeers<T extends LocalIdentity>(self: LocalIdentity, all: r
   const others = all.filter(({ cluster }) => cluster === self.cluster)
   const closest = others.filter((other) => areClose(self, other))
   if (![self, ...closest].every(({ isNew }) => isNew)) return closest
-  const related = others.filter((other) => haveSameNameOrDirectory(self, other))
+  const related = others.filter((other) => areAlike(self, other))
   const member = related.find(({ hasRing }) => hasRing)
   const chosen =
     member === undefined
@@ -105,6 +125,13 @@ export function yieldsTo(self: LocalIdentity, older: LocalIdentity): boolean {
   return older.expect === 1 || (older.program === self.program && haveSameScript(self, older))
 }
 
+/** Whether two peers form a cluster for the first time, from different directories or files. */
+export function isUncertainJoin(a: LocalIdentity, b: LocalIdentity): boolean {
+  const isSameFile =
+    a.script === b.script || (a.program === b.program && !isPm2Container(a.program))
+  return (a.isNew === true || b.isNew === true) && !(isSameFile && a.directory === b.directory)
+}
+
 /** Whether the user may expect two agents that are not peers to be in one cluster. */
 export function mayBeSameApplication(a: LocalIdentity, b: LocalIdentity): boolean {
   return (
@@ -113,16 +140,8 @@ export function mayBeSameApplication(a: LocalIdentity, b: LocalIdentity): boolea
   )
 }
 
-export function isNamed({ cluster }: LocalIdentity): boolean {
+function isNamed({ cluster }: Pick<LocalIdentity, 'cluster'>): boolean {
   return cluster !== DEFAULT_CLUSTER_NAME
-}
-
-/** Describes by what an application without a name is recognized. */
-export function describeGuess({ script = '', project, dataParent }: LocalIdentity): MessageText {
-  const directory = dataParent === undefined ? '' : ` or the working directory ${dataParent}`
-  const within = project === undefined ? '' : `, within ${project},`
-  return msg`Local processes with the main script ${script}${directory}${within} count as instances
-    of this application. To name it instead, set ${setting('cluster', 'NAME')}.`
 }
 
 /**
@@ -155,8 +174,26 @@ function isPm2Container(path: string): boolean {
   return PM2_CONTAINER_PATTERN.test(basename(path))
 }
 
-function haveSameNameOrDirectory(a: LocalIdentity, b: LocalIdentity): boolean {
-  return isNamed(a) || (areEqual(a.dataParent, b.dataParent) && !haveDifferentProjects(a, b))
+/** Whether two agents run one script in one place, although its file or its launcher differs. */
+function areAlike(a: LocalIdentity, b: LocalIdentity): boolean {
+  if (isNamed(a) && isNameEnough(a, b)) return true
+  const isSamePlace = isNamed(a)
+    ? areEqual(a.directory, b.directory) || areEqual(a.link, b.link)
+    : areEqual(a.dataParent, b.dataParent)
+  return isSamePlace && (runsScriptOf(a, b) || runsScriptOf(b, a))
+}
+
+/**
+ * No ephemeral agent remains a member after it has stopped. Under PM2, applications with several
+ * scripts rely on the name.
+ */
+export function isNameEnough(a: LocalIdentity, b: LocalIdentity): boolean {
+  const areEphemeral = a.ephemeral === true && b.ephemeral === true
+  return areEphemeral || (a.program === b.program && isPm2Container(a.program))
+}
+
+function runsScriptOf(a: LocalIdentity, { scriptId }: LocalIdentity): boolean {
+  return areEqual(a.scriptId, scriptId) || areEqual(a.callerId, scriptId)
 }
 
 function haveDifferentProjects(a: LocalIdentity, b: LocalIdentity): boolean {
@@ -168,16 +205,40 @@ function areEqual(a: string | undefined, b: string | undefined): boolean {
   return a !== undefined && a === b
 }
 
+/** Returns the script's package and its path in it or, outside a package, its file name. */
+export async function identifyScript(script: string): Promise<string> {
+  const file = resolveMainModule(script)
+  const found = await findPackage(file, PackageSchema)
+  return found ? `${found.name ?? ''}:${relative(found.directory, file)}` : basename(file)
+}
+
+/** Finds the file that `node .` or `node server` runs. */
+function resolveMainModule(script: string): string {
+  try {
+    const isFile = statSync(script, { throwIfNoEntry: false })?.isFile() === true
+    return isFile ? script : createRequire(script).resolve(script)
+  } catch {
+    return script
+  }
+}
+
 /** A script in `node_modules`, such as a development server, belongs to the package that uses it. */
 async function findPackage(
   script: string,
-): Promise<{ name: string; directory: string } | undefined> {
+  schema: typeof PackageSchema | typeof NamedPackageSchema,
+): Promise<{ name: string | undefined; directory: string } | undefined> {
   const [start = ''] = `${dirname(script)}${sep}`.split(`${sep}node_modules${sep}`)
   for (let directory = start; ; directory = dirname(directory)) {
-    const found = await readJsonFile(join(directory, 'package.json'), PackageSchema)
+    const found = await readJsonFile(join(directory, 'package.json'), schema)
     if (found !== undefined) return { name: found.name, directory }
     if (directory === dirname(directory)) return undefined
   }
+}
+
+/** Deployment tools keep this link beside the releases, or beside the folder that holds them. */
+function findReleaseLink(directory: string): string | undefined {
+  const links = ['../current', '../../current'].map((path) => join(directory, path))
+  return links.find((link) => resolveLinks(link) === directory)
 }
 
 function resolveLinks(path: string): string {

@@ -12,7 +12,8 @@ function createAgent(script: string, fields: Partial<LocalIdentity> = {}): Local
 }
 
 const PM2 = '/pm2/lib/ProcessContainerFork.js'
-const SHOP = { cluster: 'shop' }
+/** Releases of one script, in one working directory. */
+const SHOP = { cluster: 'shop', scriptId: 'shop:app.js', directory: '/x' }
 const STORED = { isNew: false, hasRing: true }
 const released = (program: string): LocalIdentity => ({ cluster: 'murmuration', program })
 
@@ -44,8 +45,8 @@ const CASES: readonly (readonly [
   ],
   [
     'one directory and two launchers',
-    createAgent('/a', { dataParent: '/x' }),
-    createAgent(PM2, { dataParent: '/x' }),
+    createAgent('/a', { dataParent: '/x', scriptId: 'a' }),
+    createAgent(PM2, { dataParent: '/x', scriptId: 'a' }),
     'peers',
   ],
   [
@@ -135,12 +136,6 @@ test('no agent takes seeds from two rings, or from an agent that is joining anot
   expect(selectPeers(createAgent('/worker', { ...SHOP, ...STORED }), all)).toEqual([worker])
   expect(selectPeers(createAgent('/worker', SHOP), all)).toEqual([worker])
   expect(selectPeers(createAgent('/cron', SHOP), all)).toEqual([web])
-})
-
-test('a released agent with another script is a peer only if it is known to have a ring', () => {
-  const other = { ...released('/b'), ...SHOP }
-  expect(selectPeers(createAgent('/a', SHOP), [other])).toEqual([])
-  expect(selectPeers(createAgent('/a', SHOP), [{ ...other, hasRing: true }])).toHaveLength(1)
 })
 
 test.each([
