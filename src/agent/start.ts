@@ -26,7 +26,7 @@ import {
 } from './configuration/origins.js'
 import { checkReplaceSetting } from './configuration/replace-setting.js'
 import { checkPlacementUnchanged, getNodeName } from './configuration/ring-placement.js'
-import type { OpenedDataDirectory } from './disk/data-directory.js'
+import { openEphemeralState, type OpenedDataDirectory } from './disk/data-directory.js'
 import { openWithLegacyNames } from './disk/legacy-names.js'
 import { readLogIdentity } from './disk/node-manifest.js'
 import { hasEngineIdFile } from './disk/rows-directory.js'
@@ -97,8 +97,16 @@ export async function startAgent(
   caller?: string,
 ): Promise<AgentCore> {
   try {
-    return await withFreeDataDirectory(requested, (configuration) =>
-      runStartupSteps(entries, configuration, options, caller),
+    const isDiscoveredApplication =
+      requested.origins.usual === 'program' &&
+      usesLocalDiscovery(requested) &&
+      !hasBootstrapOptions(requested)
+    return await withFreeDataDirectory(
+      requested,
+      (configuration) => runStartupSteps(entries, configuration, options, caller),
+      isDiscoveredApplication
+        ? await readLocalIdentity(requested, openEphemeralState(), caller)
+        : undefined,
     )
   } catch (error) {
     throw renderErrorForOrigins(requested.origins, error)

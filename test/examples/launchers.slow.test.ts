@@ -174,6 +174,33 @@ test.each([
   expectOneLeaderAtATime()
 })
 
+test('a side script and a staging copy leave a server its ring and its data directories', async () => {
+  const server = writeApplication('shop', 'shop', true)
+  const shop = dirname(server)
+  const [start = '', rest = ''] = readFileSync(server, 'utf8').split(/(?<=await runAgent.*)\n/)
+  const program = `${NOTE}import { agent } from '${shop}/agent.mjs'${rest}`
+  write('shop/agent.mjs', `${start}\nexport { agent }`)
+  write('shop/leader.mjs', program)
+  const first = startNode(server, shop)
+  const leads = ({ pid }: ChildProcess): boolean =>
+    readJournal('leads').some((entry) => entry.pid === pid)
+  const hasPeer = (): boolean =>
+    readJournal('ring').some(({ pid, size }) => pid === first.pid && size === 2)
+  await until(() => leads(first))
+
+  const others = [
+    startNode(write('shop/cron.mjs', program), shop),
+    startNode(writeApplication('staging', 'shop', true), join(home, 'staging')),
+  ]
+  await until(() => others.every(leads) || hasPeer())
+  expect(hasPeer()).toBe(false)
+  await Promise.all(others.map((child) => stop(child, 'SIGTERM')))
+
+  const second = startNode(server, shop)
+  await until(() => hasPeer() || leads(second))
+  expect(leads(second)).toBe(false)
+})
+
 test('a reloaded module replaces its agent, and the new code leads', async () => {
   const script = writeApplication('shop', 'shop', true)
   const server = `

@@ -4,6 +4,7 @@
  * user's home directory. Agents of other hosts or users are never contacted. `local-identity.ts`
  * decides which of them belong together.
  */
+import { existsSync } from 'node:fs'
 import { mkdir, readdir, realpath, rm } from 'node:fs/promises'
 import { homedir, hostname } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -48,6 +49,9 @@ const LOCK_RETRY_DELAY_MS: Millis = 1000
  */
 const REGISTRATION_DELAY_MS: Millis = 50
 
+/** Keeps the name of a script's data directory within the limit of a file name. */
+const MAX_SCRIPT_NAME_CHARS = 60
+
 /** The contents of an agent's registration file. */
 const RegistrationSchema = v.object({
   ...LocalIdentitySchema.entries,
@@ -81,15 +85,29 @@ export async function withFreePort<T>(
   }
 }
 
-/** Starts an agent in ./murmur-data or, if that is locked, in ./murmur-data-2 and so on. */
+/**
+ * Starts an agent in ./murmur-data or, if that is locked, in ./murmur-data-2 and so on. A script that
+ * first starts beside another program gets a series of its own. That program would otherwise take one
+ * of the script's directories later, and with it the script's ring.
+ *
+ * @param identity given for an application that uses local discovery
+ */
 export async function withFreeDataDirectory<T>(
   base: Configuration,
   start: (configuration: Configuration) => Promise<T>,
+  identity?: LocalIdentity,
 ): Promise<T> {
   const isDirectoryFixed = !usesDefaultBind(base) || isExplicitlySet(base.origins, 'dataDir')
+  const own = Object.freeze({ ...base, dataDir: getScriptPath(base.dataDir, identity) })
   for (let instance = 1, hasWaited = false; ;) {
+    const next = instance === 1 ? base : withInstanceNumber(base, instance)
+    if (identity?.dataParent !== undefined) {
+      const isExtra = instance > 1 && !existsSync(next.dataDir)
+      if ((isExtra && (await isBesideAnotherProgram(identity))) || existsSync(own.dataDir))
+        return withFreeDataDirectory(own, start)
+    }
     try {
-      return await start(instance === 1 ? base : withInstanceNumber(base, instance))
+      return await start(next)
     } catch (error) {
       if (isDirectoryFixed || instance === MAX_LOCAL_AGENTS || !hasErrorCode(error, 'data.locked'))
         throw error
@@ -98,6 +116,18 @@ export async function withFreeDataDirectory<T>(
       hasWaited = true
     }
   }
+}
+
+/** Whether agents run in this working directory, and a new agent would join none of them. */
+async function isBesideAnotherProgram(identity: LocalIdentity): Promise<boolean> {
+  const all = await readRegistrations(getRegistrationFolder(), identity).catch(() => [])
+  const others = all.filter(({ dataParent }) => dataParent === identity.dataParent)
+  return others.length > 0 && selectPeers(identity, others).length === 0
+}
+
+function getScriptPath(dataDir: string, identity: LocalIdentity | undefined): string {
+  const words = identity?.scriptId?.slice(-MAX_SCRIPT_NAME_CHARS).match(/[\p{L}\d]+/gu) ?? []
+  return `${dataDir}-for-${words.join('-')}`
 }
 
 function withInstanceNumber(base: Configuration, instance: number): Configuration {
@@ -136,7 +166,7 @@ export interface LocalPeers {
 export async function discoverLocalPeers(
   identity: LocalIdentity,
   address: Address,
-  folder = join(homedir(), '.murmur', 'neighbours'),
+  folder = getRegistrationFolder(),
 ): Promise<LocalPeers> {
   const file = `${splitAddress(address)?.port ?? 0}.json`
   try {
@@ -144,19 +174,8 @@ export async function discoverLocalPeers(
     const registration = { ...identity, address, pid: process.pid, since: Date.now() }
     const ownFile = await createRegistrationFile(join(folder, file), registration)
     await sleep(REGISTRATION_DELAY_MS)
-    const names = (await readdir(folder)).filter(
-      (name) => /^\d+\.json$/.test(name) && name !== file,
-    )
-    const found = await Promise.all(
-      names.slice(0, MAX_LOCAL_AGENTS).map((name) => readRegistration(folder, name)),
-    )
-    const others = await Promise.all(
-      found.flatMap((each) => (each ? [completeRegistration(each, identity)] : [])),
-    )
-    const peers = selectPeers(
-      identity,
-      others.toSorted((a, b) => (isOlder(a, b) ? -1 : 1)),
-    )
+    const others = await readRegistrations(folder, identity, file)
+    const peers = selectPeers(identity, others)
     return {
       seeds: peers.map((each) => each.address),
       isFirst: peers.every(
@@ -172,6 +191,28 @@ export async function discoverLocalPeers(
   } catch {
     return { seeds: [], isFirst: true, registerRing: doNothing, unregister: doNothing }
   }
+}
+
+function getRegistrationFolder(): string {
+  return join(homedir(), '.murmur', 'neighbours')
+}
+
+/** Returns the registrations of the other running agents, oldest first. */
+async function readRegistrations(
+  folder: string,
+  self: LocalIdentity,
+  ownFile?: string,
+): Promise<Registration[]> {
+  const names = (await readdir(folder)).filter(
+    (name) => /^\d+\.json$/.test(name) && name !== ownFile,
+  )
+  const found = await Promise.all(
+    names.slice(0, MAX_LOCAL_AGENTS).map((name) => readRegistration(folder, name)),
+  )
+  const others = await Promise.all(
+    found.flatMap((each) => (each ? [completeRegistration(each, self)] : [])),
+  )
+  return others.toSorted((a, b) => (isOlder(a, b) ? -1 : 1))
 }
 
 function doNothing(): Promise<void> {
@@ -215,9 +256,10 @@ export function describeDoubt(
       ? msg`give both one ${name}`
       : msg`give this one a new ${setting('dataDir')}, its own ${setting('bind')}, and
           ${setting('seeds', lookalike.address)} in place of ${setting('expect')}`
-  return msg`This agent does not join ${describeAgent(lookalike)}. Unless they are members of one ring
-    already, each has its own leaders and lock holders. If they belong together, ${howToJoin}.
-    Otherwise give each its own ${name} and working directory. A new name needs new data directories.`
+  return msg`This agent does not count ${describeAgent(lookalike)} as an instance of its application.
+    If their rings are separate, each has its own leaders and lock holders. To join them, ${howToJoin}.
+    To keep them apart, give each its own ${name} and working directory. A new name needs new data
+    directories.`
 }
 
 function describeAgent({
