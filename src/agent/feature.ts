@@ -74,8 +74,11 @@ export interface FeatureState {
   onKeysChanged?(): void
   /** The first step of a graceful stop: makes clients send new work to other nodes. */
   withdraw?(): Promise<unknown>
-  /** The second step: hands over the application's state, for which it may still need the API. */
-  handOver?(): Promise<void>
+  /**
+   * The second step: hands over the application's state, for which it may still need the API.
+   * @param deadline when waits for the application must end, on the monotonic clock
+   */
+  handOver?(deadline: Millis): Promise<void>
   /** The third step: finishes the remaining work. Later features in the list drain first. */
   drain?(): Promise<void>
   /** The last step, once peers know of the stop: finishes what they have already asked for. */

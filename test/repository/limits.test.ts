@@ -27,6 +27,8 @@ import {
 } from '../../src/features/common/agent/rpc/rpc-server.js'
 import { SEND_STALL_TIMEOUT_MS } from '../../src/features/common/agent/rpc/rpc-socket.js'
 import { MAX_INBOUND_RPC_CONNECTIONS } from '../../src/features/common/agent/rpc/tcp-rpc.js'
+import { CALLBACK_TIMEOUT_MS } from '../../src/features/locks/agent/lead.js'
+import { ANSWER_TIMEOUT_MS, START_TIMEOUT_MS } from '../../src/features/sharding/agent/local-shard.js'
 import { MAX_SHARE_PAYLOAD_BYTES } from '../../src/features/sharding/agent/share-messages.js'
 import {
   MAX_CHANNELS,
@@ -131,6 +133,9 @@ const limits: Readonly<Record<string, string>> = {
   'Shards per group': formatCount(MAX_SHARDS),
   'Shard groups': formatCount(MAX_SHARED_GROUPS),
   'Shard request or response': formatBytes(MAX_SHARE_PAYLOAD_BYTES),
+  "`answer` at a shard's handover": formatSeconds(ANSWER_TIMEOUT_MS),
+  "A shard's `start` or `stop` at a handover, or a leader whose signal has aborted": formatSeconds(CALLBACK_TIMEOUT_MS),
+  '`start` of a shard that stays assigned': formatSeconds(START_TIMEOUT_MS),
   Channels: formatCount(MAX_CHANNELS),
   'Channel message': formatBytes(MAX_CHANNEL_MESSAGE_BYTES),
   'Queued socket.io messages to one instance': formatBytes(MAX_QUEUED_BYTES),

@@ -16,6 +16,8 @@ import { monotonic } from '../system/clock.js'
 import { deferred, within } from '../system/deferred.js'
 import type { AgentComponents } from './components.js'
 
+/** How long the application's work may continue, from the first step of a graceful stop. */
+export const HANDOVER_TIMEOUT_MS: Millis = 15_000
 /** How long an ephemeral agent waits to be removed from the ring. */
 const RING_LEAVE_TIMEOUT_MS: Millis = 3000
 /** How long to wait for peers to learn that this node is leaving. */
@@ -45,6 +47,8 @@ export class Shutdown {
   private readonly decommissioned = deferred<undefined>()
   /** Resolved by `stop('now')`, which cuts short the waits of an earlier stop. */
   private readonly immediateStop = deferred<undefined>()
+  /** Set by `withdraw`, which a signal calls before the application's server closes. */
+  private handoverDeadline: Millis = Infinity
   private failure: OperatorError | undefined
 
   constructor(components: AgentComponents, deps: ShutdownDeps) {
@@ -102,12 +106,13 @@ export class Shutdown {
 
   /** Makes clients send new work to other nodes, and resolves once they have had time to do so. */
   async withdraw(): Promise<void> {
+    this.handoverDeadline = Math.min(this.handoverDeadline, monotonic() + HANDOVER_TIMEOUT_MS)
     for (const state of this.components.features.states) await state.withdraw?.()
   }
 
   /** Resolves once the application has handed over its state. */
   async handOver(): Promise<void> {
-    for (const state of this.components.features.states) await state.handOver?.()
+    for (const state of this.components.features.states) await state.handOver?.(this.handoverDeadline)
   }
 
   private async leaveGracefully(how: StopMode): Promise<void> {

@@ -1,4 +1,6 @@
 /** Locks and leader election, for the application and for API clients. */
+import { warnApplication } from '../../agent/events/application-warning.js'
+import { silentLog } from '../../agent/events/log.js'
 import type { Feature, FeatureState, Host } from '../../agent/feature.js'
 import { monotonic, wallTime } from '../../agent/system/clock.js'
 import { describeValue } from '../../base/describe-value.js'
@@ -7,6 +9,7 @@ import { createFinding } from '../../reports/finding.js'
 import { collectSelfReportedFindings } from '../../reports/findings-metadata.js'
 import { lead, type LeadOptions, type LeaderRun } from './agent/lead.js'
 import { createLeaseWatch } from './agent/lease-watch.js'
+import { createLostLockError } from './agent/lock-error.js'
 import { createLockHandlers } from './agent/lock-routes.js'
 import { createLockReportHandlers } from './agent/lock-reports.js'
 import { AgentLocks, type LockOptions } from './agent/locks.js'
@@ -30,8 +33,9 @@ export interface LocksFacade {
   /**
    * Campaigns for leadership while the agent runs, and calls `run` each time it is elected. At most
    * one process is the leader at a time. The `signal` passed to `run` aborts before another leader
-   * is elected, and this process campaigns again only after `run` has finished. If `run` returns on
-   * its own, this process steps down and campaigns again after a second.
+   * is elected, and this process campaigns again once `run` has finished, or has ignored that signal
+   * for a minute. If `run` returns on its own, this process steps down and campaigns again after a
+   * second.
    *
    * If `run` throws, the lock is released and the promise rejects with that error. Errors thrown
    * after its `signal` has aborted are ignored. The promise resolves once `options.signal` aborts or
@@ -86,7 +90,7 @@ function openLocks(host: Host): LocksState {
         ({ code }) => code === 'locks.resting',
       ),
     findVoterShortage: () => findVoterShortage(node),
-    warn: (text) => host.log.say('warn', text),
+    warn: (cause, text) => warnApplication(host.log, cause, text),
   })
   const watchLease = createLeaseWatch(locks)
   /** Starts with the first request for a lock, because nobody else misses the voters. */
@@ -128,6 +132,9 @@ function openLocks(host: Host): LocksState {
     if (event.kind !== 'lock.lost' || host.isStopping) return
     const { name, token, why } = event
     host.emit(event.kind, { name, token, why })
+    // A log has the event already.
+    if (host.log === silentLog)
+      warnApplication(host.log, `${event.kind}: ${why}`, createLostLockError(event).message)
   }
 
   return {

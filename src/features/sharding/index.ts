@@ -1,8 +1,9 @@
 /** Shard groups, in which each key has at most one owner among an application's instances. */
+import { warnApplication } from '../../agent/events/application-warning.js'
 import type { Feature, FeatureState, Host } from '../../agent/feature.js'
 import { monotonic } from '../../agent/system/clock.js'
-import { within } from '../../agent/system/deferred.js'
 import type { Millis } from '../../base/machine.js'
+import { WORK_STOP_MS } from '../../cluster/lock-durations.js'
 import { feature as channelsFeature } from '../channels/index.js'
 import { explainUnavailableLocks } from '../locks/agent/lock-error.js'
 import { feature as locksFeature } from '../locks/index.js'
@@ -27,18 +28,13 @@ interface ShardingState extends FeatureState {
   getGroups(): SharedGroups['joinedGroups']
 }
 
-/** How long the application's work on shards may continue while the agent stops. */
-const HANDOVER_TIMEOUT_MS: Millis = 5000
-
 export const feature: Feature<ShardingState> = {
   open(host) {
     let groups: SharedGroups | undefined
     /** Hands the shards to other instances, once the application's work on them has ended. */
-    const handOver = async (): Promise<void> => {
-      if (groups !== undefined) await within(groups.close(), HANDOVER_TIMEOUT_MS)
-    }
-    // A stop that does not drain must not wait for the application.
-    host.scope.defer(() => void handOver())
+    const handOver = async (deadline: Millis): Promise<void> => groups?.close(deadline)
+    // A stop that does not drain must not wait for the application, whose locks are lost.
+    host.scope.defer(() => void handOver(monotonic() + WORK_STOP_MS))
     const facade: ShardingFacade = {
       // Report invalid calls by rejecting the promise, not by throwing.
       share: (group, options) =>
@@ -82,6 +78,6 @@ function createShareHost(host: Host): ShareHost {
     publish: (key, value) => host.publish(key, value),
     time: () => Math.round(node.time(monotonic())),
     subscribe: (listener) => host.subscribe(listener),
-    warn: (text) => host.log.say('warn', text),
+    warn: (cause, text) => warnApplication(host.log, cause, text),
   }
 }

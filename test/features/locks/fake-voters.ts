@@ -51,7 +51,7 @@ export class FakeVoters implements LockHost {
     return this.joinProblem
   }
 
-  warn(text: string): void {
+  warn(_cause: string, text: string): void {
     this.warnings.push(text)
   }
 

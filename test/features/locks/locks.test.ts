@@ -178,6 +178,32 @@ test('lead runs again after a lost lock, once the previous run has ended', async
   expect(voters.openRequestCount).toBe(0)
 })
 
+test.each([
+  ['the lock is lost', 2, 2],
+  ['the campaign is cancelled', 1, 1],
+])('lead gives up on a callback that hangs after %s', (cause, expectedRuns, warningCount) =>
+  withFakeTimers(async () => {
+    const stop = new AbortController()
+    let runCount = 0
+    const run = async (): Promise<void> => {
+      if (++runCount === 1) await new Promise(() => undefined)
+      stop.abort()
+    }
+    const leadership = lead(locks, 'nightly', run, { signal: stop.signal })
+    await advanceUntil(() => runCount === 1)
+    // A leader may work for any time.
+    await jest.advanceTimersByTimeAsync(3600_000)
+    if (cause === 'the lock is lost') voters.expireLease('nightly')
+    else stop.abort()
+    await jest.advanceTimersByTimeAsync(59_000)
+    expect([runCount, voters.warnings.length]).toEqual([1, warningCount - 1])
+    await advanceUntilSettled(leadership)
+    expect([runCount, voters.openRequestCount]).toEqual([expectedRuns, 0])
+    expect(voters.warnings).toEqual(Array(warningCount).fill(expect.stringContaining('nightly')))
+    expect(jest.getTimerCount()).toBe(0)
+  }),
+)
+
 test('lead lets other waiters go first before it runs again', () =>
   withFakeTimers(async () => {
     const stop = new AbortController()

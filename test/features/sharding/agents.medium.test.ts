@@ -93,6 +93,20 @@ test("a failing answer or start callback is named in the requester's error", asy
   await expect(agent.share('late', { parts: 1 })).rejects.toMatchObject({ code: 'share.closed' })
 })
 
+test('without a log, a callback that fails causes one process warning', async () => {
+  const agent = await startAgent('a', { expect: 1 })
+  const stop = (): Promise<never> => Promise.reject(new Error('no disk'))
+  const share = await agent.share('unsaved', { parts: 4, stop })
+  await until(() => share.own.length === 4)
+  const warned = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+  await agent.stop('drain')
+  const warnings = warned.mock.calls.filter(([text]) => String(text).includes('unsaved'))
+  warned.mockRestore()
+  expect(warnings).toEqual([
+    [expect.stringMatching(/`stop` of shard \d.*no disk/), { type: 'MurmurationWarning' }],
+  ])
+})
+
 test('metrics report held locks and owned shards, also without an API', async () => {
   const agent = await startAgent('a', { expect: 1 })
   const share = await agent.share('rooms', { parts: 4 })

@@ -110,7 +110,7 @@ export class FakeShardCluster {
       },
       time: () => 1000 + this.agents.size,
       subscribe,
-      warn: (text) => this.warnings.push(text),
+      warn: (_cause, text) => this.warnings.push(text),
       rpc,
     })
     this.agents.set(hostId, { metadata, listeners, shares })

@@ -4,11 +4,13 @@ import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import { assertDefined } from '../../../src/base/assert.js'
 import { RpcError } from '../../../src/base/rpc.js'
 import { WORK_STOP_MS } from '../../../src/cluster/lock-durations.js'
+import { monotonic } from '../../../src/agent/system/clock.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { forwardToOwner } from '../../../src/features/sharding/agent/forwarding.js'
+import { ShareError } from '../../../src/features/sharding/agent/share-error.js'
 import type { ShareReply } from '../../../src/features/sharding/agent/share-messages.js'
 import type { Share, ShareOptions } from '../../../src/features/sharding/agent/shared-group.js'
-import { advanceUntil, withFakeTimers } from '../../harness/fake-timers.js'
+import { advanceUntil, advanceUntilSettled, withFakeTimers } from '../../harness/fake-timers.js'
 import { awaitWithTimeout, until } from '../../harness/until.js'
 import { FakeShardCluster } from './fake-shard-cluster.js'
 
@@ -38,10 +40,10 @@ function findKey(share: Share, part: number | undefined): string {
 }
 
 /** Advances virtual time in steps, between which promises and immediates run. */
-async function advanceBy(durationMs: number): Promise<void> {
-  for (let elapsedMs = 0; elapsedMs < durationMs; elapsedMs += 250) {
+async function advanceBy(durationMs: number, stepMs = 250): Promise<void> {
+  for (let elapsedMs = 0; elapsedMs < durationMs; elapsedMs += stepMs) {
     await turn()
-    jest.advanceTimersByTime(250)
+    jest.advanceTimersByTime(stepMs)
   }
   await turn()
 }
@@ -120,7 +122,7 @@ test('agent shutdown waits for a group that is already closing', async () => {
   await until(() => a.own.length === 1)
   const closing = a.close()
   await stopStarted.promise
-  const closed = shares.close().then(() => calls.push('closed'))
+  const closed = shares.close(Infinity).then(() => calls.push('closed'))
   await new Promise((resolve) => setTimeout(resolve, 20))
   saved.resolve(undefined)
   await Promise.all([closing, closed])
@@ -218,7 +220,7 @@ test('a request to an owner that announces its stop, and then dies, ends before 
     await advanceBy(1000)
     expect(await Promise.race([reply, Promise.resolve('pending')])).toBe('pending')
     await advanceBy(10_000)
-    expect(await reply).toMatchObject({ code: 'share.unsure' })
+    expect(await advanceUntilSettled(reply)).toMatchObject({ code: 'share.unsure' })
   }))
 
 test('in stop, the owner of a key is the instance that starts its shard next', async () => {
@@ -371,6 +373,105 @@ test('a shard whose start throws is released with a warning and retried', async 
   await until(() => a.own.length === 1)
   expect(tries).toBe(2)
   expect(cluster.warnings).toEqual([expect.stringMatching(/rooms.*`start`.* 0 .*no room$/)])
+})
+
+/**
+ * Gives the only shard to an instance on which one callback takes the given time when it is first
+ * called. Returns once that call has begun, or for `stop`, once the shard is served.
+ */
+async function startSlowInstance(slow: 'start' | 'answer' | 'stop', durationMs: number) {
+  const cluster = new FakeShardCluster()
+  const calls: string[] = []
+  const call = async (name: typeof slow): Promise<Uint8Array> => {
+    const isSlow = name === slow && !calls.includes(name)
+    calls.push(name)
+    if (isSlow)
+      await new Promise((resolve) => durationMs < Infinity && setTimeout(resolve, durationMs))
+    calls.push(`${name} returned`)
+    return encodeText('a')
+  }
+  const a = addGroupMember(cluster, 'a', {
+    parts: 1,
+    start: () => call('start'),
+    answer: () => call('answer'),
+    stop: () => call('stop'),
+  })
+  const reply = a.ask('key', encodeText('1'), { wait: Infinity }).then(decodeText, getCode)
+  await advanceUntil(() => calls.includes(slow === 'stop' ? 'answer returned' : slow))
+  return { cluster, a, calls, reply }
+}
+
+const getCode = (error: unknown): unknown => (error instanceof ShareError ? error.code : error)
+
+const CALLBACKS = ['start', 'answer', 'stop'] as const
+const HUNG_CASES = CALLBACKS.flatMap((name) =>
+  (['close', 'shutdown', 'lost lock'] as const).map((cause) => [name, cause] as const),
+)
+
+test.each(HUNG_CASES)('a shard outlives a call of %s that hangs at a %s', (name, cause) =>
+  withFakeTimers(async () => {
+    const { cluster, a, calls, reply } = await startSlowInstance(name, Infinity)
+    let next = a
+    let isClosed = cause === 'lost lock'
+    if (cause === 'lost lock') cluster.expireLease('rooms/0')
+    else {
+      const shares = cluster.agents.get('a')?.shares
+      next = addGroupMember(cluster, 'b', { parts: 1 })
+      const closed = cause === 'close' ? a.close() : shares?.close(monotonic() + 4000)
+      void closed?.then(() => (isClosed = true))
+    }
+    await advanceBy(cause === 'shutdown' ? 5000 : 65_000)
+    expect([isClosed, next.own]).toEqual([true, [0]])
+    expect(cluster.warnings.at(-1)).toMatch(new RegExp(`rooms.*\`${name}\` of shard 0`))
+    if (name === 'answer') {
+      expect(await advanceUntilSettled(reply)).toBe('share.unsure')
+      expect(calls).toContain('stop returned')
+    }
+    await advanceUntilSettled(Promise.all([a.close(), next.close(), reply]))
+    expect(jest.getTimerCount()).toBe(0)
+  }),
+)
+
+test.each([
+  ['start', 50_000, 1],
+  ['stop', 50_000, 1],
+  ['stop', 10_000, 0],
+  ['answer', 9000, 0],
+] as const)('a handover waits for a call of %s that takes %d ms', (name, durationMs, warnings) =>
+  withFakeTimers(async () => {
+    const { cluster, a, calls, reply } = await startSlowInstance(name, durationMs)
+    addGroupMember(cluster, 'b', { parts: 1, start: () => calls.push('next owner') })
+    void a.close()
+    await advanceBy(durationMs + 2000)
+    expect(calls.slice(-2)).toEqual(['stop returned', 'next owner'])
+    expect(await advanceUntilSettled(reply)).not.toMatch(/^share/)
+    expect([cluster.warnings.length, cluster.ownershipConflicts]).toEqual([warnings, []])
+  }),
+)
+
+test.each([
+  [240_000, ['start']],
+  [Infinity, ['start', 'start']],
+])('an assigned shard whose start takes %d ms is served in the end', (durationMs, starts) =>
+  withFakeTimers(async () => {
+    const { calls, reply } = await startSlowInstance('start', durationMs)
+    await advanceBy(310_000, 1000)
+    expect(await advanceUntilSettled(reply)).toBe('a')
+    expect(calls.filter((call) => call === 'start')).toEqual(starts)
+  }),
+)
+
+test('a warning does not hide one of another cause', async () => {
+  const cluster = new FakeShardCluster()
+  const fail = (): Promise<never> => Promise.reject(new Error('no disk'))
+  const a = addGroupMember(cluster, 'a', {
+    parts: 2,
+    start: (part) => part === 0 && fail(),
+    stop: fail,
+  })
+  await until(() => a.own.length === 1 && cluster.warnings.length > 0)
+  await a.close()
+  expect(cluster.warnings).toContainEqual(expect.stringMatching(/`stop` of shard 1.*no disk/))
 })
 
 test('joining with a different shard count, twice, or with invalid options is rejected', async () => {

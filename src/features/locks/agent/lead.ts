@@ -1,9 +1,12 @@
 /** Leader election: acquires a lock repeatedly, and runs a function while holding it. */
 import type { Millis } from '../../../base/machine.js'
 import { anySignal } from '../../../client/any-signal.js'
-import { abortableSleep } from '../../../client/when-aborted.js'
+import { abortableSleep, onAbort } from '../../../client/when-aborted.js'
+import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
+import { deferred } from '../../../agent/system/deferred.js'
+import { NO_WAIT } from '../../../agent/system/scope.js'
 import { LockError } from './lock-error.js'
-import type { LockOptions, AgentLocks } from './locks.js'
+import type { LockOptions, AgentLocks, LockHost } from './locks.js'
 import type { Lock } from './lock-handle.js'
 
 /** One term of a leader: its fencing token, and the signal that ends it. */
@@ -20,6 +23,8 @@ export type LeadOptions = Omit<LockOptions, 'wait'>
  * and keeps the loop from spinning if `run` returns immediately.
  */
 const CAMPAIGN_PAUSE_MS: Millis = 1000
+/** How long the agent waits for the application to end its work under a lock. */
+export const CALLBACK_TIMEOUT_MS: Millis = 60_000
 
 /** @see Agent.lead */
 export async function lead(
@@ -33,7 +38,7 @@ export async function lead(
     const lock = await campaign(locks, name, options)
     if (lock === 'stopped') return
     if (lock === 'retry') continue
-    if (await runTerm(lock, run, signal)) await abortableSleep(CAMPAIGN_PAUSE_MS, signal)
+    if (await runTerm(locks.host, lock, run, signal)) await abortableSleep(CAMPAIGN_PAUSE_MS, signal)
   }
 }
 
@@ -43,19 +48,41 @@ export async function lead(
  *   aborted
  */
 async function runTerm(
+  host: LockHost,
   lock: Lock,
   run: LeaderRun,
   signal: AbortSignal | undefined,
 ): Promise<boolean> {
   const termSignal = signal === undefined ? lock.signal : anySignal([lock.signal, signal])
+  const timers = host.scope.child(NO_WAIT)
+  const afterAbort = (aborted: AbortSignal, delayMs: Millis, task: () => void): void => {
+    if (aborted.aborted) timers.after(delayMs, task)
+    else timers.defer(onAbort(aborted, () => timers.after(delayMs, task)))
+  }
+  const subject = `The callback of lead() for ${lock.name}`
+  const timedOut = deferred<undefined>()
+  afterAbort(lock.signal, WORK_STOP_MS, () =>
+    host.warn(
+      'leader outlived its lock',
+      `${subject} is still running, although another process may now lead. Make it return when its signal aborts.`,
+    ),
+  )
+  afterAbort(termSignal, CALLBACK_TIMEOUT_MS, () => {
+    host.warn(
+      'leader abandoned',
+      `${subject} has not returned ${CALLBACK_TIMEOUT_MS / 1000} s after its signal aborted, so the election goes on without it.`,
+    )
+    timedOut.resolve(undefined)
+  })
   try {
-    await run({ token: lock.token, signal: termSignal })
+    await Promise.race([run({ token: lock.token, signal: termSignal }), timedOut.promise])
     return !termSignal.aborted
   } catch (error) {
     // Aborted work may throw, for example the abort reason of its signal.
     if (!termSignal.aborted) throw error
     return false
   } finally {
+    void timers.close()
     await lock.release()
   }
 }
@@ -80,6 +107,7 @@ async function campaign(
     // retrying does not spin. The agent reports a missing ring separately.
     if (error.code !== 'lock.ring')
       locks.host.warn(
+        `election: ${error.code}`,
         `${error.message} ${error.next} Until then, no leader can be elected for ${name}.`,
       )
     return 'retry'

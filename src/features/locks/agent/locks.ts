@@ -58,8 +58,8 @@ export interface LockHost extends LockRingView, LeaseView {
    * @returns the reason if the command was rejected, otherwise undefined
    */
   command(command: LockCommand): string | undefined
-  /** Logs a warning. */
-  warn(text: string): void
+  /** Warns the application. Without a log, each cause is reported once. */
+  warn(cause: string, text: string): void
 }
 
 /** How long a newly started agent may take to join a ring before lock requests fail. */

@@ -3,7 +3,7 @@
  * metadata, tracks the other participants, and routes requests between participants.
  */
 import { SHARES_METADATA_KEY, type ReservedKey } from '../../../base/metadata-keys.js'
-import type { Address } from '../../../base/machine.js'
+import type { Address, Millis } from '../../../base/machine.js'
 import { RpcError, type Service } from '../../../base/rpc.js'
 import {
   MAX_SHARED_GROUPS,
@@ -124,10 +124,13 @@ export class SharedGroups implements Pick<Service, 'answer'> {
     return [...this.groups.values()].map(({ instance }) => instance)
   }
 
-  /** Leaves all groups. Resolves once other instances can take over the shards. */
-  async close(): Promise<void> {
-    for (const { instance } of this.groups.values()) void instance.close()
-    await Promise.all([...this.leaving].map((instance) => instance.close()))
+  /**
+   * Leaves all groups. Resolves once other instances can take over the shards.
+   * @param deadline when the wait for the application's callbacks ends
+   */
+  async close(deadline: Millis): Promise<void> {
+    const all = [...this.joinedGroups, ...this.leaving]
+    await Promise.all(all.map((instance) => instance.closeBy(deadline)))
   }
 
   async answer(method: string, body: Uint8Array, from: Address): Promise<Uint8Array> {
@@ -158,7 +161,7 @@ export class SharedGroups implements Pick<Service, 'answer'> {
       const [first = membership] = all
       if (first.parts !== membership.parts) {
         const why = createShardCountError(group, membership.parts, first.parts)
-        this.host.warn(`${why.message} ${why.next}`)
+        this.host.warn(`shard group ${group}: ${why.code}`, `${why.message} ${why.next}`)
         void instance.closeWithError(why)
       } else {
         const compatible = all.filter(({ parts }) => parts === membership.parts)

@@ -4,6 +4,9 @@
  * The agent acquires the shard's lock. The application owns the shard from `start` to `stop`, both
  * within the lifetime of the lock, so a shard is handed over only after it has stopped. If the lock
  * is lost, the shard stops at once and any response that completes later is discarded.
+ *
+ * Every wait for a callback has a deadline, after which the shard goes on as if the callback had
+ * failed. The callback cannot be cancelled, so only the fencing token stops its late writes.
  */
 import type { Millis } from '../../../base/machine.js'
 import { anySignal } from '../../../client/any-signal.js'
@@ -12,6 +15,7 @@ import { Condition, deferred, type Deferred } from '../../../agent/system/deferr
 import { abortableSleep } from '../../../client/when-aborted.js'
 import { errorMessage } from '../../../base/error-details.js'
 import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
+import { CALLBACK_TIMEOUT_MS } from '../../locks/agent/lead.js'
 import { LockError } from '../../locks/agent/lock-error.js'
 import type { GrantedLock } from '../../locks/agent/lock-handle.js'
 import type { ShareReply } from './share-messages.js'
@@ -37,7 +41,7 @@ interface ShardCallbacks {
   lock(part: number, signal: AbortSignal): Promise<GrantedLock>
   start(part: number, lease: ShardLease): unknown
   stop(part: number): unknown
-  warn(text: string): void
+  warn(cause: string, text: string): void
 }
 
 /**
@@ -45,6 +49,12 @@ interface ShardCallbacks {
  * waiting requests.
  */
 const SHARD_RETRY_DELAY_MS: Millis = 1000
+/** How long a handover waits for requests in flight: less than the requests behind it wait by default. */
+export const ANSWER_TIMEOUT_MS: Millis = 10_000
+/** When a `start` or `stop` causes a warning, because requests for its shard begin to time out. */
+const SLOW_CALLBACK_MS: Millis = 15_000
+/** The limit of a `start` whose shard is still assigned here, so that no other instance waits for it. */
+export const START_TIMEOUT_MS: Millis = 300_000
 
 /** The local state of one shard of a group. */
 export class LocalShard {
@@ -58,8 +68,10 @@ export class LocalShard {
   private servingLock: GrantedLock | undefined
   /** Requests that the application is currently handling; bounded by the requesters. */
   private readonly inFlight = new Set<Deferred<ShareReply>>()
-  /** Notified when the shard starts or stops serving, is unassigned, or completes a request. */
+  /** Notified when the shard starts or stops serving, is unassigned or lost, or a callback returns. */
   private readonly stateChanged = new Condition()
+  /** When the agent's shutdown stops waiting for callbacks. */
+  private shutdownDeadline: Millis = Infinity
   /** Why the application's last `start` failed, as a sentence. */
   failure: string | undefined
 
@@ -84,8 +96,9 @@ export class LocalShard {
     this.ownershipLoop ??= this.runOwnershipLoop()
   }
 
-  /** Releases the shard. Resolves once all local work on it has ended. */
-  async unassign(): Promise<void> {
+  /** Releases the shard. Resolves once all local work on it has ended or timed out. */
+  async unassign(shutdownDeadline: Millis = Infinity): Promise<void> {
+    this.shutdownDeadline = Math.min(this.shutdownDeadline, shutdownDeadline)
     this.assignment?.abort()
     this.assignment = undefined
     this.stateChanged.notify()
@@ -130,21 +143,31 @@ export class LocalShard {
     const lock = await this.acquireLock(unassigned)
     if (lock === undefined) return
     const signal = anySignal([unassigned, lock.signal])
-    const started = await this.runCallback('start', () =>
-      this.callbacks.start(this.index, { lock: lock.name, token: lock.token, signal }),
+    lock.signal.addEventListener('abort', () => this.stateChanged.notify())
+    const started = await this.runCallback(
+      'start',
+      () => this.callbacks.start(this.index, { lock: lock.name, token: lock.token, signal }),
+      () => (signal.aborted ? CALLBACK_TIMEOUT_MS : START_TIMEOUT_MS),
     )
-    if (started) {
-      this.failure = undefined
-      await this.serve(lock, signal)
-      if (lock.remainingMs() > 0)
-        await this.runCallback('stop', () => this.callbacks.stop(this.index))
-      else this.callbacks.warn(`the lock of shard ${this.index} was lost before \`stop\` could run`)
+    if (!started) {
+      await lock.release()
+      return abortableSleep(SHARD_RETRY_DELAY_MS, unassigned)
     }
+    this.failure = undefined
+    await this.serve(lock, signal)
+    const servedUntil = monotonic()
+    await this.finishRequests(servedUntil, lock.signal)
+    if (lock.remainingMs() > 0)
+      await this.runCallback('stop', () => this.callbacks.stop(this.index))
+    else
+      this.callbacks.warn(
+        'stop skipped',
+        `the lock of shard ${this.index} was lost before \`stop\` could run.`,
+      )
     await lock.release()
-    // Requests that are still running belong to the previous term, and must finish before the shard
-    // starts again.
-    while (this.inFlight.size > 0) await this.stateChanged.wait()
-    if (!started) await abortableSleep(SHARD_RETRY_DELAY_MS, unassigned)
+    // If the lock was lost, requests may still be running. They belong to the previous term, and
+    // should finish before the shard starts again.
+    await this.finishRequests(servedUntil)
   }
 
   private async acquireLock(unassigned: AbortSignal): Promise<GrantedLock | undefined> {
@@ -152,45 +175,92 @@ export class LocalShard {
       return await this.callbacks.lock(this.index, unassigned)
     } catch (error) {
       if (unassigned.aborted) return undefined
-      const next = error instanceof LockError ? ` ${error.next}` : ''
-      this.callbacks.warn(`a shard is waiting for its lock: ${errorMessage(error)}${next}`)
+      const { code, next } = error instanceof LockError ? error : { code: 'lock', next: '' }
+      const text = `a shard is waiting for its lock: ${errorMessage(error)} ${next}`
+      if (code !== 'lock.closed') this.callbacks.warn(code, text.trimEnd())
       await abortableSleep(SHARD_RETRY_DELAY_MS, unassigned)
       return undefined
     }
   }
 
-  /**
-   * Serves requests until `signal` aborts, then waits for those in flight as long as the lock is
-   * held.
-   */
+  /** Serves requests until `signal` aborts. */
   private async serve(lock: GrantedLock, signal: AbortSignal): Promise<void> {
-    if (!signal.aborted) {
-      this.servingLock = lock
-      this.stateChanged.notify()
-      await new Promise((resolve) => signal.addEventListener('abort', resolve))
-      this.servingLock = undefined
-    }
-    lock.signal.addEventListener('abort', () => this.stateChanged.notify())
+    if (signal.aborted) return
+    this.servingLock = lock
     this.stateChanged.notify()
-    while (this.inFlight.size > 0 && !lock.signal.aborted) await this.stateChanged.wait()
-    for (const pendingReply of this.inFlight) pendingReply.resolve(UNKNOWN_OUTCOME_REPLY)
+    await new Promise((resolve) => signal.addEventListener('abort', resolve))
+    this.servingLock = undefined
+    this.stateChanged.notify()
   }
 
   /**
-   * Runs a callback of the application, and logs a warning if it throws.
+   * Waits for the requests in flight, and fails those that remain. At a shutdown they get half of
+   * the remaining time, so that `stop` can still run.
+   *
+   * @param lost ends the wait early
+   */
+  private async finishRequests(servedUntil: Millis, lost?: AbortSignal): Promise<void> {
+    const isInTime = await this.waitUntil(
+      () => this.inFlight.size === 0 || lost?.aborted === true,
+      () => Math.min(servedUntil + ANSWER_TIMEOUT_MS, (servedUntil + this.shutdownDeadline) / 2),
+    )
+    for (const pendingReply of this.inFlight) pendingReply.resolve(UNKNOWN_OUTCOME_REPLY)
+    if (isInTime) return
+    this.inFlight.clear()
+    this.warn('answer', 'abandoned', `${describeWait(servedUntil)}, so the handover goes on.`)
+  }
+
+  /**
+   * Runs a callback of the application, and warns if it is slow, throws or times out.
    * @returns whether it succeeded
    */
-  private async runCallback(what: 'start' | 'stop', run: () => unknown): Promise<boolean> {
-    try {
-      await run()
-      return true
-    } catch (error) {
-      const why = `\`${what}\` of shard ${this.index} failed: ${errorMessage(error)}`
-      if (what === 'start') this.failure = `${why}.`
-      this.callbacks.warn(why)
-      return false
+  private async runCallback(
+    name: 'start' | 'stop',
+    run: () => unknown,
+    getTimeout = (): Millis => CALLBACK_TIMEOUT_MS,
+  ): Promise<boolean> {
+    const calledAt = monotonic()
+    const call: { outcome?: 'returned' | { readonly error: unknown } } = {}
+    const settle = (outcome: NonNullable<typeof call.outcome>): void => {
+      call.outcome = outcome
+      this.stateChanged.notify()
     }
+    new Promise((resolve) => resolve(run())).then(
+      () => settle('returned'),
+      (error: unknown) => settle({ error }),
+    )
+    const isSettled = (): boolean => call.outcome !== undefined
+    const isPrompt = await this.waitUntil(isSettled, () => calledAt + SLOW_CALLBACK_MS)
+    if (!isPrompt && monotonic() < this.shutdownDeadline)
+      this.warn(name, 'slow', `${describeWait(calledAt)}. Until it does, the shard is not served.`)
+    await this.waitUntil(isSettled, () => calledAt + getTimeout())
+    const { outcome } = call
+    if (outcome === undefined)
+      this.warn(name, 'abandoned', `${describeWait(calledAt)}, so the shard is released without it.`)
+    else if (outcome !== 'returned')
+      this.warn(name, 'failed', `failed: ${errorMessage(outcome.error)}`)
+    return outcome === 'returned'
   }
+
+  /** @returns whether the condition held before the deadline, and before that of a shutdown */
+  private async waitUntil(condition: () => boolean, getDeadline: () => Millis): Promise<boolean> {
+    // The last wait takes one tick, so that work which is already complete counts.
+    for (let remainingMs = Infinity; !condition() && remainingMs > 0; ) {
+      remainingMs = Math.min(getDeadline(), this.shutdownDeadline) - monotonic()
+      await this.stateChanged.wait(remainingMs)
+    }
+    return condition()
+  }
+
+  private warn(name: 'start' | 'answer' | 'stop', problem: string, text: string): void {
+    const why = `\`${name}\` of shard ${this.index} ${text}`
+    if (name === 'start') this.failure = why.replace(/\.?$/, '.')
+    this.callbacks.warn(`${name} ${problem}`, why)
+  }
+}
+
+function describeWait(since: Millis): string {
+  return `has not returned after ${Math.round((monotonic() - since) / 1000)} s`
 }
 
 /** The reply to a request whose shard was lost before the handler finished. */

@@ -32,12 +32,13 @@ export interface ShareOptions {
   readonly parts: number
   /**
    * Called when this instance becomes the owner of a shard. Requests are served once it has
-   * completed.
+   * completed. If it throws, or has not completed after 5 minutes, it is called again.
    */
   start?(part: number, lease: ShardLease): unknown
   /**
-   * Called before a shard is handed over, which happens once it has completed. No request for the
-   * shard is still in flight, unless its lock was lost. In that case another instance may start the
+   * Called before a shard is handed over, which happens once it has completed or thrown, or after a
+   * minute. A shutdown allows less. No request for the shard is still in flight, unless it has held
+   * up the handover for 10 s, or the lock was lost. In the latter case another instance may start the
    * shard after one second.
    */
   stop?(part: number): unknown
@@ -103,12 +104,11 @@ export interface GroupHost {
   finishBeforeStop<T>(request: () => Promise<T>): Promise<T>
   /** Recomputes the shard assignment immediately, instead of at the end of this event loop tick. */
   refreshOwners(): void
-  warn(text: string): void
+  warn(cause: string, text: string): void
 }
 
 /**
- * Minimum interval between two warnings of a group, because many shards may fail for the same
- * reason.
+ * Minimum interval between two warnings with the same cause, because it may affect many shards.
  */
 const WARNING_INTERVAL_MS: Millis = 1000
 /** Consequence of passing a string or a wider typed array instead of a Uint8Array. */
@@ -136,7 +136,8 @@ export class SharedGroup implements Share {
   private hasStopped = false
   /** The number of calls of `ask` in progress. */
   private askCount = 0
-  private warnedAt = -WARNING_INTERVAL_MS
+  /** By cause; bounded by the kinds of warning. */
+  private readonly warnedAt = new Map<string, Millis>()
   /** Number of times that a shard was acquired since the application joined the group. */
   acquiredCount = 0
 
@@ -154,7 +155,7 @@ export class SharedGroup implements Share {
         return options.start?.(part, lease)
       },
       stop: (part: number) => options.stop?.(part),
-      warn: (text: string) => this.warn(text),
+      warn: (cause: string, text: string) => this.warn(cause, text),
     }
     this.shards = Array.from({ length: this.parts }, (_, part) => new LocalShard(part, callbacks))
   }
@@ -240,9 +241,15 @@ export class SharedGroup implements Share {
     })
   }
 
-  async close(): Promise<void> {
+  close(): Promise<void> {
+    return this.closeBy(Infinity)
+  }
+
+  /** Leaves the group, and waits for the application's callbacks at most until the deadline. */
+  async closeBy(deadline: Millis): Promise<void> {
     await this.closeWithError(
       new ShareError('share.closed', `This instance has left the group ${this.group}.`),
+      deadline,
     )
   }
 
@@ -254,14 +261,14 @@ export class SharedGroup implements Share {
    * Leaves the group.
    * @param why the error with which requests are rejected once the shards have stopped
    */
-  async closeWithError(why: ShareError): Promise<void> {
+  async closeWithError(why: ShareError, deadline: Millis = Infinity): Promise<void> {
     if (this.closedError === undefined) {
       this.closedError = why
       // Announce the departure before releasing the locks, so that the next owners are already
       // waiting for them.
       this.onClose()
     }
-    await Promise.all(this.shards.map((part) => part.unassign()))
+    await Promise.all(this.shards.map((part) => part.unassign(deadline)))
     this.hasStopped = true
   }
 
@@ -300,10 +307,10 @@ export class SharedGroup implements Share {
     return this.ring?.members[this.owners[part] ?? NO_OWNER]?.id
   }
 
-  private warn(text: string): void {
+  private warn(cause: string, text: string): void {
     const now = monotonic()
-    if (now - this.warnedAt < WARNING_INTERVAL_MS) return
-    this.warnedAt = now
-    this.host.warn(`Shard group ${this.group}: ${text}`)
+    if (now - (this.warnedAt.get(cause) ?? -Infinity) < WARNING_INTERVAL_MS) return
+    this.warnedAt.set(cause, now)
+    this.host.warn(`shard group ${this.group}: ${cause}`, `Shard group ${this.group}: ${text}`)
   }
 }
