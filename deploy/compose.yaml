@@ -27,7 +27,7 @@ x-agent: &agent
   <<: *image
   restart: unless-stopped
   # The agent finishes requests and flushes writes before it exits, which can exceed Docker's 10 s default.
-  stop_grace_period: 15s
+  stop_grace_period: 20s
   depends_on: { key: { condition: service_completed_successfully } }
 
 services:

@@ -21,8 +21,9 @@ import type { HttpServer } from './process/server-shutdown.js'
  */
 export interface AgentOptions {
   /**
-   * A winston or pino logger, or the result of `openLog`. Without one the agent logs nothing, but
-   * its events are still available through `subscribe`.
+   * A winston or pino logger, or the result of `openLog`. Without one, warnings about the
+   * application's callbacks, locks and signals become process warnings, once per cause, and nothing
+   * else is logged. Events are still available through `subscribe`.
    */
   readonly log?: Log | WinstonLogger | PinoLogger | undefined
   readonly resolver?: Resolver | undefined
@@ -31,7 +32,7 @@ export interface AgentOptions {
   /**
    * Whether SIGINT, SIGTERM and SIGHUP release the agent's locks and leaderships before the process
    * exits, which takes about a second. Defaults to true. The agent ignores a signal that the
-   * application handles itself.
+   * application listens to, and warns of that unless this option is false.
    */
   readonly signals?: boolean | undefined
   /**

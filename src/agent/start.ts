@@ -31,6 +31,7 @@ import { openWithLegacyNames } from './disk/legacy-names.js'
 import { readLogIdentity } from './disk/node-manifest.js'
 import { hasEngineIdFile } from './disk/rows-directory.js'
 import { checkStorageSettings } from './disk/storage-settings.js'
+import { warnApplication } from './events/application-warning.js'
 import { adaptLogger, logMessage, silentLog, withStyle, type Log } from './events/log.js'
 import { OperatorError } from './failure.js'
 import type {
@@ -322,7 +323,11 @@ class AgentStartup {
       agent.start()
       this.hasStarted = true
       if (options.signals !== false)
-        stopOnSignals(agent, createServerShutdown(agent, options.server))
+        stopOnSignals(
+          agent,
+          (cause, text) => warnApplication(this.log, cause, text),
+          createServerShutdown(agent, options.server),
+        )
     } catch (error) {
       await agent.stop('now')
       throw error

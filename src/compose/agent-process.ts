@@ -91,7 +91,7 @@ export async function runAgentProcess(
     for (const warning of warnings) log.say('warn', warning)
     const application = program === '' ? undefined : await loadApplication(program)
     const start = async (settings: Configuration, lastMove?: AddressMove): Promise<Agent> => {
-      const started = await runAgent(settings, { log, misread, lastMove })
+      const started = await runAgent(settings, { log, misread, lastMove, signals: false })
       logIdentity.name = started.name
       logIdentity.hostId = started.hostId
       signals.setAgent(started)

@@ -28,7 +28,10 @@ import {
 import { SEND_STALL_TIMEOUT_MS } from '../../src/features/common/agent/rpc/rpc-socket.js'
 import { MAX_INBOUND_RPC_CONNECTIONS } from '../../src/features/common/agent/rpc/tcp-rpc.js'
 import { CALLBACK_TIMEOUT_MS } from '../../src/features/locks/agent/lead.js'
-import { ANSWER_TIMEOUT_MS, START_TIMEOUT_MS } from '../../src/features/sharding/agent/local-shard.js'
+import {
+  ANSWER_TIMEOUT_MS,
+  START_TIMEOUT_MS,
+} from '../../src/features/sharding/agent/local-shard.js'
 import { MAX_SHARE_PAYLOAD_BYTES } from '../../src/features/sharding/agent/share-messages.js'
 import {
   MAX_CHANNELS,
@@ -134,7 +137,8 @@ const limits: Readonly<Record<string, string>> = {
   'Shard groups': formatCount(MAX_SHARED_GROUPS),
   'Shard request or response': formatBytes(MAX_SHARE_PAYLOAD_BYTES),
   "`answer` at a shard's handover": formatSeconds(ANSWER_TIMEOUT_MS),
-  "A shard's `start` or `stop` at a handover, or a leader whose signal has aborted": formatSeconds(CALLBACK_TIMEOUT_MS),
+  "A shard's `start` or `stop` at a handover, or a leader whose signal has aborted":
+    formatSeconds(CALLBACK_TIMEOUT_MS),
   '`start` of a shard that stays assigned': formatSeconds(START_TIMEOUT_MS),
   Channels: formatCount(MAX_CHANNELS),
   'Channel message': formatBytes(MAX_CHANNEL_MESSAGE_BYTES),

@@ -112,7 +112,8 @@ export class Shutdown {
 
   /** Resolves once the application has handed over its state. */
   async handOver(): Promise<void> {
-    for (const state of this.components.features.states) await state.handOver?.(this.handoverDeadline)
+    for (const state of this.components.features.states)
+      await state.handOver?.(this.handoverDeadline)
   }
 
   private async leaveGracefully(how: StopMode): Promise<void> {

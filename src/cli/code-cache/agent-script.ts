@@ -12,7 +12,10 @@ export { runAgentCommand }
 export async function rehearseStart(folder: string): Promise<void> {
   const bind = '127.0.0.1:0'
   const dataDir = join(folder, 'seed')
-  const seed = await runAgent({ name: 'seed', bind, api: 'off', expect: 2, dataDir })
+  const seed = await runAgent(
+    { name: 'seed', bind, api: 'off', expect: 2, dataDir },
+    { signals: false },
+  )
   const hasRing = new Promise((resolve) => seed.on('ring.changed', resolve))
   const command = runAgentCommand([
     ...['agent', '--name', 'joiner', '--bind', bind, '--seeds', seed.address, '--expect', '2'],

@@ -19,8 +19,8 @@ function runProgram(...args: readonly string[]): unknown[] {
   return [stdout.trim().split('\n'), stderr, signal]
 }
 
-test('SIGTERM stops all agents and then the process, although signal-exit also listens', () => {
-  expect(runProgram()).toEqual([['drain', 'drain', 'cleaned up'], '', 'SIGTERM'])
+test('SIGTERM stops all agents and then the process, although signal-exit listens and SIGHUP is handled', () => {
+  expect(runProgram('reloads')).toEqual([['drain', 'drain', 'cleaned up'], '', 'SIGTERM'])
 })
 
 const UNSHARE_FLAGS = ['--map-root-user', '--pid', '--kill-child']
@@ -38,12 +38,15 @@ testWithUnshare(
   },
 )
 
-test('an application with its own signal handler keeps control', () => {
-  expect(runProgram('listens')).toEqual([['mine', 'cleaned up'], '', null])
+/** The cause of the warning, once for each of the two agents. */
+const WARNINGS = ['signal listener', 'signal listener']
+
+test('an application that adds its own signal handler later is warned, and keeps control', () => {
+  expect(runProgram('listens')).toEqual([[...WARNINGS, 'mine', 'cleaned up'], '', null])
 })
 
-test('an application with a once handler registered before the agents keeps control', () => {
-  expect(runProgram('once')).toEqual([['mine'], '', null])
+test('an application with a once handler registered before the agents is warned, and keeps control', () => {
+  expect(runProgram('once')).toEqual([[...WARNINGS, 'mine'], '', null])
 })
 
 test('resources that depend on the agents are closed before the agents stop', () => {

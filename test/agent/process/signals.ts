@@ -31,8 +31,14 @@ for (const importSuffix of ['', '?another']) {
     await sleep(50)
     console.log('closed')
   }
-  stopOnSignals({ ended, stop }, process.argv.includes('closes') ? closeFirst : undefined)
+  stopOnSignals(
+    { ended, stop },
+    (cause) => console.log(cause),
+    process.argv.includes('closes') ? closeFirst : undefined,
+  )
 }
+await sleep(0)
+if (process.argv.includes('reloads')) process.on('SIGHUP', () => undefined)
 if (process.argv.includes('listens'))
   process.on('SIGTERM', () => {
     console.log('mine')

@@ -38,7 +38,8 @@ export async function lead(
     const lock = await campaign(locks, name, options)
     if (lock === 'stopped') return
     if (lock === 'retry') continue
-    if (await runTerm(locks.host, lock, run, signal)) await abortableSleep(CAMPAIGN_PAUSE_MS, signal)
+    if (await runTerm(locks.host, lock, run, signal))
+      await abortableSleep(CAMPAIGN_PAUSE_MS, signal)
   }
 }
 

@@ -236,7 +236,11 @@ export class LocalShard {
     await this.waitUntil(isSettled, () => calledAt + getTimeout())
     const { outcome } = call
     if (outcome === undefined)
-      this.warn(name, 'abandoned', `${describeWait(calledAt)}, so the shard is released without it.`)
+      this.warn(
+        name,
+        'abandoned',
+        `${describeWait(calledAt)}, so the shard is released without it.`,
+      )
     else if (outcome !== 'returned')
       this.warn(name, 'failed', `failed: ${errorMessage(outcome.error)}`)
     return outcome === 'returned'
@@ -245,7 +249,7 @@ export class LocalShard {
   /** @returns whether the condition held before the deadline, and before that of a shutdown */
   private async waitUntil(condition: () => boolean, getDeadline: () => Millis): Promise<boolean> {
     // The last wait takes one tick, so that work which is already complete counts.
-    for (let remainingMs = Infinity; !condition() && remainingMs > 0; ) {
+    for (let remainingMs = Infinity; !condition() && remainingMs > 0;) {
       remainingMs = Math.min(getDeadline(), this.shutdownDeadline) - monotonic()
       await this.stateChanged.wait(remainingMs)
     }
