@@ -251,6 +251,17 @@ test('the timeout of one request does not fail another on the same connection', 
   expect(await longTimeout).toEqual(Buffer.of(7))
 })
 
+test('a peer that dies while it handles the first request is not reported as unreachable', async () => {
+  const { asker, answerer, there, cut } = await createPair()
+  const answer = (): Promise<Uint8Array> => {
+    cut()
+    return Promise.resolve(new Uint8Array())
+  }
+  answerer.serve({ ...echoService, answer })
+  const response = asker.ask(there, 'any', new Uint8Array(), LONG_TIMEOUT)
+  await expect(response).rejects.toMatchObject({ trouble: 'broken' })
+})
+
 describe('a connection with pending calls', () => {
   const EMPTY = new Uint8Array()
 

@@ -126,6 +126,8 @@ export class ServerConnection {
       this.rpcSocket.markEstablished()
       this.host.onHandshake()
       this.rpcSocket.send('welcome', 0)
+      // A request may end this process, and without the welcome its sender takes it for unexecuted.
+      this.rpcSocket.flush()
       return
     }
     this.rpcSocket.send('deny', 0, undefined, Buffer.from(reason))

@@ -100,6 +100,11 @@ export class RpcSocket {
     for (const part of encodeRpcFrame(kind, call, head, body, bodyPrefix)) this.writeRaw(part)
   }
 
+  /** Writes the frames now, instead of at the end of the tick. */
+  flush(): void {
+    this.writer.flush()
+  }
+
   /**
    * Whether a sender may proceed: the send buffer is below its limit and no other sender is
    * waiting, or the connection is closed.
