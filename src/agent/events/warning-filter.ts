@@ -36,6 +36,12 @@ const SUBJECT_BY_REPEATING_EVENT: ReadonlyMap<string, string | null> = new Map<
   ['seed.unresolvable', 'seed'],
 ])
 
+const ENDS_OF_FAILURE: ReadonlySet<string> = new Set<EventName>([
+  'member.up',
+  'member.left',
+  'member.removed',
+])
+
 interface Member {
   readonly hostId: HostId
 }
@@ -50,6 +56,11 @@ interface WarningFilterDeps {
 export class WarningFilter {
   private readonly deps: WarningFilterDeps
   private readonly conditions: LastingConditions
+  /**
+   * The members whose absence this agent has logged as a warning. Of one that gossip introduced as
+   * down, it cannot know the cause. Bounded by the members that are down.
+   */
+  private readonly failed = new Set<HostId>()
   private cancelFrozenWarning: (() => void) | undefined
 
   constructor(deps: WarningFilterDeps) {
@@ -60,6 +71,8 @@ export class WarningFilter {
   /** Must be called once for each event. Returns it with the level for its log line. */
   apply(entry: EmittedEvent): EmittedEvent {
     const level = this.chooseLevel(entry)
+    if (entry.event === 'member.down' && level === 'warn') this.failed.add(entry.hostId)
+    else if (ENDS_OF_FAILURE.has(entry.event)) this.failed.delete(entry.hostId)
     return level === entry.level ? entry : { ...entry, level }
   }
 
@@ -86,10 +99,10 @@ export class WarningFilter {
     if (isEvent(entry, 'member.down')) return this.hasStopped(entry)
     if (isEvent(entry, 'cut.detected')) return entry.details.members.every(this.hasStopped)
     if (isEvent(entry, 'member.removed')) {
-      // A new agent also reports earlier bans, of members that it has never seen.
+      if (this.hasFailed(entry)) return false
+      // A new agent also reports the bans of members that it has never seen.
       const kinds = this.listEvidence(entry)
-      const isUnknown = !kinds.includes('up') && !kinds.includes('down')
-      return isUnknown || kinds.includes('left') || this.hasStopped(entry)
+      return !kinds.includes('up') || kinds.includes('left') || this.hasStopped(entry)
     }
     if (isEvent(entry, 'ring.frozen')) return !this.hasFailureCostQuorum()
     if (isEvent(entry, 'ring.laggards')) return entry.details.hostIds.every(this.hasJustStarted)
@@ -137,8 +150,7 @@ export class WarningFilter {
   private readonly hasStopped = ({ hostId }: Member): boolean =>
     wasStopPlanned(this.deps.node.evidence(hostId))
 
-  private readonly hasFailed = (member: Member): boolean =>
-    this.listEvidence(member).includes('down') && !this.hasStopped(member)
+  private readonly hasFailed = ({ hostId }: Member): boolean => this.failed.has(hostId)
 
   private readonly hasJustStarted = (hostId: HostId): boolean => {
     const { node, clock } = this.deps

@@ -45,6 +45,22 @@ test('a cold start, rolling restarts, a join and a decommission log no warning',
   expect(downs.map(({ level }) => level)).toEqual(['warn', 'warn'])
 })
 
+test.each(['joins', 'replaces it'])(
+  'a seed that was stopped is no warning for an agent that %s later',
+  async (action) => {
+    const cluster = await AssembledCluster.form(4)
+    const { world } = cluster
+    const seed = world.host('n1')
+    world.sendCommand(seed, { kind: 'drain' })
+    await world.runAsync(20_000)
+    const { log } = cluster.start('n5', action === 'joins' ? {} : { replaces: seed.hostId })
+    await world.runAsync(90_000)
+    const expected = action === 'joins' ? 'seed.silent' : 'member.removed'
+    expect(log.events.map(({ event }) => event)).toContain(expected)
+    expect(listWarnings(cluster, 'n5')).toEqual([])
+  },
+)
+
 test('a crash and the ban that follows are warnings, but not for an agent that joins later', async () => {
   const cluster = await AssembledCluster.form(3)
   const { world } = cluster
