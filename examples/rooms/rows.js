@@ -2,6 +2,7 @@
  * Stores the text of a room in the cluster's key-value store, through the local agent's HTTP API.
  */
 import { setTimeout as pause } from 'node:timers/promises'
+import { Client } from 'murmuration-cluster/client'
 
 /** @typedef {import('./room.js').Rows} Rows */
 
@@ -43,21 +44,6 @@ export function createRoomStorage({ api }, room, { lock, token, signal }) {
   }
 }
 
-/**
- * Retries until the keyspace exists or the agent accepts the request, which the agent then keeps
- * until it is applied.
- */
-export async function createKeyspace(/** @type {{ api: string }} */ { api }) {
-  const body = JSON.stringify({
-    kind: 'create',
-    keyspace: KEYSPACE,
-    replication: { dc1: REPLICATION_FACTOR },
-  })
-  for (;;) {
-    const { status } = await fetch(`http://${api}/v1/kv/${KEYSPACE}/any`)
-    if (status !== 404) return
-    const { ok } = await fetch(`http://${api}/v1/changes`, { method: 'POST', body })
-    if (ok) return
-    await pause(RETRY_DELAY_MS)
-  }
+export function createKeyspace(/** @type {{ api: string }} */ { api }) {
+  return new Client({ agents: api }).ensureKeyspace(KEYSPACE, { dc1: REPLICATION_FACTOR })
 }

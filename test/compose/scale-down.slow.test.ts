@@ -71,9 +71,7 @@ test('a stop ends the wait of a decommission that the ring cannot decide', async
 test('a keyspace keeps its replicas unless forced, and `stop` can still write to it', async () => {
   const agents = await formRing(3, { kv: true, api: '127.0.0.1:0' })
   const connect = (agent: Agent) => new Client({ agents: agent.api })
-  await connect(agents[0]).change({ kind: 'create', keyspace: 'rooms', replication: { dc1: 2 } })
-  for (const agent of agents)
-    await until(async () => (await connect(agent).cluster()).keyspaces.length > 0)
+  for (const agent of agents) await connect(agent).ensureKeyspace('rooms', { dc1: 2 })
 
   const outcomes = await Promise.allSettled(agents.slice(1).map((agent) => agent.decommission()))
   expect(outcomes.filter(({ status }) => status === 'rejected')).toMatchObject([

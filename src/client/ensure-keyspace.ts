@@ -1,0 +1,49 @@
+/** Creates a keyspace when an application starts, which all its instances may do at once. */
+import type { AgentRequests } from './agent-requests.js'
+import { ClientError } from './client-error.js'
+import type { ChangeBody } from './request-schemas.js'
+import { abortableSleep } from './when-aborted.js'
+
+type CreateRequest = Extract<ChangeBody, { readonly kind: 'create' }>
+
+const POLL_INTERVAL_MS = 100
+
+/** @see Client.ensureKeyspace */
+export async function ensureKeyspace(
+  requests: AgentRequests,
+  body: CreateRequest,
+  waitMs: number,
+): Promise<void> {
+  const deadline = performance.now() + waitMs
+  /** The outcome of the last request. */
+  let outcome: { readonly waitsFor?: string | undefined } | ClientError | undefined
+  for (;;) {
+    // Checked before a refusal is thrown, because another instance may have been faster.
+    const { keyspaces } = await requests.callAny('GET /v1/cluster', {})
+    if (keyspaces.some(({ name }) => name === body.keyspace)) return
+    if (outcome instanceof ClientError && outcome.code !== 'ring.none') throw outcome
+    if (outcome !== undefined && !(performance.now() < deadline))
+      throw outcome instanceof ClientError ? outcome : createLateError(body, outcome.waitsFor)
+    if (outcome === undefined || outcome instanceof ClientError)
+      outcome = await requestCreation(requests, body)
+    await abortableSleep(POLL_INTERVAL_MS, undefined)
+  }
+}
+
+async function requestCreation(requests: AgentRequests, body: CreateRequest) {
+  try {
+    const response = await requests.callAny('POST /v1/changes', { body })
+    return { waitsFor: 'accepted' in response ? response.waitsFor : undefined }
+  } catch (error) {
+    if (error instanceof ClientError) return error
+    throw error
+  }
+}
+
+function createLateError({ keyspace }: CreateRequest, waitsFor: string | undefined): ClientError {
+  return new ClientError({
+    code: 'keyspace.late',
+    message: `The keyspace ${keyspace} does not exist yet: ${waitsFor ?? 'the ring has not decided the request'}.`,
+    next: 'The request remains pending. `doctor()` shows what it waits for.',
+  })
+}
