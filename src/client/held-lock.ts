@@ -2,18 +2,24 @@
  * Client-side locks. An agent holds a lock for the client for as long as a streaming response stays
  * open.
  */
+import { resolve as resolvePath } from 'node:path'
 import * as v from 'valibot'
 import { tryParseJson } from '../base/json.js'
+import { parseSocketPath } from './address.js'
 import { isAgentLocalError, type AgentPool } from './agent-pool.js'
 import { ClientError, toClientError } from './client-error.js'
 import { validatePathParams } from './request-validation.js'
+import {
+  CONNECTED_TO_HEADER,
+  HEARTBEAT_TIMEOUT_MS,
+  LockDeadline,
+  readHostClock,
+} from './lock-deadline.js'
 import { lockSchemas, type LockWaitReason } from './lock-schemas.js'
 import { streamLines, type TransportResponse } from './response-stream.js'
 import { buildHttpRequest } from './route-types.js'
 import { abortableSleep, onAbort } from './when-aborted.js'
 
-/** The lock is lost after this long without data. The agent sends a heartbeat every 300 ms. */
-const HEARTBEAT_TIMEOUT_MS = 1000
 /**
  * The time within which the response must begin. An attempt with `wait: 0` gets its response only
  * after the voters have replied.
@@ -30,6 +36,8 @@ const RELEASE_TIMEOUT_MS = 2000
 const UNLIMITED_WAIT_MS = 1e12
 /** Agents store only this much of a note, and reject a URL with a very long one. */
 const MAX_NOTE_BYTES = 200
+
+const lockStreamLine = v.variant('event', [lockSchemas.timedHeartbeat, lockSchemas.streamMessage])
 
 /** Options of `Client.lock`. */
 export interface ClientLockOptions {
@@ -53,6 +61,8 @@ export interface LockRequestHooks {
   readonly onAccepted: (url: string) => void
   /** Called with the reason for waiting, and again when it changes. Throwing closes the stream. */
   readonly onWaiting: (update: LockWaitReason) => void
+  /** Called before the grant is returned, if the client may rely on the whole lease. */
+  readonly onDirect?: () => void
 }
 
 /**
@@ -173,14 +183,20 @@ export async function requestLock(
   try {
     const timeoutMs =
       waitMs === 0 ? RESPONSE_TIMEOUT_MS : Math.min(hooks.timeout ?? Infinity, RESPONSE_TIMEOUT_MS)
-    const requestOptions = { method, signal: stream.signal, timeoutMs }
+    let requestedAt = 0
+    const createOptions = (url: string) => {
+      requestedAt = readHostClock()
+      return { method, signal: stream.signal, timeoutMs, headers: describeConnection(url) }
+    }
     const { url, response } = await (hooks.allowsFailover === true
-      ? agents.requestAny(path, () => requestOptions, true, hooks.preferredUrl)
-      : agents.requestFirst(path, () => requestOptions))
+      ? agents.requestAny(path, createOptions, true, hooks.preferredUrl)
+      : agents.requestFirst(path, createOptions))
     hooks.onAccepted(url)
     const lost = new AbortController()
     const released = new AbortController()
-    const token = await waitForGrant(response, name, lost, released.signal, hooks)
+    const deadline = new LockDeadline(requestedAt)
+    const token = await waitForGrant({ response, deadline }, name, lost, released.signal, hooks)
+    if (deadline.isDirect) hooks.onDirect?.()
     const doRelease = async (): Promise<void> => {
       released.abort()
       // If the lock is already lost, there is nothing to release.
@@ -194,6 +210,13 @@ export async function requestLock(
     throw error
   } finally {
     unsubscribe?.()
+  }
+}
+
+function describeConnection(url: string): Record<string, string> {
+  const path = parseSocketPath(url)
+  return {
+    [CONNECTED_TO_HEADER]: encodeURI(path === undefined ? url : `unix:${resolvePath(path)}`),
   }
 }
 
@@ -223,7 +246,7 @@ async function sendRelease(
  * Resolves to the fencing token, then keeps reading the stream until the lock is lost or released.
  */
 function waitForGrant(
-  response: TransportResponse,
+  { response, deadline }: { readonly response: TransportResponse; readonly deadline: LockDeadline },
   name: string,
   lost: AbortController,
   released: AbortSignal,
@@ -236,25 +259,34 @@ function waitForGrant(
       // Do not signal a loss after the caller has released the lock.
       if (!released.aborted) lost.abort(error)
     }
+    let token: number | undefined
+    const getRemainingMs = (): number =>
+      token === undefined || deadline.endsAt === undefined
+        ? HEARTBEAT_TIMEOUT_MS
+        : Math.max(0, deadline.endsAt - readHostClock())
     const readStream = async (): Promise<void> => {
-      for await (const line of streamLines(response, HEARTBEAT_TIMEOUT_MS)) {
-        const { success, output: update } = v.safeParse(
-          lockSchemas.streamMessage,
-          tryParseJson(line),
-        )
+      for await (const line of streamLines(response, getRemainingMs)) {
+        const { success, output: update } = v.safeParse(lockStreamLine, tryParseJson(line))
         if (!success) continue
+        if (update.event === 'beat' && update.now !== undefined)
+          deadline.addHeartbeat({ now: update.now, until: update.until }, readHostClock())
         if (update.event === 'waiting') hooks.onWaiting(update)
-        if (update.event === 'granted') resolve(update.token)
+        if (update.event === 'granted') token = update.token
         if (update.event === 'refused') reject(toClientError(update))
         // Keep the stream open: closing it would tell the agent that the protected work has
         // stopped.
         if (update.event === 'lost') handleLoss(update.why)
+        // A grant that is read late counts only once a heartbeat confirms it.
+        if (token !== undefined && getRemainingMs() > 0) resolve(token)
       }
       handleLoss(`The lock ${name} was lost: the agent closed the connection.`)
     }
     readStream().catch((error: unknown) => {
       const why = error instanceof Error ? error.message : String(error)
-      handleLoss(`The lock ${name} was lost: ${why}`)
+      const isOverdue = getRemainingMs() === 0
+      handleLoss(
+        `The lock ${name} was lost: ${isOverdue ? 'the agent did not confirm it in time.' : why}`,
+      )
     })
   })
 }

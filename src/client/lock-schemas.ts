@@ -42,6 +42,12 @@ const heartbeat = v.looseObject({
   ),
 })
 
+const timedHeartbeat = v.looseObject({
+  ...heartbeat.entries,
+  now: described(v.optional(v.number()), "The agent's clock, [on request](api.md#locks)."),
+  until: described(v.optional(v.number()), 'The end of the lease on that clock.'),
+})
+
 const grantLocationFields = { name: v.optional(lockName), node: v.optional(grantingNode) }
 
 /** A message, other than a heartbeat, on the stream that holds a single lock. */
@@ -140,6 +146,7 @@ const lockReport = v.looseObject({
 
 export const lockSchemas = {
   heartbeat,
+  timedHeartbeat,
   streamMessage: lockStreamMessage,
   granted,
   session,

@@ -12,12 +12,15 @@ export interface TransportResponse extends Pick<Response, 'ok' | 'status' | 'bod
   readonly headers: Pick<Headers, 'get'>
 }
 
+/** Milliseconds, or a function that is asked for them before each read. */
+type IdleTimeout = number | (() => number)
+
 type ReadResult = Awaited<ReturnType<ReadableStreamDefaultReader<Uint8Array>['read']>>
 
 /** Yields the response body as text chunks. See `streamBytes`. */
 export async function* streamText(
   response: TransportResponse,
-  idleTimeoutMs: number,
+  idleTimeoutMs: IdleTimeout,
 ): AsyncGenerator<string> {
   const decoder = new TextDecoder()
   for await (const bytes of streamBytes(response, idleTimeoutMs))
@@ -27,7 +30,7 @@ export async function* streamText(
 /** Yields the complete lines of the response body. See `streamBytes`. */
 export async function* streamLines(
   response: TransportResponse,
-  idleTimeoutMs: number,
+  idleTimeoutMs: IdleTimeout,
 ): AsyncGenerator<string> {
   let rest = ''
   for await (const text of streamText(response, idleTimeoutMs)) {
@@ -45,13 +48,14 @@ export async function* streamLines(
  */
 export async function* streamBytes(
   response: TransportResponse,
-  idleTimeoutMs: number,
+  idleTimeoutMs: IdleTimeout,
 ): AsyncGenerator<Uint8Array> {
   const body: ReadableStream<Uint8Array> | null = response.body
   const reader = body?.getReader()
   try {
     while (reader !== undefined) {
-      const { done, value } = await withIdleTimeout(reader.read(), idleTimeoutMs)
+      const timeoutMs = typeof idleTimeoutMs === 'number' ? idleTimeoutMs : idleTimeoutMs()
+      const { done, value } = await withIdleTimeout(reader.read(), timeoutMs)
       if (done) return
       yield value
     }

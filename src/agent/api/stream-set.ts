@@ -40,7 +40,7 @@ interface OpenStream {
   bufferLimitBytes: number
   /** Bytes written in the current event loop tick. */
   bytesThisTick: number
-  readonly mayHeartbeat: () => boolean
+  readonly formatHeartbeat: () => string
 }
 
 export class StreamSet {
@@ -79,13 +79,13 @@ export class StreamSet {
    *
    * @param initialText the start of the body, which may be of any size
    * @param onClose called when the stream ends
-   * @param mayHeartbeat whether a heartbeat may be sent now
+   * @param formatHeartbeat returns '' if no heartbeat may be sent now
    */
   openStream(
     response: ServerResponse,
     initialText: string,
     onClose: () => void,
-    mayHeartbeat: () => boolean = () => true,
+    formatHeartbeat = (): string => this.format.heartbeat,
   ): void {
     response.writeHead(200, {
       'keep-alive': KEEP_ALIVE_VALUE,
@@ -103,7 +103,7 @@ export class StreamSet {
     this.streams.set(response, {
       bufferLimitBytes: response.writableLength + this.maxUnsentBytes,
       bytesThisTick: 0,
-      mayHeartbeat,
+      formatHeartbeat,
     })
     response.on('error', () => undefined)
     response.on('close', () => {
@@ -145,10 +145,12 @@ export class StreamSet {
     for (const response of this.streams.keys()) response.end()
   }
 
-  private sendHeartbeats(): void {
-    for (const [response, { mayHeartbeat }] of this.streams)
+  sendHeartbeats(): void {
+    for (const [response, { formatHeartbeat }] of this.streams) {
       // A heartbeat is pointless while earlier data is still buffered.
-      if (!response.writableNeedDrain && mayHeartbeat()) this.write(response, this.format.heartbeat)
+      const heartbeat = response.writableNeedDrain ? '' : formatHeartbeat()
+      if (heartbeat !== '') this.write(response, heartbeat)
+    }
   }
 
   private removeStream(response: ServerResponse): void {

@@ -54,6 +54,8 @@ export interface LocksFacade {
 
 interface LocksState extends FeatureState {
   readonly locks: AgentLocks
+  /** The address on which the API listens. */
+  readonly api: string
 }
 
 /** The note is shown to others who wait for the lock. */
@@ -65,8 +67,8 @@ export const feature: Feature<LocksState> = {
   open: openLocks,
 
   routes(sources) {
-    const { locks } = sources.features.get(feature)
-    return [createLockHandlers(locks, sources), createLockReportHandlers(locks, sources)]
+    const { locks, api } = sources.features.get(feature)
+    return [createLockHandlers(locks, sources, api), createLockReportHandlers(locks, sources)]
   },
 
   metrics({ features }, report) {
@@ -139,6 +141,7 @@ function openLocks(host: Host): LocksState {
 
   return {
     locks,
+    api: host.configuration.api,
     facade: createFacade(host, locks),
     onEvent(event) {
       if (isLockEvent(event)) onLockEvent(event)

@@ -3,10 +3,12 @@
  *
  * A broken stream does not prove that the client has stopped working. The client must stop when the
  * stream breaks or is silent for one second, and its locks pass to others after two seconds.
- * Heartbeats are therefore sent only while this agent's lease has at least one second left.
+ * Heartbeats are therefore sent only while this agent's lease has at least one second left. A client
+ * with a direct connection may rely on the whole lease instead (`client/lock-deadline.ts`).
  */
 import type { Millis } from '../../../base/machine.js'
 import { CLIENT_STOP_MS, CLIENT_HEARTBEAT_TIMEOUT_MS } from '../../../locks/timing.js'
+import { readHostClock, type HeartbeatTimes } from '../../../client/lock-deadline.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import { LockError } from './lock-error.js'
 import type { LockOptions, AgentLocks } from './locks.js'
@@ -44,6 +46,14 @@ export class LockClient {
    */
   get mayHeartbeat(): boolean {
     return this.held.size === 0 || this.hasLeaseMargin
+  }
+
+  /** @param isDirect whether the client is sure to notice at once if its stream ends */
+  readHeartbeatTimes(isDirect: boolean): HeartbeatTimes {
+    // Read first, so that a pause between the two clocks shortens the lease.
+    const now = readHostClock()
+    if (!isDirect || this.held.size === 0) return { now }
+    return { now, until: now + Math.floor(this.locks.host.heldUntil() - monotonic()) }
   }
 
   private get hasLeaseMargin(): boolean {

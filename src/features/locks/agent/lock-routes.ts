@@ -12,6 +12,9 @@ import { StreamSet, type StreamFormat } from '../../../agent/api/stream-set.js'
 import { API_IDLE_TIMEOUT_MS } from '../../../agent/api/connection-gate.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
 import type { ApiSources } from '../../../agent/api/sources.js'
+import type { Timer } from '../../../agent/system/scope.js'
+import { CONNECTED_TO_HEADER } from '../../../client/lock-deadline.js'
+import { isDirectConnection } from './direct-connection.js'
 import { LockClient, createDisconnectError } from './lock-clients.js'
 
 /** Limit on locks that are held through a dedicated stream. */
@@ -23,6 +26,8 @@ export const MAX_LOCKS_PER_SESSION = 10_000
 const MAX_UNSENT_BYTES = 4 * 1024 * 1024
 /** Clients stop working after one second of silence, which leaves room for three heartbeats. */
 const LOCK_HEARTBEAT_INTERVAL_MS: Millis = 300
+/** A client that relies on the lease hears of a renewal within this time. */
+const RENEWAL_CHECK_INTERVAL_MS: Millis = 25
 /** Newline-delimited JSON. */
 export const NDJSON_FORMAT: StreamFormat = {
   contentType: 'application/x-ndjson',
@@ -33,8 +38,9 @@ export const NDJSON_FORMAT: StreamFormat = {
 /** No idle timeout: a child process that inherits the connection holds the lock without reading. */
 const LOCK_STREAM_FORMAT: StreamFormat = { ...NDJSON_FORMAT, ignoresIdleTimeout: true }
 
-export function createLockHandlers(locks: AgentLocks, sources: ApiSources) {
-  const routes = new LockRoutes(locks, sources)
+/** @param api the address on which the API listens */
+export function createLockHandlers(locks: AgentLocks, sources: ApiSources, api: string) {
+  const routes = new LockRoutes(locks, sources, api)
   const handlers = {
     'POST /v1/locks/:name': ({ params, query, response }) =>
       routes.acquire(params.name, query, response),
@@ -62,9 +68,16 @@ class LockRoutes {
    * `MAX_SESSIONS`.
    */
   private readonly clients = new Map<string | ServerResponse, LockClient>()
+  /** The clients with a direct connection; a subset of `clients`. */
+  private readonly directClients = new Set<LockClient>()
+  private readonly renewalTimer: Timer
+  private announcedLeaseEnd: Millis = 0
+  private readonly api: string
 
-  constructor(locks: AgentLocks, { journal, scope }: ApiSources) {
+  constructor(locks: AgentLocks, { journal, scope }: ApiSources, api: string) {
     this.locks = locks
+    this.api = api
+    this.renewalTimer = scope.timer(() => this.announceRenewal())
     this.node = journal.localNode.name
     this.streams = new StreamSet(scope, MAX_UNSENT_BYTES, MAX_LOCK_STREAMS, LOCK_STREAM_FORMAT)
     this.sessions = new StreamSet(scope, MAX_UNSENT_BYTES, MAX_SESSIONS, LOCK_STREAM_FORMAT)
@@ -115,14 +128,17 @@ class LockRoutes {
     const { sessions } = this
     if (sessions.isFull) return rejectOverLimit(`The limit of ${MAX_SESSIONS} sessions`)
     const session = randomUUID()
-    const { onDisconnect, mayHeartbeat } = this.addClient(session, ({ name, token }, why) =>
-      sessions.write(response, formatJsonLine({ event: 'lost', name, token, why: why.message })),
+    const { onDisconnect, formatHeartbeat } = this.addClient(
+      session,
+      response,
+      ({ name, token }, why) =>
+        sessions.write(response, formatJsonLine({ event: 'lost', name, token, why: why.message })),
     )
     sessions.openStream(
       response,
       formatJsonLine({ event: 'session', session }),
       onDisconnect,
-      mayHeartbeat,
+      formatHeartbeat,
     )
     return ALREADY_SENT
   }
@@ -140,22 +156,27 @@ class LockRoutes {
   ): Promise<HttpResponse> {
     const { streams, node } = this
     if (streams.isFull) return rejectOverLimit(`The limit of ${MAX_LOCK_STREAMS} lock streams`)
-    const { client, onDisconnect, mayHeartbeat } = this.addClient(response, (_, why) => {
-      streams.write(response, formatJsonLine({ event: 'lost', why: why.message }))
-      // If the agent is stopping instead, it waits for the client to close the stream.
-      if (why.code === 'lock.lost') response.end()
-    })
+    const { client, onDisconnect, formatHeartbeat, hasTimes } = this.addClient(
+      response,
+      response,
+      (_, why) => {
+        streams.write(response, formatJsonLine({ event: 'lost', why: why.message }))
+        // If the agent is stopping instead, it waits for the client to close the stream.
+        if (why.code === 'lock.lost') response.end()
+      },
+    )
+    // The heartbeat tells the client for how long it may rely on the grant.
     const formatGrant = ({ token }: Lock): string =>
-      formatJsonLine({ event: 'granted', name, token, node })
+      (hasTimes ? formatHeartbeat() : '') + formatJsonLine({ event: 'granted', name, token, node })
     if (lockOptions.wait === 0) {
       // A single attempt: delay the headers, so that the HTTP status reports the outcome.
       response.once('close', onDisconnect)
       const lock = await client.acquire(name, lockOptions).catch(toLockErrorResponse)
       if (lock instanceof HttpResponse) return lock
-      streams.openStream(response, formatGrant(lock), () => undefined, mayHeartbeat)
+      streams.openStream(response, formatGrant(lock), () => undefined, formatHeartbeat)
       return ALREADY_SENT
     }
-    streams.openStream(response, NDJSON_FORMAT.heartbeat, onDisconnect, mayHeartbeat)
+    streams.openStream(response, formatHeartbeat(), onDisconnect, formatHeartbeat)
     const onWaiting = (why: LockError): void => streams.write(response, formatWaitingLine(why))
     client.acquire(name, { ...lockOptions, onWaiting }).then(
       (lock) => streams.write(response, formatGrant(lock)),
@@ -203,14 +224,42 @@ class LockRoutes {
     }
   }
 
-  private addClient(clientKey: string | ServerResponse, onLost: LockClient['onLost']) {
+  private addClient(
+    clientKey: string | ServerResponse,
+    { req: request }: ServerResponse,
+    onLost: LockClient['onLost'],
+  ) {
     const client = new LockClient(this.locks, onLost)
     this.clients.set(clientKey, client)
+    const connectedTo = request.headers[CONNECTED_TO_HEADER]
+    const hasTimes = typeof connectedTo === 'string'
+    const isDirect = hasTimes && isDirectConnection(connectedTo, request.socket, this.api)
+    if (isDirect) {
+      this.directClients.add(client)
+      this.renewalTimer.start(RENEWAL_CHECK_INTERVAL_MS)
+    }
     const onDisconnect = (): void => {
       this.clients.delete(clientKey)
+      this.directClients.delete(client)
       client.disconnect()
     }
-    return { client, onDisconnect, mayHeartbeat: () => client.mayHeartbeat }
+    const formatHeartbeat = (): string => {
+      if (!client.mayHeartbeat) return ''
+      if (!hasTimes) return NDJSON_FORMAT.heartbeat
+      return formatJsonLine({ event: 'beat', ...client.readHeartbeatTimes(isDirect) })
+    }
+    return { client, onDisconnect, formatHeartbeat, hasTimes }
+  }
+
+  /** The wait for a regular heartbeat would shorten the pause that a direct client tolerates. */
+  private announceRenewal(): void {
+    if (this.directClients.size === 0) return
+    this.renewalTimer.start(RENEWAL_CHECK_INTERVAL_MS)
+    const leaseEnd = this.locks.host.heldUntil()
+    if (leaseEnd === this.announcedLeaseEnd) return
+    this.announcedLeaseEnd = leaseEnd
+    this.streams.sendHeartbeats()
+    this.sessions.sendHeartbeats()
   }
 }
 

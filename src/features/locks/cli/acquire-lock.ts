@@ -52,6 +52,8 @@ export interface AgentLock {
    * process is killed.
    */
   readonly connection: Socket | undefined
+  /** Whether the holder may rely on the end of the lease that the heartbeats name. */
+  readonly isDirect: boolean
 }
 
 /**
@@ -79,6 +81,7 @@ export async function acquireAgentLock(request: LockCommandRequest): Promise<Age
       return {
         held: await requestLock(agents, name, options, progress),
         connection: dedicated.socket(),
+        isDirect: progress.isDirect,
       }
     } catch (error) {
       const { message, code } = toCommandFailure(url, error)
@@ -103,6 +106,7 @@ export async function acquireAgentLock(request: LockCommandRequest): Promise<Age
 class WaitProgress implements LockRequestHooks {
   /** Whether the agent has accepted any of the requests. */
   wasAccepted = false
+  isDirect = false
   private readonly name: string
   private readonly report: (why: string) => void
   private lastMessage = ''
@@ -124,6 +128,10 @@ class WaitProgress implements LockRequestHooks {
     if (message === this.lastMessage) return
     this.lastMessage = message
     this.report(message)
+  }
+
+  onDirect(): void {
+    this.isDirect = true
   }
 
   cancelQuorumHint(): void {

@@ -29,6 +29,8 @@ export interface Job {
    * process dies.
    */
   readonly connection?: Socket
+  /** See `AgentLock`. */
+  readonly isDirect?: boolean
 }
 
 export class JobProcess {
@@ -42,9 +44,9 @@ export class JobProcess {
    */
   private readonly target: number | undefined
 
-  constructor({ command, env, input, connection }: Job, context: CommandContext) {
+  constructor({ command, env, input, connection, isDirect = false }: Job, context: CommandContext) {
     const ownGroup = input !== undefined || !context.isInputTerminal
-    const watchdog = connection && startWatchdog(connection)
+    const watchdog = connection && startWatchdog(connection, isDirect)
     const files = [input === undefined ? 'inherit' : 'pipe', 'inherit', 'inherit'] as const
     this.process = spawnCommand(command, {
       cwd: context.cwd,

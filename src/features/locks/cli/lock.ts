@@ -116,7 +116,7 @@ export function createDefaultNote([program = '']: readonly string[]): string {
  *   has been terminated
  */
 export async function runWhileHeld(
-  { held, connection }: AgentLock,
+  { held, connection, isDirect }: AgentLock,
   job: Job,
   context: CommandContext,
   onStarted: (child: JobProcess) => void,
@@ -131,7 +131,10 @@ export async function runWhileHeld(
     )
   if (lost.aborted) throw lockLostError()
   const env = { ...job.env, MURMUR_LOCK: name, MURMUR_TOKEN: String(token) }
-  const child = new JobProcess({ ...job, env, ...(connection && { connection }) }, context)
+  const child = new JobProcess(
+    { ...job, env, isDirect, ...(connection && { connection }) },
+    context,
+  )
   onStarted(child)
   let termination: Promise<void> | undefined
   const terminate = (): void => void (termination = child.terminate())

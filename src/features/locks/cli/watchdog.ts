@@ -50,8 +50,9 @@ export interface Watchdog {
  * Call before starting the command, so that the watchdog already exists if this process is killed
  * right afterwards.
  */
-export function startWatchdog(connection: Socket): Watchdog {
+export function startWatchdog(connection: Socket, isDirect: boolean): Watchdog {
   const watcherCommand = [process.execPath, ...process.execArgv, fileURLToPath(WATCHER_URL)]
+  if (isDirect) watcherCommand.push('direct')
   const shell = spawn('sh', ['-c', WATCHDOG_SCRIPT, 'murmur', ...watcherCommand], {
     // Detach from the terminal and process group, whose signals are meant for this process and the
     // command.

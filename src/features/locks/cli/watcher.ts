@@ -4,14 +4,16 @@
  * heartbeats stop or the stream ends, as `murmur lock` would have. With TLS it cannot read the
  * stream, but traffic is evidence enough: an agent whose lease is expiring stops sending.
  *
- * Argument: the command's PID, or its negated process group ID.
+ * Arguments: `direct` if it may rely on the end of the lease that the heartbeats name, and then the
+ * command's PID, or its negated process group ID.
  */
 import { Socket } from 'node:net'
-import { CLIENT_HEARTBEAT_TIMEOUT_MS } from '../../../locks/timing.js'
+import { HEARTBEAT_TIMEOUT_MS, readHostClock } from '../../../client/lock-deadline.js'
 import { terminateProcessTree, trySignal, readProcStat } from './process-tree.js'
 import { LOCK_CONNECTION_FD } from './watchdog.js'
 
-const target = Number(process.argv[2])
+const target = Number(process.argv.at(-1))
+const isDirect = process.argv[2] === 'direct'
 
 /**
  * Checks for a zombie too: in a container whose init process reaps no children, an exited process
@@ -26,12 +28,21 @@ const handleLockLost = (): void => {
   void terminateProcessTree(target).then(() => process.exit())
 }
 const connection = new Socket({ fd: LOCK_CONNECTION_FD, readable: true, writable: false })
-const heartbeatTimer = setTimeout(handleLockLost, CLIENT_HEARTBEAT_TIMEOUT_MS)
+let heartbeatTimer: NodeJS.Timeout | undefined
+/** After a pause, timers run before I/O. The second timer lets data that has arrived be read first. */
+const expectHeartbeat = (withinMs: number): void => {
+  clearTimeout(heartbeatTimer)
+  heartbeatTimer = setTimeout(() => (heartbeatTimer = setTimeout(handleLockLost)), withinMs)
+}
+expectHeartbeat(HEARTBEAT_TIMEOUT_MS)
 connection.on('data', (chunk) => {
   if (hasCommandExited()) process.exit()
   // An agent that is shutting down sends `lost`, then waits for the command to exit.
   if (chunk.includes('"event":"lost"')) return handleLockLost()
-  heartbeatTimer.refresh()
+  const until = isDirect ? /^.*"until":(\d+)\}/s.exec(chunk.toString())?.[1] : undefined
+  expectHeartbeat(
+    until === undefined ? HEARTBEAT_TIMEOUT_MS : Math.max(0, Number(until) - readHostClock()),
+  )
 })
 connection.on('end', handleLockLost)
 connection.on('error', handleLockLost)

@@ -9,6 +9,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createServer, Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { readHostClock } from '../../../../src/client/lock-deadline.js'
 import { withConnection } from '../../../../src/features/locks/cli/watchdog.js'
 import { ensureBuilt } from '../../../harness/built.js'
 import { until } from '../../../harness/until.js'
@@ -85,3 +86,20 @@ const isLinux = process.platform === 'linux'
     expect(firstToExit).toBe('watcher')
   },
 )
+
+test('on a direct connection, the watcher ends the command with the lease, and not before', async () => {
+  const leaseEnd = readHostClock() + 4000
+  const beat = `{"event":"beat","now":${readHostClock()},"until":${leaseEnd}}\n`
+  const server = createServer((socket) => socket.on('error', () => undefined).write(beat))
+  await once(server.listen(join(folder, 'lease')), 'listening')
+  // Paused from the start, so that the heartbeat stays in the socket for the watcher.
+  const connection = new Socket().pause().connect(join(folder, 'lease'))
+  await once(connection, 'connect')
+  const command = spawn('sleep', ['300'])
+  const stdio = withConnection(['ignore', 'ignore', 'inherit'] as const, connection)
+  spawn(process.execPath, ['dist/lock-watcher.js', 'direct', `${command.pid}`], { stdio })
+  await once(command, 'exit')
+  connection.destroy()
+  server.close()
+  expect(readHostClock()).toBeGreaterThanOrEqual(leaseEnd - 1)
+})
