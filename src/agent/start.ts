@@ -88,14 +88,12 @@ import { NO_WAIT, Scope } from './system/scope.js'
 /**
  * Starts an agent with the given features, and adds their facades to it.
  *
- * @param caller the file of the application's module that starts the agent
  * @throws {OperatorError} if the agent cannot start. Nothing is left open in that case.
  */
 export async function startAgent(
   entries: readonly FeatureEntry[],
   requested: Configuration,
   options: AgentOptions,
-  caller?: string,
 ): Promise<AgentCore> {
   try {
     const isDiscoveredApplication =
@@ -104,9 +102,9 @@ export async function startAgent(
       !hasBootstrapOptions(requested)
     return await withFreeDataDirectory(
       requested,
-      (configuration) => runStartupSteps(entries, configuration, options, caller),
+      (configuration) => runStartupSteps(entries, configuration, options),
       isDiscoveredApplication
-        ? await readLocalIdentity(requested, openEphemeralState(), caller)
+        ? await readLocalIdentity(requested, openEphemeralState())
         : undefined,
     )
   } catch (error) {
@@ -118,7 +116,6 @@ async function runStartupSteps(
   entries: readonly FeatureEntry[],
   requested: Configuration,
   options: AgentOptions,
-  caller: string | undefined,
 ): Promise<AgentCore> {
   const logIdentity = await readLogIdentity(requested)
   const baseLog = options.log === undefined ? silentLog : adaptLogger(options.log)
@@ -127,7 +124,7 @@ async function runStartupSteps(
     createMessageStyle(requested.origins),
   )
   if (options.server !== undefined) checkServer(options.server)
-  const startup = new AgentStartup(options, log, logIdentity, caller)
+  const startup = new AgentStartup(options, log, logIdentity)
   try {
     return await startup.run(entries, requested)
   } catch (error) {
@@ -147,12 +144,10 @@ class AgentStartup {
   private readonly log: Log
   /** The fields that the log adds to each line. They are completed once the node exists. */
   private readonly logIdentity: LogIdentity
-  private readonly caller: string | undefined
   private hasStarted = false
 
-  constructor(options: AgentOptions, log: Log, logIdentity: LogIdentity, caller?: string) {
+  constructor(options: AgentOptions, log: Log, logIdentity: LogIdentity) {
     this.options = options
-    this.caller = caller
     this.resolver = options.resolver ?? systemResolver
     this.log = log
     this.logIdentity = logIdentity
@@ -288,7 +283,7 @@ class AgentStartup {
     opened: OpenedDataDirectory,
     address: Address,
   ): Promise<LocalPeers> {
-    const identity = await readLocalIdentity(configuration, opened, this.caller)
+    const identity = await readLocalIdentity(configuration, opened)
     const peers = await discoverLocalPeers(identity, address)
     const doubt = describeDoubt(identity, peers)
     if (doubt === undefined) return peers

@@ -65,10 +65,9 @@ export function runAgent<Text extends string>(
 ): Promise<Agent>
 export async function runAgent(settings: unknown, options: AgentOptions = {}): Promise<Agent> {
   const configuration = toConfiguration(settings)
-  const caller = usesDefaultBind(configuration) ? findCallingModule() : undefined
-  const start = () => startAgent(FEATURES, configuration, options, caller?.file)
+  const start = () => startAgent(FEATURES, configuration, options)
   const starting = usesDefaultBind(configuration)
-    ? startAfterReload(configuration, caller, start)
+    ? startAfterReload(configuration, findCallingModule(), start)
     : start()
   // oxlint-disable-next-line typescript/consistent-type-assertions -- features add their facades
   return (await starting) as Agent

@@ -177,10 +177,6 @@ test.each([
 test('a side script and a staging copy leave a server its ring and its data directories', async () => {
   const server = writeApplication('shop', 'shop', true)
   const shop = dirname(server)
-  const [start = '', rest = ''] = readFileSync(server, 'utf8').split(/(?<=await runAgent.*)\n/)
-  const program = `${NOTE}import { agent } from '${shop}/agent.mjs'${rest}`
-  write('shop/agent.mjs', `${start}\nexport { agent }`)
-  write('shop/leader.mjs', program)
   const first = startNode(server, shop)
   const leads = ({ pid }: ChildProcess): boolean =>
     readJournal('leads').some((entry) => entry.pid === pid)
@@ -189,7 +185,7 @@ test('a side script and a staging copy leave a server its ring and its data dire
   await until(() => leads(first))
 
   const others = [
-    startNode(write('shop/cron.mjs', program), shop),
+    startNode(write('shop/cron.mjs', `import '${server}'`), shop),
     startNode(writeApplication('staging', 'shop', true), join(home, 'staging')),
   ]
   await until(() => others.every(leads) || hasPeer())

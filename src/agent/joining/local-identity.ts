@@ -42,8 +42,6 @@ export const LocalIdentitySchema = v.object({
   // Version 0.7.0 lacks the remaining fields.
   /** Names the script in every release and under every launcher. */
   scriptId: v.optional(v.string()),
-  /** The same for the module that started an agent with a name. A launcher may have imported it. */
-  callerId: v.optional(v.string()),
   /** The working directory. */
   directory: v.optional(v.string()),
   /** The link `current`, if it pointed to the working directory at the start. */
@@ -58,11 +56,9 @@ const PM2_CONTAINER_PATTERN = /^ProcessContainer\w*\.js$/
 const PackageSchema = v.object({ name: v.optional(v.string()) })
 const NamedPackageSchema = v.required(PackageSchema)
 
-/** @param caller the file of the module that started the agent */
 export async function readLocalIdentity(
   { cluster, ephemeral, expect, origins }: Configuration,
   { restored, restoredRing }: Pick<OpenedDataDirectory, 'restored' | 'restoredRing'>,
-  caller: string | undefined,
 ): Promise<LocalIdentity> {
   const main = process.argv[1] ?? ''
   const script = findScript(main, process.env)
@@ -85,7 +81,6 @@ export async function readLocalIdentity(
     hostId,
     peers,
     scriptId: await identifyScript(script),
-    callerId: caller && isNamed({ cluster }) ? await identifyScript(caller) : undefined,
     directory,
     link: findReleaseLink(directory),
     ephemeral,
@@ -140,7 +135,7 @@ export function mayBeSameApplication(a: LocalIdentity, b: LocalIdentity): boolea
   )
 }
 
-function isNamed({ cluster }: Pick<LocalIdentity, 'cluster'>): boolean {
+function isNamed({ cluster }: LocalIdentity): boolean {
   return cluster !== DEFAULT_CLUSTER_NAME
 }
 
@@ -180,7 +175,7 @@ function areAlike(a: LocalIdentity, b: LocalIdentity): boolean {
   const isSamePlace = isNamed(a)
     ? areEqual(a.directory, b.directory) || areEqual(a.link, b.link)
     : areEqual(a.dataParent, b.dataParent)
-  return isSamePlace && (runsScriptOf(a, b) || runsScriptOf(b, a))
+  return isSamePlace && areEqual(a.scriptId, b.scriptId)
 }
 
 /**
@@ -190,10 +185,6 @@ function areAlike(a: LocalIdentity, b: LocalIdentity): boolean {
 export function isNameEnough(a: LocalIdentity, b: LocalIdentity): boolean {
   const areEphemeral = a.ephemeral === true && b.ephemeral === true
   return areEphemeral || (a.program === b.program && isPm2Container(a.program))
-}
-
-function runsScriptOf(a: LocalIdentity, { scriptId }: LocalIdentity): boolean {
-  return areEqual(a.scriptId, scriptId) || areEqual(a.callerId, scriptId)
 }
 
 function haveDifferentProjects(a: LocalIdentity, b: LocalIdentity): boolean {

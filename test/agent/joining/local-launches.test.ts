@@ -31,13 +31,12 @@ const STORAGE = { default: {}, dataDir: { dataDir: '/data' }, ephemeral: { ephem
 
 /** npm, tsx and the cluster module start a script as `node` does. */
 const PROGRAMS = [
-  { script: 'server', launcher: 'node', main: 'server.js', caller: 'server.js' },
-  { script: 'server', launcher: 'node', main: '.', caller: 'server.js' },
-  { script: 'server', launcher: 'pm2', main: 'server.js', caller: 'server.js' },
-  { script: 'server', launcher: 'wrapper', main: 'wrapper.js', caller: 'server.js' },
-  { script: 'web', launcher: 'node', main: 'web.js', caller: 'agent.js' },
-  { script: 'cron', launcher: 'node', main: 'cron.js', caller: 'agent.js' },
-  { script: 'cron', launcher: 'pm2', main: 'cron.js', caller: 'agent.js' },
+  { script: 'server', launcher: 'node', main: 'server.js' },
+  { script: 'server', launcher: 'node', main: '.' },
+  { script: 'server', launcher: 'pm2', main: 'server.js' },
+  { script: 'test', launcher: 'node', main: 'test.js' },
+  { script: 'cron', launcher: 'node', main: 'cron.js' },
+  { script: 'cron', launcher: 'pm2', main: 'cron.js' },
 ] as const
 
 const SET_UPS = [true, false].flatMap((isNamed) =>
@@ -75,7 +74,7 @@ let root = ''
 const pairs: Pair[] = []
 
 async function launch(setUp: SetUp): Promise<Launch> {
-  const { isNamed, release, cwd, code, launcher, main, caller, storage } = setUp
+  const { isNamed, release, cwd, code, launcher, main, storage } = setUp
   const link = join(root, 'shop/current')
   rmSync(link, { force: true })
   symlinkSync(join(root, `shop/releases/${release}`), link, 'junction')
@@ -86,12 +85,7 @@ async function launch(setUp: SetUp): Promise<Launch> {
     process.chdir(join(root, cwd))
     process.argv = ['node', launcher === 'pm2' ? PM2 : script]
     process.env = { ...before.env, pm_exec_path: script }
-    const module = realpathSync(join(root, code, caller))
-    const identity = await readLocalIdentity(
-      toConfiguration(settings),
-      openEphemeralState(),
-      module,
-    )
+    const identity = await readLocalIdentity(toConfiguration(settings), openEphemeralState())
     return { ...setUp, identity }
   } finally {
     process.chdir(before.cwd)
@@ -106,8 +100,7 @@ beforeAll(async () => {
     const folder = join(root, 'shop/releases', release)
     mkdirSync(folder, { recursive: true })
     writeFileSync(join(folder, 'package.json'), '{ "name": "shop", "main": "server.js" }')
-    for (const name of ['server', 'wrapper', 'web', 'cron', 'agent'])
-      writeFileSync(join(folder, `${name}.js`), '')
+    for (const name of ['server', 'test', 'cron']) writeFileSync(join(folder, `${name}.js`), '')
   }
   const launches: Launch[] = []
   for (const setUp of SET_UPS) launches.push(await launch(setUp))
