@@ -197,6 +197,21 @@ test('a side script and a staging copy leave a server its ring and its data dire
   expect(leads(second)).toBe(false)
 })
 
+test('a server returns to its data directory after a side script has held it', async () => {
+  const server = writeApplication('shop', 'shop', true)
+  const start = async (script: string): Promise<ChildProcess> => {
+    const child = startNode(script, dirname(server))
+    await until(() => readJournal('leads').some(({ pid }) => pid === child.pid))
+    return child
+  }
+  await stop(await start(server), 'SIGTERM')
+  const cron = await start(write('shop/cron.mjs', `import '${server}'`))
+  await stop(await start(server), 'SIGTERM')
+  await stop(cron, 'SIGTERM')
+  const { pid } = await start(server)
+  expect(readFileSync(join(home, 'shop/murmur-data/agent.pid'), 'utf8')).toBe(`${pid}\n`)
+})
+
 test('a reloaded module replaces its agent, and the new code leads', async () => {
   const script = writeApplication('shop', 'shop', true)
   const server = `

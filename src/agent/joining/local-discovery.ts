@@ -5,7 +5,7 @@
  * decides which of them belong together.
  */
 import { existsSync } from 'node:fs'
-import { mkdir, readdir, realpath, rm } from 'node:fs/promises'
+import { appendFile, mkdir, readdir, readFile, realpath, rm } from 'node:fs/promises'
 import { homedir, hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import * as v from 'valibot'
@@ -14,7 +14,7 @@ import type { Address, Millis } from '../../base/machine.js'
 import { msg, setting, type MessageText } from '../../base/message.js'
 import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.js'
 import type { Configuration } from '../configuration/configuration.js'
-import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
+import { PRIVATE_DIRECTORY_MODE, PRIVATE_FILE_MODE } from '../disk/private-files.js'
 import { readJsonFile, replaceFile } from '../disk/atomic-file.js'
 import { OperatorError } from '../failure.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
@@ -52,6 +52,9 @@ const REGISTRATION_DELAY_MS: Millis = 50
 /** Keeps the name of a script's data directory within the limit of a file name. */
 const MAX_SCRIPT_NAME_CHARS = 60
 
+/** Lists the scripts that have used a numbered data directory, one in each line. */
+const SCRIPTS_FILE = 'scripts'
+
 /** The contents of an agent's registration file. */
 const RegistrationSchema = v.object({
   ...LocalIdentitySchema.entries,
@@ -88,7 +91,8 @@ export async function withFreePort<T>(
 /**
  * Starts an agent in ./murmur-data or, if that is locked, in ./murmur-data-2 and so on. A script that
  * first starts beside another program gets a series of its own. That program would otherwise take one
- * of the script's directories later, and with it the script's ring.
+ * of the script's directories later, and with it the script's ring. A script never changes its series,
+ * because it would leave its own ring behind.
  *
  * @param identity given for an application that uses local discovery
  */
@@ -98,16 +102,20 @@ export async function withFreeDataDirectory<T>(
   identity?: LocalIdentity,
 ): Promise<T> {
   const isDirectoryFixed = !usesDefaultBind(base) || isExplicitlySet(base.origins, 'dataDir')
-  const own = Object.freeze({ ...base, dataDir: getScriptPath(base.dataDir, identity) })
-  for (let instance = 1, hasWaited = false; ;) {
+  const script = identity?.dataParent === undefined ? undefined : getScriptName(identity)
+  const own = Object.freeze({ ...base, dataDir: `${base.dataDir}-for-${script ?? ''}` })
+  for (let instance = 1, hasWaited = false, hasUsedSeries = false; ;) {
     const next = instance === 1 ? base : withInstanceNumber(base, instance)
-    if (identity?.dataParent !== undefined) {
-      const isExtra = instance > 1 && !existsSync(next.dataDir)
+    if (identity !== undefined && script !== undefined) {
+      hasUsedSeries ||= await listsScript(next.dataDir, script)
+      const isExtra = instance > 1 && !hasUsedSeries && !existsSync(next.dataDir)
       if ((isExtra && (await isBesideAnotherProgram(identity))) || existsSync(own.dataDir))
         return withFreeDataDirectory(own, start)
     }
     try {
-      return await start(next)
+      const started = await start(next)
+      if (script !== undefined) await recordScript(next.dataDir, script)
+      return started
     } catch (error) {
       if (isDirectoryFixed || instance === MAX_LOCAL_AGENTS || !hasErrorCode(error, 'data.locked'))
         throw error
@@ -125,9 +133,20 @@ async function isBesideAnotherProgram(identity: LocalIdentity): Promise<boolean>
   return others.length > 0 && selectPeers(identity, others).length === 0
 }
 
-function getScriptPath(dataDir: string, identity: LocalIdentity | undefined): string {
-  const words = identity?.scriptId?.slice(-MAX_SCRIPT_NAME_CHARS).match(/[\p{L}\d]+/gu) ?? []
-  return `${dataDir}-for-${words.join('-')}`
+function getScriptName({ scriptId = '' }: LocalIdentity): string {
+  return (scriptId.slice(-MAX_SCRIPT_NAME_CHARS).match(/[\p{L}\d]+/gu) ?? ['script']).join('-')
+}
+
+async function listsScript(dataDir: string, script: string): Promise<boolean> {
+  const text = await readFile(join(dataDir, SCRIPTS_FILE), 'utf8').catch(() => '')
+  return text.split('\n').includes(script)
+}
+
+/** Never rejects, because the agent is running by now. */
+async function recordScript(dataDir: string, script: string): Promise<void> {
+  if (await listsScript(dataDir, script)) return
+  const options = { mode: PRIVATE_FILE_MODE }
+  await appendFile(join(dataDir, SCRIPTS_FILE), `${script}\n`, options).catch(doNothing)
 }
 
 function withInstanceNumber(base: Configuration, instance: number): Configuration {
