@@ -5,7 +5,7 @@
  * decides which of them belong together.
  */
 import { existsSync } from 'node:fs'
-import { appendFile, mkdir, readdir, readFile, realpath, rm } from 'node:fs/promises'
+import { appendFile, mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { homedir, hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import * as v from 'valibot'
@@ -300,9 +300,9 @@ async function completeRegistration(
   registration: Registration,
   self: LocalIdentity,
 ): Promise<Registration> {
-  const { pid, script, scriptId, dataParent } = registration
+  const { script, scriptId, dataParent } = registration
   if (script === undefined || scriptId !== undefined) return registration
-  const directory = dataParent ?? (await realpath(`/proc/${pid}/cwd`).catch(() => self.directory))
+  const directory = dataParent ?? self.directory
   const isSibling = dirname(directory ?? '') === dirname(self.directory ?? '')
   return {
     ...registration,
