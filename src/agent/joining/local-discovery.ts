@@ -20,8 +20,8 @@ import { OperatorError } from '../failure.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
 import { isExplicitlySet } from '../configuration/origins.js'
 import {
+  areAlikeIfNamed,
   identifyScript,
-  isNameEnough,
   isUncertainJoin,
   LocalIdentitySchema,
   mayBeSameApplication,
@@ -271,7 +271,7 @@ export function describeDoubt(
       ${name}. A new name needs new data directories.`
   if (lookalike === undefined) return undefined
   const howToJoin =
-    self.cluster === DEFAULT_CLUSTER_NAME && isNameEnough(self, lookalike)
+    self.cluster === DEFAULT_CLUSTER_NAME && areAlikeIfNamed(self, lookalike)
       ? msg`give both one ${name}`
       : msg`give this one a new ${setting('dataDir')}, its own ${setting('bind')}, and
           ${setting('seeds', lookalike.address)} in place of ${setting('expect')}`

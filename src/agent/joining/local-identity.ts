@@ -171,20 +171,19 @@ function isPm2Container(path: string): boolean {
 
 /** Whether two agents run one script in one place, although its file or its launcher differs. */
 function areAlike(a: LocalIdentity, b: LocalIdentity): boolean {
-  if (isNamed(a) && isNameEnough(a, b)) return true
-  const isSamePlace = isNamed(a)
-    ? areEqual(a.directory, b.directory) || areEqual(a.link, b.link)
-    : areEqual(a.dataParent, b.dataParent)
-  return isSamePlace && areEqual(a.scriptId, b.scriptId)
+  if (isNamed(a)) return areAlikeIfNamed(a, b)
+  return areEqual(a.scriptId, b.scriptId) && areEqual(a.dataParent, b.dataParent)
 }
 
 /**
- * No ephemeral agent remains a member after it has stopped. Under PM2, applications with several
- * scripts rely on the name.
+ * Ephemeral releases need no common directory. Under PM2, applications with several scripts rely on
+ * the name alone.
  */
-export function isNameEnough(a: LocalIdentity, b: LocalIdentity): boolean {
+export function areAlikeIfNamed(a: LocalIdentity, b: LocalIdentity): boolean {
+  if (a.program === b.program && isPm2Container(a.program)) return true
   const areEphemeral = a.ephemeral === true && b.ephemeral === true
-  return areEphemeral || (a.program === b.program && isPm2Container(a.program))
+  const isSamePlace = areEqual(a.directory, b.directory) || areEqual(a.link, b.link)
+  return areEqual(a.scriptId, b.scriptId) && (isSamePlace || areEphemeral)
 }
 
 function haveDifferentProjects(a: LocalIdentity, b: LocalIdentity): boolean {

@@ -27,9 +27,10 @@ async function listen(): Promise<number> {
   return (server.address() as AddressInfo).port
 }
 
+/** Registers an ephemeral release of one script, unless `fields` says otherwise. */
 async function register(script: string, fields: Partial<LocalIdentity> = {}) {
   const address = `127.0.0.1:${await listen()}`
-  const common = { cluster: 'shop', scriptId: script, ephemeral: true, isNew: true, expect: 1 }
+  const common = { cluster: 'shop', scriptId: 'app.js', ephemeral: true, isNew: true, expect: 1 }
   const identity = { ...common, program: script, script, ...fields }
   return { address, ...(await discoverLocalPeers(identity, address, folder)) }
 }
@@ -77,8 +78,9 @@ test.each([
   { old: '1/app.js', cwd: '1', isEphemeral: false, joins: true },
   { old: '1/app.js', cwd: 'staging/1', isEphemeral: false, joins: false },
   { old: '1/cron.js', cwd: '2', isEphemeral: false, joins: false },
-  { old: '1/cron.js', cwd: undefined, isEphemeral: true, joins: true },
-  { old: '1/cron.js', cwd: '2', isEphemeral: true, joins: false },
+  { old: '1/app.js', cwd: undefined, isEphemeral: true, joins: true },
+  { old: '1/cron.js', cwd: undefined, isEphemeral: true, joins: false },
+  { old: '1/app.js', cwd: 'staging/1', isEphemeral: true, joins: false },
 ])(
   'release 2 (ephemeral: $isEphemeral) joins version 0.7.0 that runs $old with its data in $cwd: $joins',
   async ({ old, cwd, isEphemeral, joins }) => {

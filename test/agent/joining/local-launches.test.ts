@@ -126,7 +126,8 @@ const areBoth = ({ a, b }: Pair, has: (each: Launch) => boolean): boolean => has
 const isPm2 = ({ launcher }: Launch): boolean => launcher === 'pm2'
 const isJoinedByName = (pair: Pair): boolean =>
   pair.a.isNamed &&
-  (areBoth(pair, isPm2) || areBoth(pair, ({ storage }) => storage === 'ephemeral'))
+  (areBoth(pair, isPm2) ||
+    (pair.a.script === pair.b.script && areBoth(pair, ({ storage }) => storage === 'ephemeral')))
 const isWarned = ({ self, other, joins }: Pair): boolean =>
   joins ? isUncertainJoin(self, other) : mayBeSameApplication(self, other)
 const getDirectory = ({ cwd, code }: Launch): string => (cwd === 'shop/current' ? code : cwd)
@@ -143,7 +144,7 @@ test.each<[string, (pair: Pair) => boolean, (pair: Pair) => boolean]>([
     ({ joins }) => joins,
   ],
   [
-    'one name is enough for ephemeral agents, and under PM2',
+    'one name is enough for the ephemeral agents of one script, and under PM2',
     (pair) => isFresh(pair) && isJoinedByName(pair),
     ({ joins }) => joins,
   ],
