@@ -201,7 +201,7 @@ test('a server returns to its data directory after a side script has held it', a
   const server = writeApplication('shop', 'shop', true)
   const start = async (script: string): Promise<ChildProcess> => {
     const child = startNode(script, dirname(server))
-    await until(() => readJournal('leads').some(({ pid }) => pid === child.pid))
+    await until(() => readJournal('ring').some(({ pid }) => pid === child.pid))
     return child
   }
   await stop(await start(server), 'SIGTERM')
