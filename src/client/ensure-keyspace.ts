@@ -33,7 +33,8 @@ export async function ensureKeyspace(
 async function requestCreation(requests: AgentRequests, body: CreateRequest) {
   try {
     const response = await requests.callAny('POST /v1/changes', { body })
-    return { waitsFor: 'accepted' in response ? response.waitsFor : undefined }
+    const waitsFor = 'waitsFor' in response ? response.waitsFor : undefined
+    return { waitsFor: typeof waitsFor === 'string' ? waitsFor : undefined }
   } catch (error) {
     if (error instanceof ClientError) return error
     throw error
