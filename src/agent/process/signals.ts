@@ -7,19 +7,11 @@ import { constants } from 'node:os'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.js'
 import type { StopMode } from '../api/sources.js'
-import { HANDOVER_TIMEOUT_MS } from '../runtime/shutdown.js'
 import { within } from '../system/deferred.js'
+import { EXIT_TIMEOUT_MS, SERVER_CLOSE_TIMEOUT_MS } from './stop-timeouts.js'
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 type Signal = (typeof SIGNALS)[number]
-
-/**
- * Time from a signal to the exit. Beyond the handover, it covers one second for work under locks to
- * finish, and the handover of the agent's vote. Supervisors usually wait at least 30 s.
- */
-const EXIT_TIMEOUT_MS: Millis = HANDOVER_TIMEOUT_MS + 4000
-/** The part of the handover's time that the application's last requests may take. */
-const SERVER_CLOSE_TIMEOUT_MS: Millis = 10_000
 
 type Warn = (cause: string, text: string) => void
 

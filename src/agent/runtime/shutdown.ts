@@ -12,12 +12,11 @@ import { getPreviousMembership } from '../configuration/rejoin-advice.js'
 import { OperatorError } from '../failure.js'
 import type { Host } from '../feature.js'
 import { createFatalError, createFencedError } from '../process/fatal.js'
+import { HANDOVER_TIMEOUT_MS } from '../process/stop-timeouts.js'
 import { monotonic } from '../system/clock.js'
 import { deferred, within } from '../system/deferred.js'
 import type { AgentComponents } from './components.js'
 
-/** How long the application's work may continue, from the first step of a graceful stop. */
-export const HANDOVER_TIMEOUT_MS: Millis = 15_000
 /** How long an ephemeral agent waits to be removed from the ring. */
 const RING_LEAVE_TIMEOUT_MS: Millis = 3000
 /** How long to wait for peers to learn that this node is leaving. */

@@ -1,0 +1,12 @@
+/** How a graceful stop divides its time. */
+import type { Millis } from '../../base/machine.js'
+
+/** How long the application's work may continue, from the first step of a graceful stop. */
+export const HANDOVER_TIMEOUT_MS: Millis = 15_000
+/**
+ * Time from a signal to the exit. Beyond the handover, it covers one second for work under locks to
+ * finish, and the handover of the agent's vote. Supervisors usually wait at least 30 s.
+ */
+export const EXIT_TIMEOUT_MS: Millis = HANDOVER_TIMEOUT_MS + 4000
+/** The part of the handover's time that the application's last requests may take. */
+export const SERVER_CLOSE_TIMEOUT_MS: Millis = 10_000
