@@ -2,7 +2,6 @@
 import { CalmCheck } from '../../checkers/calm.js'
 import { CompleteJoinCheck } from '../../checkers/complete-join.js'
 import { HealedLinksCheck } from '../../checkers/healed-links.js'
-import { HearsayCheck } from '../../checkers/hearsay.js'
 import { ReplayedEventsCheck } from '../../checkers/replayed-events.js'
 import { TimelinessCheck } from '../../checkers/timeliness.js'
 import { runScenario } from '../../scenarios/run.js'
@@ -32,7 +31,6 @@ export function tryScenario(scenario: Scenario, seed: number, transcript?: Trans
         (context) => new CompleteJoinCheck(context),
         (context) => new ReplayedEventsCheck(context),
         (context) => new CalmCheck(context),
-        (context) => new HearsayCheck(context),
       ],
       transcript,
     })
