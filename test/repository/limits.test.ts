@@ -137,7 +137,7 @@ const limits: Readonly<Record<string, string>> = {
   'Shard groups': formatCount(MAX_SHARED_GROUPS),
   'Shard request or response': formatBytes(MAX_SHARE_PAYLOAD_BYTES),
   "`answer` at a shard's handover": formatSeconds(ANSWER_TIMEOUT_MS),
-  "A shard's `start` or `stop` at a handover, or a leader whose signal has aborted":
+  "A shard's `start` or `stop` at a handover, or a leader that has lost its lock":
     formatSeconds(CALLBACK_TIMEOUT_MS),
   '`start` of a shard that stays assigned': formatSeconds(START_TIMEOUT_MS),
   Channels: formatCount(MAX_CHANNELS),

@@ -33,8 +33,8 @@ export interface LocksFacade {
   /**
    * Campaigns for leadership while the agent runs, and calls `run` each time it is elected. At most
    * one process is the leader at a time. The `signal` passed to `run` aborts before another leader
-   * is elected, and this process campaigns again once `run` has finished, or has ignored that signal
-   * for a minute. If `run` returns on its own, this process steps down and campaigns again after a
+   * is elected, and this process campaigns again once `run` has finished, or a minute after the lock
+   * was lost. If `run` returns on its own, this process steps down and campaigns again after a
    * second.
    *
    * If `run` throws, the lock is released and the promise rejects with that error. Errors thrown

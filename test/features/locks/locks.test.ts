@@ -179,9 +179,9 @@ test('lead runs again after a lost lock, once the previous run has ended', async
 })
 
 test.each([
-  ['the lock is lost', 2, 2],
-  ['the campaign is cancelled', 1, 1],
-])('lead gives up on a callback that hangs after %s', (cause, expectedRuns, warningCount) =>
+  ['a campaign that goes on', false],
+  ['a cancelled campaign', true],
+])('lead gives up on a callback that hangs only once its lock is lost, in %s', (_, isCancelled) =>
   withFakeTimers(async () => {
     const stop = new AbortController()
     let runCount = 0
@@ -191,16 +191,18 @@ test.each([
     }
     const leadership = lead(locks, 'nightly', run, { signal: stop.signal })
     await advanceUntil(() => runCount === 1)
-    // A leader may work for any time.
+    if (isCancelled) stop.abort()
+    // A leader may work for any time, and no other process may lead until it has finished.
     await jest.advanceTimersByTimeAsync(3600_000)
-    if (cause === 'the lock is lost') voters.expireLease('nightly')
-    else stop.abort()
+    expect([voters.openRequestCount, voters.warnings.length]).toEqual([1, Number(isCancelled)])
+    voters.expireLease('nightly')
     await jest.advanceTimersByTimeAsync(59_000)
-    expect([runCount, voters.warnings.length]).toEqual([1, warningCount - 1])
+    expect(runCount).toBe(1)
     await advanceUntilSettled(leadership)
-    expect([runCount, voters.openRequestCount]).toEqual([expectedRuns, 0])
-    expect(voters.warnings).toEqual(Array(warningCount).fill(expect.stringContaining('nightly')))
-    expect(jest.getTimerCount()).toBe(0)
+    expect([runCount, voters.openRequestCount]).toEqual([isCancelled ? 1 : 2, 0])
+    // A term that has ended causes no later warning.
+    await jest.advanceTimersByTimeAsync(3600_000)
+    expect(voters.warnings).toEqual(Array(2).fill(expect.stringContaining('nightly')))
   }),
 )
 

@@ -68,13 +68,14 @@ async function runTerm(
       `${subject} is still running, although another process may now lead. Make it return when its signal aborts.`,
     ),
   )
-  afterAbort(termSignal, CALLBACK_TIMEOUT_MS, () => {
+  afterAbort(termSignal, CALLBACK_TIMEOUT_MS, () =>
     host.warn(
-      'leader abandoned',
-      `${subject} has not returned ${CALLBACK_TIMEOUT_MS / 1000} s after its signal aborted, so the election goes on without it.`,
-    )
-    timedOut.resolve(undefined)
-  })
+      'leader ignores its signal',
+      `${subject} has not returned ${CALLBACK_TIMEOUT_MS / 1000} s after its signal aborted.`,
+    ),
+  )
+  // A lock that is still held stays with the callback, or two leaders would run at once.
+  afterAbort(lock.signal, CALLBACK_TIMEOUT_MS, () => timedOut.resolve(undefined))
   try {
     await Promise.race([run({ token: lock.token, signal: termSignal }), timedOut.promise])
     return !termSignal.aborted
