@@ -58,6 +58,8 @@ export class FakeShardCluster {
   private readonly announcedStops = new Set<string>()
   /** The remaining lease that every granted lock reports. */
   leaseLeftMs = Infinity
+  /** If set, every lock request fails with it. */
+  lockError: LockError | undefined
   /** If true, each agent sees only its own metadata. */
   isGossipBlocked = false
   private readonly lockStates = new Map<string, LockState>()
@@ -209,6 +211,7 @@ export class FakeShardCluster {
 
   private lock(hostId: string, name: string, { signal }: LockOptions = {}): Promise<GrantedLock> {
     this.lockRequestCount++
+    if (this.lockError !== undefined) return Promise.reject(this.lockError)
     const lock = this.lockStates.get(name) ?? { token: 0, holder: undefined, waiters: [] }
     this.lockStates.set(name, lock)
     return new Promise((resolve, reject) => {

@@ -6,6 +6,7 @@ import { RpcError } from '../../../src/base/rpc.js'
 import { WORK_STOP_MS } from '../../../src/cluster/lock-durations.js'
 import { monotonic } from '../../../src/agent/system/clock.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
+import { LockError } from '../../../src/features/locks/agent/lock-error.js'
 import { forwardToOwner } from '../../../src/features/sharding/agent/forwarding.js'
 import { ShareError } from '../../../src/features/sharding/agent/share-error.js'
 import type { ShareReply } from '../../../src/features/sharding/agent/share-messages.js'
@@ -458,6 +459,21 @@ test.each([
     await advanceBy(310_000, 1000)
     expect(await advanceUntilSettled(reply)).toBe('a')
     expect(calls.filter((call) => call === 'start')).toEqual(starts)
+  }),
+)
+
+test.each([
+  ['lock.majority', 1],
+  ['lock.ring', 0],
+] as const)('a shard whose lock request fails with %s causes %d warnings', (code, count) =>
+  withFakeTimers(async () => {
+    const cluster = new FakeShardCluster()
+    cluster.lockError = new LockError(code, 'Locks are not available.')
+    const a = addGroupMember(cluster, 'a', { parts: 1 })
+    await advanceUntil(() => cluster.lockRequestCount === 1)
+    cluster.lockError = undefined
+    await advanceUntil(() => a.own.length === 1)
+    expect(cluster.warnings).toHaveLength(count)
   }),
 )
 

@@ -177,7 +177,8 @@ export class LocalShard {
       if (unassigned.aborted) return undefined
       const { code, next } = error instanceof LockError ? error : { code: 'lock', next: '' }
       const text = `a shard is waiting for its lock: ${errorMessage(error)} ${next}`
-      if (code !== 'lock.closed') this.callbacks.warn(code, text.trimEnd())
+      // The agent reports a missing ring separately.
+      if (code !== 'lock.closed' && code !== 'lock.ring') this.callbacks.warn(code, text.trimEnd())
       await abortableSleep(SHARD_RETRY_DELAY_MS, unassigned)
       return undefined
     }
