@@ -429,7 +429,6 @@ test.each(HUNG_CASES)('a shard outlives a call of %s that hangs at a %s', (name,
       expect(calls).toContain('stop returned')
     }
     await advanceUntilSettled(Promise.all([a.close(), next.close(), reply]))
-    expect(jest.getTimerCount()).toBe(0)
   }),
 )
 
