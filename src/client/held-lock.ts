@@ -2,10 +2,8 @@
  * Client-side locks. An agent holds a lock for the client for as long as a streaming response stays
  * open.
  */
-import { resolve as resolvePath } from 'node:path'
 import * as v from 'valibot'
 import { tryParseJson } from '../base/json.js'
-import { parseSocketPath } from './address.js'
 import { isAgentLocalError, type AgentPool } from './agent-pool.js'
 import { ClientError, toClientError } from './client-error.js'
 import { validatePathParams } from './request-validation.js'
@@ -13,6 +11,7 @@ import {
   CONNECTED_TO_HEADER,
   HEARTBEAT_TIMEOUT_MS,
   LockDeadline,
+  formatConnectedTo,
   readHostClock,
 } from './lock-deadline.js'
 import { lockSchemas, type LockWaitReason } from './lock-schemas.js'
@@ -186,7 +185,8 @@ export async function requestLock(
     let requestedAt = 0
     const createOptions = (url: string) => {
       requestedAt = readHostClock()
-      return { method, signal: stream.signal, timeoutMs, headers: describeConnection(url) }
+      const headers = { [CONNECTED_TO_HEADER]: formatConnectedTo(url) }
+      return { method, signal: stream.signal, timeoutMs, headers }
     }
     const { url, response } = await (hooks.allowsFailover === true
       ? agents.requestAny(path, createOptions, true, hooks.preferredUrl)
@@ -210,13 +210,6 @@ export async function requestLock(
     throw error
   } finally {
     unsubscribe?.()
-  }
-}
-
-function describeConnection(url: string): Record<string, string> {
-  const path = parseSocketPath(url)
-  return {
-    [CONNECTED_TO_HEADER]: encodeURI(path === undefined ? url : `unix:${resolvePath(path)}`),
   }
 }
 

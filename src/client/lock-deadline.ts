@@ -3,10 +3,13 @@
  *
  * An agent passes a lock on long before its lease ends if the stream breaks, or if it stops or
  * restarts. A client therefore relies on a heartbeat for only a second, in case it misses that. But
- * on a direct connection within one host, the kernel reports each of these at once. Silence there
- * means that the agent is paused, so the client may rely on the whole lease.
+ * on a direct connection, one to the agent's own Unix socket, the kernel reports each of these at
+ * once. Silence there means that the agent is paused, so the client may rely on the whole lease. TCP
+ * is never direct: a firewall can hide the end of a stream even on loopback.
  */
+import { resolve } from 'node:path'
 import type { Millis } from '../base/machine.js'
+import { parseSocketPath } from './address.js'
 
 /** How long a client may rely on a heartbeat. The agent sends one every 300 ms. */
 export const HEARTBEAT_TIMEOUT_MS: Millis = 1000
@@ -18,6 +21,11 @@ const MAX_CLOCK_DRIFT = 0.02
  * for heartbeats with times. It is no query parameter, because agents reject unknown ones.
  */
 export const CONNECTED_TO_HEADER = 'murmur-connected-to'
+
+export function formatConnectedTo(address: string): string {
+  const path = parseSocketPath(address)
+  return encodeURI(path === undefined ? address : `unix:${resolve(path)}`)
+}
 
 /** The monotonic clock that all processes of a host share. */
 export function readHostClock(): Millis {

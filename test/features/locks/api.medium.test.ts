@@ -161,3 +161,17 @@ test('invalid lock names and parameters give 400 and are not echoed', async () =
     body: { error: { next: expect.stringContaining('mean session?') } },
   })
 })
+
+test('a TCP client is never told to rely on the lease, since a firewall can hide its end', async () => {
+  const agent = await startSingleNodeRing()
+  const url = `http://${agent.api}`
+  const init = { method: 'POST', headers: { 'murmur-connected-to': url } }
+  let text = ''
+  const { body } = await fetch(`${url}/v1/locks/a`, init)
+  const chunks: AsyncIterable<Uint8Array> = assertDefined(body, 'a body')
+  for await (const chunk of chunks) {
+    text += new TextDecoder().decode(chunk)
+    if (text.includes('"granted"')) break
+  }
+  expect(text.match(/"(now|until|granted)"/g)?.slice(-2)).toEqual(['"now"', '"granted"'])
+})

@@ -13,8 +13,8 @@ import { API_IDLE_TIMEOUT_MS } from '../../../agent/api/connection-gate.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
 import type { ApiSources } from '../../../agent/api/sources.js'
 import type { Timer } from '../../../agent/system/scope.js'
-import { CONNECTED_TO_HEADER } from '../../../client/lock-deadline.js'
-import { isDirectConnection } from './direct-connection.js'
+import { parseSocketPath } from '../../../client/address.js'
+import { CONNECTED_TO_HEADER, formatConnectedTo } from '../../../client/lock-deadline.js'
 import { LockClient, createDisconnectError } from './lock-clients.js'
 
 /** Limit on locks that are held through a dedicated stream. */
@@ -72,11 +72,12 @@ class LockRoutes {
   private readonly directClients = new Set<LockClient>()
   private readonly renewalTimer: Timer
   private announcedLeaseEnd: Millis = 0
-  private readonly api: string
+  /** What a client names that has connected to this agent's Unix socket, and not to a proxy. */
+  private readonly ownSocket: string | undefined
 
   constructor(locks: AgentLocks, { journal, scope }: ApiSources, api: string) {
     this.locks = locks
-    this.api = api
+    this.ownSocket = parseSocketPath(api) === undefined ? undefined : formatConnectedTo(api)
     this.renewalTimer = scope.timer(() => this.announceRenewal())
     this.node = journal.localNode.name
     this.streams = new StreamSet(scope, MAX_UNSENT_BYTES, MAX_LOCK_STREAMS, LOCK_STREAM_FORMAT)
@@ -233,7 +234,7 @@ class LockRoutes {
     this.clients.set(clientKey, client)
     const connectedTo = request.headers[CONNECTED_TO_HEADER]
     const hasTimes = typeof connectedTo === 'string'
-    const isDirect = hasTimes && isDirectConnection(connectedTo, request.socket, this.api)
+    const isDirect = hasTimes && connectedTo === this.ownSocket
     if (isDirect) {
       this.directClients.add(client)
       this.renewalTimer.start(RENEWAL_CHECK_INTERVAL_MS)
