@@ -145,7 +145,7 @@ export class StreamSet {
     for (const response of this.streams.keys()) response.end()
   }
 
-  sendHeartbeats(): void {
+  private sendHeartbeats(): void {
     for (const [response, { formatHeartbeat }] of this.streams) {
       // A heartbeat is pointless while earlier data is still buffered.
       const heartbeat = response.writableNeedDrain ? '' : formatHeartbeat()

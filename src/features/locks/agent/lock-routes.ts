@@ -12,7 +12,6 @@ import { StreamSet, type StreamFormat } from '../../../agent/api/stream-set.js'
 import { API_IDLE_TIMEOUT_MS } from '../../../agent/api/connection-gate.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
 import type { ApiSources } from '../../../agent/api/sources.js'
-import type { Timer } from '../../../agent/system/scope.js'
 import { parseSocketPath } from '../../../client/address.js'
 import { CONNECTED_TO_HEADER, formatConnectedTo } from '../../../client/lock-deadline.js'
 import { LockClient, createDisconnectError } from './lock-clients.js'
@@ -26,8 +25,6 @@ export const MAX_LOCKS_PER_SESSION = 10_000
 const MAX_UNSENT_BYTES = 4 * 1024 * 1024
 /** Clients stop working after one second of silence, which leaves room for three heartbeats. */
 const LOCK_HEARTBEAT_INTERVAL_MS: Millis = 300
-/** A client that relies on the lease hears of a renewal within this time. */
-const RENEWAL_CHECK_INTERVAL_MS: Millis = 25
 /** Newline-delimited JSON. */
 export const NDJSON_FORMAT: StreamFormat = {
   contentType: 'application/x-ndjson',
@@ -68,17 +65,12 @@ class LockRoutes {
    * `MAX_SESSIONS`.
    */
   private readonly clients = new Map<string | ServerResponse, LockClient>()
-  /** The clients with a direct connection; a subset of `clients`. */
-  private readonly directClients = new Set<LockClient>()
-  private readonly renewalTimer: Timer
-  private announcedLeaseEnd: Millis = 0
   /** What a client names that has connected to this agent's Unix socket, and not to a proxy. */
   private readonly ownSocket: string | undefined
 
   constructor(locks: AgentLocks, { journal, scope }: ApiSources, api: string) {
     this.locks = locks
     this.ownSocket = parseSocketPath(api) === undefined ? undefined : formatConnectedTo(api)
-    this.renewalTimer = scope.timer(() => this.announceRenewal())
     this.node = journal.localNode.name
     this.streams = new StreamSet(scope, MAX_UNSENT_BYTES, MAX_LOCK_STREAMS, LOCK_STREAM_FORMAT)
     this.sessions = new StreamSet(scope, MAX_UNSENT_BYTES, MAX_SESSIONS, LOCK_STREAM_FORMAT)
@@ -235,13 +227,8 @@ class LockRoutes {
     const connectedTo = request.headers[CONNECTED_TO_HEADER]
     const hasTimes = typeof connectedTo === 'string'
     const isDirect = hasTimes && connectedTo === this.ownSocket
-    if (isDirect) {
-      this.directClients.add(client)
-      this.renewalTimer.start(RENEWAL_CHECK_INTERVAL_MS)
-    }
     const onDisconnect = (): void => {
       this.clients.delete(clientKey)
-      this.directClients.delete(client)
       client.disconnect()
     }
     const formatHeartbeat = (): string => {
@@ -250,17 +237,6 @@ class LockRoutes {
       return formatJsonLine({ event: 'beat', ...client.readHeartbeatTimes(isDirect) })
     }
     return { client, onDisconnect, formatHeartbeat, hasTimes }
-  }
-
-  /** The wait for a regular heartbeat would shorten the pause that a direct client tolerates. */
-  private announceRenewal(): void {
-    if (this.directClients.size === 0) return
-    this.renewalTimer.start(RENEWAL_CHECK_INTERVAL_MS)
-    const leaseEnd = this.locks.host.heldUntil()
-    if (leaseEnd === this.announcedLeaseEnd) return
-    this.announcedLeaseEnd = leaseEnd
-    this.streams.sendHeartbeats()
-    this.sessions.sendHeartbeats()
   }
 }
 
