@@ -2,9 +2,9 @@
  * Checks every few seconds that the advertised address still leads to this agent. DHCP, DNS and a
  * network that comes up late can all make the address that was chosen at startup wrong.
  *
- * An agent with a name in `advertise` has one of that name's addresses. An agent that chooses its
- * own keeps it while the host has it, and otherwise takes another of the same subnet until it is
- * back. Any other address is fixed.
+ * An agent with a name in `advertise` follows it among its host's addresses, and behind NAT to any
+ * address. An agent that chooses its own keeps it while the host has it, and otherwise takes another
+ * of the same subnet until it is back. Any other address is fixed.
  */
 import { isIP } from 'node:net'
 import { isLoopback } from '../../base/address.js'
@@ -54,6 +54,7 @@ export interface AddressMove {
   readonly lostHosts: readonly string[]
   /** The number of moves since the address was last settled. */
   readonly count: number
+  readonly isBehindNat: boolean
 }
 
 export interface AddressWatchDeps {
@@ -134,6 +135,11 @@ export class AddressWatch {
     return !isLoopback(this.deps.boundHost) && !(isFixed && isProvisionalAddress(this.host))
   }
 
+  /** Stays true after a move, because a DNS outage can resolve the name to the private address. */
+  private get isBehindNat(): boolean {
+    return !this.wasAssigned || this.deps.lastMove?.isBehindNat === true
+  }
+
   async check(): Promise<void> {
     const problem = await this.findProblem()
     this.quietChecks = problem === undefined ? this.quietChecks + 1 : 0
@@ -178,7 +184,8 @@ export class AddressWatch {
     // A return also ends the moves that followed that loss.
     const index = lost.indexOf(splitValidAddress(target.to)[0])
     const lostHosts = index < 0 ? lost.slice(-MAX_LOST_HOSTS) : lost.slice(0, index)
-    this.deps.onMove({ ...target, lostHosts, count: ++this.moveCount })
+    const { isBehindNat } = this
+    this.deps.onMove({ ...target, lostHosts, count: ++this.moveCount, isBehindNat })
   }
 
   private async findProblem(): Promise<Problem | undefined> {
@@ -197,10 +204,13 @@ export class AddressWatch {
     const all = await this.deps.network.lookUp(name)
     const version = getIpVersion(this.deps.boundHost)
     const usable = all.filter((host) => isUsable(host) && getIpVersion(host) <= version)
-    if (usable.length > 0 && !all.includes(this.host))
-      return { kind: isLost ? 'lost' : 'outdated', replacement: usable[0] }
-    // While the name lists a lost address, its others may be lost too.
-    return isLost ? { kind: 'lost', replacement: await this.findAssigned(usable) } : undefined
+    const isNamed = all.includes(this.host)
+    if (isNamed && !isLost) return undefined
+    // Without NAT, an address that this host lacks is another host's, such as its replacement's.
+    const takesAny = !isNamed && (this.isBehindNat || isProvisionalAddress(this.host))
+    const replacement = takesAny ? usable[0] : await this.findAssigned(usable)
+    if (isLost) return { kind: 'lost', replacement }
+    return replacement === undefined ? undefined : { kind: 'outdated', replacement }
   }
 
   /**

@@ -55,6 +55,7 @@ async function findViolations(setup: Setup, sequence: readonly Conditions[]): Pr
   const hosts: string[] = []
   /** Whether the host has had the address since the agent took it. Otherwise it may be a NAT's. */
   let wasOwn = false
+  let hasLeftNat = false
   for (const now of sequence) {
     const { assigned, named = [], routed } = now
     const before = agent.host
@@ -62,8 +63,14 @@ async function findViolations(setup: Setup, sequence: readonly Conditions[]): Pr
     await agent.run(now, CHECKS_PER_STEP)
     const { host } = agent
     hosts.push(host)
+    const isBehindNat: boolean = hasLeftNat || !(wasOwn || [LOOPBACK, ...assigned].includes(before))
+    hasLeftNat ||= isBehindNat && host !== before
     wasOwn = assigned.includes(host) || (wasOwn && host === before)
-    const usable = setup.advertise === NAME ? named.filter((each) => each !== LOOPBACK) : []
+    // Without NAT, an address that the host lacks belongs to another host.
+    const mayBeForeign = isBehindNat || before === LOOPBACK
+    const isUsable = (each: string): boolean =>
+      each !== LOOPBACK && (mayBeForeign || each === host || assigned.includes(each))
+    const usable = setup.advertise === NAME ? named.filter(isUsable) : []
     const isNamed = usable.length === 0 || usable.includes(host)
     const works = isNamed && host !== LOOPBACK && (assigned.includes(host) || !wasOwn)
     const canRestart = setup.bind === ANY || assigned.includes(setup.bind)
@@ -73,6 +80,7 @@ async function findViolations(setup: Setup, sequence: readonly Conditions[]): Pr
     demand(!agent.hasFailed, 'no restart fails')
     demand(moves.length <= 1, 'one change causes at most one restart')
     demand(!moves.includes(LOOPBACK) && !moves.includes(BRIDGE), 'no move is to a useless address')
+    demand(mayBeForeign || moves.length === 0 || wasOwn, 'no move is to another host')
     demand(agent.findings.has('address.lost') === (!works && !agent.isAlone), 'health is truthful')
     demand(isNamed || !canRestart, 'a name is followed')
     demand(moves.length === 0 || isSelfChosen || setup.advertise === NAME, 'a fixed address stays')

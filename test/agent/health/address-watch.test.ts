@@ -117,6 +117,19 @@ test.each<[string, Setup, readonly Conditions[], readonly string[]]>([
     [named(PUBLIC), named(OTHER_PUBLIC, PUBLIC)],
     [],
   ],
+  ['keeps its own address if its name moves to another host', NAMED, [named(OLD), named(NEW)], []],
+  [
+    'does not follow its name to another host',
+    NAMED,
+    [named(OLD), { ...OFFLINE, named: [NEW] }],
+    [LOST],
+  ],
+  [
+    'follows its name to another address of its host',
+    NAMED,
+    [named(OLD), { assigned: [OLD, NEW], named: [NEW] }],
+    [NEW],
+  ],
   [
     'does not follow its name to another host, where it cannot listen',
     { ...NAMED, bind: NAME },
@@ -126,7 +139,7 @@ test.each<[string, Setup, readonly Conditions[], readonly string[]]>([
   [
     'that cannot restart reports a new address of its name',
     { ...NAMED, isEmbedded: true },
-    [named(OLD), named(PUBLIC)],
+    [named(PUBLIC), named(OTHER_PUBLIC)],
     [LOST],
   ],
 ])('an agent %s', async (_, setup, sequence, expected) => {
@@ -169,9 +182,9 @@ test('a name that keeps changing is followed more slowly, until it has been stab
 })
 
 test('an agent that cannot restart stops reporting a name that rotates', async () => {
-  const agent = await WatchedHost.start({ ...NAMED, isEmbedded: true }, named(OLD))
+  const agent = await WatchedHost.start({ ...NAMED, isEmbedded: true }, named(PUBLIC))
   for (let round = 0; round < 20; round++)
-    for (const host of [OLD, PUBLIC]) await agent.run(named(host), 3 * CONFIRMING_CHECKS)
+    for (const host of [PUBLIC, OLD]) await agent.run(named(host), 3 * CONFIRMING_CHECKS)
   expect(agent.reports).toBe(4)
 })
 
