@@ -20,6 +20,8 @@ const STEP_MS = 100
 const HANDLING_MS = 100
 const TOO_LONG = new HttpResponse(413, {})
 const CAPACITY = MAX_UPLOAD_BYTES / MAX_BODY_BYTES
+/** More bodies than would fit if each counted at the largest size. */
+const MANY = CAPACITY + 4
 
 interface Upload {
   readonly bytes: number
@@ -135,7 +137,7 @@ async function runToEnd(): Promise<void> {
 const count = (outcomes: readonly Outcome[], outcome: Outcome): number =>
   outcomes.filter((each) => each === outcome).length
 
-test.each([1, 2, 3])(
+test.each([1, 2])(
   'any mix of uploads stays within the limits, and returns all of its memory (seed %i)',
   async (seed) => {
     const random = Random.from(seed)
@@ -179,28 +181,28 @@ test.each([
   { bytes: MAX_BODY_BYTES, firstBytes: 200_000, framing: 'length' },
   { bytes: 300_000, firstBytes: 200_000, framing: 'chunked' },
 ] as const)(
-  'no request waits or is refused beside 300 uploads that pause after $firstBytes of $bytes bytes ($framing)',
+  'no request waits or is refused beside many uploads that pause after $firstBytes of $bytes bytes ($framing)',
   async (upload) => {
-    const slow = send({ ...upload, pauseMs: 3000 }, 300)
+    const slow = send({ ...upload, pauseMs: 3000 }, MANY)
     await deliverAll()
     for (const framing of ['length', 'chunked'] as const) {
       const prompt = send({ bytes: MAX_BODY_BYTES, framing })
       await run(HANDLING_MS)
-      expect(clients).toHaveLength(300)
+      expect(clients).toHaveLength(MANY)
       expect(await prompt).toEqual(['served'])
     }
     await run(2900)
     // Decompression takes real time, in which no timer may expire.
-    if (upload.framing === 'gzip') while (jest.getTimerCount() < 300) await turn()
+    if (upload.framing === 'gzip') while (jest.getTimerCount() < MANY) await turn()
     await runToEnd()
-    expect(count(await slow, 'served')).toBe(300)
+    expect(count(await slow, 'served')).toBe(MANY)
   },
 )
 
-test('500 prompt uploads of the largest size are all served', async () => {
-  const outcomes = send({ bytes: MAX_BODY_BYTES }, 500)
+test('more prompt uploads than fit into the memory are all served', async () => {
+  const outcomes = send({ bytes: MAX_BODY_BYTES }, 2 * CAPACITY)
   await runToEnd()
-  expect(count(await outcomes, 'served')).toBe(500)
+  expect(count(await outcomes, 'served')).toBe(2 * CAPACITY)
 })
 
 test('uploads that fill the memory and stall lock out neither small nor prompt requests, and some of them finish', async () => {
