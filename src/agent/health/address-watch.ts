@@ -88,7 +88,7 @@ interface Problem {
 /** An unbroken series of checks that have found a problem. */
 interface Episode {
   /** The checks that confirm a problem other than a loss. */
-  readonly patience: number
+  readonly requiredChecks: number
   checks: number
   checksWithReplacement: number
   isReported: boolean
@@ -152,9 +152,9 @@ export class AddressWatch {
   private async confirm({ kind, replacement }: Problem): Promise<void> {
     const { address, findings, hasRemotePeers, onLost } = this.deps
     const target = replacement === undefined ? undefined : await this.planRestart(replacement)
-    // Each round trip doubles the patience, until it outlasts the period of a name that rotates.
+    // Each round trip doubles the wait, until it outlasts the period of a name that rotates.
     const episode = (this.episode ??= {
-      patience: CONFIRMING_CHECKS << Math.floor(this.moveCount / 2),
+      requiredChecks: CONFIRMING_CHECKS << Math.floor(this.moveCount / 2),
       checks: 0,
       checksWithReplacement: 0,
       isReported: false,
@@ -164,7 +164,7 @@ export class AddressWatch {
     episode.checksWithReplacement = target === undefined ? 0 : episode.checksWithReplacement + 1
     // An address such as loopback will never start to work, so its replacement need not wait.
     const isUrgent = target !== undefined && isProvisionalAddress(this.host)
-    const needed = isUrgent ? 1 : kind === 'lost' ? CONFIRMING_CHECKS : episode.patience
+    const needed = isUrgent ? 1 : kind === 'lost' ? CONFIRMING_CHECKS : episode.requiredChecks
 
     if (kind === 'returned' || !hasRemotePeers()) {
       episode.isReported = false

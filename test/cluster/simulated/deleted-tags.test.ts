@@ -38,7 +38,7 @@ class TagOwner {
     this.world.sendCommand(this.host, { kind: 'publish', key, value })
   }
 
-  /** Replaces the previous tag with one of a new name, so many times. */
+  /** Replaces the previous tag with one of a new name, repeatedly. */
   replaceTag(times = 1): void {
     for (let i = 0; i < times; i++) {
       this.publish(tagKey(this.count), null)

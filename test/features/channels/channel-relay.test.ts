@@ -180,7 +180,7 @@ test('the messages of 0.7.0 are delivered, and a late one does not block the upg
         .ask('recipient', `${SEND_METHOD_PREFIX}recipient`, chunk, { timeout: 1 })
         .catch(() => undefined)
   }
-  // It restarts before gossip tells of that.
+  // It restarts before gossip reports that.
   for (const messageId of [7, 1]) sendBare(messageId)
   await network.deliver(pickFirst)
   network.senderGeneration++

@@ -32,7 +32,7 @@ class Cluster {
   readonly outcomes: (string | undefined)[] = []
   relays: readonly string[] | undefined
   outageEndsAt = 0
-  /** The sender's generation, and the one that the recipient has heard of. */
+  /** The sender's generation, and the one that the recipient knows. */
   generation = 1
   gossipedGeneration = 1
   /** The messages that the recipient's handler never answers. */

@@ -17,7 +17,7 @@ export const NO_MAJORITY_WARNING_DELAY_MS: Millis = 10_000
 
 type VoterView = Pick<Node, 'self' | 'record' | 'namedRecord' | 'isPresent'>
 
-/** Lock voters of which so many are down that at most a bare majority is left. */
+/** The lock voters, when at most a bare majority of them is up. */
 export interface VoterShortage {
   readonly voters: number
   /** The names of those that are down. */
@@ -66,7 +66,7 @@ export class VoterWatch {
   }
 
   /**
-   * Call when the ring or the liveness of a member has changed. The delay starts anew whenever other
+   * Call when the ring or the liveness of a member has changed. The delay restarts whenever other
    * voters are down, so the restarts of a rolling deployment do not add up.
    */
   update(): void {
