@@ -152,9 +152,12 @@ export class AddressWatch {
   private async confirm({ kind, replacement }: Problem): Promise<void> {
     const { address, findings, hasRemotePeers, onLost } = this.deps
     const target = replacement === undefined ? undefined : await this.planRestart(replacement)
-    // Each round trip doubles the wait, until it outlasts the period of a name that rotates.
+    // Each round trip doubles the wait, up to an hour, so that it outlasts the period of a name that rotates.
     const episode = (this.episode ??= {
-      requiredChecks: CONFIRMING_CHECKS << Math.floor(this.moveCount / 2),
+      requiredChecks: Math.min(
+        CONFIRMING_CHECKS * 2 ** Math.floor(this.moveCount / 2),
+        SETTLING_CHECKS,
+      ),
       checks: 0,
       checksWithReplacement: 0,
       isReported: false,

@@ -188,6 +188,20 @@ test('an agent that cannot restart stops reporting a name that rotates', async (
   expect(agent.reports).toBe(4)
 })
 
+test.each([30, 70])(
+  'after %i losses of its address, an agent still returns to one that is back within an hour',
+  async (losses) => {
+    const agent = await WatchedHost.start(CHOOSING, AT_OLD)
+    for (let i = 1; i <= losses + 1; i++)
+      await agent.run(i % 2 ? AT_NEW : AT_OLD, CONFIRMING_CHECKS)
+    const moves = agent.moves.length
+    await agent.run({ assigned: [OLD, NEW] }, CONFIRMING_CHECKS)
+    expect([moves, agent.moves.length]).toEqual([losses + 1, losses + 1])
+    await agent.run({ assigned: [OLD, NEW] }, SETTLING_CHECKS)
+    expect(agent.moves.slice(moves)).toEqual([OLD])
+  },
+)
+
 test('the subnet of a local address is that of its interface', () => {
   expect(['127.0.0.9', NEW, '::1'].map(captureSubnet(LOOPBACK))).toEqual([true, false, false])
 })
