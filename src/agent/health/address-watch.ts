@@ -19,6 +19,8 @@ export const ADDRESS_CHECK_INTERVAL_MS: Millis = 5000
 export const CONFIRMING_CHECKS = 5
 /** After an hour without a problem, earlier moves no longer delay the next one. */
 export const SETTLING_CHECKS = 3_600_000 / ADDRESS_CHECK_INTERVAL_MS
+/** Enough to reach `SETTLING_CHECKS`, and too few to overflow a shift. */
+const MAX_DOUBLINGS = 8
 const MAX_LOST_HOSTS = 4
 /** Reserved for documentation (RFC 5737 and RFC 3849), so no host has them. */
 const UNUSED_HOSTS = { 4: '192.0.2.213', 6: '2001:db8::d5' }
@@ -155,7 +157,7 @@ export class AddressWatch {
     // Each round trip doubles the wait, up to an hour, so that it outlasts the period of a name that rotates.
     const episode = (this.episode ??= {
       requiredChecks: Math.min(
-        CONFIRMING_CHECKS * 2 ** Math.floor(this.moveCount / 2),
+        CONFIRMING_CHECKS << Math.min(Math.floor(this.moveCount / 2), MAX_DOUBLINGS),
         SETTLING_CHECKS,
       ),
       checks: 0,

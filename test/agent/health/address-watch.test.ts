@@ -193,7 +193,7 @@ test.each([30, 70])(
   async (losses) => {
     const agent = await WatchedHost.start(CHOOSING, AT_OLD)
     for (let i = 1; i <= losses + 1; i++)
-      await agent.run(i % 2 ? AT_NEW : AT_OLD, CONFIRMING_CHECKS)
+      await agent.run(i % 2 === 1 ? AT_NEW : AT_OLD, CONFIRMING_CHECKS)
     const moves = agent.moves.length
     await agent.run({ assigned: [OLD, NEW] }, CONFIRMING_CHECKS)
     expect([moves, agent.moves.length]).toEqual([losses + 1, losses + 1])
