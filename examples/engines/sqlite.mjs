@@ -5,7 +5,7 @@
  *     murmur agent --kv --storage ./sqlite.mjs
  *
  * The cost is speed: SQLite runs as WebAssembly on the agent's thread, and blocks it while a write
- * is synced. In return, standard tools can read the file, even while the agent is stopped.
+ * is synced. In return, standard tools can read the file while the agent is stopped.
  */
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,6 +13,7 @@ import sqlite from 'node-sqlite3-wasm'
 
 /** Approximate size of one scan batch. */
 const PAGE_BYTES = 256 * 1024
+const IN_SPAN = 'key >= ?1 AND (?2 IS NULL OR key < ?2)'
 
 /** @param {string} directory reserved for this agent's rows */
 export default function open(directory) {
@@ -20,18 +21,17 @@ export default function open(directory) {
   // This port of SQLite leaves its lock behind when the process is killed.
   rmSync(`${file}.lock`, { recursive: true, force: true })
   const db = new sqlite.Database(file)
-  // With FULL, a power failure could restore the last write's journal and so roll that write back.
-  db.exec(`PRAGMA synchronous = EXTRA;
+  // This port never rolls back the default journal after a crash, so the engine uses a write-ahead
+  // log. The port has no shared memory, and SQLite then requires an exclusive lock for that log.
+  db.exec(`PRAGMA locking_mode = EXCLUSIVE;
+    PRAGMA journal_mode = WAL;
+    PRAGMA synchronous = FULL;
     CREATE TABLE IF NOT EXISTS rows (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID`)
-  const get = db.prepare('SELECT value FROM rows WHERE key = ?')
   const put = db.prepare('REPLACE INTO rows VALUES (?, ?)')
   const remove = db.prepare('DELETE FROM rows WHERE key = ?')
-  const span = db.prepare(`SELECT key, value FROM rows
-    WHERE key >= ?1 AND (?2 IS NULL OR key < ?2) ORDER BY key`)
-  const drop = db.prepare('DELETE FROM rows WHERE key >= ?1 AND (?2 IS NULL OR key < ?2)')
 
   return {
-    get: async (key) => get.get([key])?.value,
+    get: async (key) => db.get('SELECT value FROM rows WHERE key = ?', [key])?.value,
 
     async write(changes) {
       db.exec('BEGIN')
@@ -51,12 +51,15 @@ export default function open(directory) {
         /** @type {import('murmuration-cluster/storage').Entry[]} */
         const rows = []
         let size = 0
+        const span = db.prepare(`SELECT key, value FROM rows WHERE ${IN_SPAN} ORDER BY key`)
         for (const { key, value } of span.iterate([next, to])) {
           rows.push({ key, value })
           // Add a fixed overhead, so that batches of tiny rows are bounded too.
           size += Buffer.byteLength(value) + 100
           if (size >= PAGE_BYTES) break
         }
+        // An unfinished query would keep the log from being emptied.
+        span.finalize()
         if (rows.length === 0) return
         yield rows
         // Continue from the smallest key after the last one.
@@ -64,7 +67,12 @@ export default function open(directory) {
       }
     },
 
-    drop: async ({ from, to }) => void drop.run([from, to]),
-    close: async () => db.close(),
+    drop: async ({ from, to }) => void db.run(`DELETE FROM rows WHERE ${IN_SPAN}`, [from, to]),
+
+    async close() {
+      put.finalize()
+      remove.finalize()
+      db.close()
+    },
   }
 }
