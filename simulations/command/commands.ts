@@ -122,7 +122,7 @@ function addCommonOptions(command: Command): Command {
     .option('--delay <TIME,...>', linkOptions.delay.why)
     .option(
       '--set <KEY=VALUE>',
-      'override a gossip setting (suspicionFactor=2) or a field of a scenario file ' +
+      'override a setting of the nodes (suspicionFactor=2) or a field of a scenario file ' +
         '(steps.0.fault.every=5s); repeatable. A list of values ' +
         "(1,1.4,2), here or in a scenario's option, runs a sweep",
       (text: string, before: readonly string[] | undefined) => [...(before ?? []), text],

@@ -14,7 +14,7 @@ import { typicalDelay, type Delay } from '../engine/delay.js'
 import { listLinks } from '../engine/link-table.js'
 import { FAULT_FREE_LINK } from '../engine/links.js'
 import { findBuiltInProtocol } from '../protocols/catalogue.js'
-import type { Scenario } from '../engine/scenario.js'
+import { listChangedSettings, type Scenario } from '../engine/scenario.js'
 import { formatQuantity } from '../engine/units.js'
 import { formatCores } from './describe-fault.js'
 import { isFieldPath } from './file-fields.js'
@@ -51,10 +51,10 @@ function listConditions(
   variants: readonly ProtocolVariant[],
   varied: readonly string[],
 ): string[] {
-  const { profile, ...changed } = scenario.settings
-  const settings = Object.entries(changed)
-    .map(([name, value]) => [name, String(value)] as const)
-    .filter(([name, value]) => variants.some((each) => !ignoresSetting(each, name, value)))
+  const { profile } = scenario.settings
+  const settings = listChangedSettings(scenario).filter(([name, value]) =>
+    variants.some((each) => !ignoresSetting(each, name, value)),
+  )
   const hasPartition =
     varied.includes('partition') || scenario.steps.some(({ fault }) => fault.kind === 'partition')
   const formatFixed = (entries: SimulationPlan['options']): string[] =>

@@ -1,7 +1,12 @@
 /** `--dry-run`: describes what a simulation would do, without running it. */
 import { formatList } from '../../src/base/format-list.js'
 import { DEFAULT_VARIANT } from '../protocols/configurations.js'
-import { getClusterSize, getFaultPhaseEnd, type Scenario } from '../engine/scenario.js'
+import {
+  getClusterSize,
+  getFaultPhaseEnd,
+  listChangedSettings,
+  type Scenario,
+} from '../engine/scenario.js'
 import { formatTable } from '../../src/cli/layout/table.js'
 import { capitalize } from './conclusion.js'
 import { describeFault, describeLink, formatCores, formatScenarioTime } from './describe-fault.js'
@@ -48,9 +53,9 @@ export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: Swee
     .join('')
 }
 
-function describeSettings({ settings: { profile, ...changed } }: Scenario): string {
-  const values = Object.entries(changed).map(([name, value]) => `${name}=${String(value)}`)
-  return formatList([`the profile ${profile}`, ...values])
+function describeSettings(scenario: Scenario): string {
+  const values = listChangedSettings(scenario).map((entry) => entry.join('='))
+  return formatList([`the profile ${scenario.settings.profile}`, ...values])
 }
 
 function describeCluster({ nodes, settled, ring }: Scenario): string {

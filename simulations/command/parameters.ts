@@ -1,15 +1,15 @@
 /** The options, settings and fields of an experiment, as its outputs name them and print their values. */
 import { parseQuantity } from '../../src/base/quantity.js'
 import type { SettingDeclarations } from '../../src/base/settings.js'
-import { gossipSettings } from '../../src/gossip/settings.js'
 import { namedScenarios } from '../scenarios/built-in/catalogue.js'
 import { linkOptions } from '../scenarios/built-in/link-options.js'
 import { findUnit, formatQuantity, isQuantityUnit } from '../engine/units.js'
 import { findFieldUnit, isFieldPath } from './file-fields.js'
+import { simulatedSettings } from './setting-overrides.js'
 
 /** An option has the same unit in every scenario that has it. */
 const DECLARATIONS: SettingDeclarations = {
-  ...gossipSettings,
+  ...simulatedSettings,
   ...linkOptions,
   ...Object.fromEntries(namedScenarios.flatMap(({ options }) => Object.entries(options))),
 }

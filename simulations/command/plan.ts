@@ -1,22 +1,17 @@
 /** What to simulate: a scenario with its settings, and the protocol variants to run it with. */
 import { findClosestName } from '../../src/base/closest-name.js'
 import type { SettingProblem } from '../../src/base/settings.js'
-import {
-  createProtocolSettings,
-  gossipSettings,
-  resolveProtocolOverrides,
-  type Profile,
-} from '../../src/gossip/settings.js'
+import { createProtocolSettings, type Profile } from '../../src/gossip/settings.js'
 import { protocolVariants, releasedVariants, DEFAULT_VARIANT } from '../protocols/configurations.js'
 import type { ProtocolVariant } from '../protocols/configurations.js'
 import { resolveProtocol, type VariantOrProblems } from '../protocols/protocol-names.js'
 import { builtInProtocols } from '../protocols/catalogue.js'
 import type { Scenario } from '../engine/scenario.js'
 import type { PlotKind } from '../scenarios/built-in/named.js'
-import { convertUnits } from '../engine/units.js'
 import { usageError } from '../../src/cli/failure.js'
 import { parseComparedProtocols, type ComparedProtocol } from './protocol-list.js'
 import type { SimulateOptions } from './options.js'
+import { overrideSettings } from './setting-overrides.js'
 
 export interface SimulationPlan {
   readonly scenario: Scenario
@@ -49,8 +44,9 @@ export type ProtocolModules = ReadonlyMap<
 /** Returns the scenario with `--profile` and `--set` applied. */
 export function applySettingOptions(scenario: Scenario, options: SimulateOptions): Scenario {
   const changed = options.profile === undefined ? {} : { profile: options.profile }
-  const overrides = parseSetOptions(options.set ?? [])
-  const settings = { ...scenario.settings, ...changed, ...overrides }
+  const result = overrideSettings(scenario, parseSetOptions(options.set ?? []))
+  if (result.kind === 'refused') throw usageError(formatProblems(result.problems))
+  const settings = { ...result.scenario.settings, ...changed }
   const { profile, ...rest } = settings
   try {
     createProtocolSettings(profile, rest)
@@ -58,7 +54,7 @@ export function applySettingOptions(scenario: Scenario, options: SimulateOptions
     if (thrown instanceof RangeError) throw usageError(`${thrown.message}.`)
     throw thrown
   }
-  return { ...scenario, settings }
+  return { ...result.scenario, settings }
 }
 
 /** Joins all problems into one sentence, which may end in a question. */
@@ -75,9 +71,7 @@ function parseSetOptions(texts: readonly string[]): Record<string, unknown> {
       throw usageError(`--set ${text}: expected KEY=VALUE, such as indirectProbes=2.`)
     raw[key] = value
   }
-  const { values, problems } = resolveProtocolOverrides(convertUnits(gossipSettings, raw))
-  if (problems.length > 0) throw usageError(formatProblems(problems))
-  return values
+  return raw
 }
 
 /** The flags that name protocols. */

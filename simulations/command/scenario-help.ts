@@ -4,7 +4,8 @@ import { flagName } from '../../src/base/settings.js'
 import { usageError } from '../../src/cli/failure.js'
 import { formatTable } from '../../src/cli/layout/table.js'
 import { wrapParagraph } from '../../src/cli/terminal/clip.js'
-import { protocolSettings, type ProtocolSettings } from '../../src/gossip/protocol-settings.js'
+import { protocolSettings } from '../../src/gossip/protocol-settings.js'
+import { plannedRingSettings } from '../engine/scenario.js'
 import type { NamedScenario } from '../scenarios/built-in/named.js'
 import { describeMeasures } from './measure-option.js'
 
@@ -16,7 +17,7 @@ export function addScenarioHelp(command: Command, scenario: NamedScenario): void
 }
 
 /** `murmur settings` lists settings as the agent's flags, so users will try those here. */
-function rejectSettingFlag(command: Command, name: keyof ProtocolSettings): void {
+function rejectSettingFlag(command: Command, name: string): void {
   const option = new Option(`${flagName(name)} [VALUE]`).hideHelp()
   command.addOption(option).on(`option:${option.name()}`, (value: string | null) => {
     throw usageError(
@@ -28,7 +29,7 @@ function rejectSettingFlag(command: Command, name: keyof ProtocolSettings): void
 /** Lists the settings and measures that matter for a scenario. */
 function formatScenarioHelp({ name, settings, measures }: NamedScenario): string {
   const settingLines = settings.flatMap((key) => {
-    const setting = protocolSettings[key]
+    const setting = { ...protocolSettings, ...plannedRingSettings }[key]
     const value = `${String(setting.default)} ${'unit' in setting ? setting.unit : ''}`.trim()
     const prefix = `  ${key}  `.padEnd(24)
     return wrapParagraph(`${setting.why} (default ${value})`, HELP_COLUMNS, prefix)

@@ -15,6 +15,7 @@ import {
 import type { ConfigEntry } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import type { VirtualHost } from './host.js'
+import type { PlannedRing } from './scenario.js'
 import { World, type WorldOptions } from './world.js'
 
 export interface PreloadedRingOptions {
@@ -80,6 +81,13 @@ export function preloadRing(
     'a valid record',
   )
   for (const host of hosts) host.disk.set(ringKeys.record, bytes)
+}
+
+/** Like `preloadRing`, for a scenario. The record holds its cluster-wide setting. */
+export function preloadPlannedRing(hosts: readonly VirtualHost[], ring: PlannedRing): void {
+  const { batchWindow = 0 } = ring.settings
+  const config = batchWindow > 0 ? [{ name: 'batchWindow', value: String(batchWindow) }] : []
+  preloadRing(hosts, { ...ring, config })
 }
 
 /** Returns a first ring record with the given settings and one keyspace. */

@@ -3,6 +3,9 @@
  * drawn from a seed, read from a file or built in code.
  */
 import type { Millis } from '../../src/base/machine.js'
+import type { SettingValues } from '../../src/base/settings.js'
+import { clusterSettings } from '../../src/cluster/cluster-settings.js'
+import { ringSettings } from '../../src/cluster/ring-settings.js'
 import type { BaselineSwitches } from '../../src/gossip/baseline.js'
 import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
 import type { Profile } from '../../src/gossip/settings.js'
@@ -29,11 +32,18 @@ export interface PlannedNode {
   readonly seeds?: readonly string[]
 }
 
+/** The settings that decide how requested changes of the ring proceed. */
+export const plannedRingSettings = { ...ringSettings, batchWindow: clusterSettings.batchWindow }
+
+export type PlannedRingSettings = SettingValues<typeof plannedRingSettings>
+
 /** The ring with which a formed cluster starts, and the changes that are requested of it. */
 export interface PlannedRing {
   readonly tokens: number
   /** The replication factor of its only keyspace. */
   readonly replicas: number
+  /** Those that a user has set. */
+  readonly settings: Partial<PlannedRingSettings>
   readonly requestedAt: Millis
   /** The nodes that a step starts at that time. */
   readonly joining: readonly string[]
@@ -79,6 +89,12 @@ export interface Scenario {
 
 export function getClusterSize({ nodes }: Pick<Scenario, 'nodes'>): number {
   return nodes.filter(({ isExtra }) => isExtra !== true).length
+}
+
+/** The settings of gossip and of the ring that the scenario sets, as text without units. */
+export function listChangedSettings({ settings, ring }: Scenario): [name: string, value: string][] {
+  const { profile: _, ...changed } = { ...settings, ...ring?.settings }
+  return Object.entries(changed).map(([name, value]) => [name, String(value)])
 }
 
 export function getFaultPhaseEnd({ steps, faultPhase }: Scenario): Millis {

@@ -2,7 +2,13 @@
 import { assertDefined } from '../../src/base/assert.js'
 import type { Address, Effect, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
+import { withDefaults } from '../../src/base/settings.js'
 import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
+import {
+  releasedRingSettings,
+  type ReleasedRingSettings,
+} from '../../src/cluster/released-ring-settings.js'
+import type { RingSettings } from '../../src/cluster/ring-settings.js'
 import { NO_RING_OR_LOCKS, restoreRingAndLocks } from '../../src/node/restored-state.js'
 import { Node } from '../../src/node/node.js'
 import type { NodeCommand, NodeEvent } from '../../src/node/node.js'
@@ -29,6 +35,7 @@ export interface WorldOptions {
   readonly links?: readonly LinkOverride[]
   readonly profile?: Profile
   readonly settings?: Partial<ProtocolSettings>
+  readonly ringSettings?: Partial<RingSettings>
   readonly baseline?: BaselineSwitches | undefined
   readonly cluster?: string
   /** See `Scenario.dnsLag`. */
@@ -72,6 +79,7 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
     const settings = createGossipSettings(options.profile ?? 'lan', options.settings)
     const common = {
       settings,
+      ringSettings: withDefaults(releasedRingSettings, options.ringSettings),
       baseline: options.baseline,
       cluster: options.cluster ?? 'world',
       tokens: options.tokens ?? 16,
@@ -174,6 +182,7 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
 
 interface SharedNodeOptions {
   readonly settings: GossipSettings
+  readonly ringSettings: ReleasedRingSettings
   readonly baseline: BaselineSwitches | undefined
   readonly cluster: string
   readonly tokens: number
@@ -197,6 +206,7 @@ function createNode(
   return make(
     {
       settings: common.settings,
+      ringSettings: common.ringSettings,
       ...(common.baseline && { baseline: common.baseline }),
       cluster,
       hostId: host.hostId,

@@ -12,7 +12,7 @@ import { checksBesideRing, gossipChecks } from '../checkers/properties.js'
 import { RunTally, type RunCounts } from '../checkers/tally.js'
 import { injectFault } from '../engine/fault.js'
 import { skipIdleTime } from '../engine/idle-time.js'
-import { preloadRing } from '../engine/preloaded-ring.js'
+import { preloadPlannedRing } from '../engine/preloaded-ring.js'
 import { scheduleRingRequests } from '../engine/ring-requests.js'
 import {
   getClusterSize,
@@ -110,10 +110,12 @@ export class GossipRun {
     this.seed = seed
     this.options = options
     const { profile, ...settings } = scenario.settings
+    const { batchWindow: _, ...ringSettings } = scenario.ring?.settings ?? {}
     this.world = new World({
       seed,
       profile,
       settings,
+      ringSettings,
       baseline: scenario.baseline,
       links: scenario.links,
       dnsLag: scenario.dnsLag,
@@ -172,7 +174,7 @@ export class GossipRun {
     const { world, scenario } = this
     const hosts = scenario.nodes.map(({ name, ...location }) => world.add(name, location))
     const initialHosts = hosts.filter((_, i) => scenario.nodes[i]?.startAt === 0)
-    if (scenario.ring !== undefined) preloadRing(initialHosts, scenario.ring)
+    if (scenario.ring !== undefined) preloadPlannedRing(initialHosts, scenario.ring)
     if (scenario.settled === true) world.settle(initialHosts, this.options.onSetup)
     if (scenario.cores !== undefined) world.limitCpu(scenario.cores)
     for (const { name, startAt } of scenario.nodes) {

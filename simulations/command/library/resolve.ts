@@ -8,12 +8,7 @@ import {
   type SettingProblem,
 } from '../../../src/base/settings.js'
 import { warnOnce } from '../../../src/base/warn-once.js'
-import {
-  createProtocolSettings,
-  gossipSettings,
-  listRetiredSettingWarnings,
-  resolveProtocolOverrides,
-} from '../../../src/gossip/settings.js'
+import { createProtocolSettings, listRetiredSettingWarnings } from '../../../src/gossip/settings.js'
 import { protocolVariants, type ProtocolVariant } from '../../protocols/configurations.js'
 import { importProtocol } from '../../protocols/custom/import-protocol.js'
 import {
@@ -26,9 +21,9 @@ import { builtInProtocols } from '../../protocols/catalogue.js'
 import type { Scenario } from '../../engine/scenario.js'
 import { namedScenarios } from '../../scenarios/built-in/catalogue.js'
 import { linkOptions } from '../../scenarios/built-in/link-options.js'
-import { convertUnits } from '../../engine/units.js'
 import { isFieldPath } from '../file-fields.js'
 import { parseGossipScenario } from '../gossip-file.js'
+import { overrideSettings, simulatedSettings } from '../setting-overrides.js'
 import type { ExperimentOptions, ParameterValues, ProtocolChoice } from './types.js'
 
 const PROFILES = ['lan', 'calm', 'wan']
@@ -42,7 +37,7 @@ export function rejectUnknownFields(options: object, known: readonly string[]): 
 /**
  * Builds the scenario of one run.
  *
- * @param varied overrides the experiment's gossip settings and options, by name
+ * @param varied overrides the experiment's settings and options, by name
  * @throws {RangeError} if a name or a value is invalid
  */
 export function resolveScenario(
@@ -51,29 +46,26 @@ export function resolveScenario(
   seed: number,
 ): Scenario {
   const entries = Object.entries(varied)
-  const isSetting = (name: string): boolean => findKey(gossipSettings, name) !== undefined
+  const isSetting = (name: string): boolean => findKey(simulatedSettings, name) !== undefined
   const options = Object.fromEntries(entries.filter(([name]) => !isSetting(name)))
   const scenario = buildScenario(experiment.scenario, { ...experiment.options, ...options }, seed)
 
-  const { values, problems } = resolveProtocolOverrides(
-    convertUnits(gossipSettings, {
-      ...indexByKey(gossipSettings, experiment.settings ?? {}),
-      ...indexByKey(
-        gossipSettings,
-        Object.fromEntries(entries.filter(([name]) => isSetting(name))),
-      ),
-    }),
-  )
-  if (problems.length > 0) throw createProblemsError(problems)
-  const { profile: ownProfile, ...ownSettings } = scenario.settings
+  const result = overrideSettings(scenario, {
+    ...indexByKey(simulatedSettings, experiment.settings ?? {}),
+    ...indexByKey(
+      simulatedSettings,
+      Object.fromEntries(entries.filter(([name]) => isSetting(name))),
+    ),
+  })
+  if (result.kind === 'refused') throw createProblemsError(result.problems)
+  const { profile: ownProfile, ...settings } = result.scenario.settings
   const { profile = ownProfile } = experiment
   if (!PROFILES.includes(profile)) throw createUnknownNameError('profile', profile, PROFILES)
-  const settings = { ...ownSettings, ...values }
   for (const warning of listRetiredSettingWarnings(Object.keys(settings)))
     warnOnce(warning, warning)
   // Throws here, instead of in a worker thread, if the settings contradict each other.
   createProtocolSettings(profile, settings)
-  return { ...scenario, settings: { ...settings, profile } }
+  return { ...result.scenario, settings: { ...settings, profile } }
 }
 
 /** @throws {RangeError} if the scenario does not have one of the measures */
@@ -115,7 +107,7 @@ function buildNamedScenario(name: string, options: ParameterValues, seed: number
   const declared = { ...named.options, ...linkOptions }
   const unknown = Object.keys(options).find((key) => !Object.hasOwn(declared, key))
   if (unknown !== undefined) {
-    const closest = suggestName({ ...gossipSettings, ...declared }, unknown)
+    const closest = suggestName({ ...simulatedSettings, ...declared }, unknown)
     const hint =
       closest === undefined
         ? `its options are ${Object.keys(declared).join(', ')}`

@@ -4,6 +4,7 @@ import type { SettingOverrides } from '../../../src/base/settings.js'
 import type { SimulatedProtocol } from '../../../src/base/simulated-protocol.js'
 import type { gossipSettings, Profile } from '../../../src/gossip/settings.js'
 import type { Violation } from '../../checkers/check.js'
+import type { PlannedRingSettings } from '../../engine/scenario.js'
 import type { InformedSample } from '../../scenarios/measures/informed.js'
 import type { MeasureName } from '../../scenarios/measures/declarations.js'
 import type { WithDeprecatedNames } from '../deprecated-names.js'
@@ -57,8 +58,8 @@ export interface ExperimentOptions {
   readonly options?: ParameterValues
   /** The failure detection profile. Defaults to that of the scenario. */
   readonly profile?: Profile
-  /** Gossip settings of the nodes, such as `{ gossipFanout: 2 }`. */
-  readonly settings?: SettingOverrides<typeof gossipSettings>
+  /** Settings of the nodes, such as `{ gossipFanout: 2 }`. Only `rebalance` takes those of the ring. */
+  readonly settings?: SettingOverrides<typeof gossipSettings> & Partial<PlannedRingSettings>
   /**
    * The measures that are needed, such as `['factLastMs']`. A run ends once they are known, and
    * other measures may be absent. By default a run has all measures.
@@ -80,7 +81,7 @@ export interface SimulationOptions extends ExperimentOptions {
 
 /** The options of `sweep`. */
 export interface ParameterSweepOptions<P extends string = string> extends ExperimentOptions {
-  /** The values of each option or gossip setting that varies. Every combination is run. */
+  /** The values of each option or setting that varies. Every combination is run. */
   readonly vary?: Readonly<Record<P, readonly ParameterValue[]>>
   /** Each combination runs once with each seed. Defaults to 1 to 5. */
   readonly seeds?: readonly number[]

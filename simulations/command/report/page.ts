@@ -8,6 +8,7 @@ import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import { getMeasure, measureDeclarations } from '../../scenarios/measures/declarations.js'
 import { selectComparisonColumns, formatMeasure } from '../../scenarios/measures/labels.js'
 import { describeRingWaits } from '../conclusion.js'
+import { listChangedSettings } from '../../engine/scenario.js'
 import { describeRunConditions } from '../conditions.js'
 import type { SimulateJson } from '../outcome.js'
 import { formatParameterValue, getParameterLabel } from '../parameters.js'
@@ -129,9 +130,9 @@ function renderComparison(results: readonly VariantResult[], conditions: string)
 }
 
 function renderSettings({ scenario }: SimulationPlan): string {
-  const { profile, ...changed } = scenario.settings
-  const others = Object.entries(changed).map(
-    ([key, value]) => `${key} ${formatParameterValue(key, String(value))}`,
+  const { profile } = scenario.settings
+  const others = listChangedSettings(scenario).map(
+    ([key, value]) => `${key} ${formatParameterValue(key, value)}`,
   )
   const overrides =
     others.length === 0 ? 'all other settings have their defaults' : others.join(', ')

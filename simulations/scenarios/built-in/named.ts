@@ -12,7 +12,7 @@ import type { NumberSetting } from '../../../src/base/settings.js'
 import type { Random } from '../../../src/base/random.js'
 import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
 import type { MeasureName } from '../measures/declarations.js'
-import type { Scenario } from '../../engine/scenario.js'
+import type { PlannedRingSettings, Scenario } from '../../engine/scenario.js'
 import { convertUnits } from '../../engine/units.js'
 import { applyLinkDelay, type BuildResult } from './link-options.js'
 
@@ -29,8 +29,8 @@ interface ScenarioInfo {
   readonly measures: readonly MeasureName[]
   /** The protocols that differ from murmur in those measures. The conclusion cites the first. */
   readonly compare: readonly string[]
-  /** The gossip settings that affect those measures most. */
-  readonly settings: readonly (keyof ProtocolSettings)[]
+  /** The settings that affect those measures most. */
+  readonly settings: readonly (keyof ProtocolSettings | keyof PlannedRingSettings)[]
 }
 
 interface ScenarioDefinition<D extends SettingDeclarations> extends ScenarioInfo {

@@ -100,7 +100,7 @@ export const rebalanceScenario = defineScenario({
     'ringFullestAfterPercent',
   ],
   compare: [],
-  settings: ['gossipFanout', 'gossipPeriod'],
+  settings: ['stableRounds', 'proposerDelay', 'batchWindow', 'gossipFanout', 'gossipPeriod'],
   options,
   findConflicts,
   make,
@@ -166,6 +166,7 @@ function make(values: RebalanceOptions, random: Random): Scenario {
     ring: {
       tokens,
       replicas,
+      settings: {},
       requestedAt: WARM_UP_MS,
       joining,
       leaving: departing.slice(0, leaves),

@@ -4,17 +4,25 @@
  */
 import type { Millis } from '../../../src/base/machine.js'
 import { log10 } from '../../../src/base/math.js'
+import { withDefaults } from '../../../src/base/settings.js'
 import { suspicionTimeout } from '../../../src/gossip/detector/silence-estimate.js'
 import { computeSyncInterval } from '../../../src/gossip/dissemination/periodic-sync.js'
 import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
 import { createProtocolSettings } from '../../../src/gossip/settings.js'
-import type { Scenario } from '../../engine/scenario.js'
+import {
+  plannedRingSettings,
+  type PlannedRing,
+  type PlannedRingSettings,
+  type Scenario,
+} from '../../engine/scenario.js'
 
 /** A baseline may need several table exchanges, for example to heal a partition. */
 const SYNC_INTERVALS = 6
 
 /** Ample for ring changes under heavy loss, and shorter than the pause before an automatic rebalance. */
 const RING_OVERTIME_MS: Millis = 300_000
+
+const EPOCHS_PER_MOVEMENT = 3
 
 /** Generous limits on the slow parts of recovery: detection, probing, gossip, repair, reconnecting. */
 function listRecoveryTimes(settings: ProtocolSettings, nodes: number): Millis[] {
@@ -42,8 +50,31 @@ export function computeOvertime(scenario: Scenario, isChecked: boolean): Millis 
   const planned = isChecked ? listRecoveryTimes(createProtocolSettings(profile), nodes) : []
   const needed = listRecoveryTimes(createProtocolSettings(profile, changed), nodes)
   const sync = scenario.baseline?.periodicSync ? SYNC_INTERVALS * computeSyncInterval(nodes) : 0
-  const ring = scenario.ring === undefined ? 0 : RING_OVERTIME_MS
+  const ring =
+    scenario.ring === undefined
+      ? 0
+      : computeRingOvertime(scenario.ring, nodes, createProtocolSettings(profile, changed))
   return needed.reduce((sum, time, i) => sum + Math.max(0, time - (planned[i] ?? 0)), sync + ring)
+}
+
+/** Each requested change may be a movement of its own, and wait as long as the ring's settings say. */
+function computeRingOvertime(
+  ring: PlannedRing,
+  nodes: number,
+  { gossipPeriod }: ProtocolSettings,
+): Millis {
+  const computeWaits = (changed: Partial<PlannedRingSettings>): Millis => {
+    const settings = withDefaults(plannedRingSettings, changed)
+    const window = (settings.stableRounds * gossipPeriod * log10(2 * nodes)) / log10(2)
+    const epoch =
+      window * (1 + settings.stragglerWindows) +
+      nodes * settings.proposerDelay +
+      settings.ballotTimeout +
+      settings.ringFetchTimeout
+    return EPOCHS_PER_MOVEMENT * epoch + settings.minDowntime + 1000 * settings.batchWindow
+  }
+  const changes = ring.joining.length + ring.leaving.length + ring.dead.length
+  return RING_OVERTIME_MS + changes * Math.max(0, computeWaits(ring.settings) - computeWaits({}))
 }
 
 /**
