@@ -6,6 +6,7 @@ import { createRequire } from 'node:module'
 import { build } from '../build.mjs'
 import { root, runTypeScript } from '../run.mjs'
 import { bundleTests, removeBundle } from './bundle.mjs'
+import { groupTests } from './sequencer.mjs'
 
 /** @type {typeof import('jest-runner')} */
 const { default: TestRunner } = createRequire(import.meta.url)('jest-runner')
@@ -16,9 +17,10 @@ export default class BundlingRunner extends TestRunner {
    * @param {Parameters<InstanceType<typeof TestRunner>['runTests']>} args
    */
   async runTests(...args) {
+    const [tests, ...rest] = args
     // Tests name files relative to the project, and an editor may start Jest anywhere.
     process.chdir(root)
-    const paths = args[0].map(({ path }) => path)
+    const paths = tests.map(({ path }) => path)
     const { folder, sources } = await bundleTests(paths, {
       coverage: this._globalConfig.collectCoverage,
     })
@@ -30,7 +32,7 @@ export default class BundlingRunner extends TestRunner {
       // Worker processes inherit both: test/harness/built.ts reads the first, and framework.mjs the second.
       process.env['DIST_IS_BUILT'] = 'all'
       process.env['TESTS_BUNDLE'] = folder
-      await super.runTests(...args)
+      for (const group of groupTests(tests, root)) await super.runTests(group, ...rest)
     } finally {
       removeBundle(folder)
     }

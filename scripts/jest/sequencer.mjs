@@ -10,6 +10,12 @@ import { COMMITTED_COSTS, readCosts } from './cost-table.mjs'
 /** @type {typeof import('@jest/test-sequencer')} */
 const { default: JestSequencer } = createRequire(import.meta.url)('@jest/test-sequencer')
 
+/**
+ * These files run last, with the machine to themselves. They demand that a fleet of real agents
+ * serves every request in time, which it cannot do while other fleets take its CPU time.
+ */
+const EXCLUSIVE_FILES = new Set(['test/released/rolling-upgrade.slow.test.ts'])
+
 export default class LongestFirstSequencer extends JestSequencer {
   /**
    * @override
@@ -33,4 +39,18 @@ export function sortLongestFirst(tests, costs, folder) {
   const getSeconds = (/** @type {Test} */ { path }) =>
     costs.get(relative(folder, path))?.elapsedSeconds ?? Number.MAX_SAFE_INTEGER
   return tests.toSorted((a, b) => getSeconds(b) - getSeconds(a))
+}
+
+/**
+ * Splits the tests into groups that run one after the other.
+ *
+ * @template {{ path: string }} Test
+ * @param {readonly Test[]} tests
+ * @param {string} folder the project's root
+ * @returns {Test[][]}
+ */
+export function groupTests(tests, folder) {
+  const exclusive = tests.filter(({ path }) => EXCLUSIVE_FILES.has(relative(folder, path)))
+  const shared = tests.filter((test) => !exclusive.includes(test))
+  return [shared, ...exclusive.map((test) => [test])].filter((group) => group.length > 0)
 }

@@ -297,7 +297,7 @@ for (const code of countRejections().keys())
 const counts = clients.map((client) => client.counts)
 console.log(`${counts.reduce((sum, { reads }) => sum + reads, 0)} reads`)
 console.log(`${counts.reduce((sum, { writes }) => sum + writes, 0)} writes at QUORUM`)
-for (const each of violations.slice(0, 20)) console.log(`WRONG: ${each}`)
+for (const each of violations.slice(0, 20)) console.error(`WRONG: ${each}`)
 console.log(
   violations.length === 0
     ? 'No rows lost or stale, and no requests rejected.'

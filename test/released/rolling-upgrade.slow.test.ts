@@ -14,5 +14,5 @@ test(`a rolling upgrade from ${LAST_RELEASE} under load loses no row and rejects
   const args = [script, '--seed', '1', '--rows', '500', '--pause', '50']
   const { code, out, err } = await waitForExit(spawn(process.execPath, args))
   // The output is included only to make a failure readable.
-  expect({ code, output: code === 0 ? '' : out + err }).toEqual({ code: 0, output: '' })
+  expect({ code, output: code === 0 ? '' : err + out }).toEqual({ code: 0, output: '' })
 })

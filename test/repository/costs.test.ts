@@ -1,13 +1,13 @@
 /** Tests the table of what each test file costs, the folders' budgets, and the order of the files. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { BUDGETS, getBudgetFolder, readBudgets } from '../../scripts/jest/budgets.mjs'
 import CostReporter from '../../scripts/jest/cost-reporter.mjs'
 import { COMMITTED_COSTS, MEASURED_COSTS } from '../../scripts/jest/cost-table.mjs'
 import { readCosts, updateCosts } from '../../scripts/jest/cost-table.mjs'
-import { sortLongestFirst } from '../../scripts/jest/sequencer.mjs'
+import { groupTests, sortLongestFirst } from '../../scripts/jest/sequencer.mjs'
 import { readSources } from '../harness/sources.js'
 
 type FileResult = Parameters<CostReporter['onRunComplete']>[1]['testResults'][number]
@@ -108,6 +108,13 @@ test('files without a measurement start first, and then the others from the long
   const tests = ['short', 'long', 'new'].map((name) => ({ name, path: join(project, name) }))
   const names = sortLongestFirst(tests, costs, project).map(({ name }) => name)
   expect(names).toEqual(['new', 'long', 'short'])
+})
+
+test('the rolling upgrade runs alone, after all other files', () => {
+  const upgrade = { path: realpathSync('test/released/rolling-upgrade.slow.test.ts') }
+  const others = ['a', 'b'].map((name) => ({ path: join(process.cwd(), name) }))
+  expect(groupTests([upgrade, ...others], process.cwd())).toEqual([others, [upgrade]])
+  expect(groupTests([upgrade], process.cwd())).toEqual([[upgrade]])
 })
 
 test('the folders that have a budget are exactly those that have tests', () => {
