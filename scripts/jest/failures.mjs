@@ -1,24 +1,35 @@
 /** Names the failures of a run, for the last lines of `npm test`, which survive a truncated log. */
 import { relative } from 'node:path'
+import { stripVTControlCharacters } from 'node:util'
+
+const MAX_CAUSE_LENGTH = 400
 
 /**
  * @typedef {{
  *   testFilePath: string,
  *   testExecError?: unknown,
- *   testResults: readonly { status: string, fullName: string }[]
+ *   testResults: readonly { status: string, fullName: string, failureMessages: readonly string[] }[]
  * }} FileResult `testExecError` is an error outside the tests: in loading, `afterAll` or the worker
  */
 
 /**
  * @param {readonly FileResult[]} files
- * @returns {string[]} one line for each failure
+ * @returns {string[]} one line for each failure, with the start of a test's error
  */
 export function listFailures(files) {
   return files.flatMap(({ testFilePath, testExecError, testResults }) => {
     const path = relative('.', testFilePath)
     const tests = testResults
       .filter(({ status }) => status === 'failed')
-      .map(({ fullName }) => `${path}: ${fullName.replaceAll(/\s+/g, ' ')}`)
+      .map(
+        ({ fullName, failureMessages: [cause = ''] }) =>
+          `${path}: ${toLine(fullName)} (${toLine(cause).slice(0, MAX_CAUSE_LENGTH)})`,
+      )
     return testExecError ? [...tests, `${path}, outside its tests`] : tests
   })
+}
+
+/** @param {string} text */
+function toLine(text) {
+  return stripVTControlCharacters(text).replaceAll(/\s+/g, ' ')
 }

@@ -30,15 +30,18 @@ test('the reporter prints all output of a file that fails', () => {
   expect(output.match(/\w+-1/g)).toEqual(['warning-1', 'detail-1', 'failure-1'])
 })
 
-test('the summary names each failed test on one line, and a file that fails outside its tests', () => {
+test('the summary names each failed test and its error on one line, and a file that fails outside its tests', () => {
   const testResults = [
-    { status: 'passed', fullName: 'good' },
-    { status: 'failed', fullName: 'two\nlines' },
+    { status: 'passed', fullName: 'good', failureMessages: [] },
+    { status: 'failed', fullName: 'two\nlines', failureMessages: ['expected 1,\n  received 2'] },
   ]
   expect(
     listFailures([
       { testFilePath: 'a.test.ts', testResults },
       { testFilePath: 'b.test.ts', testResults: [], testExecError: new Error('cannot load') },
     ]),
-  ).toEqual(['a.test.ts: two lines', expect.stringMatching(/^b\.test\.ts/)])
+  ).toEqual([
+    'a.test.ts: two lines (expected 1, received 2)',
+    expect.stringMatching(/^b\.test\.ts/),
+  ])
 })
