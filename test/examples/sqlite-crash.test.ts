@@ -32,10 +32,9 @@ test('the SQLite engine recovers the last acknowledged batch or the next one aft
     return Number(Reflect.apply(writeSync, fs, args))
   }
   // A killed process loses nothing that it wrote, so syncing would only cost time.
-  const spies = [jest.spyOn(fs, 'fsyncSync').mockReturnValue()]
+  const syncs = jest.spyOn(fs, 'fsyncSync').mockReturnValue()
+  const writes = jest.spyOn(fs, 'writeSync').mockImplementation(copyAndWrite)
   try {
-    const writes = jest.spyOn(fs, 'writeSync').mockImplementation(copyAndWrite)
-    spies.push(writes)
     const engine = await openValidatedEngine(sqlite, directory)
     for await (acknowledged of batchesForever(engine)) if (acknowledged === BATCHES) break
     await engine.close()
@@ -47,6 +46,7 @@ test('the SQLite engine recovers the last acknowledged batch or the next one aft
       await checkBatches(reopened, crash.acknowledged).finally(() => reopened.close())
     }
   } finally {
-    for (const spy of spies) spy.mockRestore()
+    syncs.mockRestore()
+    writes.mockRestore()
   }
 })
