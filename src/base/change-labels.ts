@@ -12,6 +12,7 @@ interface Wording {
 const WORDING_BY_KIND = new Map<string, Wording>([
   ['join', { command: 'join', noun: 'join of' }],
   ['leave', { command: 'decommission', noun: 'decommission of' }],
+  ['exchange', { command: 'exchange', noun: 'exchange of' }],
   ['remove', { command: 'remove', noun: 'removal of' }],
   ['replace', { command: 'replace', noun: 'replacement of' }],
   ['rebalance', { command: 'rebalance', noun: 'rebalance' }],

@@ -12,7 +12,7 @@ import { manualStep, waitStep, type AdvisedStep } from '../base/advice.js'
 import { command, msg } from '../base/message.js'
 import { compareNatural } from '../base/natural-order.js'
 import { DEFAULT_LOCATION, type HostId } from '../gossip/identity.js'
-import { listMoveParts } from './record/batch.js'
+import { getLeavingHosts, listMoveParts } from './record/batch.js'
 import {
   type BannedNode,
   type RecordMember,
@@ -79,7 +79,7 @@ function isBeingRemoved({ moves }: RingRecord, { hostId }: RecordMember): boolea
 
 /** The ring rejects the replacement of a member that is being decommissioned. */
 export function isBeingDecommissioned({ moves }: RingRecord, { hostId }: RecordMember): boolean {
-  return moves.some(({ kind, nodes }) => kind === 'leave' && nodes.includes(hostId))
+  return moves.some((move) => getLeavingHosts(move).includes(hostId))
 }
 
 /**

@@ -3,9 +3,13 @@
  * joined already, so ownership ends as even as after joins one by one. A large batch is fast,
  * because the nodes of one balancing domain share a zone (see `zone.ts`) and try only a few gaps
  * per token.
+ *
+ * If other nodes leave in the same movement, the tokens are allocated for the ring that remains, and
+ * the joining nodes first inherit those that become free (see `inherit.ts`).
  */
 import { assertDefined } from '../base/assert.js'
 import { allocateTokens, resolveCollisions, type TokenRequest } from './allocate.js'
+import { completeTokens, inheritTokens } from './inherit.js'
 import { withoutTokens, type TokenAssignment } from './member.js'
 import type { AllocationRules } from './rack-mixing.js'
 import type { Replication } from './replication.js'
@@ -57,13 +61,37 @@ export class BatchAllocation {
   }
 }
 
+/** @param leaving the IDs of the members that leave in the same movement */
 function* allocateBatch(
   ring: Ring,
   replication: Replication,
   requests: readonly CountedRequest[],
   seed: string,
   rules: AllocationRules,
+  leaving: readonly string[] = [],
 ): Steps<readonly TokenAssignment[]> {
+  const leavers = leaving.length === 0 ? [] : ring.claims().filter(({ id }) => leaving.includes(id))
+  const remaining = leavers.reduce((rest, { id }) => rest.without(id), ring)
+  const heirs = inheritTokens(remaining, replication, requests, leavers)
+  let grown = heirs.length === 0 ? remaining : Ring.of([...remaining.claims(), ...heirs])
+  const others = requests.filter(({ joiner }) => !grown.has(joiner.id))
+  for (const request of requests.filter((each) => !others.includes(each))) {
+    grown = completeTokens(grown, replication, request)
+    yield
+  }
+  grown = yield* allocateNewTokens(grown, replication, others, seed, rules)
+  const joinerIds = new Set(requests.map(({ joiner }) => joiner.id))
+  return grown.claims().filter(({ id }) => joinerIds.has(id))
+}
+
+/** Returns the ring with these nodes added. */
+function* allocateNewTokens(
+  ring: Ring,
+  replication: Replication,
+  requests: readonly CountedRequest[],
+  seed: string,
+  rules: AllocationRules,
+): Steps<Ring> {
   let grown = ring
   function* allocateAlone(joiners: readonly CountedRequest[]): Steps<void> {
     for (const request of joiners) {
@@ -84,8 +112,7 @@ function* allocateBatch(
       yield* allocateAlone(joiners.slice(0, aloneCount))
       grown = yield* allocateInSharedZone(grown, domain, joiners.slice(aloneCount))
     }
-  const joinerIds = new Set(requests.map(({ joiner }) => joiner.id))
-  return grown.claims().filter(({ id }) => joinerIds.has(id))
+  return grown
 }
 
 function countTokens(requests: readonly CountedRequest[]): number {

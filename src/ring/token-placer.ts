@@ -93,6 +93,8 @@ export class TokenPlacer {
   private readonly window: GapWindow | undefined
   private readonly effect = createGapEffect()
   private readonly count: number
+  /** The indexes of the tokens that the node has already. They stay in place. */
+  private readonly inherited: ReadonlySet<number> = new Set()
   /** Advances the sample from token to token in normal mode. */
   private placedCount = 0
 
@@ -109,6 +111,7 @@ export class TokenPlacer {
     this.count = count
     this.otherRacks = otherRacks
     this.window = window
+    if (at(zone.loads, node) > 0) this.inherited = new Set(this.listOwnTokens())
     this.weights = zone.weights.slice()
     this.weights[node] = at(this.weights, node) * JOINER_WEIGHT_FACTOR
     const tokensPerNode = (zone.size + count) / zone.nodes.length
@@ -117,7 +120,7 @@ export class TokenPlacer {
   }
 
   // ANCHOR: settle
-  /** Places all of the node's tokens, refines their positions, and returns them. */
+  /** Places the node's new tokens, refines their positions, and returns them. */
   placeAll(): Token[] {
     const { zone, count, window, effect } = this
     for (let i = 0; i < count; i++) this.placeToken()
@@ -135,12 +138,12 @@ export class TokenPlacer {
   }
   // ANCHOR_END: settle
 
-  /** Returns the indexes of the node's tokens, in ring order. */
+  /** Returns the indexes of the node's new tokens, in ring order. */
   private listOwnTokens(): number[] {
     const { first, next, owners, size } = this.zone
     const tokens: number[] = []
     for (let i = 0, token = first; i < size; i++, token = at(next, token))
-      if (owners[token] === this.node) tokens.push(token)
+      if (owners[token] === this.node && !this.inherited.has(token)) tokens.push(token)
     return tokens
   }
 

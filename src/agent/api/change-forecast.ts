@@ -13,7 +13,11 @@ import {
 import { listNewMoves } from '../../cluster/changes/preview/dry-run.js'
 import { findRemovalCycle } from '../../cluster/changes/preview/removal-cycles.js'
 import { explainBlockedRemoval, findBlockedRemovals } from '../../reports/blocked-removals.js'
-import { previewChange, type PreviewResult } from '../../cluster/changes/preview/preview.js'
+import {
+  previewChange,
+  withPendingJoins,
+  type PreviewResult,
+} from '../../cluster/changes/preview/preview.js'
 import { describeChange, type RingChange } from '../../cluster/change-request.js'
 import { adviseOnBlockedChange, assessOutage } from '../../reports/outage.js'
 import { findNonVotingMembers } from '../../reports/quorum-loss.js'
@@ -49,15 +53,21 @@ export function forecastChange(
   sources: ApiSources,
   isDryRun: boolean,
 ): ChangeForecast {
-  const outcome = forecastOutcome(changes, record, sources, isDryRun)
+  const view = sources.view()
+  const together = withPendingJoins(
+    changes,
+    record.record,
+    sources.ring().pendingRequests,
+    (hostId) => !view.members.some((each) => each.hostId === hostId && isLiveMember(each)),
+  )
+  const outcome = forecastOutcome(together, record, sources, isDryRun)
   const { preview } = outcome
   if (preview.kind !== 'done' && preview.kind !== 'waits') return { ...outcome, warnings: [] }
-  const view = sources.view()
   const loads = getMemberLoads(view)
   const risks =
     preview.kind === 'done'
       ? findChangeRisks(record.record, preview.record, loads)
-      : predictChangeRisks(record.record, changes, loads)
+      : predictChangeRisks(record.record, together, loads)
   return { ...outcome, warnings: [...warnOfDownLeavers(changes, record.record, view), ...risks] }
 }
 

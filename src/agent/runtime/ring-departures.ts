@@ -6,6 +6,7 @@ import { describeSteps, type AdvisedStep } from '../../base/advice.js'
 import { msg, type MessageText } from '../../base/message.js'
 import { toSentence } from '../../base/sentence.js'
 import { getRemovedHosts, type RingChange } from '../../cluster/change-request.js'
+import { listMoveParts } from '../../cluster/record/batch.js'
 import { findRingMember } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'
 import { forecastChange } from '../api/change-forecast.js'
@@ -121,7 +122,7 @@ function getProgress(
   if (record === undefined || remaining.length === 0) return 'done'
   const departing = [
     ...sources.ring().localRequests.flatMap((request) => listDeparting(request.change)),
-    ...record.moves.flatMap(({ kind, nodes, stage }) =>
+    ...listMoveParts(record).flatMap(({ kind, nodes, stage }) =>
       kind === change.kind && stage !== 'back' ? nodes : [],
     ),
   ]

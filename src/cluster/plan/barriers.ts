@@ -7,7 +7,7 @@
  * current stage. At most two stages can then complete a request at any moment (as in F1's schema
  * change, VLDB 2013; a model in the test suite shows what breaks without this barrier).
  */
-import { getLastStreamId } from '../record/batch.js'
+import { getLastStreamId, getLeavingHosts } from '../record/batch.js'
 import {
   listNodeNames,
   majority,
@@ -119,8 +119,7 @@ export function checkLockBarrier(
   move: Move,
   acks: AckLookup,
 ): BarrierWait | undefined {
-  if (move.kind !== 'leave') return undefined
-  if (!move.nodes.some((hostId) => isNeededForLocks(record, hostId))) return undefined
+  if (!getLeavingHosts(move).some((hostId) => isNeededForLocks(record, hostId))) return undefined
   const handover = getLockHandoverId(record) ?? ''
   const missing = (record.locks?.voters ?? []).filter(
     (hostId) => !acks.hasStreamed(handover, hostId),
@@ -214,13 +213,13 @@ export function cannotCompleteWithout(
  */
 function findRequiredAbsentLockVoters(
   record: RingRecord,
-  { kind, nodes }: Move,
+  move: Move,
   isAbsent: (hostId: HostId) => boolean,
   acks: AckLookup,
 ): HostId[] {
   const handover = getLockHandoverId(record)
-  if (kind !== 'leave' || handover === undefined || record.locks === null) return []
-  if (!nodes.some((hostId) => isNeededForLocks(record, hostId))) return []
+  if (handover === undefined || record.locks === null) return []
+  if (!getLeavingHosts(move).some((hostId) => isNeededForLocks(record, hostId))) return []
   const { voters, before: previousVoters } = record.locks
   const pending = voters.filter((hostId) => !acks.hasStreamed(handover, hostId))
   if (voters.length - pending.length >= majority(voters.length)) return []

@@ -1,6 +1,7 @@
 /**
- * Plans several joins, or several leaves, as one range movement, so that each range is streamed
- * once, straight to its final replicas. `stages.ts` advances a batch like any other movement.
+ * Plans the joins and leaves that wait together as one range movement, so that each range is
+ * streamed once, straight to its final replicas. `stages.ts` advances a batch like any other
+ * movement. Below feature level 10, joins and leaves form separate batches.
  *
  * A batch runs alone. It would overlap with most other movements anyway, and the planner can then
  * tell that a change must wait without allocating tokens or comparing ranges.
@@ -11,10 +12,17 @@ import { encodeUtf8 } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
 import { BatchAllocation } from '../../ring/allocate-batch.js'
 import type { ChangeRequest, JoiningNode } from '../change-request.js'
+import { getBatchKind } from '../record/batch.js'
+import { hasFeature } from '../record/features.js'
 import { digestHex } from '../record/digest.js'
 import type { EncodedRecord } from '../record/record-codec.js'
-import { getNodeName, type Move, type RingRecord } from '../record/record.js'
-import type { PlanReason } from '../record/reason.js'
+import {
+  findRingMember,
+  getNodeName,
+  type MemberTokens,
+  type Move,
+  type RingRecord,
+} from '../record/record.js'
 import {
   getAllocationReplication,
   getAllocationRules,
@@ -30,7 +38,7 @@ import {
 } from './membership.js'
 import { checkListLimits, checkTokensFit } from './record-size.js'
 import { withMembers, withMemberState } from './move-effects.js'
-import { beginMove, checkLastReplica, deferBatch, type MoveStart } from './stages.js'
+import { beginMove, checkLastReplica, deferBatch } from './stages.js'
 import { acceptChange, type RequestDecision } from './step.js'
 
 /**
@@ -43,10 +51,8 @@ export type BatchDecisions = ReadonlyMap<string, RequestDecision>
 interface NodeRequest {
   readonly id: string
   readonly hostId: HostId
-}
-
-interface JoinRequest extends NodeRequest {
-  readonly joiner: JoiningNode
+  /** Absent if the node leaves. */
+  readonly joiner?: JoiningNode
 }
 
 const NO_DECISIONS: BatchDecisions = new Map()
@@ -56,18 +62,23 @@ const MAX_CHEAP_BATCH_COST = 32 * 1024
 /** Limit per record. Voters that know of different requests propose different batches. */
 export const MAX_CACHED_ALLOCATIONS = 16
 
-/** By record, then by the IDs of the joins. A record has only one parent, and so only one seed. */
+/** By record, then by the IDs of the requests. A record has only one parent, and so only one seed. */
 const allocationCache = new WeakMap<RingRecord, BoundedMap<string, BatchAllocation>>()
 
-/** Whether a request may share a movement with others of its kind. */
+/** Whether a request may share a movement with others of its group. */
 export function isBatchable({ change }: ChangeRequest, record: RingRecord): boolean {
   // A tie-breaker joins without a movement. Without keyspaces, leaves never wait for each other.
   if (change.kind === 'join') return change.who.tokens > 0
   return change.kind === 'leave' && record.keyspaces.length > 0
 }
 
+/** Batchable requests share a movement if they are in the same group. */
+export function getBatchGroup({ change }: ChangeRequest, { features }: RingRecord): string {
+  return change.kind === 'leave' && hasFeature(features, 'exchanges') ? 'join' : change.kind
+}
+
 /**
- * @param requests batchable requests of one kind, in plan order
+ * @param requests batchable requests of one group, in plan order
  * @param seed the digest of the parent record
  */
 export function planBatch(
@@ -75,11 +86,19 @@ export function planBatch(
   requests: readonly ChangeRequest[],
   seed: string,
 ): BatchDecisions {
-  return requests[0]?.change.kind === 'join'
-    ? startLargestBatch(record, admitJoins(record, requests), (joins) =>
-        startJoins(record, joins, seed),
-      )
-    : planLeaves(record, requests)
+  const { admitted, rejections } = admit(record, requests)
+  const decisions = startLargestBatch(record, admitted, seed)
+  // While another movement is in progress, it is not known yet which nodes will stay.
+  return record.moves.length > 0 ? decisions : new Map([...decisions, ...rejections])
+}
+
+/** Returns the leaves among the requests that would share a movement with joins. */
+export function findExchangeableLeaves(
+  record: RingRecord,
+  requests: readonly ChangeRequest[],
+): readonly ChangeRequest[] {
+  if (!hasFeature(record.features, 'exchanges')) return []
+  return requests.filter((each) => each.change.kind === 'leave' && isBatchable(each, record))
 }
 
 /** Returns the joins among the requests if their batch takes long to plan, and otherwise none. */
@@ -98,46 +117,79 @@ export function findCostlyJoins(
 
 /**
  * Allocates the tokens for the first nodes of a batch, so that its plan finds them in the cache.
- * @param requests batchable joins, in plan order
+ * @param requests batchable requests of one group, in plan order
  */
 export function allocateAhead(
   { record, digest }: EncodedRecord,
   requests: readonly ChangeRequest[],
   nodes: number,
 ): void {
-  const joins = admitJoins(record, requests)
-  if (joins.length > 1) getAllocation(record, joins, digest).advanceTo(nodes)
+  const { admitted } = admit(record, requests)
+  if (listJoiners(admitted).length > 1) getAllocation(record, admitted, digest).advanceTo(nodes)
 }
 
 function getAllocation(
   record: RingRecord,
-  joins: readonly JoinRequest[],
+  requests: readonly NodeRequest[],
   seed: string,
 ): BatchAllocation {
-  const byJoins = getOrCompute(
+  const byRequests = getOrCompute(
     allocationCache,
     record,
     () => new BoundedMap(MAX_CACHED_ALLOCATIONS),
   )
-  return getOrCompute(byJoins, joins.map(({ id }) => id).join(), () => {
-    const members = joins.map(({ joiner }) => createJoiningMember(joiner))
+  return getOrCompute(byRequests, requests.map(({ id }) => id).join(), () => {
+    const joiners = listJoiners(requests)
     return new BatchAllocation(
       getRingWithJoiners(record),
-      getAllocationReplication(withMembers(record, members), []),
-      joins.map(({ joiner }) => {
+      getAllocationReplication(withMembers(record, joiners.map(createJoiningMember)), []),
+      joiners.map((joiner) => {
         return { joiner: toRingMember(createJoiningMember(joiner)), count: joiner.tokens }
       }),
       seed,
       getAllocationRules(record.features),
+      listLeavers(requests),
     )
   })
 }
 
-function admitJoins(
-  record: RingRecord,
-  requests: readonly ChangeRequest[],
-): readonly JoinRequest[] {
-  const admitted = new Map<HostId, JoinRequest>()
+function listJoiners(requests: readonly NodeRequest[]): JoiningNode[] {
+  return requests.flatMap(({ joiner }) => joiner ?? [])
+}
+
+function listLeavers(requests: readonly NodeRequest[]): HostId[] {
+  return requests.flatMap(({ hostId, joiner }) => (joiner === undefined ? [hostId] : []))
+}
+
+/**
+ * Checks each leave as if the joins and the earlier leaves had completed, so that enough nodes and
+ * racks stay. The joins come first in the result, so any prefix of it is a valid batch too.
+ */
+function admit(record: RingRecord, requests: readonly ChangeRequest[]) {
+  const admitted = admitJoins(record, requests)
+  const joiners = listJoiners(admitted).map(createJoiningMember)
+  const rejections = new Map<string, RequestDecision>()
+  let remaining = record
+  for (const { id, change } of requests) {
+    if (change.kind !== 'leave') continue
+    const { hostId, force } = change
+    const dc = findRingMember(record, hostId)?.dc
+    const mayLoseLastReplica = force && joiners.every((joiner) => joiner.dc !== dc)
+    const problem =
+      checkDecommission(remaining, id, hostId, force, joiners) ??
+      (mayLoseLastReplica
+        ? checkLastReplica(remaining, createMove(record, id, 'leave', [hostId]))
+        : undefined)
+    if (problem?.kind === 'refused') rejections.set(id, problem)
+    if (problem !== undefined) continue
+    admitted.push({ id, hostId })
+    remaining = { ...record, members: remaining.members.filter((it) => it.hostId !== hostId) }
+  }
+  return { admitted, rejections }
+}
+
+function admitJoins(record: RingRecord, requests: readonly ChangeRequest[]): NodeRequest[] {
+  const admitted = new Map<HostId, NodeRequest>()
   const datacenters = new Set(record.members.map(({ dc }) => dc))
   for (const { id, change } of requests) {
     if (change.kind !== 'join' || admitted.has(change.who.hostId)) continue
@@ -150,80 +202,49 @@ function admitJoins(
   return [...admitted.values()]
 }
 
-function startJoins(
-  record: RingRecord,
-  joins: readonly JoinRequest[],
-  seed: string,
-): BatchDecisions | undefined {
-  const members = joins.map(({ joiner }) => createJoiningMember(joiner))
-  const withJoiners = withMembers(record, members)
-  const tokenCount = joins.reduce((sum, { joiner }) => sum + joiner.tokens, 0)
-  if (checkTokensFit(withJoiners, tokenCount) !== undefined) return undefined
-  const assignments = getAllocation(record, joins, seed).finish()
-  const tokens = assignments.map(({ id, tokens }) => ({ hostId: id, tokens }))
-  const move = { ...createBatch(record, 'join', joins), tokens }
-  return startBatch(withJoiners, move, joins, ({ joiner }, start) => {
-    return { code: 'join.started', node: joiner.name, tokens: joiner.tokens, start }
-  })
-}
-
-/** Checks each leave as if the earlier ones had completed, so that enough nodes and racks stay. */
-function planLeaves(record: RingRecord, requests: readonly ChangeRequest[]): BatchDecisions {
-  const leaves: NodeRequest[] = []
-  const rejections = new Map<string, RequestDecision>()
-  let remaining = record
-  for (const { id, change } of requests) {
-    if (change.kind !== 'leave') continue
-    const { hostId, force } = change
-    const problem =
-      checkDecommission(remaining, id, hostId, force) ??
-      (force ? checkLastReplica(remaining, createMove(record, id, 'leave', [hostId])) : undefined)
-    if (problem?.kind === 'refused') rejections.set(id, problem)
-    if (problem !== undefined) continue
-    leaves.push({ id, hostId })
-    remaining = { ...record, members: remaining.members.filter((it) => it.hostId !== hostId) }
-  }
-  const decisions = startLargestBatch(record, leaves, (some) => {
-    const move = createBatch(record, 'leave', some)
-    const leaving = withMemberState(record, move.nodes, 'leaving')
-    return startBatch(leaving, move, some, ({ hostId }, start) => {
-      return { code: 'leave.started', node: getNodeName(record, hostId), start }
-    })
-  })
-  // While another movement is in progress, it is not known yet which nodes will stay.
-  return record.moves.length > 0 ? decisions : new Map([...decisions, ...rejections])
-}
-
 /**
  * Starts a batch of all requests, or of their first half if the record has no space for all. A
  * single request needs no batch.
- *
- * @param start returns undefined if the batch is impossible
  */
-function startLargestBatch<Request extends NodeRequest>(
+function startLargestBatch(
   record: RingRecord,
-  requests: readonly Request[],
-  start: (requests: readonly Request[]) => BatchDecisions | undefined,
+  requests: readonly NodeRequest[],
+  seed: string,
 ): BatchDecisions {
   if (requests.length < 2) return NO_DECISIONS
   const wait = deferBatch(record)
   if (wait !== undefined) return new Map(requests.map(({ id }) => [id, wait]))
   const firstHalf = requests.slice(0, Math.floor(requests.length / 2))
-  return start(requests) ?? startLargestBatch(record, firstHalf, start)
+  return startBatch(record, requests, seed) ?? startLargestBatch(record, firstHalf, seed)
 }
 
-function startBatch<Request extends NodeRequest>(
+/** Returns undefined if the batch is impossible. */
+function startBatch(
   record: RingRecord,
-  move: Move,
-  requests: readonly Request[],
-  explain: (request: Request, start: MoveStart) => PlanReason,
+  requests: readonly NodeRequest[],
+  seed: string,
 ): BatchDecisions | undefined {
-  const started = beginMove(record, move)
+  const joiners = listJoiners(requests)
+  const moving = withMembers(
+    withMemberState(record, listLeavers(requests), 'leaving'),
+    joiners.map(createJoiningMember),
+  )
+  const tokenCount = joiners.reduce((sum, { tokens }) => sum + tokens, 0)
+  if (tokenCount > 0 && checkTokensFit(moving, tokenCount) !== undefined) return undefined
+  const assignments = tokenCount > 0 ? getAllocation(record, requests, seed).finish() : []
+  const tokens = assignments.map(({ id, tokens }) => ({ hostId: id, tokens }))
+  const started = beginMove(moving, createBatch(record, requests, tokens))
   if ('kind' in started || checkListLimits(started.record) !== undefined) return undefined
+  const { start } = started
   return new Map(
-    requests.map((request) => [
-      request.id,
-      acceptChange(started.record, explain(request, started.start)),
+    requests.map(({ id, hostId, joiner }) => [
+      id,
+      acceptChange(
+        started.record,
+        joiner === undefined
+          ? { code: 'leave.started', node: getNodeName(record, hostId), start }
+          : { code: 'join.started', node: joiner.name, tokens: joiner.tokens, start },
+      ),
     ]),
   )
 }
@@ -231,13 +252,14 @@ function startBatch<Request extends NodeRequest>(
 /** A batch has an ID of its own, because it outlives any part that is cancelled. */
 function createBatch(
   record: RingRecord,
-  kind: 'join' | 'leave',
   requests: readonly NodeRequest[],
+  tokens: readonly MemberTokens[],
 ): Move {
   const parts = requests
     .map(({ id, hostId }) => ({ id, hostId, isCancelled: false }))
     .sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
   const id = digestHex(encodeUtf8(parts.map((part) => part.id).join())).slice(0, BATCH_ID_DIGITS)
   const nodes = parts.map(({ hostId }) => hostId)
-  return { ...createMove(record, id, kind, nodes), batch: { parts, withdrawn: [] } }
+  const move = createMove(record, id, getBatchKind({ nodes, tokens }), nodes)
+  return { ...move, tokens, batch: { parts, withdrawn: [] } }
 }

@@ -7,10 +7,10 @@
  */
 import type { HostId } from '../../gossip/identity.js'
 import { ANY_EPOCH, createChangeRequest, NO_AUTHOR, type ChangeRequest } from '../change-request.js'
-import { listMoveParts } from '../record/batch.js'
+import { getJoiningHosts, listMoveParts } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import { findRingMember, type Move, type RingRecord } from '../record/record.js'
-import { addBans, getJoiningHosts } from './move-effects.js'
+import { addBans } from './move-effects.js'
 import { wasCancelledSince } from './supersession.js'
 
 /**

@@ -10,6 +10,7 @@ import type { AllocationRules } from '../../ring/rack-mixing.js'
 import { listReplicationFactors, type Replication } from '../../ring/replication.js'
 import { applyPendingChange, Ring, type PendingChange } from '../../ring/ring.js'
 import { parseClusterSettings } from '../cluster-settings.js'
+import { getLeavingHosts } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import {
   getKeyspaceLabel,
@@ -81,11 +82,15 @@ export function getRingChanges(record: RingRecord, move: Move): PendingChange[] 
     toRingMember(assertDefined(findRingMember(record, hostId), `member ${hostId} of a movement`))
   switch (move.kind) {
     case 'join':
-      return move.tokens.map(({ hostId, tokens }) => ({
-        kind: 'join',
-        claim: { ...member(hostId), tokens },
-      }))
     case 'leave':
+    case 'exchange':
+      // The leaves come first, because they free the tokens that joining nodes inherit.
+      return [
+        ...getLeavingHosts(move).map((id) => ({ kind: 'leave', id }) as const),
+        ...move.tokens.map(
+          ({ hostId, tokens }) => ({ kind: 'join', claim: { ...member(hostId), tokens } }) as const,
+        ),
+      ]
     case 'remove':
       return move.nodes.map((id) => ({ kind: 'leave', id }))
     case 'replace':

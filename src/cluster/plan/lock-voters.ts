@@ -9,6 +9,7 @@
  */
 import { assert } from '../../base/assert.js'
 import type { HostId } from '../../gossip/identity.js'
+import { getLeavingHosts } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import type { PlanReason } from '../record/reason.js'
 import {
@@ -184,10 +185,18 @@ function isPermanentlyGone(record: RingRecord, hostId: HostId): boolean {
   return record.moves.some(({ kind, nodes }) => kind === 'remove' && nodes.includes(hostId))
 }
 
-/** Returns the members that may become or remain lock voters. */
+/**
+ * Returns the members that may become or remain lock voters. A member that is being exchanged counts
+ * until its rows are streamed. Its successor cannot vote yet, so a ring of three would otherwise
+ * depend on a single lock voter for all that time.
+ */
 function listEligibleLockVoters(record: RingRecord): HostId[] {
+  const exchanged = record.moves
+    .filter(({ kind, stage }) => kind === 'exchange' && stage === 'prepare')
+    .flatMap(getLeavingHosts)
   return record.members
-    .filter(({ hostId, state }) => state === 'normal' && !isPermanentlyGone(record, hostId))
+    .filter(({ hostId, state }) => state === 'normal' || exchanged.includes(hostId))
+    .filter(({ hostId }) => !isPermanentlyGone(record, hostId))
     .map(({ hostId }) => hostId)
 }
 

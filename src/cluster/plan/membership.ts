@@ -24,7 +24,7 @@ import { tokenCountToWeight } from '../../ring/weight.js'
 import { getCommandLineName, listRejoinAsNewNodeSteps } from '../recovery-advice.js'
 import { sortUnique } from '../../base/sort-unique.js'
 import { isIrrevocable } from './barriers.js'
-import { getJoiningHosts, withMember, withoutMove, withMemberState } from './move-effects.js'
+import { withMember, withoutMove, withMemberState } from './move-effects.js'
 import { startMove, deferWhateverRanges, checkLastReplica } from './stages.js'
 import {
   getAllocationReplication,
@@ -35,7 +35,7 @@ import {
 import { withoutDatacenters } from './omitted-datacenters.js'
 import { listShortages } from './shortages.js'
 import { checkTokensFit } from './record-size.js'
-import { listMoveParts } from '../record/batch.js'
+import { getJoiningHosts, listMoveParts } from '../record/batch.js'
 import {
   createCommandStep,
   acceptChange,
@@ -97,12 +97,16 @@ export function planDecommission(
   return startMove(leaving, move, (start) => ({ code: 'leave.started', node, start }))
 }
 
-/** Returns why a member cannot be decommissioned, if any reason applies. */
+/**
+ * Returns why a member cannot be decommissioned, if any reason applies.
+ * @param joiners the nodes that join in the same movement
+ */
 export function checkDecommission(
   record: RingRecord,
   id: string,
   hostId: HostId,
   force: boolean,
+  joiners: readonly RecordMember[] = [],
 ): RequestDecision | undefined {
   const member = findRingMember(record, hostId)
   const node = getNodeName(record, hostId)
@@ -123,7 +127,7 @@ export function checkDecommission(
       'Stop its agent instead, which keeps its data.',
     )
   const move = createMove(record, id, 'leave', [hostId])
-  const [shortage] = force ? [] : listShortages(record, [hostId])
+  const [shortage] = force ? [] : listShortages(record, [hostId], joiners)
   if (shortage !== undefined) {
     const lacksRacks = shortage.code === 'leave.too-few-racks'
     const remedy = lacksRacks ? `Add another node to rack ${member.rack} first` : 'Add a node first'

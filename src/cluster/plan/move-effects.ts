@@ -1,5 +1,6 @@
 /** How the start, completion or rollback of a range movement changes a record's members and bans. */
 import type { Token } from '../../ring/token.js'
+import { getJoiningHosts, getLeavingHosts } from '../record/batch.js'
 import {
   getNodeName,
   type BannedNode,
@@ -50,11 +51,12 @@ export function listsAllBansSince({ banned }: RingRecord, epoch: number): boolea
 export function completeMove(record: RingRecord, move: Move): RingRecord {
   const newTokens = getNewTokens(record, move)
   const as = BAN_REASON_BY_MOVE_KIND[move.kind]
-  const departing = as === undefined ? [] : move.nodes
+  const departing = as === undefined ? [] : as === 'left' ? getLeavingHosts(move) : move.nodes
+  const joining = getJoiningHosts(move)
   const members = record.members.flatMap((member): RecordMember[] => {
     if (departing.includes(member.hostId)) return []
     const tokens = newTokens.get(member.hostId)
-    const state = getJoiningHosts(move).includes(member.hostId) ? 'normal' : member.state
+    const state = joining.includes(member.hostId) ? 'normal' : member.state
     const moved = tokens === undefined ? member : { ...member, state, tokens }
     const { reweights } = move
     return [reweights?.hostId === member.hostId ? { ...moved, weight: reweights.weight } : moved]
@@ -68,7 +70,7 @@ export function completeMove(record: RingRecord, move: Move): RingRecord {
 }
 
 /** Returns the new tokens of each member whose tokens the movement changes. */
-export function getNewTokens(record: RingRecord, move: Move): Map<HostId, readonly Token[]> {
+function getNewTokens(record: RingRecord, move: Move): Map<HostId, readonly Token[]> {
   const newTokens = new Map(move.tokens.map(({ hostId, tokens }) => [hostId, tokens]))
   if (move.by !== '') newTokens.set(move.by, ringAfterMove(record, move).tokensOf(move.by))
   return newTokens
@@ -76,6 +78,7 @@ export function getNewTokens(record: RingRecord, move: Move): Map<HostId, readon
 
 const BAN_REASON_BY_MOVE_KIND: Partial<Record<Move['kind'], BannedNode['as']>> = {
   leave: 'left',
+  exchange: 'left',
   remove: 'removed',
   replace: 'replaced',
 }
@@ -93,12 +96,6 @@ export function revertMove(record: RingRecord, move: Move): RingRecord {
     members,
     banned: banAll(record, joiningHosts, 'cancelled'),
   }
-}
-
-/** Returns the nodes that a movement adds to the ring. */
-export function getJoiningHosts({ kind, nodes, by }: Move): readonly HostId[] {
-  if (kind === 'join') return nodes
-  return by === '' ? [] : [by]
 }
 
 export function withoutMove(record: RingRecord, move: Move): RingRecord {

@@ -30,7 +30,7 @@ import {
 } from './lock-voters.js'
 import { planVoterReplacement, updateCommittee } from './committee.js'
 import type { VoterContext } from './voter-placement.js'
-import { isBatchable, planBatch, type BatchDecisions } from './batches.js'
+import { getBatchGroup, isBatchable, planBatch, type BatchDecisions } from './batches.js'
 import { unbanPostponedJoiners } from './join-retry.js'
 import { planSettingChange } from './setting-changes.js'
 import { planAlterKeyspace, planCreateKeyspace, planDropKeyspace } from './keyspaces.js'
@@ -134,17 +134,17 @@ export class RecordDraft {
 
   /**
    * Decides the requests in order, except those that have to wait. The first join or leave takes
-   * all later ones of its kind along, as a batch.
+   * all later ones of its group along, as a batch.
    */
   decideRequests(requests: readonly ChangeRequest[]): void {
-    const batchedKinds = new Set<RingChange['kind']>()
+    const batchedGroups = new Set<string>()
     const batchedIds = new Set<string>()
     requests.forEach((request, i) => {
-      const { kind } = request.change
-      if (!batchedKinds.has(kind) && isBatchable(request, this.record)) {
-        batchedKinds.add(kind)
-        const ofKind = requests.slice(i).filter((other) => other.change.kind === kind)
-        for (const id of this.decideBatch(ofKind).keys()) batchedIds.add(id)
+      const group = getBatchGroup(request, this.record)
+      if (!batchedGroups.has(group) && isBatchable(request, this.record)) {
+        batchedGroups.add(group)
+        const ofGroup = requests.slice(i).filter((it) => getBatchGroup(it, this.record) === group)
+        for (const id of this.decideBatch(ofGroup).keys()) batchedIds.add(id)
       }
       if (batchedIds.has(request.id) || isDecided(this.record, request)) return
       const decision = this.evaluateCached(request)
@@ -153,9 +153,9 @@ export class RecordDraft {
   }
 
   /** @returns the decisions made; the other requests must be decided one by one */
-  private decideBatch(ofKind: readonly ChangeRequest[]): BatchDecisions {
+  private decideBatch(ofGroup: readonly ChangeRequest[]): BatchDecisions {
     const { record } = this
-    const requests = ofKind.filter(
+    const requests = ofGroup.filter(
       (request) =>
         isBatchable(request, record) &&
         !isDecided(record, request) &&

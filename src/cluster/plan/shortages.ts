@@ -10,9 +10,16 @@ import { listReplicaCounts } from './layout.js'
 
 type Shortage = PlanReason<'leave.too-few-nodes' | 'leave.too-few-racks'>
 
-/** Returns at most one shortage per keyspace and datacenter: one that the departure causes or worsens. */
-export function listShortages(record: RingRecord, departing: readonly HostId[]): Shortage[] {
-  const owners = record.members.filter(({ tokens }) => tokens.length > 0)
+/**
+ * Returns at most one shortage per keyspace and datacenter: one that the departure causes or worsens.
+ * @param joiners the nodes that join in the same movement, which count as if they had joined first
+ */
+export function listShortages(
+  record: RingRecord,
+  departing: readonly HostId[],
+  joiners: readonly RecordMember[] = [],
+): Shortage[] {
+  const owners = [...record.members.filter(({ tokens }) => tokens.length > 0), ...joiners]
   return record.keyspaces.flatMap(({ name: keyspace, replication }) =>
     listReplicaCounts(replication).flatMap(([dc, replicas]): Shortage[] => {
       const before = owners.filter((member) => dc === '' || member.dc === dc)

@@ -8,7 +8,7 @@
  *
  * Each step from one stage to the next waits at a barrier (`barriers.ts`).
  */
-import { splitMove } from '../record/batch.js'
+import { getJoiningHosts, getLeavingHosts, narrowMove, splitMove } from '../record/batch.js'
 import {
   listNodeNames,
   majority,
@@ -41,7 +41,8 @@ import type { HostId } from '../../gossip/identity.js'
 import type { MoveValues } from '../record/reason-text.js'
 import type { PlanReason } from '../record/reason.js'
 import { filterSurvivors, type BarrierWait, checkBarrier, checkLockBarrier } from './barriers.js'
-import { completeMove, getNewTokens, revertMove, getJoiningHosts } from './move-effects.js'
+import { completeMove, revertMove } from './move-effects.js'
+import { continueBatch, listRemainingNodes } from './withdrawal.js'
 
 /** Limited because each movement lists its tokens in the record, which must fit into one frame. */
 export const MAX_CONCURRENT_MOVES = 64
@@ -118,8 +119,7 @@ export function beginMove(
     )
   }
   if (targets.length === 0 && oldGroups.length === 0) {
-    const hasLockVoter = move.nodes.some((hostId) => isNeededForLocks(record, hostId))
-    if (move.kind !== 'leave' || !hasLockVoter)
+    if (!getLeavingHosts(move).some((hostId) => isNeededForLocks(record, hostId)))
       return { record: completeMove(record, move), start: 'immediate' }
     const last = { ...move, stage: 'read-new' as const }
     return { record: { ...record, moves: [...record.moves, last] }, start: 'lock-handover' }
@@ -134,7 +134,7 @@ export function beginMove(
  * losing all its rows.
  */
 export function checkLastReplica(record: RingRecord, move: Move): PlannerRejection | undefined {
-  if (move.kind !== 'leave' && move.kind !== 'alter') return undefined
+  if (getLeavingHosts(move).length === 0 && move.kind !== 'alter') return undefined
   const emptied = record.keyspaces.find((keyspace) => losesLastReplica(record, move, keyspace))
   if (emptied === undefined) return undefined
   const { name } = emptied
@@ -167,6 +167,10 @@ export function getMoveValues(record: RingRecord, move: Move): MoveValues {
       keyspace: '',
     }
   const keyspace = alters?.name ?? ''
+  if (kind === 'exchange') {
+    const joiners = formatNodeNames(record, getJoiningHosts(move))
+    return { kind, nodes: listNodeNames(record, getLeavingHosts(move)), by: joiners, keyspace }
+  }
   return { kind, nodes: listNodeNames(record, nodes), by: by && getNodeName(record, by), keyspace }
 }
 
@@ -177,6 +181,10 @@ export function formatMoveLabel(record: RingRecord, move: Move): string {
   const names = formatNodeNames(record, move.nodes)
   if (move.reweights !== undefined) return `reweight ${getNodeName(record, move.reweights.hostId)}`
   if (move.kind === 'rebalance') return 'rebalance'
+  if (move.kind === 'exchange') {
+    const { nodes, by } = getMoveValues(record, move)
+    return `exchange ${nodes.join(', ')} for ${by}`
+  }
   if (move.alters !== null) return `alter ${move.alters.name}`
   return move.by === ''
     ? `${move.kind} ${names}`
@@ -255,7 +263,7 @@ export function rollBackMove(record: RingRecord, move: Move, id = move.id): Plan
   return {
     record:
       move.stage === 'back' ? withMove(record, cancelled) : withStage(record, cancelled, 'back'),
-    reason: { code: 'move.reverting', ...getMoveValues(record, { ...move, nodes }) },
+    reason: { code: 'move.reverting', ...getMoveValues(record, narrowMove(move, nodes)) },
   }
 }
 
@@ -269,28 +277,18 @@ function withCancelledParts(move: Move, hostIds: readonly HostId[]): Move {
 
 /**
  * Reverts a cancelled movement whose new replicas are not read. A batch with parts that are still
- * wanted returns to `prepare` with those.
+ * wanted returns to `prepare` with those (see `withdrawal.ts`).
  */
 function revertCancelled(record: RingRecord, move: Move): PlanStep {
-  const parts = move.batch?.parts.filter(({ isCancelled }) => !isCancelled) ?? []
-  const nodes = parts.map(({ hostId }) => hostId)
-  const cancelled = { ...move, nodes: move.nodes.filter((hostId) => !nodes.includes(hostId)) }
+  const nodes = listRemainingNodes(record, move)
+  const cancelled = narrowMove(
+    move,
+    move.nodes.filter((hostId) => !nodes.includes(hostId)),
+  )
   const reason = { code: 'move.cancelled', ...getMoveValues(record, cancelled) } as const
   const reverted = revertMove(record, cancelled)
-  if (move.batch === undefined || parts.length === 0) return { record: reverted, reason }
-  const epoch = record.epoch + 1
-  const newTokens = getNewTokens(record, move)
-  const withdrawn = record.members
-    .filter(({ hostId }) => cancelled.nodes.includes(hostId))
-    .map((member) => ({ epoch, member: { ...member, tokens: newTokens.get(member.hostId) ?? [] } }))
-  const rest: Move = {
-    ...move,
-    nodes,
-    tokens: move.tokens.filter(({ hostId }) => nodes.includes(hostId)),
-    stage: 'prepare',
-    since: epoch,
-    batch: { parts, withdrawn: [...move.batch.withdrawn, ...withdrawn] },
-  }
+  if (nodes.length === 0) return { record: reverted, reason }
+  const rest = continueBatch(record, move, nodes)
   return { record: { ...reverted, moves: [...reverted.moves, rest] }, reason }
 }
 

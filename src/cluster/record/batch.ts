@@ -1,8 +1,10 @@
 /**
- * Reads the batches in a ring record. A batch is one range movement in which several nodes join, or
- * several nodes leave. Replicas, barriers and streaming see only the whole movement. Requests and
- * operators see one part per node, which has the ID of its request and can be cancelled alone.
+ * Reads the batches in a ring record. A batch is one range movement in which several nodes join or
+ * leave, and an exchange is a batch with both. Replicas, barriers and streaming see only the whole
+ * movement. Requests and operators see one part per node, which has the ID of its request and can be
+ * cancelled alone.
  */
+import { assert } from '../../base/assert.js'
 import { memoize } from '../../base/cache.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Move, RingRecord } from './record.js'
@@ -11,8 +13,36 @@ import type { Move, RingRecord } from './record.js'
  * What one request asked for: a node's part of a batch, or any other movement in full. Ranges and
  * replicas must be computed from `whole`.
  */
-export interface MovePart extends Omit<Move, 'batch'> {
+export interface MovePart extends Omit<Move, 'batch' | 'kind'> {
+  readonly kind: Exclude<Move['kind'], 'exchange'>
   readonly whole: Move
+}
+
+/** Returns the nodes that a movement adds to the ring. */
+export function getJoiningHosts({ kind, nodes, by, tokens }: Move): readonly HostId[] {
+  if (kind === 'join') return nodes
+  if (kind === 'exchange') return tokens.map(({ hostId }) => hostId)
+  return by === '' ? [] : [by]
+}
+
+/** Returns the nodes that a movement decommissions. */
+export function getLeavingHosts(move: Move): readonly HostId[] {
+  if (move.kind !== 'exchange') return move.kind === 'leave' ? move.nodes : []
+  const joining = new Set(getJoiningHosts(move))
+  return move.nodes.filter((hostId) => !joining.has(hostId))
+}
+
+/** Returns the kind of a batch with these nodes, of which the joining ones have tokens. */
+export function getBatchKind({ nodes, tokens }: Pick<Move, 'nodes' | 'tokens'>): Move['kind'] {
+  if (tokens.length === 0) return 'leave'
+  return tokens.length === nodes.length ? 'join' : 'exchange'
+}
+
+/** Returns what a batch does to some of its nodes. Any other movement is returned as it is. */
+export function narrowMove(move: Move, nodes: readonly HostId[]): Move {
+  if (move.batch === undefined) return move
+  const tokens = move.tokens.filter(({ hostId }) => nodes.includes(hostId))
+  return { ...move, kind: getBatchKind({ nodes, tokens }), nodes, tokens }
 }
 
 const splitMoves = memoize((moves: RingRecord['moves']) => moves.flatMap(splitMove))
@@ -32,16 +62,17 @@ export function findMoveParts(record: Pick<RingRecord, 'moves'>, id: string): Mo
  * are rolling back. The others are shown in `prepare`, to which they return.
  */
 export function splitMove(whole: Move): MovePart[] {
-  const { batch, ...move } = whole
-  if (batch === undefined) return [{ ...move, whole }]
-  return batch.parts.map(({ id, hostId, isCancelled }) => ({
-    ...move,
-    id,
-    nodes: [hostId],
-    tokens: move.tokens.filter((each) => each.hostId === hostId),
-    stage: move.stage === 'back' && !isCancelled ? 'prepare' : move.stage,
-    whole,
-  }))
+  const { batch, kind, ...move } = whole
+  if (batch === undefined) {
+    assert(kind !== 'exchange', 'an exchange is a batch')
+    return [{ ...move, kind, whole }]
+  }
+  return batch.parts.map(({ id, hostId, isCancelled }) => {
+    const tokens = move.tokens.filter((each) => each.hostId === hostId)
+    const stage = move.stage === 'back' && !isCancelled ? 'prepare' : move.stage
+    const partKind = tokens.length > 0 ? 'join' : 'leave'
+    return { ...move, id, kind: partKind, nodes: [hostId], tokens, stage, whole }
+  })
 }
 
 /**

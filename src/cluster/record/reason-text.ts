@@ -31,6 +31,8 @@ export function describeMovement({ kind, nodes, by, keyspace }: MoveValues): str
       return `join of ${names}`
     case 'leave':
       return `decommission of ${names}`
+    case 'exchange':
+      return `exchange of ${names} for ${by}`
     case 'remove':
       return `removal of ${names}`
     case 'replace':

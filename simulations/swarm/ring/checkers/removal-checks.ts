@@ -15,7 +15,7 @@ import {
 } from '../../../../src/cluster/change-request.js'
 import type { Ballot } from '../../../../src/cluster/changes/wire/message.js'
 import type { RingMessage } from '../../../../src/cluster/changes/wire/message.js'
-import { listMoveParts } from '../../../../src/cluster/record/batch.js'
+import { getJoiningHosts, listMoveParts } from '../../../../src/cluster/record/batch.js'
 import { hasFeature } from '../../../../src/cluster/record/features.js'
 import { digestHex } from '../../../../src/cluster/record/digest.js'
 import { decodeRecord, type EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
@@ -25,7 +25,6 @@ import {
   getRingVoters,
   type RingRecord,
 } from '../../../../src/cluster/record/record.js'
-import { getJoiningHosts } from '../../../../src/cluster/plan/move-effects.js'
 import { createVoterRollback } from '../../../../src/cluster/changes/requests/cancel-requests.js'
 import type { HostId } from '../../../../src/gossip/identity.js'
 import type { Exemptions } from '../../../checkers/exemptions.js'

@@ -2,6 +2,7 @@
  * The kinds and states of nodes, the operations, and which pairs of the two a run has reached. A
  * feature is usually written with only the default node in mind, so its faults hide in these pairs.
  */
+import { listMoveParts } from '../../../../src/cluster/record/batch.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import type { Move } from '../../../../src/cluster/record/record.js'
 import type { VirtualHost } from '../../../engine/host.js'
@@ -121,7 +122,8 @@ export class CombinationTracker {
 
   /** Records the movements of the newest ring record. */
   recordMovements(): void {
-    for (const { kind } of this.context.newest?.moves ?? []) this.record(kind)
+    for (const { kind } of listMoveParts({ moves: this.context.newest?.moves ?? [] }))
+      this.record(kind)
   }
 }
 

@@ -5,11 +5,10 @@
  */
 import type { Millis } from '../../../../src/base/machine.js'
 import type { HostId } from '../../../../src/gossip/identity.js'
-import { getJoiningHosts } from '../../../../src/cluster/plan/move-effects.js'
 import { getAffectedReplicas } from '../../../../src/cluster/plan/affected-ranges.js'
 import { listReplications, getTokenRing } from '../../../../src/cluster/plan/layout.js'
 import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.js'
-import { listMoveParts } from '../../../../src/cluster/record/batch.js'
+import { getJoiningHosts, listMoveParts } from '../../../../src/cluster/record/batch.js'
 import {
   findRingMember,
   getRingVoters,

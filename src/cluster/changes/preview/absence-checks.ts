@@ -6,7 +6,7 @@ import { indexAcks, EMPTY_PLANNER_INPUTS } from '../../plan/plan.js'
 import type { BlockedChange, PlannerResult } from '../../plan/planner-result.js'
 import { findRequiredAbsentNodes, isIrrevocable } from '../../plan/barriers.js'
 import { createCommandStep } from '../../plan/step.js'
-import { selectPartsOf } from '../../record/batch.js'
+import { getLeavingHosts, selectPartsOf } from '../../record/batch.js'
 import {
   isEligibleVoter,
   majority,
@@ -95,7 +95,7 @@ function predictVoters(
   // The planner itself keeps a live majority when it changes a committee.
   if (after.committee.length > 0) return getRingVoters(after)
   const departing = new Set(
-    after.moves.flatMap((move) => (['leave', 'remove'].includes(move.kind) ? move.nodes : [])),
+    after.moves.flatMap((move) => (move.kind === 'remove' ? move.nodes : getLeavingHosts(move))),
   )
   // A leave may complete before the removal of dead members does.
   return after.members

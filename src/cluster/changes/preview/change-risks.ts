@@ -10,6 +10,7 @@ import { formatBytes } from '../../../base/quantity.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { createChangeRequest, NO_AUTHOR, type RingChange } from '../../change-request.js'
 import { listShortages } from '../../plan/shortages.js'
+import { getJoiningHosts, getLeavingHosts } from '../../record/batch.js'
 import { describeReason } from '../../record/reason-text.js'
 import { getNodeName, type RingRecord } from '../../record/record.js'
 import { estimateIncomingBytes, listNewMoves } from './dry-run.js'
@@ -39,10 +40,12 @@ type Loads = ReadonlyMap<HostId, MemberLoad>
 export function findChangeRisks(before: RingRecord, after: RingRecord, loads: Loads): ChangeRisk[] {
   const moves = listNewMoves(before, after)
   if (moves.length === 0) return []
-  const departing = moves.flatMap(({ kind, nodes }) =>
-    kind === 'leave' || kind === 'remove' ? nodes : [],
+  const departing = moves.flatMap((move) =>
+    move.kind === 'remove' ? move.nodes : getLeavingHosts(move),
   )
-  const shortages = listShortages(before, departing).map((shortage): ChangeRisk => {
+  const joining = moves.filter(({ kind }) => kind === 'exchange').flatMap(getJoiningHosts)
+  const joiners = after.members.filter(({ hostId }) => joining.includes(hostId))
+  const shortages = listShortages(before, departing, joiners).map((shortage): ChangeRisk => {
     const { keyspace, dc } = shortage
     const code = shortage.code === 'leave.too-few-nodes' ? 'too-few-nodes' : 'too-few-racks'
     return { code, what: describeReason(shortage), keyspace, dc }

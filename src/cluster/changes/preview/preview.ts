@@ -9,13 +9,15 @@ import {
   createChangeRequest,
   getRemovedHosts,
   NO_AUTHOR,
+  type ChangeRequest,
   type RingChange,
 } from '../../change-request.js'
 import { EMPTY_PLANNER_INPUTS, getPlan, withDownMembers } from '../../plan/plan.js'
 import type { BlockedChange } from '../../plan/planner-result.js'
-import { getJoiningHosts } from '../../plan/move-effects.js'
+import { precheckJoin } from '../../plan/membership.js'
+import { hasFeature } from '../../record/features.js'
 import type { RequestDecision } from '../../plan/step.js'
-import { listMoveParts } from '../../record/batch.js'
+import { getJoiningHosts, listMoveParts } from '../../record/batch.js'
 import { encodeRecord, type EncodedRecord } from '../../record/record-codec.js'
 import { findRingMember, type Move, type RingRecord } from '../../record/record.js'
 import type { PlanReason } from '../../record/reason.js'
@@ -87,6 +89,26 @@ export function previewChange(
     )
   const why = decisions.map((each) => describePlannedReason(each.reason)).join('; ')
   return { kind: 'done', record: next.record, why, reason: last.reason }
+}
+
+/**
+ * Returns changes with the pending joins that would share their movement. A decommission must be
+ * previewed with them, because it may be possible only as part of an exchange.
+ */
+export function withPendingJoins(
+  changes: readonly RingChange[],
+  record: RingRecord,
+  pending: readonly ChangeRequest[],
+  isAbsent: HostPredicate,
+): readonly RingChange[] {
+  const isExchangeable = hasFeature(record.features, 'exchanges') && record.keyspaces.length > 0
+  if (!isExchangeable || changes.every(({ kind }) => kind !== 'leave')) return changes
+  const joiners = pending
+    .flatMap(({ change }) => (change.kind === 'join' ? [change.who] : []))
+    .filter((who) => who.tokens > 0 && !isAbsent(who.hostId))
+    .filter((who) => precheckJoin(record, who) === undefined)
+  const unique = new Map(joiners.map((who) => [who.hostId, who]))
+  return [...[...unique.values()].map((who) => ({ kind: 'join', who }) as const), ...changes]
 }
 
 /**

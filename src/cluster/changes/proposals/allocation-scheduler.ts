@@ -9,7 +9,12 @@
 import { BoundedMap } from '../../../base/bounded-map.js'
 import { NEVER, type Millis } from '../../../base/machine.js'
 import type { ChangeRequest } from '../../change-request.js'
-import { allocateAhead, findCostlyJoins, MAX_CACHED_ALLOCATIONS } from '../../plan/batches.js'
+import {
+  allocateAhead,
+  findCostlyJoins,
+  findExchangeableLeaves,
+  MAX_CACHED_ALLOCATIONS,
+} from '../../plan/batches.js'
 import { sortRequests } from '../../plan/plan.js'
 import { deferBatch } from '../../plan/stages.js'
 import type { EncodedRecord } from '../../record/record-codec.js'
@@ -28,8 +33,8 @@ type Purpose = 'proposal' | 'validation'
 interface Batch {
   readonly key: string
   readonly parent: EncodedRecord
-  /** In plan order. */
-  readonly joins: readonly ChangeRequest[]
+  /** The joins, and the leaves that share their movement, in plan order. */
+  readonly requests: readonly ChangeRequest[]
   purpose: Purpose
   allocatedNodes: number
 }
@@ -62,13 +67,14 @@ export class AllocationScheduler {
     now: Millis,
   ): boolean {
     const { record } = parent
-    const joins = sortRequests(findCostlyJoins(record, requests), record)
+    const joins = findCostlyJoins(record, requests)
     if (joins.length === 0 || deferBatch(record) !== undefined) return true
-    const key = joins.map(({ id }) => id).join()
+    const batched = sortRequests([...joins, ...findExchangeableLeaves(record, requests)], record)
+    const key = batched.map(({ id }) => id).join()
     if (this.completed.has(key)) return true
     if (this.batch?.purpose === 'validation') return false
     if (this.batch?.key === key) this.batch.purpose = purpose
-    else this.batch = { key, parent, joins, purpose, allocatedNodes: 0 }
+    else this.batch = { key, parent, requests: batched, purpose, allocatedNodes: 0 }
     this.wakeAt = Math.min(this.wakeAt, now + STEP_INTERVAL_MS)
     return false
   }
@@ -78,8 +84,8 @@ export class AllocationScheduler {
     const { batch } = this
     if (batch === undefined || now < this.wakeAt) return false
     this.steps++
-    if (batch.allocatedNodes < batch.joins.length) {
-      allocateAhead(batch.parent, batch.joins, ++batch.allocatedNodes)
+    if (batch.allocatedNodes < batch.requests.length) {
+      allocateAhead(batch.parent, batch.requests, ++batch.allocatedNodes)
       this.wakeAt = now + STEP_INTERVAL_MS
       return false
     }

@@ -10,7 +10,7 @@ import type { Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { ChangeRequest } from '../../change-request.js'
 import { parseClusterSettings } from '../../cluster-settings.js'
-import { isBatchable } from '../../plan/batches.js'
+import { getBatchGroup, isBatchable } from '../../plan/batches.js'
 import type { BlockedChange } from '../../plan/planner-result.js'
 import { describeWait, type WaitReason } from '../../plan/wait-reasons.js'
 import type { RingRecord } from '../../record/record.js'
@@ -44,10 +44,11 @@ export function findHeldRequests(
       change.kind === 'leave' ? !isEphemeral(change.hostId) : change.kind === 'join',
     )
     .sort((a, b) => getFirstSeenAt(a.id) - getFirstSeenAt(b.id))
-  return [...groupBy(requests, ({ change }) => change.kind).values()].flatMap((ofKind) => {
-    const batchable = ofKind.filter((request) => isBatchable(request, record))
+  const groups = groupBy(requests, (request) => getBatchGroup(request, record))
+  return [...groups.values()].flatMap((ofGroup) => {
+    const batchable = ofGroup.filter((request) => isBatchable(request, record))
     const gathering = findGathering(batchable, record, view)
-    const ready = ofKind.filter((request) => !gathering.requests.includes(request))
+    const ready = ofGroup.filter((request) => !gathering.requests.includes(request))
     return [
       ...block(gathering.requests, gathering.reason),
       ...block(ready.slice(countPlannable(ready)), { code: 'wait.earlier-requests' }),
@@ -88,7 +89,7 @@ function findGathering(
   }
 }
 
-/** Returns how many of the first requests, all of one kind, fit into one plan. */
+/** Returns how many of the first requests, all of one batch group, fit into one plan. */
 function countPlannable(requests: readonly ChangeRequest[]): number {
   let tokens = 0
   const firstExcess = requests.findIndex(({ change }, i) => {

@@ -269,12 +269,9 @@ export class Proposals {
     const all = findCostlyJoins(current.record, pending)
     // The end of a movement is proposed without requests, so their tokens would be discarded.
     if (all.length === 0 || completesAllMoves(current, acks)) return all
-    const joins = findCostlyJoins(
-      current.record,
-      this.selector.listPlannable(current, pending, now),
-    )
-    const late = this.allocations.chooseBatch(joins)
-    const batch = joins.filter((join) => !late.includes(join))
+    const plannable = this.selector.listPlannable(current, pending, now)
+    const late = this.allocations.chooseBatch(findCostlyJoins(current.record, plannable))
+    const batch = plannable.filter((request) => !late.includes(request))
     return this.allocations.prepare(current, batch, 'proposal', now) ? late : 'allocating'
   }
 

@@ -22,7 +22,7 @@ import {
   isRolledBackByVoters,
 } from './cancel-requests.js'
 import { isGossipedByPeer } from './pending-requests.js'
-import { expandChange, previewChange } from '../preview/preview.js'
+import { expandChange, previewChange, withPendingJoins } from '../preview/preview.js'
 import type { RequestContext } from './request-context.js'
 import { hasSameSubject, isAutomatic, isOverwrittenBy, isSameChange } from './request-predicates.js'
 
@@ -46,7 +46,8 @@ export function submitChange(
 ): SubmitResult {
   const { self, peers, local, pending } = context
   const { record } = current
-  const prediction = previewChange(withCurrentNames(current, peers), change, self)
+  const together = withPendingJoins([change], record, pending.all, (id) => !peers.isPresent(id))
+  const prediction = previewChange(withCurrentNames(current, peers), together, self)
   const conflicting = [...local.undecided, ...pending.all].filter((other) =>
     hasSameSubject(other.change, change),
   )

@@ -27,8 +27,7 @@ import { findLostLockQuorum, LOCK_VOTERS_STAMP } from '../../plan/lock-voters.js
 import { sortByRank } from '../../plan/member-rank.js'
 import { indexAcks, EMPTY_PLANNER_INPUTS } from '../../plan/plan.js'
 import { cannotCompleteWithout } from '../../plan/barriers.js'
-import { getJoiningHosts } from '../../plan/move-effects.js'
-import { listMoveParts, selectPartsOf } from '../../record/batch.js'
+import { getJoiningHosts, listMoveParts, selectPartsOf } from '../../record/batch.js'
 import { hasFeature } from '../../record/features.js'
 import {
   isEligibleVoter,

@@ -15,7 +15,7 @@ import { diffPlacements } from '../../../ring/transfer.js'
 import { getMovePlacements } from '../../plan/affected-ranges.js'
 import { sortUnique } from '../../../base/sort-unique.js'
 import { withMembers } from '../../plan/move-effects.js'
-import { listStreamIds, listWithdrawalEpochs } from '../../record/batch.js'
+import { getBatchKind, listStreamIds, listWithdrawalEpochs } from '../../record/batch.js'
 import { getKeyspaceLabel, type Move, type RingRecord } from '../../record/record.js'
 import { getTaskKey, type PendingStream, type RangeStreamTask } from '../../ring-event.js'
 
@@ -58,10 +58,17 @@ function undoWithdrawal([record, move]: MoveVersion, epoch: number): MoveVersion
     each.epoch === epoch ? [each.member] : [],
   )
   const nodes = sortUnique([...move.nodes, ...members.map(({ hostId }) => hostId)])
-  if (move.kind === 'leave') return [record, { ...move, nodes }]
-  const joiners = members.map((member) => ({ ...member, tokens: [] }))
-  const tokens = [...move.tokens, ...members.map(({ hostId, tokens }) => ({ hostId, tokens }))]
-  return [withMembers(record, joiners), { ...move, nodes, tokens }]
+  const joiners = members.filter(({ state }) => state === 'joining')
+  // One record can give a node other tokens and then withdraw it, so its first entry counts.
+  const entries = [...move.tokens, ...joiners.toReversed()]
+  const tokens = [
+    ...new Map(entries.map(({ hostId, tokens }) => [hostId, { hostId, tokens }])).values(),
+  ]
+  const restored = joiners.map((member) => [member.hostId, { ...member, tokens: [] }] as const)
+  return [
+    joiners.length === 0 ? record : withMembers(record, [...new Map(restored).values()]),
+    { ...move, kind: getBatchKind({ nodes, tokens }), nodes, tokens },
+  ]
 }
 
 /** Returns the ranges whose new replicas differ between two versions, by keyspace label. */

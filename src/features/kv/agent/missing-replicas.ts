@@ -1,6 +1,7 @@
 /** Explains a request that failed because a row has too few replicas for its consistency level. */
 import { isLocalLevel, type ConsistencyLevel } from '../../../base/consistency-level.js'
 import { command, msg, type StructuredMessage } from '../../../base/message.js'
+import { listMoveParts } from '../../../cluster/record/batch.js'
 import { findRingMember, type RingRecord } from '../../../cluster/record/record.js'
 import type { Replication } from '../../../ring/replication.js'
 import type { AckShortfall } from '../core/requests/consistency.js'
@@ -49,7 +50,7 @@ export function adviseOnTooFewReplicas({
   if (next !== undefined && !namesDatacenter(next, dc))
     return msg`Keyspace ${keyspace} will have no replicas in ${dc} after the change in progress. Send
       the request to an agent in a datacenter that keeps replicas.`
-  const isJoining = record.moves.some(
+  const isJoining = listMoveParts(record).some(
     ({ kind, nodes }) =>
       kind === 'join' && nodes.some((id) => findRingMember(record, id)?.dc === dc),
   )

@@ -1,0 +1,126 @@
+/**
+ * Passes the tokens of leaving nodes to the nodes that join in the same movement. A node that takes
+ * over all tokens of another in its rack takes over exactly its replicas, so no other node gains or
+ * loses data, and the ring stays as even as it was.
+ */
+import { assertDefined, at } from '../base/assert.js'
+import { resolveCollisions, type TokenRequest } from './allocate.js'
+import { findBalancingDomains } from './balancing-domain.js'
+import { getWeight, withoutTokens, type Member, type TokenAssignment } from './member.js'
+import { collectOtherRackTokens } from './other-rack-tokens.js'
+import type { Replication } from './replication.js'
+import { Ring } from './ring.js'
+import { createGapWindow, TokenPlacer } from './token-placer.js'
+import { compareTokens, type Token } from './token.js'
+import { createZone } from './zone.js'
+
+/** Trying every gap for more tokens than this takes long, and gains little. */
+const MAX_THOROUGH_TOKENS = 63
+
+interface Heir {
+  readonly member: Member
+  readonly count: number
+  readonly tokens: Token[]
+  /** The part of its weight that the inherited tokens do not cover. */
+  weightLeft: number
+}
+
+interface Donor {
+  readonly member: TokenAssignment
+  tokensLeft: readonly Token[]
+}
+
+/**
+ * Returns the joining nodes that inherit tokens, with those tokens. A node inherits no more than
+ * its token count and its weight allow. The result does not depend on the order of the arguments.
+ *
+ * @param remaining the ring without the leaving nodes
+ */
+export function inheritTokens(
+  remaining: Ring,
+  replication: Replication,
+  requests: readonly Required<TokenRequest>[],
+  leavers: readonly TokenAssignment[],
+): TokenAssignment[] {
+  if (leavers.length === 0) return []
+  const heirs = requests
+    .map(({ joiner, count }): Heir => {
+      return { member: joiner, count, tokens: [], weightLeft: getWeight(joiner) }
+    })
+    .sort(compareMembers)
+  const donors = leavers
+    .map((member): Donor => ({ member, tokensLeft: member.tokens }))
+    .sort(compareMembers)
+  const joiners = heirs.map(({ member }) => ({ ...withoutTokens(member), tokens: [] }))
+  const domains = findBalancingDomains(
+    Ring.of([...remaining.claims(), ...joiners]),
+    replication,
+    ...joiners.map(({ id }) => id),
+  )
+  const racksWithOwnReplica = new Set(
+    domains.flatMap(({ nodes, rack }) => (rack === undefined ? [] : nodes.map(({ id }) => id))),
+  )
+  const isSameRack = ({ member: a }: Heir, { member: b }: Donor): boolean =>
+    a.dc === b.dc && a.rack === b.rack
+  const preferences: readonly ((heir: Heir, donor: Donor) => boolean)[] = [
+    (heir, donor) => isSameRack(heir, donor) && getWeight(heir.member) === getWeight(donor.member),
+    isSameRack,
+    // A rack that holds one replica of every range divides it among its own nodes only.
+    ({ member: a }, { member: b }) => a.dc === b.dc && !racksWithOwnReplica.has(a.id),
+  ]
+  for (const fits of preferences)
+    for (const heir of heirs) for (const donor of donors) if (fits(heir, donor)) pass(donor, heir)
+  return heirs
+    .filter(({ tokens }) => tokens.length > 0)
+    .map(({ member, tokens }) => ({ ...withoutTokens(member), tokens: tokens.sort(compareTokens) }))
+}
+
+function compareMembers(a: Heir | Donor, b: Heir | Donor): number {
+  return a.member.id < b.member.id ? -1 : 1
+}
+
+/** Passes as many tokens as the heir can take, evenly spaced among those that are left. */
+function pass(donor: Donor, heir: Heir): void {
+  const { member, tokensLeft } = donor
+  const weightPerToken = getWeight(member) / member.tokens.length
+  const count = Math.min(
+    tokensLeft.length,
+    heir.count - heir.tokens.length,
+    Math.round(heir.weightLeft / weightPerToken),
+  )
+  if (count <= 0) return
+  const passed = new Set(
+    Array.from({ length: count }, (_, i) =>
+      at(tokensLeft, Math.floor((i * tokensLeft.length) / count)),
+    ),
+  )
+  heir.tokens.push(...passed)
+  heir.weightLeft -= count * weightPerToken
+  donor.tokensLeft = tokensLeft.filter((token) => !passed.has(token))
+}
+
+/** Returns the ring in which an heir has all its tokens. Those that it has inherited stay in place. */
+export function completeTokens(
+  ring: Ring,
+  replication: Replication,
+  { joiner, count }: Required<TokenRequest>,
+): Ring {
+  const inherited = ring.tokensOf(joiner.id)
+  const missing = count - inherited.length
+  if (missing === 0) return ring
+  const isJoiner = ({ id }: Member): boolean => id === joiner.id
+  const domain = assertDefined(
+    findBalancingDomains(ring, replication).find(({ nodes }) => nodes.some(isJoiner)),
+    "the heir's balancing domain",
+  )
+  const zone = createZone(ring, domain, missing)
+  const placed = new TokenPlacer(
+    zone,
+    zone.nodes.findIndex(isJoiner),
+    missing,
+    collectOtherRackTokens(ring, domain),
+    missing > MAX_THOROUGH_TOKENS ? createGapWindow() : undefined,
+  ).placeAll()
+  const tokens = [...inherited, ...resolveCollisions(ring, placed)].sort(compareTokens)
+  return ring.with({ ...withoutTokens(joiner), tokens })
+}
