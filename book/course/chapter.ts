@@ -44,6 +44,8 @@ export interface Planted<File = unknown> {
   readonly bug: string
   /** A prefix of the title of the check that must fail. */
   readonly breaks: string
+  /** The name of the invariant, as the chapter's page states it, that the bug violates. */
+  readonly violates?: string
   /** Returns the chapter's file with the bug in it. */
   plant(file: File): unknown
 }
@@ -53,6 +55,17 @@ export interface Omission<File = unknown> extends Planted<File> {
   readonly idea: string
   /** The heading under which the chapter explains the idea. The check in `breaks` points to it. */
   readonly section: string
+}
+
+/**
+ * A version that the text has the reader write and then repair. It has its own mistake, and those of
+ * all later drafts.
+ */
+export interface Draft<File = unknown> extends Planted<File> {
+  /** The heading under which the chapter repairs it. */
+  readonly section: string
+  /** Matches the failure that the reader sees, and its quotation in that section. */
+  readonly sees: RegExp
 }
 
 export interface ChapterPart<File = unknown> {
@@ -85,6 +98,7 @@ export interface Chapter<File = unknown> {
   readonly checks: readonly AnyCheck[]
   readonly omission: Omission<File>
   readonly planted: readonly Planted<File>[]
+  readonly drafts?: readonly Draft<File>[]
 }
 
 /** Type-checks a chapter against the exports of its solution. */

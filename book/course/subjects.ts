@@ -57,8 +57,19 @@ export async function planted(of: number, bug: Planted): Promise<Written> {
   return writtenBy(all, files.set(last, bug.plant(files.get(last))))
 }
 
-/** What `--as` names: the chapter's omission for `naive`, and otherwise the book's solution. */
+/** The version of a chapter's file that still has the mistakes of this draft and all later ones. */
+export function drafted({ number, drafts = [] }: Chapter, index: number): Promise<Written> {
+  const mistakes = drafts.slice(index)
+  const [first] = mistakes
+  if (first === undefined) throw new Mistake(`Chapter ${number} has ${drafts.length} drafts.`)
+  const plant = (file: unknown): unknown => mistakes.reduceRight((it, each) => each.plant(it), file)
+  return planted(number, { ...first, plant })
+}
+
+/** What `--as` names: `naive` for the omission, a draft such as `draft-1`, or else the solution. */
 export function shownAs(name: string, chapter: Chapter): Promise<Written> {
+  const draft = /^draft-([1-9]\d*)$/.exec(name)?.[1]
+  if (draft !== undefined) return drafted(chapter, Number(draft) - 1)
   return name === 'naive' ? planted(chapter.number, chapter.omission) : shownFor(chapter)
 }
 

@@ -20,18 +20,20 @@ export async function perform(line: string): Promise<Answer> {
 }
 
 /**
- * Handles `CHAPTER --as solution`, which also draws the chapter's figure, and `CHAPTER --as naive`,
- * which checks the solution that omits the chapter's idea.
+ * Handles `CHAPTER --as solution`, which also draws the chapter's figure, and `CHAPTER --as naive`
+ * or `--as draft-1`, which check an incomplete solution.
  */
 async function checked([number, ...how]: readonly string[]): Promise<Answer> {
   const all = await chapters()
   const last = all.find((chapter) => String(chapter.number) === number)
-  const as = /^--as (solution|naive)$/.exec(how.join(' '))?.[1]
+  const as = /^--as (solution|naive|draft-1)$/.exec(how.join(' '))?.[1]
   if (last === undefined || as === undefined)
-    throw new Error(`${MINE} ${String(number)}: record a chapter with --as solution or --as naive`)
+    throw new Error(
+      `${MINE} ${String(number)}: record a chapter with --as solution, naive or draft-1`,
+    )
   const { lines } = await reportOf(last, [last], await shownAs(as, last))
   const text = `${lines.join('\n')}\n`
-  if (as === 'naive') return { text }
+  if (as !== 'solution') return { text }
   const svg = await figureOf(last, await solution(last.number))
   return { text, figure: { name: `mine-${last.number}.svg`, svg } }
 }

@@ -1,8 +1,8 @@
 /**
  * Tests each course chapter: the complete solution passes the checks with the output shown in the
- * book, the omission of the chapter's idea and each planted bug fail the expected check, and the
- * skeleton fails each new check. The checks also run against each intermediate solution and the
- * production node.
+ * book, the omission of the chapter's idea, each planted bug and each draft fail the expected check,
+ * and the skeleton fails each new check. The checks also run against each intermediate solution and
+ * the production node.
  */
 import { describe, expect, test } from '@jest/globals'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -20,7 +20,8 @@ import {
   withPart,
 } from '../../book/course/node-text.js'
 import { Log } from '../../book/course/solution/interfaces.js'
-import { earlier, ours, planted, shownFor, skeleton, solution } from '../../book/course/subjects.js'
+import { drafted, earlier, ours, planted } from '../../book/course/subjects.js'
+import { shownFor, skeleton, solution } from '../../book/course/subjects.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { sample } from '../harness/soak.js'
 import { allChapters, findFailedChecks } from './chapters.js'
@@ -94,10 +95,11 @@ test('the part list grows with each chapter and never restores a replaced part',
   ])
 })
 
-/** Returns the headings of a chapter's page. */
-function listHeadings(number: number): string[] {
+/** Returns the sections of a chapter's page by heading, each on one line. */
+function readSections(number: number): Map<string, string> {
   const page = readdirSync('book/src').find((name) => name.startsWith(`${number}-`))
-  return readFileSync(`book/src/${String(page)}`, 'utf8').match(/(?<=^##+ ).+/gm) ?? []
+  const sections = readFileSync(`book/src/${String(page)}`, 'utf8').split(/^##+ /m)
+  return new Map(sections.map((text) => [text.split('\n')[0] ?? '', text.replace(/\s+/g, ' ')]))
 }
 
 /** Results for the complete solution, cached by check description. */
@@ -106,7 +108,7 @@ const solutionResults = new Map<string, readonly Judged[]>()
 describe.each(
   allChapters.map((chapter) => [`${chapter.number} ${chapter.title}`, chapter] as const),
 )('%s', (_, chapter) => {
-  const { number, checks, omission, planted: bugs } = chapter
+  const { number, checks, omission, planted: bugs, drafts = [] } = chapter
   const currentChecks = checks.filter(
     (check) => (check.until ?? number) <= number && !isLargeClusterCheck(check),
   )
@@ -133,7 +135,7 @@ describe.each(
     expect(result).toMatch(/^ {2}FAIL (?!.*: it threw ")/)
     expect(question?.trim()).toBe(check?.question)
     expect(pointer).toContain(omission.section)
-    expect(listHeadings(number)).toContain(omission.section)
+    expect([...readSections(number).keys()]).toContain(omission.section)
   })
 
   test.each(bugs.map((bug) => [bug.bug, bug] as const))(
@@ -148,6 +150,18 @@ describe.each(
       ).not.toEqual([])
     },
   )
+
+  for (const [index, { bug, breaks, section, sees }] of drafts.entries())
+    test(`draft ${index + 1} fails as its section says: ${bug}`, async () => {
+      const selected = checks.filter(({ promise }) => promise.startsWith(breaks))
+      const failures = await findFailedChecks(await drafted(chapter, index), selected)
+      expect(failures).toEqual([expect.stringMatching(sees)])
+      expect(readSections(number).get(section)).toMatch(sees)
+      // Once the last draft that breaks a check is repaired, that check passes.
+      const later = drafts.slice(index + 1)
+      if (later.length > 0 && later.every((each) => each.breaks !== breaks))
+        expect(await findFailedChecks(await drafted(chapter, index + 1), selected)).toEqual([])
+    })
 
   test('the recorded figure matches a fresh run', async () => {
     const recorded = readFileSync(`book/src/figures/mine-${number}.svg`, 'utf8')

@@ -1,10 +1,11 @@
 /** Checks for chapter 25: quorum reads and writes, timestamps, and the epoch check. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type * as solution from '../solution/rows.js'
-import { chapterOf, type Check } from '../chapter.js'
+import { chapterOf, type Check, type Draft } from '../chapter.js'
 import { Clients } from '../clients.js'
 import type { Cluster } from '../given/cluster.js'
 import { isNewer, type Row } from '../given/row.js'
+import { feedRing, RingFeed } from '../ring-feed.js'
 
 /** Submits a request and runs until it ends. Returns the value read, `acked` or `failed`. */
 function perform(nodes: Cluster, by: string, operation: string, ...words: string[]): string {
@@ -147,6 +148,126 @@ const checksEpoch: Check = {
   },
 }
 
+/** n4 coordinates reads, and n1 to n3 are the replicas in every epoch. Only the check spreads rings. */
+const countsOneEpoch: Check = {
+  promise: 'responses from two epochs do not add up to a quorum',
+  question: 'One replica has responded, and then the ring changes. What is that response worth?',
+  shipped: false,
+  run: (subject, seed) => {
+    const { Rows } = subject.file('rows') as typeof solution
+    const nodes = subject.cluster(4, seed, {
+      parts: (start) => ({ ballot: new RingFeed(), rows: new Rows(start) }),
+    })
+    const feed = (epoch: number, ...to: string[]): void =>
+      feedRing(subject, nodes, { epoch, members: ['n1', 'n2', 'n3'], to })
+    feed(3, ...nodes.names)
+    if (perform(nodes, 'n4', 'write', 'breakfast', 'tea') !== 'acked')
+      return { ok: false, saw: 'a write within one epoch fails' }
+    feed(6, 'n1', 'n4')
+    if (perform(nodes, 'n4', 'read', 'breakfast') !== 'failed')
+      return { ok: false, saw: 'a replica that is behind was counted', node: 'n4' }
+    nodes.ask('n4', 'rows', 'read', 'across', 'breakfast')
+    nodes.run(500)
+    feed(9, 'n2', 'n4')
+    nodes.run(4000)
+    const isRead = nodes.told.some(({ event }) => event.kind === 'read' && event.id === 'across')
+    return isRead
+      ? { ok: false, saw: 'a response from before the change was counted', node: 'n4' }
+      : { ok: true, saw: 'each quorum has one epoch' }
+  },
+}
+
+const firstResponseWins: Draft<typeof solution> = {
+  bug: 'one response is a quorum',
+  violates: 'Freshness',
+  breaks: 'acknowledged writes survive',
+  section: 'Quorums',
+  sees: /stale reads/,
+  plant: ({ Rows }) => ({
+    Rows: class extends Rows {
+      override isEnough(): boolean {
+        return true
+      }
+    },
+  }),
+}
+
+const drafts: readonly Draft<typeof solution>[] = [
+  firstResponseWins,
+  {
+    bug: "the timestamp is the coordinator's clock",
+    violates: 'Freshness',
+    breaks: 'a later write wins',
+    section: 'Timestamps without clocks',
+    sees: /n2 wrote milk \(acked\), and the next read returned tea/,
+    plant: ({ Rows }) => ({
+      Rows: class extends Rows {
+        protected override begin(id: string, request: solution.Request, now: Millis): void {
+          const row = { ...request.row, time: now }
+          super.begin(id, request.isWrite ? { ...request, phase: 'write', row } : request, now)
+        }
+      },
+    }),
+  },
+  {
+    bug: 'a replica that missed a write is not reported',
+    breaks: 'with every message duplicated',
+    section: 'The third replica',
+    sees: /acked, then failed/,
+    plant: ({ Rows }) => ({
+      Rows: class extends Rows {
+        protected override expire(id: string, request: solution.Request): void {
+          super.expire(id, { ...request, isWrite: false })
+        }
+      },
+    }),
+  },
+  {
+    bug: 'the third replica is reported as soon as two have acknowledged',
+    breaks: 'two concurrent writes',
+    section: 'The third replica',
+    sees: /20 `missed` events/,
+    plant: ({ Rows }) => ({
+      Rows: class extends Rows {
+        override receive(from: Address, words: readonly string[], now: Millis): void {
+          super.receive(from, words, now)
+          const [, , id = ''] = words
+          const request = this.requests.get(id)
+          if (request?.isCompleted) this.expire(id, request)
+        }
+      },
+    }),
+  },
+  {
+    bug: 'a replica serves requests from another epoch',
+    violates: 'One ring per quorum',
+    breaks: 'a coordinator that missed',
+    section: 'The epoch check',
+    sees: /10 of 10 writes acknowledged, 10 lost/,
+    plant: ({ Rows }) => ({
+      Rows: class extends Rows {
+        protected override isOtherEpoch(): boolean {
+          return false
+        }
+      },
+    }),
+  },
+  {
+    bug: 'responses are kept when the ring changes',
+    violates: 'One ring per quorum',
+    breaks: 'responses from two epochs',
+    section: 'A ring change during a request',
+    sees: /a response from before the change was counted/,
+    plant: ({ Rows }) => ({
+      Rows: class extends Rows {
+        protected override onNewRing(): void {
+          // The responses stay.
+        }
+      },
+    }),
+  },
+]
+
 export const chapter = chapterOf<typeof solution>({
   number: 25,
   title: 'Quorum reads and writes',
@@ -164,32 +285,11 @@ export const chapter = chapterOf<typeof solution>({
     ordersConcurrentWrites,
     waitsForDisks,
     checksEpoch,
+    countsOneEpoch,
   ],
-  omission: {
-    idea: 'every read quorum overlaps every write quorum',
-    section: 'Quorums',
-    bug: 'one response is a quorum',
-    breaks: 'acknowledged writes survive',
-    plant: ({ Rows }) => ({
-      Rows: class extends Rows {
-        override isEnough(): boolean {
-          return true
-        }
-      },
-    }),
-  },
+  omission: { ...firstResponseWins, idea: 'every read quorum overlaps every write quorum' },
+  drafts,
   planted: [
-    {
-      bug: "the timestamp is the coordinator's clock",
-      breaks: 'a later write wins',
-      plant: ({ Rows }) => ({
-        Rows: class extends Rows {
-          protected override pickTimestamp(_newest: Row, now: Millis): number {
-            return now
-          }
-        },
-      }),
-    },
     {
       bug: 'a replica does not acknowledge a write that is older than its own version',
       breaks: 'two concurrent writes',
@@ -202,18 +302,20 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'a replica serves requests from another epoch',
-      breaks: 'a coordinator that missed',
+      bug: 'a replica serves requests from a later epoch',
+      violates: 'One ring per quorum',
+      breaks: 'responses from two epochs',
       plant: ({ Rows }) => ({
         Rows: class extends Rows {
-          protected override isOtherEpoch(): boolean {
-            return false
+          protected override isOtherEpoch(epoch: number): boolean {
+            return epoch < this.ring.epoch
           }
         },
       }),
     },
     {
       bug: 'a replica acknowledges a write before it is durable',
+      violates: 'Durability',
       breaks: 'with every message duplicated',
       plant: ({ Rows }) => ({
         Rows: class extends Rows {

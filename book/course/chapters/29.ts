@@ -2,7 +2,7 @@
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import type * as solution from '../solution/lease.js'
-import { chapterOf, type Check, type Verdict } from '../chapter.js'
+import { chapterOf, type Check, type Draft, type Verdict } from '../chapter.js'
 import type { Cluster, MakeCluster } from '../given/cluster.js'
 import type { Start } from '../given/node.js'
 import { feedRing, RingFeed } from '../ring-feed.js'
@@ -66,20 +66,20 @@ function findViolation(terms: readonly Term[], invariant: Invariant): Verdict | 
 }
 
 /**
- * Partitions three successive leaders, each with a clock 2 % slower than the others. The last
- * responses to the second one are delayed. All other nodes restart when the third is partitioned.
+ * Partitions three successive leaders. The last responses to the first are delayed, all other nodes
+ * restart when the second is partitioned, and the third has a slow clock. That is the order in which
+ * the chapter treats these faults, because only the first violation is reported.
  */
 function runFailovers(cluster: MakeCluster, seed: number): Term[] {
   const random = Random.from(seed)
   const nodes = cluster(NODE_COUNT, seed)
   nodes.run(5000)
-  for (const extraFault of ['none', 'late responses', 'restarts']) {
+  for (const extraFault of ['late responses', 'restarts', 'drift']) {
     const leader = findLeader(nodes)
     const others = nodes.names.filter((name) => name !== leader)
     const before = random.between(1500, 2500)
     const span = OUTAGE_MS
-    nodes.fault({ kind: 'drift', nodes: [leader], rate: 0.99, span: before + span })
-    nodes.fault({ kind: 'drift', nodes: others, rate: 1.01, span: before + span })
+    if (extraFault === 'drift') slowClock(nodes, leader, before + span)
     if (extraFault === 'late responses')
       nodes.fault({ kind: 'lag', from: others, to: [leader], by: 2000, span: before })
     nodes.run(before)
@@ -103,10 +103,18 @@ function runContestedElection(cluster: MakeCluster, seed: number): Term[] {
   return getTerms(nodes).filter(({ leader, start }) => leader !== paused || start > pausedAt)
 }
 
+/** Lets the clock of one node run 4 % slower than all others. */
+function slowClock(nodes: Cluster, slow: string, span: Millis): void {
+  const others = nodes.names.filter((name) => name !== slow)
+  nodes.fault({ kind: 'drift', nodes: [slow], rate: 0.98, span })
+  nodes.fault({ kind: 'drift', nodes: others, rate: 1.02, span })
+}
+
 /** Partitions the first leader as soon as it is elected, before it can renew its lease. */
 function runEarlyPartition(cluster: MakeCluster, seed: number): Term[] {
   const nodes = cluster(3, seed)
   while (nodes.now < 5000 && getTerms(nodes).length === 0) nodes.run(10)
+  slowClock(nodes, findLeader(nodes), 5000)
   nodes.fault({ kind: 'partition', sides: [[findLeader(nodes)]], span: 5000 })
   nodes.run(5000)
   return getTerms(nodes)
@@ -148,6 +156,13 @@ const failsOver: Check = {
   },
 }
 
+/** Keeps a voter down during the first election. A close election has that effect only by luck. */
+function electWithout(nodes: Cluster, absent: string): void {
+  nodes.fault({ kind: 'crash', nodes: [absent] })
+  while (nodes.now < 30_000 && getTerms(nodes).length === 0) nodes.run(500)
+  nodes.fault({ kind: 'start', nodes: [absent] })
+}
+
 const toleratesOneVoterDown: Check = {
   promise: 'the leader keeps its lease while any one other voter is down',
   question: 'A voter voted for a losing candidate, or was down. When does it support the leader?',
@@ -156,6 +171,7 @@ const toleratesOneVoterDown: Check = {
     let lost = 0
     for (let run = 0; run < 5; run++) {
       const nodes = cluster(3, seed * 100 + run, { link: SLOW_LINK })
+      if (run === 0) electWithout(nodes, 'n3')
       nodes.run(6000)
       if (getTerms(nodes).length === 0) return { ok: false, saw: 'no leader', at: nodes.now }
       const leader = findLeader(nodes)
@@ -172,7 +188,7 @@ const toleratesOneVoterDown: Check = {
 }
 
 const hasOneLeader: Check = {
-  promise: 'leases never overlap, despite 2 % clock drift, late responses and voter restarts',
+  promise: 'leases never overlap, despite 4 % clock drift, late responses and voter restarts',
   question: 'From which moment does the leader count its lease, and from which does a voter?',
   shipped: false,
   run: checkInvariant(noOverlap, 40),
@@ -250,7 +266,7 @@ const VOTER_STEPS: readonly VoterStep[] = [
 
 /** In a cluster, `free?` keeps most requests that a voter must reject from being sent at all. */
 const followsTable: Check = {
-  promise: 'the voter grants and rejects requests as the table says',
+  promise: "the voter grants and rejects requests by the chapter's rules",
   question: 'Is it bound to another node? Is the token above the highest that it has ever seen?',
   shipped: false,
   run: ({ file }) => {
@@ -271,16 +287,159 @@ const followsTable: Check = {
 
 /** Plants a bug in the voter of the book's solution. */
 function plantInVoter(addBug: (Voter: typeof solution.Voter) => typeof solution.Voter) {
-  return (file: typeof solution): unknown => ({
-    Lease: class extends file.Lease {
+  return (file: typeof solution): unknown => {
+    const Voter = addBug(file.Voter)
+    class Lease extends file.Lease {
       constructor(start: Start, rows: Rows) {
         super(start, rows)
-        const saved = start.disk.has('voted') ? this.voter.voted : undefined
-        this.voter = new (addBug(file.Voter))(saved, start.now)
+        this.voter = new Voter(start.disk.has('voted') ? this.voter.voted : undefined, start.now)
       }
-    },
-  })
+    }
+    return { Lease, Voter }
+  }
 }
+
+/** Plants a bug in the module of the book's solution. */
+function plantInLease(addBug: (Lease: typeof solution.Lease) => typeof solution.Lease) {
+  return ({ Lease, Voter }: typeof solution): unknown => ({ Lease: addBug(Lease), Voter })
+}
+
+const drafts: readonly Draft<typeof solution>[] = [
+  {
+    bug: 'a leader never steps down',
+    violates: 'Mutual exclusion',
+    breaks: 'leases never overlap',
+    section: 'A leader that is not told',
+    sees: /never steps down/,
+    plant: plantInLease(
+      (Lease) =>
+        class extends Lease {
+          protected override getLeaseEnd(): Millis {
+            return Infinity
+          }
+        },
+    ),
+  },
+  {
+    bug: 'a leader counts its lease from the response',
+    violates: 'Mutual exclusion',
+    breaks: 'leases never overlap',
+    section: 'Leases and clocks',
+    sees: /leads \d{4} ms before/,
+    plant: plantInLease(
+      (Lease) =>
+        class extends Lease {
+          protected override getLeaseEnd(_sentAt: Millis, now: Millis): Millis {
+            return super.getLeaseEnd(now, now)
+          }
+        },
+    ),
+  },
+  {
+    bug: 'a voter saves nothing',
+    violates: 'Rising tokens',
+    breaks: 'each leader has a higher',
+    section: 'A voter that restarts',
+    sees: /has token 1 after/,
+    plant: plantInLease(
+      (Lease) =>
+        class extends Lease {
+          protected override persistVote(then: () => void): void {
+            then()
+          }
+        },
+    ),
+  },
+  {
+    bug: 'a restarted voter is free at once',
+    violates: 'Mutual exclusion',
+    breaks: 'leases never overlap',
+    section: 'A voter that restarts',
+    sees: /leads \d{4} ms before/,
+    plant: plantInVoter(
+      (Voter) =>
+        class extends Voter {
+          constructor(saved: solution.Voted | undefined, now: Millis) {
+            super(saved, now - OUTAGE_MS)
+          }
+        },
+    ),
+  },
+  {
+    bug: 'a voter allows no margin for clock drift',
+    violates: 'Mutual exclusion',
+    breaks: 'leases never overlap',
+    section: 'Clock drift',
+    sees: /leads \d{1,3} ms before/,
+    plant: plantInVoter(
+      (Voter) =>
+        class extends Voter {
+          override isFree(now: Millis): boolean {
+            return super.isFree(now + 150)
+          }
+        },
+    ),
+  },
+  {
+    bug: 'a voter that voted for a losing candidate never supports the leader',
+    breaks: 'the leader keeps its lease',
+    section: 'The voter that chose the loser',
+    sees: /it stepped down in [1-5] of 5/,
+    plant: plantInVoter(
+      (Voter) =>
+        class extends Voter {
+          override renew(leader: Address, token: number, now: Millis): boolean {
+            return leader === this.voted.for && super.renew(leader, token, now)
+          }
+        },
+    ),
+  },
+  {
+    bug: 'messages from another epoch are handled',
+    violates: 'Mutual exclusion',
+    breaks: 'both invariants hold',
+    section: 'When the voters change',
+    sees: /never steps down/,
+    plant: plantInLease(
+      (Lease) =>
+        class extends Lease {
+          override receive(from: Address, words: readonly string[], now: Millis): void {
+            super.receive(from, words.with(1, String(this.rows.ring.epoch)), now)
+          }
+        },
+    ),
+  },
+  {
+    bug: 'new voters elect a leader without a grace period',
+    violates: 'Mutual exclusion',
+    breaks: 'both invariants hold',
+    section: 'When the voters change',
+    sees: /leads \d{4} ms before/,
+    plant: plantInLease(
+      (Lease) =>
+        class extends Lease {
+          protected override isInGracePeriod(): boolean {
+            return false
+          }
+        },
+    ),
+  },
+  {
+    bug: 'new voters start counting tokens from zero',
+    violates: 'Rising tokens',
+    breaks: 'both invariants hold',
+    section: 'When the voters change',
+    sees: /has token 1 after/,
+    plant: plantInLease(
+      (Lease) =>
+        class extends Lease {
+          protected override getTokenBase(): number {
+            return 0
+          }
+        },
+    ),
+  },
+]
 
 export const chapter = chapterOf<typeof solution>({
   number: 29,
@@ -302,7 +461,7 @@ export const chapter = chapterOf<typeof solution>({
   ],
   omission: {
     idea: 'a vote binds the voter until the lease has ended',
-    section: 'Leases and clocks',
+    section: 'A leader that is not told',
     bug: 'a majority elects a leader at any time',
     breaks: 'leases never overlap',
     plant: plantInVoter(
@@ -314,6 +473,7 @@ export const chapter = chapterOf<typeof solution>({
         },
     ),
   },
+  drafts,
   planted: [
     {
       bug: 'a voter responds before its vote is durable',
@@ -323,73 +483,6 @@ export const chapter = chapterOf<typeof solution>({
           protected override persistVote(then: () => void): void {
             super.persistVote(() => undefined)
             then()
-          }
-        },
-      }),
-    },
-    {
-      bug: 'messages from another epoch are handled',
-      breaks: 'both invariants hold',
-      plant: (file) => ({
-        Lease: class extends file.Lease {
-          override receive(from: Address, words: readonly string[], now: Millis): void {
-            super.receive(from, words.with(1, String(this.rows.ring.epoch)), now)
-          }
-        },
-      }),
-    },
-    {
-      bug: 'new voters elect a leader without a grace period',
-      breaks: 'both invariants hold',
-      plant: (file) => ({
-        Lease: class extends file.Lease {
-          protected override isInGracePeriod(): boolean {
-            return false
-          }
-        },
-      }),
-    },
-    {
-      bug: 'new voters start counting tokens from zero',
-      breaks: 'both invariants hold',
-      plant: (file) => ({
-        Lease: class extends file.Lease {
-          protected override getTokenBase(): number {
-            return 0
-          }
-        },
-      }),
-    },
-    {
-      bug: 'a leader counts its lease from the response',
-      breaks: 'leases never overlap',
-      plant: (file) => ({
-        Lease: class extends file.Lease {
-          protected override getLeaseEnd(_sentAt: Millis, now: Millis): Millis {
-            return super.getLeaseEnd(now, now)
-          }
-        },
-      }),
-    },
-    {
-      bug: 'a voter allows no margin for clock drift',
-      breaks: 'leases never overlap',
-      plant: plantInVoter(
-        (Voter) =>
-          class extends Voter {
-            override isFree(now: Millis): boolean {
-              return super.isFree(now + 150)
-            }
-          },
-      ),
-    },
-    {
-      bug: 'a restarted voter is free at once',
-      breaks: 'leases never overlap',
-      plant: (file) => ({
-        Lease: class extends file.Lease {
-          constructor(start: Start, rows: Rows) {
-            super({ ...start, now: start.now - OUTAGE_MS }, rows)
           }
         },
       }),
@@ -413,29 +506,6 @@ export const chapter = chapterOf<typeof solution>({
         Lease: class extends file.Lease {
           protected override isExpired(): boolean {
             return false
-          }
-        },
-      }),
-    },
-    {
-      bug: 'a voter that voted for a losing candidate never supports the leader',
-      breaks: 'the leader keeps its lease',
-      plant: plantInVoter(
-        (Voter) =>
-          class extends Voter {
-            override renew(leader: Address, token: number, now: Millis): boolean {
-              return leader === this.voted.for && super.renew(leader, token, now)
-            }
-          },
-      ),
-    },
-    {
-      bug: 'a restarted voter has forgotten its vote',
-      breaks: 'each leader has a higher',
-      plant: (file) => ({
-        Lease: class extends file.Lease {
-          constructor(start: Start, rows: Rows) {
-            super({ ...start, disk: new Map() }, rows)
           }
         },
       }),

@@ -3,7 +3,7 @@
 // ANCHOR: row
 export interface Row {
   readonly key: string
-  /** The empty string is a tombstone: the row was deleted (chapter 28). */
+  /** The empty string means that the key has no value. */
   readonly value: string
   /** The timestamp, which orders the versions of one key. */
   readonly time: number

@@ -18,7 +18,7 @@ export class Voter {
 
   constructor(saved: Voted | undefined, _now: Millis) {
     this.voted = saved ?? { for: '', highest: 0 }
-    // 3. It may have granted a lease just before it crashed.
+    // The first version starts out free.
   }
 
   isFree(_now: Millis): boolean {
@@ -28,13 +28,13 @@ export class Voter {
 
   /** Handles a candidate's `vote?`, and returns whether the vote is granted. */
   vote(_candidate: Address, _token: number, _now: Millis): boolean {
-    // 2. See `vote?` in the chapter's first table.
+    // 1. See `vote?` in the chapter's first table.
     return false
   }
 
   /** Handles a leader's `renew?`, and returns whether the renewal is granted. */
   renew(_leader: Address, _token: number, _now: Millis): boolean {
-    // 2. See `renew?` in the chapter's first table.
+    // 1. See `renew?` in the chapter's first table.
     return false
   }
 }
@@ -60,17 +60,15 @@ export class Lease extends Part {
   }
 
   override due(now: Millis): void {
-    // 10. Here and in `receive`, start a grace period if the epoch is new.
-    // 9. A leader renews its lease, or steps down if it has expired.
+    // 4. A leader sends `renew?`.
     this.wakeAt = now + this.random.between(300, 600)
-    // 6. Any other node asks whether the voters are free.
+    // 2. Any other node asks whether the voters are free.
   }
 
   override receive(_from: Address, _words: readonly string[], _now: Millis): void {
-    // 4. Ignore other epochs.
-    // 5, 10. Pass the three requests to `this.voter`, except elections in a grace period.
-    // 7. `free` from a quorum: become a candidate.
-    // 8. `yes` from a quorum: become the leader, or extend the lease.
+    // 1. Pass the three requests to `this.voter`, and respond.
+    // 3. `free` from a quorum: become a candidate.
+    // 4. `yes` from a quorum: become the leader.
   }
 }
 // ANCHOR_END: lease

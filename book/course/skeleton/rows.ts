@@ -1,16 +1,21 @@
 /** Quorum reads and writes on three replicas. Each node is both a coordinator and a replica. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type NodeEvent } from '../given/node.js'
-import { ringAt, ringIn, type Ring } from '../given/agreed.js'
+import { ringAt, ringIn, stageOf, type Ring } from '../given/agreed.js'
 import { isNewer, packed, unpacked, type Row } from '../given/row.js'
-import type { Replicas } from './stages.js'
+import { replicasOf, ringOf, tokenOf, type RingEntry } from '../solution/ring.js'
+import { stages, type Replicas } from '../solution/stages.js'
 
-// ANCHOR: rows
-export class Rows extends Part {
+const REPLICATION_FACTOR = 3
+
+/** Given: the rows that this node stores, and the replicas of each key. */
+abstract class RowStore extends Part {
   /** The rows that this node stores as a replica, by key. */
   readonly rows = new Map<string, Row>()
   /** The latest ring that this node knows. Later modules read it too. */
   ring: Ring
+  private tokens: Record<keyof Replicas, readonly RingEntry[]> | undefined
+  private readonly replicaCache = new Map<string, Replicas>()
 
   constructor(start: Start) {
     super()
@@ -26,45 +31,74 @@ export class Rows extends Part {
   }
 
   /** Returns the replicas of a key in the previous ring and in the current one. */
-  keepersOf(_key: string): Replicas {
-    // 1. Call `replicasOf` for `this.ring.old` and for `this.ring.members`.
-    return { old: [], new: [] }
+  keepersOf(key: string): Replicas {
+    const cached = this.replicaCache.get(key)
+    if (cached !== undefined) return cached
+    this.tokens ??= { old: ringOf(this.ring.old), new: ringOf(this.ring.members) }
+    const token = tokenOf(key)
+    const replicas = {
+      old: replicasOf(this.tokens.old, token, REPLICATION_FACTOR),
+      new: replicasOf(this.tokens.new, token, REPLICATION_FACTOR),
+    }
+    this.replicaCache.set(key, replicas)
+    return replicas
   }
 
-  /** Returns the replicas that a `read` or a `write` of a key goes to in the current stage. */
-  copiesFor(_operation: string, _key: string): ReadonlySet<Address> {
-    // 2. The stage says which sides are written, and which one is read.
-    return new Set()
+  /** Returns the sets of replicas for a `read` or a `write`: one, or two while the key moves. */
+  listReplicaSets(operation: string, key: string): (readonly Address[])[] {
+    const { reads, writes } = stageOf(this.ring, stages)
+    const replicas = this.keepersOf(key)
+    return (operation === 'read' ? [reads] : writes).map((side) => replicas[side])
   }
 
-  /** Returns whether these replicas are a quorum for a `read` or a `write` of a key. */
-  isEnough(_operation: string, _key: string, _responded: ReadonlySet<Address>): boolean {
-    // 3. `isWritten` for a write; a majority of the side that is read for a read.
-    return false
+  /** Returns all replicas that a `read` or a `write` of a key goes to. */
+  copiesFor(operation: string, key: string): ReadonlySet<Address> {
+    return new Set(this.listReplicaSets(operation, key).flat())
   }
 
   override noticed(event: NodeEvent): void {
     const ring = ringIn(event)
     if (ring === undefined) return
     this.ring = ring
-    // 11. Discard the responses that were collected in the previous epoch.
+    this.tokens = undefined
+    this.replicaCache.clear()
+    this.onNewRing()
+  }
+
+  /** Sends this node's ring to another node, which adopts it if it is newer than its own. */
+  protected showRing(to: Address, now: Millis): void {
+    this.pass('ballot', ['show', to], now)
+  }
+
+  protected abstract onNewRing(): void
+}
+
+// ANCHOR: rows
+export class Rows extends RowStore {
+  /** Returns whether these replicas are enough to complete a `read` or a `write` of a key. */
+  isEnough(_operation: string, _key: string, responded: ReadonlySet<Address>): boolean {
+    // The checks will show what this first version lacks.
+    return responded.size > 0
   }
 
   /** A client's request: `write ID KEY VALUE...` or `read ID KEY`. */
   override command([, id = '']: readonly string[], _now: Millis): void {
-    // 4. Record the request, and start its read phase.
+    // 1. Record the request, and send it to the replicas.
     this.tell({ kind: 'failed', id })
   }
 
-  override due(_now: Millis): void {
-    // 8. Retry.
-    // 9. After 3 s, fail the request or report the replicas that missed the write.
+  override receive(_from: Address, _words: readonly string[], _now: Millis): void {
+    // 2. As a replica: return the stored version, or store a row and acknowledge it.
+    // 3. As the coordinator: record the response, and complete the request if that is enough.
   }
 
-  override receive(_from: Address, _words: readonly string[], _now: Millis): void {
-    // 10. First, reject any message from another epoch.
-    // 5. As a replica: return the stored version, or store a row and acknowledge it.
-    // 6, 7. As the coordinator: count the responses of the current phase.
+  override due(_now: Millis): void {
+    // 4. Retry, or give up after 3 s.
+  }
+
+  /** Called after `this.ring` has changed. */
+  protected override onNewRing(): void {
+    // The first version does nothing here.
   }
 }
 // ANCHOR_END: rows

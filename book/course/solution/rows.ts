@@ -4,44 +4,22 @@ import { Part, type Start, type NodeEvent } from '../given/node.js'
 import { ringAt, ringIn, stageOf, type Ring } from '../given/agreed.js'
 import { isNewer, packed, unpacked, unwritten, type Row } from '../given/row.js'
 import { replicasOf, ringOf, tokenOf, type RingEntry } from './ring.js'
-import { isWritten, stages, type Replicas, type Stage } from './stages.js'
+import { stages, type Replicas } from './stages.js'
 
-// ANCHOR: rows
 const REPLICATION_FACTOR = 3
-const RETRY_INTERVAL_MS = 200
-const REQUEST_TIMEOUT_MS = 3000
 
-type TokenLists = Record<keyof Replicas, readonly RingEntry[]>
-
-function sortTokens({ old, members }: Ring): TokenLists {
-  return { old: ringOf(old), new: ringOf(members) }
-}
-
-/** The coordinator's state for one client request. */
-interface Request {
-  readonly isWrite: boolean
-  /** Every request starts with a read phase. A write then goes on to its write phase. */
-  phase: 'read' | 'write'
-  row: Row
-  readonly deadline: Millis
-  /** The response of each replica, in this phase and epoch. */
-  readonly responses: Map<Address, Row>
-  isCompleted: boolean
-}
-
-export class Rows extends Part {
+/** Given: the rows that this node stores, and the replicas of each key. */
+abstract class RowStore extends Part {
   /** The rows that this node stores as a replica, by key. */
   readonly rows = new Map<string, Row>()
   /** The latest ring that this node knows. Later modules read it too. */
   ring: Ring
-  private tokens: TokenLists
+  private tokens: Record<keyof Replicas, readonly RingEntry[]> | undefined
   private readonly replicaCache = new Map<string, Replicas>()
-  private readonly requests = new Map<string, Request>()
 
   constructor(start: Start) {
     super()
     this.ring = ringAt(start)
-    this.tokens = sortTokens(this.ring)
     for (const [name, text] of start.disk)
       if (name.startsWith('row ')) this.rows.set(name.slice(4), unpacked(text))
   }
@@ -56,6 +34,7 @@ export class Rows extends Part {
   keepersOf(key: string): Replicas {
     const cached = this.replicaCache.get(key)
     if (cached !== undefined) return cached
+    this.tokens ??= { old: ringOf(this.ring.old), new: ringOf(this.ring.members) }
     const token = tokenOf(key)
     const replicas = {
       old: replicasOf(this.tokens.old, token, REPLICATION_FACTOR),
@@ -65,24 +44,63 @@ export class Rows extends Part {
     return replicas
   }
 
-  /** Returns the replicas that a `read` or a `write` of a key goes to in the current stage. */
-  copiesFor(operation: string, key: string): ReadonlySet<Address> {
+  /** Returns the sets of replicas for a `read` or a `write`: one, or two while the key moves. */
+  listReplicaSets(operation: string, key: string): (readonly Address[])[] {
+    const { reads, writes } = stageOf(this.ring, stages)
     const replicas = this.keepersOf(key)
-    return new Set(this.getStage(operation).writes.flatMap((side) => replicas[side]))
+    return (operation === 'read' ? [reads] : writes).map((side) => replicas[side])
   }
 
-  /** Returns whether these replicas are a quorum for a `read` or a `write` of a key. */
-  isEnough(operation: string, key: string, responded: ReadonlySet<Address>): boolean {
-    return isWritten(this.getStage(operation), this.keepersOf(key), responded)
+  /** Returns all replicas that a `read` or a `write` of a key goes to. */
+  copiesFor(operation: string, key: string): ReadonlySet<Address> {
+    return new Set(this.listReplicaSets(operation, key).flat())
   }
 
   override noticed(event: NodeEvent): void {
     const ring = ringIn(event)
     if (ring === undefined) return
     this.ring = ring
-    this.tokens = sortTokens(ring)
+    this.tokens = undefined
     this.replicaCache.clear()
-    // A quorum must be formed within one epoch.
+    this.onNewRing()
+  }
+
+  /** Sends this node's ring to another node, which adopts it if it is newer than its own. */
+  protected showRing(to: Address, now: Millis): void {
+    this.pass('ballot', ['show', to], now)
+  }
+
+  protected abstract onNewRing(): void
+}
+
+// ANCHOR: rows
+const RETRY_INTERVAL_MS = 200
+const REQUEST_TIMEOUT_MS = 3000
+
+/** The coordinator's state for one client request. */
+export interface Request {
+  readonly isWrite: boolean
+  /** Every request starts with a read phase. A write then goes on to its write phase. */
+  phase: 'read' | 'write'
+  row: Row
+  readonly deadline: Millis
+  /** The response of each replica, in this phase and epoch. */
+  readonly responses: Map<Address, Row>
+  isCompleted: boolean
+}
+
+export class Rows extends RowStore {
+  protected readonly requests = new Map<string, Request>()
+
+  /** Returns whether these replicas are a quorum for a `read` or a `write` of a key. */
+  isEnough(operation: string, key: string, responded: ReadonlySet<Address>): boolean {
+    return this.listReplicaSets(operation, key).every(
+      (replicas) => replicas.filter((it) => responded.has(it)).length > replicas.length / 2,
+    )
+  }
+
+  /** A quorum must be formed within one epoch. */
+  protected override onNewRing(): void {
     for (const { responses } of this.requests.values()) responses.clear()
   }
 
@@ -95,8 +113,7 @@ export class Rows extends Part {
       responses: new Map(),
       isCompleted: false,
     }
-    this.requests.set(id, request)
-    this.sendToReplicas(id, request)
+    this.begin(id, request, now)
     this.wakeAt = Math.min(this.wakeAt, now + RETRY_INTERVAL_MS)
   }
 
@@ -110,13 +127,13 @@ export class Rows extends Part {
   // ANCHOR: receive
   override receive(from: Address, words: readonly string[], now: Millis): void {
     const [kind, epoch = '', id = '', encoded = ''] = words
-    if (this.isOtherEpoch(Number(epoch))) return this.pass('ballot', ['show', from], now)
+    if (this.isOtherEpoch(Number(epoch))) return this.showRing(from, now)
     const row = unpacked(encoded)
     if (kind === 'read')
       this.send(from, 'version', epoch, id, packed(this.rows.get(row.key) ?? unwritten(row.key)))
     if (kind === 'write') this.keep(row, () => this.send(from, 'ack', epoch, id, encoded))
-    if (kind === 'version') this.handleResponse(from, id, 'read', row, now)
-    if (kind === 'ack') this.handleResponse(from, id, 'write', row, now)
+    if (kind === 'version') this.handleResponse(from, id, 'read', row)
+    if (kind === 'ack') this.handleResponse(from, id, 'write', row)
   }
 
   protected isOtherEpoch(epoch: number): boolean {
@@ -124,13 +141,12 @@ export class Rows extends Part {
   }
   // ANCHOR_END: receive
 
-  protected handleResponse(
-    from: Address,
-    id: string,
-    phase: Request['phase'],
-    version: Row,
-    now: Millis,
-  ): void {
+  protected begin(id: string, request: Request, _now: Millis): void {
+    this.requests.set(id, request)
+    this.sendToReplicas(id, request)
+  }
+
+  protected handleResponse(from: Address, id: string, phase: Request['phase'], version: Row): void {
     const request = this.requests.get(id)
     // A late response to the read phase does not acknowledge the write.
     if (request?.phase !== phase) return
@@ -140,7 +156,8 @@ export class Rows extends Part {
     const newest = this.pickNewest([...responses.values()])
     if (request.isWrite && phase === 'read') {
       request.phase = 'write'
-      request.row = { ...row, time: this.pickTimestamp(newest, now) }
+      // This is above every acknowledged write of the key. No clock is involved.
+      request.row = { ...row, time: Math.max(newest.time, 0) + 1 }
       responses.clear()
       return this.sendToReplicas(id, request)
     }
@@ -152,24 +169,13 @@ export class Rows extends Part {
     return versions.reduce((a, b) => (isNewer(b, a) ? b : a))
   }
 
-  /** Returns a timestamp above every acknowledged write of the key. No clock is involved. */
-  protected pickTimestamp(newest: Row, _now: Millis): number {
-    return Math.max(newest.time, 0) + 1
-  }
-
   private sendToReplicas(id: string, { phase, row, responses }: Request): void {
     for (const replica of this.copiesFor(phase, row.key))
       if (!responses.has(replica)) this.send(replica, phase, this.ring.epoch, id, packed(row))
   }
 
-  /** A read needs a majority of the side that is read, so `isWritten` can count it too. */
-  private getStage(operation: string): Stage {
-    const stage = stageOf(this.ring, stages)
-    return operation === 'read' ? { ...stage, writes: [stage.reads] } : stage
-  }
-
   /** Fails an incomplete request, or reports the replicas that missed a completed write. */
-  private expire(id: string, { isWrite, row, responses, isCompleted }: Request): void {
+  protected expire(id: string, { isWrite, row, responses, isCompleted }: Request): void {
     this.requests.delete(id)
     if (!isCompleted) return this.tell({ kind: 'failed', id })
     if (!isWrite) return

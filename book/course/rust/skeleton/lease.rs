@@ -35,7 +35,7 @@ struct Voter {
 
 impl Voter {
     fn new(saved: Option<Voted>, now: Millis) -> Self {
-        // 3. It may have granted a lease just before it crashed.
+        // The first version starts out free.
         Self {
             voted: saved.unwrap_or_default(),
         }
@@ -48,13 +48,13 @@ impl Voter {
 
     /// Handles a candidate's `vote?`, and returns whether the vote is granted.
     fn vote(&mut self, candidate: &str, token: u64, now: Millis) -> bool {
-        // 2. See `vote?` in the chapter's first table.
+        // 1. See `vote?` in the chapter's first table.
         false
     }
 
     /// Handles a leader's `renew?`, and returns whether the renewal is granted.
     fn renew(&mut self, leader: &str, token: u64, now: Millis) -> bool {
-        // 2. See `renew?` in the chapter's first table.
+        // 1. See `renew?` in the chapter's first table.
         false
     }
 }
@@ -96,19 +96,15 @@ impl Part for Lease {
     }
 
     fn due(&mut self, out: &mut Out, now: Millis) {
-        // 10. Here and in `receive`, start a grace period if the epoch is new.
-        // 9. A leader renews its lease, or steps down if it has expired: `Event::Stops(token)`.
+        // 4. A leader sends `renew?`.
         self.wake_at = now + self.random.between(300.0, 600.0);
-        // 6. Any other node asks whether the voters are free: `out.send(to, &words![...])`.
+        // 2. Any other node asks whether the voters are free: `out.send(to, &words![...])`.
     }
 
     fn receive(&mut self, out: &mut Out, from: &str, words: &[&str], now: Millis) {
-        // 4. Ignore other epochs. `number(word)` parses an integer or a time.
-        // 5, 10. Pass the three requests to `self.voter`, except elections in a grace period.
-        //    Respond with `out.save_then("voted", &text, |out| out.send(...))`.
-        // 7. `free` from a quorum: become a candidate.
-        // 8. `yes` from a quorum: become the leader, `Event::Leads(token)`, or extend the lease.
-        //    A time cannot be the key of a map, but the word that echoes it can.
+        // 1. Pass the three requests to `self.voter`. `number(word)` parses an integer or a time.
+        // 3. `free` from a quorum: become a candidate.
+        // 4. `yes` from a quorum: become the leader, and `out.tell(Event::Leads(token))`.
     }
 }
 // ANCHOR_END: lease

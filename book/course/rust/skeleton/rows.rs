@@ -3,31 +3,44 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use part::rows::{self, Outcome, Row, Side};
+use part::rows::{self, Outcome, Row};
 use part::{Address, Millis, NEVER, Out, Part, Start, number, words};
 
 fn main() {
     part::serve(Rows::new)
 }
 
-// ANCHOR: rows
 #[derive(Clone, Copy, PartialEq)]
 enum Operation {
     Read,
     Write,
 }
 
-/// Returns the replicas that a read or a write of a key goes to in the current stage.
-fn copies_for(operation: Operation, key: &str) -> BTreeSet<Address> {
-    // 1. `rows::keepers_of(key)` returns the replicas of both sides.
-    // 2. `rows::stage()` says which sides are written, and which one is read.
-    BTreeSet::new()
+/// Given: the sets of replicas for a read or a write. There is one, or two while the key moves.
+fn list_replica_sets(operation: Operation, key: &str) -> Vec<Vec<Address>> {
+    let (stage, replicas) = (rows::stage(), rows::keepers_of(key));
+    let sides = match operation {
+        Operation::Read => vec![stage.reads],
+        Operation::Write => stage.writes,
+    };
+    sides.iter().map(|&it| replicas.of(it).to_vec()).collect()
 }
 
-/// Returns whether these replicas are a quorum for a read or a write of a key.
+/// Given: all replicas that a read or a write of a key goes to.
+fn copies_for(operation: Operation, key: &str) -> BTreeSet<Address> {
+    BTreeSet::from_iter(list_replica_sets(operation, key).concat())
+}
+
+/// Given: sends this node's ring to another node, which adopts it if it is newer than its own.
+fn show_ring(out: &mut Out, to: &str) {
+    out.pass("ballot", &["show", to]);
+}
+
+// ANCHOR: rows
+/// Returns whether these replicas are enough to complete a read or a write of a key.
 fn is_enough(operation: Operation, key: &str, responded: &BTreeSet<Address>) -> bool {
-    // 3. A majority of each side that is written, or of the side that is read.
-    false
+    // The checks will show what this first version lacks.
+    !responded.is_empty()
 }
 
 struct Rows {
@@ -49,7 +62,7 @@ impl Rows {
         let epoch = rows::epoch();
         if epoch != self.epoch {
             self.epoch = epoch;
-            // 11. Discard the responses that were collected in the previous epoch.
+            // The ring has changed. The first version does nothing more here.
         }
     }
 }
@@ -65,21 +78,19 @@ impl Part for Rows {
         let [operation, id, key, ref value @ ..] = *words else {
             return;
         };
-        // 4. Record the request, and start its read phase: `out.send(to, &words![...])`.
+        // 1. Record the request, and send it to the replicas: `out.send(to, &words![...])`.
         out.report(Outcome::Failed { id: id.into() });
     }
 
     fn due(&mut self, out: &mut Out, now: Millis) {
         self.follow_ring();
-        // 8. Retry.
-        // 9. After 3 s, fail the request or report the replicas that missed the write.
+        // 4. Retry, or give up after 3 s.
     }
 
     fn receive(&mut self, out: &mut Out, from: &str, words: &[&str], now: Millis) {
         self.follow_ring();
-        // 10. First, reject any message from another epoch. `number(word)` parses an integer.
-        // 5. As a replica: return `rows::stored(key)`, or `out.keep(&row, |out| out.send(...))`.
-        // 6, 7. As the coordinator: count the responses of the current phase.
+        // 2. As a replica: return `rows::stored(key)`, or `out.keep(&row, |out| out.send(...))`.
+        // 3. As the coordinator: record the response. `number(word)` parses an integer.
     }
 }
 // ANCHOR_END: rows

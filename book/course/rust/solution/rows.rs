@@ -2,16 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use part::rows::{self, Outcome, Row, Side};
+use part::rows::{self, Outcome, Row};
 use part::{Address, Millis, NEVER, Out, Part, Start, number, words};
 
 fn main() {
     part::serve(Rows::new)
 }
-
-// ANCHOR: rows
-const RETRY_INTERVAL_MS: Millis = 200.0;
-const REQUEST_TIMEOUT_MS: Millis = 3000.0;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Operation {
@@ -19,29 +15,35 @@ enum Operation {
     Write,
 }
 
-/// Returns the sides that a read or a write goes to in the current stage.
-fn sides_for(operation: Operation) -> Vec<Side> {
-    let stage = rows::stage();
-    match operation {
+/// Given: the sets of replicas for a read or a write. There is one, or two while the key moves.
+fn list_replica_sets(operation: Operation, key: &str) -> Vec<Vec<Address>> {
+    let (stage, replicas) = (rows::stage(), rows::keepers_of(key));
+    let sides = match operation {
         Operation::Read => vec![stage.reads],
         Operation::Write => stage.writes,
-    }
+    };
+    sides.iter().map(|&it| replicas.of(it).to_vec()).collect()
 }
 
-/// Returns the replicas that a read or a write of a key goes to in the current stage.
+/// Given: all replicas that a read or a write of a key goes to.
 fn copies_for(operation: Operation, key: &str) -> BTreeSet<Address> {
-    let replicas = rows::keepers_of(key);
-    let sides = sides_for(operation).into_iter();
-    sides.flat_map(|side| replicas.of(side)).cloned().collect()
+    BTreeSet::from_iter(list_replica_sets(operation, key).concat())
 }
+
+/// Given: sends this node's ring to another node, which adopts it if it is newer than its own.
+fn show_ring(out: &mut Out, to: &str) {
+    out.pass("ballot", &["show", to]);
+}
+
+// ANCHOR: rows
+const RETRY_INTERVAL_MS: Millis = 200.0;
+const REQUEST_TIMEOUT_MS: Millis = 3000.0;
 
 /// Returns whether these replicas are a quorum for a read or a write of a key.
 fn is_enough(operation: Operation, key: &str, responded: &BTreeSet<Address>) -> bool {
-    let replicas = rows::keepers_of(key);
-    sides_for(operation).into_iter().all(|side| {
-        let group = replicas.of(side);
-        let count = group.iter().filter(|&it| responded.contains(it)).count();
-        2 * count > group.len()
+    list_replica_sets(operation, key).iter().all(|replicas| {
+        let count = replicas.iter().filter(|&it| responded.contains(it)).count();
+        2 * count > replicas.len()
     })
 }
 
@@ -209,7 +211,7 @@ impl Part for Rows {
             return;
         };
         if number::<u64>(epoch) != self.epoch {
-            return out.pass("ballot", &["show", from]);
+            return show_ring(out, from);
         }
         let row = Row::from_word(row);
         match kind {

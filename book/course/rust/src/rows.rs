@@ -12,7 +12,7 @@ use crate::{Address, Out, escape, number, unescape, words};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
     pub key: String,
-    /// The empty string is a tombstone: the row was deleted (chapter 28).
+    /// The empty string means that the key has no value.
     pub value: String,
     /// The timestamp, which orders the versions of one key.
     pub time: i64,
@@ -59,7 +59,6 @@ impl fmt::Display for Row {
     }
 }
 
-// ANCHOR: types
 /// The replicas of a key in the previous ring and in the current one.
 #[derive(Clone, Debug)]
 pub struct Replicas {
@@ -91,6 +90,7 @@ pub struct Stage {
     pub reads: Side,
 }
 
+// ANCHOR: types
 /// An event about a client's request, which `out.report` emits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
