@@ -112,7 +112,12 @@ export const returns: Check = {
     const events = nodes.told.filter(
       ({ at, event }) => at >= 10_000 && 'peer' in event && event.peer === peer,
     )
-    const last = new Map(events.map(({ by, event }) => [by, event.kind]))
+    const last = new Map<string, string>()
+    for (const { at, by, event } of events) {
+      if (last.get(by) === event.kind)
+        return { ok: false, saw: `${by} emitted \`${event.kind}\` twice in a row`, at, node: by }
+      last.set(by, event.kind)
+    }
     const wrong = [...last].filter(([by, kind]) => by !== 'n4' && kind === 'down')
     const noticed = events.length > 0 ? '' : '; no node noticed the pause'
     return {

@@ -9,13 +9,13 @@ import { drawArchitectures } from './architectures/systems.js'
 import { breach, chapters, fences, type Book, type Breach, type Rule } from './book.js'
 import { perform } from './commands.js'
 import { isOneInclude } from './includes.js'
+import { drawStoppedClock } from './stopped-clock.js'
 
 /** Whether a path is a chapter's check output or figure, which test/book/course.slow.test.ts verifies. */
 const isReport = (path: string): boolean => /^(outputs|figures)\/mine-/.test(path)
 
 /**
- * Outputs, their figures, and the sequence and architecture diagrams as they are now, by path under
- * book/src.
+ * Outputs, their figures, and the drawings as they are now, by path under book/src.
  *
  * @param wanted which outputs, where not all are
  */
@@ -34,7 +34,10 @@ export async function recordedNow(
     const path = `figures/sequence-${name}.svg`
     if (wanted(path) && isShown(book, path)) made.set(path, renderSequence(await trace()))
   }
-  for (const [path, svg] of drawArchitectures())
+  for (const [path, svg] of drawArchitectures().set(
+    'figures/stopped-clock.svg',
+    drawStoppedClock(),
+  ))
     if (wanted(path) && isShown(book, path)) made.set(path, svg)
   return made
 }

@@ -158,22 +158,26 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'the workload decides the design',
     section: 'Two workloads',
     bug: 'one design serves both applications',
+    violates: 'The theatre stays consistent',
     breaks: 'the theatre: two buyers',
     plant: (file) => ({ ...file, theatre: file.shop }),
   },
   planted: [
     {
       bug: 'the shop has a leader',
+      violates: 'The shop stays available',
       breaks: 'the shop: when a node crashes',
       plant: (file) => ({ ...file, shop: file.theatre }),
     },
     {
       bug: 'the shop has a table',
+      violates: 'The shop stays available',
       breaks: 'the shop: the busiest',
       plant: (file) => ({ ...file, shop: file.theatre }),
     },
     {
       bug: 'the theatre has a ring',
+      violates: 'The theatre stays consistent',
       breaks: 'the theatre: the 400',
       plant: (file) => ({ ...file, theatre: file.shop }),
     },

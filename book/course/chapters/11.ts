@@ -172,6 +172,7 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'objectives must tell designs apart',
     section: 'Service level objectives',
     bug: 'every objective is trivially met',
+    violates: 'Selective',
     breaks: 'the objectives separate',
     plant: () => ({
       slos: { notice: 1e6, alarms: 1e6, back: 1e6, bytes: 1e6, growth: 1e6, balance: 1e6 },
@@ -180,6 +181,7 @@ export const chapter = chapterOf<typeof solution>({
   planted: [
     {
       bug: 'no node may have more data than the mean',
+      violates: 'Achievable',
       breaks: 'balance',
       plant: ({ slos }) => ({ slos: { ...slos, balance: 1 } }),
     },

@@ -26,6 +26,7 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'all time and randomness are inputs, so a seed reproduces a run',
     section: 'Deterministic simulation',
     bug: 'the jitter comes from a generator that outlives the run',
+    violates: 'Determinism',
     breaks: 'the same seed',
     plant: ({ Heartbeat }) => {
       const random = Random.from(1)
@@ -40,7 +41,21 @@ export const chapter = chapterOf<typeof solution>({
   },
   planted: [
     {
+      bug: 'every heartbeat is reported as `up`',
+      violates: 'One event per change',
+      breaks: 'a node that paused',
+      plant: ({ Heartbeat }) => ({
+        Heartbeat: class extends Heartbeat {
+          override receive(...[from, words, now]: Parameters<Part['receive']>): void {
+            super.receive(from, words, now)
+            this.tell({ kind: 'up', peer: from })
+          }
+        },
+      }),
+    },
+    {
       bug: 'a silent peer is reported down every second',
+      violates: 'One event per change',
       breaks: 'every node detects a crash',
       plant: ({ Heartbeat }) => ({
         Heartbeat: class extends Heartbeat {

@@ -163,6 +163,7 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'callers rely on the contract of an interface, not only on its types',
     section: 'The write-ahead log',
     bug: 'the log is a plain array, whose indexes are the positions',
+    violates: 'Stable positions',
     breaks: 'the log passes',
     plant: (file) => ({
       ...file,
@@ -175,6 +176,34 @@ export const chapter = chapterOf<typeof solution>({
     }),
   },
   planted: [
+    {
+      bug: 'the records of one call are appended one by one',
+      violates: 'Atomic appends',
+      breaks: 'the log passes',
+      plant: (file) => ({
+        ...file,
+        Log: class extends file.Log {
+          override async append(records: readonly Uint8Array[]): Promise<number> {
+            const first = await super.append(records.slice(0, 1))
+            for (const record of records.slice(1)) await super.append([record])
+            return first
+          }
+        },
+      }),
+    },
+    {
+      bug: 'an unknown command gets no response',
+      violates: 'One response per request',
+      breaks: 'an unknown command',
+      plant: (file) => ({
+        ...file,
+        Operator: class extends file.Operator {
+          override command(words: readonly string[]): void {
+            if (words[0] === 'status') super.command(words)
+          }
+        },
+      }),
+    },
     {
       bug: 'a closed log throws instead of rejecting',
       breaks: 'the log passes',
@@ -198,6 +227,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a command gets two responses',
+      violates: 'One response per request',
       breaks: 'each node answers',
       plant: (file) => ({
         ...file,

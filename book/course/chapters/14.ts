@@ -196,6 +196,7 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'version numbers decide which update wins, not the order of arrival',
     section: 'Incarnations and generations',
     bug: 'the last update to arrive wins',
+    violates: 'Convergence',
     breaks: 'every order and repetition',
     plant: (file) => ({
       ...file,
@@ -205,6 +206,7 @@ export const chapter = chapterOf<typeof solution>({
   planted: [
     {
       bug: 'the worst state wins, even after a refutation',
+      violates: 'Refutation',
       breaks: 'suspicions, refutations',
       plant: (file) => ({
         ...file,
@@ -232,6 +234,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a higher incarnation revives a member that left',
+      violates: 'No resurrection',
       breaks: 'suspicions, refutations',
       plant: (file) =>
         ruledBy((incoming, current) =>

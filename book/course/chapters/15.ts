@@ -208,10 +208,19 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'a range moves in stages whose quorums overlap',
     section: 'Why switching in one step loses writes',
     bug: 'the range moves in one step',
+    violates: 'Quorum intersection',
     breaks: 'no read misses',
     plant: withStages((stages) => [...stages.slice(0, 1), ...stages.slice(-1)]),
   },
   planted: [
+    {
+      bug: 'the old replicas are no longer written once the new ones are read',
+      violates: 'Safe cancellation',
+      breaks: 'a move may be cancelled',
+      plant: withStages((stages) =>
+        stages.map((stage) => (stage.reads === 'new' ? { ...stage, writes: ['new'] } : stage)),
+      ),
+    },
     {
       bug: 'the new replicas are written only once they are read',
       breaks: 'no read misses',
@@ -236,6 +245,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a write waits for all new replicas',
+      violates: 'Availability',
       breaks: 'with three or more replicas',
       plant: ({ stages, isWritten }) => ({
         stages,

@@ -147,7 +147,19 @@ export const chapter = chapterOf<typeof solution>({
   },
   planted: [
     {
+      bug: 'the rings of different epochs are compared',
+      violates: 'No false reports',
+      breaks: 'it passes correct runs',
+      plant: ({ checkRings }) => ({
+        checkRings: (told: readonly solution.HistoryEntry[]): solution.Finding => {
+          const merged = told.map((each) => ({ ...each, event: { ...each.event, epoch: 0 } }))
+          return { ...checkRings(merged), epochs: checkRings(told).epochs }
+        },
+      }),
+    },
+    {
       bug: 'a node is compared only with itself',
+      violates: 'No missed violations',
       breaks: 'it detects an acceptor that forgets',
       plant: ({ checkRings }) => ({
         checkRings: (told: readonly solution.HistoryEntry[]): solution.Finding => {
@@ -161,6 +173,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'only the last ring of each node is looked at',
+      violates: 'No vacuous success',
       breaks: 'it passes correct runs',
       plant: ({ checkRings }) => ({
         checkRings: (told: readonly solution.HistoryEntry[]): solution.Finding => {

@@ -79,9 +79,13 @@ const repairs: Check = {
       for (const key of KEYS) nodes.ask(name, 'facts', 'publish', key, `${key}-${name}`)
     nodes.run(80 * ROUND)
     const known = new Map(nodes.names.map((name) => [name, new Set<string>()]))
-    for (const { by, event } of nodes.told)
-      if (event.kind === 'fact' && KEYS.includes(event.key))
-        known.get(by)?.add(`${event.of} ${event.key}`)
+    for (const { at, by, event } of nodes.told) {
+      if (event.kind !== 'fact' || !KEYS.includes(event.key)) continue
+      const owner = nodes.names.find((name) => nodes.addressOf(name) === event.of) ?? event.of
+      if (event.value !== `${event.key}-${owner}`)
+        return { ok: false, saw: `${owner} never published "${event.value}"`, at, node: by }
+      known.get(by)?.add(`${event.of} ${event.key}`)
+    }
     const counts = [...known].map(([name, { size }]) => ({ name, size }))
     const { name, size } = counts.reduce((least, each) => (each.size < least.size ? each : least))
     return { ok: size === 40, saw: `the minimum is ${size}, on ${name}`, at: nodes.now, node: name }
@@ -188,6 +192,40 @@ export const chapter = chapterOf<typeof solution>({
   },
   planted: [
     {
+      bug: 'a fact is attributed to the node that forwarded it',
+      violates: 'Single writer',
+      breaks: 'a node that was partitioned',
+      plant: ({ Facts }) => ({
+        Facts: class extends Facts {
+          override receive(from: string, words: readonly string[]): void {
+            const { tell } = this
+            this.tell = (event) => {
+              tell(event)
+              if (event.kind === 'fact') tell({ ...event, of: from })
+            }
+            super.receive(from, words)
+            this.tell = tell
+          }
+        },
+      }),
+    },
+    {
+      bug: 'the value that arrives last is reported',
+      violates: 'Monotonicity',
+      breaks: 'with lost, duplicated',
+      plant: ({ Facts }) => ({
+        Facts: class extends Facts {
+          override receive(from: string, words: readonly string[]): void {
+            super.receive(from, words)
+            for (const item of words[0] === 'news' ? words.slice(1) : []) {
+              const [of = '', key = '', , value = ''] = item.split('/').map(decodeURIComponent)
+              this.tell({ kind: 'fact', of, key, value })
+            }
+          }
+        },
+      }),
+    },
+    {
       bug: 'rumors are not forwarded',
       breaks: 'with all replies lost',
       plant: ({ Facts }) => ({
@@ -215,6 +253,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'tables are never compared',
+      violates: 'Convergence',
       breaks: 'a node that was partitioned',
       plant: ({ Facts }) => ({
         Facts: class extends Facts {

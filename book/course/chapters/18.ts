@@ -2,7 +2,7 @@
 import type { Millis } from '../../../src/base/machine.js'
 import type * as solution from '../solution/swim.js'
 import { chapterOf, type Check } from '../chapter.js'
-import type { Part } from '../given/node.js'
+import type { Part, Start } from '../given/node.js'
 import { agreesWithItself, falseAlarms, findsDeath, price, returns } from '../liveness.js'
 import { Heartbeat } from '../solution/heartbeat.js'
 
@@ -29,6 +29,31 @@ const healsPartition: Check = {
   },
 }
 
+const PAUSE_MS = 1500
+
+/** A pause outlasts a probe with its relays, and leaves most of the suspicion timeout to refute. */
+const suspectsFirst: Check = {
+  promise: 'a node that pauses for 1.5 s is not declared down, but one that loses power is',
+  question: 'A probe has failed. What can the member still do before the others act on that?',
+  shipped: true,
+  run: ({ cluster }, seed) => {
+    const nodes = cluster(4, seed)
+    for (const name of [...nodes.names, ...nodes.names]) {
+      nodes.run(8000)
+      nodes.fault({ kind: 'stall', nodes: [name], span: PAUSE_MS })
+    }
+    nodes.run(8000)
+    const findVerdict = () => nodes.told.find(({ event }) => event.kind === 'down')
+    const early = findVerdict()
+    if (early !== undefined)
+      return { ok: false, saw: `${early.by} declared one down`, at: early.at, node: early.by }
+    nodes.fault({ kind: 'outage', nodes: ['n2'] })
+    nodes.run(30_000)
+    const ok = findVerdict() !== undefined
+    return { ok, saw: ok ? '8 pauses, no false positives' : 'no node detects the loss of power' }
+  },
+}
+
 export const chapter = chapterOf<typeof solution>({
   number: 18,
   title: 'SWIM failure detection',
@@ -39,17 +64,40 @@ export const chapter = chapterOf<typeof solution>({
     line: 'swim: new Swim(start)',
     make: ({ Swim }, start) => new Swim(start),
   },
-  checks: [findsDeath, falseAlarms, price, returns, healsPartition, agreesWithItself],
+  checks: [
+    findsDeath,
+    falseAlarms,
+    price,
+    returns,
+    suspectsFirst,
+    healsPartition,
+    agreesWithItself,
+  ],
   omission: {
     idea: 'probes and suspicion replace heartbeats to everyone',
     section: 'Failure detection with probes and suspicion',
     bug: 'the heartbeats of chapter 12 are kept',
+    violates: 'Bounded load',
     breaks: price.promise,
     plant: () => ({ Swim: Heartbeat }),
   },
   planted: [
     {
+      bug: 'a failed probe declares a member dead',
+      violates: 'Suspicion first',
+      breaks: 'a node that pauses for 1.5 s',
+      plant: ({ Swim }) => ({
+        Swim: class extends Swim {
+          constructor(start: Start) {
+            super(start)
+            this.command(['timeout', '0'])
+          }
+        },
+      }),
+    },
+    {
       bug: 'a node that is declared dead does not refute it',
+      violates: 'Refutation',
       breaks: 'a partition of 20 s',
       plant: ({ Swim }) => ({
         Swim: class extends Swim {

@@ -3,6 +3,7 @@ import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import type * as solution from '../solution/health.js'
 import { chapterOf, type Check, type Planted } from '../chapter.js'
+import type { Cluster, MakeCluster } from '../given/cluster.js'
 import { Part } from '../given/node.js'
 import { falseAlarms, findsDeath, price, returns } from '../liveness.js'
 import { askPhi, measureDetection, measurePauses, pauseRepeatedly, runPauses } from '../pauses.js'
@@ -25,14 +26,20 @@ const adaptsToEachMember: Check = {
   },
 }
 
+/** Returns a cluster in which one member has paused twice, and has just recovered. */
+function createHistory(cluster: MakeCluster, seed: number): Cluster {
+  const nodes = cluster(8, seed)
+  pauseRepeatedly(nodes, 50_000)
+  nodes.run(60_000)
+  return nodes
+}
+
 const reportsPhi: Check = {
   promise: 'the same silence gives a member that has paused before a lower phi than a steady one',
   question: 'Phi divides the silence by an estimate. Does each member have its own?',
   shipped: false,
   run: ({ cluster }, seed) => {
-    const nodes = cluster(8, seed)
-    pauseRepeatedly(nodes, 50_000)
-    nodes.run(60_000)
+    const nodes = createHistory(cluster, seed)
     const responding = askPhi(nodes, STEADY)
     if (responding !== 0) return { ok: false, saw: `a responding member has phi ${responding}` }
     nodes.fault({ kind: 'outage', nodes: [PAUSING, STEADY] })
@@ -43,6 +50,46 @@ const reportsPhi: Check = {
       ok: pausing > 0 && 1.5 * pausing < steady,
       saw: `${pausing.toFixed(1)} and ${steady.toFixed(1)} after 15 s`,
     }
+  },
+}
+
+const SAMPLE_MS = 100
+/** Phi may be rounded, but one that takes fewer values on its way does not accrue. */
+const MIN_PHI_VALUES = 5
+
+/** Cuts the power of both members. Returns each one's phi at n1, up to the first sample after `down`. */
+function samplePhiUntilDown(nodes: Cluster): number[][] | undefined {
+  const since = nodes.told.length
+  const members = [PAUSING, STEADY].map((name) => ({ name, phis: [] as number[], isDown: false }))
+  nodes.fault({ kind: 'outage', nodes: [PAUSING, STEADY] })
+  for (let waited = 0; waited < 120_000; waited += SAMPLE_MS) {
+    nodes.run(SAMPLE_MS)
+    for (const member of members.filter(({ isDown }) => !isDown)) {
+      const peer = nodes.addressOf(member.name)
+      member.phis.push(askPhi(nodes, member.name))
+      member.isDown = nodes.told
+        .slice(since)
+        .some(({ by, event }) => by === 'n1' && event.kind === 'down' && event.peer === peer)
+    }
+    if (members.every(({ isDown }) => isDown)) return members.map(({ phis }) => phis)
+  }
+  return undefined
+}
+
+const hasOneThreshold: Check = {
+  promise: 'phi rises during a silence, and both members are marked down at the same phi',
+  question: 'Do the deadline and `phi` come from the same formula, with the same estimate?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const curves = samplePhiUntilDown(createHistory(cluster, seed))
+    if (curves === undefined) return { ok: false, saw: 'one of them is never marked down' }
+    const before = curves.map((phis) => phis.slice(0, -1).filter((phi) => phi > 0))
+    if (before.some((phis) => new Set(phis).size < MIN_PHI_VALUES))
+      return { ok: false, saw: 'phi does not rise with the silence' }
+    // The threshold lies above every value before a verdict, and at or below both after it.
+    const after = curves.map((phis) => phis.at(-1) ?? NaN)
+    const ok = Math.max(...before.flat()) <= Math.min(...after)
+    return { ok, saw: `at ${after.map((phi) => phi.toFixed(ok ? 0 : 1)).join(' and ')}` }
   },
 }
 
@@ -241,6 +288,7 @@ export const chapter = chapterOf<typeof solution>({
     findsDeath,
     adaptsToEachMember,
     reportsPhi,
+    hasOneThreshold,
     forgetsPauses,
     ignoresOutages,
     toleratesIsolation,
@@ -254,12 +302,55 @@ export const chapter = chapterOf<typeof solution>({
     idea: "phi judges a silence by the member's own history",
     section: "Learning from a member's silences",
     bug: 'every suspect gets the same timeout',
+    violates: 'Learning and forgetting',
     breaks: 'n3 pauses repeatedly',
     plant: withTimeout(() => 5000),
   },
   planted: [
     {
+      bug: 'phi is a constant for each member',
+      violates: 'One threshold',
+      breaks: 'phi rises',
+      plant: withAccrual(
+        (base) =>
+          class extends base {
+            override phi(peer: Address, now: Millis): number {
+              return (
+                Math.sign(super.phi(peer, now)) * (this.listRecent(peer, now).length > 0 ? 1 : 2)
+              )
+            }
+          },
+      ),
+    },
+    {
+      bug: 'a member that has paused gets a higher threshold instead of a higher estimate',
+      violates: 'One threshold',
+      breaks: 'phi rises',
+      plant: withAccrual(
+        (base) =>
+          class extends base {
+            override phi(peer: Address, now: Millis): number {
+              return (super.phi(peer, now) * this.estimate(peer, now)) / this.estimate('', now)
+            }
+          },
+      ),
+    },
+    {
+      bug: 'an isolated node waits forever',
+      violates: 'No verdicts in isolation',
+      breaks: 'two of three nodes crash',
+      plant: ({ LocalHealth }) => ({
+        LocalHealth: class extends LocalHealth {
+          protected override schedule(): void {
+            super.schedule()
+            if (this.isolatedTime(this.wakeAt) > 0) this.wakeAt = NEVER
+          }
+        },
+      }),
+    },
+    {
       bug: 'isolation is never assumed',
+      violates: 'No verdicts in isolation',
       breaks: 'two of 20 nodes are isolated',
       plant: ({ LocalHealth }) => ({
         LocalHealth: class extends LocalHealth {
@@ -271,6 +362,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'all members share one history',
+      violates: 'Learning and forgetting',
       breaks: 'n3 pauses repeatedly',
       plant: withAccrual(
         (base) =>
@@ -287,6 +379,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'silences are never forgotten',
+      violates: 'Learning and forgetting',
       breaks: 'three minutes after',
       plant: withAccrual(
         (base) =>

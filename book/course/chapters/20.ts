@@ -137,6 +137,7 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'each restart begins a new generation',
     section: 'Restarting with a new generation',
     bug: 'every start uses the same generation',
+    violates: 'The newest generation wins',
     breaks: 'after a rolling restart',
     plant: ({ Members }) => ({
       Members: class extends Members {
@@ -149,6 +150,7 @@ export const chapter = chapterOf<typeof solution>({
   planted: [
     {
       bug: 'a generation is announced before it is durable',
+      violates: 'Unique generations',
       breaks: 'after a rolling restart',
       plant: ({ Members }) => ({
         Members: class extends Members {
@@ -172,6 +174,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'no tombstone is kept',
+      violates: 'No resurrection',
       breaks: 'a node leaves while',
       plant: ({ Members }) => ({
         Members: class extends Members {

@@ -339,6 +339,7 @@ export const chapter = chapterOf<typeof solution>({
   planted: [
     {
       bug: 'racks are ignored',
+      violates: 'Independent replicas',
       breaks: 'when one of three racks fails',
       plant: (file) => ({
         ...file,
@@ -363,6 +364,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'the replicas depend on the number of tokens',
+      violates: 'Least movement',
       breaks: 'when a node joins',
       plant: (file) => ({
         ...file,
@@ -375,6 +377,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a shared token goes to the member that is listed first',
+      violates: 'Determinism',
       breaks: 'the order of the members',
       plant: (file) => ({
         ...file,

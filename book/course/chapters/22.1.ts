@@ -232,6 +232,7 @@ export const chapter = chapterOf<typeof solution>({
   planted: [
     {
       bug: 'any candidate gets a vote',
+      violates: 'Leader completeness',
       breaks: 'a node that has missed',
       plant: ({ Replica }) => ({
         Replica: class extends Replica {
@@ -243,6 +244,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'an entry of an earlier term counts once a majority has it',
+      violates: 'State machine safety',
       breaks: 'a leader replicates an entry',
       plant: ({ Replica }) => ({
         Replica: class extends Replica {

@@ -33,20 +33,30 @@ function gained(before: Placement, after: Placement): number {
   return has.reduce((sum, share, i) => sum + Math.max(0, share - (had[i] ?? 0)), 0)
 }
 
+/** Describes the first member without tokens, or the first token that is not an unused position. */
+function findInvalidToken(members: readonly Member[]): string | undefined {
+  const taken = new Set<number>()
+  for (const { name, tokens } of members) {
+    if (tokens.length === 0) return `${name} gets no tokens`
+    for (const token of tokens) {
+      if (taken.has(token)) return `${name} gets the token ${token}, which is taken`
+      if (!Number.isInteger(token) || token < 0 || token >= 2 ** 32)
+        return `${name} gets the token ${token}, which is not a position on the ring`
+      taken.add(token)
+    }
+  }
+  return undefined
+}
+
 /** Returns the ring after each join, or an error message if a node's tokens are invalid. */
 function joinAll({ tokensFor }: typeof solution): readonly Member[][] | string {
   const rings: Member[][] = [[]]
   for (let i = 1; i <= JOINS; i++) {
     const before = rings.at(-1) ?? []
     const tokens = tokensFor(before)
-    const taken = new Set(before.flatMap((member) => member.tokens))
-    const wrong = tokens.find(
-      (token) => !Number.isInteger(token) || token < 0 || token >= 2 ** 32 || taken.has(token),
-    )
-    if (tokens.length === 0) return `n${i} gets no tokens`
+    const problem = findInvalidToken([...before, { name: `n${i}`, rack: 'r1', tokens }])
+    if (problem !== undefined) return problem
     if (tokens.length > 16) return `n${i} gets ${tokens.length} tokens, more than 16`
-    if (wrong !== undefined)
-      return `n${i} gets the token ${wrong}, which ${taken.has(wrong) ? 'is taken' : 'is not a position on the ring'}`
     rings.push([...before, { name: `n${i}`, rack: 'r1', tokens }])
   }
   return rings.slice(1)
@@ -96,20 +106,28 @@ function runRebalances(subject: Subject, seed: number): RebalanceResult[] | stri
   if (typeof rings === 'string') return rings
   const random = Random.from(seed)
   const all = rings.at(-1) ?? []
-  return Array.from({ length: DRAWS }, () => {
+  const results: RebalanceResult[] = []
+  for (let draw = 0; draw < DRAWS; draw++) {
     const left = random.sample(all, JOINS - LEAVES)
-    const [before, after] = [left, file.rebalance(left)].map((members) =>
+    const balanced = file.rebalance(left)
+    const kept = left.map((member) => ({
+      ...member,
+      tokens: balanced.find(({ name }) => name === member.name)?.tokens ?? [],
+    }))
+    const problem = findInvalidToken(kept)
+    if (problem !== undefined) return problem
+    const [before, after] = [left, balanced].map((members) =>
       getPlacement(shippedRing(members), simpleStrategy(1)),
     ) as [Placement, Placement]
-    const plan = rebalance(before.ring, simpleStrategy(1))
-    return {
+    results.push({
       before: getImbalance(before),
       after: getImbalance(after),
       moved: totalTransferFraction(computeTransfers(before, after)),
       least: gained(before, after),
-      theirs: plan.after,
-    }
-  })
+      theirs: rebalance(before.ring, simpleStrategy(1)).after,
+    })
+  }
+  return results
 }
 
 const worstOf = (all: readonly RebalanceResult[], which: 'before' | 'after' | 'theirs'): number =>
@@ -156,6 +174,7 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'tokens are chosen to even out the ring',
     section: 'Token allocation',
     bug: 'tokens are random',
+    violates: 'Balance',
     breaks: 'twelve nodes join',
     plant: (file) => ({
       ...file,
@@ -166,6 +185,25 @@ export const chapter = chapterOf<typeof solution>({
     }),
   },
   planted: [
+    {
+      bug: 'the ring is not rebalanced',
+      violates: 'Balance',
+      breaks: 'four nodes leave',
+      plant: (file) => ({ ...file, rebalance: (members: readonly Member[]) => members }),
+    },
+    {
+      bug: 'a moved token does not wrap around',
+      violates: 'Valid tokens',
+      breaks: 'four nodes leave',
+      plant: (file) => ({
+        ...file,
+        rebalance: (members: readonly Member[]) =>
+          file.rebalance(members).map((member) => ({
+            ...member,
+            tokens: member.tokens.map((token, i) => (i === 0 ? token - 2 ** 32 : token)),
+          })),
+      }),
+    },
     {
       bug: 'tokens do not wrap around',
       breaks: 'twelve nodes join',
@@ -186,6 +224,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a joining node takes whole ranges',
+      violates: 'Valid tokens',
       breaks: 'twelve nodes join',
       plant: (file) => ({
         ...file,
@@ -197,6 +236,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'all tokens are reallocated after a leave',
+      violates: 'Little movement',
       breaks: 'rebalancing moves',
       plant: (file) => ({
         ...file,

@@ -131,6 +131,7 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'a new replica reads a quorum of the old ones',
     section: 'Streaming from a quorum',
     bug: 'streaming ends when one source has finished',
+    violates: 'Completeness',
     breaks: 'no row is lost if the first source',
     plant: ({ Streaming }) => ({
       Streaming: class extends Streaming {
@@ -165,6 +166,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'each node streams all its ranges, including those that it already had',
+      violates: 'Minimal transfer',
       breaks: 'when an eighth node joins',
       plant: ({ Streaming }) => ({
         Streaming: class extends Streaming {

@@ -217,6 +217,7 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'a barrier separates each stage of a move from the next',
     section: 'Rebalancing in stages',
     bug: 'the ring changes in one step',
+    violates: 'Overlap',
     breaks: 'all ranges move',
     plant: (file) => ({
       ...file,
@@ -243,6 +244,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a node reports `done` before it has finished streaming',
+      violates: 'Barriers',
       breaks: 'the move waits while the joining',
       plant: (file) => ({
         ...file,
@@ -255,6 +257,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a `done` from an earlier epoch counts for the current one',
+      violates: 'Barriers',
       breaks: 'stage 2 lasts',
       plant: (file) => ({
         ...file,

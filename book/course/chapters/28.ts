@@ -277,6 +277,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'there are hints, but no anti-entropy',
+      violates: 'Convergence',
       breaks: 'without hints',
       plant: ({ Repair }) => ({
         Repair: class extends Repair {
@@ -318,6 +319,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'tombstones are dropped',
+      violates: 'Monotonicity',
       breaks: 'a row that was deleted',
       plant: ({ Repair }) => ({
         Repair: class extends Repair {
@@ -331,6 +333,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'the tree covers rows for which the peer is not a replica',
+      violates: 'Placement',
       breaks: 'in a ring of five',
       plant: ({ Repair }) => ({
         Repair: class extends Repair {

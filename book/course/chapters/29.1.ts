@@ -95,6 +95,7 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'the resource rejects a former leader',
     section: 'Why a lease needs a fencing token',
     bug: 'the shard accepts every token',
+    violates: 'Fencing',
     breaks: 'no update is lost',
     plant: (file) => ({
       ...file,
@@ -108,6 +109,7 @@ export const chapter = chapterOf<typeof solution>({
   planted: [
     {
       bug: 'reads are not fenced',
+      violates: 'Fencing',
       breaks: 'no update is lost',
       plant: (file) => ({
         ...file,

@@ -11,6 +11,7 @@ import { chapterOf, type Check, type Verdict } from '../chapter.js'
 import { Mistake } from '../given/cluster.js'
 import { keepsContract } from '../contract.js'
 import type { Wal } from '../given/log.js'
+import { Log } from '../solution/interfaces.js'
 import { answerOf } from '../waiting.js'
 
 /** Runs a check in a temporary directory. */
@@ -288,6 +289,47 @@ export const chapter = chapterOf<typeof solution>({
     }),
   },
   planted: [
+    {
+      bug: 'an append stays in memory',
+      violates: 'Durability',
+      breaks: 'the WAL meets',
+      plant: (file) => ({
+        ...file,
+        DiskLog: class extends file.DiskLog {
+          override append(records: readonly Uint8Array[]): Promise<number> {
+            return Log.prototype.append.call(this, records)
+          }
+        },
+      }),
+    },
+    {
+      bug: 'each record of an append is a line of its own',
+      violates: 'Atomicity',
+      breaks: 'a torn append',
+      plant: (file) => ({
+        ...file,
+        DiskLog: class extends file.DiskLog {
+          override async append(records: readonly Uint8Array[]): Promise<number> {
+            const { next } = this
+            for (const record of records) await super.append([record])
+            return next
+          }
+        },
+      }),
+    },
+    {
+      bug: 'a message with a wrong tag is delivered',
+      violates: 'Authenticity',
+      breaks: 'a modified or truncated',
+      plant: (file) => ({
+        ...file,
+        Cipher: class extends file.Cipher {
+          override open(sealed: Uint8Array): Uint8Array {
+            return super.open(sealed) ?? sealed
+          }
+        },
+      }),
+    },
     {
       bug: 'the log is overwritten in place',
       breaks: 'compaction replaces',

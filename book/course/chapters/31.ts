@@ -3,7 +3,7 @@ import type { Millis } from '../../../src/base/machine.js'
 import type * as solution from '../solution/recovery.js'
 import type { Rows } from '../solution/rows.js'
 import { chapterOf, type Check, type Verdict } from '../chapter.js'
-import { Clients } from '../clients.js'
+import { Clients, requestChange } from '../clients.js'
 import type { Cluster, MakeCluster } from '../given/cluster.js'
 import { namesIn } from '../given/ring.js'
 
@@ -145,6 +145,21 @@ const waitsOutShortOutage: Check = {
   },
 }
 
+const respectsLeave: Check = {
+  promise: 'a node that left on purpose stays out, and one that was removed returns',
+  question: 'Both find that they are not in the ring. Who asked for that?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const nodes = cluster(5, seed)
+    nodes.run(2000)
+    requestChange(nodes, 'n5', 'leave')
+    requestChange(nodes, 'n1', 'leave', nodes.addressOf('n4'))
+    nodes.run(40_000)
+    const { count } = countNodesWithRing(nodes, ['n1', 'n2', 'n3', 'n4'])
+    return { ok: count === 4, saw: `${count} of 4 have a ring with n4 and without n5` }
+  },
+}
+
 export const chapter = chapterOf<typeof solution>({
   number: 31,
   title: 'Automatic recovery from node loss',
@@ -160,11 +175,13 @@ export const chapter = chapterOf<typeof solution>({
     checkRecovery(64),
     waitsOutShortOutage,
     survivesPartition,
+    respectsLeave,
   ],
   omission: {
     idea: 'a removal needs more evidence than a failure detector gives',
     section: 'From failure detection to removal',
     bug: 'a member is removed as soon as a majority sees it as down',
+    violates: "No removal on one node's word",
     breaks: 'a node that is down for 15 s',
     plant: ({ Recovery }) => ({
       Recovery: class extends Recovery {
@@ -183,7 +200,21 @@ export const chapter = chapterOf<typeof solution>({
   },
   planted: [
     {
+      bug: 'a node that left on purpose rejoins',
+      violates: 'Rejoining',
+      breaks: 'a node that left on purpose',
+      plant: ({ Recovery }) => ({
+        Recovery: class extends Recovery {
+          override noticed(...[event]: Parameters<solution.Recovery['noticed']>): void {
+            super.noticed(event)
+            this.wantsMembership = true
+          }
+        },
+      }),
+    },
+    {
       bug: 'the report of one node is enough for a removal',
+      violates: "No removal on one node's word",
       breaks: 'two of ten',
       plant: ({ Recovery }) => ({
         Recovery: class extends Recovery {
@@ -195,6 +226,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a removed node never rejoins',
+      violates: 'Rejoining',
       breaks: 'one of 3 nodes',
       plant: ({ Recovery }) => ({
         Recovery: class extends Recovery {

@@ -146,6 +146,7 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'an idempotency key makes a retry safe',
     section: 'Idempotency keys',
     bug: 'the server records no outcome',
+    violates: 'At most once',
     breaks: 'each order takes',
     plant: (file) => ({
       ...file,
@@ -157,6 +158,19 @@ export const chapter = chapterOf<typeof solution>({
     }),
   },
   planted: [
+    {
+      bug: 'an order without a response is reported as rejected',
+      violates: 'Honest outcomes',
+      breaks: 'without responses',
+      plant: (file) => ({
+        ...file,
+        Buyer: class extends file.Buyer {
+          protected override complete({ id, outcome }: { id: string; outcome: Outcome }): void {
+            super.complete({ id, outcome: outcome === 'unknown' ? 'sold out' : outcome })
+          }
+        },
+      }),
+    },
     {
       bug: 'the idempotency key does not include the client',
       breaks: 'each order takes',
@@ -171,6 +185,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'rejections are not recorded',
+      violates: 'Honest outcomes',
       breaks: 'a rejected order',
       plant: (file) => ({
         ...file,
@@ -195,6 +210,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'an old server ignores unknown fields',
+      violates: 'Compatibility',
       breaks: 'old and new versions',
       plant: (file) => ({
         ...file,

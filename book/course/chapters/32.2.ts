@@ -295,6 +295,7 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'a watch resumes from the last revision that the client has',
     section: 'Watches',
     bug: 'a watch delivers only the changes that happen while it is open',
+    violates: 'Gapless watches',
     breaks: 'watches deliver every',
     plant: (file) => ({
       ...file,
@@ -334,6 +335,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a retried put is applied again, and conflicts with itself',
+      violates: 'One order',
       breaks: 'of three concurrent puts',
       plant: (file) => ({
         ...file,
@@ -360,6 +362,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'the client delivers duplicated changes',
+      violates: 'Gapless watches',
       breaks: 'watches deliver every',
       plant: (file) => ({
         ...file,
@@ -410,6 +413,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'the router caches any ring that differs from its own',
+      violates: 'Monotonic routing',
       breaks: 'a server with an outdated ring',
       plant: (file) => ({
         ...file,

@@ -1,6 +1,6 @@
 /** Checks for chapter 32: admin requests that are repeated, delayed, previewsChange or invalid. */
 import { NEVER } from '../../../src/base/machine.js'
-import type { AdminRequest, Rejection, NodeStatus } from '../given/change.js'
+import { rejection, type AdminRequest, type Rejection, type NodeStatus } from '../given/change.js'
 import type { Cluster } from '../given/cluster.js'
 import type { Ring } from '../given/agreed.js'
 import type { Rows } from '../solution/rows.js'
@@ -218,12 +218,30 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'a change names the version that its sender saw',
     section: 'Preconditions',
     bug: 'the precondition is ignored',
+    violates: 'No lost updates',
     breaks: 'a delayed retry',
     plant: ignoreField('seen'),
   },
   planted: [
     {
+      bug: 'a retry of an applied change is rejected as outdated',
+      violates: 'Idempotence',
+      breaks: 'a change sent to three',
+      plant: (file) => ({
+        ...file,
+        Changes: class extends file.Changes {
+          protected override handleRequest(text: string, now: number): NodeStatus | Rejection {
+            const { node, seen = Infinity } = JSON.parse(text) as AdminRequest
+            return seen < this.getStatus(node).seen
+              ? rejection('change.overtaken', 'It is outdated.', 'Query again.')
+              : super.handleRequest(text, now)
+          }
+        },
+      }),
+    },
+    {
       bug: 'an unknown field is ignored',
+      violates: 'No silent misunderstanding',
       breaks: 'invalid and unsafe',
       plant: ignoreField('preview'),
     },
@@ -255,6 +273,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a dry run is applied',
+      violates: 'No silent misunderstanding',
       breaks: 'a dry run',
       plant: ignoreField('dry'),
     },

@@ -219,6 +219,7 @@ export const chapter = chapterOf<typeof solution>({
   planted: [
     {
       bug: 'failures on the canary are ignored',
+      violates: 'Halt on failure',
       breaks: 'the upgrade halts',
       plant: (file) => ({
         ...file,
@@ -232,6 +233,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a node is stopped while the previous one is still down',
+      violates: 'One at a time',
       breaks: 'five nodes are upgraded',
       plant: (file) => ({
         ...file,
@@ -241,6 +243,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a node is stopped with requests in flight',
+      violates: 'One at a time',
       breaks: 'five nodes are upgraded',
       plant: (file) => ({
         ...file,
@@ -267,6 +270,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a member that advertises no version counts as upgraded',
+      violates: 'Compatibility',
       breaks: 'the feature level',
       plant: (file) => ({
         ...file,

@@ -164,6 +164,7 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'a percentile shows the slow requests that a mean hides',
     section: 'Latency percentiles',
     bug: 'the alert uses the mean',
+    violates: 'Page for lasting harm',
     breaks: 'a node that is slow',
     plant: (file) => ({
       ...file,
@@ -188,6 +189,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'one bad minute causes a page',
+      violates: 'Do not page for anything else',
       breaks: 'two pauses',
       plant: (file) => ({
         ...file,

@@ -127,6 +127,7 @@ export const chapter = chapterOf<typeof solution>({
   planted: [
     {
       bug: 'blocked inbound traffic is diagnosed as blocked outbound traffic',
+      violates: 'One root cause',
       breaks: 'network faults',
       plant: ({ diagnose }) => ({
         diagnose: (reports: readonly Report[]) => {
@@ -139,6 +140,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a healthy cluster gets a diagnosis',
+      violates: 'No false alarms',
       breaks: 'faults of a process',
       plant: ({ diagnose }) => ({
         diagnose: (reports: readonly Report[]) =>

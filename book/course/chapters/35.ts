@@ -103,10 +103,20 @@ export const chapter = chapterOf<typeof solution>({
     idea: 'a test must be able to fail',
     section: 'Fault injection in a deterministic simulator',
     bug: 'the property cannot fail',
+    violates: 'Sensitivity',
     breaks: 'it detects a node',
     plant: (file) => ({ ...file, findViolation: () => undefined }),
   },
   planted: [
+    {
+      bug: 'the property forbids every `down`, even during the fault',
+      violates: 'Soundness',
+      breaks: 'your property holds',
+      plant: (file) => ({
+        ...file,
+        findViolation: ({ told }: Cluster) => told.find(({ event }) => event.kind === 'down')?.by,
+      }),
+    },
     {
       bug: 'the property examines only the final state',
       breaks: 'it detects a false alarm',
@@ -118,6 +128,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'the fault has no effect',
+      violates: 'Sensitivity',
       breaks: 'your property holds',
       plant: (file) => ({ ...file, injectFault: () => undefined }),
     },
