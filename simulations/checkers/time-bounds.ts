@@ -16,6 +16,8 @@ export interface Conditions {
   readonly loss: number
   /** The longest round trip, if any link is slower than a local network. */
   readonly roundTrip?: Millis
+  /** Whether any link loses all large datagrams. */
+  readonly hasDatagramLimit?: boolean
 }
 
 /** What may have made the members more patient with one that has died. */
@@ -73,7 +75,8 @@ export function findWorstLoss(links: readonly LinkOverride[]): number {
 }
 
 /** The time for an update to reach every member. Rumors may miss any, so anti-entropy decides. */
-export function computeSpreadBound({ settings, size, loss, roundTrip = 0 }: Conditions): Millis {
+export function computeSpreadBound(conditions: Conditions): Millis {
+  const { settings, size, loss, roundTrip = 0, hasDatagramLimit } = conditions
   const doublings = ln(size) / ln(2)
   // An exchange needs at most three datagrams if the informed node starts it, and otherwise four.
   const delivery = 1 - loss
@@ -85,9 +88,10 @@ export function computeSpreadBound({ settings, size, loss, roundTrip = 0 }: Cond
     settings.probePeriod / 2,
     loss > 0 ? REPEATED_COMPARISON_MS / Math.max(1, size - 1) : 0,
   )
-  return (
-    settings.syncDelay + attempts * interval + Math.max(TRANSIT_MS, TRANSIT_ROUND_TRIPS * roundTrip)
-  )
+  // A node needs one comparison to note a difference, and turns to a stream at the next.
+  const streamWait = hasDatagramLimit ? Math.ceil(doublings) * 2 * REPEATED_COMPARISON_MS : 0
+  const transit = Math.max(TRANSIT_MS, TRANSIT_ROUND_TRIPS * roundTrip)
+  return settings.syncDelay + attempts * interval + streamWait + transit
 }
 
 /** The time until all list all: a new member spreads to the others, and they to it. */

@@ -99,6 +99,7 @@ export class TimelinessCheck implements Check {
       size: scenario.nodes.length,
       loss,
       roundTrip: this.roundTrips.longest,
+      hasDatagramLimit: scenario.links.some(({ link }) => link.datagramLimit !== undefined),
     }
   }
 

@@ -150,6 +150,13 @@ export const link = v.strictObject({
       v.description('Bandwidth of each sender in bytes per second; null for no limit.'),
     ),
   ),
+  datagramLimit: v.exactOptional(
+    v.pipe(
+      v.number('must be a number of bytes'),
+      v.minValue(1, 'must be at least 1'),
+      v.description('Datagrams of more bytes are lost.'),
+    ),
+  ),
 })
 
 /** Overrides all links, those between two datacenters, or those from some nodes to others. */

@@ -20,6 +20,8 @@ export interface Link {
   readonly lateMax: Millis
   /** Bytes per second for each sender; null for no limit. */
   readonly capacity: number | null
+  /** Datagrams of more bytes are lost, as in a tunnel that drops fragments. Streams are unaffected. */
+  readonly datagramLimit?: number
 }
 
 /** A local network without faults. */

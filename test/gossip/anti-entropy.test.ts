@@ -179,3 +179,22 @@ test('a pull request from a suspected member is answered', () => {
   node.sync.handleFetchRequests([{ about: createTestIdentity(2).tag, afterVersion: 0 }], requester)
   expect(at(drainSent(node), 0).message.rumors).toMatchObject([{ identity: { name: 'n2' } }])
 })
+
+/** Reports a differing table hash once a second for 45 s, and returns when runs used a stream. */
+function listStreamRunTimes(getDifference: (now: number) => number, isBusy: boolean): number[] {
+  const node = createPeer(createMemberTable(3), 1400)
+  const times: number[] = []
+  for (let now = 0; now < 45_000; now += 1000) {
+    if (isBusy) node.members.setMetadata(2, [], now)
+    const digest = (node.members.digest + getDifference(now)) >>> 0
+    node.sync.handlePeerDigest(1, { digest, acknowledgesTombstones: true }, -Infinity, now)
+    if (drainSent(node).some(({ via }) => via === 'stream')) times.push(now)
+  }
+  return times
+}
+
+test('only a difference that lasts gets a run over a stream, and datagrams follow each', () => {
+  expect(listStreamRunTimes(() => 1, false)).toEqual([10_000, 30_000])
+  expect(listStreamRunTimes(() => 1, true)).toEqual([10_000, 21_000, 32_000, 43_000])
+  expect(listStreamRunTimes((now) => now + 1, true)).toEqual([])
+})

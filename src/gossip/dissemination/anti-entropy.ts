@@ -12,6 +12,9 @@
  *
  * If the digests of all its members fit in a datagram, a node that notices a difference starts with
  * the second message. Under heavy loss, each datagram fewer doubles the chance that a run completes.
+ *
+ * A difference that datagrams have not repaired in ten seconds gets one run over a stream. The same
+ * difference makes the same messages, so a path that drops large datagrams would lose them every time.
  */
 import { NEVER, type Address, type Channel, type Millis } from '../../base/machine.js'
 import type { Writer } from '../../base/bytes.js'
@@ -48,6 +51,24 @@ interface MemberDelta {
   readonly introduce: boolean
   /** Send the metadata entries after this version. */
   readonly afterVersion: number
+}
+
+/** The last run that a member's table hash has started. */
+interface Comparison {
+  /** A hash of the two table hashes. */
+  readonly digestPairHash: number
+  readonly at: Millis
+  /** What runs by datagram are trying to repair. Undefined after a run over a stream. */
+  readonly difference: Difference | undefined
+}
+
+interface Difference {
+  /**
+   * One table hash minus the other. Each is a sum over members, so an update that reaches both tables
+   * does not change this value.
+   */
+  readonly value: number
+  readonly seenAt: Millis
 }
 
 type PeerDigest = Pick<Message, 'digest' | 'acknowledgesTombstones'>
@@ -94,8 +115,7 @@ export class AntiEntropy {
   /** Members that reported a different table hash, with the local revision at that time. */
   private readonly differing: Map<MemberIndex, number>
   private prunedAtRevision = 0
-  /** For each member, a hash of the two table hashes last compared, and when. */
-  private readonly lastCompared: Map<MemberIndex, { digestPairHash: number; at: Millis }>
+  private readonly lastCompared: Map<MemberIndex, Comparison>
   private lastRunAt: Millis = -Infinity
   private notBefore: Millis = -Infinity
   /** Since when every table hash has arrived while the local table was unstable. */
@@ -142,6 +162,7 @@ export class AntiEntropy {
     this.recordDifference(index)
     const waited = now - Math.max(this.unstableSince, this.lastRunAt)
     if (
+      this.baseline.periodicSync ||
       (!isStable && waited < this.syncDelay + MAX_STABILITY_WAIT_MS) ||
       now - this.lastRunAt < MIN_SYNC_INTERVAL_MS ||
       now < this.notBefore
@@ -150,9 +171,11 @@ export class AntiEntropy {
     const digestPairHash = scramble(digest, this.members.digest)
     const last = this.lastCompared.get(index)
     if (last?.digestPairHash === digestPairHash && now - last.at < SAME_DIGESTS_RETRY_MS) return
-    this.lastCompared.set(index, { digestPairHash, at: now })
+    const current = { value: (digest - this.members.digest) >>> 0, seenAt: now }
+    const { via, difference } = chooseChannel(last?.difference, current)
+    this.lastCompared.set(index, { digestPairHash, at: now, difference })
     const fitsInDatagram = this.members.size <= this.computeDigestCapacity('datagram', 1)
-    this.startSync(index, 'datagram', now, fitsInDatagram ? 'digests' : 'buckets')
+    this.startSync(index, via, now, fitsInDatagram ? 'digests' : 'buckets')
   }
   // ANCHOR_END: noticed
 
@@ -174,7 +197,7 @@ export class AntiEntropy {
     now: Millis,
     opening: 'buckets' | 'digests' = 'buckets',
   ): void {
-    // Only a differing hash starts a run by datagram, and a baseline does not react to hashes.
+    // A baseline exchanges only whole tables, over a stream.
     if (this.baseline.periodicSync && via === 'datagram') return
     this.lastRunAt = now
     this.counters.add('syncs')
@@ -448,6 +471,20 @@ export class AntiEntropy {
       bucketCount *= 2
     return bucketCount
   }
+}
+
+/**
+ * Chooses the channel of a run, and the difference to remember. Streams may be blocked, so datagrams
+ * get their turn again after each.
+ */
+function chooseChannel(
+  earlier: Difference | undefined,
+  current: Difference,
+): { readonly via: Channel; readonly difference?: Difference } {
+  if (earlier !== undefined && current.seenAt - earlier.seenAt < SAME_DIGESTS_RETRY_MS)
+    return { via: 'datagram', difference: earlier }
+  if (earlier?.value === current.value) return { via: 'stream' }
+  return { via: 'datagram', difference: current }
 }
 
 /** Returns the leading buckets whose combined member count is within the capacity. */

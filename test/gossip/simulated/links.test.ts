@@ -2,6 +2,7 @@
  * Tests gossip on unreliable links: loss, duplication, reordering, one-way failures and flapping.
  */
 import { describe, expect, test } from '@jest/globals'
+import { VOTES_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { Random } from '../../../src/base/random.js'
 import { createProtocolSettings } from '../../../src/gossip/settings.js'
 import type { World } from '../../../simulations/engine/world.js'
@@ -174,3 +175,35 @@ test('a member with repeated 900 ms outages causes no cut (seed 12)', () => {
 function countPackets(world: World): number {
   return world.hosts.reduce((sum, host) => sum + host.packetsSent, 0)
 }
+
+describe('behind a limit on the size of datagrams (seed 10)', () => {
+  const DATAGRAM_LIMIT = 352
+
+  /** Publishes too much for one datagram to pass, and too little to be sent over a stream at once. */
+  function publishBehindLimit(size: number): World {
+    const { world, hosts } = formCluster(size, { seed: 10 })
+    world.network.links.link = { ...world.network.links.link, datagramLimit: DATAGRAM_LIMIT }
+    // No rumor carries an informing key, so it depends on anti-entropy.
+    const value = new Uint8Array(400)
+    world.sendCommand(nth(hosts, 0), { kind: 'publish', key: VOTES_METADATA_KEY, value })
+    return world
+  }
+
+  const hasSpread = (world: World): boolean =>
+    world.live.every(({ node }) => node?.getMetadata(VOTES_METADATA_KEY).size === 1)
+
+  test.each([2, 40])('metadata reaches all of %i members, and none is marked down', (size) => {
+    const world = publishBehindLimit(size)
+    expect(world.until(() => hasSpread(world), 120_000, 1000)).toBeDefined()
+    expect(listMarkedDown(world)).toEqual([])
+  })
+
+  test('metadata arrives although another member keeps changing the tables', () => {
+    const world = publishBehindLimit(3)
+    for (let i = 0; i < 30; i++) {
+      world.sendCommand(nth(world.live, 1), { kind: 'publish', key: 'n', value: Uint8Array.of(i) })
+      world.run(2000)
+    }
+    expect(hasSpread(world)).toBe(true)
+  })
+})

@@ -182,7 +182,14 @@ export const gossipBugs: readonly PlantedBug[] = [
   {
     bug: 'tables that differ are never compared',
     file: 'gossip/dissemination/anti-entropy.ts',
-    right: `    this.startSync(index, 'datagram', now, fitsInDatagram ? 'digests' : 'buckets')`,
+    right: `    this.startSync(index, via, now, fitsInDatagram ? 'digests' : 'buckets')`,
+    wrong: ``,
+  },
+  {
+    bug: 'anti-entropy keeps to datagrams although they repair nothing',
+    seed: 146,
+    file: 'gossip/dissemination/anti-entropy.ts',
+    right: `if (earlier?.value === current.value) return { via: 'stream' }`,
     wrong: ``,
   },
   {

@@ -13,6 +13,7 @@ import type { LinkOverride } from '../../../engine/links.js'
 import { drawOutage, type OutageChoices } from '../../outage.js'
 import type { PlannedNode, Scenario } from '../../../engine/scenario.js'
 import { addChurn } from './draw-churn.js'
+import { addDatagramLimit } from './draw-datagram-limit.js'
 import { makeDnsDeployment } from './draw-dns.js'
 import { makeLasting } from './draw-lasting.js'
 import { planLongSpans } from './draw-long-spans.js'
@@ -51,6 +52,8 @@ const CHURN_SHARE = 0.4
 /** The fractions of scenarios whose nodes and faults `makeTimed` and `makeDnsDeployment` replace. */
 const TIMED_SHARE = 0.12
 const DNS_SHARE = 0.06
+/** The fraction of the remaining scenarios whose links lose large datagrams. */
+const DATAGRAM_LIMIT_SHARE = 0.15
 
 /** Every seed that is a multiple of this has an outage in place of other faults. */
 const SEEDS_PER_OUTAGE = 10
@@ -96,9 +99,10 @@ export function drawScenario(seed: number): Scenario {
   if (drawn < TIMED_SHARE) return makeTimed(theme, scenario)
   if (drawn < TIMED_SHARE + DNS_SHARE) return makeDnsDeployment(theme, scenario)
   const churn = random.fork('churn')
-  return churn.between(0, 1) < CHURN_SHARE
-    ? addChurn(churn, scenario, SEED_COUNT, faultPhase)
-    : scenario
+  const hasChurn = churn.between(0, 1) < CHURN_SHARE
+  const general = hasChurn ? addChurn(churn, scenario, SEED_COUNT, faultPhase) : scenario
+  const limit = random.fork('limit')
+  return limit.between(0, 1) < DATAGRAM_LIMIT_SHARE ? addDatagramLimit(limit, general) : general
 }
 
 function drawNodes(random: Random): PlannedNode[] {
