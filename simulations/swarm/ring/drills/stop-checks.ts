@@ -1,7 +1,14 @@
-/** Acts on the verdicts "safe to stop" and `mayFail`: what worked before must still work. */
+/**
+ * Acts on the verdicts "safe to stop" and `mayFail`, and demands the safe stop's guarantee: no lock,
+ * ring change, or quorum request for a writable row fails for lack of the stopped nodes. Only what
+ * clients see decides: what worked before, what fails without the nodes, and what works once they are back.
+ */
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import type { Random } from '../../../../src/base/random.js'
+import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
+import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.js'
+import { getPlacement } from '../../../../src/ring/placement.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import type { RingCluster } from '../ring-cluster.js'
 import {
@@ -10,7 +17,6 @@ import {
   requestSafeStops,
   seemsSafeToStop,
 } from './agent-verdicts.js'
-import { findBrokenQuorumExemption, findUntestedLinkExemption } from './drill-exemptions.js'
 import {
   describeRequest,
   findKeyPerRange,
@@ -26,13 +32,14 @@ const LEVELS: readonly ConsistencyLevel[] = ['QUORUM', 'LOCAL_QUORUM', 'EACH_QUO
 /** The times between two requests to stop: none, about a round trip, and until the first is approved. */
 const REQUEST_GAPS_MS: readonly Millis[] = [0, 0, 1, 20, 1000]
 
+/** The manual says that a stop tests every link within each of its node's quorums up to this size. */
+const MAX_TESTED_QUORUM = 10
+
 interface ProbeOptions {
   /** The size of the values that are written before and after the stop. */
   readonly valueBytes?: number
-  /** Nodes whose requests succeed only by chance. They coordinate no probe. */
+  /** Faulty nodes, whose requests prove nothing. They coordinate no probe. */
   readonly avoided?: readonly VirtualHost[]
-  /** The ends of a link that was blocked too recently to have been reported. */
-  readonly unreportedLink?: readonly VirtualHost[]
 }
 
 interface Stop extends ProbeOptions {
@@ -71,22 +78,38 @@ export async function checkStopSafety(
 
 /**
  * Requests safe stops in a ring without faulty replicas. Two replicas first cannot exchange data,
- * which gossip does not notice.
+ * which nobody has reported yet, so the guarantee covers the stops that test this link.
  */
 export async function checkStopsInHealthyRing(
   cluster: RingCluster,
   probes: Probes,
   random: Random,
 ): Promise<void> {
-  if (!cluster.checks.isEphemeral) {
+  const { isEphemeral, newest } = cluster.checks
+  if (!isEphemeral && newest !== undefined) {
     const ends = random.sample(cluster.tokenOwners, 2)
     cluster.blockedDataLink = ends
-    const others = listSafeToStop(cluster).filter((host) => !ends.includes(host))
-    await checkSafeStops(cluster, probes, random, others, { unreportedLink: ends })
+    const others = listSafeToStop(cluster).filter(
+      (host) => !ends.includes(host) && shareTestedQuorum(newest, [host, ...ends]),
+    )
+    await checkSafeStops(cluster, probes, random, others)
     cluster.blockedDataLink = []
     await cluster.advance(GOSSIP_SPREAD_MS)
   }
   await checkSafeStops(cluster, probes, random, listSafeToStop(cluster))
+}
+
+function shareTestedQuorum(record: RingRecord, hosts: readonly VirtualHost[]): boolean {
+  const ring = getTokenRing(record)
+  const replicaSets = record.keyspaces.flatMap(({ replication }) => {
+    const placement = getPlacement(ring, replication)
+    return Array.from({ length: ring.size }, (_, i) => placement.replicasAt(i).map(({ id }) => id))
+  })
+  const ringVoters = getRingVoters(record).map(({ hostId }) => hostId)
+  return [...replicaSets, ringVoters, record.locks?.voters ?? []].some(
+    (quorum) =>
+      quorum.length <= MAX_TESTED_QUORUM && hosts.every(({ hostId }) => quorum.includes(hostId)),
+  )
 }
 
 export function listSafeToStop({ world, members }: RingCluster): VirtualHost[] {
@@ -129,7 +152,7 @@ export async function checkSafeStops(
 async function checkStop(
   cluster: RingCluster,
   probes: Probes,
-  { candidates, verdict, perform, valueBytes = 0, avoided = [], unreportedLink = [] }: Stop,
+  { candidates, verdict, perform, valueBytes = 0, avoided = [] }: Stop,
 ): Promise<void> {
   const { world, checks } = cluster
   const coordinators = [
@@ -145,37 +168,16 @@ async function checkStop(
   const requests = coordinators
     .flatMap((host) => levels.flatMap((level) => listRequests(host, keys, level)))
     .map((request): RowRequest => ({ ...request, valueBytes }))
-  const stagesBefore = formatMoveStages(cluster)
   const failedBefore = await probes.send(requests)
   const hadLocks = (await probes.acquireLock(client)) !== undefined
   const hadRingChanges = await probes.changeSetting(client)
 
   const hosts = await perform()
   if (hosts.length === 0) return
-  const hung = cluster.tokenOwners
-    .map(({ hostId }) => hostId)
-    .filter((hostId) => checks.getRowStore(hostId).hangsUntil > world.now)
   for (const host of hosts) world.crash(host)
   await cluster.advance(GOSSIP_SPREAD_MS)
 
-  let failed = await probes.send(requests.filter((request) => !failedBefore.includes(request)))
-  const stopped = hosts.map(({ hostId }) => hostId)
-  const blockedLink = unreportedLink.map(({ hostId }) => hostId)
-  const impaired = [...hung, ...avoided.map(({ hostId }) => hostId)]
-  const failuresBefore = new Set(failedBefore.map(describeRequest))
-  failed = failed.filter((request) => {
-    const failure = { key: request.key, coordinator: request.coordinator.hostId, stopped }
-    const wasUnwritable = failuresBefore.has(describeRequest({ ...request, kind: 'write' }))
-    const exemption =
-      findUntestedLinkExemption(record, { ...failure, blockedLink }) ??
-      findBrokenQuorumExemption(record, {
-        ...failure,
-        level: request.level,
-        impaired,
-        wasUnwritable,
-      })
-    return exemption === undefined || !checks.exemptions.allow(exemption)
-  })
+  const failed = await probes.send(requests.filter((request) => !failedBefore.includes(request)))
   const losesLocks = hadLocks && (await probes.acquireLock(client)) === undefined
   const losesRingChanges = hadRingChanges && !(await probes.changeSetting(client))
 
@@ -183,10 +185,13 @@ async function checkStop(
     if (checks.isEphemeral) world.loseDisk(host)
     cluster.startHost(host)
   }
-  if (failed.length > 0 && formatMoveStages(cluster) !== stagesBefore)
-    failed = await selectCausedByStop(cluster, probes, failed)
+  const errorsBefore = new Set(failedBefore.map(describeRequest))
+  const ofWritableRows = failed.filter(
+    (request) => !errorsBefore.has(describeRequest({ ...request, kind: 'write' })),
+  )
+  const causedByStop = await selectCausedByStop(cluster, probes, ofWritableRows)
 
-  const failures = failed.slice(0, 1).map(describeRequest)
+  const failures = causedByStop.slice(0, 1).map(describeRequest)
   if (losesLocks) failures.push('a lock')
   if (losesRingChanges) failures.push('a ring change')
   const names = hosts.map(({ name }) => name).join(' and ')
@@ -195,22 +200,17 @@ async function checkStop(
 }
 
 /**
- * Returns the requests that work again now that the stopped nodes are back. A movement that
- * advances changes the replicas, and can make a request fail with or without those nodes.
+ * Returns the requests that work again now that the stopped nodes are back, or all of them if those
+ * nodes do not return to service. A movement that advances can make a request fail with or without them.
  */
 async function selectCausedByStop(
   cluster: RingCluster,
   probes: Probes,
   failed: readonly RowRequest[],
 ): Promise<RowRequest[]> {
+  if (failed.length === 0) return []
   if (!(await cluster.waitFor(() => cluster.isServing, RESTART_TIMEOUT_MS))) return [...failed]
   await cluster.advance(GOSSIP_SPREAD_MS)
   const stillFailing = await probes.send(failed)
-  if (stillFailing.length > 0)
-    cluster.checks.exemptions.allow('a movement, and not the stop, makes a request fail')
   return failed.filter((request) => !stillFailing.includes(request))
-}
-
-function formatMoveStages({ checks }: RingCluster): string {
-  return checks.newest?.moves.map(({ id, stage }) => `${id} ${stage}`).join() ?? ''
 }
