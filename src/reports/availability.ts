@@ -1,6 +1,7 @@
 /**
- * Decides on which members a quorum may count, by what gossip says. A member counts in a role if it
- * reports that it can fill the role, and is reliable: up, not just suspected, and stable.
+ * Decides on which members a quorum may count, for `mayFail` and the stop check. A member counts in a
+ * role if it reports that it can fill the role, and is reliable: up, not just suspected, and stable.
+ * As a replica, it also needs a store that the other stores reach.
  */
 import type { Millis, WallMillis } from '../base/machine.js'
 import type { HostId } from '../gossip/identity.js'
@@ -10,14 +11,14 @@ import { getStoreKinds } from '../cluster/changes/wire/streaming-metadata.js'
 import { computeStartupGrace } from '../locks/timing.js'
 import { getNodeName, type RingRecord } from '../cluster/record/record.js'
 import { listBlockedLinks } from './blocked-links.js'
-import { describeDownStores } from './findings/store-findings.js'
+import { findAbsentMembers } from './cluster-description.js'
 import { findPartialPartition, type BrokenLink } from './partial-partition.js'
-import { findNonVotingMembers } from './quorum-loss.js'
 import type { QuorumRole } from './quorums.js'
-import { findImpairedReplicas, REPLICA_RULES, type ReplicaState } from './replica-state.js'
+import { REPLICA_RULES } from './replica-state.js'
 import type { RingView } from './ring-view.js'
-import { listClusterServices, type ServiceInstance } from './service-metadata.js'
+import { listClusterServices } from './service-metadata.js'
 import { findInstability, wasJustSuspected } from './stability.js'
+import { findUnreachedStores } from './store-metadata.js'
 
 /** What the responding agent has observed about the members in the last few minutes. */
 export interface RecentObservations {
@@ -33,14 +34,14 @@ export interface Availability {
   /** The running members that report that they can fill each role. */
   readonly capable: MembersByRole
   readonly reliable: ReadonlySet<HostId>
-  /** The members that are both. */
+  /** The members that are both, without the replicas whose stores cannot be reached. */
   readonly counted: MembersByRole
   /** Pairs of a member and others that it cannot reach directly. A member may occur repeatedly. */
   readonly unreachable: readonly (readonly [HostId, readonly HostId[]])[]
   readonly brokenLinks: readonly BrokenLink[]
   /** Clauses that say why running members are not reliable. */
   readonly unreliableNotes: readonly string[]
-  /** Clauses that say why running members are not capable as replicas. */
+  /** Clauses that say why running members do not count as replicas. */
   readonly replicaNotes: readonly string[]
 }
 
@@ -50,10 +51,13 @@ export function findAvailability(
   ring: RingView,
   recent: RecentObservations | undefined,
 ): Availability {
-  const nonVoting = findNonVotingMembers(ring)
-  const unhealthy = findUnhealthyStoreServices(view)
-  const impaired = findImpairedReplicas(record, view, nonVoting)
-  const notServing = new Set([...impaired.keys(), ...toHostIds(unhealthy)])
+  const { nonVoting, impairedReplicas, absentReplicas } = findAbsentMembers(record, view, ring)
+  // On agents without the built-in store, the ring's data may be held by their services.
+  const storeKinds = getStoreKinds(view)
+  const unhealthy = listClusterServices(view).filter(
+    ({ state, hostId }) => state !== 'up' && state !== 'down' && storeKinds.get(hostId) !== 'kv',
+  )
+  const notServing = new Set([...absentReplicas, ...toHostIds(unhealthy)])
   const live = view.members.filter(isLiveMember)
   const voting = live.filter(({ hostId }) => !nonVoting.has(hostId))
   const isPastGrace = ({ since }: MemberView): boolean =>
@@ -65,11 +69,17 @@ export function findAvailability(
   }
   const doubts = live.map((member) => ({ ...member, doubt: findDoubt(member, recent) }))
   const reliable = toHostIds(doubts.filter(({ doubt }) => doubt === undefined))
+  const unreached = findUnreachedStores(view, recent?.now)
+  const exclude = (hostId: HostId, why: string) =>
+    describeExclusion(getNodeName(record, hostId), why)
   const { links, unreachable } = findPartialPartition(view)
   return {
     capable,
     reliable,
-    counted: filterRoles(capable, (hostId) => reliable.has(hostId)),
+    counted: filterRoles(
+      capable,
+      (id, role) => reliable.has(id) && !(role === 'replica' && unreached.has(id)),
+    ),
     unreachable: [
       ...[...unreachable].map(([from, to]) => [from.hostId, [...toHostIds([...to])]] as const),
       ...listBlockedLinks(view),
@@ -78,7 +88,13 @@ export function findAvailability(
     unreliableNotes: doubts.flatMap(({ name, doubt }) =>
       doubt ? describeExclusion(name, doubt) : [],
     ),
-    replicaNotes: describeUnhealthyStores(record, impaired, unhealthy),
+    replicaNotes: [
+      ...unhealthy.map(({ name, node, state }) => `${name} on ${node} is ${state}`),
+      ...[...impairedReplicas].map(([id, state]) => exclude(id, REPLICA_RULES[state].reason)),
+      ...[...unreached]
+        .filter((id) => capable.replica.has(id))
+        .map((id) => exclude(id, 'another store cannot deliver writes to its store')),
+    ],
   }
 }
 
@@ -105,36 +121,6 @@ export function filterRoles(
 
 export function describeExclusion(name: string, reason: string): string {
   return `${name} does not count (${reason})`
-}
-
-/**
- * Returns the services that are not up on agents without the built-in store. On such agents, the
- * ring's data is held by those services.
- */
-function findUnhealthyStoreServices(view: GossipView): readonly ServiceInstance[] {
-  const storeKinds = getStoreKinds(view)
-  return listClusterServices(view).filter(
-    ({ state, hostId }) => state !== 'up' && state !== 'down' && storeKinds.get(hostId) !== 'kv',
-  )
-}
-
-function describeUnhealthyStores(
-  record: RingRecord,
-  impaired: ReadonlyMap<HostId, ReplicaState>,
-  unhealthy: readonly ServiceInstance[],
-): string[] {
-  const replicas = [...impaired].map(([hostId, state]) => ({
-    name: getNodeName(record, hostId),
-    state,
-  }))
-  const storesDown = replicas.filter(({ state }) => state === 'store-down').map(({ name }) => name)
-  return [
-    ...unhealthy.map(({ name, node, state }) => `${name} on ${node} is ${state}`),
-    ...(storesDown.length === 0 ? [] : [describeDownStores(storesDown)]),
-    ...replicas
-      .filter(({ state }) => state !== 'store-down')
-      .map(({ name, state }) => describeExclusion(name, REPLICA_RULES[state].reason)),
-  ]
 }
 
 function toHostIds(nodes: readonly { readonly hostId: HostId }[]): Set<HostId> {

@@ -82,22 +82,26 @@ export function describeCluster(view: GossipView, ring: RingView): ClusterDescri
 }
 
 export function describeQuorums(record: RingRecord, view: GossipView, ring: RingView): Quorums {
-  const { down, nonVoting, rejectingWrites } = findAbsentMembers(record, view, ring)
+  const { down, nonVoting, absentReplicas } = findAbsentMembers(record, view, ring)
   return {
     ringVoters: getRingVoters(record).map(({ hostId }) => hostId),
     lockVoters: record.locks?.voters ?? [],
     absentVoters: [...new Set([...down, ...nonVoting])],
-    absentReplicas: [...new Set([...down, ...rejectingWrites])],
+    absentReplicas: [...absentReplicas],
   }
 }
 
-/** Finds the ring members that are down, and the running ones that do not count in quorums. */
+/**
+ * Finds the ring members that are down, and the running ones that do not count in quorums. The doctor's
+ * counts of ranges, `mayFail` and the stop check all leave out `absentReplicas`.
+ */
 export function findAbsentMembers(record: RingRecord, view: GossipView, ring: RingView) {
   const nonVoting = findNonVotingMembers(ring)
   const impairedReplicas = findImpairedReplicas(record, view, nonVoting)
   const rejectingWrites = new Set([...impairedReplicas.keys(), ...nonVoting])
   const down = new Set(listDownMembers(record, view).map(({ hostId }) => hostId))
-  return { down, nonVoting, impairedReplicas, rejectingWrites }
+  const absentReplicas: ReadonlySet<HostId> = new Set([...down, ...rejectingWrites])
+  return { down, nonVoting, impairedReplicas, rejectingWrites, absentReplicas }
 }
 
 /** Includes the ring members that gossip has not seen since this agent started. */

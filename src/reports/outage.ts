@@ -47,6 +47,8 @@ export interface Outage extends ImpairedMembers {
   readonly staleDisks: ReadonlySet<HostId>
   /** The running replicas that count in no quorum, each with its state. */
   readonly impairedReplicas: ReadonlyMap<HostId, ReplicaState>
+  /** The members that are down or do not count as replicas. */
+  readonly absentReplicas: ReadonlySet<HostId>
   /** The removals and replacements that wait for members that are down, because of lost rows. */
   readonly blockedRemovals: readonly Move[]
   /** Number of ring voters that are able to vote. */

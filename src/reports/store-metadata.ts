@@ -1,8 +1,17 @@
 /** The metadata entry in which an agent publishes the state and address of its external store. */
-import { choice, decodePrefix, encodeToBytes, struct, textTruncatedToBytes } from '../base/codec.js'
+import {
+  choice,
+  decodePrefix,
+  encodeToBytes,
+  struct,
+  textTruncatedToBytes,
+  varint,
+} from '../base/codec.js'
+import type { Millis, WallMillis } from '../base/machine.js'
 import {
   EXTERNAL_STORE_METADATA_KEY,
   findMetadataValue,
+  REPAIR_METADATA_KEY,
   STORE_STATUS_METADATA_KEY,
 } from '../base/metadata-keys.js'
 import type { HostId } from '../gossip/identity.js'
@@ -14,9 +23,12 @@ import {
   STORE_STATES,
   type StoreStatus,
 } from '../base/store-status.js'
+import { decodeRepairMetadata } from './repair-metadata.js'
 
 const MAX_ADDRESS_BYTES = 255
 const MAX_ENTRY_BYTES = 512
+/** For this long after a store has connected, gossip may still name it for the writes of its absence. */
+const OUTDATED_REPORT_MS: Millis = 10_000
 
 const StoreStatusCodec = struct({
   state: choice(...STORE_STATES),
@@ -49,6 +61,26 @@ export function isStoreWithoutRepair(
     findMemberStore(member)?.state === 'up' &&
     findMetadataValue(member.facts, EXTERNAL_STORE_METADATA_KEY) === undefined
   )
+}
+
+/**
+ * Returns the members to which another member's external store cannot deliver writes. A store names
+ * a replica that has missed its writes until it reaches that replica again.
+ */
+export function findUnreachedStores({ members }: GossipView, now = Infinity): Set<HostId> {
+  const named = new Set<HostId>()
+  for (const member of members.filter((each) => findMemberStore(each)?.state === 'up')) {
+    const report = findMetadataValue(member.facts, REPAIR_METADATA_KEY)
+    for (const { hostId } of report ? decodeRepairMetadata(report).hints : [])
+      if (hostId !== member.hostId) named.add(hostId)
+  }
+  for (const { hostId, facts } of members.filter((each) => named.has(each.hostId))) {
+    // A session's ID is its start time, by the clock of its own host.
+    const session = findMetadataValue(facts, EXTERNAL_STORE_METADATA_KEY)
+    const connectedAt: WallMillis = (session && decodePrefix(varint, session)) ?? 0
+    if (Math.abs(now - connectedAt) < OUTDATED_REPORT_MS) named.delete(hostId)
+  }
+  return named
 }
 
 /** Returns the view in which the stores' addresses are as they may be shown. */

@@ -3,11 +3,15 @@
  * lose without it.
  */
 import { expect, test } from '@jest/globals'
+import { encodeToBytes, varint } from '../../src/base/codec.js'
 import {
+  EXTERNAL_STORE_METADATA_KEY,
   FINDINGS_METADATA_KEY,
+  REPAIR_METADATA_KEY,
   REPLICA_STATE_METADATA_KEY,
   SERVICES_METADATA_KEY,
   STORE_KIND_METADATA_KEY,
+  STORE_STATUS_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
 } from '../../src/base/metadata-keys.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
@@ -19,6 +23,8 @@ import { findStopObjections, computeFailureTolerance } from '../../src/reports/s
 import { encodeFindings } from '../../src/reports/findings-metadata.js'
 import { createFinding, type Finding } from '../../src/reports/finding.js'
 import { assessOutage } from '../../src/reports/outage.js'
+import { encodeRepairMetadata } from '../../src/reports/repair-metadata.js'
+import { encodeStoreStatus } from '../../src/reports/store-metadata.js'
 import { REPLICA_STATES } from '../../src/reports/replica-state.js'
 import type { GossipView, Liveness, MemberView } from '../../src/gossip/view.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
@@ -304,6 +310,55 @@ test('a replica whose database service is not up counts as unavailable, unless i
   expect(getObjectionTexts('n1', 'own')).toEqual([])
   expect(getObjectionTexts('n2', 'kv')).toEqual([])
 })
+
+test.each([
+  ['another store names it', {}, ['n1', 'n2']],
+  ['only the store of the node that would stop names it', { reporter: 'n1' }, ['n1', 'n2']],
+  ['it connected at a time that is far ahead here', { connectedFor: -60_000 }, ['n1', 'n2']],
+  ['it has just connected, so that the report may be outdated', { connectedFor: 9000 }, []],
+  ['it names only itself', { reporter: 'n3' }, []],
+  ['the built-in store of another node has hints for it', { isExternal: false }, []],
+])(
+  'mayFail and the stop check agree on a store that has missed writes if %s',
+  (_, change, needed) => {
+    const { reporter, connectedFor, isExternal } = {
+      reporter: 'n2',
+      connectedFor: 11_000,
+      isExternal: true,
+      ...change,
+    }
+    const encoded = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
+    const recent: RecentObservations = { now: 1_000_000, evidence: () => [], lockTtl: 5000 }
+    const hints = [{ hostId: hostIdFor('n3'), count: 0, lastUnhintedMissAt: 0 }]
+    const report = encodeRepairMetadata({ keyspaces: [], hints })
+    const status = isExternal ? encodeStoreStatus({ state: 'up', address: null }) : null
+    const [{ members, ...rest }, ring] = createViews(encoded)
+    const view = {
+      ...rest,
+      members: members.map((member) => {
+        const facts = [
+          { key: REPAIR_METADATA_KEY, value: member.name === reporter ? report : null },
+          { key: STORE_STATUS_METADATA_KEY, value: status },
+          {
+            key: EXTERNAL_STORE_METADATA_KEY,
+            value: encodeToBytes(varint, recent.now - connectedFor, 8),
+          },
+        ].flatMap(({ key, value }) => (value === null ? [] : [{ key, value, version: 1 }]))
+        return { ...member, since: 0, facts }
+      }),
+    }
+    const tolerance = computeFailureTolerance(encoded.record, view, ring, recent)
+    expect({
+      mayFail: tolerance.mayFail,
+      needed: [...tolerance.needed.keys()].map((id) => getNodeName(encoded.record, id)).sort(),
+      codes: findStopObjections(view, ring, recent).map(({ code }) => code),
+    }).toEqual(
+      needed.length > 0
+        ? { mayFail: 0, needed, codes: ['rows.unavailable'] }
+        : { mayFail: 1, needed, codes: [] },
+    )
+  },
+)
 
 test('stopping is unsafe at RF 1 and RF 2', () => {
   expect(getObjectionCodes(withKeyspace(bootstrapRing('n1'), 1))).toEqual(['rows.unavailable'])

@@ -10,8 +10,8 @@ export const verdictBugs: readonly PlantedBug[] = [
     bug: 'stop safety counts a node with lost rows as a replica',
     scenarioFilter: drillsFault('lost rows'),
     file: 'reports/availability.ts',
-    right: `...impaired.keys(), ...toHostIds(unhealthy)`,
-    wrong: `...[...impaired.keys()].filter((id) => impaired.get(id) !== 'lost-rows'), ...toHostIds(unhealthy)`,
+    right: `...absentReplicas, ...toHostIds(unhealthy)`,
+    wrong: `...[...absentReplicas].filter((id) => impairedReplicas.get(id) !== 'lost-rows'), ...toHostIds(unhealthy)`,
   },
   {
     bug: 'a node that intends to stop confirms the stop of another',
@@ -34,6 +34,14 @@ export const verdictBugs: readonly PlantedBug[] = [
     file: 'stops/confirmations.ts',
     right: `unreachable.push([hostId, reply.missed])`,
     wrong: `unreachable.push([hostId, []])`,
+  },
+  {
+    bug: 'a safe stop counts on an external store that the others cannot reach',
+    seed: 31,
+    scenarioFilter: drillsFault('store down'),
+    file: 'reports/store-metadata.ts',
+    right: `if (hostId !== member.hostId) named.add(hostId)`,
+    wrong: `if (hostId === '') named.add(hostId)`,
   },
   {
     bug: 'small packets stand for a link',

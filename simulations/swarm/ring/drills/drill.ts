@@ -22,6 +22,7 @@ import { Probes } from './probes.js'
 import { imposeFault } from './replica-faults.js'
 import { checkRepairStatus, checkSnapshotAt } from './row-checks.js'
 import { checkStopSafety, checkStopsInHealthyRing } from './stop-checks.js'
+import { checkUnreachableStore } from './unreachable-store.js'
 
 /** The time for a movement to start, and to end despite the fault. It may have to wait instead. */
 const MOVEMENT_WAIT_MS: Millis = 12_000
@@ -42,6 +43,7 @@ export async function runDrill(
   for (const episode of episodes) if (!(await run.runEpisode(episode))) return null
   await run.checkHealthyStop()
   await run.checkHungStore()
+  await run.checkUnreachableStore()
   return run.stableAfter
 }
 
@@ -121,6 +123,10 @@ class DrillRun {
 
   checkHungStore(): Promise<void> {
     return checkHungStore(this.cluster, this.probes)
+  }
+
+  checkUnreachableStore(): Promise<void> {
+    return checkUnreachableStore(this.cluster, this.probes)
   }
 
   /** The checks of rows come first, because the probes of the doctor's verdicts write. */

@@ -123,6 +123,8 @@ export class RowStore {
   isRepairingStaleDisk = false
   /** Set while a drill keeps an external store down, or its agent rejects it for its new ID. */
   storeOutage: Exclude<StoreState, 'up'> | undefined
+  /** Whether a firewall rejects the other stores' connections to this external store. */
+  isStoreUnreachable = false
   /** Called when the disk loses or corrupts rows. */
   onRowsDamaged: () => void = () => undefined
 

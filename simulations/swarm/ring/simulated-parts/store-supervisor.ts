@@ -60,8 +60,9 @@ export class StoreSupervisor implements Pick<Service, 'answer'> {
 
   /** Handles a message from another store. */
   async answer(_method: string, body: Uint8Array): Promise<Uint8Array> {
-    const { runningStore } = this.deps.rows
+    const { runningStore, isStoreUnreachable } = this.deps.rows
     if (runningStore === undefined) throw new RpcError('broken', 'the store is not running')
+    if (isStoreUnreachable) throw new RpcError('broken', "the store's port is blocked")
     const message = assertDefined(readUtf8(body), 'a message in UTF-8')
     return encodeUtf8(await runningStore.store.library.handle(message))
   }

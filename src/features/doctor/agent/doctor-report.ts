@@ -32,10 +32,7 @@ export function createDoctorReport(sources: AgentSources) {
   return {
     well: findings.every(({ grave }) => !grave),
     impact: summarizeImpact(findings),
-    ranges:
-      record && outage
-        ? countAllRanges(record, new Set([...outage.down, ...outage.rejectingWrites]))
-        : null,
+    ranges: record && outage ? countAllRanges(record, outage.absentReplicas) : null,
     findings,
     mayFail: tolerance?.mayFail ?? null,
     singleFailures: layout === undefined ? [] : analyzeFailures(layout).failures,

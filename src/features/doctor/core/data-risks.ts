@@ -54,14 +54,13 @@ const WAIT_FOR_STREAMING = waitStep(
 
 /** Reports ranges that are under-replicated because nodes or stores are down or reject writes. */
 function checkRangeAvailability(record: RingRecord, outage: Outage): Finding[] {
-  const { down, rejectingWrites, impairedReplicas } = outage
+  const { down, rejectingWrites, impairedReplicas, absentReplicas: absent } = outage
   const storesDown = new Set(
     [...impairedReplicas.keys()].filter((hostId) => impairedReplicas.get(hostId) === 'store-down'),
   )
   const upButRejecting = new Set(
     [...rejectingWrites].filter((hostId) => !down.has(hostId) && !storesDown.has(hostId)),
   )
-  const absent = new Set([...down, ...rejectingWrites])
   if (absent.size === 0) return []
   const getNames = (hostIds: ReadonlySet<HostId>): string[] =>
     [...hostIds].map((hostId) => getNodeName(record, hostId))

@@ -37,6 +37,7 @@ const NO_OUTAGES: Outage = {
   down: NONE,
   nonVoting: NONE,
   rejectingWrites: NONE,
+  absentReplicas: NONE,
   impairedReplicas: new Map(),
   staleDisks: NONE,
   blockedRemovals: [],
