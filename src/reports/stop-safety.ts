@@ -67,6 +67,10 @@ type Need = readonly [HostId, StopObjection]
 
 /** Further members that do not count are not named. */
 const MAX_NOTES = 5
+const BOOTSTRAP_WAITS: StopObjection = {
+  code: 'ring.founding',
+  what: 'the bootstrap of the ring would have to wait for it',
+}
 
 /** Predicts from gossip why this node should not stop now. Empty if it seems safe to stop. */
 export function findStopObjections(
@@ -74,22 +78,28 @@ export function findStopObjections(
   ring: RingView,
   recent?: RecentObservations,
 ): readonly StopObjection[] {
-  const record = ring.current?.record
-  if (record === undefined) return checkPendingBootstrap(ring)
-  const availability = findAvailability(record, view, ring, recent)
-  const assessment = { record, view, ring, availability }
-  return selectObjections(view.self, [
-    ...assessMembers(assessment, listGroupsOf(record, view.self)).needs,
-    ...assessRing(assessment),
-  ])
+  const assessment = assessStop(view, ring, recent)
+  if (assessment === undefined) return ring.votedDigest === '' ? [] : [BOOTSTRAP_WAITS]
+  const ofRing = selectObjections(view.self, assessRing(assessment))
+  return [...findObjectionsWithout(assessment), ...ofRing]
 }
 
 /** Like `findStopObjections`, but only those that depend on which other members count. */
 export function findObjectionsWithout(assessment: StopAssessment): readonly StopObjection[] {
-  const { record, view } = assessment
-  return selectObjections(
-    view.self,
-    assessMembers(assessment, listGroupsOf(record, view.self)).needs,
+  const { self } = assessment.view
+  const { needs } = assessMembers(assessment, listGroupsOf(assessment.record, self))
+  return selectObjections(self, needs)
+}
+
+/** @returns undefined without a ring, in which case no node depends on another */
+export function assessStop(
+  view: GossipView,
+  ring: RingView,
+  recent: RecentObservations | undefined,
+): StopAssessment | undefined {
+  const record = ring.current?.record
+  return (
+    record && { record, view, ring, availability: findAvailability(record, view, ring, recent) }
   )
 }
 
@@ -132,11 +142,6 @@ export function listGroupsOf(record: RingRecord, hostId: HostId): QuorumGroup[] 
 
 function selectObjections(self: HostId, needs: readonly Need[]): StopObjection[] {
   return needs.flatMap(([hostId, objection]) => (hostId === self ? objection : []))
-}
-
-function checkPendingBootstrap({ votedDigest }: RingView): StopObjection[] {
-  if (votedDigest === '') return []
-  return [{ code: 'ring.founding', what: 'the bootstrap of the ring would have to wait for it' }]
 }
 
 // ---- Needs that other members can meet in a node's place ----

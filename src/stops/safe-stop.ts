@@ -20,12 +20,13 @@ import type { HostId } from '../gossip/identity.js'
 import { isLiveMember } from '../gossip/member-status.js'
 import type { GossipView } from '../gossip/view.js'
 import { encodeOrThrow } from '../cluster/record/fields.js'
-import { isTieBreaker, type RingRecord } from '../cluster/record/record.js'
-import { findAvailability, type RecentObservations } from '../reports/availability.js'
+import { isTieBreaker } from '../cluster/record/record.js'
+import type { RecentObservations } from '../reports/availability.js'
 import type { QuorumRole } from '../reports/quorums.js'
 import type { RingView } from '../reports/ring-view.js'
 import { findInstability } from '../reports/stability.js'
 import {
+  assessStop,
   findObjectionsWithout,
   findStopObjections,
   type StopAssessment,
@@ -138,14 +139,8 @@ export class SafeStop implements Pick<Service, 'answer'> {
     return findObjectionsWithout({ ...assessment, availability })
   }
 
-  /** @returns undefined without a ring, in which case no node depends on this one */
   private assess(): StopAssessment | undefined {
-    const view = this.deps.view()
-    const ring = this.deps.ring()
-    const record = ring.current?.record
-    if (record === undefined) return undefined
-    const availability = findAvailability(record, view, ring, this.deps.recent())
-    return { record, view, ring, availability }
+    return assessStop(this.deps.view(), this.deps.ring(), this.deps.recent())
   }
 
   // ---- A node that must carry on ----
@@ -172,27 +167,16 @@ export class SafeStop implements Pick<Service, 'answer'> {
     if (deps.isStopping()) return { kind: 'declined', reason: 'stopping' }
     const { record, availability } = this.assess() ?? {}
     const can = (role: QuorumRole): boolean => availability?.capable[role].has(self) === true
+    const live = new Set(deps.view().members.flatMap((it) => (isLiveMember(it) ? it.hostId : [])))
+    const servesAllReplicas = (record?.members ?? []).every(
+      (it) => isTieBreaker(it) || !live.has(it.hostId) || deps.servesCoordinator(it.hostId),
+    )
     const roles = {
-      replica: hasStoreAnswered && can('replica') && this.servesAllReplicas(record),
+      replica: hasStoreAnswered && can('replica') && servesAllReplicas,
       ringVoter: can('ringVoter'),
       lockVoter: can('lockVoter'),
     }
     return { kind: 'confirmed', epoch: record?.epoch ?? 0, roles, missed }
-  }
-
-  private servesAllReplicas(record: RingRecord | undefined): boolean {
-    const { deps } = this
-    const refused = (record?.members ?? []).filter(
-      (member) => !isTieBreaker(member) && !deps.servesCoordinator(member.hostId),
-    )
-    if (refused.length === 0) return true
-    const live = new Set(
-      deps
-        .view()
-        .members.filter(isLiveMember)
-        .map(({ hostId }) => hostId),
-    )
-    return refused.every(({ hostId }) => !live.has(hostId))
   }
 
   /** The node that asks may have just started, and so may not know who is unstable. */
