@@ -18,9 +18,17 @@ import { toStorageError } from '../../../agent/disk/level-errors.js'
 import { createCorruptRowError } from './checksummed-storage.js'
 import { LogPreallocator } from './log-preallocator.js'
 
-/** Half a scan batch, so that an iterator's results rarely need to be split. */
-const READ_AHEAD_BYTES = MAX_SCAN_BATCH_BYTES / 2
-/** Limits read-ahead when entries are small and their per-entry memory overhead dominates. */
+/**
+ * Nearly a full scan batch, because streaming pays for each batch with a message, a write and a
+ * digest. The margin is for the entry that crosses this limit, so that results rarely need splitting.
+ */
+const READ_AHEAD_BYTES = MAX_SCAN_BATCH_BYTES - 16 * 1024
+/**
+ * Limits how long a batch of small entries keeps clients waiting. Each iterator also reserves
+ * native memory for this many entries, which only garbage collection releases.
+ */
+const MAX_SCAN_ENTRIES = 1024
+/** Limits the entries that one commit deletes or rewrites. */
 export const MAX_READ_AHEAD_ENTRIES = 4096
 
 /**
@@ -116,7 +124,7 @@ export class LevelEngine implements Engine {
     this.scans.add(end.promise)
     try {
       for (;;) {
-        const read = await this.file.read(() => iterator.nextv(MAX_READ_AHEAD_ENTRIES))
+        const read = await this.file.read(() => iterator.nextv(MAX_SCAN_ENTRIES))
         if (read.length === 0) return
         yield* splitIntoScanBatches(read.map(([key, value]) => ({ key, value })))
       }
