@@ -7,64 +7,69 @@
  *
  * A row is not cached while it is being written. An engine may show the new value to a read before
  * it replies to the write, and the cache must not return the old one after that.
+ *
+ * Rows are indexed by a hash of their keys, because every write looks its rows up, and a string of
+ * the key costs several times as much. Rows with the same hash evict each other.
  */
+import { compareBytes } from '../../../base/byte-order.js'
 import type { Change } from '../../../base/storage.js'
+import { hashKey } from '../../../ring/token.js'
 
 const GENERATION_BYTES = 2 * 1024 * 1024
-/** Larger values are not cached, because their size outweighs the fixed cost of a disk read. */
-const MAX_CACHED_VALUE_BYTES = 16 * 1024
+/** Larger keys and values are not cached: their size outweighs the fixed cost of a disk read. */
+const MAX_CACHED_BYTES = 16 * 1024
 /** Approximate memory per cached row, in addition to its key and value. */
 const ROW_OVERHEAD_BYTES = 256
 
-/** Cached values are copied into buffers of this size, because a buffer each is slow to allocate. */
-const SLAB_BYTES = 4 * MAX_CACHED_VALUE_BYTES
-/** Longer keys are converted to strings by `Buffer`, which has a higher fixed cost. */
-const MAX_SHORT_KEY_BYTES = 64
+/** Cached rows are copied into buffers of this size, because a buffer each is slow to allocate. */
+const SLAB_BYTES = 4 * MAX_CACHED_BYTES
+/** V8 stores an integer of this size without allocating. */
+const HASH_MASK = 2 ** 30 - 1
 
 /** null means that the row is known not to exist. */
 type Value = Uint8Array | null
 
 /** A row of a write in flight. */
 export interface PendingRowWrite {
-  readonly cacheKey: string
-  /** The value to cache once it is stored; undefined to cache none. */
-  readonly value: Value | undefined
+  readonly hash: number
+  /** The row to cache once it is stored; undefined to cache none. */
+  readonly row: Change | undefined
 }
 
 export class RowCache {
   /** Bounded by `GENERATION_BYTES`. */
-  private young = new Map<string, Value>()
-  private old = new Map<string, Value>() // bounded by `GENERATION_BYTES`
+  private young = new Map<number, Change>()
+  private old = new Map<number, Change>() // bounded by `GENERATION_BYTES`
   private bytes = 0
-  /** The buffer that receives the young generation's values, and how much of it is used. */
+  /** The buffer that receives the young generation's rows, and how much of it is used. */
   private slab = new ArrayBuffer(0)
   private slabBytes = 0
-  /** The ID of the latest in-flight read of each row; bounded by the waiting callers. */
-  private readonly pendingReads = new Map<string, object>()
-  /** The latest in-flight write of each row; bounded by the waiting callers. */
-  private readonly pendingWrites = new Map<string, PendingRowWrite>()
+  /** The ID of the latest in-flight read of each hash; bounded by the waiting callers. */
+  private readonly pendingReads = new Map<number, object>()
+  /** The latest in-flight write of each hash; bounded by the waiting callers. */
+  private readonly pendingWrites = new Map<number, PendingRowWrite>()
 
   /** Returns undefined on a cache miss. */
   get(key: Uint8Array): Value | undefined {
-    const cacheKey = toCacheKey(key)
-    const found = this.young.get(cacheKey)
-    if (found !== undefined) return found
-    const oldValue = this.old.get(cacheKey)
-    if (oldValue !== undefined) this.add(cacheKey, oldValue)
-    return oldValue
+    const hash = hashCacheKey(key)
+    const young = this.young.get(hash)
+    const row = young ?? this.old.get(hash)
+    if (row === undefined || compareBytes(row.key, key) !== 0) return undefined
+    if (young === undefined) this.add(hash, row)
+    return row.value
   }
 
   /** Awaits a read and caches its result, unless a write of the row overlaps it. */
   async cacheRead(key: Uint8Array, read: Promise<Value>): Promise<Value> {
-    const cacheKey = toCacheKey(key)
+    const hash = hashCacheKey(key)
     const readId = {}
-    if (!this.pendingWrites.has(cacheKey)) this.pendingReads.set(cacheKey, readId)
+    if (!this.pendingWrites.has(hash)) this.pendingReads.set(hash, readId)
     try {
       const value = await read
-      if (this.pendingReads.get(cacheKey) === readId) this.addIfSmall(cacheKey, value)
+      if (this.pendingReads.get(hash) === readId) this.addIfSmall(hash, { key, value })
       return value
     } finally {
-      if (this.pendingReads.get(cacheKey) === readId) this.pendingReads.delete(cacheKey)
+      if (this.pendingReads.get(hash) === readId) this.pendingReads.delete(hash)
     }
   }
 
@@ -75,13 +80,13 @@ export class RowCache {
    *   were cached before
    */
   beginWrite(changes: readonly Change[], isBulk: boolean): readonly PendingRowWrite[] {
-    return changes.map(({ key, value }) => {
-      const cacheKey = toCacheKey(key)
-      if (this.pendingReads.size > 0) this.pendingReads.delete(cacheKey)
-      const wasOld = this.old.delete(cacheKey)
-      const wasCached = this.young.delete(cacheKey) || wasOld
-      const write = { cacheKey, value: wasCached || !isBulk ? value : undefined }
-      this.pendingWrites.set(cacheKey, write)
+    return changes.map((change) => {
+      const hash = hashCacheKey(change.key)
+      if (this.pendingReads.size > 0) this.pendingReads.delete(hash)
+      const wasOld = this.old.delete(hash)
+      const wasCached = this.young.delete(hash) || wasOld
+      const write = { hash, row: wasCached || !isBulk ? change : undefined }
+      this.pendingWrites.set(hash, write)
       return write
     })
   }
@@ -89,10 +94,10 @@ export class RowCache {
   /** @param isCurrent whether the engine is known to hold these values now */
   endWrite(rows: readonly PendingRowWrite[], isCurrent: boolean): void {
     for (const write of rows) {
-      const { cacheKey, value } = write
-      if (this.pendingWrites.get(cacheKey) !== write) continue
-      this.pendingWrites.delete(cacheKey)
-      if (isCurrent && value !== undefined) this.addIfSmall(cacheKey, value)
+      const { hash, row } = write
+      if (this.pendingWrites.get(hash) !== write) continue
+      this.pendingWrites.delete(hash)
+      if (isCurrent && row !== undefined) this.addIfSmall(hash, row)
     }
   }
 
@@ -103,35 +108,33 @@ export class RowCache {
     this.bytes = 0
   }
 
-  private addIfSmall(cacheKey: string, value: Value): void {
-    if (value === null || value.length <= MAX_CACHED_VALUE_BYTES) this.add(cacheKey, value)
-    else this.young.delete(cacheKey)
+  private addIfSmall(hash: number, row: Change): void {
+    if (Math.max(row.key.length, row.value?.length ?? 0) <= MAX_CACHED_BYTES) this.add(hash, row)
+    else this.young.delete(hash)
   }
 
-  private add(cacheKey: string, value: Value): void {
-    this.young.set(cacheKey, value && this.copyToSlab(value))
-    this.bytes += cacheKey.length + (value?.length ?? 0) + ROW_OVERHEAD_BYTES
+  private add(hash: number, { key, value }: Change): void {
+    this.young.set(hash, { key: this.copyToSlab(key), value: value && this.copyToSlab(value) })
+    this.bytes += key.length + (value?.length ?? 0) + ROW_OVERHEAD_BYTES
     if (this.bytes < GENERATION_BYTES) return
     this.old = this.young
     this.young = new Map()
     this.bytes = 0
   }
 
-  /** Copies a value, which may be a view that would keep a much larger buffer alive. */
-  private copyToSlab(value: Uint8Array): Uint8Array {
-    if (this.slabBytes + value.length > this.slab.byteLength) {
+  /** Copies bytes, which may be a view that would keep a much larger buffer alive. */
+  private copyToSlab(bytes: Uint8Array): Uint8Array {
+    if (this.slabBytes + bytes.length > this.slab.byteLength) {
       this.slab = new ArrayBuffer(SLAB_BYTES)
       this.slabBytes = 0
     }
-    const copy = new Uint8Array(this.slab, this.slabBytes, value.length)
-    copy.set(value)
-    this.slabBytes += value.length
+    const copy = new Uint8Array(this.slab, this.slabBytes, bytes.length)
+    copy.set(bytes)
+    this.slabBytes += bytes.length
     return copy
   }
 }
 
-function toCacheKey(key: Uint8Array): string {
-  if (key.length <= MAX_SHORT_KEY_BYTES)
-    return String(Reflect.apply(String.fromCharCode, undefined, key))
-  return Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')
+export function hashCacheKey(key: Uint8Array): number {
+  return hashKey(key).lo & HASH_MASK
 }

@@ -2,7 +2,14 @@
 import { expect, test } from '@jest/globals'
 import { LevelEngine } from '../../../../src/features/kv/agent/level-engine.js'
 import { ChecksummedStorage } from '../../../../src/features/kv/agent/checksummed-storage.js'
-import { ALL_KEYS, type Change, type Engine } from '../../../../src/base/storage.js'
+import { hashCacheKey } from '../../../../src/features/kv/agent/row-cache.js'
+import { at } from '../../../../src/base/assert.js'
+import {
+  ALL_KEYS,
+  MAX_STORAGE_KEY_BYTES,
+  type Change,
+  type Engine,
+} from '../../../../src/base/storage.js'
 import { LevelFile } from '../../../../src/agent/disk/level-file.js'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -122,4 +129,48 @@ test('a row is linearizable although engine calls overtake each other and writes
     expect([seed, findLinearizabilityViolation(history)]).toEqual([seed, undefined])
   }
   expect(hits).toBeGreaterThan(500)
+})
+
+function findCollidingKeys(): Buffer[] {
+  const keys = new Map<number, Buffer>()
+  for (let i = 0; ; i++) {
+    const key = Buffer.from(`row${i}`)
+    const other = keys.get(hashCacheKey(key))
+    if (other !== undefined) return [other, key]
+    keys.set(hashCacheKey(key), key)
+  }
+}
+
+test('the cache agrees with the engine after reads race with writes, even if keys have the same hash', async () => {
+  const keys = [...findCollidingKeys(), Buffer.from('other'), Buffer.alloc(MAX_STORAGE_KEY_BYTES)]
+  const bulk = createChanges(300, 'streamed')
+  const toText = (value: Uint8Array | null | undefined): string | null =>
+    value ? Buffer.from(value).toString() : null
+  let hits = 0
+  for (let seed = 1; seed <= 20; seed++) {
+    const random = Random.from(seed)
+    const time = new VirtualTime()
+    const engine = createSlowEngine(random, time)
+    const storage = new ChecksummedStorage(engine)
+    for (let round = 0; round < 10; round++) {
+      const changes = Array.from({ length: random.int(4) }, (_, i) => ({
+        key: random.pick(keys),
+        value: random.int(4) === 0 ? null : Buffer.from(`v${round}.${i}`),
+      }))
+      for (let i = 0; i < 4; i++)
+        time.after(random.between(0, 20), () => void storage.get(random.pick(keys)))
+      storage.write(random.int(4) === 0 ? [...bulk, ...changes] : changes).catch(() => undefined)
+      await time.until(() => false, Infinity)
+
+      const stored = Promise.all(keys.map((key) => new ChecksummedStorage(engine).get(key)))
+      await time.until(() => false, Infinity)
+      for (const [i, value] of (await stored).entries()) {
+        const cached = storage.recent(at(keys, i))
+        if (cached === undefined) continue
+        hits++
+        expect([seed, i, toText(cached)]).toEqual([seed, i, toText(value)])
+      }
+    }
+  }
+  expect(hits).toBeGreaterThan(100)
 })
