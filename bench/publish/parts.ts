@@ -26,6 +26,10 @@ export const PARTS = {
   async memory(run) {
     for (let i = 0; i < MEMORY_RUNS; i++) await runScript(run, 'memory')
   },
+  async streaming(run) {
+    await runScript(run, 'streaming', '300000', '100')
+    await runScript(run, 'streaming', '200000', '1000')
+  },
   ring: (run) => runBundled(run, 'ring'),
   noise: (run) => runScript(run, 'simulated', 'noise'),
   'heavy-loss': (run) => runScript(run, 'simulated', 'heavy-loss'),

@@ -59,6 +59,15 @@ export const RECORDS = {
     residentMib: v.number(),
     anonymousMib: v.number(),
   }),
+  streaming: v.object({
+    rows: v.number(),
+    valueBytes: v.number(),
+    seconds: v.number(),
+    senderCpuSeconds: v.number(),
+    receiverCpuSeconds: v.number(),
+    /** A plain copy between two LevelDB databases. */
+    copy: v.object({ seconds: v.number(), cpuSeconds: v.number() }),
+  }),
   ring: v.object({
     ...subject,
     /** Tokens per node. */

@@ -40,6 +40,7 @@ export const TABLES: Readonly<Record<string, (results: Results) => Table>> = {
   size,
   etcd,
   memory,
+  streaming,
   noise,
   'heavy-loss': heavyLoss,
   ring,
@@ -329,6 +330,29 @@ function memory(results: Results): Table {
     row(
       '1,000 concurrent writes of 500 kB, while 400 clients each request 20 MiB and never read it',
       'overload',
+    ),
+  ]
+}
+
+function streaming(results: Results): Table {
+  type Run = RecordOf<'streaming'>
+  const runs = [100, 1000].map((valueBytes) =>
+    results.find('streaming', 'streaming', { valueBytes }),
+  )
+  const row = (label: string, unit: string, measure: (run: Run) => number): string[] => [
+    label,
+    ...runs.map((run) => formatNumber(run && measure(run), unit)),
+  ]
+  const countMib = ({ rows, valueBytes }: Run): number => (rows * valueBytes) / 2 ** 20
+  const sumCpuSeconds = (run: Run): number => run.senderCpuSeconds + run.receiverCpuSeconds
+  return [
+    ['', 'Rows of 100 bytes', 'Rows of 1,000 bytes'],
+    row('Streaming', ' MiB/s', (run) => countMib(run) / run.seconds),
+    row('A plain copy', ' MiB/s', (run) => countMib(run) / run.copy.seconds),
+    row(
+      "CPU time of both agents, in multiples of the copy's",
+      '',
+      (run) => sumCpuSeconds(run) / run.copy.cpuSeconds,
     ),
   ]
 }
