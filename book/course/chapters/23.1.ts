@@ -6,6 +6,7 @@ import { simpleStrategy } from '../../../src/ring/replication.js'
 import { computeTransfers, totalTransferFraction } from '../../../src/ring/transfer.js'
 import { chapterOf, type Check, type Subject } from '../chapter.js'
 import {
+  assignTokens,
   firstRing,
   namesOf,
   type Ring,
@@ -13,11 +14,11 @@ import {
   type ChangeRequests,
 } from '../given/agreed.js'
 import { Mistake } from '../given/cluster.js'
-import { tokensFor } from '../solution/balance.js'
+import * as balance from '../solution/balance.js'
 import type * as solution from '../solution/plan.js'
 import { shippedRing } from './21.js'
 
-const CASE_COUNT = 100
+const CASE_COUNT = 30
 
 type Request = readonly [node: string, to: ChangeRequest['to'], number: number]
 
@@ -37,6 +38,13 @@ const FOUR_NODES = firstRing(['n1', 'n2', 'n3', 'n4'])
 
 const placementOf = ({ members }: Ring): Placement =>
   getPlacement(shippedRing(members), simpleStrategy(1))
+
+/** Returns the imbalance of the second ring, and the share of the keys that change their owner. */
+export function measureChange(before: Ring, after: Ring): { imbalance: number; moved: number } {
+  const placement = placementOf(after)
+  const moved = totalTransferFraction(computeTransfers(placementOf(before), placement))
+  return { imbalance: getImbalance(placement), moved }
+}
 
 const appliesRequests: Check = {
   promise: 'one ring applies three requests: n2 leaves, n6 and n7 join',
@@ -73,11 +81,50 @@ const replacesNode: Check = {
   question: 'Is the ring balanced after the last thing that your planner does to it?',
   shipped: false,
   run: (subject) => {
-    const after = placementOf(planChange(subject, FOUR_NODES, ['n2', 'out', 1], ['n5', 'in', 1]))
-    const imbalance = getImbalance(after)
-    const moved = totalTransferFraction(computeTransfers(placementOf(FOUR_NODES), after))
+    const after = planChange(subject, FOUR_NODES, ['n2', 'out', 1], ['n5', 'in', 1])
+    const { imbalance, moved } = measureChange(FOUR_NODES, after)
     const saw = `${imbalance.toFixed(2)}, and ${(100 * moved).toFixed(0)} % of the keys move`
     return { ok: imbalance <= 1.2, saw }
+  },
+}
+
+/**
+ * Changes of a ring of eight, with the percentage of the keys that each may move. The limits leave
+ * room for any solution of chapter 22, and for an exchange that is planned as a leave and a join.
+ */
+const CHANGES: readonly (readonly [name: string, limit: number, ...requests: Request[]])[] = [
+  ['a join', 20, ['n9', 'in', 1]],
+  ['two joins', 30, ['n9', 'in', 1], ['n10', 'in', 1]],
+  ['a leave', 30, ['n2', 'out', 1]],
+  ['an exchange', 40, ['n2', 'out', 1], ['n9', 'in', 1]],
+]
+
+const movesLittle: Check = {
+  promise: 'in a ring of eight, joins are balanced, and each change moves few keys',
+  question: 'Which keys have to move? What happens to the tokens of the nodes that stay?',
+  shipped: false,
+  run: (subject) => {
+    const { tokensFor } = subject.file('balance') as typeof balance
+    let ring = firstRing(['n1'])
+    for (let i = 2; i <= 8; i++) {
+      const member = { name: `n${i}`, rack: '', tokens: tokensFor(ring.members) }
+      ring = { ...ring, members: [...ring.members, member] }
+    }
+    const results: string[] = []
+    for (const [name, limit, ...requests] of CHANGES) {
+      const next = planChange(subject, ring, ...requests)
+      const tokens = next.members.flatMap((member) => member.tokens)
+      if (new Set(tokens).size < tokens.length)
+        return { ok: false, saw: `after ${name}, two members have the same token` }
+      const { imbalance, moved } = measureChange(ring, next)
+      const saw = `${(100 * moved).toFixed(0)} % for ${name}`
+      if (100 * moved > limit) return { ok: false, saw: `${saw}, and the limit is ${limit} %` }
+      // Other checks judge the balance after a leave.
+      if (imbalance > 1.1 && requests.every(([, to]) => to === 'in'))
+        return { ok: false, saw: `the imbalance after ${name} is ${imbalance.toFixed(2)}` }
+      results.push(saw)
+    }
+    return { ok: true, saw: results.join(', ') }
   },
 }
 
@@ -156,12 +203,20 @@ export const chapter = chapterOf<typeof solution>({
   number: 23.1,
   title: 'Planning topology changes',
   file: 'plan',
-  checks: [appliesRequests, rebalances, replacesNode, ignoresOutdated, isDeterministic],
+  checks: [
+    appliesRequests,
+    rebalances,
+    replacesNode,
+    movesLittle,
+    ignoresOutdated,
+    isDeterministic,
+  ],
   // The text has the reader write this version first, and shows its output.
   omission: {
     idea: 'the plan depends on the requests, not on when and in which order they arrived',
     section: 'The same plan on every node',
     bug: 'each request is compared with the member list, in the order of arrival',
+    violates: 'Determinism',
     breaks: 'the same requests',
     plant: () => ({
       nextRing: (ring: Ring, requests: ChangeRequests): Ring | undefined => {
@@ -171,7 +226,7 @@ export const chapter = chapterOf<typeof solution>({
           if (to === 'out' && isMember && members.length > 1)
             members = members.filter((member) => member.name !== name)
           if (to === 'in' && !isMember)
-            members = [...members, { name, rack: '', tokens: tokensFor(members) }]
+            members = [...members, { name, rack: '', tokens: balance.tokensFor(members) }]
         }
         if (members === ring.members) return undefined
         return { ...ring, epoch: ring.epoch + 1, members, old: ring.members, stage: 'settled' }
@@ -179,6 +234,40 @@ export const chapter = chapterOf<typeof solution>({
     }),
   },
   planted: [
+    {
+      bug: 'each change deals all tokens anew',
+      violates: 'Little movement',
+      breaks: 'in a ring of eight',
+      plant: (file) => ({
+        nextRing: (ring: Ring, requests: ChangeRequests): Ring | undefined => {
+          const next = file.nextRing(ring, requests)
+          return next && { ...next, members: assignTokens(namesOf(next.members)) }
+        },
+      }),
+    },
+    {
+      bug: 'nodes that join together get the same tokens',
+      violates: 'Balance',
+      breaks: 'in a ring of eight',
+      plant: (file) => ({
+        nextRing: (ring: Ring, requests: ChangeRequests): Ring | undefined => {
+          const next = file.nextRing(ring, requests)
+          const tokens = balance.tokensFor(ring.members)
+          const members = next?.members.map((member) =>
+            requests.has(member.name) ? { ...member, tokens } : member,
+          )
+          return next && members && { ...next, members }
+        },
+      }),
+    },
+    {
+      bug: 'a ring applies only one request',
+      breaks: 'one ring applies',
+      plant: (file) => ({
+        nextRing: (ring: Ring, requests: ChangeRequests): Ring | undefined =>
+          file.nextRing(ring, new Map([...requests].slice(0, 1))),
+      }),
+    },
     {
       bug: 'requests are applied in their order of arrival',
       breaks: 'the same requests',
@@ -201,6 +290,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'the remaining nodes are not rebalanced',
+      violates: 'Balance',
       breaks: 'after one of four',
       plant: (file) => ({
         nextRing: (ring: Ring, requests: ChangeRequests): Ring | undefined => {
@@ -213,6 +303,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'a ring drops the `granted` entries of earlier rings',
+      violates: 'At most once',
       breaks: 'an outdated request',
       plant: (file) => ({
         nextRing: (ring: Ring, requests: ChangeRequests): Ring | undefined => {

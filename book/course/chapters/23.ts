@@ -1,6 +1,6 @@
 /** Checks for chapter 23: Paxos chooses at most one ring per epoch, and needs only a majority. */
 import type * as solution from '../solution/ballot.js'
-import { chapterOf, type Check } from '../chapter.js'
+import { chapterOf, type Check, type Planted } from '../chapter.js'
 import { ringAt } from '../given/agreed.js'
 import type { Cluster, MakeCluster } from '../given/cluster.js'
 import type { Part, Start } from '../given/node.js'
@@ -18,6 +18,12 @@ import { checkRings } from '../solution/checker.js'
 type Scenario = (cluster: MakeCluster, seed: number) => Cluster
 type Received = Parameters<Part['receive']>
 
+/** Runs only the module `ballot`. The others would take most of the time of these many runs. */
+function withOnlyBallot(cluster: MakeCluster): MakeCluster {
+  return (count, seed, options) =>
+    cluster(count, seed, { ...options, adapt: ({ ballot }) => (ballot ? { ballot } : {}) })
+}
+
 /** Builds a check of agreement, which runs each scenario the given number of times. */
 function checkAgreement(
   promise: string,
@@ -33,7 +39,7 @@ function checkAgreement(
       let decided = 0
       for (const [scenario, count] of scenarios)
         for (let i = 0; i < count; i++) {
-          const { told } = scenario(cluster, seed * 1000 + i)
+          const { told } = scenario(withOnlyBallot(cluster), seed * 1000 + i)
           const { epochs, wrong } = checkRings(told)
           if (wrong !== undefined)
             return { ok: false, saw: `run ${runs}: ${wrong.saw}`, at: wrong.at, node: wrong.by }
@@ -69,6 +75,43 @@ const needsMajority: Check = {
     const by = new Set(known())
     const saw = `the minority ${early === 0 ? 'waited' : 'decided'}, ${by.size} of 3 learned the ring`
     return { ok: early === 0 && by.size === 3, saw, at: 18_000, node: 'n3' }
+  },
+}
+
+const needsMoreThanHalf: Check = {
+  promise: 'two of four members choose nothing until the others are back',
+  question: 'The other two could do the same. How many of four are a majority?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const nodes = withOnlyBallot(cluster)(4, seed)
+    nodes.fault({ kind: 'partition', sides: [['n1', 'n2']], span: 3000 })
+    nodes.ask('n1', 'ballot', 'change', nodes.addressOf('n1'))
+    nodes.run(6000)
+    const first = nodes.told.find(({ event }) => event.kind === 'ring')
+    if (first === undefined) return { ok: false, saw: 'no ring was chosen', node: 'n1' }
+    const ok = first.at >= 3000
+    return { ok, saw: ok ? 'they waited' : 'two decided', at: first.at, node: 'n1' }
+  },
+}
+
+const savesFirst: Check = {
+  promise: 'an acceptor whose disk hangs sends no promise and no acceptance',
+  question: 'It could crash before the write is durable. When may it respond?',
+  shipped: false,
+  run: ({ cluster }, seed) => {
+    const nodes = withOnlyBallot(cluster)(3, seed)
+    nodes.fault({ kind: 'disk', nodes: ['n2'], storing: 'hangs', span: 3000 })
+    // The acceptances of n3 come late, so that the epoch is still open when n2 is asked to accept.
+    nodes.fault({ kind: 'lag', from: ['n3'], to: ['n1'], by: 50, span: 3000 })
+    nodes.ask('n1', 'ballot', 'change', nodes.addressOf('n1'))
+    nodes.run(2900)
+    const early = nodes.messages.find(
+      ({ from, text }) => from === 'n2' && /^ballot (promise|accepted) /.test(text),
+    )
+    if (early !== undefined)
+      return { ok: false, saw: `n2 sent \`${early.text.split(' ')[1]}\``, at: early.at, node: 'n2' }
+    const ok = checkRings(nodes.told).epochs > 0
+    return { ok, saw: ok ? 'the other two chose the ring' : 'no ring was chosen', node: 'n1' }
   },
 }
 
@@ -128,12 +171,15 @@ export const chapter = chapterOf<typeof solution>({
       [[twoAccepted, 8]],
     ),
     needsMajority,
+    needsMoreThanHalf,
+    savesFirst,
     decidesAfterRestart,
   ],
   omission: {
     idea: 'a proposer adopts the ring that may already have been chosen',
     section: 'Paxos, once per epoch',
     bug: 'each proposer asks a majority to accept its own ring',
+    violates: 'Agreement',
     breaks: 'one ring per epoch when the promises',
     plant: ({ Ballot }) => ({
       Ballot: class extends Ballot {
@@ -144,8 +190,45 @@ export const chapter = chapterOf<typeof solution>({
     }),
   },
   planted: [
+    ...[
+      { bug: 'two of five count as a majority', breaks: 'in a partition' },
+      { bug: 'half of the members count as a majority', breaks: 'two of four' },
+    ].map((each): Planted<typeof solution> => ({
+      ...each,
+      violates: 'Majority',
+      plant: ({ Ballot }) => ({
+        Ballot: class extends Ballot {
+          override receive(...[from, words, now]: Received): void {
+            super.receive(from, words, now)
+            if (words[0] === 'promise' || words[0] === 'accepted') super.receive('', words, now)
+          }
+        },
+      }),
+    })),
+    ...['promise?', 'accept?'].map((kind): Planted<typeof solution> => ({
+      bug: `an acceptor responds to \`${kind}\` before its state is durable`,
+      violates: 'Durability',
+      breaks: 'an acceptor whose disk hangs',
+      plant: ({ Ballot }) => ({
+        Ballot: class extends Ballot {
+          private isEarly = false
+
+          override receive(...[from, words, now]: Received): void {
+            this.isEarly = words[0] === kind
+            super.receive(from, words, now)
+            this.isEarly = false
+          }
+
+          protected override persist(then: () => void): void {
+            super.persist(this.isEarly ? () => undefined : then)
+            if (this.isEarly) then()
+          }
+        },
+      }),
+    })),
     {
       bug: 'an acceptor does not save its state',
+      violates: 'Durability',
       breaks: 'one ring per epoch when acceptors',
       plant: ({ Ballot }) => ({
         Ballot: class extends Ballot {

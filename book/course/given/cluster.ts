@@ -70,6 +70,10 @@ export interface ClusterOptions {
   readonly programOf?: (name: string) => number
   /** Replaces the node's modules, for exercises that are not part of the node. */
   readonly parts?: (start: Start) => Parts
+  /** Lets a check leave out modules of a starting node, or observe them. */
+  readonly adapt?: (parts: Parts, name: string) => Parts
+  /** By default 0, so that a check of something else need not wait for gossip to converge. */
+  readonly stableRounds?: number
   readonly place?: (index: number) => { readonly dc: string; readonly rack: string }
 }
 
@@ -90,6 +94,7 @@ const STEPS = 5000
 export function clusterOf(partsOf: (start: Start) => Parts): MakeCluster {
   return (count, seed, options = {}) => {
     const { link = {}, seeds = Infinity, place, programOf = () => 1, parts = partsOf } = options
+    const { adapt, stableRounds = 0 } = options
     let made: Parts = {}
     const kernel = new Kernel<Node, readonly string[], NodeEvent>({
       seed,
@@ -101,7 +106,9 @@ export function clusterOf(partsOf: (start: Start) => Parts): MakeCluster {
         const founders = [...known].sort()
         const disk = new Map([...host.disk].map(([key, bytes]) => [key, readUtf8(bytes) ?? '']))
         const program = programOf(host.name)
-        made = parts({ self: host.address, peers, founders, random, now, program, disk })
+        const self = host.address
+        made = parts({ self, peers, founders, random, now, program, stableRounds, disk })
+        made = adapt?.(made, host.name) ?? made
         return new Node(made)
       },
     })

@@ -68,6 +68,8 @@ export interface Start {
   readonly now: Millis
   /** The software version that this process runs (chapter 33). */
   readonly program: number
+  /** Scales the wait for converged gossip (chapter 24). The default is 1. */
+  readonly stableRounds?: number
   /** The values that `save` stored before the restart. */
   readonly disk: ReadonlyMap<string, string>
 }
