@@ -9,7 +9,7 @@ import type { Recipe } from './given/program.js'
 import { classOf } from './node-text.js'
 
 /** The chapters whose file may be an external program. */
-export const BY_LINES = [11, 12, 13, 17, 18, 19, 20, 21, 22, 22.1, 23, 23.1, 25, 29, 34, 35]
+export const BY_LINES = [11, 12, 13, 17, 18, 19, 20, 21, 22, 22.1, 23, 23.1, 24, 25, 29, 34, 35]
 
 /** The stubs of files that export anything but the class of a plain module of the node. */
 const STUBS: Readonly<Record<string, Stub>> = {
@@ -44,6 +44,13 @@ export type RingEntry = ReturnType<typeof ringOf>[number]
     from: 'plan-adapter',
     uses: ['balance'],
     argument: '[balance.tokensFor, balance.rebalance]',
+  },
+  joining: {
+    exports: '{ Joining }',
+    adapter: 'joiningProgram',
+    from: 'joining-adapter',
+    uses: ['plan'],
+    argument: 'plan.nextRing',
   },
   rows: {
     exports: 'Rows',

@@ -12,7 +12,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import type { Chapter, Subject } from './chapter.js'
-import { FILES, inEarlierForm, isEarlier } from './earlier/form.js'
+import { FILES, inEarlierForm, isEarlier, predatesWait, withoutWaitChecks } from './earlier/form.js'
 import { figureOf } from './figure.js'
 import { FormerNames } from './former-names.js'
 import { Mistake } from './given/cluster.js'
@@ -45,7 +45,7 @@ npm run mine -- compare CHAPTER  check your node, the book's solution and the re
 npm run mine -- draw CHAPTER     draw the chapter's figure from your code, as mine/CHAPTER.svg
 npm run mine -- take CHAPTER     copy the book's solution for each file that mine/ lacks
 npm run mine -- start CHAPTER --in rust
-                                 add the skeleton of chapter 11, 12, 13, 17 to 23.1, 25, 29, 34 or
+                                 add the skeleton of chapter 11, 12, 13, 17 to 25, 29, 34 or
                                  35 in Rust; 17 to 20 also have --in go, and take accepts --in too
 npm run mine -- start CHAPTER --run COMMAND...
                                  use a program in any language for one of those chapters
@@ -57,6 +57,8 @@ npm run mine -- lines            count the lines of the reference implementation
 `
 const LEGACY_LAYOUT_MESSAGE = `mine/ballot.ts uses the layout of an earlier edition, and is checked as it is.
 To continue with the current text, run: npm run mine -- renew`
+const NO_WAIT_MESSAGE = `mine/joining.ts is from an earlier edition, which did not wait for gossip to converge. Later chapters accept it.
+To add the wait, move it out of mine/, run \`npm run mine -- start 24\`, and copy your steps into the new skeleton.`
 const APPENDIX = 'book/src/appendix/languages.md'
 /** The initial files of `mine/`, and their sources in `start/`. */
 const START = [
@@ -296,6 +298,11 @@ function hasEarlierForm(): boolean {
   return existsSync(path) && isEarlier(readFileSync(path, 'utf8'))
 }
 
+function hasEarlierJoining(): boolean {
+  if (hasEarlierForm() || !hasFile('joining')) return false
+  return predatesWait(readFileSync(join(FOLDER, 'joining.ts'), 'utf8'))
+}
+
 /** Returns the chapters in the layout that the reader's `node.ts` uses. */
 async function loadReaderChapters(): Promise<readonly Chapter[]> {
   return hasEarlierForm() ? inEarlierForm(await chapters()) : chapters()
@@ -330,7 +337,10 @@ async function check(
   const reportProgress = startStallWarning()
   // For the book's solution, check only this chapter. The reader may have skipped some.
   const all = as === 'mine' ? await loadReaderChapters() : await chapters()
-  const until = all.filter(({ number }) => number <= last.number)
+  const lacksWait = as === 'mine' && hasEarlierJoining()
+  if (lacksWait && (last.number === 24 || (last.number > 24 && !only))) print(NO_WAIT_MESSAGE)
+  const checked = lacksWait && last.number > 24 ? withoutWaitChecks(all) : all
+  const until = checked.filter(({ number }) => number <= last.number)
   const begun = as === 'mine' && !only ? selectStarted(until) : until.slice(-1)
   if (as === 'mine')
     for (const line of unusedIn(readNodeFile(), adaptChapters(begun), adaptChapters(all)))

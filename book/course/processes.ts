@@ -3,8 +3,10 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { ringFrom } from './given/agreed.js'
 import type { NodeEvent } from './given/node.js'
-import { namesIn, stageIn } from './given/ring.js'
+import { stageIn } from './given/ring.js'
+import { getShares } from './joins.js'
 
 const FIRST_PORT = 7960
 const HOST = fileURLToPath(new URL('local-node.ts', import.meta.url))
@@ -66,6 +68,8 @@ export class Processes {
       const event = JSON.parse(line) as NodeEvent
       // Epoch announcements would only repeat the `ring` events.
       if (event.kind === 'fact' && event.key === 'ring') return
+      // Each node shows only its own view.
+      if (event.kind === 'fact' && event.key === 'view' && event.of !== address) return
       const time = ((performance.now() - this.from) / 1000).toFixed(1).padStart(6)
       process.stdout.write(`${time} s  ${name}  ${this.replaceAddresses(formatEvent(event))}\n`)
     })
@@ -85,11 +89,16 @@ export class Processes {
   }
 }
 
-/** Formats a `ring` event as its members and stage, and any other event as JSON. */
+/** Formats a `ring` event as its members with their shares and its stage, and others as JSON. */
 function formatEvent(event: NodeEvent): string {
   if (event.kind !== 'ring') return JSON.stringify(event)
   const { epoch, members } = event
   const stage = stageIn(members)
   const moving = stage === undefined ? '' : `, moving in stage ${stage}`
-  return `ring ${epoch}: ${namesIn(members).join(' ')}${moving}`
+  return `ring ${epoch}: ${members.startsWith('{') ? formatShares(members) : members}${moving}`
+}
+
+function formatShares(word: string): string {
+  const shares = [...getShares(ringFrom(word).members)]
+  return shares.map(([name, share]) => `${name} ${(100 * share).toFixed(0)} %`).join(', ')
 }

@@ -1,6 +1,7 @@
 /**
  * Chapters 21 and 23.1 each leave a decision to the reader. A solution that decides otherwise than
- * the book must pass their checks, and those of the later chapters that call it.
+ * the book must pass their checks, and those of the later chapters that call it. So must a solution
+ * of chapter 24 that tests for convergence in another way.
  */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
@@ -33,11 +34,12 @@ test.each([
   },
 )
 
-test('the later chapters pass on top of the other ring and the other planner', async () => {
+test('the later chapters pass on top of the other ring, planner and wait', async () => {
   // The later solutions import both files, so they are replaced in a copy of the solution.
   const files = await loadChangedSolution({
     'book/course/solution/ring.ts': readFileSync('test/book/alternatives/ring.ts', 'utf8'),
     'book/course/solution/plan.ts': readFileSync('test/book/alternatives/plan.ts', 'utf8'),
+    'book/course/solution/joining.ts': readFileSync('test/book/alternatives/joining.ts', 'utf8'),
   })
   expect((files.get('ring') as typeof ring).tokenOf('key')).toBe(ring.tokenOf('key'))
   const checks = listChecks(...LATER_CHAPTERS).filter((check) => !isLargeClusterCheck(check))

@@ -170,7 +170,8 @@ describe.each(
 
   if (number >= 23)
     test('a solution in the legacy layout passes', async () => {
-      expect(await findFailedChecks(await earlier(number), currentChecks)).toEqual([])
+      const kept = inEarlierForm([{ ...chapter, checks: currentChecks }])[0]?.checks ?? []
+      expect(await findFailedChecks(await earlier(number), kept)).toEqual([])
     })
 
   // The recorded output of a replaced module comes from this same node, as does the last chapter's.

@@ -59,7 +59,7 @@ test('each exercise of the main path starts and passes with only the files befor
       solved.push(chapter.number)
     }
   }
-  expect(solved).toEqual([11, 12, 13, 17, 18, 19, 21, 22, 23.1, 25, 29, 34, 35])
+  expect(solved).toEqual([11, 12, 13, 17, 18, 19, 21, 22, 23.1, 24, 25, 29, 34, 35])
   expect(checkout.runMine('35', '--only')).toMatchObject({ status: 0, stderr: '' })
 })
 

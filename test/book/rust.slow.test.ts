@@ -10,6 +10,7 @@ import { clusterOf } from '../../book/course/given/cluster.js'
 import { doctorProgram } from '../../book/course/given/doctor-adapter.js'
 import { faultsProgram } from '../../book/course/given/faults-adapter.js'
 import { interfacesProgram } from '../../book/course/given/interfaces-adapter.js'
+import { joiningProgram } from '../../book/course/given/joining-adapter.js'
 import { planProgram } from '../../book/course/given/plan-adapter.js'
 import { program, type Recipe } from '../../book/course/given/program.js'
 import { rowsProgram } from '../../book/course/given/rows-adapter.js'
@@ -17,12 +18,13 @@ import { slosProgram } from '../../book/course/given/slos-adapter.js'
 import { judge, type Judged } from '../../book/course/judge.js'
 import { SEED } from '../../book/course/report.js'
 import { rebalance, tokensFor } from '../../book/course/solution/balance.js'
+import { nextRing } from '../../book/course/solution/plan.js'
 import * as ring from '../../book/course/solution/ring.js'
 import * as stages from '../../book/course/solution/stages.js'
 import { planted, solution } from '../../book/course/subjects.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { seeds } from '../harness/soak.js'
-import { allChapters } from './chapters.js'
+import { allChapters, findFailedChecks, getChapter } from './chapters.js'
 import { testMembershipPorts } from './membership-ports.js'
 import { Project, type Variant } from './project.js'
 import { configureCargo, hasRust } from './reader.js'
@@ -94,6 +96,13 @@ const CASES = [
     breaks: 'the same requests',
   },
   {
+    file: 'joining',
+    load: (recipe: Recipe) => joiningProgram(recipe, nextRing),
+    mistake: 'a member proposes as soon as the views agree',
+    edit: ['now >= since + self.window()', 'now >= since'],
+    breaks: 'with a window of 15 s',
+  },
+  {
     file: 'rows',
     load: loadRows,
     mistake: 'a replica acknowledges a write without storing it',
@@ -156,8 +165,18 @@ describeIfInstalled('the course in Rust', () => {
     expect(nodes.told.map(({ event }) => ringIn(event))).toEqual([next, next, next])
   })
 
+  test('a new node gets its share when gossip, the planner, Paxos and the wait are in Rust', async () => {
+    const plan = loadPlan(project.compile('plan', 'solution'))
+    const files = new Map<string, unknown>([
+      ['facts', { Facts: program(project.compile('facts', 'solution')) }],
+      ['ballot', ballotProgram(project.compile('ballot', 'solution'))],
+      ['joining', joiningProgram(project.compile('joining', 'solution'), plan.nextRing)],
+    ])
+    const checks = getChapter(24).checks.slice(0, 1)
+    expect(await findFailedChecks(await solution(24, files), checks)).toEqual([])
+  })
+
   test.each([
-    [24, 'plan', 'five concurrent joins', loadPlan],
     [27, 'rows', 'all ranges move to other nodes', loadRows],
     [28, 'rows', 'a hint reaches a replica', loadRows],
   ])('chapter %d works on top of %s in Rust: %s', async (number, file, title, load) => {

@@ -3,6 +3,7 @@
  * `Ballot`. It is checked as it is, and `take` continues it with the files of this folder.
  */
 import type { Chapter, ChapterPart } from '../chapter.js'
+import { WAIT_CHECKS } from '../chapters/24.js'
 import { Ballot } from './ballot.js'
 import { Joining } from './joining.js'
 import { Moving } from './moving.js'
@@ -39,8 +40,24 @@ export function isEarlier(ballot: string): boolean {
 }
 
 export function inEarlierForm(all: readonly Chapter[]): Chapter[] {
-  return all.map((chapter) => {
+  return withoutWaitChecks(all).map((chapter) => {
     const part = PARTS[chapter.file]
     return part === undefined ? chapter : { ...chapter, part }
   })
+}
+
+/**
+ * Whether `mine/joining.ts` comes from an edition in which chapter 24 had no wait.
+ * @param joining the text of that file
+ */
+export function predatesWait(joining: string): boolean {
+  return joining.includes('class Joining') && !joining.includes('stableRounds')
+}
+
+export function withoutWaitChecks(all: readonly Chapter[]): Chapter[] {
+  const waits = new Set<unknown>(WAIT_CHECKS)
+  return all.map((chapter) => ({
+    ...chapter,
+    checks: chapter.checks.filter((check) => !waits.has(check)),
+  }))
 }

@@ -114,6 +114,18 @@ export function curves(
   return renderLessonPlot({ title, x, y, series, marks })
 }
 
+/** Combines figures into one, from top to bottom. */
+export function stacked(title: string, figures: readonly string[]): string {
+  let top = 0
+  const groups = figures.map((figure) => {
+    const content = figure.slice(figure.indexOf('</style>') + 8, figure.lastIndexOf('</svg>'))
+    const group = `<g transform="translate(0 ${top})">${content}</g>`
+    top += Number(/viewBox="0 0 \d+ (\d+)"/.exec(figure)?.[1]) + 16
+    return group
+  })
+  return renderSvgFrame(title, WIDTH, top - 16, groups)
+}
+
 /** The cumulative number of these times, second by second. */
 export function counted(name: string, times: readonly Millis[], from: Millis, to: Millis): Series {
   const points = times

@@ -3,16 +3,21 @@ import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import type { Subject } from '../chapter.js'
 import { deposed } from '../chapters/22.1.js'
-import { requestChange } from '../clients.js'
 import { firstRing, type ChangeRequest } from '../given/agreed.js'
 import type { Cluster } from '../given/cluster.js'
 import { namesIn, stageIn } from '../given/ring.js'
+import { burst, getLatestRing, getShares, joinWithoutFirst } from '../joins.js'
 import type * as balance from '../solution/balance.js'
 import type * as plan from '../solution/plan.js'
 import type * as ring from '../solution/ring.js'
-import { lanes, reigns, turnsOf, type Figures, type Lanes, type Turn } from './draw.js'
+import { curves, lanes, reigns, stacked, turnsOf } from './draw.js'
+import type { Figures, Lanes, Turn } from './draw.js'
 
 const AROUND = 'position on the ring, in per cent'
+
+/** The settings that the figure of chapter 24 compares, and its runs for each. */
+const STABLE_ROUNDS = [0, 0.1, 0.2, 0.5, 1, 2]
+const RUNS = 4
 
 /** A turn for each range of a ring, from the token before it. */
 function rangesOf(
@@ -186,26 +191,48 @@ export const ofRing: Figures = {
     })
   },
 
-  24: ({ cluster }, seed) => {
-    const nodes = cluster(9, seed)
-    nodes.run(2000)
-    requestChange(nodes, 'n6', 'leave')
-    nodes.run(6000)
-    nodes.fault({ kind: 'partition', sides: [['n9']], span: 5000 })
-    requestChange(nodes, 'n6', 'join')
-    nodes.run(12_000)
-    return lanes({
-      title:
-        'n6 leaves and rejoins; n9 is partitioned meanwhile, and catches up without removing it again',
-      states: MEMBERSHIP,
-      lanes: membership(nodes, 'n6', ['n1', 'n2', 'n6', 'n9'], 0),
-      to: 20,
-      axis: 'seconds',
-      marks: [
-        { x: 2, label: 'n6: out' },
-        { x: 8, label: 'n6: in' },
-        { x: 13, label: 'n9 hears again' },
-      ],
+  24: (subject, seed) => {
+    const { cluster } = subject
+    const means = STABLE_ROUNDS.map((stableRounds) => {
+      const runs = Array.from({ length: RUNS }, (_, i) => burst(cluster, seed + i, stableRounds))
+      const mean = (measure: 'took' | 'rings' | 'competing'): number =>
+        runs.reduce((sum, run) => sum + run[measure], 0) / RUNS
+      return { time: mean('took') / 1000, rings: mean('rings'), competing: mean('competing') }
     })
+    const plot = curves(
+      'A longer wait',
+      ['seconds until all members have the final ring', 'rings, for five requests'],
+      [
+        {
+          name: 'proposed',
+          as: 'dots',
+          points: means.map(({ time, rings }) => [time, rings]),
+          words: STABLE_ROUNDS.map(String),
+        },
+        { name: 'competing', points: means.map(({ time, competing }) => [time, competing]) },
+      ],
+    )
+    const { nodes } = joinWithoutFirst(cluster, seed, 45_000)
+    const { old, members } = getLatestRing(nodes, 'n6')
+    const join = lanes({
+      title: 'A join',
+      states: nodes.names,
+      lanes: Object.entries({ before: old, after: members }).map(([lane, each]) => {
+        const shares = getShares(each)
+        let end = 0
+        const turns = nodes.names.map((name): Turn => {
+          const percent = 100 * (shares.get(nodes.addressOf(name)) ?? 0)
+          end += percent
+          return { at: end - percent, state: name, label: `${percent.toFixed(0)} %` }
+        })
+        return [lane, turns]
+      }),
+      to: 100,
+      axis: 'share of the keys, before and after n6 joins',
+    })
+    return stacked(
+      'A longer wait gives fewer proposals but a later ring. Below: n6 takes a share from each member',
+      [plot, join],
+    )
   },
 }

@@ -104,7 +104,7 @@ export function ballotProgram(recipe: Recipe): { Ballot: new (start: Start) => P
 }
 
 /** The functions of `agreed.ts`, so that a program can treat a ring as one opaque word. */
-function createRingFunctions(start: Start): Functions {
+export function createRingFunctions(start: Start): Functions {
   return {
     forms: '`call start-ring`, `call describe RING` or `call listed RING A,B,C`, with a whole RING',
     call: ([name, ...words]) => {

@@ -46,7 +46,7 @@ function createBalanceFunctions([tokensFor, rebalance]: BalanceFile): Functions 
   }
 }
 
-function formatRequests(requests: readonly RequestEntry[]): (string | number)[] {
+export function formatRequests(requests: readonly RequestEntry[]): (string | number)[] {
   return requests.flatMap(([node, { to, number }]) => [node, to, number])
 }
 
@@ -63,7 +63,7 @@ function parseNextRing(words: readonly string[]): Ring | 'none' | undefined {
   return { epoch, members, granted: Object.fromEntries(granted), old, stage: 'settled' }
 }
 
-function parseRequests(words: readonly string[]): RequestEntry[] | undefined {
+export function parseRequests(words: readonly string[]): RequestEntry[] | undefined {
   const requests: RequestEntry[] = []
   for (let i = 0; i < words.length; i += 3) {
     const [node = '', to, word = ''] = words.slice(i, i + 3)

@@ -10,6 +10,7 @@ pub mod doctor;
 pub mod election;
 pub mod faults;
 mod former;
+pub mod joining;
 mod lines;
 pub mod placement;
 pub mod plan;
@@ -81,6 +82,7 @@ pub trait Part {
     fn saved(&mut self, _out: &mut Out, _key: &str, _now: Millis) {}
 
     /// Another module of this node has emitted [`Event::Up`] or [`Event::Down`]: chapter 13.
+    /// Chapter 24 also gets [`Event::Fact`] and [`Event::Ring`].
     fn noticed(&mut self, _event: Event) {}
 
     /// There is one more peer: chapter 20.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::{io, process};
 
-use crate::{Event, Millis, NEVER, Out, Part, Random, Start, words};
+use crate::{Event, Millis, NEVER, Out, Part, Random, Ring, Start, words};
 
 /// Runs the part of every node, until the input ends.
 pub fn serve<P: Part>(new: impl Fn(Start) -> P) -> ! {
@@ -44,6 +44,11 @@ pub(crate) fn serve_with_calls<P: Part>(
             }
             ("noticed", ["up", peer]) => part.noticed(Event::Up(peer.to_string())),
             ("noticed", ["down", peer]) => part.noticed(Event::Down(peer.to_string())),
+            ("noticed", ["fact", of, key, value]) => {
+                let [of, key, value] = [of, key, value].map(|word| word.to_string());
+                part.noticed(Event::Fact { of, key, value });
+            }
+            ("noticed", ["ring", ring]) => part.noticed(Event::Ring(Ring::from_word(ring))),
             ("meet", [peer]) => part.meet(peer, now),
             _ => {}
         }

@@ -81,7 +81,7 @@ pub fn serve(next_ring: impl Fn(&Ring, &ChangeRequests) -> Option<Ring>) -> ! {
 /// The word between two lists.
 const SEPARATOR: &str = "|";
 
-fn parse_request(words: &[&str]) -> (Address, ChangeRequest) {
+pub(crate) fn parse_request(words: &[&str]) -> (Address, ChangeRequest) {
     let to = match words[1] {
         "in" => Membership::In,
         _ => Membership::Out,
@@ -90,16 +90,20 @@ fn parse_request(words: &[&str]) -> (Address, ChangeRequest) {
     (words[0].into(), ChangeRequest { to, number })
 }
 
+pub(crate) fn format_request(node: &str, request: &ChangeRequest) -> Vec<String> {
+    let to = match request.to {
+        Membership::In => "in",
+        Membership::Out => "out",
+    };
+    words![node, to, request.number]
+}
+
 fn format_ring(ring: &Ring) -> Vec<String> {
     let mut result = words![ring.epoch];
     result.extend(format_members(&ring.members));
     result.push(SEPARATOR.into());
     for (node, request) in &ring.granted {
-        let to = match request.to {
-            Membership::In => "in",
-            Membership::Out => "out",
-        };
-        result.extend(words![node, to, request.number]);
+        result.extend(format_request(node, request));
     }
     result.push(SEPARATOR.into());
     result.extend(format_members(&ring.old));

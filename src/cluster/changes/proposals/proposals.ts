@@ -331,6 +331,7 @@ export class Proposals {
     }
   }
 
+  // ANCHOR: ready
   /** Returns how long the voters' states must stay the same before requests are proposed. */
   private computeDebounceWindow(record: RingRecord): Millis {
     const rounds = estimateGossipRounds(getRingVoters(record).length)
@@ -346,6 +347,7 @@ export class Proposals {
     if (laggards.length > 0) return deadline
     return Math.max(Math.min(this.stableSince + window, deadline), this.neededSince)
   }
+  // ANCHOR_END: ready
 
   /** Proposes the requests once the voters' states have not changed for one debounce window. */
   private proposeWhenStable(
@@ -450,7 +452,6 @@ export class Proposals {
     this.dueAt = NEVER
   }
 
-  // ANCHOR: yield
   /**
    * Delays this node's next ballot, which would only preempt the one that another node has in
    * flight.
@@ -458,7 +459,6 @@ export class Proposals {
   yieldToOtherProposer(now: Millis): void {
     this.notBefore = Math.max(this.notBefore, now + this.ballotTimeout)
   }
-  // ANCHOR_END: yield
 
   /** Schedules a retry with growing backoff after this node's ballot has failed. */
   handleLostBallot({ cause, reason }: LostBallot, epoch: number, now: Millis): void {

@@ -33,6 +33,7 @@ export function getQuorumStatus(record: RingRecord, self: HostId, peers: Peers):
   return { present, needed: majority(voters.length) }
 }
 
+// ANCHOR: agreement
 export function measureAgreement(
   { record, digest }: EncodedRecord,
   pending: readonly ChangeRequest[],
@@ -59,6 +60,7 @@ export function measureAgreement(
     fingerprint: `${digest} ${requestsHash} ${summaries.join()}`,
   }
 }
+// ANCHOR_END: agreement
 
 /**
  * Counts the present voters whose turn comes before this node's. The order depends on the record.
