@@ -126,11 +126,15 @@ func (s *Store) notifyReplicas(ctx context.Context) error {
 			node, isReplica := s.routing.table.Load().nodes[entry.hostID]
 			// Its agent may be cut off rather than stopped. The store then stays connected to it.
 			if node.Liveness == "down" {
+				s.unreachable.Delete(entry.replicaID)
 				return
 			}
 			// A store that is down compares all its ranges when it returns.
 			if !isReplica || node.isStoreDown() || s.tryToNotify(ctx, entry) {
 				s.missed.remove(entry.replicaID, entry.intervals...)
+				s.unreachable.Delete(entry.replicaID)
+			} else {
+				s.unreachable.Store(entry.replicaID, true)
 			}
 		}()
 	}

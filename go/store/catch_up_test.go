@@ -63,8 +63,12 @@ func TestAReplicaFetchesTheWritesThatItMissedWhileUnreachable(t *testing.T) {
 		runtime.Gosched()
 	}
 	err := coordinator.notifyReplicas(background)
+	_, wasUnreachable := coordinator.unreachable.Load(replicaID{"n3", "shop@1"})
 	isHealed.Store(true)
 	err = errors.Join(err, coordinator.notifyReplicas(background), lagging.pullMissed(background))
+	if _, isUnreachable := coordinator.unreachable.Load(replicaID{"n3", "shop@1"}); isUnreachable || !wasUnreachable {
+		t.Errorf("unreachable during the fault: %v, and afterwards: %v", wasUnreachable, isUnreachable)
+	}
 	if value, _ := lagging.Keyspace("shop").GetLocal("apple"); err != nil || string(value) != "0.80" {
 		t.Errorf("the replica has %q: %v", value, err)
 	}

@@ -72,6 +72,8 @@ type Store struct {
 	isAddressInDoubt atomic.Bool
 	// streams holds the streamStatus of each running stream.
 	streams sync.Map
+	// unreachable holds the replicaID of each replica that was up, but did not take its last notice.
+	unreachable sync.Map
 	// lastErrors holds the last error message of each kind of background work.
 	lastErrors sync.Map
 	// removedHostID is the ID that the store has seen leave the ring.
@@ -309,19 +311,31 @@ func (s *Store) addSize(report map[string]any) error {
 func (s *Store) progressReporter() func(context.Context) error {
 	hasReportedWork := true
 	return func(ctx context.Context) error {
-		streams, behind := []any{}, []string{}
+		streams, behind, unreachable := []any{}, []string{}, []string{}
 		s.streams.Range(func(_, status any) bool {
 			streams = append(streams, status)
 			return true
 		})
 		for _, entry := range s.missed.list() {
 			behind = append(behind, entry.hostID)
+			if _, isUnreachable := s.unreachable.Load(entry.replicaID); isUnreachable {
+				unreachable = append(unreachable, entry.hostID)
+			}
 		}
 		hasWork := len(streams)+len(behind) > 0
 		if !hasWork && !hasReportedWork {
 			return nil
 		}
-		err := s.agent.call(ctx, http.MethodPut, "/v1/store/progress", map[string]any{"streams": streams, "behind": behind}, nil)
+		report := map[string]any{"streams": streams, "behind": behind}
+		if len(unreachable) > 0 {
+			report["unreachable"] = unreachable
+		}
+		err := s.agent.call(ctx, http.MethodPut, "/v1/store/progress", report, nil)
+		// Agents before version 0.8.0 reject the field.
+		if hasCode(err, "request.unknown", "store.malformed") {
+			delete(report, "unreachable")
+			err = s.agent.call(ctx, http.MethodPut, "/v1/store/progress", report, nil)
+		}
 		// Agents of version 0.3.0 lack the route.
 		if err != nil && !hasCode(err, "route.unknown") {
 			return err

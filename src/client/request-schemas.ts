@@ -238,6 +238,10 @@ const storeProgress = v.strictObject({
     v.array(v.string()),
     'The host IDs of the replicas that the store knows to have missed writes.',
   ),
+  unreachable: described(
+    v.optional(v.array(v.string())),
+    'The host IDs of the replicas whose stores are up, but did not respond to its last attempt.',
+  ),
 })
 
 /** What an external store says about itself once its storage has answered a probe. */

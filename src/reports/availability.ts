@@ -69,7 +69,7 @@ export function findAvailability(
   }
   const doubts = live.map((member) => ({ ...member, doubt: findDoubt(member, recent) }))
   const reliable = toHostIds(doubts.filter(({ doubt }) => doubt === undefined))
-  const unreached = findUnreachedStores(view, recent?.now)
+  const unreached = findUnreachedStores(view)
   const exclude = (hostId: HostId, why: string) =>
     describeExclusion(getNodeName(record, hostId), why)
   const { links, unreachable } = findPartialPartition(view)
@@ -93,7 +93,7 @@ export function findAvailability(
       ...[...impairedReplicas].map(([id, state]) => exclude(id, REPLICA_RULES[state].reason)),
       ...[...unreached]
         .filter((id) => capable.replica.has(id))
-        .map((id) => exclude(id, 'another store cannot deliver writes to its store')),
+        .map((id) => exclude(id, 'another store cannot reach its store')),
     ],
   }
 }

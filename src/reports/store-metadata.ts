@@ -5,13 +5,11 @@ import {
   encodeToBytes,
   struct,
   textTruncatedToBytes,
-  varint,
+  truncatedList,
 } from '../base/codec.js'
-import type { Millis, WallMillis } from '../base/machine.js'
 import {
   EXTERNAL_STORE_METADATA_KEY,
   findMetadataValue,
-  REPAIR_METADATA_KEY,
   STORE_STATUS_METADATA_KEY,
 } from '../base/metadata-keys.js'
 import type { HostId } from '../gossip/identity.js'
@@ -23,20 +21,32 @@ import {
   STORE_STATES,
   type StoreStatus,
 } from '../base/store-status.js'
-import { decodeRepairMetadata } from './repair-metadata.js'
+import { hostId as hostIdCodec } from '../cluster/record/fields.js'
 
 const MAX_ADDRESS_BYTES = 255
 const MAX_ENTRY_BYTES = 512
-/** For this long after a store has connected, gossip may still name it for the writes of its absence. */
-const OUTDATED_REPORT_MS: Millis = 10_000
+/** As many as fit beside the longest address. */
+const MAX_UNREACHABLE_STORES = 15
 
-const StoreStatusCodec = struct({
+const STATUS_FIELDS = {
   state: choice(...STORE_STATES),
   address: textTruncatedToBytes(MAX_ADDRESS_BYTES),
+}
+const StoreStatusCodec = struct(STATUS_FIELDS)
+/** The entry of a store that cannot reach others. Agents before version 0.8.0 ignore the list. */
+const WithUnreachableCodec = struct({
+  ...STATUS_FIELDS,
+  unreachable: truncatedList(hostIdCodec, MAX_UNREACHABLE_STORES),
 })
 
-export function encodeStoreStatus({ state, address }: StoreStatus): Uint8Array {
-  return encodeToBytes(StoreStatusCodec, { state, address: address ?? '' }, MAX_ENTRY_BYTES)
+export function encodeStoreStatus(
+  { state, address }: StoreStatus,
+  unreachable: readonly HostId[] = [],
+): Uint8Array {
+  const status = { state, address: address ?? '' }
+  return unreachable.length === 0
+    ? encodeToBytes(StoreStatusCodec, status, MAX_ENTRY_BYTES)
+    : encodeToBytes(WithUnreachableCodec, { ...status, unreachable }, MAX_ENTRY_BYTES)
 }
 
 /**
@@ -63,24 +73,15 @@ export function isStoreWithoutRepair(
   )
 }
 
-/**
- * Returns the members to which another member's external store cannot deliver writes. A store names
- * a replica that has missed its writes until it reaches that replica again.
- */
-export function findUnreachedStores({ members }: GossipView, now = Infinity): Set<HostId> {
-  const named = new Set<HostId>()
-  for (const member of members.filter((each) => findMemberStore(each)?.state === 'up')) {
-    const report = findMetadataValue(member.facts, REPAIR_METADATA_KEY)
-    for (const { hostId } of report ? decodeRepairMetadata(report).hints : [])
-      if (hostId !== member.hostId) named.add(hostId)
-  }
-  for (const { hostId, facts } of members.filter((each) => named.has(each.hostId))) {
-    // A session's ID is its start time, by the clock of its own host.
-    const session = findMetadataValue(facts, EXTERNAL_STORE_METADATA_KEY)
-    const connectedAt: WallMillis = (session && decodePrefix(varint, session)) ?? 0
-    if (Math.abs(now - connectedAt) < OUTDATED_REPORT_MS) named.delete(hostId)
-  }
-  return named
+/** Returns the members whose external store another running store reports as unreachable. */
+export function findUnreachedStores({ members }: GossipView): Set<HostId> {
+  const reporters = members.filter((member) => findMemberStore(member)?.state === 'up')
+  return new Set(reporters.flatMap(listUnreachable))
+}
+
+function listUnreachable({ facts }: MemberView): readonly HostId[] {
+  const value = findMetadataValue(facts, STORE_STATUS_METADATA_KEY)
+  return (value && decodePrefix(WithUnreachableCodec, value))?.unreachable ?? []
 }
 
 /** Returns the view in which the stores' addresses are as they may be shown. */
@@ -94,7 +95,7 @@ function redactMember(member: MemberView): MemberView {
   if (published === undefined) return member
   const address = redactStoreAddress(published.address)
   if (address === published.address) return member
-  const redacted = encodeStoreStatus({ ...published, address })
+  const redacted = encodeStoreStatus({ ...published, address }, listUnreachable(member))
   const facts = member.facts.map((entry) =>
     entry.key === STORE_STATUS_METADATA_KEY ? { ...entry, value: redacted } : entry,
   )

@@ -28,6 +28,8 @@ interface CatchUpDeps {
 }
 
 export class StoreCatchUp {
+  /** The replicas that were up, but did not take their last notice. */
+  unreachable: readonly string[] = []
   private readonly deps: CatchUpDeps
 
   constructor(deps: CatchUpDeps) {
@@ -55,8 +57,8 @@ export class StoreCatchUp {
   async notifyReplicas(signal: AbortSignal): Promise<void> {
     const { routing, missed } = this.deps
     const entries = missed.list().filter(({ hostId }) => hostId !== routing.servingHostId)
-    if (entries.length === 0) return
-    await routing.refresh()
+    if (entries.length > 0) await routing.refresh()
+    const unreachable = new Set<string>()
     const notify = async (entry: MissedIntervals): Promise<void> => {
       const node = routing.table.nodes.get(entry.hostId)
       // Its agent may be cut off rather than stopped. The store then stays connected to it.
@@ -64,8 +66,10 @@ export class StoreCatchUp {
       // A store that is down compares all its ranges when it returns.
       const isDown = node === undefined || (node.store?.state ?? 'up') !== 'up'
       if (isDown || (await this.tryToNotify(entry, signal))) missed.remove(entry)
+      else unreachable.add(entry.hostId)
     }
     await Promise.all(entries.map(notify))
+    this.unreachable = [...unreachable]
   }
 
   /** Pulls the intervals in which this store has missed writes, and rejects if any remain. */

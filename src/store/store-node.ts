@@ -238,12 +238,19 @@ export class StoreNode {
   private async reportProgress(): Promise<void> {
     const { streams } = this.tasks
     const behind = [...new Set(this.replica.missed.list().map(({ hostId }) => hostId))]
+    const unreachable = behind.filter((hostId) => this.catchUp.unreachable.includes(hostId))
     const hasWork = streams.length + behind.length > 0
     if (!hasWork && !this.hasReportedWork) return
-    await this.agent.client.reportStoreProgress({ streams, behind }).catch((error: unknown) => {
-      // Agents of version 0.3.0 lack the route.
-      if (!(error instanceof ClientError && error.status === 404)) throw error
-    })
+    const { client } = this.agent
+    await client
+      .reportStoreProgress({ streams, behind, ...(unreachable.length > 0 && { unreachable }) })
+      .catch((error: unknown) => {
+        // Agents before version 0.8.0 reject `unreachable`, and those of version 0.3.0 lack the route.
+        const status = error instanceof ClientError ? error.status : undefined
+        if (status === 400) return client.reportStoreProgress({ streams, behind })
+        if (status !== 404) throw error
+        return undefined
+      })
     this.hasReportedWork = hasWork
   }
 

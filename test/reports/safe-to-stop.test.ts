@@ -3,9 +3,7 @@
  * lose without it.
  */
 import { expect, test } from '@jest/globals'
-import { encodeToBytes, varint } from '../../src/base/codec.js'
 import {
-  EXTERNAL_STORE_METADATA_KEY,
   FINDINGS_METADATA_KEY,
   REPAIR_METADATA_KEY,
   REPLICA_STATE_METADATA_KEY,
@@ -312,37 +310,25 @@ test('a replica whose database service is not up counts as unavailable, unless i
 })
 
 test.each([
-  ['another store names it', {}, ['n1', 'n2']],
-  ['only the store of the node that would stop names it', { reporter: 'n1' }, ['n1', 'n2']],
-  ['it connected at a time that is far ahead here', { connectedFor: -60_000 }, ['n1', 'n2']],
-  ['it has just connected, so that the report may be outdated', { connectedFor: 9000 }, []],
-  ['it names only itself', { reporter: 'n3' }, []],
-  ['the built-in store of another node has hints for it', { isExternal: false }, []],
+  ['another store cannot reach it', 'n2', true, ['n1', 'n2']],
+  ['only the store of the node that would stop cannot reach it', 'n1', true, ['n1', 'n2']],
+  ['it is only behind, as it may be until a repair', 'n2', false, []],
 ])(
   'mayFail and the stop check agree on a store that has missed writes if %s',
-  (_, change, needed) => {
-    const { reporter, connectedFor, isExternal } = {
-      reporter: 'n2',
-      connectedFor: 11_000,
-      isExternal: true,
-      ...change,
-    }
+  (_, reporter, isUnreachable, needed) => {
     const encoded = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
     const recent: RecentObservations = { now: 1_000_000, evidence: () => [], lockTtl: 5000 }
     const hints = [{ hostId: hostIdFor('n3'), count: 0, lastUnhintedMissAt: 0 }]
     const report = encodeRepairMetadata({ keyspaces: [], hints })
-    const status = isExternal ? encodeStoreStatus({ state: 'up', address: null }) : null
     const [{ members, ...rest }, ring] = createViews(encoded)
     const view = {
       ...rest,
       members: members.map((member) => {
+        const unreachable = member.name === reporter && isUnreachable ? [hostIdFor('n3')] : []
+        const status = encodeStoreStatus({ state: 'up', address: null }, unreachable)
         const facts = [
           { key: REPAIR_METADATA_KEY, value: member.name === reporter ? report : null },
           { key: STORE_STATUS_METADATA_KEY, value: status },
-          {
-            key: EXTERNAL_STORE_METADATA_KEY,
-            value: encodeToBytes(varint, recent.now - connectedFor, 8),
-          },
         ].flatMap(({ key, value }) => (value === null ? [] : [{ key, value, version: 1 }]))
         return { ...member, since: 0, facts }
       }),

@@ -64,6 +64,18 @@ test('a missed write is forgotten if the store has disconnected from its agent',
   expect(missed.list()).toEqual([])
 })
 
+test('a replica is unreachable only while it is up and takes no notice', async () => {
+  const { other, missed, catchUp } = createPair()
+  missed.add('n2', keyspace, INTERVAL)
+  const reported = []
+  for (const change of [{}, { liveness: 'down' }, { liveness: 'up' }, { isReachable: true }]) {
+    Object.assign(other, change)
+    await catchUp.notifyReplicas(signal)
+    reported.push(catchUp.unreachable)
+  }
+  expect(reported).toEqual([['n2'], [], ['n2'], []])
+})
+
 test('one of two replicas stays behind until it has reached the other', async () => {
   const { other, missed, catchUp } = createPair()
   missed.add('n1', keyspace, INTERVAL)

@@ -40,8 +40,8 @@ export const verdictBugs: readonly PlantedBug[] = [
     seed: 31,
     scenarioFilter: drillsFault('store down'),
     file: 'reports/store-metadata.ts',
-    right: `if (hostId !== member.hostId) named.add(hostId)`,
-    wrong: `if (hostId === '') named.add(hostId)`,
+    right: `new Set(reporters.flatMap(listUnreachable))`,
+    wrong: `new Set(reporters.slice(0, 0).flatMap(listUnreachable))`,
   },
   {
     bug: 'small packets stand for a link',

@@ -110,7 +110,7 @@ export class SimulatedStoreRoutes implements StoreApi {
   }
 
   reportProgress(progress: StoreProgress): void {
-    this.plane.connection.progress = progress
+    this.plane.connection.setProgress(progress)
   }
 
   reportStreamed(move: string): void {

@@ -24,6 +24,7 @@ import type { ReplicaState } from '../../../reports/replica-state.js'
 import { StoreConnection } from './store-connection.js'
 import { StoreProber } from './store-prober.js'
 import type { Millis } from '../../../base/machine.js'
+import type { HostId } from '../../../gossip/identity.js'
 import { createFinding } from '../../../reports/finding.js'
 import { encodeStoreStatus } from '../../../reports/store-metadata.js'
 import { STORE_STATUS_METADATA_KEY } from '../../../base/metadata-keys.js'
@@ -160,16 +161,20 @@ export class ExternalDataPlane implements DataPlaneHooks {
 
   private publishStoreStatus(): void {
     const { connection } = this
-    this.host.publish(STORE_STATUS_METADATA_KEY, encodeStoreStatus(connection.status))
+    const unreachable = this.selectMembers(connection.progress.unreachable ?? [])
+    this.host.publish(STORE_STATUS_METADATA_KEY, encodeStoreStatus(connection.status, unreachable))
     if (connection.bytes !== undefined) this.loadReporter?.publishIfChanged(connection.bytes)
   }
 
   /** Returns the members that have missed writes of this node's store, which counts no rows. */
   private listMisses(): RepairMetadata['hints'] {
-    const { behind } = this.connection.progress
-    return (this.clusterView.record?.members ?? [])
-      .filter(({ hostId }) => behind.includes(hostId))
-      .map(({ hostId }) => ({ hostId, count: 0, lastUnhintedMissAt: 0 }))
+    const behind = this.selectMembers(this.connection.progress.behind)
+    return behind.map((hostId) => ({ hostId, count: 0, lastUnhintedMissAt: 0 }))
+  }
+
+  private selectMembers(reported: readonly string[]): HostId[] {
+    const members = this.clusterView.record?.members ?? []
+    return members.map(({ hostId }) => hostId).filter((hostId) => reported.includes(hostId))
   }
 
   private listStreams(): StreamProgress[] {

@@ -53,7 +53,7 @@ export function createExternalStoreHandlers(sources: KvSources) {
     'PUT /v1/store/progress': ({ body }) =>
       unlessRejected(() => {
         if (sources.storeConnection === undefined) return rejectWithoutStore()
-        sources.storeConnection.progress = body
+        sources.storeConnection.setProgress(body)
         return new HttpResponse(204)
       }),
     'GET /v1/store/probes': ({ response }) => streamProbes(response, probed, sources),

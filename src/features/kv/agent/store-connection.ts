@@ -46,7 +46,7 @@ export class StoreConnection {
   private lastWrite: Promise<unknown> = Promise.resolve()
   private subscriptions = 0
 
-  /** @param onChange called when `status` or `bytes` may have changed */
+  /** @param onChange called when `status`, `bytes` or `progress` may have changed */
   constructor(file: StoreIdentityFile, onChange: () => void) {
     this.file = file
     this.identity = file.stored
@@ -68,6 +68,11 @@ export class StoreConnection {
       if (--this.subscriptions === 0) this.progress = NO_PROGRESS
       this.onChange()
     }
+  }
+
+  setProgress(progress: StoreProgress): void {
+    this.progress = progress
+    this.onChange()
   }
 
   setOutOfService(isOutOfService: boolean): void {

@@ -157,6 +157,19 @@ test('an agent publishes its repair progress, and the replicas that its store re
   expect(ring.repairReport('n1')).toMatchObject({ keyspaces: [{}], hints: [{ hostId }] })
 })
 
+test('an agent publishes the members that its store cannot reach, as many as fit', async () => {
+  const ring = await AssembledRing.start(EXTERNAL)
+  const { hostId } = ring.host('n2')
+  const status = { state: 'up', address: ring.host('n1').hostId } as const
+  await ring.until(() => ring.metadata('n1', CAUGHT_UP_METADATA_KEY) !== undefined)
+  const progress = { streams: [], behind: [], unreachable: [hostId, 'no member'] }
+  ring.call('n1', ({ storeRoutes }) => storeRoutes?.reportProgress(progress))
+  const published = ring.metadata('n1', STORE_STATUS_METADATA_KEY) ?? []
+  expect([...published]).toEqual([...encodeStoreStatus(status, [hostId])])
+  const longest = { ...status, address: 'a'.repeat(255) }
+  expect(encodeStoreStatus(longest, Array<string>(40).fill(hostId)).length).toBeGreaterThan(255)
+})
+
 test('a request to repair now reaches the other agents', async () => {
   const ring = await AssembledRing.start(EXTERNAL)
   const { triggerRepair } = getPlane(ring, 'n1').state.stores
