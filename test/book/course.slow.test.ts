@@ -6,7 +6,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { readdirSync, readFileSync } from 'node:fs'
-import type { AnyCheck, Chapter } from '../../book/course/chapter.js'
+import type { AnyCheck, Chapter, Subject } from '../../book/course/chapter.js'
 import { FILES, inEarlierForm } from '../../book/course/earlier/form.js'
 import { figureOf } from '../../book/course/figure.js'
 import { Journal } from '../../book/course/given/journal.js'
@@ -102,6 +102,17 @@ function readSections(number: number): Map<string, string> {
   return new Map(sections.map((text) => [text.split('\n')[0] ?? '', text.replace(/\s+/g, ' ')]))
 }
 
+/** The chapters whose checks do not run the node, so that its other modules make no difference. */
+const WITHOUT_NODE = [11, 11.1, 14, 15, 16, 21, 22, 22.1, 30, 32.1]
+
+function forbidNode(subject: Subject): Subject {
+  const cluster: Subject['cluster'] = (count, seed, options) => {
+    expect(options?.parts).toBeDefined()
+    return subject.cluster(count, seed, options)
+  }
+  return { ...subject, cluster }
+}
+
 /** Results for the complete solution, cached by check description. */
 const solutionResults = new Map<string, readonly Judged[]>()
 
@@ -109,13 +120,15 @@ describe.each(
   allChapters.map((chapter) => [`${chapter.number} ${chapter.title}`, chapter] as const),
 )('%s', (_, chapter) => {
   const { number, checks, omission, planted: bugs, drafts = [] } = chapter
+  const usesNode = !WITHOUT_NODE.includes(number)
   const currentChecks = checks.filter(
     (check) => (check.until ?? number) <= number && !isLargeClusterCheck(check),
   )
 
   test('the complete solution passes and prints the recorded output', async () => {
     const known = isReplaced(chapter, allChapters) ? undefined : solutionResults
-    const subject = await shownFor(chapter)
+    const shown = await shownFor(chapter)
+    const subject = usesNode ? shown : forbidNode(shown)
     const { lines, failures } = await reportOf(chapter, [chapter], subject, { known })
     const command = `$ npm run mine -- ${number} --as solution`
     const recorded = readFileSync(`book/src/outputs/mine-${number}.txt`, 'utf8').split('\n')
@@ -168,14 +181,14 @@ describe.each(
     expect(await figureOf(chapter, await solution(number))).toBe(recorded)
   })
 
-  if (number >= 23)
+  if (number >= 23 && usesNode)
     test('a solution in the legacy layout passes', async () => {
       const kept = inEarlierForm([{ ...chapter, checks: currentChecks }])[0]?.checks ?? []
       expect(await findFailedChecks(await earlier(number), kept)).toEqual([])
     })
 
   // The recorded output of a replaced module comes from this same node, as does the last chapter's.
-  const isRecorded = isReplaced(chapter, allChapters) || chapter === allChapters.at(-1)
+  const isRecorded = !usesNode || isReplaced(chapter, allChapters) || chapter === allChapters.at(-1)
   for (const seed of isRecorded ? EXTRA_SEEDS : [SEED, ...EXTRA_SEEDS])
     test(`the solution up to this chapter passes with the seed ${seed}`, async () => {
       expect(await findFailedChecks(await solution(number), currentChecks, seed)).toEqual([])

@@ -6,6 +6,7 @@ import type { Part, Start } from '../../book/course/given/node.js'
 import { program } from '../../book/course/given/program.js'
 import type { ProgramPart } from '../../book/course/given/program.js'
 import type { Stand } from '../../book/course/languages.js'
+import { falseAlarms, price } from '../../book/course/liveness.js'
 import { reportOf } from '../../book/course/report.js'
 import { unseeded } from '../../book/course/seeded.js'
 import { LocalHealth } from '../../book/course/solution/health.js'
@@ -59,7 +60,13 @@ async function createMixedNode(upTo: number, overrides: Partial<Classes>): Promi
   }
 }
 
-const PORTED_CHAPTERS = [17, 18, 19, 20].map(getChapter)
+/** Chapter 19 only forwards SWIM's messages, so it need not repeat the costly checks of those. */
+function omitMessageChecks(chapter: Chapter): Chapter {
+  const checks = chapter.checks.filter((check) => check !== price && check !== falseAlarms)
+  return chapter.number === 19 ? { ...chapter, checks } : chapter
+}
+
+const PORTED_CHAPTERS = [17, 18, 19, 20].map(getChapter).map(omitMessageChecks)
 /** The checks of later chapters that use a port in a way that those of chapters 17 to 20 do not. */
 const LATER_CHECKS = [
   { use: 'JSON as a value', number: 24, title: 'five nodes leave at once' },

@@ -72,6 +72,8 @@ function samplePhiUntilDown(nodes: Cluster): number[][] | undefined {
         .some(({ by, event }) => by === 'n1' && event.kind === 'down' && event.peer === peer)
     }
     if (members.every(({ isDown }) => isDown)) return members.map(({ phis }) => phis)
+    // The second check allows 11 s for the steady member.
+    if (waited > 20_000 && !members.some(({ isDown }) => isDown)) break
   }
   return undefined
 }
