@@ -5,7 +5,9 @@ import {
   BatchModel,
   COMPLETE,
   LATE_WITHDRAWAL,
+  ONE_EXCHANGED,
   SPARE_JOINER,
+  TWO_EXCHANGED,
   TWO_JOIN,
   TWO_LEAVE,
   type BatchCase,
@@ -44,6 +46,22 @@ describe('a batch completes and loses no acknowledged write', () => {
       'when a leave is cancelled after its successor was read',
       { ...TWO_LEAVE, path: LATE_WITHDRAWAL },
       [1, 3, 4],
+    ],
+    ['when two of three replicas are exchanged', { ...TWO_EXCHANGED, path: COMPLETE }, [3, 4, 5]],
+    [
+      'when one of two successors is cancelled after it was read',
+      { ...TWO_EXCHANGED, path: ['advance', 4, 'advance', ...COMPLETE] },
+      [1, 3, 5],
+    ],
+    [
+      'when an exchanged node stays, and its successor gets another token',
+      { ...ONE_EXCHANGED, path: [1, ...COMPLETE] },
+      [1, 2, 3],
+    ],
+    [
+      'when an exchanged node stays after its successor was read',
+      { ...ONE_EXCHANGED, path: LATE_WITHDRAWAL },
+      [1, 2, 3],
     ],
   ])(
     '%s',

@@ -1,5 +1,5 @@
 /**
- * An exhaustive model of one range while a batch of nodes joins or leaves. It extends
+ * An exhaustive model of one range while a batch of nodes joins, leaves or is exchanged. It extends
  * `range-movement-model.test.ts` to ranges whose replicas all change, and to nodes that are
  * withdrawn from the batch. The records, barriers, replica plans and stream tasks are the
  * production ones.
@@ -12,10 +12,12 @@
 import { assertDefined, at } from '../../src/base/assert.js'
 import { planStreams } from '../../src/cluster/changes/streaming/batch-streams.js'
 import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getReplicaPlan, type ReplicaSet } from '../../src/cluster/plan/replica-plan.js'
 import { checkBarrier } from '../../src/cluster/plan/barriers.js'
 import { NO_ABANDONED_NODES } from '../../src/cluster/plan/step.js'
 import { listMoveParts, listStreamIds } from '../../src/cluster/record/batch.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/record/record.js'
 import type { RangeStreamTask } from '../../src/cluster/ring-event.js'
@@ -23,7 +25,7 @@ import { hasPlanChangedSince } from '../../src/features/kv/core/requests/epoch-f
 import { rangeContains } from '../../src/ring/range.js'
 import {
   applyChanges,
-  bootstrapBatchingRing,
+  BATCHING_LEVEL,
   createAllAcks,
   createJoiningNode,
   hostIdFor,
@@ -34,9 +36,10 @@ import {
 type NodeNumber = number
 
 export interface BatchScenario {
-  readonly kind: 'join' | 'leave'
+  /** In an exchange, the last nodes join and inherit the tokens of the first, which leave. */
+  readonly kind: 'join' | 'leave' | 'exchange'
   readonly nodeCount: number
-  /** The first this many nodes are the batch. */
+  /** The first this many nodes are the batch. An exchange has as many joining nodes again. */
   readonly batchSize: number
   readonly replicationFactor: number
   /** What leads to each further record: the barrier, or the cancellation of a node's part. */
@@ -71,14 +74,20 @@ const ROW_TOKEN = { hi: 0, lo: 0 }
 function buildRecords({ kind, nodeCount, batchSize, replicationFactor, path }: BatchScenario) {
   const names = Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`)
   const batch = names.slice(0, batchSize)
-  const founders = kind === 'join' ? names.slice(batchSize) : names
-  const first = placeTokens(withKeyspace(bootstrapBatchingRing(...founders), replicationFactor))
-  const changes = batch.map((name) =>
-    kind === 'join'
-      ? ({ kind, who: createJoiningNode(name, 1, 5) } as const)
-      : ({ kind, hostId: hostIdFor(name), force: true } as const),
+  const joiners = { join: batch, leave: [], exchange: names.slice(-batchSize) }[kind]
+  const leavers = kind === 'join' ? [] : batch
+  const level = kind === 'exchange' ? FEATURE_LEVELS.exchanges : BATCHING_LEVEL
+  const founders = names.filter((name) => !joiners.includes(name))
+  const founded = createFirstRecord(
+    founders.map((name) => createJoiningNode(name, 1, level)),
+    0,
   )
-  const records = [first, placeTokens(applyChanges(first, changes))]
+  const first = placeTokens(withKeyspace(founded, replicationFactor))
+  const started = applyChanges(first, [
+    ...joiners.map((name) => ({ kind: 'join', who: createJoiningNode(name, 1, level) }) as const),
+    ...leavers.map((name) => ({ kind: 'leave', hostId: hostIdFor(name), force: true }) as const),
+  ])
+  const records = [first, kind === 'exchange' ? started : placeTokens(started)]
   for (const step of path) {
     const last = at(records, records.length - 1)
     const part = listMoveParts(last.record).find(({ nodes }) => nodes[0] === hostIdFor(`n${step}`))
@@ -326,6 +335,15 @@ export const ONE_STAYS = {
   batchSize: 3,
   replicationFactor: 3,
 } as const
+/** Node 4 takes the place of node 1, in a ring with as many nodes as replicas. */
+export const ONE_EXCHANGED = {
+  kind: 'exchange',
+  nodeCount: 4,
+  batchSize: 1,
+  replicationFactor: 3,
+} as const
+/** Nodes 4 and 5 take the places of nodes 1 and 2. */
+export const TWO_EXCHANGED = { ...ONE_EXCHANGED, nodeCount: 5, batchSize: 2 } as const
 export const LATE_WITHDRAWAL = ['advance', 1, 'advance', ...COMPLETE] as const
 export const LATE_DOUBLE_WITHDRAWAL = {
   ...TWO_JOIN,

@@ -17,8 +17,8 @@ import {
 import { listShortages } from './shortages.js'
 
 /**
- * Returns the nodes of a movement that go on after a cancellation. A decommission that was possible
- * only because of a cancelled join ends with that join.
+ * Returns the nodes of a movement that go on after a cancellation. A decommission ends with the join
+ * that it relies on: the one that inherits its tokens, or without which too few nodes or racks stay.
  */
 export function listRemainingNodes(record: RingRecord, move: Move): HostId[] {
   const wanted = (move.batch?.parts ?? []).flatMap((it) => (it.isCancelled ? [] : [it.hostId]))
@@ -27,10 +27,12 @@ export function listRemainingNodes(record: RingRecord, move: Move): HostId[] {
   if (joining.length === getJoiningHosts(move).length) return wanted
   const joiners = record.members.filter(({ hostId }) => joining.includes(hostId))
   const inherited = collectTokens(rest.tokens)
-  const hasHeir = ({ tokens }: RecordMember): boolean =>
-    tokens.some((token) => inherited.has(tokenMapKey(token)))
+  const abandoned = collectTokens(move.tokens.filter(({ hostId }) => !joining.includes(hostId)))
   const leaving = getLeavingHosts(rest)
-  const leavers = record.members.filter(({ hostId }) => leaving.includes(hostId))
+  const leavers = record.members.filter(
+    (member) => leaving.includes(member.hostId) && !ownsAny(member, abandoned),
+  )
+  const hasHeir = (member: RecordMember): boolean => ownsAny(member, inherited)
   const departing: HostId[] = []
   // Those with an heir come first, so that it keeps its tokens and what it has streamed.
   for (const { hostId } of leavers.sort((a, b) => Number(hasHeir(b)) - Number(hasHeir(a))))
@@ -49,9 +51,7 @@ export function continueBatch(record: RingRecord, move: Move, nodes: readonly Ho
     ({ hostId }) => move.nodes.includes(hostId) && !nodes.includes(hostId),
   )
   const kept = collectTokens(cancelled)
-  const displaced = rest.tokens.filter(({ tokens }) =>
-    tokens.some((it) => kept.has(tokenMapKey(it))),
-  )
+  const displaced = rest.tokens.filter((joiner) => ownsAny(joiner, kept))
   const changed = new Set([...cancelled, ...displaced].map(({ hostId }) => hostId))
   const plannedTokens = new Map(move.tokens.map(({ hostId, tokens }) => [hostId, tokens]))
   const epoch = record.epoch + 1
@@ -74,6 +74,10 @@ export function continueBatch(record: RingRecord, move: Move, nodes: readonly Ho
 
 function collectTokens(owners: readonly MemberTokens[]): Set<string> {
   return new Set(owners.flatMap(({ tokens }) => tokens.map(tokenMapKey)))
+}
+
+function ownsAny({ tokens }: MemberTokens, keys: ReadonlySet<string>): boolean {
+  return tokens.some((token) => keys.has(tokenMapKey(token)))
 }
 
 /** Returns the tokens of a movement, with new ones for the displaced nodes. */

@@ -1,0 +1,70 @@
+/** Follows the manual's procedure "Exchange a host" in a simulated ring of three. */
+import { expect, test } from '@jest/globals'
+import { withDefaults } from '../../../src/base/settings.js'
+import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
+import { Node } from '../../../src/node/node.js'
+import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
+import {
+  bootstrapCluster,
+  createShopKeyspace,
+  getRingRecord,
+  getRingView,
+  listRingMembers,
+  startJoiningHost,
+  submitChange,
+  waitForRingRecord,
+} from './ring-helpers.js'
+
+const SETTINGS = withDefaults(releasedRingSettings, { joiningNodeTimeout: 8000 })
+
+/** Runs until n4 streams the rows of n3. */
+function startExchange() {
+  const { world, hosts } = bootstrapCluster(3, {
+    seed: 1,
+    keepsData: true,
+    make: (options, now) => new Node({ ...options, ringSettings: SETTINGS }, now),
+  })
+  const n1 = nth(hosts, 0)
+  const old = nth(hosts, 2)
+  createShopKeyspace(world, hosts)
+  submitChange(world, n1, { kind: 'configure', name: 'batchWindow', value: '40' })
+  waitForRingRecord(world, hosts, ({ config }) => config.length === 1)
+  const successor = startJoiningHost(world, 'n4')
+  world.run(30_000)
+  submitChange(world, n1, { kind: 'leave', hostId: old.hostId, force: false })
+  // The decommission extends the window of the join.
+  world.run(30_000)
+  expect(getRingView(n1).pendingRequests).toHaveLength(2)
+  submitChange(world, n1, { kind: 'configure', name: 'batchWindow', value: '' })
+  world.run(10_000)
+  expect(getRingRecord(n1).moves).toMatchObject([{ kind: 'exchange', stage: 'prepare' }])
+  const finish = (): string[] => {
+    for (const { move } of getRingView(successor).copies)
+      world.sendCommand(successor, { kind: 'copied', move })
+    waitForRingRecord(world, [n1, successor], ({ moves }) => moves.length === 0)
+    return listRingMembers(getRingRecord(n1))
+  }
+  return { world, n1, old, successor, finish }
+}
+
+test('the new node streams once, and no other node streams', () => {
+  const { world, finish } = startExchange()
+  expect(finish()).toEqual(['n1', 'n2', 'n4'])
+  expect(findEvents(world, 'ring.copy').map(({ by }) => by)).toEqual(['n4'])
+})
+
+test('the exchange completes if the old node dies', () => {
+  const { world, old, finish } = startExchange()
+  world.crash(old)
+  world.run(20_000)
+  expect(finish()).toEqual(['n1', 'n2', 'n4'])
+})
+
+test('the old node stays if the new one dies', () => {
+  const { world, n1, successor } = startExchange()
+  world.crash(successor)
+  world.run(30_000)
+  const record = getRingRecord(n1)
+  expect(record).toMatchObject({ moves: [], banned: [{ name: 'n4', as: 'cancelled' }] })
+  expect(record.members.map(({ state }) => state)).toEqual(['normal', 'normal', 'normal'])
+})
