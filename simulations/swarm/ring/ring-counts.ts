@@ -37,6 +37,8 @@ export const INITIAL_RING_COUNTS = {
   'remove read-new': 0,
   'replace prepare': 0,
   'replace read-new': 0,
+  'exchange prepare': 0,
+  'exchange read-new': 0,
   'rebalance prepare': 0,
   'rebalance read-new': 0,
   'alter prepare': 0,

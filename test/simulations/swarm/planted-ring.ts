@@ -6,6 +6,7 @@ import type { PlantedBug } from './planted.js'
 import {
   hasLongDeadNode,
   changesDuringDiskFailure,
+  exchangesHosts,
   followsAdvice,
   hasSlowBootstrap,
   hasFullMetadata,
@@ -97,6 +98,14 @@ export const ringBugs: readonly PlantedBug[] = [
     file: 'cluster/changes/streaming/batch-streams.ts',
     right: `taskLists.unshift(tasks.filter(isAffected))`,
     wrong: `taskLists.unshift([])`,
+  },
+  {
+    bug: 'a decommission goes on although the join that it relies on is cancelled',
+    seed: 513,
+    scenarioFilter: exchangesHosts,
+    file: 'cluster/plan/withdrawal.ts',
+    right: `joining.includes(hostId) || departing.includes(hostId)`,
+    wrong: `joining.includes(hostId) || leaving.includes(hostId)`,
   },
   {
     bug: 'a cancel in the read-new stage skips the rollback stage',

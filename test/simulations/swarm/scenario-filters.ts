@@ -281,6 +281,8 @@ export function revises(scenarioName: RevisionScenarioName): ScenarioFilter {
 }
 
 /** Several nodes join or leave in one movement. */
+export const exchangesHosts: ScenarioFilter = ({ name }) => name.startsWith('exchanges')
+
 export const movesInBatches: ScenarioFilter = ({ name }) => name.startsWith('batches')
 
 /** A drill holds a replica in this state. */

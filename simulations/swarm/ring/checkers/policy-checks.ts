@@ -8,6 +8,7 @@
  * - own place: a node with an empty disk replaces its predecessor instead of joining beside it.
  * - policies: every automatic policy finishes once the faults have ended.
  */
+import { listMoveParts } from '../../../../src/cluster/record/batch.js'
 import { memoize } from '../../../../src/base/cache.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import { parseClusterSettings } from '../../../../src/cluster/cluster-settings.js'
@@ -161,7 +162,7 @@ export class PolicyChecks {
   checkJoins(record: RingRecord): void {
     for (const host of this.hosts()) {
       const predecessor = findRingMember(record, host.lostDisk?.hostId ?? '')
-      const joins = record.moves.some(({ kind, nodes }) => {
+      const joins = listMoveParts(record).some(({ kind, nodes }) => {
         return kind === 'join' && nodes.includes(host.hostId)
       })
       if (joins && predecessor?.state === 'normal')

@@ -39,12 +39,23 @@ export function drawBatches(seed: number): RingScenario {
     const moving =
       kind === 'join' ? joiners : random.sample(members.slice(1), random.pick([2, 3, 4]))
     const faults = Array.from({ length: random.pick([1, 1, 2, 3]) }, () =>
-      drawFault(random, at, moving, members),
+      drawBatchFault(random, at, moving, members),
     )
     return [...drawRequests(random, kind, at, moving), ...faults.flat()]
   })
+  const name = `batches-${seed}`
+  const faultPhase = 1000 + phases.length * PHASE_MS
+  return drawBatchScenario(random, { name, initialSize, nodes, steps, faultPhase })
+}
+
+/** Draws the links, the load and the stores for the steps of a batch. */
+export function drawBatchScenario(
+  random: Random,
+  plot: Pick<RingScenario, 'name' | 'initialSize' | 'nodes' | 'steps' | 'faultPhase'>,
+): RingScenario {
+  const { name, initialSize, nodes, steps, faultPhase } = plot
   const scenario: RingScenario = {
-    ...{ name: `batches-${seed}`, initialSize, nodes },
+    ...{ name, initialSize, nodes },
     links: [
       { link: { delay: { kind: 'uniform', from: 0.2, to: random.pick([0.8, 40]) }, loss: 0 } },
     ],
@@ -61,7 +72,7 @@ export function drawBatches(seed: number): RingScenario {
     steps: steps
       .map(({ at, action }) => ({ at: Math.round(at), action }))
       .sort((a, b) => a.at - b.at),
-    faultPhase: 1000 + phases.length * PHASE_MS,
+    faultPhase,
   }
   return withExternalStores(withRepair(scenario, random.fork('repair')), random.fork('stores'))
 }
@@ -81,7 +92,7 @@ function drawRequests(
  * Draws a fault for a batch that is requested at `start`. n1 never fails, and receives the
  * operator's requests.
  */
-function drawFault(
+export function drawBatchFault(
   random: Random,
   start: Millis,
   moving: readonly string[],
@@ -123,6 +134,6 @@ function drawFault(
   }
 }
 
-function requestAtN1(request: OperatorRequest): RingAction {
+export function requestAtN1(request: OperatorRequest): RingAction {
   return { kind: 'request', by: 'n1', request }
 }

@@ -12,6 +12,7 @@ import type { PlannedNode } from '../../../engine/scenario.js'
 import { withAbsence } from './draw-absence.js'
 import { withInterruptedStreaming } from './draw-interrupted-streaming.js'
 import { withEngineFault } from './draw-engine.js'
+import { drawExchanges, isExchangeSeed } from './draw-exchanges.js'
 import { withLongDeadNode } from './draw-long-dead-node.js'
 import { drawOutageScenario, findOutageOfSeed } from './draw-outage.js'
 import { withPartialPartition } from './draw-partial-partition.js'
@@ -61,6 +62,7 @@ function drawWithDefaultThresholds(seed: number): RingScenario {
   if (isBatchSeed(seed)) return withDatacenterFaults(drawBatches(seed), random)
   if (isRemovalSeed(random.fork('removal run'))) return drawRemoval(seed)
   if (isSilentLossSeed(random.fork('silent loss'))) return drawSilentLoss(seed)
+  if (isExchangeSeed(seed)) return drawExchanges(seed)
   const general = drawGeneralScenario(seed, random)
   const faulty = withPathFault(withNodeAndRowFaults(general, random), random.fork('path faults'))
   return withExtensions(faulty, random)
