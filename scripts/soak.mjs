@@ -34,6 +34,7 @@ const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fr
   upgrade     a rolling upgrade from a released build under load, --rounds times
   deaths      ring changes and crashes in a cluster of two versions, --rounds times
   encryption  encryption is enabled and keys are rotated under load, --rounds times
+  exchange    a host of three and a rack of nine are exchanged under load, --rounds times
   missed      a killed replica has the writes that it missed ten seconds after its restart
   bytes       repair traffic for 10,000 missing rows among a million
   hints       client latency during hinted handoff, in ten pairs of one-minute runs
@@ -107,6 +108,7 @@ const parts = {
   upgrade: seededScriptPart('test/end-to-end/rolling-upgrade.ts'),
   deaths: seededScriptPart('test/end-to-end/mixed-version-crashes.ts'),
   encryption: seededScriptPart('test/end-to-end/encryption-rollout.ts'),
+  exchange: seededScriptPart('test/end-to-end/host-exchange.ts'),
   missed: singleRunPart('bench/missed-writes.ts'),
   bytes: singleRunPart('bench/repair-bytes.ts'),
   hints: singleRunPart('bench/repair.ts', '--what', 'hints'),

@@ -1,4 +1,5 @@
 /** Draws rings with joins and leaves that are requested together, and measures what they move. */
+import { countOwnership, findIdealShares } from '../../simulations/swarm/ring/checkers/imbalance.js'
 import { at } from '../../src/base/assert.js'
 import type { Random } from '../../src/base/random.js'
 import type { JoiningNode, RingChange } from '../../src/cluster/change-request.js'
@@ -6,32 +7,30 @@ import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { computeFairShares } from '../../src/ring/fair-share.js'
 import { getImbalance } from '../../src/ring/imbalance.js'
-import { getOwnership } from '../../src/ring/ownership.js'
 import { getPlacement, type Placement } from '../../src/ring/placement.js'
 import { applyChanges, createJoiningNode, finishMoves, withKeyspace } from './fixture.js'
 
 const TOKENS = 16
-const REPLICAS = 3
 
-export type Mix =
-  | 'exchange within racks'
-  | 'exchange for larger hosts'
-  | 'exchange for smaller hosts'
-  | 'more joins than leaves'
-  | 'more leaves than joins'
-  | 'exchange between racks'
-  | 'joins'
-  | 'leaves'
+export const MIXES = [
+  'exchange within racks',
+  'exchange for larger hosts',
+  'exchange for smaller hosts',
+  'more joins than leaves',
+  'more leaves than joins',
+  'exchange between racks',
+  'joins',
+  'leaves',
+] as const
+export type Mix = (typeof MIXES)[number]
 
 const TOKENS_BY_MIX: Partial<Record<Mix, number>> = {
   'exchange for larger hosts': 2 * TOKENS,
   'exchange for smaller hosts': TOKENS / 2,
 }
 
-export interface MixedChange {
-  readonly racks: number
+interface MixedChange {
   readonly members: readonly JoiningNode[]
   /** How many of the last members have joined after the bootstrap. */
   readonly grown: number
@@ -59,7 +58,6 @@ export function drawMixedChange(random: Random, mix: Mix, level: number): MixedC
   const hasMoreLeaves = mix === 'more leaves than joins'
   const leavers = hasMoreLeaves ? [...picked, extra].slice(-3) : picked
   return {
-    racks,
     members,
     grown: Math.min(random.int(4), size - 3),
     joiners: mix === 'leaves' ? [] : joiners.slice(hasMoreLeaves ? 1 - leavers.length : 0),
@@ -91,10 +89,9 @@ export function measureMixedChange({ members, grown, joiners, leavers }: MixedCh
         : change.kind === 'leave' && hostIds.includes(change.hostId),
     )
   }
-  const after = [...members.filter((member) => !leavers.includes(member)), ...joiners]
   return {
     movements,
-    ratio: moved / computeMinimum(place(before), members, after),
+    ratio: moved / computeMinimum(place(before), place(ring)),
     imbalanceBefore: getImbalance(place(before)),
     imbalanceAfter: getImbalance(place(ring)),
   }
@@ -106,26 +103,14 @@ function place({ record }: EncodedRecord): Placement {
 
 /**
  * Each node must receive what its fair share grows by, and all that the leaving nodes hold must go
- * elsewhere. Neither depends on the planner's result.
+ * elsewhere. Neither depends on the tokens that the planner chose.
  */
-function computeMinimum(
-  placement: Placement,
-  before: readonly JoiningNode[],
-  after: readonly JoiningNode[],
-): number {
-  const listShares = (nodes: readonly JoiningNode[]): Map<string, number> => {
-    const weighted = nodes.map(({ hostId: id, dc, rack, tokens }) => {
-      return { id, dc, rack, weight: tokens / TOKENS }
-    })
-    const shares = computeFairShares(weighted, REPLICAS)
-    return new Map(weighted.map(({ id }, i) => [id, at(shares, i)]))
-  }
-  const old = listShares(before)
-  const next = listShares(after)
+function computeMinimum(before: Placement, after: Placement): number {
+  const old = findIdealShares(before)
+  const next = findIdealShares(after)
   const growth = [...next].reduce((sum, [id, it]) => sum + Math.max(0, it - (old.get(id) ?? 0)), 0)
-  const { effective } = getOwnership(placement)
-  const released = placement.ring.members.reduce(
-    (sum, { id }, i) => (next.has(id) ? sum : sum + at(effective, i)),
+  const released = [...countOwnership(before)].reduce(
+    (sum, [id, share]) => (next.has(id) ? sum : sum + share),
     0,
   )
   return Math.max(growth, released)
