@@ -74,7 +74,7 @@ const ROW_TOKEN = { hi: 0, lo: 0 }
 function buildRecords({ kind, nodeCount, batchSize, replicationFactor, path }: BatchScenario) {
   const names = Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`)
   const batch = names.slice(0, batchSize)
-  const joiners = { join: batch, leave: [], exchange: names.slice(-batchSize) }[kind]
+  const joiners: string[] = { join: batch, leave: [], exchange: names.slice(-batchSize) }[kind]
   const leavers = kind === 'join' ? [] : batch
   const level = kind === 'exchange' ? FEATURE_LEVELS.exchanges : BATCHING_LEVEL
   const founders = names.filter((name) => !joiners.includes(name))

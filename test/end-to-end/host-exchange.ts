@@ -93,8 +93,8 @@ class Exchange {
     const fetchMoves = () => callAgent(cluster.url('n1'), 'GET /v1/moves', {})
     await driver.runCommand('config', 'set', 'batchWindow', '3600', '--wait')
     // `local add` ends only once its agent has joined.
-    const joins = []
-    for (const _ of old) {
+    const joins: Promise<unknown>[] = []
+    while (joins.length < old.length) {
       const count = joins.push(waitForExit(cluster.start('local', 'add', '--', '--rack', rack)))
       await until('a pending join', async () => (await fetchMoves()).intents.length === count)
     }

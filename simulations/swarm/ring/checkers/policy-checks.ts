@@ -8,11 +8,11 @@
  * - own place: a node with an empty disk replaces its predecessor instead of joining beside it.
  * - policies: every automatic policy finishes once the faults have ended.
  */
-import { listMoveParts } from '../../../../src/cluster/record/batch.js'
 import { memoize } from '../../../../src/base/cache.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import { parseClusterSettings } from '../../../../src/cluster/cluster-settings.js'
 import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
+import { listMoveParts } from '../../../../src/cluster/record/batch.js'
 import {
   findBannedNode,
   findRingMember,
