@@ -1,5 +1,5 @@
 /** Interprets the measurements of a simulation: its main result, and murmur's trade-offs. */
-import type { RunRecording } from '../scenarios/measures/recorder.js'
+import type { RunMeasurements } from '../scenarios/measures/measured.js'
 import type { Summary } from '../scenarios/measures/summary.js'
 import { getMeasure } from '../scenarios/measures/declarations.js'
 import {
@@ -73,10 +73,15 @@ export function describeConclusion(measures: readonly string[], results: Results
   return phrases.map((phrase) => `${capitalize(phrase)}.`).join('\n')
 }
 
-/** Says why a ring change outlasted a partition or did not finish, as far as the nodes know. */
-export function describeRingWaits({ ring }: RunRecording): string[] {
+/** Says what data a ring change lost, and why it outlasted a partition or did not finish. */
+export function describeRingProblems({ recorded: { ring }, summary }: RunMeasurements): string[] {
   if (ring === undefined) return []
+  const [lost, lostQuorum] = ['ringLostPercent', 'ringLostQuorumPercent'].map((name) =>
+    formatMeasure(summary, name),
+  )
+  const loss = `Data was lost: ${lostQuorum} has lost its quorum and may lack acknowledged writes, and ${lost} has lost all its replicas.`
   return [
+    ...((summary['ringLostQuorumPercent'] ?? 0) > 0 ? [loss] : []),
     ...ring.partitionWaits.map((why) => `A change was blocked when the partition ended: ${why}.`),
     ...ring.waits.map((why) => `A change is blocked: ${why}.`),
   ]

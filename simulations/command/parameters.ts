@@ -70,5 +70,6 @@ export function formatParameterValue(name: string, value: string): string {
 /** For example `500 nodes` or `loss 20 %`. */
 export function formatParameter(name: string, value: string): string {
   if (getParameterLabel(name) === 'nodes') return `${value} nodes`
+  if (name === 'size' && value === '0') return 'instant streaming'
   return `${getParameterLabel(name)} ${formatParameterValue(name, value)}`
 }

@@ -27,6 +27,10 @@ export function overrideSettings(
   const { values, problems } = resolveOverrides(accepted, convertUnits(accepted, given))
   if (problems.length > 0)
     return { kind: 'refused', problems: problems.map((each) => explain(each, accepted)) }
+  if (ring?.dataBytes === 0 && 'streamThroughput' in values) {
+    const says = 'streamThroughput: applies only to nodes that hold data, so also give their size'
+    return { kind: 'refused', problems: [{ setting: 'streamThroughput', says }] }
+  }
   const select = (declarations: SettingDeclarations): object =>
     Object.fromEntries(
       Object.entries(values)

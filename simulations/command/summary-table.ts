@@ -11,7 +11,7 @@ import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import type { Colours } from '../../src/cli/command-context.js'
 import {
   describeConclusion,
-  describeRingWaits,
+  describeRingProblems,
   describeTradeOffs,
   describeWinner,
   type Results,
@@ -173,7 +173,7 @@ function formatConclusion(
   const [answer = '', ...details] = sentences.flat()
   return formatAnswer(
     answer,
-    [...details, ...describeRingWaits(ours.measured.recorded), ...tradeOffs],
+    [...details, ...describeRingProblems(ours.measured), ...tradeOffs],
     colours,
   )
 }

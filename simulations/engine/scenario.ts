@@ -6,6 +6,7 @@ import type { Millis } from '../../src/base/machine.js'
 import type { SettingValues } from '../../src/base/settings.js'
 import { clusterSettings } from '../../src/cluster/cluster-settings.js'
 import { ringSettings } from '../../src/cluster/ring-settings.js'
+import { streamThroughput } from '../../src/cluster/stream-throughput.js'
 import type { BaselineSwitches } from '../../src/gossip/baseline.js'
 import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
 import type { Profile } from '../../src/gossip/settings.js'
@@ -33,7 +34,11 @@ export interface PlannedNode {
 }
 
 /** The settings that decide how requested changes of the ring proceed. */
-export const plannedRingSettings = { ...ringSettings, batchWindow: clusterSettings.batchWindow }
+export const plannedRingSettings = {
+  ...ringSettings,
+  batchWindow: clusterSettings.batchWindow,
+  streamThroughput,
+}
 
 export type PlannedRingSettings = SettingValues<typeof plannedRingSettings>
 
@@ -42,7 +47,9 @@ export interface PlannedRing {
   readonly tokens: number
   /** The replication factor of its only keyspace. */
   readonly replicas: number
-  /** Those that a user has set. */
+  /** The size of one replica of all data. If it is 0, streaming takes no time. */
+  readonly dataBytes: number
+  /** Those that the outputs state. The others have their defaults. */
   readonly settings: Partial<PlannedRingSettings>
   readonly requestedAt: Millis
   /** The nodes that a step starts at that time. */

@@ -29,7 +29,7 @@ export function convertUnits(
   )
 }
 
-const QUANTITY_UNITS = ['ms', 's', '%', 'fraction', 'B/s'] as const
+const QUANTITY_UNITS = ['ms', 's', '%', 'fraction', 'B/s', 'GiB', 'MiB/s'] as const
 type QuantityUnit = (typeof QUANTITY_UNITS)[number]
 
 /** Whether `formatQuantity` prints values of this unit. */
@@ -43,10 +43,10 @@ const RATE_UNITS = [
   ['kB/s', 1000],
 ] as const
 
-/** Prints a duration, a share or a data rate without rounding, so that it can be typed again. */
+/** Prints a duration, a share, a size or a data rate without rounding, so that it can be typed again. */
 export function formatQuantity(value: number, unit: QuantityUnit): string {
   if (unit === 's') return value === 0 ? '0 s' : formatQuantity(1000 * value, 'ms')
-  if (unit === '%') return `${value} %`
+  if (unit === '%' || unit === 'GiB' || unit === 'MiB/s') return `${value} ${unit}`
   // Without a limit on the digits, 0.07 would be 7.000000000000001 %.
   if (unit === 'fraction') return `${Number((100 * value).toPrecision(15))} %`
   if (unit === 'B/s') {

@@ -13,13 +13,14 @@ import { RunTally, type RunCounts } from '../checkers/tally.js'
 import { injectFault } from '../engine/fault.js'
 import { skipIdleTime } from '../engine/idle-time.js'
 import { preloadPlannedRing } from '../engine/preloaded-ring.js'
-import { scheduleRingRequests } from '../engine/ring-requests.js'
+import { RingOperator } from '../engine/ring-requests.js'
 import {
   getClusterSize,
   getFaultPhaseEnd,
   listStepTimes,
   type Scenario,
 } from '../engine/scenario.js'
+import { SizedStreams } from '../engine/sized-streams.js'
 import { World } from '../engine/world.js'
 
 export interface RunOptions {
@@ -91,6 +92,8 @@ export function runScenario(
 /** A run that advances incrementally, so that callers can inspect it in between. */
 export class GossipRun {
   readonly world: World
+  /** Present if the scenario has a ring. */
+  readonly ring: { readonly operator: RingOperator; readonly streams: SizedStreams } | undefined
   /** Moves only during overtime. */
   end: Millis
   private readonly latestEnd: Millis
@@ -110,7 +113,8 @@ export class GossipRun {
     this.seed = seed
     this.options = options
     const { profile, ...settings } = scenario.settings
-    const { batchWindow: _, ...ringSettings } = scenario.ring?.settings ?? {}
+    const { ring } = scenario
+    const { batchWindow: _, streamThroughput: __, ...ringSettings } = ring?.settings ?? {}
     this.world = new World({
       seed,
       profile,
@@ -120,7 +124,7 @@ export class GossipRun {
       links: scenario.links,
       dnsLag: scenario.dnsLag,
       cluster: CLUSTER_NAME,
-      ...(scenario.ring && { tokens: scenario.ring.tokens }),
+      ...(ring && { tokens: ring.tokens, keepsData: ring.dataBytes > 0 }),
     })
     const invariants = scenario.ring === undefined ? gossipChecks : checksBesideRing
     const checks = options.checked === false ? [] : invariants
@@ -131,6 +135,10 @@ export class GossipRun {
     this.end = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
     this.latestEnd = this.end + (options.overtime?.limit ?? 0)
     this.prepare()
+    this.ring = ring && {
+      operator: new RingOperator(this.world, ring),
+      streams: new SizedStreams(this.world, ring, getFaultPhaseEnd(scenario)),
+    }
     // Preloading the nodes has already advanced time by a few milliseconds.
     this.nextCheckAt = (Math.floor(this.world.now / CHECK_INTERVAL_MS) + 1) * CHECK_INTERVAL_MS
   }
@@ -182,7 +190,6 @@ export class GossipRun {
       this.scheduleAt(startAt, () => injectFault(world, { kind: 'start', nodes: [name] }))
     }
     for (const { at, fault } of scenario.steps) this.scheduleAt(at, () => injectFault(world, fault))
-    if (scenario.ring !== undefined) scheduleRingRequests(world, scenario.ring)
     const times = scenario.skipsIdleTime === true ? listStepTimes(scenario) : []
     for (const [i, end] of times.entries()) skipIdleTime(world, times[i - 1] ?? 0, end)
   }

@@ -219,6 +219,28 @@ export function aggregateFlows(transfers: Iterable<StreamTask>): Flow[] {
   return [...flows.values()].sort((a, b) => b.share - a.share)
 }
 
+/**
+ * Returns the most that any node sends, or receives, in one movement. Nodes stream in parallel, and
+ * each limits both directions, so this determines how long the movement takes.
+ *
+ * @param isDown whether a source is down. The other replicas then share its work.
+ */
+export function findBusiestShare(flows: readonly Flow[], isDown: (id: string) => boolean): number {
+  const { received, sent } = sumByNode(flows)
+  const sentByLive = [...sent].flatMap(([id, share]) => (isDown(id) ? [] : share))
+  return [...received.values(), ...sentByLive].reduce((max, share) => Math.max(max, share), 0)
+}
+
+function sumByNode(flows: readonly Flow[]): Record<'received' | 'sent', Map<string, number>> {
+  const received = new Map<string, number>()
+  const sent = new Map<string, number>()
+  for (const { from, to, share } of flows) {
+    received.set(to.id, (received.get(to.id) ?? 0) + share)
+    if (from !== undefined) sent.set(from.id, (sent.get(from.id) ?? 0) + share)
+  }
+  return { received, sent }
+}
+
 /** Lists the nodes of both placements, sorted by datacenter, rack and name. */
 export function buildNodePlans(
   before: Placement,
@@ -234,12 +256,7 @@ export function buildNodePlans(
     (a, b) =>
       compareStrings(a.dc, b.dc) || compareStrings(a.rack, b.rack) || compareStrings(a.id, b.id),
   )
-  const received = new Map<string, number>()
-  const sent = new Map<string, number>()
-  for (const { from, to, share } of flows) {
-    received.set(to.id, (received.get(to.id) ?? 0) + share)
-    if (from !== undefined) sent.set(from.id, (sent.get(from.id) ?? 0) + share)
-  }
+  const { received, sent } = sumByNode(flows)
   return ordered.map((member) => ({
     member,
     before: ownedBefore.get(member.id),

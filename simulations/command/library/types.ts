@@ -105,7 +105,8 @@ export interface SimulationResult {
   /** A measure is absent if the run had nothing to measure, and a time if it was never reached. */
   readonly measures: Readonly<Partial<Record<MeasureName, number>>>
   /**
-   * The mistakes of a custom protocol that did not stop the run; absent if there were none.
+   * The mistakes of a custom protocol that did not stop the run, and the refusals of the agents
+   * that `rebalance` overrode; absent if there were none.
    * @since 0.7.0
    */
   readonly warnings?: readonly { readonly code: string; readonly message: string }[]

@@ -7,7 +7,7 @@ import { renderCard } from '../../../src/features/common/core/markup/html.js'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import { getMeasure, measureDeclarations } from '../../scenarios/measures/declarations.js'
 import { selectComparisonColumns, formatMeasure } from '../../scenarios/measures/labels.js'
-import { describeRingWaits } from '../conclusion.js'
+import { describeRingProblems } from '../conclusion.js'
 import { listChangedSettings } from '../../engine/scenario.js'
 import { describeRunConditions } from '../conditions.js'
 import type { SimulateJson } from '../outcome.js'
@@ -96,8 +96,11 @@ function renderRingResults(
   { measures }: SimulationPlan,
   results: readonly VariantResult[],
 ): string {
-  const waits = describeRingWaits(at(results, 0).measured.recorded)
-  const notes = waits.map((text) => `<p>${escapeXml(text)}</p>`).join('')
+  const { measured } = at(results, 0)
+  const overrides = (measured.warnings ?? []).map(({ message }) => message)
+  const notes = [...describeRingProblems(measured), ...overrides]
+    .map((text) => `<p>${escapeXml(text)}</p>`)
+    .join('')
   return renderCard('Results', notes + renderMeasureTable(results, measures))
 }
 

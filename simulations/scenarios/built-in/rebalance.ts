@@ -1,7 +1,6 @@
 /**
  * Rebalance: nodes join and leave a ring, and dead ones are removed, all at the same moment. The
  * requests spread by gossip, each voter plans the next ring by itself, and a majority ratifies it.
- * The nodes have no rows, so streaming takes no time.
  */
 import type { Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
@@ -10,6 +9,7 @@ import type {
   SettingProblem,
   SettingValues,
 } from '../../../src/base/settings.js'
+import { streamThroughput } from '../../../src/cluster/stream-throughput.js'
 import type { FaultStep } from '../../engine/fault.js'
 import type { Scenario } from '../../engine/scenario.js'
 import { createNodes, createScenario, listNodeNames, nodeName, WARM_UP_MS } from './cluster.js'
@@ -57,6 +57,15 @@ const options = {
     max: 9,
     why: 'Replication factor of the keyspace.',
   },
+  size: {
+    kind: 'number',
+    unit: 'GiB',
+    default: 0,
+    min: 0,
+    max: 1_048_576,
+    fraction: true,
+    why: 'Data on an average node, such as 2TiB, which streams at streamThroughput; 0 for instant streaming.',
+  },
   loss: percentOption({
     default: 0,
     min: 0,
@@ -96,11 +105,20 @@ export const rebalanceScenario = defineScenario({
     'ringBytes',
     'ringMovedPercent',
     'ringMinimumPercent',
+    'ringLostQuorumPercent',
+    'ringLostPercent',
     'ringFullestBeforePercent',
     'ringFullestAfterPercent',
   ],
   compare: [],
-  settings: ['stableRounds', 'proposerDelay', 'batchWindow', 'gossipFanout', 'gossipPeriod'],
+  settings: [
+    'stableRounds',
+    'proposerDelay',
+    'batchWindow',
+    'streamThroughput',
+    'gossipFanout',
+    'gossipPeriod',
+  ],
   options,
   findConflicts,
   make,
@@ -108,7 +126,7 @@ export const rebalanceScenario = defineScenario({
 
 function findConflicts(values: RebalanceOptions, given: readonly string[]): SettingProblem[] {
   const { nodes, joins, leaves, deaths, tokens, racks, replicas, partition } = values
-  const staying = nodes - leaves - deaths
+  const remaining = nodes + joins - leaves - deaths
   const ringTokens = (nodes + joins) * tokens
   const conflicts: readonly (readonly [isPresent: boolean, setting: string, says: string])[] = [
     [
@@ -116,17 +134,22 @@ function findConflicts(values: RebalanceOptions, given: readonly string[]): Sett
       'joins',
       'nothing changes: joins, leaves or deaths must be above 0',
     ],
+    [leaves + deaths > nodes, 'leaves', `leaves and deaths must not exceed the ${nodes} nodes`],
     [
-      staying < replicas,
+      leaves > 0 && remaining < replicas,
       'replicas',
-      `${replicas} replicas need as many members that neither leave nor die, but there are ${Math.max(0, staying)}`,
+      `agents refuse a decommission that leaves fewer nodes than the ${replicas} replicas, but ${Math.max(0, remaining)} would remain`,
     ],
     [
       2 * deaths >= nodes,
       'deaths',
       `deaths must be fewer than half of the ${nodes} nodes, because a majority ratifies each change`,
     ],
-    [racks > nodes, 'racks', `${racks} racks need as many nodes, but there are ${nodes}`],
+    [
+      racks > nodes + joins,
+      'racks',
+      `${racks} racks need as many nodes, but there are ${nodes + joins}`,
+    ],
     [
       ringTokens > MAX_RING_TOKENS,
       'tokens',
@@ -143,14 +166,16 @@ function findConflicts(values: RebalanceOptions, given: readonly string[]): Sett
 }
 
 function make(values: RebalanceOptions, random: Random): Scenario {
-  const { nodes: count, joins, leaves, deaths, tokens, racks, replicas, loss } = values
+  const { nodes: count, joins, leaves, deaths, tokens, racks, replicas, size, loss } = values
   const nodes = createNodes(count + joins, { racks }).map((node, index) =>
     index < count ? node : { ...node, startAt: null, isExtra: true },
   )
   const members = listNodeNames(nodes.slice(0, count))
   const joining = listNodeNames(nodes.slice(count))
-  // The first node stays, as a seed node and as the operator's agent.
-  const departing = random.fork('departures').sample(members.slice(1), leaves + deaths)
+  // The first node is a seed node and the operator's agent, so it leaves only if all others go too.
+  const first = leaves + deaths === count ? members.slice(0, 1) : []
+  const others = random.fork('departures').sample(members.slice(1), leaves + deaths - first.length)
+  const departing = [...first, ...others]
   const dead = departing.slice(leaves)
   const side = members.slice(-Math.max(1, Math.floor((count * values.minority) / 100)))
   const partition = { kind: 'partition', sides: [side], span: values.partition } as const
@@ -166,7 +191,8 @@ function make(values: RebalanceOptions, random: Random): Scenario {
     ring: {
       tokens,
       replicas,
-      settings: {},
+      dataBytes: (size * 2 ** 30 * count) / Math.min(replicas, count),
+      settings: size > 0 ? { streamThroughput: streamThroughput.default } : {},
       requestedAt: WARM_UP_MS,
       joining,
       leaving: departing.slice(0, leaves),

@@ -196,9 +196,15 @@ const RING_MEASURES = {
   ringMovedPercent: declareRingMeasure('percent of data', 'data that moved', 'moved'),
   ringMinimumPercent: declareRingMeasure(
     'percent of data',
-    'least data that had to move',
+    'least data to move for fair shares',
     'minimum',
   ),
+  ringLostQuorumPercent: declareRingMeasure(
+    'percent of data',
+    'data that lost its quorum',
+    'lost quorum',
+  ),
+  ringLostPercent: declareRingMeasure('percent of data', 'data that lost all its replicas', 'lost'),
   ringFullestBeforePercent: declareRingMeasure(
     'percent of fair share',
     'fullest node before, relative to its fair share',

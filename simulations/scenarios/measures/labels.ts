@@ -1,4 +1,5 @@
 /** Prints the values of measures. */
+import { formatSeconds } from '../../../src/base/quantity.js'
 import { getMeasure, type MeasureName, type MeasureUnit } from './declarations.js'
 import type { Summary } from './summary.js'
 
@@ -47,11 +48,14 @@ export function selectComparisonColumns(summaries: readonly Summary[]): string[]
   return COMPARISON_COLUMNS.filter((key) => summaries.some((summary) => (summary[key] ?? 0) !== 0))
 }
 
+const HOUR_MS = 3_600_000
+
 /** Formats a value with its unit, as in `3.67 s`, `203 ms` or `17`; a dash if there is no value. */
 export function formatMeasureValue(value: number | null | undefined, unit: MeasureUnit): string {
   if (value === null || value === undefined) return '-'
   switch (unit) {
     case 'ms':
+      if (value >= HOUR_MS) return formatSeconds(value / 1000)
       return value < 1000 ? `${value} ms` : `${(value / 1000).toFixed(2)} s`
     case 'bytes/s':
       return value < 10_000 ? `${value} B/s` : `${(value / 1000).toFixed(1)} KB/s`

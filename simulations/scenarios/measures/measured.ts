@@ -6,7 +6,6 @@ import { isPresent } from '../../../src/gossip/precedence.js'
 import { NO_MEMBER } from '../../../src/gossip/table/members.js'
 import { createProtocolSettings } from '../../../src/gossip/settings.js'
 import { GossipRun, type RunOptions, type RunOutcome } from '../run.js'
-import type { ProtocolWarning } from '../../protocols/custom/warnings.js'
 import type { Scenario } from '../../engine/scenario.js'
 import type { Fault } from '../../engine/fault.js'
 import { AgentReceipts } from './agent-receipts.js'
@@ -14,7 +13,7 @@ import { registerExpectedUpdates } from './announce.js'
 import { computeOvertime, fitToRounds } from './duration.js'
 import { RunRecorder, type RunRecording } from './recorder.js'
 import { RingRecorder } from './ring-recorder.js'
-import { summarizeRing } from './ring-summary.js'
+import { describeOverrides, summarizeRing } from './ring-summary.js'
 import { createEarlyEnd, limitToScenario, limitToScope, type RunScope } from './scope.js'
 import { summarizeRun, type Summary } from './summary.js'
 import { pickPhiSubject, Reachability } from './reachability.js'
@@ -27,8 +26,8 @@ export interface RunMeasurements {
   readonly summary: Summary
   /** The measures that the summary lacks because they do not apply to the protocol, or it cannot report them. */
   readonly omitted?: readonly string[]
-  /** The mistakes of a user's protocol that did not stop the run. */
-  readonly warnings?: readonly ProtocolWarning[]
+  /** The mistakes of a user's protocol that did not stop the run, or the refusals that it overrode. */
+  readonly warnings?: readonly { readonly code: string; readonly message: string }[]
   /** The virtual time that the run has reached. */
   readonly until: Millis
   readonly complete: boolean
@@ -104,7 +103,7 @@ export class MeasuredRun implements MeasurableRun {
       ],
     })
     this.recorder.observe(this.run.world)
-    ringRecorder?.observe(this.run.world, scenario.steps)
+    ringRecorder?.observe(this.run, scenario.steps)
     this.run.world.onStop = (host) => this.recorder.recordTable(host)
     this.scheduleRecorder()
   }
@@ -138,6 +137,7 @@ export class MeasuredRun implements MeasurableRun {
         this.scenario.ring === undefined
           ? limitToScope(summary, this.scope)
           : limitToScenario({ ...summary, ...(ring && summarizeRing(ring)) }, this.scenario),
+      ...(ring && { warnings: describeOverrides(ring) }),
       until: this.now,
       complete: this.now >= this.end || this.canEndEarly(this.now),
     }

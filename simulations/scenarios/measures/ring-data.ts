@@ -1,15 +1,22 @@
 /** What a series of ring records means for the data: which ranges move, and who holds how much. */
 import { at } from '../../../src/base/assert.js'
+import { groupBy } from '../../../src/base/group-by.js'
 import { getTokenRing, ringAfterMove } from '../../../src/cluster/plan/layout.js'
-import type { RingRecord } from '../../../src/cluster/record/record.js'
+import { majority, type RingRecord } from '../../../src/cluster/record/record.js'
+import { computeFairShares } from '../../../src/ring/fair-share.js'
 import { getFairShares } from '../../../src/ring/imbalance.js'
+import type { Member } from '../../../src/ring/member.js'
 import { getOwnership } from '../../../src/ring/ownership.js'
 import { getPlacement, type Placement } from '../../../src/ring/placement.js'
 import { rangeFraction } from '../../../src/ring/range.js'
-import { simpleStrategy } from '../../../src/ring/replication.js'
+import { listReplicationFactors, simpleStrategy } from '../../../src/ring/replication.js'
 import type { Ring } from '../../../src/ring/ring.js'
 import { fractionBetween, MIN_TOKEN } from '../../../src/ring/token.js'
-import { diffPlacements } from '../../../src/ring/transfer.js'
+import {
+  computeTransfers,
+  diffPlacements,
+  totalTransferFraction,
+} from '../../../src/ring/transfer.js'
 
 /** A range, in fractions of the ring. */
 export interface UnitArc {
@@ -29,8 +36,13 @@ export interface RecordArcs {
 export interface RingComparison {
   /** The data that nodes have gained from each ring to the next. What moves twice counts twice. */
   readonly moved: number
-  /** The data that must move for each node to get as much as it has in the last ring. */
+  /** The same for each node, by host ID, as a fraction of one replica of all data. */
+  readonly received: ReadonlyMap<string, number>
+  /** The data that must move to get from fair shares to fair shares. No token affects it. */
   readonly minimum: number
+  /** The fractions of the keys that have lost so many replicas that no majority is left, and all. */
+  readonly lostQuorum: number
+  readonly lost: number
   /** For each member, its ownership divided by its fair share. */
   readonly loadsBefore: readonly number[]
   readonly loadsAfter: readonly number[]
@@ -57,38 +69,54 @@ function diffOwners(before: Ring, after: Ring): UnitArc[] {
   })
 }
 
-/** @param records consecutive records with one keyspace, oldest first */
-export function compareRings(records: readonly RingRecord[]): RingComparison {
+/**
+ * @param records consecutive records with one keyspace and one datacenter, oldest first
+ * @param dead the host IDs of the members that have died
+ */
+export function compareRings(
+  records: readonly RingRecord[],
+  dead: ReadonlySet<string>,
+): RingComparison {
   const placements = records.map((record) =>
     getPlacement(getTokenRing(record), at(record.keyspaces, 0).replication),
   )
   const before = at(placements, 0)
   const after = at(placements, placements.length - 1)
-  const gains = placements.slice(1).map((next, i) => sumGainedRanges(at(placements, i), next))
-  const ownedBefore = getOwnershipById(before)
-  const growths = [...getOwnershipById(after)].map(([id, owned]) =>
-    Math.max(0, owned - (ownedBefore.get(id) ?? 0)),
-  )
+  const countSurvivors = (replicas: readonly Member[]): number =>
+    replicas.filter(({ id }) => !dead.has(id)).length
+  const transfers = placements
+    .slice(1)
+    .flatMap((next, i) => computeTransfers(at(placements, i), next))
+    .filter(({ source, others }) => countSurvivors([source ?? [], others].flat()) > 0)
+  const sumRangesWithFewerThan = (survivors: number): number =>
+    sum(
+      diffPlacements(before, before, true)
+        .filter(({ replicas }) => countSurvivors(replicas.oldReplicas) < survivors)
+        .map(({ range }) => rangeFraction(range)),
+    )
+  const [, factor] = at(listReplicationFactors(before.replication), 0)
+  const byTarget = [...groupBy(transfers, ({ target }) => target.id)]
   return {
-    moved: sum(gains) / after.width,
-    minimum: sum(growths) / after.width,
+    moved: totalTransferFraction(transfers) / after.width,
+    received: new Map(byTarget.map(([id, own]) => [id, totalTransferFraction(own)])),
+    minimum: computeMinimum(before.ring.members, after.ring.members, factor.all) / after.width,
+    lostQuorum: sumRangesWithFewerThan(majority(before.width)),
+    lost: sumRangesWithFewerThan(1),
     loadsBefore: listLoads(before),
     loadsAfter: listLoads(after),
   }
 }
 
-function sumGainedRanges(before: Placement, after: Placement): number {
-  const gains = diffPlacements(before, after).map(({ range, replicas }) => {
-    const { oldReplicas, newReplicas } = replicas
-    const added = newReplicas.filter(({ id }) => oldReplicas.every((old) => old.id !== id))
-    return added.length * rangeFraction(range)
-  })
-  return sum(gains)
-}
-
-function getOwnershipById(placement: Placement): Map<string, number> {
-  const { effective } = getOwnership(placement)
-  return new Map(placement.ring.members.map(({ id }, i) => [id, at(effective, i)]))
+/** Sums what the fair shares of the nodes grow by. */
+function computeMinimum(
+  before: readonly Member[],
+  after: readonly Member[],
+  replicas: number,
+): number {
+  const oldShares = computeFairShares(before, replicas)
+  const oldById = new Map(before.map(({ id }, i) => [id, at(oldShares, i)]))
+  const newShares = computeFairShares(after, replicas)
+  return sum(after.map(({ id }, i) => Math.max(0, at(newShares, i) - (oldById.get(id) ?? 0))))
 }
 
 function listLoads(placement: Placement): number[] {

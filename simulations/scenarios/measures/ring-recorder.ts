@@ -2,6 +2,7 @@
  * Records how a ring changes as its nodes see it: when each learns of the requests, who proposes,
  * and when each applies an epoch. It does not influence the run.
  */
+import { assertDefined } from '../../../src/base/assert.js'
 import type { Millis } from '../../../src/base/machine.js'
 import { REQUESTS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import {
@@ -17,8 +18,10 @@ import type { Node, NodeEvent } from '../../../src/node/node.js'
 import type { Check, HostStep } from '../../checkers/check.js'
 import type { FaultStep } from '../../engine/fault.js'
 import type { VirtualHost } from '../../engine/host.js'
+import type { Override } from '../../engine/ring-requests.js'
 import type { PlannedRing } from '../../engine/scenario.js'
 import type { World } from '../../engine/world.js'
+import type { GossipRun } from '../run.js'
 import { compareRings, findChangedArcs, type RecordArcs, type RingComparison } from './ring-data.js'
 
 export type NodeRole = 'staying' | 'joining' | 'leaving' | 'dead'
@@ -60,10 +63,11 @@ export interface RingRecording {
   readonly finalEpoch: number | null
   /** What all nodes sent until the last one had the final ring; null if one never did. */
   readonly bytes: number | null
-  /** Without a final ring: why the changes wait, according to the operator's node. */
+  /** Without a final ring: why the changes wait, according to the operator's node while it runs. */
   readonly waits: readonly string[]
   /** The same for the last moment of a partition, if there was no final ring by then. */
   readonly partitionWaits: readonly string[]
+  readonly overrides: readonly Override[]
   /** Null without a final ring. */
   readonly comparison: RingComparison | null
 }
@@ -91,6 +95,8 @@ export function isFinalMember({ role }: Pick<RingNodeHistory, 'role'>): boolean 
 export class RingRecorder implements Check {
   readonly name = 'ring recorder'
   private readonly ring: PlannedRing
+  private actors: GossipRun['ring']
+  /** Set at the time of the requests. */
   private world: World | undefined
   private changes: readonly RequestedChange[] = [] // bounded by the scenario
   /** By host index; bounded by the hosts. */
@@ -110,7 +116,8 @@ export class RingRecorder implements Check {
   }
 
   /** Must be called once all hosts have been added to the world. */
-  observe(world: World, steps: readonly FaultStep[]): void {
+  observe({ world, ring }: GossipRun, steps: readonly FaultStep[]): void {
+    this.actors = ring
     world.after(this.ring.requestedAt - world.now, () => this.start(world))
     for (const { at, fault } of steps) {
       if (fault.kind !== 'partition') continue
@@ -128,7 +135,7 @@ export class RingRecorder implements Check {
   onStep({ host, node, now }: HostStep): void {
     const state = this.states[host.index]
     if (state === undefined) return
-    const at = now - this.ring.requestedAt
+    const at = this.toElapsed(now)
     const record = node.record?.record
     if (state.informedAt === null) {
       state.unknown = state.unknown.filter((change) => !knowsOf(node, change))
@@ -140,7 +147,7 @@ export class RingRecorder implements Check {
 
   onEvent(event: NodeEvent, { name }: VirtualHost, now: Millis): void {
     if (event.kind === 'ring.proposed' && this.world !== undefined)
-      this.proposals.push({ at: now - this.ring.requestedAt, by: name, epoch: event.epoch })
+      this.proposals.push({ at: this.toElapsed(now), by: name, epoch: event.epoch })
   }
 
   /** Undefined before the requests. */
@@ -165,8 +172,19 @@ export class RingRecorder implements Check {
       bytes: this.bytes,
       waits: this.listWaits(world),
       partitionWaits: this.partitionWaits,
-      comparison: finalEpoch === null ? null : compareRings(records.map(({ record }) => record)),
+      overrides: this.actors?.operator.overrides ?? [],
+      comparison:
+        finalEpoch === null
+          ? null
+          : compareRings(
+              records.map(({ record }) => record),
+              new Set(this.ring.dead.map((name) => world.host(name).hostId)),
+            ),
     }
+  }
+
+  private toElapsed(time: Millis): Millis {
+    return assertDefined(this.actors, 'an observed run').streams.toElapsed(time)
   }
 
   private start(world: World): void {
@@ -200,13 +218,13 @@ export class RingRecorder implements Check {
     const state = this.states[index]
     if (state === undefined) return undefined
     const { role, informedAt, applied } = state
-    const stoppedAt = node === undefined ? diedAt - this.ring.requestedAt : null
+    const stoppedAt = node === undefined ? this.toElapsed(diedAt) : null
     return { name, role, informedAt, applied, stoppedAt }
   }
 
   private listWaits(world: World): string[] {
     if (this.finalEpoch !== null) return []
-    const { node } = world.host(this.ring.operator)
+    const node = world.host(this.ring.operator).node ?? world.live.at(-1)?.node
     return [...new Set(node?.ringView().blockedChanges.map(({ why }) => why))]
   }
 

@@ -12,6 +12,7 @@ import type { Summary } from './summary.js'
 export function summarizeRing(recorded: RingRecording): Summary {
   const { nodes, epochs, proposals, plannedEpoch, finalEpoch, bytes, comparison } = recorded
   const staying = nodes.filter(({ role }) => role === 'staying')
+  const informed = staying.length > 0 ? staying : nodes.filter(isFinalMember)
   const finalTimes = nodes.filter(isFinalMember).map((node) => findAppliedAt(node, finalEpoch))
   const reached = finalTimes.filter((time) => time !== null).length
   const running = nodes.filter(({ role }) => role !== 'dead').length
@@ -20,7 +21,7 @@ export function summarizeRing(recorded: RingRecording): Summary {
     ringFinalMs: findLatest(finalTimes),
     // Rounded down, so that only complete coverage is 100.
     ringCoverage: Math.floor((1000 * reached) / finalTimes.length) / 10,
-    ringRequestsMs: findLatest(staying.map(({ informedAt }) => informedAt)),
+    ringRequestsMs: findLatest(informed.map(({ informedAt }) => informedAt)),
     ringRatifiedMs: findLatest([epochs.find(({ epoch }) => epoch === plannedEpoch)?.at ?? null]),
     ringEpochs: ifFinal(epochs.length - 1),
     ringProposers: ifFinal(countProposers(proposals)),
@@ -29,9 +30,26 @@ export function summarizeRing(recorded: RingRecording): Summary {
     ringBytes: bytes === null ? null : Math.round(bytes / running),
     ringMovedPercent: comparison && toPercent(comparison.moved),
     ringMinimumPercent: comparison && toPercent(comparison.minimum),
+    ringLostQuorumPercent: comparison && toPercent(comparison.lostQuorum),
+    ringLostPercent: comparison && toPercent(comparison.lost),
     ringFullestBeforePercent: comparison && toPercent(Math.max(...comparison.loadsBefore)),
     ringFullestAfterPercent: comparison && toPercent(Math.max(...comparison.loadsAfter)),
   }
+}
+
+/** Returns one warning for each flag with which the run overrode the agents. */
+export function describeOverrides({
+  overrides,
+}: RingRecording): { code: string; message: string }[] {
+  return [...groupBy(overrides, ({ flag }) => flag)].map(([flag, all]) => ({
+    code: `override.${flag}`,
+    message: all
+      .map(
+        ({ change, reason }) =>
+          `The run used --${flag} for ${change}, which the agents refused: ${reason}.`,
+      )
+      .join(' '),
+  }))
 }
 
 /** When a node first had this epoch or a later one; null if it never did. */

@@ -10,6 +10,7 @@ import { toReleasedDeclarations } from '../../base/released-keys.js'
 import type { SettingDeclarations } from '../../base/settings.js'
 import { utf8Length } from '../../base/utf8.js'
 import { releasedRingSettings } from '../../cluster/released-ring-settings.js'
+import { streamThroughput } from '../../cluster/stream-throughput.js'
 import { DEFAULT_CLUSTER_NAME, DEFAULT_LOCATION } from '../../gossip/identity.js'
 import { gossipSettings } from '../../gossip/settings.js'
 import { formatServiceMapping } from './service-mapping.js'
@@ -363,16 +364,7 @@ export const coreAgentSettings = {
       "Declares that an external data plane stores this node's data. Range transfers wait until " +
       'it confirms them through the API.',
   },
-  streamThroughput: {
-    kind: 'number',
-    unit: 'MiB/s',
-    default: 32,
-    min: 0,
-    max: 100000,
-    why:
-      'Rate limit for streaming rows to and from this node when ranges move; 0 for none. If ' +
-      'clients need the CPU, the agent throttles further, down to 1/16 of it.',
-  },
+  streamThroughput,
   streamPeerThroughput: {
     kind: 'number',
     unit: 'MiB/s',

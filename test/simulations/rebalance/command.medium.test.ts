@@ -28,9 +28,10 @@ async function run(commandLine: string) {
 
 test.each([
   [{ joins: 0 }, 'joins'],
-  [{ nodes: 4, leaves: 2 }, 'replicas'],
+  [{ nodes: 4, joins: 0, leaves: 2 }, 'replicas'],
+  [{ nodes: 3, joins: 9, leaves: 4 }, 'leaves'],
   [{ nodes: 10, deaths: 5 }, 'deaths'],
-  [{ nodes: 4, racks: 5 }, 'racks'],
+  [{ nodes: 4, joins: 1, racks: 6 }, 'racks'],
   [{ nodes: 5000, tokens: 256 }, 'tokens'],
   [{ nodes: 1, racks: 1, replicas: 1, partition: '1s' }, 'partition'],
   [{ minority: 40 }, 'minority'],

@@ -19,6 +19,7 @@ import {
   measureImbalances,
 } from '../../../simulations/swarm/ring/checkers/imbalance.js'
 import { assertDefined, at } from '../../../src/base/assert.js'
+import { groupBy } from '../../../src/base/group-by.js'
 import { REQUESTS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { Random } from '../../../src/base/random.js'
 import { decodeChangeRequests } from '../../../src/cluster/change-request.js'
@@ -50,8 +51,8 @@ class Trace implements Check {
   readonly ballots = new Map<string, { by: string; epoch: number }>()
   /** When each node first had a request's ID, by node and ID. */
   readonly seenAt = new Map<string, number>()
-  /** The IDs of all joins, decommissions and removals. */
-  readonly requestIds = new Set<string>()
+  /** The author and kind of all joins, decommissions and removals, by ID. A refused one is repeated. */
+  readonly requests = new Map<string, string>()
   private readonly bytesSent = new Map<string, number>()
 
   onEvent(event: NodeEvent, { name }: VirtualHost, now: number): void {
@@ -79,8 +80,9 @@ class Trace implements Check {
       const value =
         table.has(index) &&
         table.metadata(index).find(({ key }) => key === REQUESTS_METADATA_KEY)?.value
-      for (const { id, change } of (value ? decodeChangeRequests(value) : []) ?? []) {
-        if (['join', 'leave', 'remove'].includes(change.kind)) this.requestIds.add(id)
+      for (const { id, author, change } of (value ? decodeChangeRequests(value) : []) ?? []) {
+        if (['join', 'leave', 'remove'].includes(change.kind))
+          this.requests.set(id, `${author} ${change.kind}`)
         ids.push(id)
       }
     }
@@ -95,13 +97,6 @@ const KEYS = Array.from({ length: 8192 }, (_, i) => ({ hi: (i * 2 ** 19) | 0, lo
 /** For each ring, every pair of a node and a key that it stores. */
 function listReplicas(placement: Placement): Set<string> {
   return new Set(KEYS.flatMap((key, i) => placement.replicasOf(key).map(({ id }) => `${id} ${i}`)))
-}
-
-function countByNode(replicas: ReadonlySet<string>): Map<string, number> {
-  const counts = new Map<string, number>()
-  for (const [id = ''] of [...replicas].map((each) => each.split(' ')))
-    counts.set(id, (counts.get(id) ?? 0) + 1)
-  return counts
 }
 
 function sum(values: readonly number[]): number {
@@ -164,9 +159,14 @@ describe.each(CASES)('rebalance with %j and seed %d', (options, seed) => {
       codes.some((code) => /^(join|leave|remove)\.started$/.test(code)),
     )
     const lastStart = Math.max(...starts.map(({ epoch }) => epoch))
+    const attempts = [...groupBy([...trace.requests], ([, change]) => change).values()]
     const informedAt = members
       .filter((name) => !joining.includes(name))
-      .flatMap((name) => [...trace.requestIds].map((id) => trace.seenAt.get(`${name} ${id}`)))
+      .flatMap((name) =>
+        attempts.map((all) =>
+          Math.min(...all.map(([id]) => trace.seenAt.get(`${name} ${id}`) ?? Infinity)),
+        ),
+      )
     const ballots = [...trace.ballots.values()].filter(({ epoch }) => epoch <= finalEpoch)
     const competing = ballots.filter((one) =>
       ballots.some(({ by, epoch }) => epoch === one.epoch && by !== one.by),
@@ -174,7 +174,7 @@ describe.each(CASES)('rebalance with %j and seed %d', (options, seed) => {
     expect(summary).toMatchObject({
       ringFinalMs: Math.round(finalAt - requestedAt),
       ringRatifiedMs: Math.round(findFirst(({ epoch }) => epoch >= lastStart) - requestedAt),
-      ringRequestsMs: Math.round(Math.max(...informedAt.map(Number)) - requestedAt),
+      ringRequestsMs: Math.round(Math.max(...informedAt) - requestedAt),
       ringCoverage: 100,
       ringEpochs: finalEpoch - 1,
       ringProposers: new Set(ballots.map(({ by }) => by)).size,
@@ -200,18 +200,31 @@ describe.each(CASES)('rebalance with %j and seed %d', (options, seed) => {
       )
     const stored = placements.map(listReplicas)
     const toPercent = (count: number): number => (100 * count) / (KEYS.length * replicas)
-    const gains = stored
-      .slice(1)
-      .map((next, i) => [...next].filter((it) => !at(stored, i).has(it)).length)
-    const before = countByNode(at(stored, 0))
-    const growths = [...countByNode(at(stored, finalEpoch - 1))].map(([id, count]) =>
-      Math.max(0, count - (before.get(id) ?? 0)),
+    const deadIds = at(records, 0).members.flatMap((it) =>
+      dead.includes(it.name) ? it.hostId : [],
     )
+    const countSurvivors = (placement: Placement, key: number): number =>
+      placement.replicasOf(at(KEYS, key)).filter(({ id }) => !deadIds.includes(id)).length
+    const gains = stored.slice(1).map((next, i) => {
+      const gained = [...next].filter((it) => !at(stored, i).has(it))
+      return gained.filter((it) => countSurvivors(at(placements, i), Number(it.split(' ')[1])) > 0)
+        .length
+    })
+    const measureLoss = (isLost: (survivors: number) => boolean): number =>
+      (100 * KEYS.filter((_, key) => isLost(countSurvivors(at(placements, 0), key))).length) /
+      KEYS.length
     const measureFullest = (index: number): number =>
       100 * findHighest(measureImbalances(at(placements, index)))
     expect(summary).toMatchObject({
       ringMovedPercent: expect.closeTo(toPercent(sum(gains)), 0),
-      ringMinimumPercent: expect.closeTo(toPercent(sum(growths)), 0),
+      ringLostQuorumPercent: expect.closeTo(
+        measureLoss((survivors) => 2 * survivors <= replicas),
+        0,
+      ),
+      ringLostPercent: expect.closeTo(
+        measureLoss((survivors) => survivors === 0),
+        0,
+      ),
       ringFullestBeforePercent: expect.closeTo(measureFullest(0), 1),
       ringFullestAfterPercent: expect.closeTo(measureFullest(finalEpoch - 1), 1),
     })
@@ -223,6 +236,53 @@ function execute(scenario: Scenario) {
 }
 
 const SMALL = { nodes: 4, joins: 1, tokens: 2 }
+
+test.each([
+  [{ nodes: 9, joins: 1, racks: 1, replicas: 1 }, 100 / 10],
+  [{ nodes: 5, joins: 1, leaves: 1, racks: 1 }, 100 / 5],
+  // Each of three racks holds a third of the replicas, and the new node is the third of its rack.
+  [{ nodes: 6, joins: 1 }, 100 / 9],
+])('the minimum of %j is %d, however few tokens the planner has', async (options, minimum) => {
+  const { summary } = await execute(buildScenario({ ...options, tokens: 1 }, 1))
+  expect(summary['ringMinimumPercent']).toBeCloseTo(minimum, 1)
+})
+
+test.each([
+  { nodes: 3, joins: 1, deaths: 1 },
+  { nodes: 3, joins: 3, leaves: 3 },
+  { nodes: 3, joins: 1, leaves: 1, racks: 1 },
+  { nodes: 1, joins: 2 },
+])('%j completes without an override, as with agents', async (options) => {
+  const { summary, outcome, warnings } = await execute(buildScenario({ ...options, tokens: 2 }, 1))
+  expect(outcome?.violations).toEqual([])
+  expect(summary).toMatchObject({ ringCoverage: 100, ringLostQuorumPercent: 0 })
+  expect(warnings).toEqual([])
+})
+
+test.each([
+  [{ nodes: 4, racks: 4, replicas: 3, leaves: 1 }, []],
+  [{ nodes: 5, racks: 3, replicas: 3, leaves: 2 }, ['override.force']],
+  [{ nodes: 3, racks: 1, replicas: 1, deaths: 1 }, ['override.accept-data-loss']],
+])('a run with %j names its overrides', async (options, codes) => {
+  const scenario = buildScenario({ ...options, joins: 0, tokens: 2 }, 1)
+  const ring = assertDefined(scenario.ring, 'a ring')
+  // Each of the two may leave by itself, but together they are a whole rack.
+  const leaving = ring.leaving.length === 2 ? ['n2', 'n5'] : ring.leaving
+  const { summary, warnings } = await execute({ ...scenario, ring: { ...ring, leaving } })
+  expect(summary['ringCoverage']).toBe(100)
+  expect(warnings?.map(({ code }) => code)).toEqual(codes)
+})
+
+test.each([
+  // Each new node receives all data.
+  [{ nodes: 1, joins: 2, size: '1TiB' }, 1024],
+  [{ nodes: 1, joins: 1, racks: 1, size: '128MiB' }, 1 / 8],
+])('with %j, the only source streams for as long as its limit demands', async (options, size) => {
+  const { summary } = await execute(buildScenario({ ...options, tokens: 2 }, 1))
+  const instant = await execute(buildScenario({ ...options, tokens: 2, size: 0 }, 1))
+  const streamingMs = Number(summary['ringFinalMs']) - Number(instant.summary['ringFinalMs'])
+  expect(Math.abs(streamingMs - (1000 * options.joins * size * 1024) / 32)).toBeLessThan(1000)
+})
 
 test('a rebalance fails if two nodes hold different rings for one epoch', async () => {
   const settle = jest.spyOn(World.prototype, 'settle')

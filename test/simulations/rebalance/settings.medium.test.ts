@@ -49,9 +49,20 @@ test.each([
   },
 )
 
+test('at half the streamThroughput, a long rebalance takes twice as long', async () => {
+  const run = async (streamThroughput: number): Promise<number> => {
+    const options = { ...SMALL.options, size: '1TiB' }
+    return Number(
+      (await simulate({ ...SMALL, options, settings: { streamThroughput } })).measures.ringFinalMs,
+    )
+  }
+  expect((await run(10)) / (await run(20))).toBeCloseTo(2, 2)
+})
+
 test.each([
   ['small', 'stableRounds'],
   ['rebalance', 'rebalanceAbove'],
+  ['rebalance', 'streamThroughput'],
 ] as const)('%s refuses %s, which would have no effect on it', (scenario, setting) => {
   expect(overrideSettings(resolveScenario({ scenario }, {}, 1), { [setting]: 2 })).toMatchObject({
     kind: 'refused',
