@@ -32,7 +32,7 @@ const RETRY_INTERVAL_MS: Millis = 250
  * Only the agents judge a request. The operator repeats a refused decommission as long as a join may
  * still make it possible, and overrides any other refusal.
  */
-export class RingOperator {
+export class ScenarioOperator {
   /** At most one per request. */
   readonly overrides: Override[] = []
   private readonly world: World

@@ -13,7 +13,7 @@ import { RunTally, type RunCounts } from '../checkers/tally.js'
 import { injectFault } from '../engine/fault.js'
 import { skipIdleTime } from '../engine/idle-time.js'
 import { preloadPlannedRing } from '../engine/preloaded-ring.js'
-import { RingOperator } from '../engine/ring-requests.js'
+import { ScenarioOperator } from '../engine/ring-requests.js'
 import {
   getClusterSize,
   getFaultPhaseEnd,
@@ -93,7 +93,7 @@ export function runScenario(
 export class GossipRun {
   readonly world: World
   /** Present if the scenario has a ring. */
-  readonly ring: { readonly operator: RingOperator; readonly streams: SizedStreams } | undefined
+  readonly ring: { readonly operator: ScenarioOperator; readonly streams: SizedStreams } | undefined
   /** Moves only during overtime. */
   end: Millis
   private readonly latestEnd: Millis
@@ -136,7 +136,7 @@ export class GossipRun {
     this.latestEnd = this.end + (options.overtime?.limit ?? 0)
     this.prepare()
     this.ring = ring && {
-      operator: new RingOperator(this.world, ring),
+      operator: new ScenarioOperator(this.world, ring),
       streams: new SizedStreams(this.world, ring, getFaultPhaseEnd(scenario)),
     }
     // Preloading the nodes has already advanced time by a few milliseconds.

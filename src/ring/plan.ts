@@ -25,7 +25,6 @@ import { reusedNameWarning, findPlacementWarnings, type PlacementWarning } from 
 import {
   applyChange,
   createOfflinePlanner,
-  OFFLINE_PLANNER,
   type TokenPlanner,
   type TopologyState,
   type WhatIf,
@@ -109,7 +108,10 @@ export function createPlacement({ nodes, replication }: Topology): Placement {
 }
 
 /**
- * Plans a sequence of node or replication changes offline, without a cluster.
+ * Plans a sequence of node or replication changes offline, without a cluster. The plan leads
+ * straight from the first ring to the last. A cluster that runs the changes one after another may
+ * stream more.
+ *
  * @param seed determines the tokens of the first node of a new datacenter
  */
 export function planChange(
@@ -118,16 +120,7 @@ export function planChange(
   seed = '',
   rules: AllocationRules = DEFAULT_ALLOCATION_RULES,
 ): PlanResult {
-  return planChangeWith(createOfflinePlanner(rules), topology, changes, seed)
-}
-
-/** Like `planChange`, with the tokens that `planner` chooses. */
-export function planChangeWith(
-  planner: TokenPlanner,
-  topology: Topology,
-  changes: readonly WhatIf[],
-  seed: string,
-): PlanResult {
+  const planner = createOfflinePlanner(rules)
   const before = createPlacement(topology)
   let state: TopologyState = { ring: before.ring, replication: topology.replication }
   /** Original nodes that were removed or replaced; at most one per change. */
@@ -140,7 +133,7 @@ export function planChangeWith(
     if (removesNode && before.ring.has(change.name)) removed.add(change.name)
   }
   const after = new Placement(state.ring, state.replication)
-  const plan = comparePlacements(before, after, planner, changes.at(-1)?.kind === 'rebalance')
+  const { plan } = sumMovements([before, after], planner, changes.at(-1)?.kind === 'rebalance')
   const reusedNameWarnings = [...removed]
     .filter((name) => after.ring.has(name))
     .map(reusedNameWarning)
@@ -148,21 +141,31 @@ export function planChangeWith(
 }
 
 /**
- * Builds the plan that leads from one placement to another.
- * @param isRebalanced whether `after` results from a rebalance, so that warnings do not recommend
- *   another
+ * Builds the plan that leads through these placements, with one movement from each to the next.
+ *
+ * @param isRebalanced whether the last one results from a rebalance, so that warnings do not
+ *   recommend another
+ * @returns also the flows of each movement
  */
-export function comparePlacements(
-  before: Placement,
-  after: Placement,
-  planner = OFFLINE_PLANNER,
+export function sumMovements(
+  placements: readonly Placement[],
+  planner: TokenPlanner,
   isRebalanced = false,
-): Plan {
-  const transfers = computeTransfers(before, after)
-  const refills = computeRefills(before, after)
+): { readonly plan: Plan; readonly movements: readonly Flow[][] } {
+  const before = at(placements, 0)
+  const after = at(placements, placements.length - 1)
+  const steps = placements.slice(1).map((next, i) => ({
+    transfers: computeTransfers(at(placements, i), next),
+    refills: computeRefills(at(placements, i), next),
+  }))
+  const transfers = steps.flatMap((step) => step.transfers)
+  const refills = steps.flatMap((step) => step.refills)
   const refilled = refills.reduce((sum, { share, targets }) => sum + share * targets.length, 0)
-  const flows = aggregateFlows(listStreamTasks(transfers, refills))
-  return {
+  const movements = steps.map((step) =>
+    aggregateFlows(listStreamTasks(step.transfers, step.refills)),
+  )
+  const flows = mergeFlows(movements.flat())
+  const plan = {
     before,
     after,
     nodes: buildNodePlans(before, after, flows),
@@ -173,6 +176,7 @@ export function comparePlacements(
     imbalance: { before: getImbalance(before), after: getImbalance(after) },
     warnings: findPlacementWarnings(after, planner, isRebalanced),
   }
+  return { plan, movements }
 }
 
 function computeRefills(before: Placement, after: Placement): RefilledRange[] {
@@ -208,13 +212,22 @@ function* listStreamTasks(
  * @returns the flows, largest first
  */
 export function aggregateFlows(transfers: Iterable<StreamTask>): Flow[] {
+  return mergeFlows(toFlows(transfers))
+}
+
+function* toFlows(transfers: Iterable<StreamTask>): Generator<Flow> {
+  for (const { source, others, target, share } of transfers)
+    yield { from: source ?? others[0], to: target, share, ranges: 1 }
+}
+
+/** Returns one flow for each pair of nodes, largest first. */
+export function mergeFlows(all: Iterable<Flow>): Flow[] {
   const flows = new Map<string, Flow>()
-  for (const { source, others, target, share } of transfers) {
-    const from = source ?? others[0]
-    const key = JSON.stringify([from?.id ?? null, target.id])
+  for (const { from, to, share, ranges } of all) {
+    const key = JSON.stringify([from?.id ?? null, to.id])
     const flow = flows.get(key)
-    const sum = { share: share + (flow?.share ?? 0), ranges: 1 + (flow?.ranges ?? 0) }
-    flows.set(key, { from, to: target, ...sum })
+    const sum = { share: share + (flow?.share ?? 0), ranges: ranges + (flow?.ranges ?? 0) }
+    flows.set(key, { from, to, ...sum })
   }
   return [...flows.values()].sort((a, b) => b.share - a.share)
 }

@@ -1,6 +1,5 @@
 /** What a series of ring records means for the data: which ranges move, and who holds how much. */
 import { at } from '../../../src/base/assert.js'
-import { groupBy } from '../../../src/base/group-by.js'
 import { getTokenRing, ringAfterMove } from '../../../src/cluster/plan/layout.js'
 import { majority, type RingRecord } from '../../../src/cluster/record/record.js'
 import { computeFairShares } from '../../../src/ring/fair-share.js'
@@ -36,8 +35,6 @@ export interface RecordArcs {
 export interface RingComparison {
   /** The data that nodes have gained from each ring to the next. What moves twice counts twice. */
   readonly moved: number
-  /** The same for each node, by host ID, as a fraction of one replica of all data. */
-  readonly received: ReadonlyMap<string, number>
   /** The data that must move to get from fair shares to fair shares. No token affects it. */
   readonly minimum: number
   /** The fractions of the keys that have lost so many replicas that no majority is left, and all. */
@@ -95,10 +92,8 @@ export function compareRings(
         .map(({ range }) => rangeFraction(range)),
     )
   const [, factor] = at(listReplicationFactors(before.replication), 0)
-  const byTarget = [...groupBy(transfers, ({ target }) => target.id)]
   return {
     moved: totalTransferFraction(transfers) / after.width,
-    received: new Map(byTarget.map(([id, own]) => [id, totalTransferFraction(own)])),
     minimum: computeMinimum(before.ring.members, after.ring.members, factor.all) / after.width,
     lostQuorum: sumRangesWithFewerThan(majority(before.width)),
     lost: sumRangesWithFewerThan(1),

@@ -10,7 +10,8 @@ import {
   predictChangeRisks,
   type ChangeRisk,
 } from '../../cluster/changes/preview/change-risks.js'
-import { listNewMoves } from '../../cluster/changes/preview/dry-run.js'
+import { listNewMoves, type PredictedStep } from '../../cluster/changes/preview/dry-run.js'
+import { predictAfterPending } from '../../cluster/changes/proposals/prediction.js'
 import { findRemovalCycle } from '../../cluster/changes/preview/removal-cycles.js'
 import { explainBlockedRemoval, findBlockedRemovals } from '../../reports/blocked-removals.js'
 import {
@@ -34,6 +35,8 @@ export interface ChangeForecast {
     PreviewResult | { readonly kind: 'cycle'; readonly why: string; readonly reason?: undefined }
   readonly advisedSteps: readonly AdvisedStep[]
   readonly warnings: readonly (ChangeRisk | DownNodeWarning)[]
+  /** For the dry run of a decommission, which may take or follow several movements. */
+  readonly predictedSteps?: readonly PredictedStep[] | undefined
 }
 
 /** The API returns this as JSON, so the field names and the code are frozen. */
@@ -54,12 +57,10 @@ export function forecastChange(
   isDryRun: boolean,
 ): ChangeForecast {
   const view = sources.view()
-  const together = withPendingJoins(
-    changes,
-    record.record,
-    sources.ring().pendingRequests,
-    (hostId) => !view.members.some((each) => each.hostId === hostId && isLiveMember(each)),
-  )
+  const { pendingRequests } = sources.ring()
+  const isAbsent = (hostId: string): boolean =>
+    !view.members.some((each) => each.hostId === hostId && isLiveMember(each))
+  const together = withPendingJoins(changes, record.record, pendingRequests, isAbsent)
   const outcome = forecastOutcome(together, record, sources, isDryRun)
   const { preview } = outcome
   if (preview.kind !== 'done' && preview.kind !== 'waits') return { ...outcome, warnings: [] }
@@ -68,7 +69,13 @@ export function forecastChange(
     preview.kind === 'done'
       ? findChangeRisks(record.record, preview.record, loads)
       : predictChangeRisks(record.record, together, loads)
-  return { ...outcome, warnings: [...warnOfDownLeavers(changes, record.record, view), ...risks] }
+  const warnings = [...warnOfDownLeavers(changes, record.record, view), ...risks]
+  const isPredicted =
+    isDryRun && preview.kind === 'done' && changes.every(({ kind }) => kind === 'leave')
+  const predictedSteps = isPredicted
+    ? predictAfterPending(record, changes, pendingRequests, isAbsent)
+    : undefined
+  return { ...outcome, warnings, predictedSteps }
 }
 
 /** A node that is down can be decommissioned, but the operator may not know that it is down. */

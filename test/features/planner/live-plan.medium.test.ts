@@ -1,20 +1,24 @@
 /** `murmur plan` on a running cluster must predict what the agents' own dry run predicts. */
 import { beforeAll, describe, expect, test } from '@jest/globals'
 import { createClusterReport } from '../../../src/agent/api/ring-reports.js'
-import { at } from '../../../src/base/assert.js'
+import { assertDefined, at } from '../../../src/base/assert.js'
 import { Random } from '../../../src/base/random.js'
 import { buildProgram } from '../../../src/cli/program.js'
-import type { RingChange } from '../../../src/cluster/change-request.js'
+import { createChangeRequest, type RingChange } from '../../../src/cluster/change-request.js'
 import { createChangePreview } from '../../../src/cluster/changes/preview/dry-run.js'
+import { predictAfterPending } from '../../../src/cluster/changes/proposals/prediction.js'
 import { previewChange } from '../../../src/cluster/changes/preview/preview.js'
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
+import { getTokenRing } from '../../../src/cluster/plan/layout.js'
 import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { findKeyspace } from '../../../src/cluster/keyspace.js'
 import { createRingStatus } from '../../../src/reports/ring-status.js'
 import { checkRingBalance } from '../../../src/features/doctor/core/ring-balance.js'
+import { getPlacement } from '../../../src/ring/placement.js'
 import type { NodeOwnership } from '../../../src/ring/plan.js'
 import { networkTopologyStrategy, simpleStrategy } from '../../../src/ring/replication.js'
+import { computeTransfers, totalTransferFraction } from '../../../src/ring/transfer.js'
 import type { PlacementWarning } from '../../../src/ring/warnings.js'
 import { FakeContext, sendJson, withServer } from '../../cli/fake-context.js'
 import { applyChanges, createJoiningNode, finishMoves } from '../../cluster/fixture.js'
@@ -154,6 +158,48 @@ describe.each(SEEDS)('in the cluster of seed %i', (seed) => {
     )
   })
 })
+
+test.each([FEATURE_LEVELS.exchanges - 1, FEATURE_LEVELS.exchanges])(
+  'at level %i, a plan and a dry run add up the movements of a join and a decommission',
+  async (level) => {
+    const createNode = (i: number) => createJoiningNode(`n${i}@dc1/r1`, 16, level)
+    const keyspace = { name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) }
+    const first = createFirstRecord([1, 2, 3, 4].map(createNode), 0)
+    const ring = completeChange(first, { kind: 'create', ...keyspace })
+    const join = { kind: 'join', who: createNode(5) } as const
+    const leave = { kind: 'leave', hostId: createNode(1).hostId, force: false } as const
+    const listRings = (): EncodedRecord[] => {
+      if (level >= FEATURE_LEVELS.exchanges)
+        return [ring, finishMoves(applyChanges(ring, [join, leave]))]
+      const joined = completeChange(ring, join)
+      return [ring, joined, completeChange(joined, leave)]
+    }
+    const placements = listRings().map(({ record }) =>
+      getPlacement(getTokenRing(record), keyspace.replication),
+    )
+    const transfers = placements
+      .slice(1)
+      .flatMap((next, i) => computeTransfers(at(placements, i), next))
+
+    const pending = [createChangeRequest(join.who.hostId, ring.record.epoch, 1, join)]
+    const [step, ...later] = predictAfterPending(ring, [leave], pending, () => false) ?? []
+    const dryRun = createChangePreview(
+      ring.record,
+      assertDefined(step, 'a step').after,
+      new Map(),
+      later,
+    )
+    expect(dryRun.commits).toBe(3 * (placements.length - 1))
+    const plan = await runPlan(ring, ['change', '--add', 'n5:dc1:r1', '--remove', 'n1'])
+    expect(plan.assumptions).toMatchObject([{ code: 'changes.together' }])
+    for (const { name, hostId } of [1, 2, 3, 4, 5].map(createNode)) {
+      const expected = totalTransferFraction(transfers.filter(({ target }) => target.id === hostId))
+      const flows = at(dryRun.copies, 0).flows.filter(({ to }) => to === name)
+      expect(flows.reduce((sum, { share }) => sum + share, 0)).toBeCloseTo(expected, 9)
+      expect(plan.nodes.find((node) => node.name === name)?.receives).toBeCloseTo(expected, 9)
+    }
+  },
+)
 
 test('neither the doctor nor a plan calls a datacenter without replicas uneven', async () => {
   const nodes = [1, 2, 3, 4, 5, 6, 7].map((number) =>

@@ -6,13 +6,8 @@ import { describe, expect, test } from '@jest/globals'
 import { formatBytes, formatSeconds } from '../../../src/base/quantity.js'
 import { renderPlanPage } from '../../../src/features/planner/core/plan-report.js'
 import { drawPlan } from '../../../src/features/planner/core/plan-diagram.js'
-import {
-  comparePlacements,
-  createPlacement,
-  planChange,
-  type Plan,
-} from '../../../src/ring/plan.js'
-import type { WhatIf } from '../../../src/ring/what-if.js'
+import { sumMovements, createPlacement, planChange, type Plan } from '../../../src/ring/plan.js'
+import { OFFLINE_PLANNER, type WhatIf } from '../../../src/ring/what-if.js'
 import { Ring } from '../../../src/ring/ring.js'
 import { renderOwnershipChart } from '../../../src/ring/terminal-chart.js'
 import { parseTopology, type Topology, type TopologyProblem } from '../../../src/ring/topology.js'
@@ -280,7 +275,7 @@ describe('plan rendering', () => {
   })
 
   test('escapes names in HTML', () => {
-    const page = renderPlanPage(plan, 'a <b>', { data: 1e12, rate: 5e7 })
+    const page = renderPlanPage(plan, 'a <b>', { data: 1e12, seconds: 2e4 })
     expect(page).toContain('&lt;d&amp;&gt;')
     expect(page).not.toContain('<d&>')
     expect(page).toContain('<title>a &lt;b&gt;</title>')
@@ -288,7 +283,9 @@ describe('plan rendering', () => {
 
   test('states that no data is streamed if nothing moves', () => {
     const placement = createPlacement(parseValidTopology(validTopology))
-    expect(drawPlan(comparePlacements(placement, placement))).toContain('No data is streamed.')
+    expect(drawPlan(sumMovements([placement], OFFLINE_PLANNER).plan)).toContain(
+      'No data is streamed.',
+    )
   })
 
   test("shows each node's ranges in the terminal chart", () => {

@@ -325,7 +325,7 @@ test('failures of known keyspaces do not rest on the replication that an older a
     balanceKeyspace: undefined,
     quorums: undefined,
   }
-  const input = createPlanInput({ kind: 'ring', name: 'the ring', seed: '', ring, cluster }, {})
+  const input = createPlanInput({ kind: 'ring', name: 'the ring', ring, cluster }, {})
   expect(createFailurePlan(input).assumptions).toEqual([
     { code: 'nodes.healthy' },
     { code: 'voters.predicted' },

@@ -21,6 +21,7 @@ const Change = v.object({
   moved: v.number(),
   nodes: v.array(v.object({ name: v.string(), rack: v.string() })),
 })
+const Cost = v.object({ moved: v.number(), seconds: v.number() })
 
 let folder = ''
 
@@ -125,11 +126,28 @@ describe('plan', () => {
     )
   })
 
-  test('change warns that a node removed and added again is assumed to keep its rows', async () => {
-    const planReAdd = (name: string): Promise<string> =>
-      plan('change', '--remove', 'n1', '--add', `${name}:dc1:r1`)
-    expect(await planReAdd('n1')).toMatch(/^Warning: n1 is removed and added again.*another name/m)
-    expect(await planReAdd('n7')).not.toMatch(/comes again/)
+  test.each([
+    ['--remove n1', '--add n1:dc1:r1'],
+    ['--add n7:dc1:r1', '--rf dc1=4'],
+    ['--remove n1', '--rebalance'],
+  ])('change adds up the movements of %s and %s, which cannot be one', async (...steps) => {
+    const run = async (topology: string, flags: string) => {
+      const args = ['plan', 'change', '--topology', topology, '--data', '1TiB', '--json']
+      return v.parse(Cost, JSON.parse(await runCli(...args, ...flags.split(' '))))
+    }
+    const first = await run('ring.json', `${steps[0]} --write between.json`)
+    const second = await run('between.json', steps[1])
+    const both = await run('ring.json', steps.join(' '))
+    expect(both.moved).toBeCloseTo(first.moved + second.moved, 9)
+    expect(Math.abs(both.seconds - first.seconds - second.seconds)).toBeLessThanOrEqual(1)
+  })
+
+  test('a decommission takes as long as its node needs to send', async () => {
+    const flags = ['--remove', 'n1', '--data', '1000B', '--rate', '1B/s', '--json']
+    await plan('change', '--add', 'n7:dc1:r1', '--add', 'n8:dc1:r1', '--write', 'wide.json')
+    const text = await runCli('plan', 'change', '--topology', 'wide.json', ...flags)
+    const { moved, seconds } = v.parse(Cost, JSON.parse(text))
+    expect(seconds).toBe(Math.ceil(1000 * moved))
   })
 
   test('change counts the streaming between remaining replicas when the replication factor drops', async () => {

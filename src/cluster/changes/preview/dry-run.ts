@@ -1,8 +1,9 @@
 /** Computes the figures of a dry run: the resulting ownership, and the data to be streamed. */
+import { at } from '../../../base/assert.js'
 import { getOrCompute } from '../../../base/cache.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { getPlacement, type Placement } from '../../../ring/placement.js'
-import { aggregateFlows, buildNodePlans, type Flow } from '../../../ring/plan.js'
+import { aggregateFlows, buildNodePlans, mergeFlows, type Flow } from '../../../ring/plan.js'
 import { listImportedRanges } from '../../../ring/prefill.js'
 import { rangeFraction } from '../../../ring/range.js'
 import { simpleStrategy, type Replication } from '../../../ring/replication.js'
@@ -35,7 +36,7 @@ import { estimateKeyspaceBytes, type KeyspaceBytes } from './keyspace-sizes.js'
 /** The result of a dry run. The API returns it as JSON, so the field names are frozen. */
 export interface ChangePreview {
   readonly epoch: number
-  /** How many records the change takes: one, or three if data moves. */
+  /** How many records the change takes: one, or three for each movement in a row. */
   readonly commits: number
   readonly nodes: readonly {
     readonly name: string
@@ -62,6 +63,9 @@ export interface ChangePreview {
   /** The part of `bytes` that crosses between datacenters. */
   readonly interDcBytes: number | null
 }
+
+/** A record, and the next one, in which some requests begin. */
+export type PredictedStep = BeforeAndAfter<RingRecord>
 
 interface BeforeAndAfter<T> {
   readonly before: T
@@ -90,14 +94,19 @@ interface KeyspacePlan {
 
 /**
  * Computes the ownership and streaming figures for a dry run.
+ * @param first the record in which the change begins
  * @param loads the data sizes that the nodes publish
+ * @param later the further steps, if the change takes several movements
  */
 export function createChangePreview(
   before: RingRecord,
-  after: RingRecord,
+  first: RingRecord,
   loads: ReadonlyMap<HostId, MemberLoad>,
+  later: readonly PredictedStep[] = [],
 ): ChangePreview {
-  const newMoves = listNewMoves(before, after)
+  const steps = [{ before, after: first }, ...later]
+  const { before: beforeLast, after } = at(steps, later.length)
+  const newMoves = listNewMoves(beforeLast, after)
   const ring = applyMovesToRing(after, newMoves)
   const nodes = buildNodePlans(
     getPlacement(getTokenRing(before), simpleStrategy(1)),
@@ -114,16 +123,23 @@ export function createChangePreview(
   const replications = listBalancedReplications({ ...after, keyspaces })
   const ownedAfter = getBalancedOwnership(ring, replications, findBalanceKeyspace(after)?.name)
   const fairShares = getBalancedFairShares(applyNewWeight(ring, newMoves), replications)
-  const plans = planKeyspaces(before, after)
+  // Only joins and leaves take several steps, so all steps have the same keyspaces.
+  const plans = planKeyspaces(before, first).map((plan, i) => {
+    const flows = steps.flatMap((step) => at(planKeyspaces(step.before, step.after), i).flows)
+    return { ...plan, flows: mergeFlows(flows) }
+  })
   const { estimates, isComplete } = estimateKeyspaceBytes(plans, loads)
   const sizes = isComplete ? estimates : null
   const streams = plans.map((plan) => {
-    const flows = listStreamFlows(plan, after, newMoves, sizes)
+    const flows = listStreamFlows(plan, steps, sizes)
     return { keyspace: plan.keyspace.name, moved: sumShares(flows), flows }
   })
   return {
-    epoch: after.epoch,
-    commits: newMoves.length > 0 ? 3 : 1,
+    epoch: first.epoch,
+    commits: steps.reduce(
+      (sum, step) => sum + (listNewMoves(step.before, step.after).length > 0 ? 3 : 1),
+      0,
+    ),
     nodes: nodes.map(({ member, before: old, after: next }) => ({
       name: getNodeName(after, member.id),
       hostId: member.id,
@@ -193,16 +209,16 @@ function getFinalReplication(keyspace: RecordKeyspace, moves: readonly Move[]): 
 /** Lists the transfers of a keyspace, and then its refills. */
 function listStreamFlows(
   { keyspace, flows }: KeyspacePlan,
-  after: RingRecord,
-  newMoves: readonly Move[],
+  steps: readonly PredictedStep[],
   sizes: KeyspaceBytes | null,
 ): StreamFlow[] {
+  const { after } = at(steps, steps.length - 1)
   const getName = (hostId: HostId): string => getNodeName(after, hostId)
   const transfers = flows.map((flow) => ({
     ...toNamedFlow(flow, getName),
     bytes: sizes && Math.round(flow.share * (sizes.get(keyspace) ?? 0)),
   }))
-  const refills = computeRefillFlows(after, newMoves, keyspace, getName)
+  const refills = computeRefillFlows(steps, keyspace, getName)
   return [...transfers, ...refills.map((flow) => ({ ...flow, bytes: sizes && 0 }))]
 }
 
@@ -268,14 +284,14 @@ function toNamedFlow({ from, to, share }: Flow, getName: (hostId: HostId) => str
  * Returns one flow per replica that keeps its range but streams the writes that it may have missed.
  */
 function computeRefillFlows(
-  after: RingRecord,
-  newMoves: readonly Move[],
+  steps: readonly PredictedStep[],
   keyspace: RecordKeyspace,
   getName: (hostId: HostId) => string,
 ): UnsizedFlow[] {
   const shares = new Map<HostId, number>()
-  for (const move of newMoves)
-    for (const { target, share } of computeMoveRefills(after, move, keyspace))
-      shares.set(target.id, (shares.get(target.id) ?? 0) + share)
+  for (const { before, after } of steps)
+    for (const move of listNewMoves(before, after))
+      for (const { target, share } of computeMoveRefills(after, move, keyspace))
+        shares.set(target.id, (shares.get(target.id) ?? 0) + share)
   return [...shares].map(([to, share]) => ({ from: 'replicas', to: getName(to), share }))
 }

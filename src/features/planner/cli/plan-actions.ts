@@ -3,22 +3,17 @@
  * prints or draws it.
  */
 import { resolve } from 'node:path'
-import { coreAgentSettings } from '../../../agent/configuration/settings.js'
 import { errorMessage } from '../../../base/error-details.js'
 import { escapeDeep } from '../../../base/escape-text.js'
 import { toSentence } from '../../../base/sentence.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../cli/failure.js'
 import { writeFileAtomically } from '../../../cli/text-files.js'
-import {
-  comparePlacements,
-  createPlacement,
-  planChangeWith,
-  type Plan,
-} from '../../../ring/plan.js'
-import { OFFLINE_PLANNER, type TokenPlanner, type WhatIf } from '../../../ring/what-if.js'
-import { createAgentPlanner } from '../core/agent-planner.js'
-import { assumeOfNodes, hasInventedTokens, type Assumption } from '../core/assumptions.js'
+import { streamThroughput } from '../../../cluster/stream-throughput.js'
+import { createPlacement, findBusiestShare, sumMovements, type Plan } from '../../../ring/plan.js'
+import type { WhatIf } from '../../../ring/what-if.js'
+import { assumeIf, assumeOfNodes, hasInventedTokens, type Assumption } from '../core/assumptions.js'
+import { getPlanner, planMovements, type ChangePlan } from '../core/change-plan.js'
 import { getNewNodeSize } from '../core/node-size.js'
 import { drawPlan } from '../core/plan-diagram.js'
 import { renderPlanPage, type DataSizes } from '../core/plan-report.js'
@@ -44,7 +39,7 @@ import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
 import { loadTopology } from './topology-source.js'
 
 /** The agents' default limit for streaming, in bytes per second. */
-const DEFAULT_RATE = coreAgentSettings.streamThroughput.default * 1024 * 1024
+const DEFAULT_RATE = streamThroughput.default * 1024 * 1024
 
 export async function planReplicas(options: PlanOptions, context: CommandContext): Promise<void> {
   const { input, present } = await loadRing(options, context)
@@ -77,8 +72,7 @@ async function loadRing(options: PlanOptions, context: CommandContext) {
     source,
     input,
     get present(): Plan {
-      const placement = createPlacement(input.topology)
-      return comparePlacements(placement, placement, getPlanner(input))
+      return sumMovements([createPlacement(input.topology)], getPlanner(input.cluster)).plan
     },
   }
 }
@@ -115,9 +109,13 @@ export async function planChanges(
     )
   const { source, input } = await loadRing(options, context)
   const { data, rate = DEFAULT_RATE } = options
-  const plan = computePlan(input, escapeForOutput(changes, options), options.tokens, source.seed)
-  const sizes = data === undefined ? undefined : { data, rate }
-  const assumptions = listChangeAssumptions(input, plan, sizes)
+  const predicted = computePlan(input, escapeForOutput(changes, options), options.tokens)
+  const { plan } = predicted
+  const sizes =
+    data === undefined
+      ? undefined
+      : { data, seconds: (sumBusiestShares(input, predicted) * data) / rate }
+  const assumptions = listChangeAssumptions(input, predicted, sizes && rate)
   const shown = reportForPeople(plan, assumptions)
   const title = escapeForOutput(changes, options).map(describeChange).join(', ')
   await writeDrawings(shown, title, sizes, options, context)
@@ -125,7 +123,7 @@ export async function planChanges(
     // The file gets the exact names, even if the text output escapes invisible characters in them.
     const exact = options.json
       ? plan
-      : computePlan(createPlanInput(source, options), changes, options.tokens, source.seed)
+      : computePlan(createPlanInput(source, options), changes, options.tokens).plan
     await writeOutputFile(options.write, formatTopologyFile(exact.after), context)
   }
   const text = options.json
@@ -142,8 +140,7 @@ function computePlan(
   input: PlanInput,
   changes: readonly WhatIf[],
   tokenCount: number | undefined,
-  seed: string,
-): Plan {
+): ChangePlan {
   const { topology, cluster } = input
   const sized = changes.map((change): WhatIf => {
     if (change.kind !== 'add') return change
@@ -155,12 +152,28 @@ function computePlan(
       member: weight === 1 ? change.member : { ...change.member, weight },
     }
   })
-  const result = planChangeWith(getPlanner(input), topology, sized, seed)
-  if (result.kind === 'refused') throw usageError(toSentence(result.says))
-  return result.plan
+  const result = planMovements(topology, sized, cluster)
+  if ('reason' in result) throw usageError(toSentence(result.reason))
+  return result
 }
 
-function listChangeAssumptions(input: PlanInput, plan: Plan, sizes?: DataSizes): Assumption[] {
+/** The movements run one after another, and each waits for its busiest node. */
+function sumBusiestShares({ members }: PlanInput, { movements }: ChangePlan): number {
+  const down = new Set(
+    members.filter(({ liveness }) => liveness === 'down').map(({ name }) => name),
+  )
+  return movements.reduce(
+    (sum, flows) => sum + findBusiestShare(flows, (name) => down.has(name)),
+    0,
+  )
+}
+
+/** @param rate undefined if the plan has no duration */
+function listChangeAssumptions(
+  input: PlanInput,
+  { plan, isBatched }: ChangePlan,
+  rate?: number,
+): Assumption[] {
   const streaming = new Set(
     plan.nodes.filter(({ sends, receives }) => sends + receives > 0).map(({ member }) => member.id),
   )
@@ -170,14 +183,9 @@ function listChangeAssumptions(input: PlanInput, plan: Plan, sizes?: DataSizes):
   return [
     ...input.assumptions,
     ...assumeOfNodes('nodes.down', down),
-    ...(sizes === undefined
-      ? []
-      : [{ code: 'streaming.rate', bytesPerSecond: sizes.rate } as const]),
+    ...assumeIf(isBatched, 'changes.together'),
+    ...(rate === undefined ? [] : [{ code: 'streaming.rate', bytesPerSecond: rate } as const]),
   ]
-}
-
-function getPlanner({ cluster }: PlanInput): TokenPlanner {
-  return cluster === undefined ? OFFLINE_PLANNER : createAgentPlanner(cluster)
 }
 
 function reportForPeople(plan: Plan, assumptions: readonly Assumption[]): ReportedPlan {

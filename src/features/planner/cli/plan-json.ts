@@ -1,5 +1,5 @@
 /** The JSON output of `murmur plan`, a stable interface for scripts. */
-import { estimateDurationSeconds, type DataSizes } from '../core/plan-report.js'
+import type { DataSizes } from '../core/plan-report.js'
 import { describeAssumption, type Assumption } from '../core/assumptions.js'
 import { getRackOwnership } from '../../../ring/ownership.js'
 import type { Placement } from '../../../ring/placement.js'
@@ -68,7 +68,7 @@ export function planToJson(plan: JsonPlan, sizes?: DataSizes): object {
     moved,
     movedPart: moved / Math.max(after.width, 1),
     ...toBytesField(moved),
-    ...(sizes === undefined ? {} : { seconds: Math.ceil(estimateDurationSeconds(plan, sizes)) }),
+    ...(sizes === undefined ? {} : { seconds: Math.ceil(sizes.seconds) }),
     nodes: plan.nodes.map(({ member, before, after: afterChange, receives, sends }) => ({
       name: member.id,
       dc: member.dc,

@@ -18,7 +18,7 @@ export interface PlanChangeOptions extends PlanOptions {
   readonly tokens?: number
   /** The size of the data before replication, in bytes. */
   readonly data?: number
-  /** The streaming throughput into each node, in bytes per second. */
+  /** The streaming throughput into and out of each node, in bytes per second. */
   readonly rate?: number
   readonly write?: string
 }

@@ -1,5 +1,5 @@
 /** Loads the ring that `murmur plan` analyzes, from a file, standard input or a running agent. */
-import { basename, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import * as v from 'valibot'
 import { isTooDeep, TOO_DEEP_MESSAGE } from '../../../base/json.js'
@@ -25,8 +25,6 @@ type SourceContent =
 export type TopologySource = SourceContent & {
   /** Names the source in messages. */
   readonly name: string
-  /** Determines the tokens of the first node of a new datacenter. */
-  readonly seed: string
 }
 
 /** @throws {CommandFailure} if the source cannot be read */
@@ -40,7 +38,7 @@ export async function loadTopology(
   const text = await readSource(file, context).catch((error: unknown) => {
     throw usageError(`cannot read the topology: ${errorAsSentence(error)}`)
   })
-  return { name, seed: basename(file), ...parseSource(text, name) }
+  return { name, ...parseSource(text, name) }
 }
 
 async function loadFromAgent(
@@ -53,7 +51,6 @@ async function loadFromAgent(
   return {
     kind: 'ring',
     name: `the ring at ${url}`,
-    seed: '',
     ring: importRingJson(ring),
     cluster: importCluster(ring, cluster),
   }

@@ -1,17 +1,26 @@
-/** Chooses tokens for a plan of a running cluster as its agents would. */
-import {
-  getBalancedReplication,
-  selectBalancedReplications,
-} from '../../../cluster/plan/balanced-ownership.js'
-import { getAllocationRules } from '../../../cluster/plan/layout.js'
-import { getBalanceRules } from '../../../cluster/plan/rebalancing.js'
-import { FEATURE_LEVELS, hasFeature } from '../../../cluster/record/features.js'
-import { allocateTokens } from '../../../ring/allocate.js'
-import type { Member } from '../../../ring/member.js'
-import { DEFAULT_MAX_IMBALANCE, rebalanceToward } from '../../../ring/rebalance.js'
+/** Runs the agents' planner on a topology, by writing it as the ring record that they would have. */
+import { assertDefined } from '../../../base/assert.js'
+import { createChangeRequest, NO_AUTHOR, type RingChange } from '../../../cluster/change-request.js'
+import { predictSteps } from '../../../cluster/changes/proposals/prediction.js'
+import { endMoves } from '../../../cluster/changes/preview/removal-prediction.js'
+import { createEmptyRecord } from '../../../cluster/plan/first-record.js'
+import { getTokenRing } from '../../../cluster/plan/layout.js'
+import { predictRebalance } from '../../../cluster/plan/rebalancing.js'
+import { FEATURE_LEVELS, hasFeature, MAX_FEATURE_LEVEL } from '../../../cluster/record/features.js'
+import { joiningAt } from '../../../cluster/record/member-address.js'
+import { encodeRecord } from '../../../cluster/record/record-codec.js'
+import type { RecordMember, RingRecord } from '../../../cluster/record/record.js'
+import { hostIdFromWords } from '../../../gossip/identity.js'
+import { getWeight, type Member } from '../../../ring/member.js'
 import type { Replication } from '../../../ring/replication.js'
 import { Ring } from '../../../ring/ring.js'
-import type { TokenPlanner, TopologyState } from '../../../ring/what-if.js'
+import { DEFAULT_TOKENS, tokenCountToWeight } from '../../../ring/weight.js'
+import {
+  OFFLINE_PLANNER,
+  type TokenPlanner,
+  type TopologyState,
+  type WhatIf,
+} from '../../../ring/what-if.js'
 
 /** What the agents' choice of tokens depends on, beyond a topology. */
 export interface ClusterContext {
@@ -24,41 +33,146 @@ export interface ClusterContext {
   readonly hostIds: ReadonlyMap<string, string>
 }
 
+export type JoinOrLeave = Extract<WhatIf, { kind: 'add' | 'remove' }>
+
+const NEW_CLUSTER: ClusterContext = {
+  featureLevel: MAX_FEATURE_LEVEL,
+  otherReplications: [],
+  hostIds: new Map(),
+}
+
+/** A record demands one, but no plan depends on it. */
+const ANY_ADDRESS = '127.0.0.1:7946'
+
+/** The relative error of a weight that rounding a token count may cause in a typical node. */
+const WEIGHT_TOLERANCE = 0.01
+
+/** Rebalances as the agents of a running cluster would. */
 export function createAgentPlanner(cluster: ClusterContext): TokenPlanner {
-  const { featureLevel, otherReplications, balanceFor, hostIds } = cluster
-  const names = new Map([...hostIds].map(([name, hostId]) => [hostId, name]))
-  const getReplication = (own: Replication, members: readonly Member[]): Replication => {
-    const dcs = members.map(({ dc }) => dc)
-    const chosen = balanceFor === 'topology' ? own : balanceFor
-    return getBalancedReplication(
-      selectBalancedReplications([own, ...otherReplications], chosen, dcs),
-      dcs,
-    )
-  }
-  const rebalanceAt = (level: number) => (state: TopologyState) => {
-    const replication = getReplication(state.replication, state.ring.members)
-    const goal = { maxImbalance: DEFAULT_MAX_IMBALANCE, rules: getBalanceRules(level) }
-    return rename(rebalanceToward(rename(state.ring, hostIds), replication, goal).ring, names)
+  const rebalanceAt = (featureLevel: number) => (state: TopologyState) => {
+    const translation = new RecordTranslation(state, { ...cluster, featureLevel })
+    return translation.toNamedRing(predictRebalance(translation.record))
   }
   return {
-    allocate({ ring, replication: own }, request, seed) {
-      const replication = getReplication(own, [...ring.members, request.joiner])
-      return allocateTokens(
-        ring,
-        replication,
-        request,
-        seed,
-        true,
-        getAllocationRules(featureLevel),
-      )
-    },
-    rebalance: rebalanceAt(featureLevel),
-    rebalanceAfterUpgrade: hasFeature(featureLevel, 'fairShares')
+    ...OFFLINE_PLANNER,
+    rebalance: rebalanceAt(cluster.featureLevel),
+    rebalanceAfterUpgrade: hasFeature(cluster.featureLevel, 'fairShares')
       ? undefined
       : rebalanceAt(FEATURE_LEVELS.fairShares),
   }
 }
 
-function rename(ring: Ring, newIds: ReadonlyMap<string, string>): Ring {
-  return Ring.of(ring.claims().map((node) => ({ ...node, id: newIds.get(node.id) ?? node.id })))
+/**
+ * Returns the ring after each movement that agents would run for joins and decommissions that wait
+ * together. Undefined if they could not run them all: a plan may exceed their limits.
+ */
+export function predictJoinsAndLeaves(
+  state: TopologyState,
+  changes: readonly JoinOrLeave[],
+  cluster = NEW_CLUSTER,
+): Ring[] | undefined {
+  const joins = changes.filter((change) => change.kind === 'add')
+  // An agent's weight follows from its token count, so the record counts weights in that unit.
+  const units = joins.map(
+    ({ member, tokens = DEFAULT_TOKENS }) => tokenCountToWeight(tokens) / getWeight(member),
+  )
+  const [unit = 1000] = units
+  if (units.some((each) => Math.abs(each / unit - 1) > WEIGHT_TOLERANCE)) return undefined
+  const joiners = joins.map(({ member }) => member)
+  const translation = new RecordTranslation(state, cluster, joiners, unit)
+  const requests = changes.map((change, i) =>
+    createChangeRequest(NO_AUTHOR, 1, i, translation.toRingChange(change)),
+  )
+  const current = encodeRecord(translation.record)
+  return (current && predictSteps(current, requests))?.map(({ after }) =>
+    translation.toNamedRing(getTokenRing(endMoves(after, []))),
+  )
+}
+
+/** A topology identifies its nodes by name, and a record by host ID. */
+class RecordTranslation {
+  readonly record: RingRecord
+  private readonly hostIds: ReadonlyMap<string, string>
+  private readonly membersByHostId: ReadonlyMap<string, Member>
+
+  /** @param unit what a weight of 1 is in the record */
+  constructor(
+    state: TopologyState,
+    cluster: ClusterContext,
+    joiners: readonly Member[] = [],
+    unit = 1000,
+  ) {
+    const { featureLevel: features, otherReplications, balanceFor } = cluster
+    const all = [...state.ring.members, ...joiners]
+    const names = all.map(({ id }) => id).sort()
+    this.hostIds = new Map(
+      names.map((name, i) => [name, cluster.hostIds.get(name) ?? hostIdFromWords(0, 0, 1, i)]),
+    )
+    this.membersByHostId = new Map(all.map((member) => [this.getHostId(member.id), member]))
+    const members = state.ring.claims().map((node): RecordMember => {
+      const { id, dc, rack, tokens } = node
+      const hostId = this.getHostId(id)
+      const weight = Math.max(1, Math.round(unit * getWeight(node)))
+      return {
+        hostId,
+        name: hostId,
+        ...joiningAt(ANY_ADDRESS),
+        dc,
+        rack,
+        weight,
+        state: 'normal',
+        tokens,
+        features,
+      }
+    })
+    const replications = [state.replication, ...otherReplications]
+    const keyspaces = replications.map((replication, i) => ({
+      name: getKeyspaceName(i),
+      replication,
+      born: 1,
+    }))
+    const balanced = balanceFor === 'topology' ? state.replication : balanceFor
+    const value = balanced && getKeyspaceName(replications.indexOf(balanced))
+    this.record = {
+      ...createEmptyRecord(0),
+      members: members.sort((a, b) => (a.hostId < b.hostId ? -1 : 1)),
+      keyspaces,
+      config: value === undefined ? [] : [{ name: 'balanceKeyspace', value }],
+      features,
+    }
+  }
+
+  /** A plan does not check whether a change is safe, so a decommission is forced. */
+  toRingChange(change: JoinOrLeave): RingChange {
+    if (change.kind === 'remove')
+      return { kind: 'leave', hostId: this.getHostId(change.name), force: true }
+    const {
+      member: { id, dc, rack },
+      tokens = DEFAULT_TOKENS,
+    } = change
+    const hostId = this.getHostId(id)
+    const { features } = this.record
+    return {
+      kind: 'join',
+      who: { hostId, name: hostId, address: ANY_ADDRESS, dc, rack, tokens, features },
+    }
+  }
+
+  toNamedRing(ring: Ring): Ring {
+    return Ring.of(
+      ring.claims().map(({ id, tokens }) => {
+        return { ...assertDefined(this.membersByHostId.get(id), 'a node of the plan'), tokens }
+      }),
+    )
+  }
+
+  /** An unknown name gets an ID that no member has. */
+  private getHostId(name: string): string {
+    return this.hostIds.get(name) ?? NO_AUTHOR
+  }
+}
+
+/** The names sort like their indexes. */
+function getKeyspaceName(index: number): string {
+  return String(index).padStart(3, '0')
 }

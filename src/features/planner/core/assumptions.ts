@@ -11,6 +11,7 @@ type PlainCode =
   | 'replication.highest'
   | 'nodes.healthy'
   | 'voters.predicted'
+  | 'changes.together'
 type NodesCode =
   'nodes.joining' | 'nodes.changing' | 'nodes.down' | 'nodes.suspected' | 'owns.differs'
 
@@ -77,7 +78,9 @@ export function describeAssumption(assumption: Assumption): string {
       return 'Every node that the input does not show as down is up and healthy.'
     case 'voters.predicted':
       return 'Ring changes and locks have the voters that a new cluster of these nodes would choose.'
+    case 'changes.together':
+      return 'The joins and decommissions wait together, as with batchWindow. One after another, they may move more data.'
     case 'streaming.rate':
-      return `Data is spread evenly over the ring, and each node receives ${formatBytes(assumption.bytesPerSecond)}/s.`
+      return `Data is spread evenly over the ring, and each node sends and receives up to ${formatBytes(assumption.bytesPerSecond)}/s.`
   }
 }

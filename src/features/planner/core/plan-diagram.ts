@@ -188,7 +188,6 @@ type DrawnTransfer = Pick<Transfer, 'range' | 'share' | 'source' | 'target'>
  * bands.
  */
 function listDrawnTransfers({ transfers, refills }: ReportedPlan): readonly DrawnTransfer[] {
-  if (refills.length === 0) return transfers
   const maxTargets = refills.length > MAX_DETAILED_REFILLS ? 1 : Infinity
   const refilled = refills.flatMap(({ range, share, targets }) =>
     targets.slice(0, maxTargets).map((target) => ({ range, share, source: undefined, target })),

@@ -10,12 +10,12 @@ import { escapeXml, formatDataShare } from '../../common/core/markup/svg.js'
 import { describeAssumption } from './assumptions.js'
 import type { ReportedPlan } from './reported-plan.js'
 
-/** The data size and streaming rate, used to convert ring fractions to bytes and durations. */
+/** What a plan says if the size of the data is known. */
 export interface DataSizes {
   /** The total data size in bytes, before replication. */
   readonly data: number
-  /** The bytes per second that one node can receive. */
-  readonly rate: number
+  /** How long all its streaming takes. */
+  readonly seconds: number
 }
 
 /** Summarizes the data moved and the resulting balance in at most two sentences. */
@@ -32,17 +32,12 @@ export function summarizePlan(plan: ReportedPlan, sizes?: DataSizes): string {
   const bytes =
     sizes === undefined
       ? ''
-      : `, ${formatBytes(moved * sizes.data)}, about ${formatSeconds(estimateDurationSeconds(plan, sizes))}`
+      : `, ${formatBytes(moved * sizes.data)}, about ${formatSeconds(sizes.seconds)}`
   const reason =
     plan.refills.length === 0
       ? ''
       : ': the remaining replicas stream the writes that they may have missed'
   return `${percentage} of all data moves${bytes}, in ${ranges} ranges${reason}.${balance}`
-}
-
-/** Nodes stream in parallel, so the node that receives the most data determines the duration. */
-export function estimateDurationSeconds(plan: ReportedPlan, { data, rate }: DataSizes): number {
-  return plan.nodes.reduce((max, { receives }) => Math.max(max, (receives * data) / rate), 0)
 }
 
 /** A flow sums the transfers between two nodes. Further flows are only counted. */

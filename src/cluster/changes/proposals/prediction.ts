@@ -1,0 +1,60 @@
+/**
+ * Predicts the movements that a cluster runs for requests that wait together. It has no rules of its
+ * own: it runs the planner, lets the new movements complete, and repeats that for what still waits.
+ */
+import {
+  createChangeRequest,
+  NO_AUTHOR,
+  type ChangeRequest,
+  type RingChange,
+} from '../../change-request.js'
+import { EMPTY_PLANNER_INPUTS, getPlan } from '../../plan/plan.js'
+import { nextCount } from '../../record/fields.js'
+import { encodeRecord, type EncodedRecord } from '../../record/record-codec.js'
+import type { HostPredicate } from '../preview/absence-checks.js'
+import type { PredictedStep } from '../preview/dry-run.js'
+import { endMoves } from '../preview/removal-prediction.js'
+import { findHeldRequests } from './gathering.js'
+
+/** The requests arrived together, and their batch has closed. */
+const AFTER_GATHERING = { getFirstSeenAt: () => 0, isEphemeral: () => false, now: Infinity }
+
+/**
+ * @param requests in the order of their arrival
+ * @returns the steps in their order; undefined unless the planner accepts every request
+ */
+export function predictSteps(
+  current: EncodedRecord,
+  requests: readonly ChangeRequest[],
+): PredictedStep[] | undefined {
+  const before = current.record
+  const held = new Set(findHeldRequests(requests, before, AFTER_GATHERING).map(({ id }) => id))
+  const proposed = requests.filter(({ id }) => !held.has(id))
+  const next = getPlan(current, { ...EMPTY_PLANNER_INPUTS, requests: proposed })
+  if (next.kind === 'nothing' || next.decided.length === 0) return undefined
+  if (next.decided.some(({ decision }) => decision.kind !== 'done')) return undefined
+  const step = { before, after: next.record }
+  const started = new Set(next.decided.map(({ request }) => request.id))
+  const waiting = requests.filter(({ id }) => !started.has(id))
+  if (waiting.length === 0) return [step]
+  const idle = encodeRecord(endMoves(next.record, []))
+  const later = idle && predictSteps(idle, waiting)
+  return later && [step, ...later]
+}
+
+/** Predicts new requests together with the joins and decommissions that wait already. */
+export function predictAfterPending(
+  current: EncodedRecord,
+  changes: readonly RingChange[],
+  pending: readonly ChangeRequest[],
+  isAbsent: HostPredicate,
+): PredictedStep[] | undefined {
+  const earlier = pending.filter(({ change }) =>
+    change.kind === 'join' ? !isAbsent(change.who.hostId) : change.kind === 'leave',
+  )
+  const stamp = nextCount(Math.max(0, ...earlier.map((request) => request.stamp)))
+  const added = changes.map((change) =>
+    createChangeRequest(NO_AUTHOR, current.record.epoch, stamp, change),
+  )
+  return predictSteps(current, [...earlier, ...added])
+}

@@ -1,0 +1,79 @@
+/** Plans a sequence of changes as the sum of the range movements that a cluster runs for it. */
+import { at } from '../../../base/assert.js'
+import { Placement } from '../../../ring/placement.js'
+import { createPlacement, sumMovements, type Flow, type Plan } from '../../../ring/plan.js'
+import type { Topology } from '../../../ring/topology.js'
+import {
+  applyChange,
+  OFFLINE_PLANNER,
+  type TokenPlanner,
+  type TopologyState,
+  type WhatIf,
+} from '../../../ring/what-if.js'
+import {
+  createAgentPlanner,
+  predictJoinsAndLeaves,
+  type ClusterContext,
+  type JoinOrLeave,
+} from './agent-planner.js'
+
+export interface ChangePlan {
+  readonly plan: Plan
+  /** The flows of each movement. They run one after another. */
+  readonly movements: readonly (readonly Flow[])[]
+  /** Whether the agents' planner got several changes at once. */
+  readonly isBatched: boolean
+}
+
+/** @param cluster undefined unless the topology comes from running agents */
+export function getPlanner(cluster: ClusterContext | undefined): TokenPlanner {
+  return cluster === undefined ? OFFLINE_PLANNER : createAgentPlanner(cluster)
+}
+
+/**
+ * Consecutive joins and decommissions are requested together. Any other change is a movement of its
+ * own, and so is each of those that agents could not run together.
+ *
+ * @returns the reason if a change is impossible
+ */
+export function planMovements(
+  topology: Topology,
+  changes: readonly WhatIf[],
+  cluster: ClusterContext | undefined,
+): ChangePlan | { readonly reason: string } {
+  const planner = getPlanner(cluster)
+  const placements = [createPlacement(topology)]
+  const groups = groupJoinsAndLeaves(changes)
+  let isBatched = false
+  for (let group = groups.shift(); group !== undefined; group = groups.shift()) {
+    const { ring, replication } = at(placements, placements.length - 1)
+    const state: TopologyState = { ring, replication }
+    const rings = group.every(isJoinOrLeave)
+      ? predictJoinsAndLeaves(state, group, cluster)
+      : undefined
+    if (rings !== undefined) {
+      placements.push(...rings.map((each) => new Placement(each, replication)))
+      isBatched ||= group.length > 1
+    } else if (group.length > 1) groups.unshift(...group.map((change) => [change]))
+    else {
+      const result = applyChange(state, at(group, 0), '', planner)
+      if (result.kind === 'refused') return result
+      placements.push(new Placement(result.state.ring, result.state.replication))
+    }
+  }
+  return { ...sumMovements(placements, planner, changes.at(-1)?.kind === 'rebalance'), isBatched }
+}
+
+function groupJoinsAndLeaves(changes: readonly WhatIf[]): WhatIf[][] {
+  const groups: WhatIf[][] = []
+  for (const change of changes) {
+    const last = groups.at(-1)
+    if (isJoinOrLeave(change) && last?.every(isJoinOrLeave) === true) last.push(change)
+    else groups.push([change])
+  }
+  return groups
+}
+
+function isJoinOrLeave(change: WhatIf): change is JoinOrLeave {
+  return change.kind === 'add' || change.kind === 'remove'
+}
