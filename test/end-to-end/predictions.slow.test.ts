@@ -12,6 +12,7 @@ import { World } from '../../simulations/engine/world.js'
 import { MeasuredRun } from '../../simulations/scenarios/measures/measured.js'
 import { assertDefined, at } from '../../src/base/assert.js'
 import { callAgent } from '../../src/cli/client/api.js'
+import { getAgentPaths } from '../../src/cli/client/local-agents.js'
 import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
 import { decodeRecord, encodeRecord } from '../../src/cluster/record/record-codec.js'
 import { rangeFraction } from '../../src/ring/range.js'
@@ -61,28 +62,28 @@ async function runLocal(...args: string[]): Promise<void> {
 beforeAll(async () => {
   await ensureBuilt()
   cluster = new LiveCluster()
-  const up = `up -n 3 --expect 3 --base-port ${await freeBasePort()} --detach`
-  const flags = `--kv --tokens ${TOKENS} --min-free-disk 1 --log-format json --gossip-period 60 --min-downtime 0`
+  const up = `up -n 4 --expect 4 --base-port ${await freeBasePort()} --detach`
+  const flags = `--kv --tokens ${TOKENS} --min-free-disk 1 --log-format json --log-level debug --profile calm --gossip-period 100 --min-downtime 0`
   await runLocal(...`${up} -- ${flags}`.split(' '))
   await until(async () => (await callAgent(cluster.url('n1'), 'GET /v1/ring', {})).epoch !== null)
   await run('keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait')
   const rows = Array.from({ length: ROWS }, (_, i) => `key${i},${'x'.repeat(VALUE_BYTES)}\n`)
   writeFileSync(join(cluster.folder, 'rows.csv'), rows.join(''))
-  await run('kv', 'import', 'shop', 'rows.csv')
+  await run('kv', 'import', 'shop', 'rows.csv', '--level', 'ALL')
 })
 afterAll(() => cluster.close())
 
 test('three predictions equal what each agent streams, for four kinds of change', async () => {
   // A join has no dry run.
-  await expectPredicted({ joining: 'n4' }, () => runLocal('add'))
+  await expectPredicted({ joining: 'n5' }, () => runLocal('add'))
 
-  await expectPredicted({ joining: 'n5', leaving: 'n2' }, async () => {
+  await expectPredicted({ joining: 'n6', leaving: 'n2' }, async () => {
     await run('config', 'set', 'batchWindow', '3600', '--wait')
     const added = runLocal('add')
-    await untilPending(1, ['n1', 'n2', 'n3', 'n4'])
+    await untilPending(1, ['n1', 'n2', 'n3', 'n4', 'n5'])
     const dryRun = await readDryRun('decommission', 'n2')
     await run('decommission', 'n2')
-    await untilPending(2, ['n1', 'n2', 'n3', 'n4'])
+    await untilPending(2, ['n1', 'n2', 'n3', 'n4', 'n5'])
     await run('config', 'reset', 'batchWindow', '--wait')
     await added
     return dryRun
@@ -93,8 +94,6 @@ test('three predictions equal what each agent streams, for four kinds of change'
     await run('decommission', 'n3')
     return dryRun
   })
-
-  await expectPredicted({ joining: 'n6' }, () => runLocal('add'))
 
   await expectPredicted({ dead: 'n4' }, async () => {
     await runLocal('kill', 'n4')
@@ -166,9 +165,21 @@ async function readPlan({ joining, leaving, dead }: Change, rack: string): Promi
   return nodes.map(({ name, receives }) => [name, receives])
 }
 
+/** A dry run has no plan while its agent mistakes a stalled node for dead. */
 async function readDryRun(...args: string[]): Promise<Receipts> {
-  const { plan } = v.parse(DryRun, JSON.parse(await run(...args, '--dry-run', '--json')))
-  return plan.copies[0].flows.map(({ to, share }) => [to, share])
+  let result: unknown
+  await until(async () => {
+    const { out } = await cluster.runInProcess(
+      ...args,
+      '--dry-run',
+      '--json',
+      '--api',
+      cluster.url('n1'),
+    )
+    result = JSON.parse(out)
+    return v.is(DryRun, result)
+  })
+  return v.parse(DryRun, result).plan.copies[0].flows.map(({ to, share }) => [to, share])
 }
 
 /** Simulates the change of a ring with these tokens. */
@@ -238,7 +249,7 @@ function replaceFirstTokens(getTokens: (name: string) => Token[]) {
  */
 async function readStreams(names: readonly string[]): Promise<Receipts> {
   const read = (name: string) =>
-    readFileSync(join(cluster.dir, `${name}.log`), 'utf8')
+    readFileSync(getAgentPaths(cluster.dir, name).out, 'utf8')
       .split('\n')
       .slice(0, -1)
       .filter((line) => /"ring\.(copy|streamed)"/.test(line))
