@@ -100,8 +100,9 @@ export function getClusterSize({ nodes }: Pick<Scenario, 'nodes'>): number {
 
 /** The settings of gossip and of the ring that the scenario sets, as text without units. */
 export function listChangedSettings({ settings, ring }: Scenario): [name: string, value: string][] {
-  const { profile: _, ...changed } = { ...settings, ...ring?.settings }
-  return Object.entries(changed).map(([name, value]) => [name, String(value)])
+  return Object.entries({ ...settings, ...ring?.settings })
+    .filter(([name]) => name !== 'profile')
+    .map(([name, value]) => [name, String(value)])
 }
 
 export function getFaultPhaseEnd({ steps, faultPhase }: Scenario): Millis {

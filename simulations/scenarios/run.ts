@@ -4,6 +4,7 @@
  * scenario and seed give the same outcome on every machine.
  */
 import type { Millis } from '../../src/base/machine.js'
+import { ringSettings } from '../../src/cluster/ring-settings.js'
 import type { Check, Violation } from '../checkers/check.js'
 import type { CheckContext } from '../checkers/check-context.js'
 import { isConverged, findLiveClusters } from '../checkers/agreement.js'
@@ -114,12 +115,12 @@ export class GossipRun {
     this.options = options
     const { profile, ...settings } = scenario.settings
     const { ring } = scenario
-    const { batchWindow: _, streamThroughput: __, ...ringSettings } = ring?.settings ?? {}
+    const ofNodes = Object.entries(ring?.settings ?? {}).filter(([name]) => name in ringSettings)
     this.world = new World({
       seed,
       profile,
       settings,
-      ringSettings,
+      ringSettings: Object.fromEntries(ofNodes),
       baseline: scenario.baseline,
       links: scenario.links,
       dnsLag: scenario.dnsLag,

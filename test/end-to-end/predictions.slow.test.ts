@@ -55,7 +55,7 @@ async function run(...args: string[]): Promise<string> {
   return out
 }
 
-async function runLocal(...args: string[]): Promise<void> {
+async function runLocal(...args: string[]): Promise<undefined> {
   expect(await cluster.murmur('local', ...args)).toMatchObject({ code: 0 })
 }
 
@@ -109,7 +109,7 @@ test('three predictions equal what each agent streams, for four kinds of change'
 /** @param perform makes the change, and returns the result of its dry run if it has one */
 async function expectPredicted(
   change: Change,
-  perform: () => Promise<Receipts | void>,
+  perform: () => Promise<Receipts | undefined>,
 ): Promise<void> {
   const { nodes } = await callAgent(cluster.url('n1'), 'GET /v1/ring', {})
   const departing = change.leaving ?? change.dead

@@ -45,6 +45,7 @@ const SCENARIO_VALUES: Record<string, Record<string, [base: string, changed: str
     '--tokens': ['2', '3'],
     '--racks': ['1', '2'],
     '--replicas': ['2', '3'],
+    '--size': ['0', '1'],
     '--loss': ['0', '10'],
     '--partition': ['1000', '2000'],
     '--minority': ['25', '50'],

@@ -26,7 +26,7 @@ test('every ring setting, and batchWindow, reaches every node from the command a
   while (run.step(Infinity)) continue
   for (const host of run.world.hosts) {
     const node = assertDefined(host.node, 'a running node')
-    const options: NodeOptions = Reflect.get(node, 'options')
+    const options = Reflect.get(node, 'options') as NodeOptions
     expect(toRingSettings(options.ringSettings)).toEqual(changed)
     expect(parseClusterSettings(node.record?.record.config ?? []).batchWindow).toBe(2)
   }
