@@ -1,9 +1,11 @@
 /** Follows the manual's procedure "Exchange a host" in a simulated ring of three. */
 import { expect, test } from '@jest/globals'
 import { withDefaults } from '../../../src/base/settings.js'
+import { listMoveParts } from '../../../src/cluster/record/batch.js'
 import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
 import { Node } from '../../../src/node/node.js'
 import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
+import { diagnoseAt } from './doctor-helpers.js'
 import {
   bootstrapCluster,
   createShopKeyspace,
@@ -15,7 +17,7 @@ import {
   waitForRingRecord,
 } from './ring-helpers.js'
 
-const SETTINGS = withDefaults(releasedRingSettings, { joiningNodeTimeout: 8000 })
+const SETTINGS = withDefaults(releasedRingSettings, { joiningNodeTimeout: 30_000 })
 
 /** Runs until n4 streams the rows of n3. */
 function startExchange() {
@@ -60,9 +62,16 @@ test('the exchange completes if the old node dies', () => {
   expect(finish()).toEqual(['n1', 'n2', 'n4'])
 })
 
-test('the old node stays if the new one dies', () => {
+test('if the new node dies, the doctor names the exchange, and the old node stays', () => {
   const { world, n1, successor } = startExchange()
+  const join = listMoveParts(getRingRecord(n1)).find(({ kind }) => kind === 'join')
   world.crash(successor)
+  world.run(20_000)
+  const finding = diagnoseAt(world, n1).find(({ code }) => code === 'movement.waits')
+  expect(finding?.evidence).toMatchObject({ change: 'exchange n3 for n4' })
+  expect(finding?.steps).toContainEqual(
+    expect.objectContaining({ argv: ['murmur', 'cancel', join?.id] }),
+  )
   world.run(30_000)
   const record = getRingRecord(n1)
   expect(record).toMatchObject({ moves: [], banned: [{ name: 'n4', as: 'cancelled' }] })
