@@ -103,7 +103,7 @@ function readSections(number: number): Map<string, string> {
 }
 
 /** The chapters whose checks do not run the node, so that its other modules make no difference. */
-const WITHOUT_NODE = [11, 11.1, 14, 15, 16, 21, 22, 22.1, 30, 32.1]
+const WITHOUT_NODE = [11, 11.1, 14, 15, 16, 21, 22, 22.1, 23.1, 30, 32.1]
 
 function forbidNode(subject: Subject): Subject {
   const cluster: Subject['cluster'] = (count, seed, options) => {

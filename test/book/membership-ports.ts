@@ -69,7 +69,7 @@ function omitMessageChecks(chapter: Chapter): Chapter {
 const PORTED_CHAPTERS = [17, 18, 19, 20].map(getChapter).map(omitMessageChecks)
 /** The checks of later chapters that use a port in a way that those of chapters 17 to 20 do not. */
 const LATER_CHECKS = [
-  { use: 'JSON as a value', number: 24, title: 'five nodes leave at once' },
+  { use: 'JSON as a value', number: 24, title: 'a request survives the restart' },
   { use: 'a fact that is published at the start', number: 33, title: 'the feature level rises' },
 ]
 

@@ -18,6 +18,9 @@ import { checkRings } from '../solution/checker.js'
 type Scenario = (cluster: MakeCluster, seed: number) => Cluster
 type Received = Parameters<Part['receive']>
 
+/** A module that has chosen nothing in this many runs does not work at all. */
+const MAX_UNDECIDED_RUNS = 20
+
 /** Runs only the module `ballot`. The others would take most of the time of these many runs. */
 function withOnlyBallot(cluster: MakeCluster): MakeCluster {
   return (count, seed, options) =>
@@ -45,6 +48,8 @@ function checkAgreement(
             return { ok: false, saw: `run ${runs}: ${wrong.saw}`, at: wrong.at, node: wrong.by }
           runs++
           decided += epochs
+          if (decided === 0 && runs === MAX_UNDECIDED_RUNS)
+            return { ok: false, saw: `${runs} runs, 0 rings chosen` }
         }
       // Without decisions, agreement would hold vacuously.
       return { ok: decided > runs / 2, saw: `${runs} runs, ${decided} rings chosen` }
