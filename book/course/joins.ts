@@ -3,7 +3,7 @@ import type { Millis } from '../../src/base/machine.js'
 import { requestChange } from './clients.js'
 import { ringFrom, wordOf, type Proposer, type Ring, type RingMember } from './given/agreed.js'
 import { Mistake, type Cluster, type ClusterOptions, type MakeCluster } from './given/cluster.js'
-import type { Part } from './given/node.js'
+import type { Part, Parts } from './given/node.js'
 import { namesIn } from './given/ring.js'
 import { ringOf } from './solution/ring.js'
 
@@ -23,6 +23,11 @@ interface Outcome {
   readonly took: Millis
 }
 
+/** From chapter 27 on, proposals go to `moving`. The legacy layout has no method `propose`. */
+export function findProposer(parts: Parts): (Part & Partial<Proposer>) | undefined {
+  return parts['moving'] ?? parts['ballot']
+}
+
 /** Starts a cluster whose ring has n1 to n5, and records what its members propose. */
 export function startWithFiveMembers(
   cluster: MakeCluster,
@@ -35,8 +40,7 @@ export function startWithFiveMembers(
     ...options,
     seeds: FIVE.length,
     adapt: (parts, by) => {
-      // From chapter 27 on, proposals go to `moving`. The legacy layout has no such method.
-      const proposer: (Part & Partial<Proposer>) | undefined = parts['moving'] ?? parts['ballot']
+      const proposer = findProposer(parts)
       const propose = proposer?.propose?.bind(proposer)
       if (proposer !== undefined && propose !== undefined)
         proposer.propose = (ring, at) => {

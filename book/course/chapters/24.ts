@@ -1,12 +1,13 @@
 /** Checks for chapter 24: members apply each request once, and plan when gossip has converged. */
 import { NEVER, type Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
-import { chapterOf, type Check, type Planted } from '../chapter.js'
+import { chapterOf, type Check, type Planted, type Verdict } from '../chapter.js'
 import { requestChange } from '../clients.js'
 import { assignTokens, chosen, firstRing, namesOf, type Proposer } from '../given/agreed.js'
+import type { MakeCluster } from '../given/cluster.js'
 import type { NodeEvent, Start } from '../given/node.js'
 import { awaitRing, burst, FIVE, getLatestRing, joinWithoutFirst } from '../joins.js'
-import { countProposals, startWithFiveMembers } from '../joins.js'
+import { countProposals, findProposer, startWithFiveMembers } from '../joins.js'
 import type { Ballot } from '../solution/ballot.js'
 import { checkRings } from '../solution/checker.js'
 import type * as solution from '../solution/joining.js'
@@ -192,43 +193,55 @@ const proposesOneRing: Check = {
   },
 }
 
+/** n3 misses the request of n7. It has published either a view with n6, or none at all. */
+function runWithLaggard(cluster: MakeCluster, seed: number, hasView: boolean): Verdict {
+  let isDeaf = !hasView
+  const { nodes, proposals } = startWithFiveMembers(cluster, 7, seed, {
+    stableRounds: 2,
+    adapt: (parts, name) => {
+      const { joining } = parts
+      if (name !== 'n3' || joining === undefined) return parts
+      const noticed = joining.noticed.bind(joining)
+      const receive = joining.receive.bind(joining)
+      joining.noticed = (event) => {
+        if (!isDeaf || event.kind !== 'fact') noticed(event)
+        isDeaf ||= event.kind === 'fact' && event.key === 'wish'
+      }
+      joining.receive = (...message) => (isDeaf ? undefined : receive(...message))
+      // n3 may rightly believe that all agree. A ring from it would restart the others' wait.
+      Object.assign(findProposer(parts) ?? {}, { propose: () => undefined })
+      return parts
+    },
+  })
+  if (!hasView) {
+    // A member that was down must be waited for again once it is up.
+    nodes.fault({ kind: 'stall', nodes: ['n3'], span: 12_000 })
+    nodes.run(25_000)
+  }
+  const from = nodes.now
+  const runUntil = (isDone: () => boolean): void => {
+    while (!isDone() && nodes.now < from + AFTER_DEADLINE_MS) nodes.run(200)
+  }
+  if (hasView) requestChange(nodes, 'n6', 'join')
+  runUntil(() => isDeaf)
+  requestChange(nodes, 'n7', 'join')
+  runUntil(() => proposals.length > 0)
+  const [first] = proposals
+  if (first === undefined)
+    return { ok: false, saw: `no proposal after ${seconds(AFTER_DEADLINE_MS)}` }
+  const saw = `${first.by} proposes after ${seconds(first.at - from)}`
+  return { ok: first.at - from > BEFORE_DEADLINE_MS, saw }
+}
+
 const waitsForLaggard: Check = {
   promise: 'a live member that misses a request delays the change until the deadline, at 30 s',
-  question: 'n3 is up, and knows of n6 but not of n7. How do the others tell? When do they go on?',
+  question: 'n3 is up, and has not heard of n7. How do the others tell? When do they go on?',
   shipped: false,
   run: ({ cluster }, seed) => {
-    let isDeaf = false
-    const { nodes, proposals } = startWithFiveMembers(cluster, 7, seed, {
-      stableRounds: 2,
-      // After the first request, no gossip reaches the module on n3.
-      adapt: (parts, name) => {
-        const { joining } = parts
-        if (name !== 'n3' || joining === undefined) return parts
-        const noticed = joining.noticed.bind(joining)
-        const receive = joining.receive.bind(joining)
-        joining.noticed = (event) => {
-          if (!isDeaf || event.kind !== 'fact') noticed(event)
-          isDeaf ||= event.kind === 'fact' && event.key === 'wish'
-        }
-        joining.receive = (...message) => (isDeaf ? undefined : receive(...message))
-        return parts
-      },
-    })
-    const from = nodes.now
-    requestChange(nodes, 'n6', 'join')
-    const runUntil = (isDone: () => boolean): void => {
-      while (!isDone() && nodes.now < from + AFTER_DEADLINE_MS) nodes.run(200)
-    }
-    runUntil(() => isDeaf)
-    requestChange(nodes, 'n7', 'join')
-    // n3 may have seen all members agree on the first request, so it is free to propose.
-    const findFirst = () => proposals.find(({ by }) => by !== 'n3')
-    runUntil(() => findFirst() !== undefined || (nodes.now > from + 33_000 && proposals.length > 0))
-    const first = findFirst() ?? proposals[0]
-    if (first === undefined)
-      return { ok: false, saw: `no proposal after ${seconds(AFTER_DEADLINE_MS)}` }
-    const ok = first.by === 'n3' || first.at - from > BEFORE_DEADLINE_MS
-    return { ok, saw: `${first.by} proposes after ${seconds(first.at - from)}` }
+    const withView = runWithLaggard(cluster, seed, true)
+    if (!withView.ok) return withView
+    const { ok, saw } = runWithLaggard(cluster, seed, false)
+    return ok ? withView : { ok, saw: `n3 is back from a pause and knows no request, and ${saw}` }
   },
 }
 
@@ -443,16 +456,58 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'a timer of two windows replaces the comparison of views',
+      bug: 'a timer of three windows replaces the comparison of views',
       violates: 'Shared inputs',
       breaks: 'a live member that misses',
       plant: ({ Joining }) => ({
         Joining: class extends Joining {
           protected override hasConverged(now: Millis): boolean {
-            return now >= this.neededSince + 2 * this.window
+            return now >= this.neededSince + 3 * this.window
           }
         },
       }),
+    },
+    {
+      bug: 'a member waits only until its own view has lasted for two windows',
+      violates: 'Shared inputs',
+      breaks: 'a live member that misses',
+      plant: ({ Joining }) => ({
+        Joining: class extends Joining {
+          private last = { view: '', since: 0 }
+
+          protected override hasConverged(now: Millis): boolean {
+            if (this.last.view !== this.view) this.last = { view: this.view, since: now }
+            return now >= this.last.since + 2 * this.window
+          }
+        },
+      }),
+    },
+    {
+      bug: 'a member without a view counts as agreeing',
+      violates: 'Shared inputs',
+      breaks: 'a live member that misses',
+      plant: ({ Joining }) => ({
+        Joining: class extends Joining {
+          private readonly withView = new Set<string>()
+
+          override noticed(event: NodeEvent): void {
+            if (event.kind === 'fact' && event.key === 'view') this.withView.add(event.of)
+            super.noticed(event)
+          }
+
+          protected override allHave(view: string): boolean {
+            for (const of of namesOf(this.ring.members))
+              if (!this.withView.has(of))
+                super.noticed({ kind: 'fact', of, key: 'view', value: view })
+            return super.allHave(view)
+          }
+        },
+      }),
+    },
+    {
+      bug: 'a member that was down is never waited for again',
+      breaks: 'a live member that misses',
+      plant: overlooking(({ kind }) => kind === 'up'),
     },
     {
       bug: 'a view has only the epoch',
