@@ -17,12 +17,16 @@ export interface FedRing {
   readonly members: readonly string[]
   /** The nodes that learn of the ring. */
   readonly to: readonly string[]
+  /** The previous members and the index of a stage, if the ranges are moving. */
+  readonly move?: { readonly from: readonly string[]; readonly stage: number }
 }
 
-/** Makes some nodes adopt a ring in which no range is moving. */
-export function feedRing({ file }: Subject, nodes: Cluster, { epoch, members, to }: FedRing): void {
+/** Makes some nodes adopt a ring. */
+export function feedRing({ file }: Subject, nodes: Cluster, fed: FedRing): void {
+  const { epoch, members, to, move } = fed
   // Both layouts of `mine/` understand the index of the last stage. Only one knows 'settled'.
-  const stage = (file('stages') as typeof stagesModule).stages.length - 1
+  const stage = move?.stage ?? (file('stages') as typeof stagesModule).stages.length - 1
   const ring = { ...firstRing(members.map(nodes.addressOf)), epoch, stage }
-  for (const name of to) nodes.ask(name, 'ballot', 'adopt', wordOf(ring))
+  const old = move === undefined ? ring.old : firstRing(move.from.map(nodes.addressOf)).members
+  for (const name of to) nodes.ask(name, 'ballot', 'adopt', wordOf({ ...ring, old }))
 }

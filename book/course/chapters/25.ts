@@ -1,7 +1,8 @@
 /** Checks for chapter 25: quorum reads and writes, timestamps, and the epoch check. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type * as solution from '../solution/rows.js'
-import { chapterOf, type Check, type Draft } from '../chapter.js'
+import type * as stagesModule from '../solution/stages.js'
+import { chapterOf, type Check, type Draft, type Subject } from '../chapter.js'
 import { Clients } from '../clients.js'
 import type { Cluster } from '../given/cluster.js'
 import { isNewer, type Row } from '../given/row.js'
@@ -148,16 +149,21 @@ const checksEpoch: Check = {
   },
 }
 
-/** n4 coordinates reads, and n1 to n3 are the replicas in every epoch. Only the check spreads rings. */
+/** Starts a cluster in which only the check spreads rings. */
+function startWithRingFeed(subject: Subject, count: number, seed: number): Cluster {
+  const { Rows } = subject.file('rows') as typeof solution
+  return subject.cluster(count, seed, {
+    parts: (start) => ({ ballot: new RingFeed(), rows: new Rows(start) }),
+  })
+}
+
+/** n4 coordinates reads, and n1 to n3 are the replicas in every epoch. */
 const countsOneEpoch: Check = {
   promise: 'responses from two epochs do not add up to a quorum',
   question: 'One replica has responded, and then the ring changes. What is that response worth?',
   shipped: false,
   run: (subject, seed) => {
-    const { Rows } = subject.file('rows') as typeof solution
-    const nodes = subject.cluster(4, seed, {
-      parts: (start) => ({ ballot: new RingFeed(), rows: new Rows(start) }),
-    })
+    const nodes = startWithRingFeed(subject, 4, seed)
     const feed = (epoch: number, ...to: string[]): void =>
       feedRing(subject, nodes, { epoch, members: ['n1', 'n2', 'n3'], to })
     feed(3, ...nodes.names)
@@ -166,14 +172,55 @@ const countsOneEpoch: Check = {
     feed(6, 'n1', 'n4')
     if (perform(nodes, 'n4', 'read', 'breakfast') !== 'failed')
       return { ok: false, saw: 'a replica that is behind was counted', node: 'n4' }
-    nodes.ask('n4', 'rows', 'read', 'across', 'breakfast')
-    nodes.run(500)
-    feed(9, 'n2', 'n4')
-    nodes.run(4000)
-    const isRead = nodes.told.some(({ event }) => event.kind === 'read' && event.id === 'across')
-    return isRead
-      ? { ok: false, saw: 'a response from before the change was counted', node: 'n4' }
-      : { ok: true, saw: 'each quorum has one epoch' }
+    // One replica responds in the current epoch, and another in the next.
+    const isReadAcross = (epoch: number, next: string): boolean => {
+      const id = `across-${epoch}`
+      nodes.ask('n4', 'rows', 'read', id, 'breakfast')
+      nodes.run(500)
+      feed(epoch, next, 'n4')
+      nodes.run(4000)
+      return nodes.told.some(({ event }) => event.kind === 'read' && event.id === id)
+    }
+    if (isReadAcross(9, 'n2'))
+      return { ok: false, saw: 'a response from before the change was counted', node: 'n4' }
+    nodes.fault({ kind: 'lag', from: ['n2'], to: ['n4'], by: 1000, span: 500 })
+    if (isReadAcross(12, 'n3'))
+      return { ok: false, saw: 'a late response from the previous epoch was counted', node: 'n4' }
+    return { ok: true, saw: 'each quorum has one epoch' }
+  },
+}
+
+/** The replicas that are cut off while a key moves from n1, n2 and n3, and the outcome of a write. */
+const CUTS = [
+  [['n3', 'n6'], 'acked'],
+  [['n2', 'n3'], 'failed'],
+  [['n5', 'n6'], 'failed'],
+] as const
+
+const writesToBothSets: Check = {
+  promise: 'while a key moves, a write needs a quorum of its old replicas and one of its new ones',
+  question: 'A reader may ask either set. Does `isEnough` apply your rule to each of them?',
+  shipped: false,
+  run: (subject, seed) => {
+    const nodes = startWithRingFeed(subject, 6, seed)
+    const { stages } = subject.file('stages') as typeof stagesModule
+    for (const [stage, { writes }] of stages.entries()) {
+      if (writes.length < 2) continue
+      const move = { from: ['n1', 'n2', 'n3'], stage }
+      const members = ['n4', 'n5', 'n6']
+      feedRing(subject, nodes, { epoch: stage + 1, members, to: nodes.names, move })
+      for (const [cut, expected] of CUTS) {
+        const end = nodes.now + 4000
+        nodes.fault({ kind: 'partition', sides: [cut], span: 4000 })
+        const outcome = perform(nodes, 'n1', 'write', 'breakfast', 'tea')
+        if (outcome !== expected) {
+          const saw = `from n1 n2 n3 to n4 n5 n6, without ${cut.join(' and ')}: ${outcome}`
+          return { ok: false, saw, node: 'n1' }
+        }
+        nodes.run(end - nodes.now + 1)
+      }
+    }
+    return { ok: true, saw: 'two of each are enough, and one is not' }
   },
 }
 
@@ -286,10 +333,36 @@ export const chapter = chapterOf<typeof solution>({
     waitsForDisks,
     checksEpoch,
     countsOneEpoch,
+    writesToBothSets,
   ],
   omission: { ...firstResponseWins, idea: 'every read quorum overlaps every write quorum' },
   drafts,
   planted: [
+    {
+      bug: 'any two responses are a quorum',
+      violates: 'Durability',
+      breaks: 'while a key moves',
+      plant: ({ Rows }) => ({
+        Rows: class extends Rows {
+          override isEnough(...[, , responded]: Parameters<solution.Rows['isEnough']>): boolean {
+            return responded.size >= 2
+          }
+        },
+      }),
+    },
+    {
+      bug: 'the epoch check applies only to requests',
+      violates: 'One ring per quorum',
+      breaks: 'responses from two epochs',
+      plant: ({ Rows }) => ({
+        Rows: class extends Rows {
+          override receive(from: Address, words: readonly string[], now: Millis): void {
+            const isResponse = words[0] === 'version' || words[0] === 'ack'
+            super.receive(from, isResponse ? words.with(1, String(this.ring.epoch)) : words, now)
+          }
+        },
+      }),
+    },
     {
       bug: 'a replica does not acknowledge a write that is older than its own version',
       breaks: 'two concurrent writes',
