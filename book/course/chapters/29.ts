@@ -231,6 +231,8 @@ const survivesVoterChange: Check = {
         return { ballot: new RingFeed(), rows, lease: new Lease(start, rows) }
       },
     })
+    // The first voters' clocks are ahead, so that a time cannot serve as the token.
+    nodes.fault({ kind: 'clock jump', nodes: ['n1', 'n2', 'n3'], jump: 60_000 })
     feedRing(subject, nodes, { epoch: 3, members: ['n1', 'n2', 'n3'], to: nodes.names })
     nodes.run(10_000)
     // A move has three epochs, and can complete without one of the old members.
@@ -475,6 +477,19 @@ export const chapter = chapterOf<typeof solution>({
   },
   drafts,
   planted: [
+    {
+      bug: "the fencing token comes from the candidate's clock",
+      violates: 'Rising tokens',
+      breaks: 'both invariants hold',
+      plant: plantInLease(
+        (Lease) =>
+          class extends Lease {
+            protected override getTokenBase(): number {
+              return Math.floor(this.wakeAt)
+            }
+          },
+      ),
+    },
     {
       bug: 'a voter responds before its vote is durable',
       breaks: 'no leader is elected while',
