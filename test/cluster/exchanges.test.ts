@@ -95,6 +95,19 @@ test.each([
   expect(outcomes.at(-1)).toBe(code)
 })
 
+test.each<[string, RingChange[]]>([
+  ['of a tie-breaker', [join('n8'), leave('n7')]],
+  ['in another datacenter', [leave('n5'), join('n8@dc2/rack1')]],
+])('a decommission %s does not wait for a join', (_, changes) => {
+  const founders = [...FIVE, 'n6@dc2/rack1'].map((spec) => createJoiningNode(spec, 8, LEVEL))
+  const ring = withKeyspace(createFirstRecord([...founders, createJoiningNode('n7', 0, LEVEL)], 0))
+  const plan = planChanges(ring, changes)
+  expect(listOutcomes(ring, changes)).toContain('leave.started')
+  expect(plan.kind === 'next' && plan.record.moves.map(({ kind }) => kind)).not.toContain(
+    'exchange',
+  )
+})
+
 test('the old node stays a lock voter while it streams, and leaves only after the handover', () => {
   const started = applyChanges(createRing(THREE), [join('n4'), leave('n3')])
   const listVoters = ({ record }: EncodedRecord): string[] =>

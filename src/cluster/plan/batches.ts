@@ -1,7 +1,7 @@
 /**
  * Plans the joins and leaves that wait together as one range movement, so that each range is
  * streamed once, straight to its final replicas. `stages.ts` advances a batch like any other
- * movement. Below feature level 10, joins and leaves form separate batches.
+ * movement. Joins and leaves form separate batches unless they are an exchange (`isExchange`).
  *
  * A batch runs alone. It would overlap with most other movements anyway, and the planner can then
  * tell that a change must wait without allocating tokens or comparing ranges.
@@ -11,7 +11,7 @@ import { getOrCompute } from '../../base/cache.js'
 import { encodeUtf8 } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
 import { BatchAllocation } from '../../ring/allocate-batch.js'
-import type { ChangeRequest, JoiningNode } from '../change-request.js'
+import type { ChangeRequest, JoiningNode, RingChange } from '../change-request.js'
 import { getBatchKind } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import { digestHex } from '../record/digest.js'
@@ -72,9 +72,30 @@ export function isBatchable({ change }: ChangeRequest, record: RingRecord): bool
   return change.kind === 'leave' && record.keyspaces.length > 0
 }
 
-/** Batchable requests share a movement if they are in the same group. */
-export function getBatchGroup({ change }: ChangeRequest, { features }: RingRecord): string {
-  return change.kind === 'leave' && hasFeature(features, 'exchanges') ? 'join' : change.kind
+/**
+ * Whether the joins and the leaves among these changes share a movement. They do if a node can take
+ * over rows from one that leaves, which needs tokens and a common datacenter. Any other leave would
+ * only wait for the joins to stream.
+ */
+export function isExchange(changes: readonly RingChange[], record: RingRecord): boolean {
+  if (!hasFeature(record.features, 'exchanges') || record.keyspaces.length === 0) return false
+  const growing = new Set(
+    changes.flatMap((it) => (it.kind === 'join' && it.who.tokens > 0 ? [it.who.dc] : [])),
+  )
+  return changes.some((change) => {
+    const leaver = change.kind === 'leave' ? findRingMember(record, change.hostId) : undefined
+    return leaver !== undefined && leaver.tokens.length > 0 && growing.has(leaver.dc)
+  })
+}
+
+/** Returns a function that names the group of a request. Batchable ones of a group share a movement. */
+export function createBatchGrouping(
+  requests: readonly ChangeRequest[],
+  record: RingRecord,
+): (request: ChangeRequest) => RingChange['kind'] {
+  const changes = requests.map(({ change }) => change)
+  const groupOfLeaves = isExchange(changes, record) ? 'join' : 'leave'
+  return ({ change }) => (change.kind === 'leave' ? groupOfLeaves : change.kind)
 }
 
 /**
@@ -97,8 +118,8 @@ export function findExchangeableLeaves(
   record: RingRecord,
   requests: readonly ChangeRequest[],
 ): readonly ChangeRequest[] {
-  if (!hasFeature(record.features, 'exchanges')) return []
-  return requests.filter((each) => each.change.kind === 'leave' && isBatchable(each, record))
+  const getGroup = createBatchGrouping(requests, record)
+  return requests.filter((each) => each.change.kind === 'leave' && getGroup(each) === 'join')
 }
 
 /** Returns the joins among the requests if their batch takes long to plan, and otherwise none. */

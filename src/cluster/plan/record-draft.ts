@@ -30,7 +30,7 @@ import {
 } from './lock-voters.js'
 import { planVoterReplacement, updateCommittee } from './committee.js'
 import type { VoterContext } from './voter-placement.js'
-import { getBatchGroup, isBatchable, planBatch, type BatchDecisions } from './batches.js'
+import { createBatchGrouping, isBatchable, planBatch, type BatchDecisions } from './batches.js'
 import { unbanPostponedJoiners } from './join-retry.js'
 import { planSettingChange } from './setting-changes.js'
 import { planAlterKeyspace, planCreateKeyspace, planDropKeyspace } from './keyspaces.js'
@@ -137,13 +137,14 @@ export class RecordDraft {
    * all later ones of its group along, as a batch.
    */
   decideRequests(requests: readonly ChangeRequest[]): void {
+    const getGroup = createBatchGrouping(requests, this.record)
     const batchedGroups = new Set<string>()
     const batchedIds = new Set<string>()
     requests.forEach((request, i) => {
-      const group = getBatchGroup(request, this.record)
+      const group = getGroup(request)
       if (!batchedGroups.has(group) && isBatchable(request, this.record)) {
         batchedGroups.add(group)
-        const ofGroup = requests.slice(i).filter((it) => getBatchGroup(it, this.record) === group)
+        const ofGroup = requests.slice(i).filter((it) => getGroup(it) === group)
         for (const id of this.decideBatch(ofGroup).keys()) batchedIds.add(id)
       }
       if (batchedIds.has(request.id) || isDecided(this.record, request)) return

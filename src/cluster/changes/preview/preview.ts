@@ -14,8 +14,8 @@ import {
 } from '../../change-request.js'
 import { EMPTY_PLANNER_INPUTS, getPlan, withDownMembers } from '../../plan/plan.js'
 import type { BlockedChange } from '../../plan/planner-result.js'
+import { isExchange } from '../../plan/batches.js'
 import { precheckJoin } from '../../plan/membership.js'
-import { hasFeature } from '../../record/features.js'
 import type { RequestDecision } from '../../plan/step.js'
 import { getJoiningHosts, listMoveParts } from '../../record/batch.js'
 import { encodeRecord, type EncodedRecord } from '../../record/record-codec.js'
@@ -101,14 +101,15 @@ export function withPendingJoins(
   pending: readonly ChangeRequest[],
   isAbsent: HostPredicate,
 ): readonly RingChange[] {
-  const isExchangeable = hasFeature(record.features, 'exchanges') && record.keyspaces.length > 0
-  if (!isExchangeable || changes.every(({ kind }) => kind !== 'leave')) return changes
+  if (changes.every(({ kind }) => kind !== 'leave')) return changes
   const joiners = pending
     .flatMap(({ change }) => (change.kind === 'join' ? [change.who] : []))
     .filter((who) => who.tokens > 0 && !isAbsent(who.hostId))
     .filter((who) => precheckJoin(record, who) === undefined)
   const unique = new Map(joiners.map((who) => [who.hostId, who]))
-  return [...[...unique.values()].map((who) => ({ kind: 'join', who }) as const), ...changes]
+  const joins = [...unique.values()].map((who) => ({ kind: 'join', who }) as const)
+  const together = [...joins, ...changes]
+  return isExchange(together, record) ? together : changes
 }
 
 /**

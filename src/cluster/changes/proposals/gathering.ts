@@ -10,7 +10,7 @@ import type { Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { ChangeRequest } from '../../change-request.js'
 import { parseClusterSettings } from '../../cluster-settings.js'
-import { getBatchGroup, isBatchable } from '../../plan/batches.js'
+import { createBatchGrouping, isBatchable } from '../../plan/batches.js'
 import type { BlockedChange } from '../../plan/planner-result.js'
 import { describeWait, type WaitReason } from '../../plan/wait-reasons.js'
 import type { RingRecord } from '../../record/record.js'
@@ -44,7 +44,7 @@ export function findHeldRequests(
       change.kind === 'leave' ? !isEphemeral(change.hostId) : change.kind === 'join',
     )
     .sort((a, b) => getFirstSeenAt(a.id) - getFirstSeenAt(b.id))
-  const groups = groupBy(requests, (request) => getBatchGroup(request, record))
+  const groups = groupBy(requests, createBatchGrouping(requests, record))
   return [...groups.values()].flatMap((ofGroup) => {
     const batchable = ofGroup.filter((request) => isBatchable(request, record))
     const gathering = findGathering(batchable, record, view)
