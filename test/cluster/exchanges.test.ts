@@ -1,8 +1,9 @@
 /** Tests how the planner starts an exchange, and what remains of one after a cancellation. */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined, at } from '../../src/base/assert.js'
-import type { RingChange } from '../../src/cluster/change-request.js'
+import { createChangeRequest, type RingChange } from '../../src/cluster/change-request.js'
 import { findChangeRisks } from '../../src/cluster/changes/preview/change-risks.js'
+import { adviseOnExchangeLevel } from '../../src/cluster/changes/preview/preview.js'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
@@ -83,6 +84,16 @@ test('below the level of exchanges, the same decommission is refused', () => {
     'join.started',
     'leave.too-few-nodes',
   ])
+})
+
+test.each([
+  [LEVEL - 1, [join('n4')], [['murmur', 'config', 'upgrade']]],
+  [LEVEL - 1, [], []],
+  [LEVEL, [join('n4')], []],
+])('an upgrade is advised only if it allows an exchange (%#)', (level, joins, commands) => {
+  const pending = joins.map((change) => createChangeRequest(hostIdFor('n4'), 1, 0, change))
+  const steps = adviseOnExchangeLevel([leave('n3')], createRing(THREE, level).record, pending)
+  expect(steps).toMatchObject(commands.map((argv) => ({ argv })))
 })
 
 test.each([

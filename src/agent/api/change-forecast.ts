@@ -15,6 +15,7 @@ import { predictAfterPending } from '../../cluster/changes/proposals/prediction.
 import { findRemovalCycle } from '../../cluster/changes/preview/removal-cycles.js'
 import { explainBlockedRemoval, findBlockedRemovals } from '../../reports/blocked-removals.js'
 import {
+  adviseOnExchangeLevel,
   previewChange,
   withPendingJoins,
   type PreviewResult,
@@ -61,8 +62,9 @@ export function forecastChange(
   const isAbsent = (hostId: string): boolean =>
     !view.members.some((each) => each.hostId === hostId && isLiveMember(each))
   const together = withPendingJoins(changes, record.record, pendingRequests, isAbsent)
-  const outcome = forecastOutcome(together, record, sources, isDryRun)
-  const { preview } = outcome
+  const { preview, advisedSteps } = forecastOutcome(together, record, sources, isDryRun)
+  const upgrade = isDryRun ? adviseOnExchangeLevel(changes, record.record, pendingRequests) : []
+  const outcome = { preview, advisedSteps: [...upgrade, ...advisedSteps] }
   if (preview.kind !== 'done' && preview.kind !== 'waits') return { ...outcome, warnings: [] }
   const loads = getMemberLoads(view)
   const risks =
