@@ -20,7 +20,10 @@ interface ValueTypes {
 
 /** How a change begins: `streaming`, `immediate` if no data moves, or `lock-handover`. */
 const START_VALUES = { start: 'string' } as const
-/** A range movement. `by` is empty unless it is a replacement, `keyspace` unless it is an alter. */
+/**
+ * A range movement. `by` names the new nodes of a replacement or an exchange, and `keyspace` that of
+ * an alter. Otherwise they are empty.
+ */
 const MOVE_VALUES = { kind: 'string', nodes: 'names', by: 'string', keyspace: 'string' } as const
 /**
  * An imbalance is the ownership of the fullest node, as a multiple of its fair share. Below feature

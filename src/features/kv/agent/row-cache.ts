@@ -9,7 +9,9 @@
  * it replies to the write, and the cache must not return the old one after that.
  *
  * Rows are indexed by a hash of their keys, because every write looks its rows up, and a string of
- * the key costs several times as much. Rows with the same hash evict each other.
+ * the key costs several times as much. Rows with the same hash evict each other. Only the latest
+ * write of a hash is tracked, so writes must end in the order in which they began. The queues in
+ * `LevelFile` and `SupervisedEngine` ensure that.
  */
 import { compareBytes } from '../../../base/byte-order.js'
 import type { Change } from '../../../base/storage.js'
