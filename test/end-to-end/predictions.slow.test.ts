@@ -18,11 +18,12 @@ import { decodeRecord, encodeRecord } from '../../src/cluster/record/record-code
 import { rangeFraction } from '../../src/ring/range.js'
 import { compareTokens, parseToken, type Token } from '../../src/ring/token.js'
 import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
-import { until } from '../harness/until.js'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
 
 const TOKENS = 4
 const ROWS = 1000
 const VALUE_BYTES = 100
+const PATIENT = { timeoutMs: TEST_TIMEOUT_MS }
 
 /** The fractions of the ring that nodes receive, each with the node's name. */
 type Receipts = readonly (readonly [name: string, share: number])[]
@@ -63,9 +64,10 @@ beforeAll(async () => {
   await ensureBuilt()
   cluster = new LiveCluster()
   const up = `up -n 4 --expect 4 --base-port ${await freeBasePort()} --detach`
-  const flags = `--kv --tokens ${TOKENS} --min-free-disk 1 --log-format json --log-level debug --profile calm --gossip-period 100 --min-downtime 0`
+  // A stalled agent must not be marked down, which would change the plans. A crash is still noticed.
+  const flags = `--kv --tokens ${TOKENS} --min-free-disk 1 --log-format json --log-level debug --suspicion-factor 60 --gossip-period 100 --min-downtime 0`
   await runLocal(...`${up} -- ${flags}`.split(' '))
-  await until(async () => (await callAgent(cluster.url('n1'), 'GET /v1/ring', {})).epoch !== null)
+  await until(async () => (await callAgent(cluster.url('n1'), 'GET /v1/ring', {}, PATIENT)).epoch !== null)
   await run('keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait')
   const rows = Array.from({ length: ROWS }, (_, i) => `key${i},${'x'.repeat(VALUE_BYTES)}\n`)
   writeFileSync(join(cluster.folder, 'rows.csv'), rows.join(''))
@@ -111,7 +113,7 @@ async function expectPredicted(
   change: Change,
   perform: () => Promise<Receipts | undefined>,
 ): Promise<void> {
-  const { nodes } = await callAgent(cluster.url('n1'), 'GET /v1/ring', {})
+  const { nodes } = await callAgent(cluster.url('n1'), 'GET /v1/ring', {}, PATIENT)
   const departing = change.leaving ?? change.dead
   const members = [...nodes.map(({ name }) => name), change.joining ?? []]
     .flat()
@@ -121,7 +123,7 @@ async function expectPredicted(
   const simulated = simulate(change, nodes)
   const dryRun = await perform()
   await until(async () => {
-    const ring = await callAgent(cluster.url('n1'), 'GET /v1/ring', {})
+    const ring = await callAgent(cluster.url('n1'), 'GET /v1/ring', {}, PATIENT)
     return (
       ring.nodes
         .map(({ name, state }) => `${name} ${state}`)
@@ -149,7 +151,7 @@ function sumByNode(receipts: Receipts): Record<string, number> {
 function untilPending(count: number, names: readonly string[]): Promise<void> {
   return until(async () => {
     const views = await Promise.all(
-      names.map((name) => callAgent(cluster.url(name), 'GET /v1/moves', {})),
+      names.map((name) => callAgent(cluster.url(name), 'GET /v1/moves', {}, PATIENT)),
     )
     return views.every(({ intents }) => intents.length === count)
   })
@@ -165,7 +167,7 @@ async function readPlan({ joining, leaving, dead }: Change, rack: string): Promi
   return nodes.map(({ name, receives }) => [name, receives])
 }
 
-/** A dry run has no plan while its agent mistakes a stalled node for dead. */
+/** A dry run has no plan while the change would have to wait. */
 async function readDryRun(...args: string[]): Promise<Receipts> {
   let result: unknown
   await until(async () => {
@@ -176,7 +178,7 @@ async function readDryRun(...args: string[]): Promise<Receipts> {
       '--api',
       cluster.url('n1'),
     )
-    result = JSON.parse(out)
+    result = out === '' ? undefined : JSON.parse(out)
     return v.is(DryRun, result)
   })
   return v.parse(DryRun, result).plan.copies[0].flows.map(({ to, share }) => [to, share])
