@@ -67,7 +67,9 @@ beforeAll(async () => {
   // A stalled agent must not be marked down, which would change the plans. A crash is still noticed.
   const flags = `--kv --tokens ${TOKENS} --min-free-disk 1 --log-format json --log-level debug --suspicion-factor 60 --gossip-period 100 --min-downtime 0`
   await runLocal(...`${up} -- ${flags}`.split(' '))
-  await until(async () => (await callAgent(cluster.url('n1'), 'GET /v1/ring', {}, PATIENT)).epoch !== null)
+  await until(
+    async () => (await callAgent(cluster.url('n1'), 'GET /v1/ring', {}, PATIENT)).epoch !== null,
+  )
   await run('keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait')
   const rows = Array.from({ length: ROWS }, (_, i) => `key${i},${'x'.repeat(VALUE_BYTES)}\n`)
   writeFileSync(join(cluster.folder, 'rows.csv'), rows.join(''))
