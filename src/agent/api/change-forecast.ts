@@ -37,7 +37,7 @@ export interface ChangeForecast {
   readonly advisedSteps: readonly AdvisedStep[]
   readonly warnings: readonly (ChangeRisk | DownNodeWarning)[]
   /** For the dry run of a decommission, which may take or follow several movements. */
-  readonly predictedSteps?: readonly PredictedStep[] | undefined
+  readonly predictedSteps?: readonly PredictedStep[]
 }
 
 /** The API returns this as JSON, so the field names and the code are frozen. */
@@ -74,10 +74,9 @@ export function forecastChange(
   const warnings = [...warnOfDownLeavers(changes, record.record, view), ...risks]
   const isPredicted =
     isDryRun && preview.kind === 'done' && changes.every(({ kind }) => kind === 'leave')
-  const predictedSteps = isPredicted
-    ? predictAfterPending(record, changes, pendingRequests, isAbsent)
-    : undefined
-  return { ...outcome, warnings, predictedSteps }
+  const result = isPredicted ? predictAfterPending(record, changes, pendingRequests, isAbsent) : []
+  if (Array.isArray(result)) return { ...outcome, warnings, predictedSteps: result }
+  return { preview: result, advisedSteps: addClusterFlags(result.steps, view), warnings: [] }
 }
 
 /** A node that is down can be decommissioned, but the operator may not know that it is down. */

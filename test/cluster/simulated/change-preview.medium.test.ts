@@ -96,6 +96,27 @@ test.each([
   expect(request(false).body).toMatchObject({ accepted: true, warnings })
 })
 
+test('a dry run refuses a decommission that a waiting one makes impossible', () => {
+  const { world, first, sources } = createCluster(FOUR_NODES, { dc1: 3 })
+  const request = (node: string, dry: boolean, force = false) =>
+    serveChange({ kind: 'leave', node, force, dry }, sources).body
+  configure(world, { batchWindow: '20' })
+  request('n4', false)
+  world.run(3000)
+  expect(request('n4', true)).toMatchObject({ verdict: 'done' })
+  expect(request('n3', true, true)).toMatchObject({ verdict: 'done' })
+  expect(request('n3', true)).toMatchObject({
+    verdict: 'refused',
+    plan: null,
+    steps: [{ do: 'mend' }, { argv: ['murmur', 'decommission', 'n3', '--force'] }],
+  })
+
+  request('n3', false)
+  world.run(60_000)
+  expect(getRingRecord(first).members.map(({ name }) => name)).toContain('n3')
+  expect(getRingView(first).pendingRequests).toEqual([])
+})
+
 test.each([{ node: 'n4' }, { nodes: ['n4'] }])(
   'a decommission of %j warns if the node is down, in its dry run and in its reply',
   (target) => {

@@ -182,7 +182,8 @@ test.each([FEATURE_LEVELS.exchanges - 1, FEATURE_LEVELS.exchanges])(
       .flatMap((next, i) => computeTransfers(at(placements, i), next))
 
     const pending = [createChangeRequest(join.who.hostId, ring.record.epoch, 1, join)]
-    const [step, ...later] = predictAfterPending(ring, [leave], pending, () => false) ?? []
+    const steps = predictAfterPending(ring, [leave], pending, () => false)
+    const [step, ...later] = Array.isArray(steps) ? steps : []
     const dryRun = createChangePreview(
       ring.record,
       assertDefined(step, 'a step').after,

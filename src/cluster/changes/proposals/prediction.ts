@@ -9,6 +9,8 @@ import {
   type RingChange,
 } from '../../change-request.js'
 import { EMPTY_PLANNER_INPUTS, getPlan } from '../../plan/plan.js'
+import type { DecidedRequest } from '../../plan/planner-result.js'
+import type { PlannerRejection } from '../../plan/step.js'
 import { nextCount } from '../../record/fields.js'
 import { encodeRecord, type EncodedRecord } from '../../record/record-codec.js'
 import type { HostPredicate } from '../preview/absence-checks.js'
@@ -21,34 +23,39 @@ const AFTER_GATHERING = { getFirstSeenAt: () => 0, isEphemeral: () => false, now
 
 /**
  * @param requests in the order of their arrival
- * @returns the steps in their order; undefined unless the planner accepts every request
+ * @returns the steps in their order, or the first request that the planner does not accept;
+ *   undefined if one would keep waiting
  */
 export function predictSteps(
   current: EncodedRecord,
   requests: readonly ChangeRequest[],
-): PredictedStep[] | undefined {
+): PredictedStep[] | DecidedRequest | undefined {
   const before = current.record
   const held = new Set(findHeldRequests(requests, before, AFTER_GATHERING).map(({ id }) => id))
   const proposed = requests.filter(({ id }) => !held.has(id))
   const next = getPlan(current, { ...EMPTY_PLANNER_INPUTS, requests: proposed })
   if (next.kind === 'nothing' || next.decided.length === 0) return undefined
-  if (next.decided.some(({ decision }) => decision.kind !== 'done')) return undefined
+  const rejected = next.decided.find(({ decision }) => decision.kind !== 'done')
+  if (rejected !== undefined) return rejected
   const step = { before, after: next.record }
   const started = new Set(next.decided.map(({ request }) => request.id))
   const waiting = requests.filter(({ id }) => !started.has(id))
   if (waiting.length === 0) return [step]
   const idle = encodeRecord(endMoves(next.record, []))
   const later = idle && predictSteps(idle, waiting)
-  return later && [step, ...later]
+  return Array.isArray(later) ? [step, ...later] : later
 }
 
-/** Predicts new requests together with the joins and decommissions that wait already. */
+/**
+ * Predicts new requests together with the joins and decommissions that wait already.
+ * @returns the steps, or why the planner would refuse a new request; none if it cannot tell
+ */
 export function predictAfterPending(
   current: EncodedRecord,
   changes: readonly RingChange[],
   pending: readonly ChangeRequest[],
   isAbsent: HostPredicate,
-): PredictedStep[] | undefined {
+): PredictedStep[] | PlannerRejection {
   const earlier = pending.filter(({ change }) =>
     change.kind === 'join' ? !isAbsent(change.who.hostId) : change.kind === 'leave',
   )
@@ -56,5 +63,7 @@ export function predictAfterPending(
   const added = changes.map((change) =>
     createChangeRequest(NO_AUTHOR, current.record.epoch, stamp, change),
   )
-  return predictSteps(current, [...earlier, ...added])
+  const result = predictSteps(current, [...earlier, ...added]) ?? []
+  if (Array.isArray(result)) return result
+  return result.decision.kind === 'refused' && added.includes(result.request) ? result.decision : []
 }

@@ -84,9 +84,9 @@ export function predictJoinsAndLeaves(
     createChangeRequest(NO_AUTHOR, 1, i, translation.toRingChange(change)),
   )
   const current = encodeRecord(translation.record)
-  return (current && predictSteps(current, requests))?.map(({ after }) =>
-    translation.toNamedRing(getTokenRing(endMoves(after, []))),
-  )
+  const steps = current && predictSteps(current, requests)
+  if (!Array.isArray(steps)) return undefined
+  return steps.map(({ after }) => translation.toNamedRing(getTokenRing(endMoves(after, []))))
 }
 
 /** A topology identifies its nodes by name, and a record by host ID. */
