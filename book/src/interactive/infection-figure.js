@@ -1186,7 +1186,7 @@
       if (this.faults.refuses(from.index, target.index, "datagrams")) return;
       const loss = this.faults.getLossRate(from.index, target.index, now);
       const link = this.links.getLink(from, target);
-      if (loss === 1 || link.loss === 1) return;
+      if (loss === 1 || link.loss === 1 || bytes.length > (link.datagramLimit ?? Infinity)) return;
       const sentAt = this.links.enqueue(link, from, target, size, now);
       const first = sentAt === NEVER ? NEVER : this.links.drawDatagramArrival(link, loss, sentAt);
       if (first === NEVER) return;
