@@ -269,7 +269,8 @@ const VOTER_STEPS: readonly VoterStep[] = [
 /** In a cluster, `free?` keeps most requests that a voter must reject from being sent at all. */
 const followsTable: Check = {
   promise: "the voter grants and rejects requests by the chapter's rules",
-  question: 'Is it bound to another node? Is the token above the highest that it has ever seen?',
+  question:
+    'Is it bound to another node? Which request needs a token above the highest that it has seen?',
   shipped: false,
   run: ({ file }) => {
     const { Voter } = file('lease') as Partial<typeof solution>
