@@ -15,13 +15,13 @@ import { callAgent } from '../../src/cli/client/api.js'
 import { getAgentPaths } from '../../src/cli/client/local-agents.js'
 import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
 import { decodeRecord, encodeRecord } from '../../src/cluster/record/record-codec.js'
-import { rangeFraction } from '../../src/ring/range.js'
-import { compareTokens, parseToken, type Token } from '../../src/ring/token.js'
+import { rangeContains, rangeFraction, type Range } from '../../src/ring/range.js'
+import { compareTokens, parseToken, tokenOf, type Token } from '../../src/ring/token.js'
 import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
 import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
 
 const TOKENS = 4
-const ROWS = 1000
+const KEYS = Array.from({ length: 1000 }, (_, i) => `key${i}`)
 const VALUE_BYTES = 100
 const PATIENT = { timeoutMs: TEST_TIMEOUT_MS }
 
@@ -71,7 +71,7 @@ beforeAll(async () => {
     async () => (await callAgent(cluster.url('n1'), 'GET /v1/ring', {}, PATIENT)).epoch !== null,
   )
   await run('keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait')
-  const rows = Array.from({ length: ROWS }, (_, i) => `key${i},${'x'.repeat(VALUE_BYTES)}\n`)
+  const rows = KEYS.map((key) => `${key},${'x'.repeat(VALUE_BYTES)}\n`)
   writeFileSync(join(cluster.folder, 'rows.csv'), rows.join(''))
   await run('kv', 'import', 'shop', 'rows.csv', '--level', 'ALL')
 })
@@ -263,20 +263,23 @@ async function readStreams(names: readonly string[]): Promise<Receipts> {
   const logs = names.map((name) => ({ name, events: read(name) }))
   for (const { move } of logs.flatMap(({ events }) => events)) earlierMoves.add(move)
   return logs.map(({ name, events }) => {
-    const ranges = events.flatMap((event) => (event.event === 'ring.copy' ? event.ranges : []))
+    const ranges = events.flatMap((event) =>
+      event.event === 'ring.copy' ? event.ranges.map(parseRange) : [],
+    )
     const sources = events.flatMap((event) =>
       event.event === 'ring.streamed' ? event.sources : [],
     )
-    const share = ranges.reduce((sum, range) => sum + parseShare(range), 0)
+    const share = ranges.reduce((sum, range) => sum + rangeFraction(range), 0)
     const bytes = sources.reduce((sum, source) => sum + source.bytes, 0)
-    expect(bytes).toBeGreaterThanOrEqual(0.8 * share * ROWS * VALUE_BYTES)
+    const rows = KEYS.filter((key) => ranges.some((range) => rangeContains(range, tokenOf(key))))
+    expect(bytes).toBeGreaterThanOrEqual(rows.length * VALUE_BYTES)
     return [name, share]
   })
 }
 
-function parseShare(range: string): number {
+function parseRange(range: string): Range {
   const [, left = '', right = ''] = /\((-?\d+), ?(-?\d+)\]/.exec(range) ?? []
-  return rangeFraction({ left: toToken(left), right: toToken(right) })
+  return { left: toToken(left), right: toToken(right) }
 }
 
 function toToken(text: string): Token {
