@@ -18,7 +18,7 @@ export type DrillEpisode = (typeof DRILL_EPISODES)[number]
 export interface DrillRound {
   readonly fault?: ReplicaFault
   /** The movement that is requested while the fault lasts. */
-  readonly movement: Move['kind']
+  readonly movement: Exclude<Move['kind'], 'exchange'>
   /** The factor that an `alter` sets; by default one more than the scenario's. */
   readonly replicationFactor?: number
   /** Whether another replica is down at first. One always is before a removal or a replacement. */
