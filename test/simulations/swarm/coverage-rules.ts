@@ -19,6 +19,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
   'They report to operators through the API, and decide nothing': [
     'cluster/changes/preview/dry-run.ts',
     'cluster/changes/preview/keyspace-sizes.ts',
+    'cluster/changes/proposals/prediction.ts',
     'reports/findings/lock-findings.ts',
     'reports/findings/security-findings.ts',
     'reports/repair-metadata.ts',
