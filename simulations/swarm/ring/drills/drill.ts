@@ -20,7 +20,7 @@ import { checkReportsAreTrue } from './link-episodes.js'
 import { checkHungStore } from './hung-store.js'
 import { Probes } from './probes.js'
 import { imposeFault } from './replica-faults.js'
-import { checkRepairStatus, checkSnapshotAt } from './row-checks.js'
+import { checkRepairStatus, checkSnapshotAt, isLostWriteMissing } from './row-checks.js'
 import { checkStopSafety, checkStopsInHealthyRing } from './stop-checks.js'
 import { checkUnreachableStore } from './unreachable-store.js'
 
@@ -133,6 +133,11 @@ class DrillRun {
   private async checkVerdicts(subject: VirtualHost): Promise<void> {
     const { cluster, random } = this
     await cluster.advance(GOSSIP_SPREAD_MS)
+    // Only the subject knew that it had lost hints. Once it has left, no report can name the replicas
+    // that lack those writes, so repair must deliver them in its usual time.
+    const hasLeft = cluster.checks.newest?.banned.some(({ hostId }) => hostId === subject.hostId)
+    if (hasLeft === true && isLostWriteMissing(cluster))
+      await cluster.waitFor(() => !isLostWriteMissing(cluster), COMPLETION_TIMEOUT_MS)
     if (!cluster.checks.isEphemeral) {
       cluster.checks.combinations.record('repair')
       checkRepairStatus(cluster)

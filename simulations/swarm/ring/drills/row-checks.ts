@@ -7,6 +7,7 @@ import { listLackingReplicas } from '../checkers/lost-log-checks.js'
 import type { RingCluster } from '../ring-cluster.js'
 import { getRepairStatus } from './agent-verdicts.js'
 import { findFutureRowExemption } from './drill-exemptions.js'
+import { LOST_KEY_PREFIX } from './replica-faults.js'
 
 /** A snapshot that takes longer is checked whenever it ends. */
 const SNAPSHOT_WAIT_MS: Millis = 5000
@@ -28,6 +29,19 @@ export function checkRepairStatus(cluster: RingCluster): void {
     const provedTo = keyspaces[0]?.provedTo ?? 0
     report('reports a time as repaired', findMissingWrite(cluster, world.hosts, provedTo, now))
   }
+}
+
+/** Whether a replica lacks a write whose hint was lost, and which repair can deliver by now. */
+export function isLostWriteMissing({ world, checks, members }: RingCluster): boolean {
+  const now = members[0]?.node?.time(world.now) ?? 0
+  const keys = [...checks.history.keys].filter((key) => key.startsWith(LOST_KEY_PREFIX))
+  return keys.some((key) => {
+    const version = checks.history.listAckedVersions(key).at(-1)
+    if (version === undefined) return false
+    return listLackingReplicas(checks, [key, version]).some(
+      (replica) => findFutureRowExemption(checks, { replica, key, version }, now) === undefined,
+    )
+  })
 }
 
 /** Describes a host that lacks a write of its ranges, acknowledged with a timestamp before `time`. */
