@@ -19,7 +19,7 @@ test('start writes a skeleton that compiles and fails its checks, and never over
   expect(checked.status).toBe(1)
   // The example module's messages satisfy the checks for false positives and for determinism.
   const results = checked.stdout.match(/(?<=^ {2})(ok|FAIL)/gm)
-  expect(results).toEqual(['FAIL', 'ok', 'FAIL', 'FAIL', 'FAIL', 'ok'])
+  expect(results).toEqual(['FAIL', 'ok', 'FAIL', 'FAIL', 'FAIL', 'FAIL', 'ok'])
 
   writeFileSync(checkout.path('swim.ts'), '// edited')
   expect(checkout.runMine('start', '18').status).toBe(2)
