@@ -91,9 +91,12 @@ function cancelAt(index: number) {
   }
 }
 
+/** Lets a moment pass afterwards, because only their IDs order the requests of one instant. */
 function submitAt(index: number, change: RingChange) {
-  return ({ world, hosts }: BootstrappedCluster): void =>
+  return ({ world, hosts }: BootstrappedCluster): void => {
     submitChange(world, nth(hosts, index), change)
+    world.run(10)
+  }
 }
 
 const createKeyspaceChange = (replicas: number): RingChange => {
