@@ -42,7 +42,7 @@ const DOWNTIME_MS: Millis = 4000
 const CRASH: RingStep = { at: 0, action: { kind: 'crash', nodes: ['n4'] } }
 /** The hung disk keeps the movement from completing. A cancel does nothing before it has begun. */
 const CANCELLATION: readonly RingStep[] = [
-  { at: 0, action: { kind: 'disk hang', nodes: ['n4'], span: 3000 } },
+  { at: 0, action: { kind: 'disk hang', nodes: ['n4'], span: 6000 } },
   ...[1500, 2000, 2500].map((at) => requestAt(at, { kind: 'cancel' })),
 ]
 
