@@ -189,7 +189,9 @@ async function checkStop(
   const ofWritableRows = failed.filter(
     (request) => !errorsBefore.has(describeRequest({ ...request, kind: 'write' })),
   )
-  const causedByStop = await selectCausedByStop(cluster, probes, ofWritableRows)
+  const recovered = await selectCausedByStop(cluster, probes, ofWritableRows)
+  const causedByStop =
+    avoided.length > 0 ? await selectFailingAgain(cluster, probes, recovered, hosts) : recovered
 
   const failures = causedByStop.slice(0, 1).map(describeRequest)
   if (losesLocks) failures.push('a lock')
@@ -213,4 +215,24 @@ async function selectCausedByStop(
   await cluster.advance(GOSSIP_SPREAD_MS)
   const stillFailing = await probes.send(failed)
   return failed.filter((request) => !stillFailing.includes(request))
+}
+
+/**
+ * Returns the requests that fail again when the same nodes stop once more. Beside a faulty node, one
+ * failure can be chance: a large response to another request may have stalled their connection.
+ * The fault still lasts, so a quorum that needs the stopped nodes fails every time.
+ */
+async function selectFailingAgain(
+  cluster: RingCluster,
+  probes: Probes,
+  requests: readonly RowRequest[],
+  hosts: readonly VirtualHost[],
+): Promise<RowRequest[]> {
+  if (requests.length === 0 || !cluster.isServing) return [...requests]
+  for (const host of hosts) cluster.world.crash(host)
+  await cluster.advance(GOSSIP_SPREAD_MS)
+  const failed = await probes.send(requests)
+  for (const host of hosts) cluster.startHost(host)
+  await cluster.waitFor(() => cluster.isServing, RESTART_TIMEOUT_MS)
+  return failed
 }
