@@ -77,12 +77,12 @@ function buildRecords({ kind, nodeCount, batchSize, replicationFactor, path }: B
   const joiners: string[] = { join: batch, leave: [], exchange: names.slice(-batchSize) }[kind]
   const leavers = kind === 'join' ? [] : batch
   const level = kind === 'exchange' ? FEATURE_LEVELS.exchanges : BATCHING_LEVEL
-  const founders = names.filter((name) => !joiners.includes(name))
-  const founded = createFirstRecord(
-    founders.map((name) => createJoiningNode(name, 1, level)),
+  const initialMembers = names.filter((name) => !joiners.includes(name))
+  const bootstrapped = createFirstRecord(
+    initialMembers.map((name) => createJoiningNode(name, 1, level)),
     0,
   )
-  const first = placeTokens(withKeyspace(founded, replicationFactor))
+  const first = placeTokens(withKeyspace(bootstrapped, replicationFactor))
   const started = applyChanges(first, [
     ...joiners.map((name) => ({ kind: 'join', who: createJoiningNode(name, 1, level) }) as const),
     ...leavers.map((name) => ({ kind: 'leave', hostId: hostIdFor(name), force: true }) as const),

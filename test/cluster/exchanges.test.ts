@@ -27,8 +27,8 @@ const FIVE = [...THREE, 'n4', 'n5']
 const THREE_RACKS = ['n1@a', 'n2@b', 'n3@c']
 
 function createRing(specs: readonly string[], level: number = LEVEL): EncodedRecord {
-  const founders = specs.map((spec) => createJoiningNode(spec, 8, level))
-  return withKeyspace(createFirstRecord(founders, 0))
+  const initialMembers = specs.map((spec) => createJoiningNode(spec, 8, level))
+  return withKeyspace(createFirstRecord(initialMembers, 0))
 }
 
 function join(spec: string, tokens = 8): RingChange {
@@ -110,8 +110,10 @@ test.each<[string, RingChange[]]>([
   ['of a tie-breaker', [join('n8'), leave('n7')]],
   ['in another datacenter', [leave('n5'), join('n8@dc2/rack1')]],
 ])('a decommission %s does not wait for a join', (_, changes) => {
-  const founders = [...FIVE, 'n6@dc2/rack1'].map((spec) => createJoiningNode(spec, 8, LEVEL))
-  const ring = withKeyspace(createFirstRecord([...founders, createJoiningNode('n7', 0, LEVEL)], 0))
+  const initialMembers = [...FIVE, 'n6@dc2/rack1'].map((spec) => createJoiningNode(spec, 8, LEVEL))
+  const ring = withKeyspace(
+    createFirstRecord([...initialMembers, createJoiningNode('n7', 0, LEVEL)], 0),
+  )
   const plan = planChanges(ring, changes)
   expect(listOutcomes(ring, changes)).toContain('leave.started')
   expect(plan.kind === 'next' && plan.record.moves.map(({ kind }) => kind)).not.toContain(

@@ -67,10 +67,10 @@ export function drawMixedChange(random: Random, mix: Mix, level: number): MixedC
 
 /** Runs the requests to their end. Returns the data moved over the minimum, and the imbalance. */
 export function measureMixedChange({ members, grown, joiners, leavers }: MixedChange) {
-  const founded = withKeyspace(createFirstRecord(members.slice(0, members.length - grown), 0))
+  const bootstrapped = withKeyspace(createFirstRecord(members.slice(0, members.length - grown), 0))
   const before = members
     .slice(members.length - grown)
-    .reduce((ring, who) => finishMoves(applyChanges(ring, [{ kind: 'join', who }])), founded)
+    .reduce((ring, who) => finishMoves(applyChanges(ring, [{ kind: 'join', who }])), bootstrapped)
   let pending: RingChange[] = [
     ...joiners.map((who) => ({ kind: 'join', who }) as const),
     ...leavers.map(({ hostId }) => ({ kind: 'leave', hostId, force: false }) as const),
