@@ -12,6 +12,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import * as v from 'valibot'
+import { machineClock } from '../../src/agent/system/clock.js'
 import { Condition } from '../../src/agent/system/deferred.js'
 import { at } from '../../src/base/assert.js'
 import { computeShard } from '../../src/features/sharding/agent/shard-assignment.js'
@@ -64,7 +65,7 @@ class Deployment {
   private isLoaded = true
   /** The time until which the clients hurry. Notified when it is set. */
   private hurryUntil = 0
-  private readonly hurried = new Condition()
+  private readonly hurried = new Condition(machineClock)
 
   constructor(way: string) {
     this.way = way

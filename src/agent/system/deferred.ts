@@ -1,6 +1,7 @@
 /** Externally settled promises, timeouts and a condition variable. */
 import type { Millis } from '../../base/machine.js'
-import { withTimeout } from '../../base/timers.js'
+import { StopSignal, withTimeout, type ServiceClock } from '../../base/timers.js'
+import { onAbort } from '../../client/when-aborted.js'
 import { startTimer } from './clock.js'
 
 /**
@@ -29,13 +30,31 @@ export function within<T>(promise: Promise<T>, timeoutMs: number): Promise<T | u
   return withTimeout(promise, timeoutMs, startTimer)
 }
 
+/** Resolves after the delay, or as soon as the signal aborts. */
+export async function sleepUnlessAborted(
+  clock: ServiceClock,
+  delayMs: Millis,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  if (signal?.aborted === true) return
+  const aborted = new StopSignal()
+  const unsubscribe = signal && onAbort(signal, () => aborted.stop())
+  await clock.sleep(delayMs, aborted)
+  unsubscribe?.()
+}
+
 /**
  * A condition variable: `notify` wakes all current waiters. A waiter that times out is removed,
  * unlike with `Promise.race` on a long-lived promise, which leaks until that settles.
  */
 export class Condition {
+  private readonly clock: ServiceClock
   /** Bounded by the callers of `wait`. */
   private readonly waiters = new Set<Deferred<undefined>>()
+
+  constructor(clock: ServiceClock) {
+    this.clock = clock
+  }
 
   notify(): void {
     for (const each of this.waiters) each.resolve(undefined)
@@ -46,7 +65,9 @@ export class Condition {
     const { waiters } = this
     const notified = deferred<undefined>()
     waiters.add(notified)
-    await (timeoutMs === undefined ? notified.promise : within(notified.promise, timeoutMs))
+    await (timeoutMs === undefined
+      ? notified.promise
+      : withTimeout(notified.promise, timeoutMs, this.clock.after))
     waiters.delete(notified)
   }
 }

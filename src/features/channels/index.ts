@@ -49,6 +49,7 @@ function openChannels(host: Host): ChannelsState {
   const getChannels = (): Channels =>
     (channels ??= new Channels({
       scope,
+      clock: host.clock,
       get hostId() {
         return node.self
       },

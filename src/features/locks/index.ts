@@ -2,7 +2,6 @@
 import { warnApplication } from '../../agent/events/application-warning.js'
 import { silentLog } from '../../agent/events/log.js'
 import type { Feature, FeatureState, Host } from '../../agent/feature.js'
-import { monotonic, wallTime } from '../../agent/system/clock.js'
 import { describeValue } from '../../base/describe-value.js'
 import { isLockEvent, type LockEvent } from '../../locks/lock-event.js'
 import { createFinding } from '../../reports/finding.js'
@@ -80,15 +79,16 @@ export const feature: Feature<LocksState> = {
 }
 
 function openLocks(host: Host): LocksState {
-  const { node, findings, scope } = host
+  const { node, findings, scope, clock } = host
   const locks = new AgentLocks({
     scope,
+    clock,
     command: (command) => host.command(command),
     heldUntil: () => node.locksHeldUntil,
     record: () => node.namedRecord?.record,
     explainNotJoined: () => host.explainNoRing(),
     explainGracePeriod: () =>
-      collectSelfReportedFindings(node.view(monotonic())).find(
+      collectSelfReportedFindings(node.view(clock.now())).find(
         ({ code }) => code === 'locks.resting',
       ),
     findVoterShortage: () => findVoterShortage(node),
@@ -117,7 +117,10 @@ function openLocks(host: Host): LocksState {
       return event.left === 0
         ? findings.clear('locks.resting')
         : findings.report(
-            createFinding('locks.resting', { resetAt: wallTime(), until: wallTime() + event.left }),
+            createFinding('locks.resting', {
+              resetAt: clock.wall(),
+              until: clock.wall() + event.left,
+            }),
           )
     if ('claim' in event)
       voterWatch ??= new VoterWatch(scope, node, (shortage) =>

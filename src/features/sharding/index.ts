@@ -1,7 +1,6 @@
 /** Shard groups, in which each key has at most one owner among an application's instances. */
 import { warnApplication } from '../../agent/events/application-warning.js'
 import type { Feature, FeatureState, Host } from '../../agent/feature.js'
-import { monotonic } from '../../agent/system/clock.js'
 import type { Millis } from '../../base/machine.js'
 import { WORK_STOP_MS } from '../../cluster/lock-durations.js'
 import { feature as channelsFeature } from '../channels/index.js'
@@ -34,7 +33,7 @@ export const feature: Feature<ShardingState> = {
     /** Hands the shards to other instances, once the application's work on them has ended. */
     const handOver = async (deadline: Millis): Promise<void> => groups?.close(deadline)
     // A stop that does not drain must not wait for the application, whose locks are lost.
-    host.scope.defer(() => void handOver(monotonic() + WORK_STOP_MS))
+    host.scope.defer(() => void handOver(host.clock.now() + WORK_STOP_MS))
     const facade: ShardingFacade = {
       // Report invalid calls by rejecting the promise, not by throwing.
       share: (group, options) =>
@@ -65,6 +64,7 @@ function createShareHost(host: Host): ShareHost {
   const { node, address, owners, sources } = host
   return {
     scope: host.scope,
+    clock: host.clock,
     get hostId() {
       return node.self
     },
@@ -76,7 +76,7 @@ function createShareHost(host: Host): ShareHost {
     endpoint: (hostId) => owners.findNode(hostId),
     getMetadata: (key) => node.getMetadata(key),
     publish: (key, value) => host.publish(key, value),
-    time: () => Math.round(node.time(monotonic())),
+    time: () => Math.round(node.time(host.clock.now())),
     subscribe: (listener) => host.subscribe(listener),
     warn: (cause, text) => warnApplication(host.log, cause, text),
   }

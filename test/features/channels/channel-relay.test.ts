@@ -43,6 +43,7 @@ class Network {
 
   openChannel(hostId: string, options: ChannelOptions = {}) {
     const channels = new Channels({
+      clock: machineClock,
       scope: new Scope(machineClock, () => undefined),
       hostId,
       rpc: this.connect(hostId),

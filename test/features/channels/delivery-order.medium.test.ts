@@ -117,6 +117,7 @@ class Cluster {
     const { generation } = this
     return new Channels({
       scope: new Scope(machineClock, () => undefined),
+      clock: machineClock,
       hostId,
       rpc: this.startRpc(hostId),
       endpoint: () => undefined,
@@ -252,7 +253,7 @@ test('a host that returns long after it has vanished gets messages at once', () 
 
 test('a sender is forgotten only when it is no member and its messages cannot arrive any more', () =>
   withFakeTimers(() => {
-    const order = new DeliveryOrder()
+    const order = new DeliveryOrder(machineClock)
     const admitsLateMessages = (): boolean[] => {
       order.forgetSenders((from) => from === 'gone')
       return ['member', 'gone'].map((from) => order.admit(from, 1, 1))

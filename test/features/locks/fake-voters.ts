@@ -4,6 +4,7 @@
 import type { LockCommand, LockEvent, AcquireWaitReason } from '../../../src/locks/lock-event.js'
 import type { Holder } from '../../../src/locks/lock.js'
 import type { LockHost } from '../../../src/features/locks/agent/locks.js'
+import { machineClock } from '../../../src/agent/system/clock.js'
 import { createTestScope } from '../../agent/test-scope.js'
 
 export const fakeHolder: Holder = {
@@ -14,6 +15,7 @@ export const fakeHolder: Holder = {
 
 export class FakeVoters implements LockHost {
   readonly scope = createTestScope()
+  readonly clock = machineClock
   readonly commands: LockCommand[] = []
   readonly warnings: string[] = []
   /** If set, no lock is granted, for this reason. */

@@ -16,6 +16,7 @@ import type { Share, ShareOptions } from '../../../src/features/sharding/agent/s
 import { SharedGroups } from '../../../src/features/sharding/agent/group-manager.js'
 import { ApplicationRpc } from '../../../src/features/channels/agent/application-rpc.js'
 import { Ring } from '../../../src/ring/ring.js'
+import { machineClock } from '../../../src/agent/system/clock.js'
 import { createTestScope } from '../../agent/test-scope.js'
 
 const TOKENS_PER_NODE = 16
@@ -91,6 +92,7 @@ export class FakeShardCluster {
     })
     const shares = new SharedGroups({
       scope,
+      clock: machineClock,
       hostId,
       address: hostId,
       locks: { lock: (name, options) => this.lock(hostId, name, options) },

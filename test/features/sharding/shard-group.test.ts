@@ -2,9 +2,9 @@
 import { expect, jest, test } from '@jest/globals'
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import { assertDefined } from '../../../src/base/assert.js'
+import { monotonic } from '../../../src/agent/system/clock.js'
 import { RpcError } from '../../../src/base/rpc.js'
 import { WORK_STOP_MS } from '../../../src/cluster/lock-durations.js'
-import { monotonic } from '../../../src/agent/system/clock.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { LockError } from '../../../src/features/locks/agent/lock-error.js'
 import { forwardToOwner } from '../../../src/features/sharding/agent/forwarding.js'
@@ -529,6 +529,7 @@ test('a request that may have been executed is retried only if it is repeatable'
   const createScriptedOwner = (...script: readonly (ShareReply | RpcError)[]) => {
     const remaining = [...script]
     return {
+      now: monotonic,
       backOff: pause,
       findOwner: () => 'a',
       send: () => {
@@ -555,6 +556,7 @@ test('a request that may have been executed is retried only if it is repeatable'
   const noOwner = {
     findOwner: () => undefined,
     send: () => Promise.reject(unreachable),
+    now: monotonic,
     backOff: pause,
   }
   await expect(forwardToOwner(noOwner, { wait: 30 })).rejects.toMatchObject({ code: 'share.late' })
@@ -577,6 +579,7 @@ test('a wait of NaN falls back to the default timeout with a warning', async () 
   const noOwner = {
     findOwner: () => undefined,
     send: () => Promise.reject(new Error('nobody')),
+    now: monotonic,
     backOff: pause,
   }
   const outcome = await forwardToOwner(noOwner, { wait: NaN }).catch((error: unknown) => error)

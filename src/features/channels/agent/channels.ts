@@ -42,6 +42,7 @@ import { ChannelError, type ChannelErrorCode } from './channel-error.js'
 import { ChannelRouter, type ChannelRouterDeps } from './channel-relay.js'
 import { DeliveryOrder, FIRST_MESSAGE_ID } from './delivery-order.js'
 import type { ApplicationRpc } from './application-rpc.js'
+import type { AgentClock } from '../../../agent/system/clock.js'
 import type { Scope, Timer } from '../../../agent/system/scope.js'
 
 /** The application's callbacks for a channel. */
@@ -104,6 +105,7 @@ export interface ProgramChannel extends Disposable {
 
 export interface ChannelsDeps extends ChannelRouterDeps {
   readonly scope: Scope
+  readonly clock: AgentClock
   readonly rpc: Pick<ApplicationRpc, 'ask' | 'serve'>
   endpoint(hostId: HostId): ProgramNode | undefined
   /** Returns the value of a metadata key for every live member, including this agent. */
@@ -155,7 +157,7 @@ export class Channels implements Pick<Service, 'answer'> {
   /** A cache, or undefined after a membership change. Bounded by the cluster's members. */
   private peers: readonly PeerInstance[] | undefined
   private readonly router: ChannelRouter
-  private readonly order = new DeliveryOrder()
+  private readonly order: DeliveryOrder
   private readonly refreshTimer: Timer
   private nextMessageId = FIRST_MESSAGE_ID
   private ownUrl = ''
@@ -163,6 +165,7 @@ export class Channels implements Pick<Service, 'answer'> {
   constructor(deps: ChannelsDeps) {
     this.deps = deps
     this.router = new ChannelRouter(deps)
+    this.order = new DeliveryOrder(deps.clock)
     this.refreshTimer = deps.scope.timer(() => this.refresh())
     deps.subscribe(({ event }) => {
       if (event.startsWith('member.')) this.scheduleRefresh()

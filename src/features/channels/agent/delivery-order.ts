@@ -6,7 +6,7 @@
  * Messages are ordered by the sender's generation, and then by their ID.
  */
 import type { Millis } from '../../../base/machine.js'
-import { machineClock, wallTime } from '../../../agent/system/clock.js'
+import type { AgentClock } from '../../../agent/system/clock.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { isOlderGeneration } from '../../../gossip/table/generation.js'
 
@@ -28,8 +28,13 @@ interface SenderPosition {
 }
 
 export class DeliveryOrder {
+  private readonly clock: AgentClock
   /** By sender. Bounded by the members and the recent senders, through `forgetSenders`. */
   private readonly positions = new Map<HostId, SenderPosition>()
+
+  constructor(clock: AgentClock) {
+    this.clock = clock
+  }
 
   /**
    * Records a message, unless a later one has arrived.
@@ -60,7 +65,7 @@ export class DeliveryOrder {
 
   /** Forgets the senders that are no members, once none of their messages can still arrive. */
   forgetSenders(isUnknown: (hostId: HostId) => boolean): void {
-    const cutoff = machineClock.now() - MAX_MESSAGE_DELAY_MS
+    const cutoff = this.clock.now() - MAX_MESSAGE_DELAY_MS
     for (const [from, { heardAt }] of this.positions)
       if (heardAt < cutoff && isUnknown(from)) this.positions.delete(from)
   }
@@ -68,11 +73,11 @@ export class DeliveryOrder {
   /** Returns the sender's position, which starts over if the generation is a later one. */
   private advanceTo(from: HostId, generation: number): SenderPosition {
     let position = this.positions.get(from)
-    if (position === undefined || isOlderGeneration(position, { generation }, wallTime())) {
+    if (position === undefined || isOlderGeneration(position, { generation }, this.clock.wall())) {
       position = { generation, lastId: 0, lastStatedId: 0, heardAt: 0 }
       this.positions.set(from, position)
     }
-    if (position.generation === generation) position.heardAt = machineClock.now()
+    if (position.generation === generation) position.heardAt = this.clock.now()
     return position
   }
 }

@@ -1,9 +1,9 @@
 /** Leader election: acquires a lock repeatedly, and runs a function while holding it. */
 import type { Millis } from '../../../base/machine.js'
 import { anySignal } from '../../../client/any-signal.js'
-import { abortableSleep, onAbort } from '../../../client/when-aborted.js'
+import { onAbort } from '../../../client/when-aborted.js'
 import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
-import { deferred } from '../../../agent/system/deferred.js'
+import { deferred, sleepUnlessAborted } from '../../../agent/system/deferred.js'
 import { NO_WAIT } from '../../../agent/system/scope.js'
 import { LockError } from './lock-error.js'
 import type { LockOptions, AgentLocks, LockHost } from './locks.js'
@@ -39,7 +39,7 @@ export async function lead(
     if (lock === 'stopped') return
     if (lock === 'retry') continue
     if (await runTerm(locks.host, lock, run, signal))
-      await abortableSleep(CAMPAIGN_PAUSE_MS, signal)
+      await sleepUnlessAborted(locks.host.clock, CAMPAIGN_PAUSE_MS, signal)
   }
 }
 

@@ -1,8 +1,8 @@
 /** A granted lock, as the application sees it: its fencing token, abort signal and release. */
 import type { Millis } from '../../../base/machine.js'
+import { withTimeout, type ServiceClock } from '../../../base/timers.js'
 import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
-import { monotonic } from '../../../agent/system/clock.js'
-import { deferred, within } from '../../../agent/system/deferred.js'
+import { deferred } from '../../../agent/system/deferred.js'
 import { LockError } from './lock-error.js'
 
 /**
@@ -50,6 +50,7 @@ export const RELEASE_TIMEOUT_MS: Millis = 2000
 
 /** The agent's lease, under which all its locks are held. */
 export interface LeaseView {
+  readonly clock: ServiceClock
   /** When this agent's lease expires unless it is renewed, or when it expired. */
   heldUntil(): Millis
 }
@@ -89,14 +90,18 @@ export class LockHandle implements GrantedLock {
   }
 
   remainingMs(): Millis {
-    return (this.lostAt ?? this.lease.heldUntil()) + WORK_STOP_MS - monotonic()
+    return (this.lostAt ?? this.lease.heldUntil()) + WORK_STOP_MS - this.lease.clock.now()
   }
 
   async release(): Promise<void> {
     if (this.releasing === undefined) {
       this.abort(() => new LockError('lock.closed', `The lock ${this.name} was released.`))
       this.lostAt = -Infinity
-      this.releasing = within(this.released.promise, RELEASE_TIMEOUT_MS)
+      this.releasing = withTimeout(
+        this.released.promise,
+        RELEASE_TIMEOUT_MS,
+        this.lease.clock.after,
+      )
       this.onRelease()
     }
     await this.releasing

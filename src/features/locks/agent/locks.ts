@@ -5,13 +5,14 @@
  */
 import type { Millis } from '../../../base/machine.js'
 import { describeValue } from '../../../base/describe-value.js'
+import { withTimeout } from '../../../base/timers.js'
 import { utf8Length } from '../../../base/utf8.js'
 import type { AcquireRequest, LockCommand, LockEvent } from '../../../locks/lock-event.js'
 import { MAX_LOCK_NOTE_BYTES, findLockNameProblem } from '../../../locks/lock.js'
 import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
 import { onAbort } from '../../../client/when-aborted.js'
 import { callListenerSafely } from '../../../agent/events/journal.js'
-import { deferred, within, type Deferred } from '../../../agent/system/deferred.js'
+import { deferred, type Deferred } from '../../../agent/system/deferred.js'
 import {
   LockError,
   createLostLockError,
@@ -339,13 +340,14 @@ export class AgentLocks {
    * and then releases the rest.
    */
   async shutDown(): Promise<void> {
+    const { after } = this.host.clock
     this.abortAll()
-    if (this.held.size > 0) await within(this.allReleased.promise, WORK_STOP_MS)
+    if (this.held.size > 0) await withTimeout(this.allReleased.promise, WORK_STOP_MS, after)
     // Release each lock explicitly: the voters acknowledge a release, but not the end of a session.
     for (const lock of this.held) void lock.release()
     this.flush()
     const releases = [...this.calls.values()].flatMap(({ lock }) => lock?.released.promise ?? [])
-    await within(Promise.all(releases), RELEASE_TIMEOUT_MS)
+    await withTimeout(Promise.all(releases), RELEASE_TIMEOUT_MS, after)
     if (this.lastRequestId > 0) this.host.command({ kind: 'lock.end' })
   }
 

@@ -6,7 +6,6 @@
 import type { Millis } from '../../../base/machine.js'
 import { RpcError } from '../../../base/rpc.js'
 import type { HostId } from '../../../gossip/identity.js'
-import { monotonic } from '../../../agent/system/clock.js'
 import { warnOnce } from '../../../base/warn-once.js'
 import type { ShareReply } from './share-messages.js'
 import { ShareError } from './share-error.js'
@@ -38,6 +37,7 @@ const MAX_BACKOFF_MS: Millis = 500
 
 /** How to reach the owner of one shard. */
 interface ShardRoute {
+  now(): Millis
   /** Returns the node that is assigned the shard according to the local view. */
   findOwner(): HostId | undefined
   /** @throws {RpcError} if no complete response was received */
@@ -51,7 +51,7 @@ export async function forwardToOwner(
   route: ShardRoute,
   { wait = DEFAULT_REQUEST_TIMEOUT_MS, repeatable = false }: AskOptions,
 ): Promise<Uint8Array> {
-  const deadline = monotonic() + wait
+  const deadline = route.now() + wait
   if (Number.isNaN(deadline)) {
     warnOnce(
       'wait',
@@ -66,7 +66,7 @@ export async function forwardToOwner(
   let redirectedTo: HostId | undefined
   let previousOwner = route.findOwner()
   for (let backoffMs = MIN_BACKOFF_MS; ; backoffMs = Math.min(backoffMs * 2, MAX_BACKOFF_MS)) {
-    const remainingMs = deadline - monotonic()
+    const remainingMs = deadline - route.now()
     if (remainingMs <= 0)
       throw new ShareError('share.late', `No shard owner responded within ${wait} ms.`)
     const owner = route.findOwner()

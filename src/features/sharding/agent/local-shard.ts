@@ -9,10 +9,14 @@
  * failed. The callback cannot be cancelled, so only the fencing token stops its late writes.
  */
 import type { Millis } from '../../../base/machine.js'
+import type { ServiceClock } from '../../../base/timers.js'
 import { anySignal } from '../../../client/any-signal.js'
-import { monotonic } from '../../../agent/system/clock.js'
-import { Condition, deferred, type Deferred } from '../../../agent/system/deferred.js'
-import { abortableSleep } from '../../../client/when-aborted.js'
+import {
+  Condition,
+  deferred,
+  sleepUnlessAborted,
+  type Deferred,
+} from '../../../agent/system/deferred.js'
 import { errorMessage } from '../../../base/error-details.js'
 import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
 import { CALLBACK_TIMEOUT_MS } from '../../locks/agent/lead.js'
@@ -60,6 +64,7 @@ export const START_TIMEOUT_MS: Millis = 300_000
 export class LocalShard {
   private readonly index: number
   private readonly callbacks: ShardCallbacks
+  private readonly clock: ServiceClock
   /** Set while the shard is assigned to this instance, and aborted when the assignment ends. */
   private assignment: AbortController | undefined
   /** Pending while the shard is assigned to this instance or is being released. */
@@ -69,15 +74,17 @@ export class LocalShard {
   /** Requests that the application is currently handling; bounded by the requesters. */
   private readonly inFlight = new Set<Deferred<ShareReply>>()
   /** Notified when the shard starts or stops serving, is unassigned or lost, or a callback returns. */
-  private readonly stateChanged = new Condition()
+  private readonly stateChanged: Condition
   /** When the agent's shutdown stops waiting for callbacks. */
   private shutdownDeadline: Millis = Infinity
   /** Why the application's last `start` failed, as a sentence. */
   failure: string | undefined
 
-  constructor(shard: number, callbacks: ShardCallbacks) {
+  constructor(shard: number, callbacks: ShardCallbacks, clock: ServiceClock) {
     this.index = shard
     this.callbacks = callbacks
+    this.clock = clock
+    this.stateChanged = new Condition(clock)
   }
 
   /** Whether this instance owns the shard and serves its requests. */
@@ -115,11 +122,11 @@ export class LocalShard {
     maxWaitMs: Millis,
     run: () => Promise<ShareReply>,
   ): Promise<ShareReply | undefined> {
-    const deadline = monotonic() + maxWaitMs
+    const deadline = this.clock.now() + maxWaitMs
     for (
       let remainingMs = maxWaitMs;
       !this.isOwned && this.isAssigned && remainingMs > 0;
-      remainingMs = deadline - monotonic()
+      remainingMs = deadline - this.clock.now()
     )
       await this.stateChanged.wait(remainingMs)
     const lock = this.servingLock
@@ -151,11 +158,11 @@ export class LocalShard {
     )
     if (!started) {
       await lock.release()
-      return abortableSleep(SHARD_RETRY_DELAY_MS, unassigned)
+      return sleepUnlessAborted(this.clock, SHARD_RETRY_DELAY_MS, unassigned)
     }
     this.failure = undefined
     await this.serve(lock, signal)
-    const servedUntil = monotonic()
+    const servedUntil = this.clock.now()
     await this.finishRequests(servedUntil, lock.signal)
     if (lock.remainingMs() > 0)
       await this.runCallback('stop', () => this.callbacks.stop(this.index))
@@ -179,7 +186,7 @@ export class LocalShard {
       const text = `a shard is waiting for its lock: ${errorMessage(error)} ${next}`
       // The agent reports a missing ring separately.
       if (code !== 'lock.closed' && code !== 'lock.ring') this.callbacks.warn(code, text.trimEnd())
-      await abortableSleep(SHARD_RETRY_DELAY_MS, unassigned)
+      await sleepUnlessAborted(this.clock, SHARD_RETRY_DELAY_MS, unassigned)
       return undefined
     }
   }
@@ -208,7 +215,7 @@ export class LocalShard {
     for (const pendingReply of this.inFlight) pendingReply.resolve(UNKNOWN_OUTCOME_REPLY)
     if (isInTime) return
     this.inFlight.clear()
-    this.warn('answer', 'abandoned', `${describeWait(servedUntil)}, so the handover goes on.`)
+    this.warn('answer', 'abandoned', `${this.describeWait(servedUntil)}, so the handover goes on.`)
   }
 
   /**
@@ -220,7 +227,7 @@ export class LocalShard {
     run: () => unknown,
     getTimeout = (): Millis => CALLBACK_TIMEOUT_MS,
   ): Promise<boolean> {
-    const calledAt = monotonic()
+    const calledAt = this.clock.now()
     const call: { outcome?: 'returned' | { readonly error: unknown } } = {}
     const settle = (outcome: NonNullable<typeof call.outcome>): void => {
       call.outcome = outcome
@@ -232,15 +239,19 @@ export class LocalShard {
     )
     const isSettled = (): boolean => call.outcome !== undefined
     const isPrompt = await this.waitUntil(isSettled, () => calledAt + SLOW_CALLBACK_MS)
-    if (!isPrompt && monotonic() < this.shutdownDeadline)
-      this.warn(name, 'slow', `${describeWait(calledAt)}. Until it does, the shard is not served.`)
+    if (!isPrompt && this.clock.now() < this.shutdownDeadline)
+      this.warn(
+        name,
+        'slow',
+        `${this.describeWait(calledAt)}. Until it does, the shard is not served.`,
+      )
     await this.waitUntil(isSettled, () => calledAt + getTimeout())
     const { outcome } = call
     if (outcome === undefined)
       this.warn(
         name,
         'abandoned',
-        `${describeWait(calledAt)}, so the shard is released without it.`,
+        `${this.describeWait(calledAt)}, so the shard is released without it.`,
       )
     else if (outcome !== 'returned')
       this.warn(name, 'failed', `failed: ${errorMessage(outcome.error)}`)
@@ -251,7 +262,7 @@ export class LocalShard {
   private async waitUntil(condition: () => boolean, getDeadline: () => Millis): Promise<boolean> {
     // The last wait takes one tick, so that work which is already complete counts.
     for (let remainingMs = Infinity; !condition() && remainingMs > 0;) {
-      remainingMs = Math.min(getDeadline(), this.shutdownDeadline) - monotonic()
+      remainingMs = Math.min(getDeadline(), this.shutdownDeadline) - this.clock.now()
       await this.stateChanged.wait(remainingMs)
     }
     return condition()
@@ -262,10 +273,10 @@ export class LocalShard {
     if (name === 'start') this.failure = why.replace(/\.?$/, '.')
     this.callbacks.warn(`${name} ${problem}`, why)
   }
-}
 
-function describeWait(since: Millis): string {
-  return `has not returned after ${Math.round((monotonic() - since) / 1000)} s`
+  private describeWait(since: Millis): string {
+    return `has not returned after ${Math.round((this.clock.now() - since) / 1000)} s`
+  }
 }
 
 /** The reply to a request whose shard was lost before the handler finished. */

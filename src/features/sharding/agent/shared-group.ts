@@ -6,12 +6,12 @@
  */
 import type { Address, Millis } from '../../../base/machine.js'
 import { RpcError } from '../../../base/rpc.js'
+import { withTimeout, type ServiceClock } from '../../../base/timers.js'
 import { NO_OWNER, assignShards, computeShard } from './shard-assignment.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { Ring } from '../../../ring/ring.js'
 import type { ProgramNode } from '../../../agent/key-owners.js'
-import { monotonic } from '../../../agent/system/clock.js'
-import { Condition, within } from '../../../agent/system/deferred.js'
+import { Condition } from '../../../agent/system/deferred.js'
 import { describeValue } from '../../../base/describe-value.js'
 import { warnOnce } from '../../../base/warn-once.js'
 import { errorMessage } from '../../../base/error-details.js'
@@ -92,6 +92,7 @@ export interface Share extends AsyncDisposable {
 
 /** What a group needs from the agent. */
 export interface GroupHost {
+  readonly clock: ServiceClock
   readonly hostId: HostId
   readonly address: Address
   readonly locks: Pick<AgentLocks, 'lock'>
@@ -129,7 +130,7 @@ export class SharedGroup implements Share {
    * Notified when the assignment is recomputed, so that requests for a dead owner retry without
    * finishing their backoff.
    */
-  private readonly ownersChanged = new Condition()
+  private readonly ownersChanged: Condition
   /** Why the application has left the group, once it has. */
   private closedError: ShareError | undefined
   /** Whether all shards have stopped since then. Until they have, callbacks may need to `ask`. */
@@ -147,6 +148,7 @@ export class SharedGroup implements Share {
     this.options = options
     this.host = host
     this.onClose = onClose
+    this.ownersChanged = new Condition(host.clock)
     this.owners = new Uint16Array(this.parts).fill(NO_OWNER)
     const callbacks = {
       lock: (part: number, signal: AbortSignal) => host.locks.lock(`${group}/${part}`, { signal }),
@@ -157,7 +159,10 @@ export class SharedGroup implements Share {
       stop: (part: number) => options.stop?.(part),
       warn: (cause: string, text: string) => this.warn(cause, text),
     }
-    this.shards = Array.from({ length: this.parts }, (_, part) => new LocalShard(part, callbacks))
+    this.shards = Array.from(
+      { length: this.parts },
+      (_, part) => new LocalShard(part, callbacks, host.clock),
+    )
   }
 
   get own(): readonly number[] {
@@ -190,6 +195,7 @@ export class SharedGroup implements Share {
       throw new ShareError('share.long', message)
     }
     if (this.closedError !== undefined && this.hasStopped) throw this.closedError
+    const { clock, address } = this.host
     const part = this.partOf(key)
     const owner = (): HostId | undefined => {
       const hostId = this.findOwner(part)
@@ -200,7 +206,7 @@ export class SharedGroup implements Share {
     const send = async (to: HostId, maxWaitMs: number, timeout: number): Promise<ShareReply> => {
       const request = { group: this.group, key, maxWaitMs, bytes }
       if (to !== this.host.hostId) return this.host.send(to, request, timeout)
-      const reply = await within(this.handleRequest(request, this.host.address), timeout)
+      const reply = await withTimeout(this.handleRequest(request, address), timeout, clock.after)
       if (reply === undefined) throw new RpcError('timeout', '`answer` did not return in time')
       return reply
     }
@@ -208,7 +214,7 @@ export class SharedGroup implements Share {
     this.askCount++
     try {
       return await this.host.finishBeforeStop(() =>
-        forwardToOwner({ findOwner: owner, send, backOff }, options),
+        forwardToOwner({ now: () => clock.now(), findOwner: owner, send, backOff }, options),
       )
     } catch (error) {
       const why = this.host.explainNoLocks?.()?.message ?? this.shards[part]?.failure
@@ -308,7 +314,7 @@ export class SharedGroup implements Share {
   }
 
   private warn(cause: string, text: string): void {
-    const now = monotonic()
+    const now = this.host.clock.now()
     if (now - (this.warnedAt.get(cause) ?? -Infinity) < WARNING_INTERVAL_MS) return
     this.warnedAt.set(cause, now)
     this.host.warn(`shard group ${this.group}: ${cause}`, `Shard group ${this.group}: ${text}`)
