@@ -185,7 +185,8 @@ export class Hints {
         replaying.set(toHintId({ hostId, key }), hint.key)
         return [key]
       })
-      this.replaying.set(hostId, replaying)
+      if (replaying.size > 0) this.replaying.set(hostId, replaying)
+      else this.replaying.delete(hostId)
       const [first] = stored
       const isMiscounted = rest === all && first === undefined && this.getTotals(hostId).count > 0
       if (isMiscounted) await this.enqueue(() => this.correctTotals(hostId))
@@ -267,6 +268,7 @@ export class Hints {
     return this.enqueue(async () => {
       for (const [hintId, hint] of this.buffered)
         if (hint.hostId === hostId) this.buffered.delete(hintId)
+      this.replaying.delete(hostId)
       await this.storage.drop(getHintSpan(hostId))
       await this.commit([{ hostId, ...ZERO_TOTALS }], [])
     })
