@@ -11,6 +11,7 @@ const ROUTINE_WITH_ROWS = {
   'rolling restart': 3,
   weekend: 2,
   pause: 30,
+  stalls: 2,
   'flaky link': 3,
   'loose cable': 2,
   growth: 2,
@@ -31,6 +32,22 @@ const EPHEMERAL_ROUTINE = {
   locks: 10,
 } as const
 
+const LIGHT_EPISODES = [
+  'deployment',
+  'pause',
+  'flaky link',
+  'load reports',
+  'tags',
+  'locks',
+] as const
+
+/** The episodes that last for hours, each with those that may happen meanwhile. */
+const OVERLAPS: Partial<Record<EpisodeKind, readonly EpisodeKind[]>> = {
+  weekend: [...LIGHT_EPISODES, 'stalls', 'keyspace'],
+  'dead host': LIGHT_EPISODES,
+  growth: [...LIGHT_EPISODES, 'stalls', 'keyspace', 'rolling restart', 'loose cable'],
+}
+
 /** Seeds that are multiples of this draw a ring of ephemeral agents, which has no rows. */
 const EPHEMERAL_ONE_IN = 5
 
@@ -38,6 +55,8 @@ export interface LifeEpisode {
   readonly kind: EpisodeKind
   /** From the start of the routine. An episode waits for the end of the previous one. */
   readonly at: Millis
+  /** The episodes that happen while this one lasts. */
+  readonly during: readonly EpisodeKind[]
 }
 
 export interface Life {
@@ -49,8 +68,9 @@ export interface Life {
   readonly tokens: number
   /** The cluster setting of this name, in milliseconds. */
   readonly autoReplaceAfter: Millis
-  /** The duration of the routine. The first and last days of a life come on top. */
+  /** The duration of both rounds of the routine. The quiet days of a life come on top. */
   readonly days: number
+  /** The routine, which runs twice. */
   readonly episodes: readonly LifeEpisode[]
 }
 
@@ -67,12 +87,19 @@ export function drawLife(seed: number, days: number): Life {
     tokens: random.pick([2, 2, 4]),
     autoReplaceAfter: random.pick([HOUR_MS / 4, HOUR_MS, HOUR_MS]),
   }
-  const episodes = Object.keys(routine)
+  const roundDays = days / 2
+  const kinds = Object.keys(routine)
     .filter((kind): kind is EpisodeKind => kind in routine)
     .flatMap((kind) => {
-      const length = Math.max(1, Math.round(((routine[kind] ?? 0) * days) / 30))
-      return Array.from({ length }, () => ({ kind, at: random.int(days * 24 * 60) * 60_000 }))
+      const length = Math.max(1, Math.round(((routine[kind] ?? 0) * roundDays) / 30))
+      return Array.from({ length }, () => kind)
     })
-    .sort((a, b) => a.at - b.at)
-  return { seed, isEphemeral, ...cluster, days, episodes }
+  const episodes: (LifeEpisode & { during: EpisodeKind[] })[] = []
+  const isLong = (kind: EpisodeKind): boolean => kind in OVERLAPS
+  for (const kind of [...kinds.filter(isLong), ...kinds.filter((each) => !isLong(each))]) {
+    const longer = episodes.filter((episode) => OVERLAPS[episode.kind]?.includes(kind) === true)
+    if (longer.length > 0 && random.int(2) === 0) random.pick(longer).during.push(kind)
+    else episodes.push({ kind, at: random.int(roundDays * 24 * 60) * 60_000, during: [] })
+  }
+  return { seed, isEphemeral, ...cluster, days, episodes: episodes.sort((a, b) => a.at - b.at) }
 }

@@ -13,7 +13,10 @@ const SEED_COUNT = 3
 
 export class LifeOperator {
   readonly cluster: LivingCluster
-  readonly random: Random
+  /** Both rounds of the routine give an episode the same stream, and so the same amount of work. */
+  random: Random
+  /** Runs the episodes that overlap the current one. An episode that lasts for hours calls it. */
+  runOverlapping: () => Promise<void> = () => Promise.resolve()
   /** The gossip-only members of the current release of the application. */
   instances: readonly VirtualHost[] = []
   private sequence = 0
@@ -30,6 +33,12 @@ export class LifeOperator {
 
   pickMember(): VirtualHost {
     return this.random.pick(this.cluster.ring.members)
+  }
+
+  /** The members that may stop, fail or leave: all but the resident. */
+  get stoppable(): VirtualHost[] {
+    const { ring, resident } = this.cluster
+    return ring.members.filter((host) => host !== resident)
   }
 
   isInRing({ hostId }: VirtualHost): boolean {
@@ -103,11 +112,11 @@ export class LifeOperator {
     )
   }
 
-  setAutoReplace(isOn: boolean): Promise<void> {
-    const name = 'autoReplace'
+  configure(name: string, value: string): Promise<void> {
+    // The record omits a setting that has its default.
     return this.change(
-      { kind: 'configure', name, value: String(isOn) },
-      ({ config }) => config.some((entry) => entry.name === name) === isOn,
+      { kind: 'configure', name, value },
+      ({ config }) => (config.find((entry) => entry.name === name)?.value ?? 'false') === value,
     )
   }
 

@@ -1,4 +1,4 @@
-/** Runs a life: a first day, the routine, and quiet days at the end, which must be like the first. */
+/** Runs a life: a first day, and two rounds of the routine, each of which ends with quiet days. */
 import process from 'node:process'
 import { setImmediate } from 'node:timers/promises'
 import { Random } from '../../../src/base/random.js'
@@ -8,7 +8,7 @@ import { checkAllRowsReadable } from '../ring/checkers/final-read-checks.js'
 import { RunEnded } from '../ring/ring-cluster.js'
 import { createErrorTrial } from '../seed-trial.js'
 import { checkAging, measureFitness } from './checkers/aging-check.js'
-import { checkLevel, measureLevel } from './checkers/level-check.js'
+import { LevelCheck } from './checkers/level-check.js'
 import { DAY_MS, HOUR_MS, type EpisodeKind, type Life } from './draw-life.js'
 import {
   churnLocks,
@@ -20,7 +20,7 @@ import {
   useKeyspace,
 } from './episodes/applications.js'
 import { growAndShrink, restartAll, spendWeekend } from './episodes/maintenance.js'
-import { flakeLink, loosenCable, loseHost, pauseProcess } from './episodes/mishaps.js'
+import { flakeLink, loosenCable, loseHost, pauseProcess, stallProcess } from './episodes/mishaps.js'
 import { LifeOperator } from './life-operator.js'
 import { LivingCluster } from './living-cluster.js'
 
@@ -42,6 +42,7 @@ const EPISODES: Readonly<Record<EpisodeKind, (operator: LifeOperator) => Promise
   'rolling restart': restartAll,
   weekend: spendWeekend,
   pause: pauseProcess,
+  stalls: stallProcess,
   'flaky link': flakeLink,
   'loose cable': loosenCable,
   growth: growAndShrink,
@@ -54,14 +55,21 @@ const EPISODES: Readonly<Record<EpisodeKind, (operator: LifeOperator) => Promise
 
 /** After this time, nothing of one episode may excuse a warning or a wait in the next. */
 const MIN_EPISODE_GAP_MS = HOUR_MS / 4
+/** Between episodes that overlap a longer one. A suspicion no longer counts after it. */
+const OVERLAP_GAP_MS = 20_000
 /** Long enough for the first repair of all rows. */
 const FIRST_DAY_MS = 16 * HOUR_MS
 
 /**
  * An error that is thrown counts as a violation, and so does an unhandled rejection.
  * @param failFast whether to stop at the first violation
+ * @param measuresAging false saves the time of that check
  */
-export async function runLife(life: Life, failFast = true): Promise<LifeOutcome> {
+export async function runLife(
+  life: Life,
+  failFast = true,
+  measuresAging = true,
+): Promise<LifeOutcome> {
   const cluster = new LivingCluster(life)
   const { world, checks } = cluster.ring
   if (failFast) cluster.ring.failFastAfter = 0
@@ -70,7 +78,7 @@ export async function runLife(life: Life, failFast = true): Promise<LifeOutcome>
   const phases: { readonly at: number; readonly name: string }[] = []
   process.on('unhandledRejection', onRejection)
   try {
-    await live(cluster, (name) => phases.push({ at: world.now, name }))
+    await live(cluster, measuresAging, (name) => phases.push({ at: world.now, name }))
   } catch (error) {
     if (!(error instanceof RunEnded)) thrown.push(error)
   }
@@ -92,30 +100,63 @@ export async function runLife(life: Life, failFast = true): Promise<LifeOutcome>
   }
 }
 
-async function live(cluster: LivingCluster, enterPhase: (name: string) => void): Promise<void> {
-  const { life, world, ring } = cluster
+type EnterPhase = (name: string) => void
+
+async function live(
+  cluster: LivingCluster,
+  measuresAging: boolean,
+  enterPhase: EnterPhase,
+): Promise<void> {
+  const { life, ring } = cluster
   const operator = new LifeOperator(cluster, Random.from(life.seed).fork('operator'))
   await cluster.start()
   operator.updateSeeds()
   enterPhase('first day')
   await cluster.liveFor(FIRST_DAY_MS)
-  const young = { level: measureLevel(cluster), fitness: await measureFitness(operator) }
+  const young = measuresAging ? await measureFitness(operator) : undefined
 
+  const level = new LevelCheck(cluster)
+  await runRoutine(operator, enterPhase, () => level.noteLevel())
+  level.finishLevel()
+  await runRoutine(operator, (name) => enterPhase(`${name} in the second round`))
+  await level.check()
+
+  if (young !== undefined) checkAging(cluster, young, await measureFitness(operator))
+  await checkAllRowsReadable(ring, 'QUORUM')
+  ring.checks.checkLinearizability()
+}
+
+/** Runs one round, and the quiet days after it. */
+async function runRoutine(
+  operator: LifeOperator,
+  enterPhase: EnterPhase,
+  onQuiet?: () => void,
+): Promise<void> {
+  const { cluster } = operator
+  const { life, world } = cluster
   const start = world.now
-  for (const { kind, at } of life.episodes) {
-    await cluster.liveFor(Math.max(MIN_EPISODE_GAP_MS, start + at - world.now))
+  const liveUntil = (at: number): Promise<void> =>
+    cluster.liveFor(Math.max(MIN_EPISODE_GAP_MS, start + at - world.now))
+  for (const [index, { kind, at, during }] of life.episodes.entries()) {
+    await liveUntil(at)
     await cluster.settle()
+    onQuiet?.()
     enterPhase(kind)
+    operator.random = Random.from(life.seed).fork(`episode ${index}`)
+    operator.runOverlapping = async () => {
+      for (const inner of during) {
+        await cluster.settle()
+        enterPhase(`${inner} during ${kind}`)
+        await EPISODES[inner](operator)
+        await cluster.liveFor(OVERLAP_GAP_MS)
+      }
+      enterPhase(kind)
+    }
     await EPISODES[kind](operator)
   }
-  await cluster.liveFor(Math.max(MIN_EPISODE_GAP_MS, start + life.days * DAY_MS - world.now))
-
-  enterPhase('last days')
+  await liveUntil((life.days / 2) * DAY_MS)
+  enterPhase('quiet days')
   await stopInstances(operator)
   // A member that has left is remembered for `minTombstoneAge`.
   await cluster.idleFor(createProtocolSettings('lan').minTombstoneAge + DAY_MS)
-  checkLevel(cluster, young.level)
-  checkAging(cluster, young.fitness, await measureFitness(operator))
-  await checkAllRowsReadable(ring, 'QUORUM')
-  ring.checks.checkLinearizability()
 }

@@ -3,6 +3,7 @@
  * every agent's log, findings and status all the time, and jumps over the time in which nothing happens.
  */
 import { createLog } from '../../../src/agent/events/log.js'
+import { assertDefined } from '../../../src/base/assert.js'
 import type { Millis } from '../../../src/base/machine.js'
 import { withDefaults } from '../../../src/base/settings.js'
 import { ringSettings } from '../../../src/cluster/ring-settings.js'
@@ -41,7 +42,9 @@ export class LivingCluster {
   readonly warnings: WarningCheck
   /** The time that jumps have skipped. */
   skippedMs: Millis = 0
+  largestRecordBytes = 0
   private readonly doctors: SimulatedDoctors
+  private residentHost: VirtualHost | undefined
   private isWatching = false
   private nextSampleAt: Millis = 0
   private sampleCount = 0
@@ -56,7 +59,7 @@ export class LivingCluster {
     this.ring = new RingCluster(toRingScenario(life), life.seed, (host) => ({
       repairTimes: undefined,
       log: createLog(
-        (level) => this.isWatching && (level === 'warn' || level === 'error'),
+        (level) => this.isWatching && level !== 'debug',
         (line) => this.warnings.checkLogLine(host, line),
       ),
     }))
@@ -71,7 +74,11 @@ export class LivingCluster {
     world.onEvent = (emitted) => {
       onEvent(emitted)
       const { by, event } = emitted
-      if (event.kind === 'ring.changed') this.causes.begin('change')()
+      if (event.kind === 'ring.changed') {
+        this.causes.begin('change')()
+        const bytes = world.host(by).node?.record?.bytes.length ?? 0
+        this.largestRecordBytes = Math.max(this.largestRecordBytes, bytes)
+      }
       // The process of a real agent stops itself in the same way.
       if (event.kind === 'ring.decommissioned')
         world.after(0, () => world.sendCommand(world.host(by), { kind: 'leave' }))
@@ -81,6 +88,13 @@ export class LivingCluster {
   /** The running agents, whether or not they are in the ring. */
   get agents(): VirtualHost[] {
     return this.world.live.filter(({ isGossipOnly }) => !isGossipOnly)
+  }
+
+  /** The agent that runs for the whole life, so that its leaks add up. It starts as a lock voter. */
+  get resident(): VirtualHost {
+    const [voter] = this.ring.checks.newest?.locks?.voters ?? []
+    this.residentHost ??= this.agents.find(({ hostId }) => hostId === voter)
+    return assertDefined(this.residentHost, 'a lock voter')
   }
 
   /** Bootstraps the ring, and then starts to watch it. */
@@ -98,6 +112,13 @@ export class LivingCluster {
   /** Waits for something that must happen within a bound, and ends the life if it does not. */
   async expectWithin(bound: Millis, what: string, isDone: () => boolean): Promise<void> {
     if (!(await this.ring.waitFor(isDone, bound))) this.failWait(bound, what)
+  }
+
+  /** Waits until the doctor of the resident reports a finding. */
+  async expectFinding(code: string): Promise<void> {
+    await this.expectWithin(this.bounds.settling, `the report of ${code}`, () =>
+      this.doctors.listFindings(this.resident).some((finding) => finding.code === code),
+    )
   }
 
   /** Ends the life, because the rest of its routine is impossible. */
@@ -158,6 +179,7 @@ export class LivingCluster {
     this.world.skip(duration)
     this.ring.checks.policies.noteJump(duration)
     this.skippedMs += duration
+    this.warnings.jumps++
     this.nextSampleAt = this.world.now + OVERDUE_WORK_MS
   }
 

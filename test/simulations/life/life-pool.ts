@@ -12,8 +12,8 @@ import { createSwitchPlugin } from '../swarm/switches.js'
 export interface LifeTask {
   readonly seed: number
   readonly days: number
-  /** If set, the routine has only the episodes of this kind. */
-  readonly episode?: EpisodeKind
+  /** If set, the routine has only these episodes, and aging is not measured. */
+  readonly episodes?: readonly EpisodeKind[]
   /** The index in the list of bugs, or `NO_BUG`. */
   readonly bug: number
 }

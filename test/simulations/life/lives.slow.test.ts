@@ -5,8 +5,10 @@ import { openLifePool, type LifePool } from './life-pool.js'
 import { lifeBugs } from './planted-life.js'
 
 const DAYS = 2
-const SEEDS_WITH_ROWS = [1, 2]
-const EPHEMERAL_SEEDS = [5]
+const SEED_WITH_ROWS = 2
+const EPHEMERAL_SEED = 5
+/** Some bugs need a certain order of events, so the next seeds are tried too. */
+const TRIES = [0, 10, 20]
 const TIMEOUT_MS = 900_000
 
 let pool: LifePool
@@ -15,7 +17,7 @@ beforeAll(async () => {
 }, TIMEOUT_MS)
 afterAll(() => pool.close())
 
-test.each([...SEEDS_WITH_ROWS, ...EPHEMERAL_SEEDS])(
+test.each([SEED_WITH_ROWS, EPHEMERAL_SEED])(
   'in the life of seed %i, warnings are true, waits end, state returns to its level and nothing slows down',
   async (seed) => {
     const { violations, warnings } = await pool.run({ seed, days: DAYS, bug: NO_BUG })
@@ -31,15 +33,17 @@ test.each([...SEEDS_WITH_ROWS, ...EPHEMERAL_SEEDS])(
 test.each(lifeBugs)(
   'a short life detects the planted bug: $bug',
   async (planted) => {
-    const { episode } = planted
+    const { episodes, check, names = [] } = planted
     const bug = lifeBugs.indexOf(planted)
-    const failedChecks: string[] = []
-    for (const seed of episode === 'ephemeral deployment' ? EPHEMERAL_SEEDS : SEEDS_WITH_ROWS) {
-      const { violations } = await pool.run({ seed, days: DAYS, episode, bug })
-      failedChecks.push(...violations.map(({ check }) => check))
-      if (failedChecks.includes(planted.check)) break
+    const first = episodes.includes('ephemeral deployment') ? EPHEMERAL_SEED : SEED_WITH_ROWS
+    let found: string[] = []
+    for (const seed of TRIES.map((offset) => first + offset)) {
+      const { violations } = await pool.run({ seed, days: DAYS, episodes, bug })
+      found = violations.flatMap((violation) => (violation.check === check ? violation.what : []))
+      if (found.length > 0) break
     }
-    expect(failedChecks).toContain(planted.check)
+    expect(found).not.toEqual([])
+    for (const name of names) expect(found.join()).toContain(name)
   },
   TIMEOUT_MS,
 )

@@ -12,8 +12,10 @@ import type { LifeTask } from './life-pool.js'
 
 setSha256Implementation(sha256)
 
-parentPort?.on('message', ({ seed, days, episode }: LifeTask) => {
+parentPort?.on('message', ({ seed, days, episodes }: LifeTask) => {
   const life = drawLife(seed, days)
-  const episodes = life.episodes.filter(({ kind }) => kind === (episode ?? kind))
-  void runLife({ ...life, episodes }).then((outcome) => parentPort?.postMessage(outcome))
+  const routine = episodes?.map((kind) => ({ kind, at: 0, during: [] })) ?? life.episodes
+  void runLife({ ...life, episodes: routine }, true, episodes === undefined).then((outcome) =>
+    parentPort?.postMessage(outcome),
+  )
 })

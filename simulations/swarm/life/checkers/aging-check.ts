@@ -31,7 +31,7 @@ export async function measureFitness(operator: LifeOperator): Promise<Fitness> {
     samples.bytes.push(countBytes() - before.bytes)
     samples.steps.push(world.steps - before.steps)
   }
-  for (const host of random.sample(cluster.ring.members, SAMPLES)) {
+  for (const host of random.sample(operator.stoppable, SAMPLES)) {
     const failedAt = world.now
     const end = await operator.fail(host, 'outage')
     samples.detection.push(world.now - failedAt)

@@ -21,6 +21,7 @@ export type CauseKind =
 export interface Cause {
   readonly kind: CauseKind
   readonly nodes: readonly string[]
+  readonly beganAt: Millis
   /** Infinity while it lasts. */
   endedAt: Millis
 }
@@ -34,9 +35,13 @@ export class Causes {
     this.now = now
   }
 
+  get latest(): Cause | undefined {
+    return this.all.at(-1)
+  }
+
   /** @returns a function that ends the cause */
   begin(kind: CauseKind, ...nodes: readonly string[]): () => void {
-    const cause = { kind, nodes, endedAt: Infinity }
+    const cause = { kind, nodes, beganAt: this.now(), endedAt: Infinity }
     this.all.push(cause)
     return () => void (cause.endedAt = this.now())
   }

@@ -1,46 +1,123 @@
-/** Checks that state returns to its level: after quiet days, an old cluster is as small as a young one. */
+/**
+ * Checks that state returns to its level: after the second round of a routine, the agent that has
+ * lived through both holds no more than it did at a quiet moment of the first.
+ */
+import type { Millis } from '../../../../src/base/machine.js'
 import type { LivingCluster } from '../living-cluster.js'
+import { ClosureReader } from './closures.js'
+import { listLimits } from './state-limits.js'
 import { measureState, type StateSizes } from './state-sizes.js'
 
-/** A collection may vary by this factor and this number of entries, for example with the ring's layout. */
-const TOLERANCE = { factor: 2, entries: 16 }
+/** A probe or a report in flight takes entries, so growth must show in each of these measurements. */
+const MEASUREMENTS = 3
+const MEASUREMENT_INTERVAL_MS: Millis = 2300
+/** The numbers and names in a stored value take more bytes as they get larger. */
+const LONGER_NUMBERS_BYTES = 8
 
-/** Returns the largest size of each collection at any agent. */
-export function measureLevel({ agents, ring }: LivingCluster): StateSizes {
-  const level: StateSizes = new Map()
-  for (const host of agents)
-    for (const [name, size] of measureState(host, ring.checks.getRowStore(host.hostId)))
-      level.set(name, Math.max(size, level.get(name) ?? 0))
-  return level
+export class LevelCheck {
+  private readonly cluster: LivingCluster
+  private readonly closures = new ClosureReader()
+  /** The largest sizes in the first round. */
+  private readonly level: StateSizes = new Map()
+  /** The sizes before the first episode. */
+  private young: StateSizes | undefined
+
+  constructor(cluster: LivingCluster) {
+    this.cluster = cluster
+  }
+
+  /** Call at quiet moments of the first round. */
+  noteLevel(): void {
+    const sizes = this.measure()
+    this.young ??= sizes
+    for (const [name, size] of sizes)
+      this.level.set(name, Math.max(size, this.level.get(name) ?? 0))
+  }
+
+  /** Call after the first round. */
+  finishLevel(): void {
+    checkLeftovers(this.cluster)
+    this.closures.forget()
+    this.noteLevel()
+  }
+
+  /** Call after the second round. */
+  async check(): Promise<void> {
+    const { cluster } = this
+    const { ring } = cluster
+    checkLeftovers(cluster)
+    let grown = this.findGrowth()
+    for (let i = 1; i < MEASUREMENTS && grown.size > 0; i++) {
+      await cluster.advance(MEASUREMENT_INTERVAL_MS)
+      const again = this.findGrowth()
+      grown = new Map([...grown].filter(([name]) => again.has(name)))
+    }
+    if (grown.size > 0)
+      ring.checks.reportViolation('level', cluster.resident, [...grown.values()].join('; '))
+  }
+
+  /** @returns a description of each collection that is too large, by its name */
+  private findGrowth(): Map<string, string> {
+    this.closures.forget()
+    const limits = listLimits(this.cluster)
+    const grown = new Map<string, string>()
+    for (const [name, size] of this.measure()) {
+      const before = this.level.get(name) ?? 0
+      const limit = limits.get(name)
+      const level = before + this.getVariation(name, before)
+      const beyond = limit === undefined ? '' : `, beyond its limit of ${limit}`
+      if (size > (limit ?? level))
+        grown.set(name, `${name} has grown from ${before} to ${size}${beyond}`)
+    }
+    return grown
+  }
+
+  /** What the first round has not made larger does not leak, but may hold the parties to the last change. */
+  private getVariation(name: string, level: number): number {
+    if (/^disk .* bytes$/.test(name)) return LONGER_NUMBERS_BYTES
+    return level > (this.young?.get(name) ?? 0) ? 0 : this.cluster.life.size
+  }
+
+  private measure(): StateSizes {
+    const { resident, world } = this.cluster
+    const { node } = resident
+    const limits = listLimits(this.cluster)
+    const members = new Set<unknown>(
+      node
+        ?.view(world.readClock(resident))
+        .members.flatMap(({ hostId, name, address }) => [
+          hostId,
+          name,
+          address,
+          node.table.indexOfHost(hostId),
+        ]),
+    )
+    return measureState(resident, {
+      closures: this.closures,
+      isMember: (key) => members.has(key),
+      isLimited: (name) => limits.has(name),
+    })
+  }
 }
 
-/** @param young the level of the same cluster before its routine */
-export function checkLevel(cluster: LivingCluster, young: StateSizes): void {
+/** After quiet days, all agents have forgotten what is gone. */
+function checkLeftovers(cluster: LivingCluster): void {
   const { ring } = cluster
   checkMemberTables(cluster)
   const { unrepairedRows, rowsAtFormerReplicas } = ring.checks.replicas
   for (const row of [...unrepairedRows, ...rowsAtFormerReplicas].slice(0, 1))
     ring.reportViolation('level', row)
-  const grown = [...measureLevel(cluster)].flatMap(([name, size]) => {
-    const before = young.get(name) ?? 0
-    const isLevel = size <= TOLERANCE.factor * before + TOLERANCE.entries
-    return isLevel ? [] : `${name} has grown from ${before} to ${size} entries`
-  })
-  if (grown.length > 0) ring.reportViolation('level', grown.join('; '))
 }
 
-/** An agent may list only running members, and those that the ring has removed. */
+/** An agent lists the running members, and as removed those that the ring has banned for good. */
 function checkMemberTables({ agents, ring, world }: LivingCluster): void {
   const { checks } = ring
   const running = new Set(world.live.map(({ hostId }) => hostId))
-  const removed = new Set(
+  const banned = new Set(
     checks.newest?.banned.flatMap(({ hostId, as }) => (as === 'left' ? [] : hostId)),
   )
   for (const host of agents)
-    for (const { hostId, name } of host.node?.view(world.readClock(host)).members ?? []) {
-      if (running.has(hostId)) continue
-      if (removed.has(hostId) && checks.exemptions.allow('a removed node stays banned for good'))
-        continue
-      return checks.reportViolation('level', host, `still lists ${name}`)
-    }
+    for (const { hostId, name, gone } of host.node?.view(world.readClock(host)).members ?? [])
+      if (!(gone === 'removed' ? banned : running).has(hostId))
+        return checks.reportViolation('level', host, `lists ${name} as ${gone ?? 'a member'}`)
 }

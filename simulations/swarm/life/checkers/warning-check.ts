@@ -1,6 +1,6 @@
 /**
  * Checks that every warning is true: it has a cause in the life, names only nodes that are subject to
- * that cause, and ends soon after it. A status that is not settled is judged in the same way.
+ * that cause, has the severity of that cause, and ends soon after it. A status that is not settled is judged in the same way.
  */
 import type { Millis } from '../../../../src/base/machine.js'
 import type { LoggedLine } from '../../../../src/agent/events/log.js'
@@ -10,6 +10,8 @@ import type { RingChecks } from '../../ring/checkers/ring-checks.js'
 import type { WaitBounds } from '../../ring/checkers/wait-bounds.js'
 import type { Cause, Causes } from './causes.js'
 import { isTrueOfLayout } from './layout-findings.js'
+import { LogVolume } from './log-volume.js'
+import { hasLostQuorum } from './lost-quorums.js'
 import { FINDING_RULES, LOG_RULES, UNSETTLED_RULE, type WarningRule } from './warning-rules.js'
 
 interface RaisedWarning {
@@ -30,9 +32,12 @@ const BLAMING_FIELDS = new Set([
 export class WarningCheck {
   /** How often each true warning was seen. */
   readonly counts: Record<string, number> = {}
+  /** The number of jumps so far. */
+  jumps = 0
   private readonly checks: RingChecks
   private readonly causes: Causes
   private readonly bounds: WaitBounds
+  private readonly volume = new LogVolume()
   /** A false warning is reported only once, although every agent repeats it. */
   private readonly reported = new Set<string>()
 
@@ -44,28 +49,40 @@ export class WarningCheck {
 
   /** @returns whether the finding is about to end, because its causes have ended */
   checkFinding(host: VirtualHost, finding: Finding<string>): boolean {
+    const { code, what, evidence, grave } = finding
+    const label = `finding ${code}`
+    const rule = FINDING_RULES[code]
+    if (grave !== (rule?.lostQuorum !== undefined))
+      this.report('warnings', host, `${label} is ${grave ? '' : 'not '}critical`, what)
     const record = host.node?.record?.record
     if (record !== undefined && isTrueOfLayout(finding, record)) {
       this.checks.exemptions.allow('planned changes have left the ring uneven')
       return false
     }
-    const { code, what, evidence } = finding
-    const rule = FINDING_RULES[code]
-    const warning = { label: `finding ${code}`, text: what, rule, nodes: listBlamed(evidence) }
-    const causes = this.judge('warnings', host, warning)
-    if (causes.length > 0 && causes.every(({ kind }) => kind === 'stop'))
-      this.checks.exemptions.allow('a finding says that a stopped node is away')
+    const causes = this.judge('warnings', host, {
+      label,
+      text: what,
+      rule,
+      nodes: listBlamed(evidence),
+    })
     return causes.length > 0 && causes.every(({ endedAt }) => endedAt < Infinity)
   }
 
-  /** @param line a warning or an error */
-  checkLogLine(host: VirtualHost, { message, fields }: LoggedLine): void {
+  /** @param line of any level but debug */
+  checkLogLine(host: VirtualHost, { level, message, fields }: LoggedLine): void {
     const event = typeof fields['event'] === 'string' ? fields['event'] : 'message'
+    const label = `log ${event}`
     // An event that is not about one member has the reporting agent as its `node`.
     const subject = event === 'seed.silent' ? fields['address'] : fields['node']
     const nodes = event === 'ring.frozen' ? [] : listBlamed(fields['members'] ?? subject)
-    const warning = { label: `log ${event}`, text: message, rule: LOG_RULES[event], nodes }
-    this.judge('warnings', host, warning)
+    if (level === 'error') this.report('warnings', host, `${label} is an error`, message)
+    const warning = { label, text: message, rule: LOG_RULES[event], nodes }
+    const cause =
+      level === 'info' ? this.causes.latest : this.judge('warnings', host, warning).at(-1)
+    const about = event === 'message' ? message.replaceAll(/\d+/g, '') : `${event} ${nodes.join()}`
+    const topic = warning.rule?.recurs === true ? `${about} ${this.jumps}` : about
+    if (cause !== undefined && !this.volume.add(cause, host, level, topic))
+      this.report('warnings', host, `${label} is repeated for one ${cause.kind}`, message)
   }
 
   /** @param waitingFor what the status names as the reasons */
@@ -80,11 +97,18 @@ export class WarningCheck {
     const names = nodes.map((node) => this.toName(node))
     const causes = rule === undefined ? [] : this.findCauses(host, rule, names)
     if (causes.length > 0) this.counts[label] = (this.counts[label] ?? 0) + 1
-    else if (!this.reported.has(label)) {
-      this.reported.add(label)
-      this.checks.reportViolation(check, host, `${label} has no cause: ${text}`)
-    }
+    else this.report(check, host, `${label} has no cause`, text)
     return causes
+  }
+
+  private report(
+    check: 'warnings' | 'waits',
+    host: VirtualHost,
+    fault: string,
+    text: string,
+  ): void {
+    if (!this.reported.has(fault)) this.checks.reportViolation(check, host, `${fault}: ${text}`)
+    this.reported.add(fault)
   }
 
   private toName(node: string): string {
@@ -94,27 +118,31 @@ export class WarningCheck {
     )
   }
 
+  /** @returns them in the order in which they began */
   private findCauses(host: VirtualHost, rule: WarningRule, blamed: readonly string[]): Cause[] {
-    const { minNodes = 1, minCauses = 1, followsIsolation } = rule
+    const { minCauses = 1, seenFrom, lostQuorum } = rule
     const within: Millis = this.bounds[rule.lingers]
     const recent = this.causes.listRecent(rule.causes, within)
-    const listOf = (name: string): Cause[] => recent.filter(({ nodes }) => nodes.includes(name))
-    const affected = Math.max(new Set(recent.flatMap(({ nodes }) => nodes)).size, 1)
-    if (affected >= minNodes && blamed.every((name) => listOf(name).length >= minCauses))
-      return blamed.length > 0 ? blamed.flatMap(listOf) : recent
-    const observed = followsIsolation === 'everywhere' ? recent : listOf(host.name)
-    const isolations = observed.filter(({ kind }) => kind === 'cut')
-    if (followsIsolation === undefined) return []
-    const { exemptions } = this.checks
-    if (isolations.length > 0) {
-      exemptions.allow('an agent that is cut off reports the others as away')
-      return isolations
-    }
+    const affects = ({ kind, nodes }: Cause, name: string): boolean =>
+      nodes.includes(name) ||
+      (kind === 'cut' &&
+        (seenFrom === 'any agent' || (seenFrom === 'reporter' && nodes.includes(host.name))))
+    const isTrue =
+      blamed.every((name) => recent.filter((each) => affects(each, name)).length >= minCauses) &&
+      (lostQuorum === undefined || hasLostQuorum(lostQuorum, host, recent))
+    const causes = recent.filter(
+      (cause) => blamed.length === 0 || blamed.some((name) => affects(cause, name)),
+    )
+    return isTrue && causes.length > 0 ? causes : this.excuseStart(host, rule)
+  }
+
+  private excuseStart(host: VirtualHost, { seenFrom }: WarningRule): Cause[] {
+    if (seenFrom === undefined) return []
     const starts = this.causes
       .listRecent(['start'], this.bounds.spread)
       .filter(({ nodes }) => nodes.includes(host.name))
     if (starts.length > 0)
-      exemptions.allow('an agent that has just started has heard from no other')
+      this.checks.exemptions.allow('an agent that has just started has heard from no other')
     return starts
   }
 }

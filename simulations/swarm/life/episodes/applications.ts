@@ -66,7 +66,10 @@ export async function deployEphemeralAgents(operator: LifeOperator): Promise<voi
     endFailure()
     endJoin()
   }
-  for (const host of random.sample(cluster.ring.members, random.pick([1, 2, cluster.life.size]))) {
+  for (const host of random.sample(
+    operator.stoppable,
+    random.pick([1, 2, cluster.life.size - 1]),
+  )) {
     await operator.addAgent(host.rack)
     await operator.decommission(host)
   }
@@ -88,7 +91,7 @@ export async function reportLoads({ cluster, random }: LifeOperator): Promise<vo
 /** Jobs mark an agent with a tag of a new name each, and delete it when they end. */
 export async function churnTags(operator: LifeOperator): Promise<void> {
   const { cluster } = operator
-  const host = operator.pickMember()
+  const host = cluster.resident
   const { node } = host
   if (!(node instanceof VirtualAgent)) return
   const publish = (key: string, value: Uint8Array | null): string | undefined => {
@@ -120,7 +123,7 @@ export async function churnLocks(operator: LifeOperator): Promise<void> {
   // The first voters of an ephemeral ring wait out the leases of an earlier one.
   const bound = MAX_SESSION_TTL_MS + cluster.bounds.settling
   for (let i = 0; i < LOCKS_PER_EPISODE; i++) {
-    const host = operator.pickMember()
+    const host = i % 2 === 0 ? cluster.resident : operator.pickMember()
     const claim = operator.takeNumber()
     if (!(await acquireLock(cluster.world, host, claim, bound)))
       cluster.failWait(bound, 'a lock that nobody holds')

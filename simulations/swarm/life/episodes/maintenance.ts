@@ -2,29 +2,39 @@
 import { HOUR_MS } from '../draw-life.js'
 import type { LifeOperator } from '../life-operator.js'
 
-/** Restarts each agent as soon as that is safe. */
+/** Restarts each agent but the resident, as soon as that is safe. */
 export async function restartAll(operator: LifeOperator): Promise<void> {
   const { cluster, random } = operator
   await cluster.underLoad(async () => {
-    for (const host of cluster.ring.members) {
+    for (const host of operator.stoppable) {
       await operator.awaitStopApproval(host)
       await operator.restart(host, random.between(1000, 15_000))
     }
   })
 }
 
-/** A host is off for a weekend, or for a long one, which outlasts tombstones. It must stay a member. */
+/**
+ * A host is off for a weekend, or for a long one, which outlasts tombstones. It must stay a member:
+ * either it has left, or the operator follows the advice of `node.expiring` in time.
+ */
 export async function spendWeekend(operator: LifeOperator): Promise<void> {
   const { cluster, random } = operator
-  const host = operator.pickMember()
-  const isShutDown = random.int(2) === 0
-  if (isShutDown) await operator.awaitStopApproval(host)
-  else await operator.setAutoReplace(false)
-  const end = await (isShutDown ? operator.stop(host, 'leave') : operator.fail(host, 'outage'))
+  const host = random.pick(operator.stoppable)
+  // When systemd shuts a host down, its agent drains.
+  const how = random.pick(['drain', 'outage', 'leave'] as const)
+  if (how !== 'outage') await operator.awaitStopApproval(host)
+  const end = await (how === 'outage' ? operator.fail(host, how) : operator.stop(host, how))
+  host.isPoweredOff = true
+  if (how !== 'leave') {
+    await cluster.liveFor(random.between(0.1, 0.7) * cluster.life.autoReplaceAfter)
+    await cluster.expectFinding('node.expiring')
+    await operator.configure('autoReplace', 'false')
+  }
+  await operator.runOverlapping()
   await cluster.liveFor(random.pick([60, 60, 84]) * HOUR_MS)
   await cluster.underLoad(() => operator.bringBack(host))
   end()
-  if (!isShutDown) await operator.setAutoReplace(true)
+  if (how !== 'leave') await operator.configure('autoReplace', 'true')
 }
 
 /** An agent joins, and hours later one of its rack is decommissioned. */
@@ -32,8 +42,9 @@ export async function growAndShrink(operator: LifeOperator): Promise<void> {
   const { cluster, random } = operator
   const { rack } = operator.pickMember()
   await cluster.underLoad(() => operator.addAgent(rack))
+  await operator.runOverlapping()
   await cluster.liveFor(random.between(1, 8) * HOUR_MS)
   await cluster.settle()
-  const leaving = random.pick(cluster.ring.members.filter((host) => host.rack === rack))
+  const leaving = random.pick(operator.stoppable.filter((host) => host.rack === rack))
   await cluster.underLoad(() => operator.decommission(leaving))
 }

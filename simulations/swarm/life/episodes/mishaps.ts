@@ -2,9 +2,12 @@
 import { at } from '../../../../src/base/assert.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import { injectFault } from '../../../engine/fault.js'
+import type { VirtualHost } from '../../../engine/host.js'
 import type { LifeOperator } from '../life-operator.js'
+import type { LivingCluster } from '../living-cluster.js'
 
 const CABLE_FAULTS = 3
+const STALLS = 3
 /** Each interval is a fraction of `autoReplaceAfter`, so a majority of the voters restarts within one countdown. */
 const RESTART_INTERVALS = { from: 0.2, to: 0.3 }
 const RESTART_DOWNTIME_MS: Millis = 3000
@@ -14,14 +17,25 @@ const MAX_RESTART_SETBACK_MS: Millis = 60_000
 /** A process freezes, as in a garbage collection or a live migration. */
 export async function pauseProcess(operator: LifeOperator): Promise<void> {
   const { cluster, random } = operator
+  await cluster.underLoad(() => pause(cluster, operator.pickMember(), random.between(300, 3000)))
+}
+
+/** A host swaps, and its process freezes again and again. The doctor must say so. */
+export async function stallProcess(operator: LifeOperator): Promise<void> {
+  const { cluster, random } = operator
   const host = operator.pickMember()
-  const span = random.between(300, 3000)
-  await cluster.underLoad(async () => {
-    const end = cluster.causes.begin('pause', host.name)
-    cluster.world.stall(host, span)
-    await cluster.advance(span)
-    end()
-  })
+  for (let i = 0; i < STALLS; i++) {
+    await pause(cluster, host, random.between(2000, 3000))
+    await cluster.advance(random.between(3000, 8000))
+  }
+  await cluster.expectFinding('node.stalled')
+}
+
+async function pause(cluster: LivingCluster, host: VirtualHost, span: Millis): Promise<void> {
+  const end = cluster.causes.begin('pause', host.name)
+  cluster.world.stall(host, span)
+  await cluster.advance(span)
+  end()
 }
 
 /** The link between two agents comes and goes for a minute or two. */
@@ -40,7 +54,7 @@ export async function flakeLink({ cluster, random }: LifeOperator): Promise<void
 /** One host's cable is out three times. The operator then stops that host, to replace the cable. */
 export async function loosenCable(operator: LifeOperator): Promise<void> {
   const { cluster, random } = operator
-  const host = operator.pickMember()
+  const host = random.pick(operator.stoppable)
   await cluster.underLoad(async () => {
     for (let i = 0; i < CABLE_FAULTS; i++) {
       const span = random.between(12_000, 40_000)
@@ -56,11 +70,14 @@ export async function loosenCable(operator: LifeOperator): Promise<void> {
   })
 }
 
-/** A host dies for good while the others restart in turn. After `autoReplace`, a new host joins. */
+/**
+ * A host dies for good, while the others restart in turn and a setting of the application keeps
+ * changing the ring's record. After `autoReplace`, a new host joins.
+ */
 export async function loseHost(operator: LifeOperator): Promise<void> {
   const { cluster, random } = operator
   const { world, ring, bounds, life } = cluster
-  const [dead, ...others] = random.sample(ring.members, ring.members.length)
+  const [dead, ...others] = random.sample(operator.stoppable, operator.stoppable.length)
   if (dead === undefined) return
   const end = await operator.fail(dead, 'outage')
   const interval =
@@ -68,9 +85,13 @@ export async function loseHost(operator: LifeOperator): Promise<void> {
   const detectedAt = world.now
   let bound = life.autoReplaceAfter
   const getTimeLeft = (): Millis => detectedAt + bound - world.now
+  await operator.runOverlapping()
+  // The countdown may run backwards while another node or a link is faulty.
+  bound += 2 * (world.now - detectedAt)
   for (let i = 0; interval < getTimeLeft(); i++) {
     await cluster.liveFor(interval)
     if (!operator.isInRing(dead) || ring.checks.newest?.moves.length !== 0) break
+    await operator.configure('app.release', String(operator.takeNumber()))
     const stoppedAt = world.now
     await operator.restart(at(others, i % others.length), RESTART_DOWNTIME_MS)
     // The countdown runs backwards while a node is off.

@@ -1,0 +1,63 @@
+/** Reads the variables that functions have captured, through the debugger protocol. */
+import { Session } from 'node:inspector'
+import { assertDefined } from '../../../../src/base/assert.js'
+import { getOrCompute } from '../../../../src/base/cache.js'
+
+/** A scope as the debugger presents it, such as `Closure (createLog)`. */
+interface DebuggerScope {
+  readonly description: string
+  readonly object: Readonly<Record<string, unknown>>
+}
+
+interface Closure {
+  /** The function that declares the variables; '' if it has no name. */
+  readonly owner: string
+  readonly variables: Readonly<Record<string, unknown>>
+}
+
+/** The debugger reaches values only through the global object. */
+const EXCHANGE_KEY = 'murmurClosureExchange'
+/** All agents of a simulation share these scopes. */
+const SHARED_SCOPE = /^(Global|Module|Script)/
+
+export class ClosureReader {
+  /** A function takes milliseconds to read, so its variables are kept as they were then. */
+  private known = new WeakMap<object, Closure[]>()
+
+  read(subject: object): Closure[] {
+    return getOrCompute(this.known, subject, () => readClosures(subject))
+  }
+
+  /** The next reads show the variables that have been assigned since. */
+  forget(): void {
+    this.known = new WeakMap()
+  }
+}
+
+/** A session in its own thread responds synchronously. */
+function readClosures(subject: object): Closure[] {
+  const exchange: { subject: object; scopes: DebuggerScope[] } = { subject, scopes: [] }
+  const session = new Session()
+  Reflect.set(globalThis, EXCHANGE_KEY, exchange)
+  session.connect()
+  const ids: { subject?: string | undefined; scopes?: string | undefined } = {}
+  session.post('Runtime.evaluate', { expression: `${EXCHANGE_KEY}.subject` }, (_, { result }) => {
+    ids.subject = result.objectId
+  })
+  const query = { objectId: assertDefined(ids.subject, 'a response'), ownProperties: true }
+  session.post('Runtime.getProperties', query, (_, { internalProperties }) => {
+    ids.scopes = internalProperties?.find(({ name }) => name === '[[Scopes]]')?.value?.objectId
+  })
+  const functionDeclaration = `function () { ${EXCHANGE_KEY}.scopes = Array.from(this) }`
+  // A native or bound function has no scopes.
+  if (ids.scopes !== undefined)
+    session.post('Runtime.callFunctionOn', { objectId: ids.scopes, functionDeclaration })
+  session.disconnect()
+  Reflect.deleteProperty(globalThis, EXCHANGE_KEY)
+  return exchange.scopes
+    .filter(({ description }) => !SHARED_SCOPE.test(description))
+    .map(({ description, object }) => ({
+      owner: /\((.*)\)/.exec(description)?.[1] ?? '',
+      variables: object,
+    }))
+}

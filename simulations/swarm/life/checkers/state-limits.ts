@@ -1,0 +1,64 @@
+/** What may be larger after the second round of a routine than after the first, and up to which limit. */
+import {
+  MAX_LOCK_VOTERS,
+  MAX_RECORD_REASONS,
+  MAX_RECORDED_DECISIONS,
+} from '../../../../src/cluster/record/record.js'
+import { createProtocolSettings } from '../../../../src/gossip/settings.js'
+import { MAX_EVIDENCE_ENTRIES } from '../../../../src/gossip/table/evidence.js'
+import { MAX_IDLE_REGISTERS } from '../../../../src/locks/lock-registers.js'
+import type { LivingCluster } from '../living-cluster.js'
+
+/** What a vote or a file adds to the ring record that it holds. */
+const RECORD_ENVELOPE_BYTES = 64
+/** A host ID, an epoch and a count of votes. */
+const HIGH_WATER_MARK_BYTES = 24
+/** The members that run or have left within `minTombstoneAge` take slots, which stay. */
+const MAX_SLOTS_BESIDES_BANS = 64
+
+/** @returns each limit, by the name in `StateSizes` */
+export function listLimits({
+  life,
+  ring,
+  largestRecordBytes,
+}: LivingCluster): ReadonlyMap<string, number> {
+  const bans = ring.checks.newest?.banned.length ?? 0
+  const recordBytes = largestRecordBytes + RECORD_ENVELOPE_BYTES
+  // The ranges of each keyspace, and of one that comes and goes.
+  const ranges = (life.size + 1) * life.tokens * ((ring.checks.newest?.keyspaces.length ?? 0) + 1)
+  const groups: readonly (readonly [limit: number, ...names: string[]])[] = [
+    // Histories and caches.
+    [256, 'RecordLog.records', 'RecordLog.persistedHistoryEpochs', 'disk ring/history/*'],
+    [2 * 256, 'ClusterView.cachedSource', 'ClusterView.cachedHistory'],
+    [MAX_RECORDED_DECISIONS, 'record.settled'],
+    [MAX_RECORD_REASONS, 'record.why'],
+    [4096, 'Journal.buffer'],
+    [MAX_EVIDENCE_ENTRIES, 'EvidenceLog.logs[]'],
+    [128, 'ClusterClock.samples'],
+    [MAX_IDLE_REGISTERS, 'LockRegisters.idle'],
+    [1024, 'RangeCleanup.drops', 'RangeCleanup.droppable.dropped'],
+    [1024, 'VoterHighWaterMarks.highest'],
+    [2 ** 21 / 256, 'RowCache.young', 'RowCache.old'],
+    [createProtocolSettings('lan').phiWindow, 'SilenceHistory.silences[]'],
+    [10_000, 'VirtualWal.records.all'],
+    // It is compacted once its spans have held 4 MiB, and each has held a row.
+    [2 ** 22 / 32, 'RangeCleaner.uncompacted'],
+    // Deleted tags stay until they fill the quota of their member.
+    [1024, 'MemberPage.metadata[]'],
+    // What the routine has done.
+    [bans, 'record.banned'],
+    [(life.size + bans) * HIGH_WATER_MARK_BYTES, 'disk ring/seen[] bytes'],
+    [bans + MAX_SLOTS_BESIDES_BANS, 'MemberPage.identities', 'MemberPage.metadata'],
+    [bans + MAX_SLOTS_BESIDES_BANS, 'MemberTable.freeIndexes', 'ProbeOrder.displaced'],
+    // What depends on the agent's place among the members.
+    [life.size, 'MonitoredPeers.peers', 'LivenessConnections.connections'],
+    [MAX_LOCK_VOTERS, 'Locks.peerWriteCounts', 'StateTransfer.previousVoters'],
+    [recordBytes, 'disk ring/record[] bytes', 'disk ring/history/*[] bytes'],
+    [recordBytes, 'disk ring/vote[] bytes', 'RingAcceptor.state.accepted.value bytes'],
+    // What depends on the ranges that the agent happens to store.
+    [ranges, 'RangeCleanup.droppable.spares'],
+    [ranges, 'RepairSchedule.states', 'TombstoneCounts.counts', 'StreamingJournal.transfers'],
+    [2 * ranges, 'WatermarkMap.steps'],
+  ]
+  return new Map(groups.flatMap(([limit, ...names]) => names.map((name) => [name, limit])))
+}
