@@ -8,7 +8,7 @@ import { checkAllRowsReadable } from '../ring/checkers/final-read-checks.js'
 import { RunEnded } from '../ring/ring-cluster.js'
 import { createErrorTrial } from '../seed-trial.js'
 import { checkAging, measureFitness } from './checkers/aging-check.js'
-import { LevelCheck } from './checkers/level-check.js'
+import { LeakCheck } from './checkers/level-check.js'
 import { DAY_MS, HOUR_MS, type EpisodeKind, type Life } from './draw-life.js'
 import {
   churnLocks,
@@ -115,7 +115,7 @@ async function live(
   await cluster.liveFor(FIRST_DAY_MS)
   const young = measuresAging ? await measureFitness(operator) : undefined
 
-  const level = new LevelCheck(cluster)
+  const level = new LeakCheck(cluster)
   await runRoutine(operator, enterPhase, () => level.noteLevel())
   level.finishLevel()
   await runRoutine(operator, (name) => enterPhase(`${name} in the second round`))

@@ -1,5 +1,5 @@
 /** Reads the variables that functions have captured, through the debugger protocol. */
-import { Session } from 'node:inspector'
+import { Session, type Runtime } from 'node:inspector'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { getOrCompute } from '../../../../src/base/cache.js'
 
@@ -41,13 +41,21 @@ function readClosures(subject: object): Closure[] {
   Reflect.set(globalThis, EXCHANGE_KEY, exchange)
   session.connect()
   const ids: { subject?: string | undefined; scopes?: string | undefined } = {}
-  session.post('Runtime.evaluate', { expression: `${EXCHANGE_KEY}.subject` }, (_, { result }) => {
-    ids.subject = result.objectId
-  })
+  session.post(
+    'Runtime.evaluate',
+    { expression: `${EXCHANGE_KEY}.subject` },
+    (_, { result }: Runtime.EvaluateReturnType) => {
+      ids.subject = result.objectId
+    },
+  )
   const query = { objectId: assertDefined(ids.subject, 'a response'), ownProperties: true }
-  session.post('Runtime.getProperties', query, (_, { internalProperties }) => {
-    ids.scopes = internalProperties?.find(({ name }) => name === '[[Scopes]]')?.value?.objectId
-  })
+  session.post(
+    'Runtime.getProperties',
+    query,
+    (_, { internalProperties }: Runtime.GetPropertiesReturnType) => {
+      ids.scopes = internalProperties?.find(({ name }) => name === '[[Scopes]]')?.value?.objectId
+    },
+  )
   const functionDeclaration = `function () { ${EXCHANGE_KEY}.scopes = Array.from(this) }`
   // A native or bound function has no scopes.
   if (ids.scopes !== undefined)

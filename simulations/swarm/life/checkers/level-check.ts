@@ -14,7 +14,7 @@ const MEASUREMENT_INTERVAL_MS: Millis = 2300
 /** The numbers and names in a stored value take more bytes as they get larger. */
 const LONGER_NUMBERS_BYTES = 8
 
-export class LevelCheck {
+export class LeakCheck {
   private readonly cluster: LivingCluster
   private readonly closures = new ClosureReader()
   /** The largest sizes in the first round. */
