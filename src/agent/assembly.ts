@@ -9,7 +9,9 @@ import {
   type AdvisedRejection,
   type AdvisedStep,
 } from '../base/advice.js'
+import { assert } from '../base/assert.js'
 import type { Address, Millis } from '../base/machine.js'
+import type { MessageText } from '../base/message.js'
 import {
   API_METADATA_KEY,
   BUILD_METADATA_KEY,
@@ -35,7 +37,9 @@ import { checkUpgradePath } from '../reports/upgrade-path.js'
 import { SafeStop } from '../stops/safe-stop.js'
 import { STOP_SERVICE } from '../stops/stop-messages.js'
 import { encodeApiAddress } from './api/api-metadata.js'
+import type { StopMode } from './api/sources.js'
 import type { Configuration } from './configuration/configuration.js'
+import { renderForOrigins } from './configuration/origins.js'
 import { encodeUniformSettings } from './configuration/uniform-settings.js'
 import { EventLogger } from './events/event-logger.js'
 import {
@@ -45,9 +49,9 @@ import {
   type EventName,
 } from './events/events.js'
 import { Journal, type AgentEventListener } from './events/journal.js'
-import type { Log } from './events/log.js'
+import { silentLog, type Log } from './events/log.js'
 import { WarningFilter } from './events/warning-filter.js'
-import type { CoreHost, DataPlaneHooks, FeatureState } from './feature.js'
+import type { AgentSources, DataPlaneHooks, FeatureSet, FeatureState, Host } from './feature.js'
 import { watchDiskConfirmation } from './health/disk-confirmation.js'
 import {
   LINK_SERVICE,
@@ -58,19 +62,26 @@ import {
 } from './health/link-monitor.js'
 import { LocalFindings } from './health/local-findings.js'
 import { reportLogFileProblems } from './health/log-file-finding.js'
+import { createNoRingAdvisor } from './health/no-ring-advice.js'
 import { createPauseReporter } from './health/process-pauses.js'
 import { watchWallClock } from './health/wall-clock-watch.js'
 import { reportRejection } from './joining/rejection.js'
+import { KeyOwners } from './key-owners.js'
 import { InternalAddresses } from './net/internal-addresses.js'
 import { retireStaleConnections } from './net/stale-connections.js'
 import type { Platform } from './platform.js'
+import { createAgentSources, type Surroundings } from './runtime/agent-sources.js'
 import type { CoreComponents } from './runtime/components.js'
+import { JoinStatus } from './runtime/join-status.js'
 import { NodeStorage } from './runtime/node-storage.js'
 import { VoteReporter } from './runtime/vote-reporter.js'
 import type { AgentClock } from './system/clock.js'
 import { NO_WAIT, type Scope } from './system/scope.js'
 
-export class AgentAssembly<Components extends CoreComponents = CoreComponents> implements CoreHost {
+export abstract class AgentAssembly<
+  Components extends CoreComponents = CoreComponents,
+> implements Host {
+  readonly options: Host['options']
   readonly configuration: Configuration
   readonly log: Log
   readonly clock: AgentClock
@@ -82,9 +93,16 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
   readonly findings: LocalFindings
   readonly links: LinkMonitor
   readonly safeStop: SafeStop
+  readonly features: FeatureSet
+  readonly transport: Components['transport']
+  readonly sources: AgentSources
+  readonly owners: KeyOwners
+  readonly expectRing: () => void
   /** Set by whatever stops the agent, as soon as it begins. */
   isStopping = false
+  protected abstract readonly surroundings: Surroundings
   protected readonly components: Components
+  protected readonly joinStatus: JoinStatus
   private readonly platform: Platform
   private readonly storage: NodeStorage
   private readonly internalAddresses: InternalAddresses
@@ -94,6 +112,7 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
   /** The range movements in the last announced ring record. Bounded by the record. */
   private lastMoveIds: readonly string[] = []
   private hasWarnedOfUpgrade = false
+  private startedAt: Millis
 
   constructor(components: Components, platform: Platform) {
     const { configuration, scopes, node, name, log } = components
@@ -107,6 +126,10 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
     this.storageScope = scopes.storage
     this.address = components.address
     this.node = node
+    this.options = components.options
+    this.features = components.features
+    this.transport = components.transport
+    this.startedAt = clock.now()
     const localNode = {
       name,
       get hostId() {
@@ -132,6 +155,13 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
     this.internalAddresses = new InternalAddresses(configuration.dc, platform)
     this.links = this.createLinkMonitor()
     this.safeStop = this.createSafeStop()
+    this.owners = new KeyOwners(node, () => this.findHook('getMemberUrls')?.())
+    this.joinStatus = this.createJoinStatus()
+    this.expectRing = createNoRingAdvisor(scopes.node, {
+      explainNoRing: () => this.explainNoRing(),
+      log: (text) => this.logAdvice(text),
+    })
+    this.sources = this.createSources()
     platform.setListener({
       onEvent: (event) => this.dispatchEvent(event),
       onWriteResult: (ticket, ok) => this.storage.handleWriteResult(ticket, ok),
@@ -148,9 +178,18 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
     return member === undefined || isTieBreaker(member) ? undefined : this.dataPlane?.replicaState
   }
 
+  /** Opens the features in order, and adds their facades to this agent. */
+  async openFeatures(): Promise<void> {
+    const { features } = this.components
+    for (const feature of features.enabled)
+      if (feature.open !== undefined) features.setState(feature, await feature.open(this))
+    for (const { facade = {} } of features.states) addFacade(this, facade)
+  }
+
   /** Call once the features are open, and before the node starts. */
   start(): void {
     const { api, build, features, internalAddress, scopes } = this.components
+    this.startedAt = this.clock.now()
     // Published first, so that it fits into the datagram in which this node introduces itself.
     if (internalAddress !== undefined)
       this.publish(INTERNAL_ADDRESS_METADATA_KEY, Buffer.from(internalAddress))
@@ -166,7 +205,11 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
     for (const state of features.states) state.start?.()
     watchDiskConfirmation(scopes.node, this, this.findings)
     watchWallClock(scopes.node, this.clock, (wall) => this.command({ kind: 'clock', wall }))
+    // An application without a log may not need a ring, so it is advised only when it uses one.
+    if (this.log !== silentLog) this.expectRing()
   }
+
+  abstract stop(how: StopMode): Promise<void>
 
   command(command: NodeCommand): string | undefined {
     const reserved = command.kind === 'publish' ? checkApplicationKey(command.key) : undefined
@@ -196,6 +239,14 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
   ): void {
     const { level } = EVENT_DEFINITIONS[event]
     this.journal.emit({ level, event, about, details }, this.logEvent)
+  }
+
+  warn(text: MessageText): void {
+    this.logAdvice(text, 'warn')
+  }
+
+  explainNoRing(): Finding | undefined {
+    return this.joinStatus.explainNoRing()
   }
 
   protected get dataPlane(): DataPlaneHooks | undefined {
@@ -229,6 +280,10 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
       case 'ring.changed':
         this.findings.republish()
         this.warnOfUnsupportedUpgrade()
+        this.joinStatus.resolveJoinedIfDue()
+        break
+      case 'member.up':
+        this.joinStatus.handleMemberUp(event.member.hostId)
         break
       case 'ring.voted':
         this.votes.report(event)
@@ -287,6 +342,42 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
     }
   }
 
+  /** Logs advice, or emits a process warning if the application supplied no log. */
+  private logAdvice(text: MessageText, level: 'info' | 'warn' = 'info'): void {
+    const { log, configuration } = this.components
+    const message = renderForOrigins(configuration.origins, text)
+    if (log === silentLog) process.emitWarning(message, { type: 'MurmurationWarning' })
+    else log.say(level, message)
+  }
+
+  private createJoinStatus(): JoinStatus {
+    return new JoinStatus(this.components, {
+      findings: this.findings,
+      clock: this.clock,
+      view: () => this.surroundings.view(),
+      listSeeds: () => this.surroundings.listSeeds(),
+      areSeedsResolved: () => this.surroundings.areSeedsResolved(),
+      isStopping: () => this.isStopping,
+      getUptimeMs: () => this.clock.now() - this.startedAt,
+      getReplicaState: () => this.replicaState,
+      isStalled: () => this.dataPlane?.isStalled === true,
+    })
+  }
+
+  private createSources(): AgentSources {
+    return createAgentSources(this.components, {
+      journal: this.journal,
+      safeStop: this.safeStop,
+      joinStatus: this.joinStatus,
+      command: (command) => this.submitCommand(command),
+      stop: (how) => void this.stop(how),
+      emit: this.emit.bind(this),
+      findHook: this.findHook.bind(this),
+      getSurroundings: () => this.surroundings,
+      getUptimeMs: () => this.clock.now() - this.startedAt,
+    })
+  }
+
   private createLinkMonitor(): LinkMonitor {
     const { node, clock, platform } = this
     return new LinkMonitor({
@@ -322,4 +413,10 @@ export class AgentAssembly<Components extends CoreComponents = CoreComponents> i
       call: this.links.call,
     })
   }
+}
+
+/** Copies property descriptors instead of values, so that accessors keep working. */
+function addFacade(agent: object, facade: object): void {
+  for (const name of Object.keys(facade)) assert(!(name in agent), `agent.${name} is defined twice`)
+  Object.defineProperties(agent, Object.getOwnPropertyDescriptors(facade))
 }

@@ -5,7 +5,7 @@
 import type { AdvisedRejection } from '../base/advice.js'
 import type { Address, Machine, Millis } from '../base/machine.js'
 import type { MessageText } from '../base/message.js'
-import type { Service } from '../base/rpc.js'
+import type { Rpc, Service } from '../base/rpc.js'
 import type { Node, NodeCommand, NodeEvent } from '../node/node.js'
 import type { Finding } from '../reports/finding.js'
 import type { RingView } from '../reports/ring-view.js'
@@ -104,11 +104,9 @@ export interface ListenContext extends StartupContext {
   readonly host: Promise<Host>
 }
 
-/**
- * What a feature can use on any platform, and therefore in the simulator. Its `scope` closes just
- * before the node stops.
- */
-export interface CoreHost extends StartupContext {
+/** An agent as its features see it, on any platform. Its `scope` closes just before the node stops. */
+export interface Host extends StartupContext {
+  readonly options: AgentOptions
   readonly clock: AgentClock
   /** Closes last, after the sockets. The agent waits a few seconds for its tasks. */
   readonly storageScope: Scope
@@ -118,6 +116,12 @@ export interface CoreHost extends StartupContext {
   /** The problems that this agent gossips about itself. */
   readonly findings: LocalFindings
   readonly isStopping: boolean
+  /** While a feature opens, only the earlier ones have a state. */
+  readonly features: FeatureSet
+  readonly transport: AgentTransport | RpcNetwork
+  readonly links: LinkObserver
+  readonly sources: AgentSources
+  readonly owners: KeyOwners
   /** Submits a command to the node. Returns the rejection, if any. */
   submitCommand(command: NodeCommand): AdvisedRejection | undefined
   /**
@@ -134,21 +138,24 @@ export interface CoreHost extends StartupContext {
     details: EventDetails[Name],
     about?: { readonly name: string; readonly hostId: HostId },
   ): void
-}
-
-/** The agent of a real process, as a feature sees it. */
-export interface Host extends CoreHost {
-  readonly options: AgentOptions
-  readonly transport: AgentTransport
-  readonly links: LinkObserver
-  readonly sources: AgentSources
-  readonly owners: KeyOwners
   /** Why this agent has no ring; undefined if it has one. */
   explainNoRing(): Finding | undefined
   /** Call when the application needs a ring. If none forms soon, the agent logs advice. */
   expectRing(): void
   /** Warns of a state of the cluster, which can recur. Without a log, each call is a process warning. */
   warn(text: MessageText): void
+}
+
+/** The network of a platform without sockets, which carries RPC itself. */
+export interface RpcNetwork {
+  openRpc(use: RpcUse): Rpc
+}
+
+export interface RpcUse {
+  /** Absent if the caller judges the outcome of its calls itself. */
+  readonly links?: LinkObserver
+  /** Whether it accepts the RPC connections of other nodes. Only one transport of an agent does. */
+  readonly accepts?: boolean
 }
 
 /** This agent's node with its initial host ID and its name. */

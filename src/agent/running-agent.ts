@@ -6,39 +6,31 @@
 import { resolve } from 'node:path'
 import { describeValue } from '../base/describe-value.js'
 import type { Address } from '../base/machine.js'
-import type { MessageText } from '../base/message.js'
 import { warnOnce } from '../base/warn-once.js'
 import { getCustomSettings, type CustomSettings } from '../cluster/cluster-settings.js'
 import type { LockEvent } from '../locks/lock-event.js'
 import type { NodeEvent } from '../node/node.js'
-import { createFinding, type Finding } from '../reports/finding.js'
+import { createFinding } from '../reports/finding.js'
 import type { HostId } from '../gossip/identity.js'
 import { describeConflicts } from './configuration/conflicts.js'
 import type { Ring } from '../ring/ring.js'
-import type { AgentCore, AgentOptions } from './agent-interface.js'
+import type { AgentCore } from './agent-interface.js'
 import type { StopMode } from './api/sources.js'
 import { collectTrafficCounters } from './api/traffic.js'
 import { AgentAssembly } from './assembly.js'
-import { LiveSettings } from './configuration/live-settings.js'
-import { getManagedKeyringPath } from './configuration/managed-keyring.js'
-import { renderForOrigins } from './configuration/origins.js'
 import { STATE_LOG_ZEROED, STATE_LOST } from './disk/lost-state.js'
 import { ManifestWriter } from './disk/manifest-writer.js'
 import { suggestEventName } from './events/event-names.js'
 import { isEvent, type AgentEvent, type EventName } from './events/events.js'
 import type { AgentEventListener } from './events/journal.js'
-import { silentLog } from './events/log.js'
-import type { AgentSources, Host } from './feature.js'
 import type { AddressMove } from './health/address-watch.js'
 import { startListenerWatchdog } from './health/listener-watchdog.js'
-import { createNoRingAdvisor } from './health/no-ring-advice.js'
 import { isUnauthenticatedApi } from './health/unauthenticated-api.js'
-import { KeyOwners, type ProgramNode } from './key-owners.js'
-import type { AgentTransport } from './net/transport.js'
+import type { ProgramNode } from './key-owners.js'
 import { createWriteFailureError } from './process/fatal.js'
+import type { Surroundings } from './runtime/agent-sources.js'
 import type { AgentComponents } from './runtime/components.js'
 import { createJoinToken } from './runtime/create-join-token.js'
-import { JoinStatus } from './runtime/join-status.js'
 import { NetworkChecks } from './runtime/network-checks.js'
 import { SeedContact } from './runtime/seed-contact.js'
 import { Shutdown } from './runtime/shutdown.js'
@@ -48,31 +40,25 @@ import { monotonic } from './system/clock.js'
 import { deferred } from './system/deferred.js'
 import { NO_WAIT, type Scope } from './system/scope.js'
 
-export class RunningAgent extends AgentAssembly<AgentComponents> implements AgentCore, Host {
+export class RunningAgent extends AgentAssembly<AgentComponents> implements AgentCore {
   readonly name: string
   readonly api: Address
   readonly now = monotonic
-  readonly options: AgentOptions
-  readonly transport: AgentTransport
-  readonly sources: AgentSources
-  readonly owners: KeyOwners
-  readonly expectRing: () => void
   readonly ready: Promise<void>
   readonly joined: Promise<void>
   readonly ended: Promise<void>
+  protected readonly surroundings: Surroundings
   private readonly system: SystemPlatform
   private readonly manifest: ManifestWriter
   /** Runs lookups and diagnoses that a stop does not wait for. */
   private readonly background: Scope
   private readonly network: NetworkChecks
   private readonly seeds: SeedContact
-  private readonly joinStatus: JoinStatus
   private readonly shutdown: Shutdown
   private readonly becameReady = deferred<undefined>()
   private readonly addressChange = deferred<AddressMove>()
   /** Resolves once the agent should restart at another address. */
   readonly addressMove = this.addressChange.promise
-  private startedAt = monotonic()
   /** Whether the data directory is that of a node that has left the ring. */
   private hadLeftAtStart = false
 
@@ -83,32 +69,16 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
     this.system = system
     this.name = components.name
     this.api = components.api?.address ?? ''
-    this.options = components.options
-    this.transport = components.transport
     this.background = scopes.node.child(NO_WAIT)
-    this.owners = new KeyOwners(node, () => this.findHook('getMemberUrls')?.())
     const flags = {
       openApi: isUnauthenticatedApi(this.api, configuration),
-      ownKeys: components.encryption !== undefined && this.hasManagedKeyring,
+      ownKeys: components.encryption !== undefined && this.sources.ownKeys === true,
     }
     this.manifest = new ManifestWriter({ configuration, node, log, scope: scopes.storage, flags })
     this.network = new NetworkChecks(components, this.background, this.findings, this.links)
-    this.expectRing = createNoRingAdvisor(scopes.node, {
-      explainNoRing: () => this.explainNoRing(),
-      log: (text) => this.logAdvice(text),
-    })
     this.seeds = this.createSeedContact()
-    this.joinStatus = new JoinStatus(components, {
-      findings: this.findings,
-      connectivity: this.network.connectivity,
-      seeds: this.seeds,
-      isStopping: () => this.isStopping,
-      getUptimeMs: () => monotonic() - this.startedAt,
-      getReplicaState: () => this.replicaState,
-      isStalled: () => this.dataPlane?.isStalled === true,
-    })
+    this.surroundings = this.describeSurroundings()
     this.shutdown = this.createShutdown()
-    this.sources = this.createApiSources()
     this.ready = this.becameReady.promise
     this.joined = this.joinStatus.joined.promise
     this.ended = this.shutdown.ended
@@ -123,7 +93,6 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
   override start(): void {
     const { transport, encryption } = this.components
     const { driver, store } = this.system
-    this.startedAt = monotonic()
     this.storageScope.deferTask(() => store.close())
     transport.setReceiver({
       receive: (from, bytes, via) => driver.receive(from, bytes, via),
@@ -136,8 +105,6 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
     this.reportStartupFindings()
     encryption?.start(this)
     this.startWatchers()
-    // An application without a log may not need a ring, so it is advised only when it uses one.
-    if (this.log !== silentLog) this.expectRing()
     void this.seeds.startGossip()
   }
 
@@ -210,22 +177,6 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
     await removeFromRing(this, nodes)
   }
 
-  warn(text: MessageText): void {
-    this.logAdvice(text, 'warn')
-  }
-
-  explainNoRing(): Finding | undefined {
-    return this.joinStatus.explainNoRing()
-  }
-
-  /** Logs advice, or emits a process warning if the application supplied no log. */
-  private logAdvice(text: MessageText, level: 'info' | 'warn' = 'info'): void {
-    const { log, configuration } = this.components
-    const message = renderForOrigins(configuration.origins, text)
-    if (log === silentLog) process.emitWarning(message, { type: 'MurmurationWarning' })
-    else log.say(level, message)
-  }
-
   /** Watches the sockets, the certificate and the tokens file. */
   private startWatchers(): void {
     const { access, api, features, scopes, transport } = this.components
@@ -271,12 +222,10 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
       case 'ring.changed':
         this.markDirectoryIfLeft()
         this.manifest.update()
-        this.joinStatus.resolveJoinedIfDue()
         break
       case 'member.up':
         // The member may have restarted at another address.
         this.manifest.update()
-        this.joinStatus.handleMemberUp(event.member.hostId)
         break
       case 'store.failed':
         this.stopIfNotStarted(event.key)
@@ -301,11 +250,6 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
       this.emit('agent.ready', { address, api, generation, pid: process.pid, millis })
       this.becameReady.resolve(undefined)
     })
-  }
-
-  /** Whether the keyring is the one in the data directory. */
-  private get hasManagedKeyring(): boolean {
-    return this.configuration.keyring === getManagedKeyringPath(this.configuration.dataDir)
   }
 
   /** If this node has left the ring for good, marks its data directory as no longer needed. */
@@ -337,6 +281,29 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
     })
   }
 
+  private describeSurroundings(): Surroundings {
+    const { transport, encryption } = this.components
+    const { connectivity } = this.network
+    const { seeds } = this
+    return {
+      view: () => connectivity.view(),
+      getConnectResult: (hostId) => connectivity.getConnectResult(hostId),
+      listSeeds: () => seeds.lookup.list(),
+      areSeedsResolved: () => seeds.isResolved,
+      addSeeds: (added) => this.background.spawn(() => seeds.lookup.add(added)),
+      traffic: () => [
+        ...collectTrafficCounters(
+          transport.datagrams,
+          transport.streams,
+          this.system.store,
+          this.log,
+        ),
+        ...(this.dataPlane?.counters ?? []),
+        ...(encryption?.counters ?? []),
+      ],
+    }
+  }
+
   private createShutdown(): Shutdown {
     return new Shutdown(this.components, {
       command: (command) => this.submitCommand(command),
@@ -351,57 +318,6 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
         this.joinStatus.joined.reject(error)
       },
     })
-  }
-
-  private createApiSources(): AgentSources {
-    const { configuration, transport, features, log } = this.components
-    const initialSettings = { ...configuration, logLevel: log.level ?? configuration.logLevel }
-    return {
-      scope: this.scope,
-      features,
-      view: () => this.network.connectivity.view(),
-      record: () => this.node.namedRecord,
-      ring: () => this.node.lazyRingView(),
-      notInRingFinding: () => this.joinStatus.findReasonNotInRing(),
-      evidence: (hostId) => this.node.evidence(hostId),
-      getConnectResult: (hostId) => this.network.connectivity.getConnectResult(hostId),
-      lockTtl: configuration.lockTtl,
-      readiness: () => this.joinStatus.getReadiness(),
-      heldLocks: () => this.findHook('getHeldLocks')?.() ?? { count: 0, names: [] },
-      journal: this.journal,
-      log,
-      settings: new LiveSettings(initialSettings, {
-        logLevel: log.level && ((level) => (log.level = level)),
-        streamThroughput:
-          configuration.kv || configuration.externalData
-            ? (rate) => this.dataPlane?.setStreamingRate(rate)
-            : undefined,
-      }),
-      streams: configuration.apiStreams,
-      dataPlane: () => this.dataPlane,
-      traffic: () => [
-        ...collectTrafficCounters(
-          transport.datagrams,
-          transport.streams,
-          this.system.store,
-          this.log,
-        ),
-        ...(this.dataPlane?.counters ?? []),
-        ...(this.components.encryption?.counters ?? []),
-      ],
-      command: (command) => this.submitCommand(command),
-      addSeeds: (seeds) => this.background.spawn(() => this.seeds.lookup.add(seeds)),
-      auditOperatorAction: ({ by, request, requestId, body, status }) =>
-        this.emit('operator.acted', { by, request, requestId, wish: body, status }),
-      safeStop: this.safeStop,
-      stop: (how) => void this.stop(how),
-      certificateExpiry: () => this.components.api?.certificate?.expiresAt,
-      keyring: configuration.keyring === '' ? undefined : resolve(configuration.keyring),
-      ownKeys: this.hasManagedKeyring,
-      tokensFile: configuration.tokensFile === '' ? undefined : resolve(configuration.tokensFile),
-      release: this.components.build.version,
-      uptime: () => (monotonic() - this.startedAt) / 1000,
-    }
   }
 }
 

@@ -7,7 +7,6 @@ import { randomUUID } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { splitAddress } from '../base/address.js'
 import { describeSteps } from '../base/advice.js'
-import { assert } from '../base/assert.js'
 import { errorMessage } from '../base/error-details.js'
 import type { Address } from '../base/machine.js'
 import { command, msg, setting, type MessageText } from '../base/message.js'
@@ -212,9 +211,7 @@ class AgentStartup {
       api,
       bootstrapObstacle,
     })
-    for (const feature of features.enabled)
-      if (feature.open !== undefined) features.setState(feature, await feature.open(agent))
-    for (const { facade = {} } of features.states) addFacade(agent, facade)
+    await agent.openFeatures()
     host.resolve(agent)
     if (localPeers !== undefined)
       agent.on('ring.changed', () => void localPeers.registerRing(agent.hostId))
@@ -336,12 +333,6 @@ class AgentStartup {
   }
 
   private readonly warn = (text: MessageText): void => logMessage(this.log, 'warn', text)
-}
-
-/** Copies property descriptors instead of values, so that accessors keep working. */
-function addFacade(agent: RunningAgent, facade: object): void {
-  for (const name of Object.keys(facade)) assert(!(name in agent), `agent.${name} is defined twice`)
-  Object.defineProperties(agent, Object.getOwnPropertyDescriptors(facade))
 }
 
 function createRootScope(log: Log, hasStarted: () => boolean): Scope {

@@ -14,6 +14,7 @@ import type { Log } from '../../src/agent/events/log.js'
 import type { FeatureState } from '../../src/agent/feature.js'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
+import { createNodeRpc } from '../../src/features/common/agent/rpc/node-rpc.js'
 import { ServiceRouter } from '../../src/features/common/core/rpc/service-router.js'
 import type { NodeOptions } from '../../src/node/node-components.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
@@ -56,7 +57,7 @@ class RecordingAgent extends VirtualAgent {
     const log = new RecordingLog()
     super(options, { ...options, log }, now)
     this.log = log
-    this.startAgent([createRecordingFeature(this)])
+    void this.startAgent([{ open: () => createRecordingFeature(this) }])
   }
 
   override view(now: Millis): GossipView {
@@ -157,7 +158,7 @@ export class AssembledCluster {
 
 function createRecordingFeature(agent: RecordingAgent): FeatureState {
   const router = new ServiceRouter()
-  agent.process.rpc.serve(router)
+  createNodeRpc(agent.assembly, { links: agent.assembly.links, accepts: true }).serve(router)
   return {
     start: () => agent.calls.push('start'),
     onEvent: ({ kind }) => agent.calls.push(kind),

@@ -24,7 +24,7 @@ const SETTING_CHANGE = { kind: 'configure', name: 'app.color', value: 'blue' } a
 const TOO_LARGE = new Uint8Array(1_000_000)
 
 test('a peer learns the API address, the scheme, the build and the settings of an agent', async () => {
-  const api = { address: '0.0.0.0:8443', certificate: {} }
+  const api = { address: '0.0.0.0:8443', certificate: { expiresAt: 0 } }
   const cluster = await AssembledCluster.form(2, { api, configuration: { profile: 'wan' } })
   await cluster.world.runAsync(2000)
   const member = cluster.member('n2')

@@ -15,7 +15,7 @@ import { RingCluster, RunEnded } from '../ring/ring-cluster.js'
 import type { RingScenario } from '../ring/ring-scenario.js'
 import { setUpRing } from '../ring/ring-setup.js'
 import { DataNode } from '../ring/simulated-parts/data-node.js'
-import { SimulatedDoctors } from '../ring/simulated-parts/simulated-doctors.js'
+import { listHostFindings } from '../ring/simulated-parts/virtual-agent.js'
 import { Causes } from './checkers/causes.js'
 import { WarningCheck } from './checkers/warning-check.js'
 import { DAY_MS, HOUR_MS, type Life } from './draw-life.js'
@@ -43,7 +43,6 @@ export class LivingCluster {
   /** The time that jumps have skipped. */
   skippedMs: Millis = 0
   largestRecordBytes = 0
-  private readonly doctors: SimulatedDoctors
   private residentHost: VirtualHost | undefined
   private isWatching = false
   private nextSampleAt: Millis = 0
@@ -69,7 +68,6 @@ export class LivingCluster {
     this.bounds = computeWaitBounds(life.size + MAX_EXTRA_MEMBERS, life.tokens)
     this.causes = new Causes(() => world.now)
     this.warnings = new WarningCheck(checks, this.causes, this.bounds)
-    this.doctors = new SimulatedDoctors(world)
     const { onEvent } = world
     world.onEvent = (emitted) => {
       onEvent(emitted)
@@ -117,7 +115,7 @@ export class LivingCluster {
   /** Waits until the doctor of the resident reports a finding. */
   async expectFinding(code: string): Promise<void> {
     await this.expectWithin(this.bounds.settling, `the report of ${code}`, () =>
-      this.doctors.listFindings(this.resident).some((finding) => finding.code === code),
+      listHostFindings(this.world, this.resident).some((finding) => finding.code === code),
     )
   }
 
@@ -222,7 +220,7 @@ export class LivingCluster {
     const host = agents[this.sampleCount++ % agents.length]
     if (host === undefined) return
     this.recovering.delete(host)
-    for (const finding of this.doctors.listFindings(host))
+    for (const finding of listHostFindings(this.world, host))
       if (this.warnings.checkFinding(host, finding)) this.recovering.add(host)
     const waits = this.readStatus(host)?.waitingFor ?? []
     if (waits.length > 0)

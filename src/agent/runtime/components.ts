@@ -4,12 +4,12 @@ import type { Node } from '../../node/node.js'
 import type { BuildInfo } from '../../reports/build-info.js'
 import type { Finding } from '../../reports/finding.js'
 import type { AgentOptions } from '../agent-interface.js'
-import type { AccessControl } from '../api/api-security.js'
+import type { AccessControl, Certificate } from '../api/api-security.js'
 import type { Api } from '../api/server.js'
 import type { Configuration } from '../configuration/configuration.js'
 import type { OpenedDataDirectory } from '../disk/data-directory.js'
 import type { Log } from '../events/log.js'
-import type { FeatureSet, NodeMachine, TransportEncryption } from '../feature.js'
+import type { Host, NodeMachine, TransportEncryption } from '../feature.js'
 import type { LoadedFeatures } from '../loaded-features.js'
 import type { Resolver } from '../net/seeds.js'
 import type { AgentTransport } from '../net/transport.js'
@@ -45,26 +45,35 @@ export function createScopes(root: Scope): AgentScopes {
   }
 }
 
+export interface CoreApi extends Pick<Api, 'address' | 'drain'> {
+  /** The API serves HTTPS if it has one. */
+  readonly certificate?: Pick<Certificate, 'expiresAt'> | undefined
+}
+
 /** The components that an agent has on any platform. */
 export interface CoreComponents {
   readonly configuration: Configuration
   readonly build: BuildInfo
   readonly log: Log
   readonly scopes: AgentScopes
-  readonly features: Pick<FeatureSet, 'states'>
+  readonly options: AgentOptions
+  readonly features: LoadedFeatures
+  readonly transport: Host['transport']
   readonly node: Node
   readonly name: string
   readonly address: Address
   /** The address for members of the same datacenter, if it differs. */
   readonly internalAddress: Address | undefined
-  /** It serves HTTPS if it has a certificate. */
-  readonly api: { readonly address: Address; readonly certificate?: object | undefined } | undefined
+  readonly api: CoreApi | undefined
+  /**
+   * The reason, if any, why this agent must not bootstrap a ring although its data directory has
+   * none.
+   */
+  readonly bootstrapObstacle: Finding | undefined
 }
 
 /** The components that `start.ts` opens for a real process. */
 export interface AgentComponents extends CoreComponents {
-  readonly options: AgentOptions
-  readonly features: LoadedFeatures
   /** The node itself, or a feature's wrapper around it. */
   readonly machine: NodeMachine
   /** Undefined if authentication is disabled. */
@@ -72,11 +81,6 @@ export interface AgentComponents extends CoreComponents {
   readonly api: Api | undefined
   readonly transport: AgentTransport
   readonly opened: OpenedDataDirectory
-  /**
-   * The reason, if any, why this agent must not bootstrap a ring although its data directory has
-   * none.
-   */
-  readonly bootstrapObstacle: Finding | undefined
   /** Undefined if there is no keyring. */
   readonly encryption: TransportEncryption | undefined
   readonly resolver: Resolver

@@ -17,7 +17,7 @@ import {
 import type { ReplicaState } from '../../reports/replica-state.js'
 import { describeBannedNode } from '../../reports/start-flags.js'
 import type { HostId } from '../../gossip/identity.js'
-import type { ConnectivityMonitor } from '../health/connectivity-monitor.js'
+import type { GossipView } from '../../gossip/view.js'
 import type { LocalFindings } from '../health/local-findings.js'
 import {
   computeReadiness,
@@ -25,17 +25,19 @@ import {
   type NotReadyReason,
   type Readiness,
 } from '../health/readiness.js'
-import { monotonic } from '../system/clock.js'
+import type { SeedState } from '../net/seeds.js'
+import type { AgentClock } from '../system/clock.js'
 import { deferred } from '../system/deferred.js'
-import type { AgentComponents } from './components.js'
-import type { SeedContact } from './seed-contact.js'
+import type { CoreComponents } from './components.js'
 
 const STORE_PROBLEM_CODES = ['store.ahead', 'store.silent'] as const
 
 export interface JoinStatusDeps {
   readonly findings: LocalFindings
-  readonly connectivity: ConnectivityMonitor
-  readonly seeds: SeedContact
+  readonly clock: AgentClock
+  readonly view: () => GossipView
+  readonly listSeeds: () => readonly Pick<SeedState, 'seed' | 'addresses' | 'problem'>[]
+  readonly areSeedsResolved: () => boolean
   readonly isStopping: () => boolean
   readonly getUptimeMs: () => Millis
   /** Returns undefined if this node is no replica. */
@@ -46,14 +48,14 @@ export interface JoinStatusDeps {
 
 export class JoinStatus {
   readonly joined = deferred<undefined>()
-  private readonly components: AgentComponents
+  private readonly components: CoreComponents
   private readonly deps: JoinStatusDeps
   private readonly node: Node
   /** Whether any peer has ever been up. */
   private hadPeer = false
   private hasJoined = false
 
-  constructor(components: AgentComponents, deps: JoinStatusDeps) {
+  constructor(components: CoreComponents, deps: JoinStatusDeps) {
     this.components = components
     this.deps = deps
     this.node = components.node
@@ -70,7 +72,7 @@ export class JoinStatus {
     const isActive = this.node.running && !this.deps.isStopping() && this.banEntry === undefined
     this.hasJoined =
       this.hadPeer ||
-      (this.deps.seeds.isResolved && isActive && this.listSeedProblems().length === 0)
+      (this.deps.areSeedsResolved() && isActive && this.listSeedProblems().length === 0)
     if (this.hasJoined) this.joined.resolve(undefined)
   }
 
@@ -95,7 +97,7 @@ export class JoinStatus {
       hasRing: record !== undefined,
       ringSize: isMember ? record.members.length : 0,
       uptimeMs: this.deps.getUptimeMs(),
-      isInLockGrace: node.isInLockGrace(monotonic()),
+      isInLockGrace: node.isInLockGrace(this.deps.clock.now()),
       isTakingItsPlace: this.isJoining || node.isTakingOver,
       replicaState: replicaState && (this.deps.isStalled() ? 'stalled' : replicaState),
     })
@@ -105,12 +107,12 @@ export class JoinStatus {
   findReasonNotInRing(): Finding | undefined {
     const { bootstrapObstacle } = this.components
     if (this.node.record === undefined && bootstrapObstacle !== undefined) return bootstrapObstacle
-    return checkNotJoined(this.node.view(monotonic()), this.node.lazyRingView())
+    return checkNotJoined(this.node.view(this.deps.clock.now()), this.node.lazyRingView())
   }
 
   explainNoRing(): Finding | undefined {
     if (this.node.record !== undefined) return undefined
-    const view = this.deps.connectivity.view()
+    const view = this.deps.view()
     const ring = this.node.lazyRingView()
     const [finding] = [...checkForeignSeeds(view, ring), ...checkMissingRing(view, ring)]
     return this.findReasonNotInRing() ?? finding ?? explainMissingRing(view, ring)
@@ -122,7 +124,7 @@ export class JoinStatus {
   }
 
   get banReason(): string | undefined {
-    return this.banEntry && describeBannedNode(this.banEntry, this.node.view(monotonic()))
+    return this.banEntry && describeBannedNode(this.banEntry, this.node.view(this.deps.clock.now()))
   }
 
   /** The ring record's entry that bans this node, if any. */
@@ -141,7 +143,6 @@ export class JoinStatus {
   }
 
   private listSeedProblems(): readonly NotReadyReason[] {
-    const { seeds, connectivity } = this.deps
-    return this.hadPeer ? [] : listSeedProblems(seeds.lookup.list(), connectivity.view())
+    return this.hadPeer ? [] : listSeedProblems(this.deps.listSeeds(), this.deps.view())
   }
 }

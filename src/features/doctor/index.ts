@@ -1,6 +1,6 @@
 /** Diagnoses the cluster, and serves the findings of all features. */
 import type { Feature, FeatureState } from '../../agent/feature.js'
-import { monotonic, wallTime } from '../../agent/system/clock.js'
+import { machineClock, type AgentClock } from '../../agent/system/clock.js'
 import { createDoctorReport } from './agent/doctor-report.js'
 import { checkUnevenSettings } from './agent/uneven-settings.js'
 import { AgentDoctor, PROGRESS_SAMPLE_INTERVAL_MS } from './core/agent-doctor.js'
@@ -8,21 +8,22 @@ import { OVERLOAD_SAMPLE_INTERVAL_MS } from './core/overload-tracker.js'
 
 interface DoctorState extends FeatureState {
   readonly doctor: AgentDoctor
+  readonly clock: AgentClock
 }
 
 export const feature: Feature<DoctorState> = {
-  open(host) {
+  open({ clock, node, scope, sources }) {
     const doctor = new AgentDoctor()
     const observe = (): void => {
-      const { sources } = host
-      doctor.progress.observe(sources.ring(), () => sources.view(), monotonic())
+      doctor.progress.observe(sources.ring(), () => sources.view(), clock.now())
     }
-    const sampleOverload = (): void => doctor.overload.addSample(host.node.getOverload(monotonic()))
+    const sampleOverload = (): void => doctor.overload.addSample(node.getOverload(clock.now()))
     return {
       doctor,
+      clock,
       start() {
-        host.scope.every(PROGRESS_SAMPLE_INTERVAL_MS, observe)
-        host.scope.every(OVERLOAD_SAMPLE_INTERVAL_MS, sampleOverload)
+        scope.every(PROGRESS_SAMPLE_INTERVAL_MS, observe)
+        scope.every(OVERLOAD_SAMPLE_INTERVAL_MS, sampleOverload)
       },
     }
   },
@@ -30,8 +31,9 @@ export const feature: Feature<DoctorState> = {
   routes: (sources) => [{ handlers: { 'GET /v1/doctor': () => createDoctorReport(sources) } }],
 
   findings(sources, { view, ring }) {
-    const doctor = sources.features.find(feature)?.doctor ?? new AgentDoctor()
-    const now = { wall: wallTime(), monotonic: monotonic() }
+    const { doctor = new AgentDoctor(), clock = machineClock } =
+      sources.features.find(feature) ?? {}
+    const now = { wall: clock.wall(), monotonic: clock.now() }
     return [
       ...doctor.listFindings(view, ring, sources, now, { hasManagedKeyring: sources.ownKeys }),
       ...checkUnevenSettings(view, ring),

@@ -79,7 +79,7 @@ export const feature: Feature<LocksState> = {
 }
 
 function openLocks(host: Host): LocksState {
-  const { node, findings, scope, clock } = host
+  const { node, findings, scope, clock, transport } = host
   const locks = new AgentLocks({
     scope,
     clock,
@@ -100,10 +100,14 @@ function openLocks(host: Host): LocksState {
   const releaseOnExit = new ReleaseOnExit(() =>
     node
       .createExitMessages()
-      .flatMap(
-        ({ to, bytes }) => host.transport.datagrams.prepareDetachedDatagram(to, bytes) ?? [],
+      .flatMap(({ to, bytes }) =>
+        'datagrams' in transport
+          ? (transport.datagrams.prepareDetachedDatagram(to, bytes) ?? [])
+          : [],
       ),
   )
+  // The helper process needs real sockets.
+  if (!('datagrams' in transport)) releaseOnExit.disable()
   // Not deferred, so that holders lose their locks before the features that use locks close.
   scope.signal.addEventListener('abort', () => {
     locks.close()

@@ -10,7 +10,7 @@ import type { Finding } from '../../../../src/reports/finding.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import { awaitStopApproval } from '../drills/agent-verdicts.js'
 import type { RingCluster } from '../ring-cluster.js'
-import { SimulatedDoctors } from '../simulated-parts/simulated-doctors.js'
+import { listHostFindings } from '../simulated-parts/virtual-agent.js'
 import { computeWaitBounds, type WaitBounds } from './wait-bounds.js'
 
 /** These findings stay for minutes after the incidents that they count. */
@@ -38,11 +38,9 @@ export async function checkQuietEnd(cluster: RingCluster): Promise<void> {
   cluster.isIdle = true
   cluster.isRecoveryPhase = true
   const bounds = computeWaitBounds(world.live.length, cluster.scenario.tokens)
-  const doctors = new SimulatedDoctors(world)
   const listFindings = (codes: readonly string[]): [VirtualHost, Finding<string>][] =>
     world.live.flatMap((host) =>
-      doctors
-        .listFindings(host)
+      listHostFindings(world, host)
         .filter(({ code }) => codes.includes(code))
         .map((finding): [VirtualHost, Finding<string>] => [host, finding]),
     )

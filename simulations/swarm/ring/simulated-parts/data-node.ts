@@ -3,11 +3,13 @@
  * and network, and is where the run's clients and faults enter. Like a real ephemeral agent, a
  * simulated one has no data plane.
  */
+import type { Feature, FeatureState } from '../../../../src/agent/feature.js'
 import { DEFAULT_LOCK_TTL_MS } from '../../../../src/cluster/lock-durations.js'
 import type { Address, Channel, Effect, Millis } from '../../../../src/base/machine.js'
 import type { Entry } from '../../../../src/base/storage.js'
 import type { RingRecord } from '../../../../src/cluster/record/record.js'
 import { ExternalDataPlane } from '../../../../src/features/kv/agent/external-data-plane.js'
+import { createNodePlatform } from '../../../../src/features/kv/agent/node-platform.js'
 import { EmbeddedDataPlane } from '../../../../src/features/kv/agent/rows-data-plane.js'
 import { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
 import type { Repairer, RepairTimes } from '../../../../src/features/kv/core/repair/repairer.js'
@@ -65,9 +67,9 @@ export class DataNode extends VirtualAgent {
   readonly clusterView: ClusterView
   /** Undefined until the disk is open, and with an external store. */
   embedded: EmbeddedDataPlane | undefined
-  readonly storeRoutes: SimulatedStoreRoutes | undefined
+  storeRoutes: SimulatedStoreRoutes | undefined
   private readonly dataOptions: DataNodeOptions
-  private readonly opening: Promise<EmbeddedDataPlane> | undefined
+  private readonly started: Promise<void>
 
   constructor(options: NodeOptions, dataOptions: DataNodeOptions, now: Millis) {
     const { externalStore } = dataOptions
@@ -81,10 +83,7 @@ export class DataNode extends VirtualAgent {
     this.dataOptions = dataOptions
     this.clusterView = new ClusterView(this, options.hostId, options.dc)
     this.process.rpc.onPrematureFailure = dataOptions.onPrematureFailure
-    if (!keepsData) this.startAgent([])
-    else if (externalStore === undefined) this.opening = this.openEmbedded()
-    else this.storeRoutes = this.openExternal(externalStore)
-    this.process.markRunnable()
+    this.started = this.startAgent(keepsData ? this.createRowFeatures() : [])
   }
 
   override receive(from: Address, bytes: Uint8Array, via: Channel, now: Millis): Effects {
@@ -165,13 +164,19 @@ export class DataNode extends VirtualAgent {
     return effects
   }
 
-  private async openEmbedded(): Promise<EmbeddedDataPlane> {
+  private createRowFeatures(): Feature[] {
+    const { externalStore } = this.dataOptions
+    if (externalStore !== undefined) return [{ open: () => this.openExternal(externalStore) }]
+    const observer = new RowObserver(this, this.dataOptions)
+    return [{ open: () => observer }, { open: () => this.openEmbedded(observer) }]
+  }
+
+  private async openEmbedded(observer: RowObserver): Promise<FeatureState> {
     const { dataOptions, process } = this
     const { rows, repairTimes } = dataOptions
     const isOpen = (): boolean => this.embedded !== undefined
-    const observer = new RowObserver(this, dataOptions)
     const plane = await EmbeddedDataPlane.open(this.assembly, {
-      openRpc: () => observer.createRpc(),
+      openRpc: () => observer.observeRpc(createNodePlatform(this.assembly).openRpc()),
       openDisk: (listeners) => openVirtualDisk({ ...dataOptions, process, isOpen }, listeners),
       getFreeBytes: () => Promise.resolve(rows.freeBytes),
       lossMarker: observer.createLossMarker(),
@@ -180,32 +185,33 @@ export class DataNode extends VirtualAgent {
     })
     observer.watch(plane)
     this.embedded = plane
-    this.startAgent([observer, plane.state])
     this.triggerRepairRounds(plane.services.repairer, () => rows.watermarks)
-    return plane
+    return plane.state
   }
 
-  private openExternal(store: NonNullable<DataNodeOptions['externalStore']>): SimulatedStoreRoutes {
+  private openExternal(store: NonNullable<DataNodeOptions['externalStore']>): FeatureState {
     const { dataOptions, process, assembly } = this
     const { rows, repairTimes } = dataOptions
     const plane = new ExternalDataPlane(assembly, {
-      openRpc: () => process.rpc,
+      ...createNodePlatform(assembly),
       identityFile: {
         stored: rows.storeIdentity,
         write: (identity) => Promise.resolve(void (rows.storeIdentity = identity)),
       },
       repairTimes,
     })
-    this.startAgent([plane.state])
     this.triggerRepairRounds(plane.repairer, () => plane.store.replica.watermarks)
-    return new SimulatedStoreRoutes({
-      ...dataOptions,
-      ...store,
-      process,
-      cluster: this,
-      assembly,
-      plane,
-    })
+    const connect = (): void => {
+      this.storeRoutes = new SimulatedStoreRoutes({
+        ...dataOptions,
+        ...store,
+        process,
+        cluster: this,
+        assembly,
+        plane,
+      })
+    }
+    return { ...plane.state, start: connect }
   }
 
   private triggerRepairRounds(repairer: Repairer, getWatermarks: () => WatermarkMap): void {
@@ -219,7 +225,7 @@ export class DataNode extends VirtualAgent {
   /** Like a request to the API, an action waits until the agent has started. */
   private whenOpen(action: (plane: EmbeddedDataPlane) => unknown): void {
     if (this.embedded !== undefined) action(this.embedded)
-    else void this.opening?.then(action)
+    else void this.started.then(() => this.embedded && action(this.embedded))
     this.process.markRunnable()
   }
 }

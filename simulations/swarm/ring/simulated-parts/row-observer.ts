@@ -131,9 +131,9 @@ export class RowObserver implements RowInstruments, FeatureState {
   }
 
   /** Wraps the RPC layer to record streaming sources and writes in flight. */
-  createRpc(): Rpc {
+  observeRpc(rpc: Rpc): Rpc {
     const { rows, isRepairHeld } = this.deps
-    const { rpc, time } = this.agent.process
+    const { time } = this.agent.process
     const ask: Rpc['ask'] = (...args) =>
       args[1] === REPAIR_METHOD && isRepairHeld()
         ? time.sleep(HOLD_POLL_MS).then(() => ask(...args))

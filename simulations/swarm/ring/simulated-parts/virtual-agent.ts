@@ -2,14 +2,21 @@
  * Runs the assembly of a real agent as one simulated state machine. It extends `Node`, so that the
  * simulator and the checkers treat it like a bare one.
  */
+import { collectFindings } from '../../../../src/agent/api/ring-reports.js'
 import { AgentAssembly } from '../../../../src/agent/assembly.js'
 import {
   configurationOf,
   type Configuration,
 } from '../../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../../src/agent/events/log.js'
-import type { FeatureState, PeerRpc } from '../../../../src/agent/feature.js'
-import { createScopes, type CoreComponents } from '../../../../src/agent/runtime/components.js'
+import type { Feature, PeerRpc, RpcUse } from '../../../../src/agent/feature.js'
+import { LoadedFeatures } from '../../../../src/agent/loaded-features.js'
+import type { Surroundings } from '../../../../src/agent/runtime/agent-sources.js'
+import {
+  createScopes,
+  type CoreApi,
+  type CoreComponents,
+} from '../../../../src/agent/runtime/components.js'
 import { Scope } from '../../../../src/agent/system/scope.js'
 import type {
   Address,
@@ -19,16 +26,23 @@ import type {
   StreamCloseReason,
   Ticket,
 } from '../../../../src/base/machine.js'
+import type { Rpc } from '../../../../src/base/rpc.js'
 import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
+import { createNodeRpc } from '../../../../src/features/common/agent/rpc/node-rpc.js'
 import { ServiceRouter } from '../../../../src/features/common/core/rpc/service-router.js'
+import { feature as doctor } from '../../../../src/features/doctor/index.js'
 import type { NodeOptions } from '../../../../src/node/node-components.js'
 import { Node, type NodeCommand, type NodeEvent } from '../../../../src/node/node.js'
+import type { Finding } from '../../../../src/reports/finding.js'
+import type { VirtualHost } from '../../../engine/host.js'
 import { STREAM_TIMEOUT_MS } from '../../../engine/links.js'
+import type { World } from '../../../engine/world.js'
 import { decodeDataFrame, isDataFrame } from './frames.js'
 import type { Path } from './path-faults.js'
 import type { NodeEffects } from './timer-queue.js'
 import { VirtualPlatform } from './virtual-platform.js'
 import { VirtualProcess } from './virtual-process.js'
+import type { VirtualRpc } from './virtual-rpc.js'
 
 type Effects = readonly Effect<NodeEvent>[]
 
@@ -42,9 +56,33 @@ const BUILD = { version: '1.0.0', commit: '0123abcd' }
 /** The path is absolute, because advice quotes it, and a run must not depend on the working directory. */
 const DEFAULT_CONFIGURATION = configurationOf({ dataDir: '/simulated/agents' })
 
+const DEFAULT_API = { address: '0.0.0.0:7980', drain: () => Promise.resolve() }
+/** Not `silentLog` itself, with which an agent would emit warnings of the real process. */
+export const discardingLog = { ...silentLog }
+
+/** Until the real feature runs here, this serves the stop check and the tests of links. */
+const peerRpcFeature: Feature = {
+  open(host) {
+    const dataPlane = host.features.states.find((each) => each.dataPlane)?.dataPlane
+    const router = new ServiceRouter()
+    const peerRpc: PeerRpc = {
+      serve: (prefix, service) =>
+        dataPlane ? dataPlane.serve(prefix, service) : router.add(prefix, service),
+      call: (to, method, body, timeout) => createNodeRpc(host).ask(to, method, body, { timeout }),
+    }
+    if (dataPlane === undefined)
+      createNodeRpc(host, { links: host.links, accepts: true }).serve(router)
+    return { peerRpc }
+  },
+}
+
+/** The real features of every simulated agent, in the order of `src/features/list.ts`. */
+const FEATURES: readonly Feature[] = [peerRpcFeature, doctor]
+
 export interface VirtualAgentOptions extends Partial<
-  Pick<CoreComponents, 'log' | 'api' | 'internalAddress'>
+  Pick<CoreComponents, 'log' | 'internalAddress'>
 > {
+  readonly api?: Partial<CoreApi>
   /** The host's start count, which selects the range of RPC IDs. */
   readonly startCount: number
   /**
@@ -62,7 +100,7 @@ export class VirtualAgent extends Node {
   readonly process: VirtualProcess
   readonly platform: VirtualPlatform
   readonly assembly: AgentAssembly
-  private readonly featureStates: FeatureState[] = []
+  private readonly enabledFeatures: Feature[] = []
   /** The simulator's commands before `startAgent`; undefined after it. Bounded by the scenario. */
   private heldCommands: NodeCommand[] | undefined = []
 
@@ -86,36 +124,39 @@ export class VirtualAgent extends Node {
     const components = {
       configuration: { ...toConfiguration(options), ...configuration },
       build: { ...BUILD, featureLevel: options.features ?? MAX_FEATURE_LEVEL },
-      log: agentOptions.log ?? silentLog,
+      log: agentOptions.log ?? discardingLog,
       scopes: createScopes(root),
-      features: { states: this.featureStates },
+      options: {},
+      features: new LoadedFeatures(this.enabledFeatures),
+      transport: { openRpc: (use: RpcUse) => openRpc(this.process.rpc, use) },
+      bootstrapObstacle: undefined,
       node: this,
       name: options.name,
       address: options.address,
       internalAddress: agentOptions.internalAddress,
-      api: agentOptions.api ?? { address: '0.0.0.0:7980' },
+      api: { ...DEFAULT_API, ...agentOptions.api },
     }
-    this.assembly = new AgentAssembly(components, this.platform)
-    this.process.rpc.links = this.assembly.links
+    this.assembly = new VirtualAssembly(components, this.platform)
   }
 
-  /** Call once the features are open. Until then, commands wait and messages are dropped. */
-  startAgent(features: readonly FeatureState[]): void {
-    const router = new ServiceRouter()
-    const peerRpc: PeerRpc = {
-      serve: (prefix, service) => {
-        const dataPlane = features.find((each) => each.dataPlane)?.dataPlane
-        if (dataPlane !== undefined) return dataPlane.serve(prefix, service)
-        router.add(prefix, service)
-        this.process.rpc.serve(router)
-      },
-      call: (...request) => this.process.rpc.askOverNewConnection(...request),
-    }
-    this.featureStates.push(...features, { peerRpc })
+  /**
+   * Opens the features and starts the agent. Until then, commands wait and messages are dropped.
+   * @param first the features that come before `FEATURES`, such as a data plane
+   */
+  protected async startAgent(first: readonly Feature[]): Promise<void> {
+    this.enabledFeatures.push(...first, ...FEATURES)
+    this.process.markRunnable()
+    await this.assembly.openFeatures()
     this.assembly.start()
     const held = this.heldCommands ?? []
     this.heldCommands = undefined
     for (const command of held) this.platform.command(command)
+  }
+
+  /** Returns what `murmur doctor` lists here. */
+  listFindings(now: Millis): Finding<string>[] {
+    this.process.now = now
+    return this.running ? collectFindings(this.assembly.sources) : []
   }
 
   override receive(from: Address, bytes: Uint8Array, via: Channel, now: Millis): Effects {
@@ -213,6 +254,37 @@ export class VirtualAgent extends Node {
   }
 }
 
+class VirtualAssembly extends AgentAssembly {
+  /** The simulator gives the node the addresses of its seeds, and no port is probed. */
+  protected readonly surroundings: Surroundings = {
+    view: () => this.node.view(this.clock.now()),
+    getConnectResult: () => undefined,
+    listSeeds: () =>
+      this.node
+        .seeds()
+        .map(({ address }) => ({ seed: address, addresses: [address], problem: undefined })),
+    areSeedsResolved: () => true,
+    addSeeds: (addresses) => void this.submitCommand({ kind: 'seeds', addresses }),
+    traffic: () => [],
+  }
+
+  stop(): Promise<void> {
+    this.isStopping = true
+    return Promise.resolve()
+  }
+}
+
+/** A process has one simulated transport. A caller without `links` gets new connections of it. */
+function openRpc(rpc: VirtualRpc, { links }: RpcUse): Rpc {
+  if (links !== undefined) return Object.assign(rpc, { links })
+  return {
+    ask: (to, method, body, { timeout }) => rpc.askOverNewConnection(to, method, body, timeout),
+    open: (...request) => rpc.open(...request),
+    serve: (service) => rpc.serve(service),
+    close: () => Promise.resolve(),
+  }
+}
+
 /** Returns the configuration from which `start.ts` would create a node with these options. */
 function toConfiguration(options: NodeOptions): Configuration {
   const { cluster, name, dc, rack, tokens, settings } = options
@@ -224,4 +296,9 @@ function toConfiguration(options: NodeOptions): Configuration {
     gossip: settings,
     ring: options.ringSettings ?? DEFAULT_CONFIGURATION.ring,
   }
+}
+
+/** Returns what `murmur doctor` lists at a host. Only running agents have findings. */
+export function listHostFindings(world: World, host: VirtualHost): Finding<string>[] {
+  return host.node instanceof VirtualAgent ? host.node.listFindings(world.readClock(host)) : []
 }

@@ -137,14 +137,11 @@ export class ApplicationRpc {
 }
 
 export function openApplicationRpc(host: Host): ApplicationRpc {
-  const { node, transport, sources } = host
-  const dataPlane = sources.features.states.find((state) => state.dataPlane)?.dataPlane
-  const rpc = createNodeRpc(host, host.links)
+  const { node, features } = host
+  const dataPlane = features.states.find((state) => state.dataPlane)?.dataPlane
+  const rpc = createNodeRpc(host, { links: host.links, accepts: dataPlane === undefined })
   const services = new ServiceRouter()
-  if (dataPlane === undefined) {
-    rpc.serve(services)
-    transport.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
-  }
+  if (dataPlane === undefined) rpc.serve(services)
   return new ApplicationRpc({
     scope: host.scope,
     rpc,

@@ -4,7 +4,7 @@
  */
 import type { StaleDiskMarker } from '../../../agent/disk/rows-directory.js'
 import type { Log } from '../../../agent/events/log.js'
-import type { CoreHost } from '../../../agent/feature.js'
+import type { Host } from '../../../agent/feature.js'
 import type { LocalFindings } from '../../../agent/health/local-findings.js'
 import type { Rpc } from '../../../base/rpc.js'
 import type { Span, Storage, StorageError } from '../../../base/storage.js'
@@ -20,10 +20,10 @@ import type { StoreIdentityFile } from './store-connection.js'
 
 /** The part of an agent that its data plane uses. */
 export interface DataPlaneHost extends Pick<
-  CoreHost,
+  Host,
   'configuration' | 'clock' | 'storageScope' | 'submitCommand' | 'publish' | 'emit'
 > {
-  readonly node: ConstructorParameters<typeof ClusterView>[0] & Pick<CoreHost['node'], 'self'>
+  readonly node: ConstructorParameters<typeof ClusterView>[0] & Pick<Host['node'], 'self'>
   readonly findings: Pick<LocalFindings, 'report' | 'clear' | 'flush'>
   readonly log: Pick<Log, 'say'>
 }

@@ -17,7 +17,7 @@ import {
 } from './metadata-reports.js'
 import { Repairer } from '../core/repair/repairer.js'
 import { ServiceRouter } from '../../common/core/rpc/service-router.js'
-import type { CoreHost, DataPlaneHooks } from '../../../agent/feature.js'
+import type { DataPlaneHooks, Host } from '../../../agent/feature.js'
 import type { Counter } from '../../../agent/system/counter.js'
 import type { Service } from '../../../base/rpc.js'
 import type { ReplicaState } from '../../../reports/replica-state.js'
@@ -38,7 +38,7 @@ import { redactSecrets, stripUrl } from '../../../base/secrets.js'
  */
 const MAX_SEGMENTED_BYTES = 128 * 2 ** 30
 
-type ExternalHost = DataPlaneHost & Pick<CoreHost, 'node'>
+type ExternalHost = DataPlaneHost & Pick<Host, 'node'>
 
 /** Connects an external store and its repair to the agent. It closes with the storage scope. */
 export class ExternalDataPlane implements DataPlaneHooks {

@@ -1,6 +1,6 @@
 /** Tests how the embedded data plane's assembly connects repair and lost rows, in simulated agents. */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { silentLog } from '../../../../src/agent/events/log.js'
+import { discardingLog } from '../../../../simulations/swarm/ring/simulated-parts/virtual-agent.js'
 import { REPLICA_STATE_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { StorageError } from '../../../../src/base/storage.js'
@@ -52,7 +52,7 @@ test('rows.lost becomes critical when the only member gets a peer', async () => 
 
 test('a stale disk is logged and repaired, and is reported even after a restart', async () => {
   const ring = await AssembledRing.start(WITH_REPAIR)
-  const say = jest.spyOn(silentLog, 'say')
+  const say = jest.spyOn(discardingLog, 'say')
   await awaitRepair(ring)
   ring.disk('n2').takeBackup()
   await ring.request('write', 'cart', 'ALL')
@@ -82,7 +82,7 @@ test('the stale marker of version 0.4.0 starts the recovery of lost rows', async
 
 test('a failure to mark a stale disk is logged with its cause', async () => {
   const ring = await AssembledRing.start()
-  const say = jest.spyOn(silentLog, 'say')
+  const say = jest.spyOn(discardingLog, 'say')
   const failingMarker = {
     get: () => ({ isLossRecorded: false }),
     set: () => {
@@ -99,7 +99,7 @@ test('the advice for a damaged disk names the current address of a member that h
   const address = '10.9.9.9:7946'
   ring.restart('n1', () => ring.world.move(ring.host('n1'), address))
   await ring.until(() => ring.agent('n2').addressOf(ring.host('n1').hostId) === address)
-  const say = jest.spyOn(silentLog, 'say')
+  const say = jest.spyOn(discardingLog, 'say')
   const { deps } = assertDefined(ring.agent('n2').embedded, 'an open data plane')
   ring.call('n2', () => deps.health.onWriteResult(new StorageError('damaged', 'bad block', '')))
   await ring.until(() => say.mock.calls.length > 0)

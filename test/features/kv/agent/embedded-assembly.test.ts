@@ -3,7 +3,7 @@
  * repair and lost rows.
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { silentLog } from '../../../../src/agent/events/log.js'
+import { discardingLog } from '../../../../simulations/swarm/ring/simulated-parts/virtual-agent.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import {
   LOAD_METADATA_KEY,
@@ -126,7 +126,7 @@ test('a peer can call a service that was added to the data plane', async () => {
 test('a full disk is logged, and reported until it has space, even without writes', async () => {
   const ring = await AssembledRing.start({ initialSize: 1 })
   const isReported = (): boolean => ring.finding('n1', 'rows.refused') !== undefined
-  const say = jest.spyOn(silentLog, 'say')
+  const say = jest.spyOn(discardingLog, 'say')
   ring.disk('n1').diskFullFaults = 1
   await ring.until(isReported)
   expect(say).toHaveBeenCalledTimes(1)
@@ -166,7 +166,7 @@ test('a disk with little space is reported, and streaming to it waits', async ()
   await ring.until(() => ring.finding('n3', 'disk.low') !== undefined)
   expect(disk.measure()).toBe(0)
 
-  const say = jest.spyOn(silentLog, 'say')
+  const say = jest.spyOn(discardingLog, 'say')
   disk.freeBytes = freeBytes
   await ring.until(() => ring.members.length === 3 && ring.isConverged())
   expect(streamed).toHaveBeenCalledTimes(1)

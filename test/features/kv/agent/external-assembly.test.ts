@@ -41,6 +41,7 @@ test('an agent publishes the kind, state and status of its store before it gossi
   stopStore(ring, 'n1', 'down')
   ring.host('n1').diskMode = 'hangs'
   ring.restart('n1')
+  await ring.advance(1)
   expect(ring.text('n1', STORE_KIND_METADATA_KEY)).toBe('own')
   expect(ring.text('n1', REPLICA_STATE_METADATA_KEY)).toBeDefined()
   expectStatus(ring, 'n1', 'down')

@@ -2,24 +2,24 @@
  * Creates the RPC transport through which the data plane and the embedding application call other
  * nodes.
  */
-import type { Host } from '../../../../agent/feature.js'
-import type { LinkObserver } from '../../../../base/link-observer.js'
-import { RpcError } from '../../../../base/rpc.js'
+import type { Host, RpcUse } from '../../../../agent/feature.js'
+import { RpcError, type Rpc } from '../../../../base/rpc.js'
 import { getClusterId } from '../../../../cluster/record/record.js'
+import type { Traffic } from './rpc-socket.js'
 import { TcpRpc } from './tcp-rpc.js'
 
 /**
  * Creates a transport that identifies itself as this node and dials through the same stream layer
- * as gossip.
- *
- * @param links absent if the caller judges the outcome of its calls itself
+ * as gossip. A platform without sockets has a transport of its own.
  */
 export function createNodeRpc(
-  { node, transport: { streams }, configuration: { cluster }, address }: Host,
-  links?: LinkObserver,
-): TcpRpc {
-  return new TcpRpc({
-    links,
+  { node, transport, configuration: { cluster }, address }: Host,
+  use: RpcUse = {},
+): Rpc & { readonly traffic?: Traffic } {
+  if ('openRpc' in transport) return transport.openRpc(use)
+  const { streams } = transport
+  const rpc = new TcpRpc({
+    links: use.links,
     introduce: () => {
       const ring = node.record
       const clusterId = ring === undefined ? '' : getClusterId(ring.record, ring.digest)
@@ -32,4 +32,6 @@ export function createNodeRpc(
       return socket
     },
   })
+  if (use.accepts === true) streams.setInterceptor((socket, first) => rpc.claim(socket, first))
+  return rpc
 }

@@ -1,0 +1,64 @@
+/** Creates what route handlers, the doctor and the metrics read of an agent. */
+import { resolve } from 'node:path'
+import type { Millis } from '../../base/machine.js'
+import { LiveSettings } from '../configuration/live-settings.js'
+import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
+import type { AgentSources, FeatureState, Host } from '../feature.js'
+import type { CoreComponents } from './components.js'
+import type { JoinStatus, JoinStatusDeps } from './join-status.js'
+
+/** What an agent learns of its network besides gossip: by lookups, probes and counters. */
+export type Surroundings = Pick<
+  AgentSources,
+  'view' | 'getConnectResult' | 'addSeeds' | 'traffic'
+> &
+  Pick<JoinStatusDeps, 'listSeeds' | 'areSeedsResolved'>
+
+interface AgentSourcesDeps extends Pick<AgentSources, 'journal' | 'safeStop' | 'command' | 'stop'> {
+  readonly joinStatus: JoinStatus
+  readonly emit: Host['emit']
+  readonly getSurroundings: () => Surroundings
+  readonly getUptimeMs: () => Millis
+  readonly findHook: <Name extends keyof FeatureState>(name: Name) => FeatureState[Name] | undefined
+}
+
+export function createAgentSources(
+  { api, build, configuration, features, log, node, scopes }: CoreComponents,
+  { joinStatus, emit, getSurroundings, getUptimeMs, findHook, ...parts }: AgentSourcesDeps,
+): AgentSources {
+  const initialSettings = { ...configuration, logLevel: log.level ?? configuration.logLevel }
+  return {
+    ...parts,
+    scope: scopes.features,
+    features,
+    view: () => getSurroundings().view(),
+    record: () => node.namedRecord,
+    ring: () => node.lazyRingView(),
+    notInRingFinding: () => joinStatus.findReasonNotInRing(),
+    evidence: (hostId) => node.evidence(hostId),
+    getConnectResult: (hostId) => getSurroundings().getConnectResult(hostId),
+    lockTtl: configuration.lockTtl,
+    readiness: () => joinStatus.getReadiness(),
+    heldLocks: () => findHook('getHeldLocks')?.() ?? { count: 0, names: [] },
+    log,
+    settings: new LiveSettings(initialSettings, {
+      logLevel: log.level && ((level) => (log.level = level)),
+      streamThroughput:
+        configuration.kv || configuration.externalData
+          ? (rate) => findHook('dataPlane')?.setStreamingRate(rate)
+          : undefined,
+    }),
+    streams: configuration.apiStreams,
+    dataPlane: () => findHook('dataPlane'),
+    traffic: () => getSurroundings().traffic(),
+    addSeeds: (seeds) => getSurroundings().addSeeds(seeds),
+    auditOperatorAction: ({ by, request, requestId, body, status }) =>
+      emit('operator.acted', { by, request, requestId, wish: body, status }),
+    certificateExpiry: () => api?.certificate?.expiresAt,
+    keyring: configuration.keyring === '' ? undefined : resolve(configuration.keyring),
+    ownKeys: configuration.keyring === getManagedKeyringPath(configuration.dataDir),
+    tokensFile: configuration.tokensFile === '' ? undefined : resolve(configuration.tokensFile),
+    release: build.version,
+    uptime: () => getUptimeMs() / 1000,
+  }
+}
