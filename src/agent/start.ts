@@ -469,13 +469,7 @@ async function checkNoDuplicateInstance(
   const { cluster, dataDir, seeds } = configuration
   const { hostId, members, seen: lastRunAt } = restored
   const peerAddresses = [...seeds, ...members.map(({ identity }) => identity.address)]
-  const name = getNodeName(configuration) || hostId.slice(0, 8)
-  const knownToPeers = await queryPeersForIdentity(
-    peerAddresses,
-    { hostId, name, address },
-    cluster,
-    transport,
-  )
+  const knownToPeers = await queryPeersForIdentity(peerAddresses, hostId, cluster, transport)
   for (const candidate of new Set([manifest?.address, knownToPeers?.address])) {
     if (candidate === undefined || candidate === address) continue
     const occupant = await identifyNodeAt(candidate, cluster, host, transport.datagrams.cipher)

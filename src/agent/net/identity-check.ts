@@ -8,19 +8,21 @@ import { Writer } from '../../base/bytes.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { MAX_DATAGRAM_BYTES } from '../../gossip/dissemination/message-sender.js'
 import {
-  createIdentity,
+  getHostTag,
   MAX_NAME_BYTES,
   NO_INSTANCE,
+  type HostId,
   type Identity,
 } from '../../gossip/identity.js'
 import { isPresent } from '../../gossip/precedence.js'
 import { computeClusterFingerprint } from '../../gossip/wire/cluster-identity.js'
-import { writeRumor, type MemberIntroduction } from '../../gossip/wire/member-update.js'
+import type { MemberIntroduction } from '../../gossip/wire/member-update.js'
 import {
   closeSection,
   decodeGossipMessage,
   openSection,
   SECTION,
+  writeFetchRequest,
   writeHeaderAndBody,
 } from '../../gossip/wire/codec.js'
 import type { DatagramTransport } from './datagrams.js'
@@ -41,15 +43,6 @@ const NON_MEMBER_INSTANCE_ID = 1
 const MAX_REPLY_BYTES = 1_048_576
 /** One reply is enough. */
 const MAX_QUERIED_PEERS = 8
-/** Older than any real generation, so a peer that knows the node replies with the current one. */
-const OLDEST_GENERATION = 1
-/**
- * The claimed time since that generation left. It exceeds `minTombstoneAge`, so no peer retains the
- * update.
- */
-const EXPIRED_AGE_SECONDS = 2 ** 31
-
-type QueriedNode = Pick<Identity, 'hostId' | 'name' | 'address'>
 
 /**
  * Returns the identity under which peers see the node as up. Undefined if no peer replies, or the
@@ -59,11 +52,10 @@ type QueriedNode = Pick<Identity, 'hostId' | 'name' | 'address'>
  */
 export async function queryPeersForIdentity(
   peers: readonly Address[],
-  node: QueriedNode,
+  hostId: HostId,
   cluster: string,
   transport: AgentTransport,
 ): Promise<Identity | undefined> {
-  const { hostId } = node
   const queried = peers
     .filter((to) => transport.datagrams.canSendTo(to))
     .slice(0, MAX_QUERIED_PEERS)
@@ -77,42 +69,23 @@ export async function queryPeersForIdentity(
       const update = rumors.find(
         (rumor) => rumor.kind === 'introduction' && rumor.identity.hostId === hostId,
       )
-      // Ignore this node's own query, in case it is among the addresses.
-      const isReply =
-        update?.kind === 'introduction' && update.identity.generation !== OLDEST_GENERATION
-      if (isReply) reply.resolve(update)
+      if (update?.kind === 'introduction') reply.resolve(update)
     },
   })
-  for (const to of queried) transport.datagrams.send(to, encodeOutdatedUpdate(cluster, node))
+  for (const to of queried) transport.datagrams.send(to, encodeIdentityQuery(cluster, hostId))
   const update = await within(reply.promise, PING_ATTEMPTS * PING_TIMEOUT_MS)
   return update && isPresent(update.state) ? update.identity : undefined
 }
 
 /**
- * Encodes a gossip update about the node with an obsolete generation, which provokes a reply with
- * the current one.
+ * Encodes a ping that also requests the recipient's entry for a host. Agents up to version 0.7.0 only
+ * acknowledge the ping.
  */
-function encodeOutdatedUpdate(cluster: string, { hostId, name, address }: QueriedNode): Uint8Array {
-  // Use the real name and address, because a peer that has not seen the node since its own start
-  // will adopt them.
-  const location = { address, name, dc: '', rack: '' }
-  const identity = createIdentity({
-    hostId,
-    generation: OLDEST_GENERATION,
-    tokenCount: 0,
-    tokenDigest: 0,
-    ...location,
-  })
+export function encodeIdentityQuery(cluster: string, hostId: HostId): Uint8Array {
   const out = new Writer(MAX_DATAGRAM_BYTES)
-  writeHeaderAndBody(out, createHeader(cluster, identity.tag), { kind: 'gossip' })
-  const sectionStart = openSection(out, SECTION.rumors)
-  writeRumor(out, {
-    kind: 'introduction',
-    identity,
-    state: 'left',
-    incarnation: 0,
-    age: EXPIRED_AGE_SECONDS,
-  })
+  writeHeaderAndBody(out, createHeader(cluster), { kind: 'ping', seq: 1, target: NO_INSTANCE })
+  const sectionStart = openSection(out, SECTION.fetchRequests)
+  writeFetchRequest(out, { about: getHostTag(hostId), afterVersion: 0 })
   closeSection(out, sectionStart)
   return out.take()
 }
@@ -197,7 +170,7 @@ export async function respondsOverUdp(
  */
 function encodeIdentityPing(cluster: string, seq: number): Uint8Array {
   const out = new Writer(MAX_DATAGRAM_BYTES)
-  const head = { ...createHeader(cluster, NON_MEMBER_INSTANCE_ID), requestsIntroduction: true }
+  const head = { ...createHeader(cluster), requestsIntroduction: true }
   writeHeaderAndBody(out, head, { kind: 'ping', seq, target: NO_INSTANCE })
   const sectionStart = openSection(out, SECTION.cluster)
   out.text(cluster, MAX_NAME_BYTES)
@@ -206,10 +179,10 @@ function encodeIdentityPing(cluster: string, seq: number): Uint8Array {
 }
 
 /** The message header of a sender that has no gossip state. */
-function createHeader(cluster: string, sender: number) {
+function createHeader(cluster: string) {
   return {
     clusterFingerprint: computeClusterFingerprint(cluster),
-    sender,
+    sender: NON_MEMBER_INSTANCE_ID,
     incarnation: 0,
     digest: 0,
     requestsIntroduction: false,

@@ -175,6 +175,9 @@ export class MessageHandler {
     const { to, index } = from
     switch (body.kind) {
       case 'ping':
+        // An agent that is about to start asks for its own entry. See `agent/net/identity-check.ts`.
+        if (index === NO_MEMBER && message.fetchRequests.length === 1)
+          this.deps.antiEntropy.handleFetchRequests(message.fetchRequests, from)
         return
       case 'ack':
         brokenLinks.handleDirectAck(message.sender)

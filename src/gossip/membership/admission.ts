@@ -211,10 +211,10 @@ export class Admission {
     }
     const expired = state === 'left' && age * 1000 >= this.settings.minTombstoneAge
     // An expired tombstone still matters if the member is missing or is in the table with an older
-    // generation.
+    // generation. One about its own sender is how agents up to version 0.7.0 ask for their entry.
     const isKnown =
       this.members.indexOfIdentity(identity) !== NO_MEMBER || this.deps.missing.has(identity.hostId)
-    if (expired && !isKnown) return this.deps.counters.add('tombstones.expired')
+    if (expired && (isFirstHand || !isKnown)) return this.deps.counters.add('tombstones.expired')
     // Nodes disagree on tombstone ages, so an old tombstone dropped here may come back from a peer.
     // It gets no second event.
     const isOld = state === 'left' && age * 1000 >= this.settings.minTombstoneAge / 2

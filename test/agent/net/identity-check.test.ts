@@ -11,8 +11,8 @@ test('the identity check queries known members even if many seeds are host names
   const other = new AgentTransport(member)
   const names = Array.from({ length: 8 }, (_, i) => `murmur-${i}.example:7946`)
   const candidates = [...names, `127.0.0.1:${member.port}`]
-  const node = { hostId: '00000000-0000-4000-8000-000000000001', name: 'a', address: '127.0.0.1:9' }
-  const holder = await queryPeersForIdentity(candidates, node, 'blue', transport)
+  const hostId = '00000000-0000-4000-8000-000000000001'
+  const holder = await queryPeersForIdentity(candidates, hostId, 'blue', transport)
   expect([holder, other.datagrams.received]).toEqual([undefined, 1])
   for (const each of [transport, other]) each.close()
 })
