@@ -9,7 +9,7 @@ import { MissingMembers } from '../../src/gossip/table/missing-members.js'
 import { Outbox } from '../../src/gossip/outbox.js'
 import { Reconnector, type ReconnectAttempt } from '../../src/gossip/membership/reconnect.js'
 import { SeedList } from '../../src/gossip/membership/seeds.js'
-import { createTestIdentity, createMemberTable } from './fixture.js'
+import { createTestIdentity, createMemberTable, createProtocolSettings } from './fixture.js'
 
 const ATTEMPTS_PER_SECOND = 4
 
@@ -22,7 +22,8 @@ interface Fixture {
 function createFixture(members: MemberTable, seed = 1): Fixture {
   const seeds = new SeedList(createTestIdentity(0).address, members, new Outbox())
   const missing = new MissingMembers(members)
-  const reconnect = new Reconnector(ATTEMPTS_PER_SECOND, members, seeds, missing, Random.from(seed))
+  const settings = createProtocolSettings({ reconnectRate: ATTEMPTS_PER_SECOND })
+  const reconnect = new Reconnector(settings, members, seeds, missing, Random.from(seed))
   return { seeds, missing, reconnect }
 }
 

@@ -9,6 +9,7 @@
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { BaselineSwitches } from '../baseline.js'
+import type { ProtocolSettings } from '../protocol-settings.js'
 import { type MemberTable, NO_MEMBER, type MemberIndex, SELF } from '../table/members.js'
 import { pickRandomMembers } from '../table/random-members.js'
 import type { MissingMembers } from '../table/missing-members.js'
@@ -24,6 +25,16 @@ const SLOW_RECONNECT_INTERVAL_MS: Millis = 30_000
 /** The fraction of the pings to down members whose target is chosen regardless of its age. */
 const UNIFORM_FRACTION = 0.25
 
+/**
+ * A seed that was banned `minTombstoneAge` ago gets one in this many of its attempts, which still find
+ * a new node at its address. Until then it gets all of them, because they show a reinstalled host that
+ * it must not bootstrap a second ring.
+ */
+const ATTEMPTS_PER_PING_OF_BANNED_SEED = 100
+
+type ReconnectSettings = Pick<ProtocolSettings, 'reconnectRate' | 'minTombstoneAge'> &
+  BaselineSwitches
+
 export type ReconnectAttempt =
   /** A member that is marked down. */
   | { readonly kind: 'member'; readonly index: MemberIndex }
@@ -32,25 +43,21 @@ export type ReconnectAttempt =
   | { readonly kind: 'missing'; readonly member: UnverifiedMember }
 
 export class Reconnector {
-  private readonly clusterRate: number
+  private readonly settings: ReconnectSettings
   private readonly members: MemberTable
   private readonly seeds: SeedList
   private readonly missing: MissingMembers
   private readonly random: Random
-  private readonly baseline: BaselineSwitches
   private nextAttemptAt: Millis = NEVER
 
-  /** @param clusterRate attempts per second across the whole cluster */
   constructor(
-    clusterRate: number,
+    settings: ReconnectSettings,
     members: MemberTable,
     seeds: SeedList,
     missing: MissingMembers,
     random: Random,
-    baseline: BaselineSwitches = {},
   ) {
-    this.baseline = baseline
-    this.clusterRate = clusterRate
+    this.settings = settings
     this.members = members
     this.seeds = seeds
     this.missing = missing
@@ -68,10 +75,11 @@ export class Reconnector {
     const absent = this.listSeedsAndMissing()
     const down = this.listDownMembers()
     const isThrottled =
-      this.baseline.slowReconnect && this.random.int(this.members.present) >= down.length
+      this.settings.slowReconnect && this.random.int(this.members.present) >= down.length
     if (down.length > 0 && !isThrottled && (absent.length === 0 || this.random.int(2) === 0))
       return { kind: 'member', index: this.pickDownMember(down) }
-    return absent.length === 0 ? undefined : this.random.pick(absent)
+    const attempt = absent.length === 0 ? undefined : this.random.pick(absent)
+    return attempt?.kind === 'seed' && this.skipsSeed(attempt.address, now) ? undefined : attempt
   }
 
   /** Returns the addresses of all targets: seeds, then missing members, then down members. */
@@ -96,14 +104,22 @@ export class Reconnector {
   }
 
   private get interval(): Millis {
-    if (this.baseline.slowReconnect && this.members.size > 1) return SLOW_RECONNECT_INTERVAL_MS
-    return Math.max(MIN_ATTEMPT_INTERVAL_MS, (this.members.present / this.clusterRate) * 1000)
+    if (this.settings.slowReconnect && this.members.size > 1) return SLOW_RECONNECT_INTERVAL_MS
+    return Math.max(
+      MIN_ATTEMPT_INTERVAL_MS,
+      (this.members.present / this.settings.reconnectRate) * 1000,
+    )
+  }
+
+  private skipsSeed(address: Address, now: Millis): boolean {
+    const isLongBanned = now - this.seeds.findBanTime(address) >= this.settings.minTombstoneAge
+    return isLongBanned && this.random.int(ATTEMPTS_PER_PING_OF_BANNED_SEED) !== 0
   }
 
   /** Prefers the n-th latest failure with probability 1 / (n (n + 1)), however many precede it. */
   private pickDownMember(down: readonly MemberIndex[]): MemberIndex {
     const { members, random } = this
-    if (this.baseline.slowReconnect || random.between(0, 1) < UNIFORM_FRACTION)
+    if (this.settings.slowReconnect || random.between(0, 1) < UNIFORM_FRACTION)
       return random.pick(down)
     const rank = Math.floor(1 / (1 - random.between(0, 1)))
     const since = down.map((index) => members.since(index)).sort((a, b) => b - a)[rank - 1]

@@ -12,7 +12,7 @@ import { NO_INSTANCE, type Identity, type InstanceId } from '../identity.js'
 import { readInternalAddress } from '../internal-address.js'
 import { NO_MEMBER, SELF, type MemberTable } from '../table/members.js'
 import type { Outbox } from '../outbox.js'
-import { isGone } from '../precedence.js'
+import { isBanned, isGone } from '../precedence.js'
 import type { SeedView } from '../view.js'
 
 /** Further seeds are ignored. */
@@ -211,8 +211,17 @@ export class SeedList {
     if (seed.isFallback && this.hasJoined && seed.tries >= MAX_FALLBACK_TRIES)
       this.seeds = this.seeds.filter((other) => other !== seed)
     if (this.isHidden(seed) || isForeign(seed) || seed.tries % REPORT_EVERY_N_FAILURES !== 1) return
-    if (this.isInternalToOtherDatacenter(address)) return
+    if (this.isInternalToOtherDatacenter(address) || this.findBanTime(address) !== NEVER) return
     this.outbox.event({ kind: 'seed.silent', address, tries: seed.tries })
+  }
+
+  /** Returns when the last member at an address was banned, or `NEVER` unless all of them were. */
+  findBanTime(address: Address): Millis {
+    const { members } = this
+    const times = members
+      .listAtAddress(address)
+      .map((index) => (isBanned(members.state(index)) ? members.since(index) : NEVER))
+    return times.length === 0 ? NEVER : Math.max(...times)
   }
 
   markForeign(address: Address): void {

@@ -227,6 +227,13 @@ export class MemberTable {
       .filter(({ name, address }) => names.has(name) || addresses.has(address))
   }
 
+  /** Returns the members in any state that have this address. */
+  listAtAddress(address: Address): MemberIndex[] {
+    return this.columns
+      .findByTextHash([], [address])
+      .filter((index) => this.has(index) && this.identity(index).address === address)
+  }
+
   /**
    * Returns the indexes at which another table may differ in member, state or metadata, including
    * free ones. Tables that began as copies share most of their storage, so this is quick for them.

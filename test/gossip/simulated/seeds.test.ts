@@ -152,3 +152,50 @@ test.each([8, 40])(
     expect(world.until(hasJoined, 30_000, 250)).toBeDefined()
   },
 )
+
+describe.each(seeds(1, 2))('a seed that was removed (seed %i)', (seed) => {
+  const minTombstoneAge = 60_000
+  const { world, hosts } = formCluster(4, { seed, settings: { minTombstoneAge } })
+  const removed = nth(hosts, 0)
+  world.crash(removed)
+  world.run(8000)
+  world.sendCommand(nth(hosts, 1), { kind: 'ban', hostId: removed.hostId, as: 'removed' })
+  world.run(3000)
+  const removedAt = world.now
+  const countPings = (duration: number): number => {
+    let count = 0
+    world.network.onSent = ({ to }) => {
+      if (to === removed.address) count++
+    }
+    world.run(duration)
+    return count
+  }
+  const pingsAtFirst = countPings(30_000)
+  world.run(minTombstoneAge)
+  world.crash(nth(hosts, 2))
+  world.start(nth(hosts, 2), [removed.address])
+  world.start(world.add('late'), [removed.address, nth(hosts, 1).address])
+  world.run(5000)
+  const startedAt = world.now
+  const pingsLater = countPings(300_000)
+  const reports = findEvents(world, 'seed.silent', removedAt)
+  world.loseDisk(removed)
+  world.start(removed)
+  const rejoinTime = world.until(() => getGossipView(world, removed).members.length > 1, 600_000)
+
+  test('is still pinged at first, so that a reinstalled host notices the cluster', () => {
+    expect(pingsAtFirst).toBeGreaterThan(90)
+  })
+
+  test('is pinged a few times a minute once minTombstoneAge has passed', () => {
+    expect(pingsLater).toBeLessThan(30)
+  })
+
+  test('is not reported by any node that knows of the removal', () => {
+    expect(reports.filter(({ by, at }) => by !== 'late' || at > startedAt)).toEqual([])
+  })
+
+  test('still leads to a new node that has its address and no seeds', () => {
+    expect(rejoinTime).toBeDefined()
+  })
+})
