@@ -20,6 +20,7 @@ import {
   type ConnectTestResult,
 } from '../../reports/suspected.js'
 import type { HostId, Identity } from '../../gossip/identity.js'
+import { isLiveMember } from '../../gossip/member-status.js'
 import type { Evidence, GossipView, SeedView } from '../../gossip/view.js'
 import { createSystemRandom } from '../system/entropy.js'
 import type { Log } from '../events/log.js'
@@ -246,15 +247,19 @@ export class ConnectivityMonitor implements MemberObservations {
     // The delay also lets a member that had a process pause report it, which would explain the
     // suspicion.
     if (!(await sleep(createSystemRandom().between(STARTUP_GRACE_MS, 2 * STARTUP_GRACE_MS)))) return
-    const memberAddress = identity(hostId)?.address ?? address
+    const tested = identity(hostId)
+    const memberAddress = tested?.address ?? address
     const result =
       memberAddress === address ? 'open' : await probeTcpTwice(this.deps.getRoute(memberAddress))
     this.isConnecting = false
-    this.connectAttempts.set(hostId, { time: now(), result })
     const { members } = view()
     const member = members.find((each) => each.hostId === hostId)
+    // A process that has stopped refuses connections, which says nothing about its port.
+    if (member === undefined || !isLiveMember(member) || identity(hostId)?.tag !== tested?.tag)
+      return
+    this.connectAttempts.set(hostId, { time: now(), result })
     const self = members.find((each) => each.self)
-    const finding = member && checkFlappingMember(member, this, now(), self)
+    const finding = checkFlappingMember(member, this, now(), self)
     if (
       finding === undefined ||
       now() - (this.lastWarnedAt.get(hostId) ?? -Infinity) < WARNING_INTERVAL_MS

@@ -160,6 +160,14 @@ describe('a member that refutes three suspicions in five minutes', () => {
     expect([listFlappingCodes(fixture), fixture.logLines]).toEqual([[], []])
   })
 
+  test.each<Partial<MemberView>>([{ liveness: 'down' }, { gone: 'left' }, { gone: 'removed' }])(
+    'is not diagnosed by the refused connection if it has become %j',
+    async (overrides) => {
+      const { monitor, logLines } = await afterThreeRefutations(overrides)
+      expect([monitor.getConnectResult('h3'), logLines]).toEqual([undefined, []])
+    },
+  )
+
   test('is not reported after only two refutations', async () => {
     const fixture = createFixture('127.0.0.2:7946', { refutations: 2 })
     await fixture.monitor.handleRefutation('h3')
