@@ -18,7 +18,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { RolloutEnded, awaitRolloutJob, findUpdateError, pauseRollout } from './turns.mjs'
-import { deleteJob, readJobState, rollOutByRack, statefulSets, withRetries } from './turns.mjs'
+import { deleteJob, readJobState, rollOutByRack, statefulSets } from './turns.mjs'
 
 /**
  * @typedef {{ name: string, hostId: string, liveness: string, state: string, dc: string, rack: string }} Member
@@ -84,7 +84,7 @@ async function rollOut() {
     if (await awaitRolloutJob(() => readJobState(ROLLOUT_JOB), pause)) return
   }
   const hasReserve = () => (runCliJson('doctor') ?? { mayFail: 0 }).mayFail !== 0
-  await rollOutByRack(withRetries(statefulSets(splitWords(RACKS)), pause), {
+  await rollOutByRack(statefulSets(splitWords(RACKS)), {
     revision: Number(REVISION),
     pause,
     hasReserve,

@@ -7,6 +7,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { request } from 'node:https'
 import { text } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 /**
  * @typedef {object} Rack
@@ -30,6 +31,8 @@ import { text } from 'node:stream/consumers'
  * Its zone may be lost.
  */
 const MAX_DEGRADED_RACK_POLLS = 60
+
+const RETRY_DELAY_MS = 1000
 
 /** The rollout must not be retried, which could release racks that a newer upgrade has paused. */
 export class RolloutEnded extends Error {}
@@ -162,33 +165,40 @@ export async function deleteJob(name) {
 /** The API server cannot be reached, is overloaded or has failed, all of which can pass. */
 export class ApiUnavailable extends Error {}
 
+/** No response arrived. */
+export class ApiUnreachable extends ApiUnavailable {}
+
 /**
  * Repeats each call for as long as the API server is unavailable. A rollout that started over
- * instead would not notice that a newer upgrade has paused the racks.
+ * instead would not notice that a newer upgrade has paused the racks. A server that has never
+ * responded is not waited for, because a network policy probably blocks it.
  *
- * @param {Racks} racks
+ * @template {unknown[]} Args
+ * @template Result
+ * @param {(...args: Args) => Promise<Result>} call
  * @param {() => Promise<unknown>} pause
  * @param {(text: string) => void} [say]
- * @returns {Racks}
+ * @returns {(...args: Args) => Promise<Result>}
  */
-export function withRetries(racks, pause, say = console.log) {
-  /** @type {<T>(call: () => Promise<T>) => Promise<T>} */
-  const retry = async (call) => {
+export function withRetries(call, pause, say = console.log) {
+  let hasResponded = false
+  return async (...args) => {
     for (let failures = 0; ; failures++) {
       try {
-        return await call()
+        const result = await call(...args)
+        hasResponded = true
+        return result
       } catch (error) {
-        if (!(error instanceof ApiUnavailable)) throw error
+        hasResponded ||= !(error instanceof ApiUnreachable)
+        if (!(error instanceof ApiUnavailable) || !hasResponded) throw error
         if (failures === 0) say(`Retrying: ${error.message}`)
         await pause()
       }
     }
   }
-  return {
-    read: () => retry(() => racks.read()),
-    set: (name, partition) => retry(() => racks.set(name, partition)),
-  }
 }
+
+const callApi = withRetries(sendRequest, () => sleep(RETRY_DELAY_MS))
 
 /**
  * Accesses the named StatefulSets in this pod's namespace.
@@ -250,7 +260,7 @@ export async function findUpdateError({ metadata, spec }) {
  * @param {object} [change]
  * @returns {Promise<any>} the object, or undefined if it does not exist
  */
-async function callApi(method, group, path, change) {
+async function sendRequest(method, group, path, change) {
   // Read on every call, because Kubernetes rotates the token while the pod runs.
   const readServiceAccountFile = (/** @type {string} */ file) =>
     readFileSync(`/var/run/secrets/kubernetes.io/serviceaccount/${file}`, 'utf8')
@@ -270,7 +280,7 @@ async function callApi(method, group, path, change) {
   const { status, body } = await once(outgoing.end(change && JSON.stringify(change)), 'response')
     .then(async ([response]) => ({ status: response.statusCode, body: await text(response) }))
     .catch((/** @type {unknown} */ error) => {
-      throw new ApiUnavailable(
+      throw new ApiUnreachable(
         `Cannot reach the Kubernetes API (${String(error)}). Allow this Job to reach it, or set inTurn=false.`,
       )
     })

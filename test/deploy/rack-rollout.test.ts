@@ -3,7 +3,7 @@
  * Kubernetes.
  */
 import { expect, test } from '@jest/globals'
-import { ApiUnavailable, withRetries } from '../../deploy/helm/turns.mjs'
+import { ApiUnavailable, ApiUnreachable, withRetries } from '../../deploy/helm/turns.mjs'
 import { RolloutEnded, awaitRolloutJob, pauseRollout } from '../../deploy/helm/turns.mjs'
 import { rollOutByRack, type JobState, type Rack } from '../../deploy/helm/turns.mjs'
 import { assertDefined } from '../../src/base/assert.js'
@@ -69,10 +69,14 @@ async function simulateRollout({
       return result
     }
     const unreliable = {
-      read: () => racks.read().then(failInOutage),
-      set: (name: string, partition: number) => racks.set(name, partition).then(failInOutage),
+      read: withRetries(() => racks.read().then(failInOutage), pause, say),
+      set: withRetries(
+        (name: string, partition: number) => racks.set(name, partition).then(failInOutage),
+        pause,
+        say,
+      ),
     }
-    await rollOutByRack(withRetries(unreliable, pause, say), {
+    await rollOutByRack(unreliable, {
       revision: 1,
       pause,
       hasReserve,
@@ -141,6 +145,21 @@ test('an outage of the API server at any call leaves no rack paused, and the rac
     const order = await simulateRollout({ ready: { a: 2, b: 2, c: 2 }, outageAt })
     expect({ outageAt, order }).toEqual({ outageAt, order: 'a b c done' })
   }
+})
+
+test.each<[string, Error[], number]>([
+  ['is overloaded, and then unreachable', [new ApiUnavailable(), new ApiUnreachable()], 3],
+  ['has never been reachable', [new ApiUnreachable(), new ApiUnreachable()], 1],
+  ['rejects the request', [new ApiUnavailable(), new Error(), new ApiUnavailable()], 2],
+])('a call to an API server that %s ends after the expected tries', async (_, errors, expected) => {
+  let tries = 0
+  const call = (): Promise<void> => {
+    const error = errors[tries++]
+    return error === undefined ? Promise.resolve() : Promise.reject(error)
+  }
+  const proceed = (): Promise<void> => Promise.resolve()
+  await withRetries(call, proceed, () => undefined)().catch(proceed)
+  expect(tries).toBe(expected)
 })
 
 test('an upgrade repairs any unready pods, and the intact racks then take turns', async () => {
