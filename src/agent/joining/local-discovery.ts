@@ -10,6 +10,7 @@ import { homedir, hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import * as v from 'valibot'
 import { isLoopback, splitAddress } from '../../base/address.js'
+import { errorMessage } from '../../base/error-details.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { msg, setting, type MessageText } from '../../base/message.js'
 import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.js'
@@ -168,6 +169,8 @@ export interface LocalPeers {
   readonly seeds: readonly Address[]
   /** Whether this agent may bootstrap: none of them has a ring, or is to bootstrap one first. */
   readonly isFirst: boolean
+  /** Why this agent could not look for them. */
+  readonly failure?: string
   /** One of them that may belong to another application. */
   readonly uncertainPeer?: Registration | undefined
   /** An agent that is not among them, but may belong to this application. */
@@ -207,8 +210,14 @@ export async function discoverLocalPeers(
       ),
       ...ownFile,
     }
-  } catch {
-    return { seeds: [], isFirst: true, registerRing: doNothing, unregister: doNothing }
+  } catch (error) {
+    return {
+      seeds: [],
+      isFirst: true,
+      failure: errorMessage(error),
+      registerRing: doNothing,
+      unregister: doNothing,
+    }
   }
 }
 
@@ -261,8 +270,12 @@ async function createRegistrationFile(
 /** Returns a warning if discovery may have joined two applications, or split one. */
 export function describeDoubt(
   self: LocalIdentity,
-  { uncertainPeer, lookalike }: LocalPeers,
+  { failure, uncertainPeer, lookalike }: LocalPeers,
 ): MessageText | undefined {
+  if (failure !== undefined)
+    return msg`This agent cannot find other instances on this machine (${failure}), so each has its own
+      leaders and lock holders. Make the home directory writable, or set ${setting('bind')} and
+      ${setting('seeds')}.`
   const name = setting('cluster', 'NAME')
   if (uncertainPeer !== undefined)
     return msg`This agent joins ${describeAgent(uncertainPeer)}, although their scripts or working

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSyn
 import { createServer, type AddressInfo, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { discoverLocalPeers } from '../../../src/agent/joining/local-discovery.js'
+import { describeDoubt, discoverLocalPeers } from '../../../src/agent/joining/local-discovery.js'
 import type { LocalIdentity } from '../../../src/agent/joining/local-identity.js'
 
 let folder = ''
@@ -39,6 +39,14 @@ test('an agent that has joined a ring no longer counts as new', async () => {
   const web = await register('/web', { expect: 0 })
   await web.registerRing('web')
   expect(await register('/cron')).toMatchObject({ seeds: [web.address], isFirst: false })
+})
+
+test('an agent that cannot register starts alone, with a warning', async () => {
+  const identity = { cluster: 'shop', program: 'node', isNew: true }
+  writeFileSync(join(folder, 'file'), '')
+  const peers = await discoverLocalPeers(identity, '127.0.0.1:1', join(folder, 'file', 'below'))
+  expect(peers).toMatchObject({ seeds: [], isFirst: true })
+  expect(describeDoubt(identity, peers)).toBeDefined()
 })
 
 test('a registration that is being rewritten does not outlive its agent', async () => {
