@@ -127,6 +127,16 @@ groups:
           runbook: docs/runbook.md#settingsconflict
           agents: '{{ $value }}'
 
+      - alert: default.taken
+        expr: count by (cluster, node, grave) (murmur_findings{code="default.taken"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an agent has met no peer, and its default port or data directory was taken'
+          runbook: docs/runbook.md#defaulttaken
+          agents: '{{ $value }}'
+
       - alert: name.shared
         expr: count by (cluster, node, grave) (murmur_findings{code="name.shared"})
         for: 1h

@@ -10,7 +10,7 @@ import { warnOnce } from '../base/warn-once.js'
 import { getCustomSettings, type CustomSettings } from '../cluster/cluster-settings.js'
 import type { LockEvent } from '../locks/lock-event.js'
 import type { NodeEvent } from '../node/node.js'
-import { createFinding } from '../reports/finding.js'
+import { createFinding, describeFinding } from '../reports/finding.js'
 import type { HostId } from '../gossip/identity.js'
 import { describeConflicts } from './configuration/conflicts.js'
 import type { Ring } from '../ring/ring.js'
@@ -25,6 +25,7 @@ import { isEvent, type AgentEvent, type EventName } from './events/events.js'
 import type { AgentEventListener } from './events/journal.js'
 import type { AddressMove } from './health/address-watch.js'
 import { startListenerWatchdog } from './health/listener-watchdog.js'
+import { listTakenDefaults } from './health/taken-defaults.js'
 import { isUnauthenticatedApi } from './health/unauthenticated-api.js'
 import type { ProgramNode } from './key-owners.js'
 import { createWriteFailureError } from './process/fatal.js'
@@ -116,6 +117,12 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
     const conflicts = describeConflicts(configuration)
     if (conflicts.length > 0)
       this.findings.report(createFinding('settings.conflict', { conflicts }))
+    const defaults = listTakenDefaults(configuration, this.components.transport.bound, this.api)
+    if (defaults.length > 0) {
+      const finding = createFinding('default.taken', { defaults })
+      this.findings.report(finding)
+      this.warn(describeFinding(finding))
+    }
     if (bootstrapObstacle !== undefined) this.findings.report(bootstrapObstacle)
     if (opened.hasLostWrites) this.findings.report(STATE_LOST)
     else if (opened.hasZeroedTail) this.findings.report(STATE_LOG_ZEROED)
@@ -224,6 +231,7 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
         this.manifest.update()
         break
       case 'member.up':
+        if (event.member.hostId !== this.hostId) this.findings.clear('default.taken')
         // The member may have restarted at another address.
         this.manifest.update()
         break

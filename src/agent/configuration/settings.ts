@@ -49,7 +49,8 @@ export const coreAgentSettings = {
     problem: validateAddress,
     why:
       'Address for traffic between agents (UDP and TCP on the same port). With new or join, the ' +
-      'default is 0.0.0.0:7946. Port 0 picks a free port.',
+      'default is 0.0.0.0:7946. If the default port is taken, the agent uses the next free one. Port 0 ' +
+      'picks a free port.',
   },
   advertise: {
     ...OPTIONAL_ADDRESS,

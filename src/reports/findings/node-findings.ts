@@ -55,6 +55,13 @@ export interface LogFileProblem {
   readonly error: string
 }
 
+/** A setting whose default was in use, and the value that the agent took instead. */
+export interface TakenDefault {
+  readonly setting: 'bind' | 'api' | 'dataDir'
+  readonly taken: string
+  readonly used: string
+}
+
 export const NODE_FINDINGS = {
   'node.down': defineFinding<
     NodeEvidence & {
@@ -262,6 +269,22 @@ export const NODE_FINDINGS = {
     runbook: {
       examples: [{ conflicts: ['minProbeTimeout (800) is above maxProbeTimeout (500)'] }],
       check: "Run `murmur agent --check` with the node's configuration.",
+    },
+  }),
+
+  'default.taken': defineFinding<{ readonly defaults: readonly TakenDefault[] }>({
+    summary: 'an agent has met no peer, and its default port or data directory was taken',
+    critical: false,
+    cause: ({ defaults }) =>
+      defaults.map(({ taken, used }) => `${taken} is taken, so the agent uses ${used}`).join('; '),
+    impact: 'Seeds, firewall rules and commands that assume the default do not reach this agent.',
+    steps: () => [
+      'Stop the program that uses the default, and restart the agent',
+      "Alternatively, put the port in use into the other agents' seeds, and open it",
+    ],
+    runbook: {
+      examples: [{ defaults: [{ setting: 'bind', taken: '0.0.0.0:7946', used: '0.0.0.0:7947' }] }],
+      check: '`murmur info` shows its address.',
     },
   }),
 

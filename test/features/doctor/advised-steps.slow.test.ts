@@ -356,6 +356,7 @@ const CASES_BY_FINDING: Readonly<
   'node.unstable': 'manual',
   'log.unwritable': 'manual',
   'settings.conflict': 'manual',
+  'default.taken': 'manual',
   'api.open': 'manual',
   'seed.foreign': 'manual',
   'seed.http': 'manual',

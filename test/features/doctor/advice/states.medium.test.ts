@@ -77,6 +77,7 @@ const SELF_DETECTION_TESTS: Readonly<Record<string, readonly FindingCode[]>> = {
   'test/agent/health/process-pauses.test.ts': ['node.stalled'],
   'test/agent/events/log-file.test.ts': ['log.unwritable'],
   'test/agent/configuration/setting-conflicts.test.ts': ['settings.conflict'],
+  'test/agent/health/taken-port.slow.test.ts': ['default.taken'],
   'test/agent/health/api-exposure.test.ts': ['api.open'],
   'test/agent/health/reopen-listeners.slow.test.ts': ['address.shut'],
   'test/features/security/api/certificate.medium.test.ts': [
