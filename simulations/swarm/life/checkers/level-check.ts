@@ -6,7 +6,7 @@ import type { Millis } from '../../../../src/base/machine.js'
 import type { LivingCluster } from '../living-cluster.js'
 import { ClosureReader } from './closures.js'
 import { listLimits } from './state-limits.js'
-import { measureState, type StateSizes } from './state-sizes.js'
+import { measureState, NO_SIZE, type StateSizes } from './state-sizes.js'
 
 /** A probe or a report in flight takes entries, so growth must show in each of these measurements. */
 const MEASUREMENTS = 3
@@ -30,8 +30,13 @@ export class LeakCheck {
   noteLevel(): void {
     const sizes = this.measure()
     this.young ??= sizes
-    for (const [name, size] of sizes)
-      this.level.set(name, Math.max(size, this.level.get(name) ?? 0))
+    for (const [name, { total, unexplained }] of sizes) {
+      const before = this.level.get(name) ?? NO_SIZE
+      this.level.set(name, {
+        total: Math.max(total, before.total),
+        unexplained: Math.max(unexplained, before.unexplained),
+      })
+    }
   }
 
   /** Call after the first round. */
@@ -61,8 +66,10 @@ export class LeakCheck {
     this.closures.forget()
     const limits = listLimits(this.cluster)
     const grown = new Map<string, string>()
-    for (const [name, size] of this.measure()) {
-      const before = this.level.get(name) ?? 0
+    for (const [name, { total, unexplained: size }] of this.measure()) {
+      const { total: totalBefore, unexplained: before } = this.level.get(name) ?? NO_SIZE
+      // An entry is no new one because its member has left.
+      if (total <= totalBefore) continue
       const limit = limits.get(name)
       const level = before + this.getVariation(name, before)
       const beyond = limit === undefined ? '' : `, beyond its limit of ${limit}`
@@ -75,7 +82,7 @@ export class LeakCheck {
   /** What the first round has not made larger does not leak, but may hold the parties to the last change. */
   private getVariation(name: string, level: number): number {
     if (/^disk .* bytes$/.test(name)) return LONGER_NUMBERS_BYTES
-    return level > (this.young?.get(name) ?? 0) ? 0 : this.cluster.life.size
+    return level > (this.young?.get(name)?.unexplained ?? 0) ? 0 : this.cluster.life.size
   }
 
   private measure(): StateSizes {

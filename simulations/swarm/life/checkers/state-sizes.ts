@@ -8,11 +8,19 @@ import type { ClosureReader } from './closures.js'
  * The size of each collection, by the class or function and the field that hold it. Collections of
  * one name are added up, except within the entries of another (`[]`), where the largest counts.
  */
-export type StateSizes = Map<string, number>
+export type StateSizes = Map<string, StateSize>
+
+export interface StateSize {
+  readonly total: number
+  /** Without the entries of the members that the agent lists, and without those with a code as key. */
+  readonly unexplained: number
+}
+
+export const NO_SIZE: StateSize = { total: 0, unexplained: 0 }
 
 export interface MeasureOptions {
   readonly closures: ClosureReader
-  /** Whether a key identifies a member that the agent lists. One entry for each is not counted. */
+  /** Whether a key identifies a member that the agent lists. One entry for each is explained. */
   readonly isMember: (key: unknown) => boolean
   /** Whether the collection is a history or a cache, whose entries are not measured in turn. */
   readonly isLimited: (name: string) => boolean
@@ -38,7 +46,7 @@ export function measureState(host: VirtualHost, options: MeasureOptions): StateS
     if (Array.isArray(list)) walk.add(`record.${field}`, list.length)
   for (const [key, bytes] of host.disk) {
     const name = `disk ${key.replace(/[^/]*\d.*/, '*')}`
-    walk.add(name, key.split('/').some(options.isMember) ? 0 : 1)
+    walk.add(name, 1, key.split('/').some(options.isMember) ? 1 : 0)
     walk.add(`${name}[] bytes`, bytes.length)
   }
   return walk.sizes
@@ -69,9 +77,13 @@ class StateWalk {
     }
   }
 
-  add(name: string, size: number): void {
-    const others = this.sizes.get(toKey(name)) ?? 0
-    this.sizes.set(toKey(name), name.includes('[]') ? Math.max(others, size) : others + size)
+  add(name: string, total: number, explained = 0): void {
+    const others = this.sizes.get(toKey(name)) ?? NO_SIZE
+    const combine = name.includes('[]') ? Math.max : (a: number, b: number): number => a + b
+    this.sizes.set(toKey(name), {
+      total: combine(others.total, total),
+      unexplained: combine(others.unexplained, total - explained),
+    })
   }
 
   private visit(name: string, value: unknown): void {
@@ -99,12 +111,16 @@ class StateWalk {
     const members = new Set(
       values.filter((each) => typeof each === 'string').filter(this.options.isMember),
     )
-    this.add(name, values.length - members.size)
+    this.add(name, values.length, members.size)
     this.visitValues(name, values)
   }
 
   private visitEntries(name: string, entries: readonly (readonly [unknown, unknown])[]): void {
-    this.add(name, entries.filter(([key]) => !isCode(key) && !this.options.isMember(key)).length)
+    this.add(
+      name,
+      entries.length,
+      entries.filter(([key]) => isCode(key) || this.options.isMember(key)).length,
+    )
     this.visitValues(name, entries.flat())
   }
 
