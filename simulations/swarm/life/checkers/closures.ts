@@ -16,6 +16,8 @@ interface Closure {
 }
 
 /** The debugger reaches values only through the global object. */
+// oxlint-disable-next-line no-restricted-globals -- no clock is read from it
+const GLOBALS = globalThis
 const EXCHANGE_KEY = 'murmurClosureExchange'
 /** All agents of a simulation share these scopes. */
 const SHARED_SCOPE = /^(Global|Module|Script)/
@@ -38,7 +40,7 @@ export class ClosureReader {
 function readClosures(subject: object): Closure[] {
   const exchange: { subject: object; scopes: DebuggerScope[] } = { subject, scopes: [] }
   const session = new Session()
-  Reflect.set(globalThis, EXCHANGE_KEY, exchange)
+  Reflect.set(GLOBALS, EXCHANGE_KEY, exchange)
   session.connect()
   const ids: { subject?: string | undefined; scopes?: string | undefined } = {}
   session.post(
@@ -61,7 +63,7 @@ function readClosures(subject: object): Closure[] {
   if (ids.scopes !== undefined)
     session.post('Runtime.callFunctionOn', { objectId: ids.scopes, functionDeclaration })
   session.disconnect()
-  Reflect.deleteProperty(globalThis, EXCHANGE_KEY)
+  Reflect.deleteProperty(GLOBALS, EXCHANGE_KEY)
   return exchange.scopes
     .filter(({ description }) => !SHARED_SCOPE.test(description))
     .map(({ description, object }) => ({
