@@ -117,8 +117,7 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
       'store-connection',
       'store-tasks',
     ].map((file) => `src/features/kv/agent/${file}.ts`),
-    'src/features/doctor',
-    'src/features/common',
+    ...['doctor', 'locks', 'channels', 'sharding', 'common'].map((name) => `src/features/${name}`),
   ],
   // A life runs the cluster of the ring swarm, and reads the logs of its agents.
   'simulations/swarm/life': [...CORE_LAYERS, 'simulations', 'src/agent/events'],

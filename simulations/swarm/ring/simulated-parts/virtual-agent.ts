@@ -9,7 +9,7 @@ import {
   type Configuration,
 } from '../../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../../src/agent/events/log.js'
-import type { Feature, PeerRpc, RpcUse } from '../../../../src/agent/feature.js'
+import type { Feature, RpcUse } from '../../../../src/agent/feature.js'
 import { LoadedFeatures } from '../../../../src/agent/loaded-features.js'
 import type { Surroundings } from '../../../../src/agent/runtime/agent-sources.js'
 import {
@@ -28,9 +28,16 @@ import type {
 } from '../../../../src/base/machine.js'
 import type { Rpc } from '../../../../src/base/rpc.js'
 import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
-import { createNodeRpc } from '../../../../src/features/common/agent/rpc/node-rpc.js'
-import { ServiceRouter } from '../../../../src/features/common/core/rpc/service-router.js'
+import {
+  feature as channels,
+  type ChannelsFacade,
+} from '../../../../src/features/channels/index.js'
 import { feature as doctor } from '../../../../src/features/doctor/index.js'
+import { feature as locks, type LocksFacade } from '../../../../src/features/locks/index.js'
+import {
+  feature as sharding,
+  type ShardingFacade,
+} from '../../../../src/features/sharding/index.js'
 import type { NodeOptions } from '../../../../src/node/node-components.js'
 import { Node, type NodeCommand, type NodeEvent } from '../../../../src/node/node.js'
 import type { Finding } from '../../../../src/reports/finding.js'
@@ -60,24 +67,8 @@ const DEFAULT_API = { address: '0.0.0.0:7980', drain: () => Promise.resolve() }
 /** Not `silentLog` itself, with which an agent would emit warnings of the real process. */
 export const discardingLog = { ...silentLog }
 
-/** Until the real feature runs here, this serves the stop check and the tests of links. */
-const peerRpcFeature: Feature = {
-  open(host) {
-    const dataPlane = host.features.states.find((each) => each.dataPlane)?.dataPlane
-    const router = new ServiceRouter()
-    const peerRpc: PeerRpc = {
-      serve: (prefix, service) =>
-        dataPlane ? dataPlane.serve(prefix, service) : router.add(prefix, service),
-      call: (to, method, body, timeout) => createNodeRpc(host).ask(to, method, body, { timeout }),
-    }
-    if (dataPlane === undefined)
-      createNodeRpc(host, { links: host.links, accepts: true }).serve(router)
-    return { peerRpc }
-  },
-}
-
 /** The real features of every simulated agent, in the order of `src/features/list.ts`. */
-const FEATURES: readonly Feature[] = [peerRpcFeature, doctor]
+const FEATURES: readonly Feature[] = [locks, channels, sharding, doctor]
 
 export interface VirtualAgentOptions extends Partial<
   Pick<CoreComponents, 'log' | 'internalAddress'>
@@ -295,6 +286,18 @@ function toConfiguration(options: NodeOptions): Configuration {
     ephemeral: options.ephemeral === true,
     gossip: settings,
     ring: options.ringSettings ?? DEFAULT_CONFIGURATION.ring,
+  }
+}
+
+/** The members of the public `Agent` that the features of a simulated one add. */
+export type ApplicationAgent = LocksFacade & Pick<ChannelsFacade, 'channel'> & ShardingFacade
+
+/** Call once the agent has started. Its members must be called within a step of that agent. */
+export function getApplicationAgent({ assembly: { features } }: VirtualAgent): ApplicationAgent {
+  return {
+    ...features.get(locks).facade,
+    ...features.get(channels).facade,
+    ...features.get(sharding).facade,
   }
 }
 
