@@ -286,7 +286,7 @@ class Routine:
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("agents", type=int, nargs="?", default=90, choices=range(5, 501), metavar="AGENTS")
+    parser.add_argument("agents", type=int, nargs="?", default=20, choices=range(5, 501), metavar="AGENTS")
     parser.add_argument("--steps", type=int, choices=range(1, 8), help="stop after this many; 1 is the cold start, 3 the idle cost")
     parser.add_argument("--encrypted", action="store_true", help="give the agents a keyring")
     parser.add_argument("--checkout", default=os.path.join(os.path.dirname(__file__), ".."), help="a built checkout to measure")

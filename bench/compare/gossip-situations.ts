@@ -125,7 +125,6 @@ export function nameNodes(first: number, last: number): string[] {
 
 function listConditions(size: number): Record<string, Condition> {
   const lastTwo = nameNodes(size - 1, size)
-  const lastThird = nameNodes(size - size / 3 + 1, size)
   const delayLastTwo = (delay: object): Condition => ({
     faults: [
       { kind: 'link', from: lastTwo, link: { delay } },
@@ -155,9 +154,12 @@ function listConditions(size: number): Record<string, Condition> {
       })),
       impaired: lastTwo,
     },
-    'a third short of CPU time': {
-      faults: [{ kind: 'cpu contention', nodes: lastThird, cores: size / 1500 }],
-      impaired: lastThird,
+    'a tenth of a core each': {
+      faults: nameNodes(1, size).map((node) => ({
+        kind: 'cpu contention',
+        nodes: [node],
+        cores: 0.1,
+      })),
     },
   }
 }

@@ -33,7 +33,7 @@ export const PARTS = {
   ring: (run) => runBundled(run, 'ring'),
   noise: (run) => runScript(run, 'simulated', 'noise'),
   'heavy-loss': (run) => runScript(run, 'simulated', 'heavy-loss'),
-  operations: (run) => runPython(run, 'operations', '90'),
+  operations: (run) => runPython(run, 'operations', '20'),
 } satisfies Record<string, (run: PartRun) => Promise<void>>
 
 export type PartName = keyof typeof PARTS

@@ -24,6 +24,7 @@ export const RECORDS = {
     ),
   }),
   operations: v.object({
+    agents: v.number(),
     steps: v.record(
       v.string(),
       v.object({

@@ -199,15 +199,16 @@ function zones(results: Results): Table {
 }
 
 function operations(results: Results): Table {
-  const row = acrossColumns([results.find('operations', 'operations')])
+  const saved = results.find('operations', 'operations')
+  const row = acrossColumns([saved])
   const stepRow = (label: string, name: string) =>
     row(label, ({ steps }) => formatStep(steps[name]))
   return [
-    ['', '90 agents'],
+    row('', ({ agents }) => `${agents} agents`),
     stepRow('All start', 'cold start'),
     stepRow('Import of 20,000 rows of 200 bytes', 'import'),
     stepRow('Eight graceful restarts', 'graceful restarts'),
-    stepRow('18 more agents join', 'join'),
+    stepRow(`${saved ? Math.floor(saved.agents / 5) : 'A fifth'} more agents join`, 'join'),
     stepRow('They are decommissioned', 'decommission'),
     stepRow('All are killed, and start again', 'power cut'),
     row('False downs in all steps', (run) => {

@@ -48,7 +48,7 @@ test('an unfinished step has no time, but keeps its false downs', () => {
     falseDowns: 7,
     hasAllRows: null,
   }
-  save('operations', [{ kind: 'operations', steps: { join: step }, idle: null }])
+  save('operations', [{ kind: 'operations', agents: 20, steps: { join: step }, idle: null }])
   const results = new Results(folder)
   const page = fillTables('<!-- bench:operations -->\n\n| outdated |\n\nText\n', results)
   expect(page).toMatch(/join \| \*\*did not finish\*\*, 9 CPU s, \*\*7 false downs/)
@@ -60,7 +60,7 @@ test('an unfinished step has no time, but keeps its false downs', () => {
 test('the totals of an aborted run are marked', () => {
   const step = { seconds: 1, secondsUntilCalm: 2, cpuSeconds: 9, falseDowns: 7, hasAllRows: true }
   const render = (steps: object): string => {
-    save('operations', [{ kind: 'operations', idle: null, steps }])
+    save('operations', [{ kind: 'operations', agents: 20, idle: null, steps }])
     return fillTables('<!-- bench:operations -->\n\n| outdated |\n', new Results(folder))
   }
   const aborted = render({ import: step })

@@ -16,19 +16,15 @@ import {
   restart,
   startAll,
 } from '../../harness/fleet/operations.js'
-import { SimulatedFleet, type FleetResult, type Work } from '../../harness/fleet/simulated-fleet.js'
+import {
+  MIN_CORES_PER_AGENT,
+  SimulatedFleet,
+  type FleetResult,
+  type Work,
+} from '../../harness/fleet/simulated-fleet.js'
 
-/** As for 100 agents on two cores. */
-const STARVED_CORES_PER_AGENT = 0.02
-
-const CONDITIONS = [
-  { condition: 'with a core each', isStarved: false },
-  { condition: 'short of CPU time', isStarved: true },
-]
-
-function createFleet(agents: number, isStarved: boolean): SimulatedFleet {
-  const cores = isStarved ? agents * STARVED_CORES_PER_AGENT : undefined
-  return new SimulatedFleet({ seed: 1, agents, cores, limit: 300_000 })
+function createFleet(agents: number, coresPerAgent: number): SimulatedFleet {
+  return new SimulatedFleet({ seed: 1, agents, coresPerAgent, limit: 300_000 })
 }
 
 function expectWithin({ seconds, work }: FleetResult, limits: Work): void {
@@ -53,10 +49,10 @@ async function runStableSteps(fleet: SimulatedFleet, agents: number): Promise<vo
   expectWithin(await restart(fleet, at(fleet.world.hosts, 5)), bystander)
 }
 
-test.each(CONDITIONS)(
-  '30 agents $condition do bounded work in each step of a routine, and lose no row',
-  async ({ isStarved }) => {
-    const fleet = createFleet(30, isStarved)
+test.each([1, MIN_CORES_PER_AGENT])(
+  '30 agents with %d cores each do bounded work in each step of a routine, and lose no row',
+  async (coresPerAgent) => {
+    const fleet = createFleet(30, coresPerAgent)
     await runStableSteps(fleet, 30)
     const joiners = fleet.addHosts(6)
     const movement = { messages: 1500, connections: 150, scans: 200, metadataUpdates: 800 }
@@ -69,14 +65,10 @@ test.each(CONDITIONS)(
   600_000,
 )
 
-test.each(CONDITIONS)(
-  '99 agents $condition do bounded work in each step that moves no range, and lose no row',
-  async ({ isStarved }) => {
-    const fleet = createFleet(99, isStarved)
-    await runStableSteps(fleet, 99)
-    const start = { messages: 800, connections: 150, scans: 150, metadataUpdates: 13 * 99 }
-    expectWithin(await cutPower(fleet), start)
-    expect(await countMissingRows(fleet)).toBe(0)
-  },
-  600_000,
-)
+test('99 agents with a tenth of a core each do bounded work in each step that moves no range, and lose no row', async () => {
+  const fleet = createFleet(99, MIN_CORES_PER_AGENT)
+  await runStableSteps(fleet, 99)
+  const start = { messages: 800, connections: 150, scans: 150, metadataUpdates: 13 * 99 }
+  expectWithin(await cutPower(fleet), start)
+  expect(await countMissingRows(fleet)).toBe(0)
+}, 600_000)

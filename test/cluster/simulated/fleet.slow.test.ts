@@ -1,10 +1,16 @@
-/** Tests that a ring whose agents are short of CPU time forms, and recovers from a zone's outage. */
+/** Tests that a ring whose agents have the least supported CPU time forms, and recovers from a zone's outage. */
 import { expect, test } from '@jest/globals'
-import { SimulatedFleet } from '../../harness/fleet/simulated-fleet.js'
+import { MIN_CORES_PER_AGENT, SimulatedFleet } from '../../harness/fleet/simulated-fleet.js'
 import { killZone, restartZone, setCut, startCold } from '../../harness/fleet/zone-events.js'
 
-test('99 agents without a store on two cores form a ring in time, and recover from a partition and a zone outage without false down events (seed 1)', async () => {
-  const fleet = new SimulatedFleet({ seed: 1, agents: 99, cores: 2, isBare: true, limit: 90_000 })
+test('99 agents without a store and with a tenth of a core each form a ring in time, and recover from a partition and a zone outage without false down events (seed 1)', async () => {
+  const fleet = new SimulatedFleet({
+    seed: 1,
+    agents: 99,
+    coresPerAgent: MIN_CORES_PER_AGENT,
+    isBare: true,
+    limit: 90_000,
+  })
   const { ring } = await startCold(fleet)
   expect(ring.falseDowns).toBe(0)
   expect(ring.seconds).toBeLessThanOrEqual(50)

@@ -3,15 +3,17 @@ import { expect, test } from '@jest/globals'
 import { at } from '../../../src/base/assert.js'
 import { FleetAgent } from '../../harness/fleet/fleet-agent.js'
 import { createKeyspace, importRows, startAll } from '../../harness/fleet/operations.js'
-import { SimulatedFleet } from '../../harness/fleet/simulated-fleet.js'
+import { MIN_CORES_PER_AGENT, SimulatedFleet } from '../../harness/fleet/simulated-fleet.js'
 
 const AGENTS = 12
-/** A quarter of what each of 100 agents on two cores gets. */
-const CORES_PER_AGENT = 0.005
 
-test('a starved fleet with a paused member replaces fewer connections than it has agents, and reports no link', async () => {
-  const cores = AGENTS * CORES_PER_AGENT
-  const fleet = new SimulatedFleet({ seed: 1, agents: AGENTS, cores, limit: 900_000 })
+test('a slow fleet with a paused member replaces fewer connections than it has agents, and reports no link', async () => {
+  const fleet = new SimulatedFleet({
+    seed: 1,
+    agents: AGENTS,
+    coresPerAgent: MIN_CORES_PER_AGENT,
+    limit: 900_000,
+  })
   const { world } = fleet
   const listAgents = () =>
     world.hosts.flatMap(({ node }) => (node instanceof FleetAgent ? [node] : []))

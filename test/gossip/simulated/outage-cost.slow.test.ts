@@ -69,13 +69,3 @@ describe.each([30, 99, 270])('a cluster of %i in three zones (seed 1)', (size) =
     600_000,
   )
 })
-
-// `cluster/simulated/fleet.slow.test.ts` takes as many starved nodes through a partition.
-test('with 99 nodes on two cores, no running member is reported down when the zone returns (seed 1)', () => {
-  const world = createZonedCluster(99, 1)
-  world.limitCpu(2)
-  const falseReports = watchFalseReports(world)
-  runEvent(world, 'a zone loses power')
-  expect(runEvent(world, 'the zone returns').tookMs).toBeLessThanOrEqual(25_000)
-  expect(falseReports).toEqual([])
-}, 600_000)

@@ -15,6 +15,8 @@ import { FleetAgent, FleetDisk } from './fleet-agent.js'
 export const ZONES = ['z1', 'z2', 'z3']
 /** The first host of each zone. */
 const SEEDS = ZONES.map((zone) => `${zone}n0`)
+/** The CPU time down to which an agent is supported (docs/limits.md). */
+export const MIN_CORES_PER_AGENT = 0.1
 const POLL_INTERVAL_MS: Millis = 250
 
 export interface FleetOptions {
@@ -23,6 +25,8 @@ export interface FleetOptions {
   readonly agents: number
   /** The cores that all agents share. By default, each has its own. */
   readonly cores?: number | undefined
+  /** The limit of each agent that shares no cores. The default is one core. */
+  readonly coresPerAgent?: number
   /** Whether the agents are bare nodes, without a store and reports. */
   readonly isBare?: boolean
   /** The longest wait for each event. */
@@ -110,7 +114,8 @@ export class SimulatedFleet {
       const rack = assertDefined(ZONES[index % ZONES.length], 'a zone')
       const name = `${rack}n${Math.floor(index / ZONES.length)}`
       const host = this.world.add(name, { rack, seeds: SEEDS })
-      if (this.options.cores === undefined) this.world.shareCores([host], 1)
+      const { cores, coresPerAgent = 1 } = this.options
+      if (cores === undefined) this.world.shareCores([host], coresPerAgent)
       this.disks.set(name, new FleetDisk())
       return host
     })

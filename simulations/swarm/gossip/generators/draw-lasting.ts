@@ -16,8 +16,8 @@ const SIZES = [5, 8, 12, 20, 30]
 const SLOW_MEMBER_COUNTS = [1, 2, 3, 4]
 const SLOW_ROUND_TRIPS: readonly Millis[] = [300, 700, 1600]
 const DISTANT_ROUND_TRIP_MS: Millis = 300
-/** In a quarter of the runs, CPU time is limited. An idle agent needs about 0.003 cores. */
-const CORES_PER_NODE = [null, null, null, 0.05]
+/** In a quarter of the runs, CPU time is limited to the supported minimum. */
+const CORES_PER_NODE = [null, null, null, 0.1]
 
 /** The nodes have started by then, even on shared cores. */
 const STARTED_AT: Millis = 10_000

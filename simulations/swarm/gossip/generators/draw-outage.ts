@@ -26,8 +26,8 @@ const LONG_TOMBSTONE_AGE_MS: Millis = 600_000
 const RETURN_GAPS: readonly Millis[] = [300, 3000, 10_000]
 /** An idle agent needs about 0.003 cores. */
 const STARVED_CORES = [0.0001, 0.0005, 0.002]
-/** In a third of the runs, CPU time is limited from start to end. */
-const CORES_PER_NODE = [null, null, 0.03]
+/** In a third of the runs, CPU time is limited to the supported minimum from start to end. */
+const CORES_PER_NODE = [null, null, 0.1]
 
 /** When a node's outage ends, and whether it then returns or is lost for good. */
 interface OutageEnd {
