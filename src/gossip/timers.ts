@@ -25,7 +25,6 @@ import type { Reconnector } from './membership/reconnect.js'
 import type { BrokenLinks } from './probes/broken-links.js'
 import type { IsolationGuard } from './probes/local-health.js'
 import type { MonitoredPeers } from './probes/monitored-peers.js'
-import type { OverloadDetector } from './probes/overload.js'
 import type { PendingPings } from './probes/pending-pings.js'
 import type { Prober } from './probes/prober.js'
 import type { ViewDebouncer } from './probes/view-debouncer.js'
@@ -54,7 +53,6 @@ interface Components {
   readonly members: MemberTable
   readonly monitoredPeers: MonitoredPeers
   readonly nodeMetadata: NodeMetadata
-  readonly overload: OverloadDetector
   readonly pastInstances: PastInstances
   readonly pendingPings: PendingPings
   readonly periodicSync: PeriodicSync | undefined
@@ -110,8 +108,7 @@ function visitDetection(components: Components, pass: TimerPass): void {
   pass.extend(components.silences)
   pass.visit(crashDetector.wakeAt, crashDetector)
   if (isWake) crashDetector.wake(now)
-  if (pass.visit(unverifiedMembers.wakeAt))
-    unverifiedMembers.wake(now, components.overload.extraTime(now) > 0)
+  if (pass.visit(unverifiedMembers.wakeAt)) unverifiedMembers.wake(now)
   if (pass.visit(components.reconnect.wakeAt)) components.discovery.attemptReconnect(now)
   if (pass.visit(awaited.wakeAt, awaited)) reportAbsentMembers(components, now)
 }

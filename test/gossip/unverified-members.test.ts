@@ -42,24 +42,6 @@ describe('unverified members', () => {
     },
   )
 
-  test.each([
-    { overloadEnd: 0, pingAt: 5000 },
-    { overloadEnd: 20_000, pingAt: 25_000 },
-    { overloadEnd: Infinity, pingAt: 45_000 },
-  ])(
-    'that should make contact themselves are pinged at $pingAt ms if an overload ends at $overloadEnd ms',
-    ({ overloadEnd, pingAt }) => {
-      const unverified = createUnverified(0)
-      unverified.add(createTestIdentity(1), 0, 5000)
-      let now = 0
-      while (!unverified.canPing && now < 60_000) {
-        now = unverified.wakeAt
-        unverified.wake(now, now < overloadEnd)
-      }
-      expect(now).toBe(pingAt)
-    },
-  )
-
   test('that do not respond at all widen the window', () => {
     const unverified = createUnverified(100)
     for (const tag of takeInstanceIds(unverified)) unverified.handleTimeout(tag, 100, 0, 0)

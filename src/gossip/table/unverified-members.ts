@@ -41,13 +41,6 @@ const RETRY_DELAY_PER_MEMBER_MS: Millis = 8
 const MAX_RETRY_DELAY_MS: Millis = 4000
 
 /**
- * In an overload, a new member needs longer to contact all others. So the ping that backs up its
- * contact is postponed by this much, up to `MAX_POSTPONEMENTS` times.
- */
-const POSTPONEMENT_MS: Millis = 10_000
-const MAX_POSTPONEMENTS = 4
-
-/**
  * Whether the next ping goes through a relay. Two of the later attempts do, because in a partial
  * partition the member responds only to others.
  */
@@ -67,8 +60,6 @@ interface RumoredMember extends UnverifiedMember {
   rumorCount: number
   /** Its next ping is not sent before this time. */
   readonly notBefore: Millis
-  /** How often an overload may still postpone that ping. */
-  readonly postponements: number
 }
 
 export class UnverifiedMembers {
@@ -97,28 +88,18 @@ export class UnverifiedMembers {
     const existing = this.find(tag)
     if (existing !== undefined) existing.rumorCount++
     if (existing !== undefined || this.size - this.inFlight.size >= MAX_WAITING) return
-    const member = {
-      identity,
-      incarnation,
-      tries: 0,
-      rumorCount: 1,
-      notBefore: notBefore ?? 0,
-      postponements: 0,
-    }
+    const member = { identity, incarnation, tries: 0, rumorCount: 1, notBefore: notBefore ?? 0 }
     if (notBefore === undefined) this.waiting.set(tag, member)
-    else this.defer({ ...member, tries: 1, postponements: MAX_POSTPONEMENTS })
+    else this.defer({ ...member, tries: 1 })
   }
 
   /** Queues the deferred members that are due. */
-  wake(now: Millis, isOverloaded = false): void {
+  wake(now: Millis): void {
     if (now < this.wakeAt) return
     this.wakeAt = NEVER
     for (const [instanceId, member] of this.deferred) {
       if (member.notBefore > now) this.wakeAt = Math.min(this.wakeAt, member.notBefore)
-      else if (isOverloaded && member.postponements > 0) {
-        const postponements = member.postponements - 1
-        this.defer({ ...member, notBefore: now + POSTPONEMENT_MS, postponements })
-      } else {
+      else {
         this.deferred.delete(instanceId)
         this.retrying.set(instanceId, member)
       }
@@ -181,7 +162,7 @@ export class UnverifiedMembers {
     if (tries === 0) this.window = Math.min(MAX_WINDOW, this.window + 1)
     const backoff = tries === 0 ? 0 : (clusterSize * RETRY_DELAY_PER_MEMBER_MS) << (tries - 1)
     const notBefore = Math.max(now, sentAt + Math.min(MAX_RETRY_DELAY_MS, backoff))
-    this.defer({ ...member, tries: tries + 1, notBefore, postponements: 0 })
+    this.defer({ ...member, tries: tries + 1, notBefore })
   }
 
   /** Whether a member is still being verified. */
