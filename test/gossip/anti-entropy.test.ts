@@ -160,18 +160,6 @@ test('a reply with maximal incarnations and versions is sent over a stream', () 
   expect(at(drainSent(large), 0).via).toBe('stream')
 })
 
-test('anti-entropy still runs every ten seconds on a node that keeps postponing it', () => {
-  const node = createPeer(createMemberTable(3), 1400)
-  const peerDigest = { digest: node.members.digest + 1, acknowledgesTombstones: true }
-  const startTimes: number[] = []
-  for (let now = 0; now < 60_000; now += 100) {
-    node.sync.postponeUntil(now + 150)
-    node.sync.handlePeerDigest(1, peerDigest, -Infinity, now)
-    if (drainSent(node).length > 0) startTimes.push(now)
-  }
-  expect(startTimes).toEqual([0, 10_000, 20_000, 30_000, 40_000, 50_000])
-})
-
 test('a pull request from a suspected member is answered', () => {
   const node = createPeer(createMemberTable(3), 1400)
   node.members.set(1, 'suspect', 0, 0)

@@ -87,19 +87,11 @@ describe('gossip rounds', () => {
     return { rounds, rumors, outbox, members }
   }
 
-  /**
-   * Returns time, recipient and size of each datagram sent up to `until`. The last argument
-   * postpones the round by that many milliseconds at each wake-up.
-   */
-  function collectSent(
-    { rounds, outbox }: ReturnType<typeof createRounds>,
-    until: number,
-    postponeMs = 0,
-  ) {
+  /** Returns time, recipient and size of each datagram sent up to `until`. */
+  function collectSent({ rounds, outbox }: ReturnType<typeof createRounds>, until: number) {
     const all: [number, string, number][] = []
     rounds.scheduleRound(0)
     for (let now = rounds.wakeAt; now <= until; now = rounds.wakeAt) {
-      if (postponeMs > 0) rounds.postponeUntil(now + postponeMs)
       rounds.wake(now)
       for (const effect of outbox.drain()) {
         if (effect.kind === 'send') all.push([now, effect.to, effect.bytes.length])
@@ -139,14 +131,6 @@ describe('gossip rounds', () => {
     }
     expect(listRecipients({})).not.toContain(createTestIdentity(2).address)
     expect(listRecipients(plainSwim)).toContain(createTestIdentity(2).address)
-  })
-
-  test('still run if every wake-up postpones them', () => {
-    const fixture = createRounds(20)
-    fixture.rumors.spread(1, RUMOR_CONTENT.state)
-    const times = collectSent(fixture, 60_000, 150).map(([now]) => now)
-    expect(times).toHaveLength(8)
-    expect(Math.max(...times)).toBeLessThan(10_000)
   })
 
   test('do not run without pending rumors or without peers', () => {

@@ -6,8 +6,6 @@
 import { NEVER, type Millis } from '../../base/machine.js'
 import type { BaselineSwitches } from '../baseline.js'
 import type { Counters } from '../counters.js'
-import type { AntiEntropy } from '../dissemination/anti-entropy.js'
-import type { GossipRounds } from '../dissemination/rumors.js'
 import type { Outbox } from '../outbox.js'
 import type { LocalHealth } from '../probes/local-health.js'
 import { LONG_PAUSE_MS } from '../probes/pending-pings.js'
@@ -20,19 +18,10 @@ import type { MemberTable } from '../table/members.js'
  */
 const TOLERATED_LATENESS_FRACTION = 0.1
 
-/**
- * After missing a deadline, a node postpones gossip rounds and anti-entropy by this multiple of its
- * lateness. It is overloaded, its peers may be too, and this traffic alone could keep the cluster
- * overloaded.
- */
-const OVERLOAD_BACKOFF_FACTOR = 10
-
 type PauseDetectorSettings = Pick<ProtocolSettings, 'pauseThreshold'> & BaselineSwitches
 
 interface PauseDetectorDeps {
   readonly members: MemberTable
-  readonly rounds: GossipRounds
-  readonly antiEntropy: AntiEntropy
   readonly health: LocalHealth
   readonly counters: Counters
   readonly outbox: Outbox
@@ -73,13 +62,11 @@ export class PauseDetector {
    * @returns the length of that period, or 0 if there was none
    */
   checkLateness(now: Millis): Millis {
-    const { antiEntropy, rounds, members, health, counters, outbox } = this.deps
+    const { members, health, counters, outbox } = this.deps
     const lateness = now - this.dueAt
     const { pauseThreshold, noPauseDetection } = this.settings
     if (lateness < pauseThreshold * TOLERATED_LATENESS_FRACTION || noPauseDetection) return 0
     this.dueAt = now
-    antiEntropy.postponeUntil(now + OVERLOAD_BACKOFF_FACTOR * lateness)
-    rounds.postponeUntil(now + OVERLOAD_BACKOFF_FACTOR * lateness)
     if (lateness < pauseThreshold) return lateness
     if (!members.isAlone) health.worsen(lateness > LONG_PAUSE_MS ? 2 : 1)
     counters.add('stalls')

@@ -98,12 +98,6 @@ const SAME_DIGESTS_RETRY_MS: Millis = 10_000
  */
 const MAX_STABILITY_WAIT_MS: Millis = 60_000
 
-/**
- * A run is never postponed further than this after the previous one. Rumors alone miss some
- * updates, so even a permanently overloaded node must sync.
- */
-const MAX_POSTPONEMENT_MS: Millis = 10_000
-
 export class AntiEntropy {
   /** How long the local table must be stable before a run starts. */
   private readonly syncDelay: Millis
@@ -117,7 +111,6 @@ export class AntiEntropy {
   private prunedAtRevision = 0
   private readonly lastCompared: Map<MemberIndex, Comparison>
   private lastRunAt: Millis = -Infinity
-  private notBefore: Millis = -Infinity
   /** Since when every table hash has arrived while the local table was unstable. */
   private unstableSince: Millis = NEVER
 
@@ -164,8 +157,7 @@ export class AntiEntropy {
     if (
       this.baseline.periodicSync ||
       (!isStable && waited < this.syncDelay + MAX_STABILITY_WAIT_MS) ||
-      now - this.lastRunAt < MIN_SYNC_INTERVAL_MS ||
-      now < this.notBefore
+      now - this.lastRunAt < MIN_SYNC_INTERVAL_MS
     )
       return
     const digestPairHash = scramble(digest, this.members.digest)
@@ -178,14 +170,6 @@ export class AntiEntropy {
     this.startSync(index, via, now, fitsInDatagram ? 'digests' : 'buckets')
   }
   // ANCHOR_END: noticed
-
-  /**
-   * Delays the next run until the given time, but by at most `MAX_POSTPONEMENT_MS` after the
-   * previous run.
-   */
-  postponeUntil(until: Millis): void {
-    this.notBefore = Math.min(until, this.lastRunAt + MAX_POSTPONEMENT_MS)
-  }
 
   /**
    * Starts a run immediately, for example with the first member contacted.

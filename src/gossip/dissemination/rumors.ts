@@ -252,14 +252,10 @@ const URGENT_ROUND_INTERVAL_MS: Millis = 20
 /** When many members fail, each report would otherwise add its own urgent rounds. */
 const MAX_URGENT_ROUNDS_PER_SECOND = 5
 
-/**
- * A round is never postponed further than this after the previous one, so a permanently overloaded
- * node still gossips.
- */
-const MAX_POSTPONEMENT_MS: Millis = 2000
-
 /** In an overload, the interval of rounds grows by this multiple of the responses' lateness. */
 const OVERLOAD_FACTOR = 3
+/** Limits that growth, so that a permanently overloaded cluster still gossips. */
+const MAX_OVERLOAD_DELAY_MS: Millis = 2000
 
 /** How long a baseline keeps gossiping to a down member, as memberlist does. */
 const GOSSIP_TO_THE_DEAD_MS: Millis = 30_000
@@ -328,7 +324,6 @@ export class GossipRounds {
   private readonly random: Random
   private lastRoundAt: Millis
   private nextRoundAt: Millis = NEVER
-  private notBefore: Millis = -Infinity
 
   constructor(
     settings: RoundSettings,
@@ -356,7 +351,7 @@ export class GossipRounds {
   /** The time between two rounds that are not urgent. */
   getInterval(now: Millis): Millis {
     const delay = OVERLOAD_FACTOR * this.overload.extraTime(now)
-    return this.settings.gossipPeriod + Math.min(MAX_POSTPONEMENT_MS, delay)
+    return this.settings.gossipPeriod + Math.min(MAX_OVERLOAD_DELAY_MS, delay)
   }
 
   /** Schedules a round if rumors are pending and there is another member to send them to. */
@@ -372,7 +367,7 @@ export class GossipRounds {
     const ticks = this.settings.fixedRounds
       ? Math.max(1, Math.ceil((now - this.lastRoundAt) / gap))
       : 1
-    const soonest = Math.max(now, this.lastRoundAt + ticks * gap, this.notBefore)
+    const soonest = Math.max(now, this.lastRoundAt + ticks * gap)
     this.nextRoundAt = Math.min(this.nextRoundAt, soonest)
   }
 
@@ -393,15 +388,6 @@ export class GossipRounds {
       noStateNotices ? now - GOSSIP_TO_THE_DEAD_MS : NEVER,
     )
     for (const index of targets) this.gossipTo(index)
-  }
-
-  /**
-   * Delays the next round until the given time, but by at most `MAX_POSTPONEMENT_MS` after the
-   * previous round.
-   */
-  postponeUntil(until: Millis): void {
-    this.notBefore = Math.min(until, this.lastRoundAt + MAX_POSTPONEMENT_MS)
-    if (this.nextRoundAt !== NEVER) this.nextRoundAt = Math.max(this.nextRoundAt, this.notBefore)
   }
 
   get wakeAt(): Millis {
