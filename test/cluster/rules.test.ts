@@ -7,7 +7,6 @@ import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { createAutoReplaceExemption } from '../../src/cluster/changes/requests/cancel-requests.js'
 import { ChangeRequests } from '../../src/cluster/changes/requests/requests.js'
-import { toThresholdEntries } from '../../src/cluster/record/size-thresholds.js'
 import { AutomaticRules } from '../../src/cluster/changes/rules/rules.js'
 import {
   Peers,
@@ -71,7 +70,6 @@ function createRules(name: string, replaces = '', others: readonly MemberEntry[]
     canVote = true,
     current = ring,
     blocked: BlockedChange[] = [],
-    hasMetVoters = true,
   ): string[] => {
     requests.tick(current.record, [], now)
     rules.tick({
@@ -81,7 +79,6 @@ function createRules(name: string, replaces = '', others: readonly MemberEntry[]
       canVote,
       isDiskStale: false,
       blocked,
-      hasMetVoters,
       hasForeignRing: false,
       now,
     })
@@ -95,17 +92,6 @@ test('a node with a stale disk does not request a join, and withdraws a pending 
   expect(runRules(0, false)).toEqual([])
   expect(runRules(0)).toEqual(['join'])
   expect(runRules(1000, false)).toEqual([])
-})
-
-test('a restarted voter requests the replacement of an absent one only once the voters have replied', () => {
-  const small = bootstrapRing('n1', 'n2', 'n3', 'n4')
-  const committee = ['n1', 'n2', 'n3'].map(hostIdFor).sort()
-  const config = toThresholdEntries({ membersWithoutCommittee: 3 })
-  const large = { ...small, record: { ...small.record, committee, config } }
-  const others = [createMemberEntry('n2'), createMemberEntry('n3', 0), createMemberEntry('n4')]
-  const { runRules } = createRules('n1', '', others)
-  expect(runRules(0, true, large, [], false)).not.toContain('replaceVoters')
-  expect(runRules(0, true, large, [], true)).toContain('replaceVoters')
 })
 
 test('a join that an operator cancelled is not requested again', () => {

@@ -23,8 +23,6 @@ export interface RuleContext {
    * record may not show that it has joined.
    */
   readonly isDiskStale: boolean
-  /** Whether a majority of the voters has replied since this node started. */
-  readonly hasMetVoters: boolean
   readonly blocked: readonly BlockedChange[]
   /** Whether another ring uses the same cluster name. */
   readonly hasForeignRing: boolean

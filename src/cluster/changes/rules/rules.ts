@@ -131,7 +131,7 @@ export class AutomaticRules {
   private dueAt: Millis = NEVER
   /** Since when autoReplace has been deferring an overdue removal. */
   private removalDeferredSince: Millis = NEVER
-  /** The inputs of the last evaluation (at most ten values), used to skip redundant ones. */
+  /** The inputs of the last evaluation (at most nine values), used to skip redundant ones. */
   private lastInputs: readonly unknown[] = []
   /** Whether this node is ephemeral and its ring is permanently lost. */
   isRingLost = false
@@ -150,7 +150,7 @@ export class AutomaticRules {
   }
 
   tick(context: RuleContext): void {
-    const { record, now, canVote, isDiskStale, hasMetVoters, blocked, hasForeignRing } = context
+    const { record, now, canVote, isDiskStale, blocked, hasForeignRing } = context
     const { peers, requests } = this.deps
     const isMember = findRingMember(record, this.self) !== undefined
     // Peer metadata matters only to joining nodes, and to voters that follow a movement's progress.
@@ -158,8 +158,7 @@ export class AutomaticRules {
     const behind = blocked.map((each) => each.behind).join()
     const { presenceRevision, requestsRevision } = peers
     const gossipInputs = [presenceRevision, requestsRevision, metadataRevision, hasForeignRing]
-    const diskInputs = [canVote, isDiskStale, hasMetVoters]
-    const inputs = [record, requests.local.undecided, behind, ...diskInputs, ...gossipInputs]
+    const inputs = [record, requests.local.undecided, canVote, isDiskStale, behind, ...gossipInputs]
     if (now < this.dueAt && inputs.every((each, i) => each === this.lastInputs[i])) return
     this.lastInputs = inputs
     this.evaluate(context)
@@ -279,9 +278,7 @@ export class AutomaticRules {
 
   /** Replaces committee members that have been absent for `minDowntime`. */
   private planCommitteeRepair(context: RuleContext): readonly ChangeRequest[] {
-    const { record, hasMetVoters, now } = context
-    // After a power cut, each voter would revise and gossip its request for every voter that it finds.
-    if (!hasMetVoters) return []
+    const { record, now } = context
     const { downtime } = this.deps.peers
     const down = record.committee.filter((hostId) =>
       this.pollDowntime(downtime.absentFor(hostId, now), this.settings.minDowntime, now),
