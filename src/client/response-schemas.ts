@@ -148,10 +148,7 @@ const status = v.looseObject({
   ),
   next: described(v.nullish(v.string()), 'Advice about nodes that are down.'),
   steps,
-  grave: described(
-    v.optional(count),
-    'The number of critical findings. It can be a second old, or up to 30 s on a slow agent.',
-  ),
+  grave: described(v.optional(count), 'The number of critical findings.'),
   balance: described(
     v.nullish(
       v.looseObject({

@@ -25,14 +25,12 @@ import { createInfoReport } from './info.js'
 import { compressResponse } from './compression.js'
 import { parseWatchPosition, RecordStream } from './record-stream.js'
 import { errorResponse, noRingResponse } from './error-response.js'
-import { machineClock } from '../system/clock.js'
-import { createCriticalCounter } from './critical-counter.js'
 import { serveEndpoints, serveRanges, serveRing, serveStatus } from './ring-responses.js'
 import { createMovesReport } from './moves-report.js'
 import {
   createClusterReport,
   createConfigReport,
-  collectFindings,
+  createCriticalCounter,
   createRepairReport,
 } from './ring-reports.js'
 import type { ApiSources } from './sources.js'
@@ -53,7 +51,7 @@ export function createKernelRoutes(
     () => sources.ring(),
     sources.streams,
   )
-  const countCritical = createCriticalCounter(machineClock, () => collectFindings(sources))
+  const countCritical = createCriticalCounter(sources)
   const redacted = { ...sources, view: () => redactStoreAddresses(sources.view()) }
   /** Stores call each other at the addresses in routes and tasks, so their role gets those whole. */
   const getRouteSources = (request: IncomingMessage): AgentSources =>
@@ -69,7 +67,7 @@ export function createKernelRoutes(
       return new HttpResponse(200, createOpenApiDocument(sources.release))
     },
 
-    'GET /v1/status': async ({ query }) => serveStatus(query, redacted, await countCritical()),
+    'GET /v1/status': ({ query }) => serveStatus(query, redacted, countCritical),
     'GET /v1/ring': ({ query }) => serveRing(query, redacted),
     'GET /v1/endpoints': ({ query, request }) => serveEndpoints(query, getRouteSources(request)),
     // Compressed, because a large ring yields megabytes of mostly repeated host IDs.

@@ -21,6 +21,7 @@ import type { MemberView } from '../../gossip/view.js'
 import { formatIsoTime } from '../events/iso-time.js'
 import { getMemberApiAddress } from './api-metadata.js'
 import { errorResponse } from './error-response.js'
+import type { createCriticalCounter } from './ring-reports.js'
 import type { ApiSources } from './sources.js'
 import { HttpResponse } from './http-response.js'
 
@@ -30,7 +31,11 @@ interface RingQuery {
   readonly epoch?: string | undefined
 }
 
-export function serveStatus(query: RingQuery, sources: ApiSources, criticalFindings: number) {
+export function serveStatus(
+  query: RingQuery,
+  sources: ApiSources,
+  countCritical: ReturnType<typeof createCriticalCounter>,
+) {
   return withOptionalKeyspace({ ...query, epoch: undefined }, sources, (keyspace) => {
     const view = sources.view()
     const ring = sources.ring()
@@ -42,7 +47,7 @@ export function serveStatus(query: RingQuery, sources: ApiSources, criticalFindi
       ...status,
       next: formatSteps(steps) || null,
       steps: steps.map(toApiStep),
-      grave: criticalFindings,
+      grave: countCritical(view, ring),
       balance: ring.current ? describeBalance(ring.current.record, getMemberLoads(view)) : null,
       phiThreshold: view.phiThreshold,
       nodes: nodes.map((node) => ({ ...node, ...getMemberDetails(membersById.get(node.hostId)) })),

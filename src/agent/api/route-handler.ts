@@ -43,9 +43,7 @@ interface BivariantHandler<Request, Result> {
  */
 export type Handler<R extends Route> = BivariantHandler<
   RouteRequest<R>,
-  | HttpResponse
-  | DeepReadonly<RouteResponse<R>>
-  | Promise<HttpResponse | DeepReadonly<RouteResponse<R>>>
+  HttpResponse | DeepReadonly<RouteResponse<R>> | Promise<HttpResponse>
 >['handle']
 
 /** One handler per route. */
