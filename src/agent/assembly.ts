@@ -398,7 +398,6 @@ export abstract class AgentAssembly<
   private createSafeStop(): SafeStop {
     const { node, clock } = this
     return new SafeStop({
-      clock,
       self: () => node.self,
       view: () => node.view(clock.now()),
       ring: () => node.lazyRingView(),

@@ -33,7 +33,6 @@ import {
   type StopObjection,
 } from '../reports/stop-safety.js'
 import { applyConfirmations, planConfirmations, type StopReplies } from './confirmations.js'
-import { sendPaced, type PacingClock } from './pacing.js'
 import {
   CONFIRM_METHOD,
   ConfirmReply,
@@ -53,7 +52,6 @@ const YIELDED: StopObjection = {
 }
 
 export interface SafeStopDeps {
-  readonly clock: PacingClock
   self(): HostId
   view(): GossipView
   ring(): RingView
@@ -85,7 +83,7 @@ export class SafeStop implements Pick<Service, 'answer'> {
   /** Returns the reasons why this node should not stop now. It reserves nothing. */
   async check(): Promise<readonly StopObjection[]> {
     const predicted = this.predict()
-    return predicted.length > 0 ? predicted : this.decide(await this.collectReplies())
+    return predicted.length > 0 ? predicted : this.decide(await this.collectReplies(false))
   }
 
   /**
@@ -98,7 +96,7 @@ export class SafeStop implements Pick<Service, 'answer'> {
     const intention = Symbol('intention to stop')
     this.intentions.add(intention)
     try {
-      const replies = await this.collectReplies(intention)
+      const replies = await this.collectReplies(true)
       const objections = this.intentions.has(intention) ? this.decide(replies) : [YIELDED]
       if (objections.length === 0) stop()
       return objections
@@ -113,21 +111,17 @@ export class SafeStop implements Pick<Service, 'answer'> {
     return findStopObjections(deps.view(), deps.ring(), deps.recent())
   }
 
-  /** @param intention undefined for a mere check */
-  private async collectReplies(intention?: symbol): Promise<StopReplies> {
+  private async collectReplies(intendsToStop: boolean): Promise<StopReplies> {
     const assessment = this.assess()
     const from = this.deps.self()
-    const intendsToStop = intention !== undefined
-    const plan = assessment ? [...planConfirmations(assessment)] : []
-    const replies = new Map<HostId, ConfirmReply | undefined>()
-    await sendPaced(plan, this.deps.clock, async ([{ hostId: to, address }, peers]) => {
-      // An attempt that has given way must not make others give way.
-      if (intendsToStop && !this.intentions.has(intention)) return
-      const body = encodeOrThrow(ConfirmRequest, { to, from, intendsToStop, peers })
-      const reply = await this.tryCall(address, CONFIRM_METHOD, body, CONFIRM_TIMEOUT_MS)
-      replies.set(to, reply && decodePrefix(ConfirmReply, reply))
-    })
-    return replies
+    const replies = [...(assessment ? planConfirmations(assessment) : [])].map(
+      async ([{ hostId: to, address }, peers]) => {
+        const body = encodeOrThrow(ConfirmRequest, { to, from, intendsToStop, peers })
+        const reply = await this.tryCall(address, CONFIRM_METHOD, body, CONFIRM_TIMEOUT_MS)
+        return [to, reply && decodePrefix(ConfirmReply, reply)] as const
+      },
+    )
+    return new Map(await Promise.all(replies))
   }
 
   /** Gossip and the ring may have changed during the wait, so this reads both again. */

@@ -4,7 +4,6 @@ import type { ApiSources } from '../../src/agent/api/sources.js'
 import type { AgentSources } from '../../src/agent/feature.js'
 import { LoadedFeatures } from '../../src/agent/loaded-features.js'
 import { checkNotJoined } from '../../src/reports/no-ring.js'
-import { machineClock } from '../../src/agent/system/clock.js'
 import { SafeStop } from '../../src/stops/safe-stop.js'
 import { feature as dashboard } from '../../src/features/dashboard/index.js'
 import { feature as doctor } from '../../src/features/doctor/index.js'
@@ -47,7 +46,6 @@ export function withFeatures(fake: FakeSources): AgentSources {
     safeStop:
       fake.safeStop ??
       new SafeStop({
-        clock: machineClock,
         self: () => fake.view().self,
         view: () => fake.view(),
         ring: () => fake.ring(),

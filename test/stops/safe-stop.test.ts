@@ -213,39 +213,3 @@ test.each(Object.entries(REASONS_NOT_TO_COUNT))(
     expect(await requestStop(cluster, 'n1')).toEqual([])
   },
 )
-
-const manyVoters = bootstrapRing(...Array.from({ length: 21 }, (_, i) => `n${i + 1}`))
-
-test('a check asks four members at a time, and waits for no timer if they reply', async () => {
-  const cluster = new StopCluster(manyVoters)
-  const random = Random.from(1)
-  const verdict = cluster.check('n1')
-  while (cluster.inFlight.length > 0) {
-    expect(cluster.inFlight.length).toBeLessThanOrEqual(4)
-    await cluster.step(random)
-  }
-  expect([await verdict, cluster.calls.length]).toEqual([[], 20])
-})
-
-test('if replies are slow, the requests are spread over four seconds', async () => {
-  const cluster = new StopCluster(manyVoters)
-  const verdict = cluster.check('n1')
-  await cluster.advance(1900)
-  expect(cluster.calls).toHaveLength(10)
-  await cluster.advance(2100)
-  expect(cluster.calls).toHaveLength(20)
-  expect(await cluster.settle(Random.from(1), verdict)).toEqual([])
-})
-
-test('an attempt that has given way asks no further members', async () => {
-  const cluster = new StopCluster(manyVoters)
-  const [first = '', second = ''] = cluster.names.toSorted((a, b) =>
-    hostIdFor(a) < hostIdFor(b) ? -1 : 1,
-  )
-  const verdict = cluster.requestStop(second)
-  const delayed = cluster.inFlight.splice(0)
-  expect(await requestStop(cluster, first)).toEqual([])
-  cluster.inFlight.push(...delayed)
-  expect(await cluster.settle(Random.from(1), verdict)).toEqual(['stop.concurrent'])
-  expect(cluster.calls.filter(({ from }) => from === second)).toHaveLength(4)
-})

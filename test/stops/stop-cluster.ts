@@ -2,7 +2,6 @@
  * Runs the real `SafeStop` of every node of a ring, on a network that delivers one message at a time
  * in an order that the test chooses. Gossip shows all nodes as up until the test says otherwise.
  */
-import { VirtualScheduler } from '../../simulations/engine/scheduler.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { BUILD_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import type { Random } from '../../src/base/random.js'
@@ -47,7 +46,6 @@ export class StopCluster {
   getGossip: (observer: string, member: string) => Partial<MemberView> = () => ({})
   getEvidence: (observer: string, member: string) => readonly string[] = () => []
   getRecord: (observer: string) => EncodedRecord
-  private readonly scheduler = new VirtualScheduler()
   private readonly processes = new Map<string, Process>()
 
   constructor(encoded: EncodedRecord) {
@@ -63,10 +61,6 @@ export class StopCluster {
     const process: Process = {
       state: 'running',
       safeStop: new SafeStop({
-        clock: {
-          now: () => this.scheduler.now / 1000,
-          after: (delay, callback) => this.startTimer(delay, callback),
-        },
         self: () => hostIdFor(name),
         view: () => this.createView(name),
         ring: () => this.createRingView(name),
@@ -112,24 +106,6 @@ export class StopCluster {
     do await this.step(random)
     while (this.inFlight.length > 0)
     return result
-  }
-
-  /** Lets time pass without delivering anything. */
-  async advance(millis: number): Promise<void> {
-    const end = this.scheduler.now + millis * 1000
-    while (this.scheduler.hasTaskBy(end)) {
-      this.scheduler.runNextTask()
-      await new Promise(setImmediate)
-    }
-    this.scheduler.advanceTo(end)
-  }
-
-  private startTimer(delay: number, callback: () => void): () => void {
-    let isCancelled = false
-    this.scheduler.schedule(this.scheduler.now + delay * 1000, () => {
-      if (!isCancelled) callback()
-    })
-    return () => void (isCancelled = true)
   }
 
   private getProcess(name: string): Process {

@@ -24,7 +24,7 @@ import type { QueryOptions } from '../query-options.js'
 const POLL_INTERVAL_MS = 500
 /** A check that takes long keeps other nodes busy, so the pause after it is this many times as long. */
 const PAUSE_PER_CHECK_TIME = 2
-/** The agent itself waits up to eight seconds for the confirmations of other nodes. */
+/** The agent itself waits up to four seconds for the confirmations of other nodes. */
 const CHECK_TIMEOUT_MS = 10_000
 
 export type StopOptions = QueryOptions & { ifSafe?: true; wait?: number }
