@@ -5,7 +5,6 @@ import type { Node } from '../../src/node/node.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { HostClock, type Micros } from './clock.js'
 import { CpuMeter } from './cpu-costs.js'
-import { DatagramTurns } from './datagram-turns.js'
 import type { Processor } from './processor.js'
 
 /** An input to a process, other than its timer. */
@@ -108,8 +107,6 @@ export class VirtualHost<M = Node> {
   /** Inputs that arrived while the process was paused; bounded by the two limits above. */
   private backlog: ProcessInput[] = []
   private datagramsInBacklog = 0
-  /** Used only at an agent's costs. */
-  datagramTurns = new DatagramTurns<ProcessInput>()
 
   constructor(
     name: string,
@@ -161,7 +158,7 @@ export class VirtualHost<M = Node> {
   }
 
   get hasBacklog(): boolean {
-    return this.backlog.length > 0 || !this.datagramTurns.isEmpty
+    return this.backlog.length > 0
   }
 
   get backlogLength(): number {
@@ -196,7 +193,6 @@ export class VirtualHost<M = Node> {
     this.onLoaded = undefined
     this.backlog = []
     this.datagramsInBacklog = 0
-    this.datagramTurns = new DatagramTurns()
     this.cpu.endProcess()
   }
 
@@ -223,6 +219,6 @@ export class VirtualHost<M = Node> {
   }
 }
 
-export function isDatagram(input: ProcessInput): boolean {
+function isDatagram(input: ProcessInput): boolean {
   return input.kind === 'message' && input.via === 'datagram'
 }

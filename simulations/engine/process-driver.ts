@@ -11,7 +11,7 @@ import { NEVER } from '../../src/base/machine.js'
 import type { Address, Channel, Effect, Machine, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import { toMicros, type Micros } from './clock.js'
-import { isDatagram, type ProcessInput, type VirtualHost } from './host.js'
+import type { ProcessInput, VirtualHost } from './host.js'
 import type { Network } from './network.js'
 import { TIME_SLICE_US } from './processor.js'
 import type { VirtualScheduler } from './scheduler.js'
@@ -165,29 +165,15 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
 
   /** Returns undefined if it is the timer's turn. */
   private takeInputBeforeTimer(host: VirtualHost<M>): ProcessInput | undefined {
-    const { datagramTurns } = host
-    // A limit on CPU time may end while datagrams are set aside.
-    if (!host.paysAgentCosts && datagramTurns.isEmpty)
+    if (!host.paysAgentCosts)
       return host.inputsSinceTimer++ < MAX_INPUTS_BEFORE_TIMER ? host.takeFromBacklog() : undefined
-    const now = this.readClock(host)
-    datagramTurns.endStep(now)
-    for (;;) {
-      const input = this.takeInputOfTick(host, now) ?? datagramTurns.takeInTurn(now)
-      if (input !== undefined) return input
+    if (host.inputsLeftInTick === 0) {
       if (!host.hasBacklog || host.ticksSinceTimer === MAX_TICKS_BEFORE_TIMER) return undefined
       host.ticksSinceTimer++
       host.inputsLeftInTick = host.backlogLength
     }
-  }
-
-  /** Returns the next input of the current iteration that is not set aside. */
-  private takeInputOfTick(host: VirtualHost<M>, now: Millis): ProcessInput | undefined {
-    while (host.inputsLeftInTick > 0) {
-      host.inputsLeftInTick--
-      const input = host.takeFromBacklog()
-      if (input && !(isDatagram(input) && host.datagramTurns.setAside(input, now))) return input
-    }
-    return undefined
+    host.inputsLeftInTick--
+    return host.takeFromBacklog()
   }
 
   /** Pauses a process that has used up its turn. */

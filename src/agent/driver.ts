@@ -8,8 +8,7 @@ import { forEachDeferringErrors } from '../base/for-all.js'
 import { NEVER, type Address, type Channel, type Effect } from '../base/machine.js'
 import type { StreamCloseReason, StreamHoldMode, Machine, Millis, Ticket } from '../base/machine.js'
 import { MAX_TIMER_MS } from '../base/timers.js'
-import { DatagramBacklog } from './datagram-backlog.js'
-import { machineClock, monotonic } from './system/clock.js'
+import { monotonic } from './system/clock.js'
 
 /**
  * A timer that fires later than this indicates a pause. Datagrams that would have moved the
@@ -47,23 +46,14 @@ export class Driver<Command, Event> {
   private isStopped = false
   /** The deferred effects. Bounded: one entry per re-entrant command. */
   private deferredEffects: (readonly Effect<Event>[])[] = []
-  private readonly backlog = new DatagramBacklog(machineClock, (from, bytes) =>
-    this.deliver(from, bytes, 'datagram'),
-  )
 
   constructor(machine: Machine<Command, Event>, handlers: EffectHandlers<Event>) {
     this.machine = machine
     this.handlers = handlers
   }
 
-  /** A process that has fallen behind passes a datagram on later, out of order, or not at all. */
   receive(from: Address, bytes: Uint8Array, via: Channel): void {
     if (this.isStopped) return
-    if (via === 'datagram') this.backlog.receive(from, bytes)
-    else this.deliver(from, bytes, via)
-  }
-
-  private deliver(from: Address, bytes: Uint8Array, via: Channel): void {
     this.receivedCount++
     this.perform(this.machine.receive(from, bytes, via, monotonic()))
   }
@@ -90,7 +80,6 @@ export class Driver<Command, Event> {
   /** Cancels the timer and ignores all further input. */
   stop(): void {
     this.isStopped = true
-    this.backlog.clear()
     clearTimeout(this.timer)
   }
 
@@ -150,8 +139,7 @@ export class Driver<Command, Event> {
     this.timerDeadline = NEVER
     const latenessMs = monotonic() - this.machine.wakeAt
     if (latenessMs < 0) this.armTimer()
-    else if (latenessMs > STALL_THRESHOLD_MS || !this.backlog.isEmpty)
-      this.readInputThenWake(MAX_CATCH_UP_TICKS)
+    else if (latenessMs > STALL_THRESHOLD_MS) this.readInputThenWake(MAX_CATCH_UP_TICKS)
     else this.wake()
   }
 
@@ -159,8 +147,7 @@ export class Driver<Command, Event> {
     const countBefore = this.receivedCount
     this.isCatchingUp = true
     setImmediate(() => {
-      const hasInput = this.receivedCount !== countBefore || !this.backlog.isEmpty
-      if (hasInput && ticksLeft > 1) {
+      if (this.receivedCount !== countBefore && ticksLeft > 1) {
         this.readInputThenWake(ticksLeft - 1)
         return
       }

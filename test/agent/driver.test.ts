@@ -172,29 +172,3 @@ test('an outlet that throws blocks neither later effects nor the next deadline',
   jest.advanceTimersByTime(5)
   expect(machine.inputs.at(-1)).toMatch(/^wake/)
 })
-
-/** Returns a driver whose datagrams take 300 ms each, with a deadline due and four of them waiting. */
-function createStarvedDriver() {
-  const { machine, driver } = createDriver()
-  const clock = jest.spyOn(performance, 'now').mockImplementation(() => 300 * machine.inputs.length)
-  machine.wakeAt = 1
-  for (const peer of ['a', 'b', 'c', 'd', 'e']) driver.receive(peer, new Uint8Array(1), 'datagram')
-  const finish = (): string[] => {
-    jest.runAllTimers()
-    clock.mockRestore()
-    return machine.inputs.map((input) => input.replace(/^receive /, '').replace(/ .*/, ''))
-  }
-  return { driver, finish }
-}
-
-test('a starved driver passes on frames at once, then the newest datagrams, and then the deadline', () => {
-  const { driver, finish } = createStarvedDriver()
-  driver.receive('frame', new Uint8Array(1), 'stream')
-  expect(finish()).toEqual(['a', 'frame', 'e', 'd', 'c', 'b', 'wake'])
-})
-
-test('a driver that stops discards its waiting datagrams', () => {
-  const { driver, finish } = createStarvedDriver()
-  driver.stop()
-  expect(finish()).toEqual(['a'])
-})

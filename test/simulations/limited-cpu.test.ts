@@ -12,11 +12,9 @@ import type { Channel, Effect, Machine, Millis } from '../../src/base/machine.js
 /** Lists its inputs, and has no effects. */
 class Listener implements Machine<never, never> {
   readonly inputs: (Channel | 'timer')[] = []
-  readonly sizes: number[] = []
   wakeAt: Millis = NEVER
 
-  receive(_from: string, bytes: Uint8Array, via: Channel): Effect<never>[] {
-    this.sizes.push(bytes.length)
+  receive(_from: string, _bytes: Uint8Array, via: Channel): Effect<never>[] {
     this.inputs.push(via)
     return []
   }
@@ -153,21 +151,3 @@ test('the `cores` of a scenario file delay a cold start, which still converges',
   expect(measure({})).toBeLessThan(10)
   expect(measure({ cores: 0.5 })).toBeGreaterThan((0.95 * 8 * COSTS.start) / 1000)
 })
-
-test.each([
-  { cores: 1, isLastInOrder: true },
-  { cores: 0.02, isLastInOrder: false },
-])(
-  'a process with $cores cores handles all datagrams of a burst, and the newest last: $isLastInOrder',
-  ({ cores, isLastInOrder }) => {
-    const { kernel, inject, send } = createHosts('a')
-    inject({ kind: 'start', nodes: ['a'] })
-    kernel.limitCpu(cores)
-    const sent = Array.from({ length: 100 }, (_, size) => size)
-    for (const size of sent) send('a', 1, 'datagram', size)
-    kernel.run(10_000)
-    const sizes = kernel.host('a').node?.sizes ?? []
-    expect(sizes.toSorted((a, b) => a - b)).toEqual(sent)
-    expect(sizes.at(-1) === 99).toBe(isLastInOrder)
-  },
-)
