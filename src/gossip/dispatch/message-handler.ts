@@ -10,7 +10,6 @@ import type { CrashDetector } from '../detector/crash-detector.js'
 import type { FailureDetector } from '../detector/failure-detector.js'
 import type { AntiEntropy, MessageOrigin } from '../dissemination/anti-entropy.js'
 import type { MessageSender } from '../dissemination/message-sender.js'
-import { TableDownload } from '../dissemination/table-download.js'
 import type { RumorQueue } from '../dissemination/rumors.js'
 import { isGossipOnly, NO_INSTANCE, type Identity } from '../identity.js'
 import type { Discovery } from '../membership/discovery.js'
@@ -57,12 +56,9 @@ interface MessageHandlerDeps {
 
 export class MessageHandler {
   private readonly deps: MessageHandlerDeps
-  /** Only for an agent. The initial sync of a gossip-only member needs the reply of every seed. */
-  private readonly tableDownload: TableDownload | undefined
 
   constructor(deps: MessageHandlerDeps) {
     this.deps = deps
-    this.tableDownload = deps.initialSync ? undefined : new TableDownload(deps.members)
   }
 
   dispatch(message: Message, from: Address, via: Channel, now: Millis): void {
@@ -104,7 +100,7 @@ export class MessageHandler {
     if (isJoining && index !== NO_MEMBER) this.deps.rumors.includeInRounds(index)
     this.handleBody(message, { to: from, via, index }, now)
     if (message.memberLimit !== undefined) fullTables.handleNotice(from, message.memberLimit, now)
-    this.handleAntiEntropy(message, { to: from, via, index }, now)
+    this.handleAntiEntropy(message, { to: from, via, index })
     crashDetector.evaluateEvidence(now)
     if (index === NO_MEMBER) return
     initialSync?.handleMessage(index, message, now)
@@ -215,14 +211,11 @@ export class MessageHandler {
     this.deps.messageSender.send({ kind: 'gossip' }, options)
   }
 
-  private handleAntiEntropy(message: Message, peer: MessageOrigin, now: Millis): void {
+  private handleAntiEntropy(message: Message, peer: MessageOrigin): void {
     const { antiEntropy } = this.deps
     if (peer.index === NO_MEMBER) return
     if (message.buckets.length > 0) antiEntropy.handleBucketHashes(message.buckets, peer)
-    if (message.memberDigests !== null) {
-      const digests = this.tableDownload?.selectDigests(message.memberDigests, peer.via, now)
-      antiEntropy.handleMemberDigests(digests ?? message.memberDigests, peer)
-    }
+    if (message.memberDigests !== null) antiEntropy.handleMemberDigests(message.memberDigests, peer)
     if (message.fetchRequests.length > 0)
       antiEntropy.handleFetchRequests(message.fetchRequests, peer)
   }
