@@ -22,11 +22,7 @@ import type { GossipEvent } from '../gossip/event.js'
 import type { HostId } from '../gossip/identity.js'
 import type { PresetMember } from '../gossip/membership/preset-members.js'
 import type { RingChange } from '../cluster/change-request.js'
-import {
-  isRingMessage,
-  decodeRingMessage,
-  type RingMessageBody,
-} from '../cluster/changes/wire/message.js'
+import { isRingMessage, decodeRingMessage } from '../cluster/changes/wire/message.js'
 import { DeprecatedNodeMembers } from './deprecated-node-members.js'
 import { generateInitialTokens } from '../cluster/initial-tokens.js'
 import {
@@ -71,14 +67,6 @@ const RESERVED_TOKENS_KEY_REJECTION: Effect<NodeEvent> = {
   },
 }
 
-/** The ring messages that only report their sender's state. A voter gets many of them at once. */
-const REPORT_KINDS: ReadonlySet<RingMessageBody['kind']> = new Set([
-  'voterState',
-  'ack',
-  'memberProgress',
-  'groupProgress',
-])
-
 const SELF_REMOVED: Effect<NodeEvent> = {
   kind: 'event',
   event: { kind: 'self.banned', as: 'removed' },
@@ -108,8 +96,6 @@ export class Node
    * after each.
    */
   private consensusWakeAt: Millis = NEVER
-  /** Whether gossip has changed since the last tick of ring consensus; see `handleGossipMessage`. */
-  private hasDeferredTick = false
   /** The deadline of the locks, cached likewise. */
   private locksWakeAt: Millis
   /** How many eventless changes of the member table have been passed on to ring consensus. */
@@ -144,28 +130,12 @@ export class Node
   }
 
   command(command: NodeCommand, now: Millis): Effects {
-    const earlier = command.kind === 'publish' ? this.detectPause(now) : this.catchUp(now)
-    return concatEffects(earlier, this.handleCommand(command, now))
+    return concatEffects(this.detectPause(now), this.handleCommand(command, now))
   }
 
   /** Handles the result of the disk write with this ticket. */
   stored(ticket: Ticket, ok: boolean, now: Millis): Effects {
-    // Gossip writes each member that it admits, which is no input for a decision of the ring.
-    const defersTick = this.hasDeferredTick && this.tickets.resolve(ticket)?.source === 'gossip'
-    const earlier = defersTick ? this.detectPause(now) : this.catchUp(now)
-    return concatEffects(earlier, this.handleWriteResult(ticket, ok, now, defersTick))
-  }
-
-  private catchUp(now: Millis): Effects {
-    return concatEffects(this.detectPause(now), this.runDeferredTick(now))
-  }
-
-  /**
-   * Must precede every input on which ring consensus decides. A voter would otherwise judge a removal
-   * by the downtimes from before a member's return.
-   */
-  private runDeferredTick(now: Millis): Effects {
-    return this.hasDeferredTick ? this.runConsensus([], now) : []
+    return concatEffects(this.detectPause(now), this.handleWriteResult(ticket, ok, now))
   }
 
   /**
@@ -192,29 +162,10 @@ export class Node
     }
     const message = via === 'stream' && isRingMessage(bytes) ? decodeRingMessage(bytes) : undefined
     // Undecodable lock and ring messages also go to gossip, which counts malformed input.
-    if (message === undefined) return this.handleGossipMessage(from, bytes, via, now)
-    const defersTick = REPORT_KINDS.has(message.body.kind) && this.isBehind(now)
-    const deferred = defersTick ? [] : this.runDeferredTick(now)
+    if (message === undefined)
+      return this.runConsensusIfDue(this.gossip.receive(from, bytes, via, now), now)
     this.consensus.receive(message, from, now)
-    return concatEffects(deferred, this.runConsensus([], now, defersTick))
-  }
-
-  /**
-   * A node that is behind its timers leaves the ring's reaction to mere news to `wake`, which the host
-   * calls once it has read the waiting input. The ring then reacts once to all of it.
-   */
-  private isBehind(now: Millis): boolean {
-    return this.wakeAt < now
-  }
-
-  private handleGossipMessage(
-    from: Address,
-    bytes: Uint8Array,
-    via: Channel,
-    now: Millis,
-  ): Effects {
-    const isBehind = this.isBehind(now)
-    return this.runConsensusIfDue(this.gossip.receive(from, bytes, via, now), now, isBehind)
+    return this.runConsensus([], now)
   }
 
   private handleCommand(command: NodeCommand, now: Millis): Effects {
@@ -224,13 +175,8 @@ export class Node
         return this.start(command, now)
       case 'publish': {
         if (command.key === TOKENS_METADATA_KEY) return [RESERVED_TOKENS_KEY_REJECTION]
-        const isBehind = this.isBehind(now)
         const isTakenOver = this.consensus.takeOverUpdate(command.key, command.value)
-        return this.runConsensus(
-          isTakenOver ? [] : this.gossip.command(command, now),
-          now,
-          isBehind,
-        )
+        return this.runConsensus(isTakenOver ? [] : this.gossip.command(command, now), now)
       }
       case 'intend':
         return this.runConsensus(this.requestChange(getRequestedChange(command), now), now)
@@ -300,18 +246,13 @@ export class Node
     return hasFeature(this.record?.record.features ?? 0, 'valueRegisters')
   }
 
-  private handleWriteResult(
-    ticket: Ticket,
-    ok: boolean,
-    now: Millis,
-    defersTick: boolean,
-  ): Effects {
+  private handleWriteResult(ticket: Ticket, ok: boolean, now: Millis): Effects {
     const write = this.tickets.resolve(ticket)
     if (write === undefined) return []
     const { source, localTicket } = write
     switch (source) {
       case 'gossip':
-        return this.runConsensus(this.gossip.stored(localTicket, ok, now), now, defersTick)
+        return this.runConsensus(this.gossip.stored(localTicket, ok, now), now)
       case 'ring':
         this.consensus.handleWriteResult(localTicket, ok, now)
         return this.runConsensus([], now)
@@ -323,8 +264,7 @@ export class Node
 
   /** Handles the end of the stream connection to a peer. */
   closed(peer: Address, why: StreamCloseReason, now: Millis): Effects {
-    const isBehind = this.isBehind(now)
-    return this.runConsensus(this.gossip.closed(peer, why, now), now, isBehind)
+    return this.runConsensus(this.gossip.closed(peer, why, now), now)
   }
 
   /** Runs the timers that are due. The host calls this at `wakeAt`. */
@@ -384,31 +324,30 @@ export class Node
   // Passing gossip events to ring consensus and the locks, and turning their tasks into effects.
 
   /** Skips ring consensus if gossip has no event for it and its deadline has not passed. */
-  private runConsensusIfDue(effects: Effects, now: Millis, defersTick = false): Effects {
+  private runConsensusIfDue(effects: Effects, now: Millis): Effects {
     const isDue =
       this.consensusWakeAt <= now || this.gossip.transitions.silentChanges !== this.silentChanges
     if (effects.length === 0 && !isDue) return effects
     return isDue || effects.some(({ kind }) => kind === 'event')
-      ? this.runConsensus(effects, now, defersTick)
+      ? this.runConsensus(effects, now)
       : this.tickets.assign('gossip', effects)
   }
 
   /** Passes gossip events to ring consensus, and performs its tasks until none is left. */
-  private runConsensus(gossipEffects: Effects, now: Millis, defersTick = false): Effects {
+  private runConsensus(gossipEffects: Effects, now: Millis): Effects {
     // The agent sees a new host ID as a new generation of its node.
     const effects = this.tickets.hasEarlierIdentity
       ? gossipEffects.map(mapStartedToReborn)
       : gossipEffects
     this.handleGossipEvents(effects, now)
     const output = [...this.tickets.assign('gossip', effects)]
-    while ((this.consensus.wakeAt <= now && !defersTick) || !this.outbox.isEmpty) {
+    while (this.consensus.wakeAt <= now || !this.outbox.isEmpty) {
       this.consensus.tick(now)
       this.advanceKeyspaceFollowUp(output, now)
       for (const task of this.outbox.drain()) this.performRingTask(task, output, now)
       this.components.sender.flush(now)
     }
     this.consensusWakeAt = this.consensus.wakeAt
-    this.hasDeferredTick = this.consensusWakeAt <= now
     this.locks.isSuspended = this.consensus.recovery.isFenced
     if (this.isBanned || this.consensus.isClusterLost(now))
       return [
