@@ -29,7 +29,6 @@ import { decodeRecord, type EncodedRecord } from '../../record/record-codec.js'
 import {
   findNamedNode,
   getClusterId,
-  getRingVoters,
   findRingMember,
   type RingRecord,
 } from '../../record/record.js'
@@ -41,7 +40,6 @@ import { expandRecordDeltas } from './delta-messages.js'
 import { ForeignRings } from './foreign-rings.js'
 import { HistoryFetcher } from './history-fetcher.js'
 import { isHashChain, type RecordLog } from '../state/log.js'
-import { isNonVoterInLargeRing } from '../state/member-groups.js'
 import type { RingMessageHeader, RingMessageOf } from '../wire/message.js'
 import { listPresentRingPeers, listRecordHolders, pickOtherPeer } from './record-sources.js'
 import type { RingAcceptor } from './ring-acceptor.js'
@@ -139,11 +137,6 @@ export class Learner {
     const isNewTarget = epoch > this.targetEpoch
     this.targetEpoch = Math.max(this.targetEpoch, epoch)
     if (isNewTarget || this.catchUpFetch.retryTimer.isDue(now)) this.requestNewerRecords(from, now)
-  }
-
-  /** Like `observeEpoch`, for news that all members get from the same peer. */
-  observeGossipedEpoch(epoch: number, from: HostId, now: Millis): void {
-    if (epoch > this.log.epoch) this.observeEpoch(epoch, this.pickSubstitute() ?? from, now)
   }
 
   /**
@@ -269,7 +262,10 @@ export class Learner {
     this.outbox.send(this.lastQueried, { kind: 'fetchRecords', epoch: 0, digest: NO_DIGEST })
   }
 
-  /** If this node is behind and the last request has timed out, tries another peer. */
+  /**
+   * If this node is behind and the last request has timed out, tries another peer that reports a
+   * later epoch.
+   */
   catchUp(now: Millis): void {
     const { catchUpFetch, log, peers } = this
     if (!this.isBehind) {
@@ -288,10 +284,8 @@ export class Learner {
     const sources = madeProgress ? ahead : this.listRetrySources(ahead)
     const next =
       pickOtherPeer(sources, catchUpFetch.lastPeer, this.catchUpRandom) ?? catchUpFetch.lastPeer
-    // If no peer gossips the epoch, `lastPeer` may be its only known holder, and must be remembered.
-    const substitute = madeProgress || ahead.length === 0 ? undefined : this.pickSubstitute()
     if (next === undefined) this.scheduleCatchUpRetry(now)
-    else this.requestNewerRecords(substitute ?? next, now)
+    else this.requestNewerRecords(next, now)
   }
 
   /**
@@ -319,23 +313,6 @@ export class Learner {
     catchUpFetch.fromEpoch = epoch
     this.scheduleCatchUpRetry(now)
     this.outbox.send(peer, { kind: 'fetchRecords', epoch, digest })
-  }
-
-  /**
-   * If a relay fails, its whole group learns of the epoch from the collector's gossip, and would ask
-   * that one node again and again. So a member first asks a random voter, to which the proposer has sent
-   * the record, and then a random member.
-   *
-   * @returns undefined if the next request goes to a peer that reports the epoch
-   */
-  private pickSubstitute(): HostId | undefined {
-    const record = this.log.current?.record
-    if (record === undefined || !isNonVoterInLargeRing(record, this.self)) return undefined
-    const members = [getRingVoters(record), record.members][this.catchUpFetch.attempts] ?? []
-    const present = members.filter(
-      ({ hostId }) => hostId !== this.self && this.peers.isPresent(hostId),
-    )
-    return present.length === 0 ? undefined : this.catchUpRandom.pick(present).hostId
   }
 
   /**
