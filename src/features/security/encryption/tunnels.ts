@@ -65,13 +65,9 @@ export interface HandshakeCallbacks {
   onFailed(fault: TunnelFault, key: number | undefined): void
 }
 
-/**
- * The server side of TLS connections. Handshakes are throttled, because each takes over a
- * millisecond.
- */
+/** The server side of TLS connections. */
 export class TunnelAcceptor {
   private readonly keys: KeyProvider
-  private readonly throttle = new HandshakeThrottle()
 
   constructor(keys: KeyProvider) {
     this.keys = keys
@@ -81,12 +77,6 @@ export class TunnelAcceptor {
   accept(socket: Socket, firstBytes: Buffer, callbacks: HandshakeCallbacks): void {
     socket.pause()
     socket.unshift(firstBytes)
-    this.throttle.enqueue(() => {
-      if (!socket.destroyed) this.startHandshake(socket, callbacks)
-    })
-  }
-
-  private startHandshake(socket: Socket, callbacks: HandshakeCallbacks): void {
     let requestedKey: ClusterKey | undefined
     let id: number | undefined
     // Node supports `pskCallback` on a server-side socket, but its types declare it only for
@@ -121,33 +111,4 @@ function isProtocolError(error: unknown): boolean {
 
 function parseKeyId(identity: string): number | undefined {
   return /^\d{1,3}$/.test(identity) ? Number(identity) : undefined
-}
-
-/** Limits the delay of datagram processing to a few milliseconds. */
-const HANDSHAKES_PER_TICK = 4
-
-/**
- * Runs a few handshakes per event loop tick, so that datagrams and timers are not starved when a
- * thousand peers reconnect at once.
- */
-export class HandshakeThrottle {
-  /** Bounded by the agent's connection limit. */
-  private readonly waiting: (() => void)[] = []
-  private isScheduled = false
-
-  enqueue(work: () => void): void {
-    this.waiting.push(work)
-    this.scheduleBatch()
-  }
-
-  private scheduleBatch(): void {
-    if (this.isScheduled || this.waiting.length === 0) return
-    this.isScheduled = true
-    // oxlint-disable-next-line murmur/scoped -- hot path: part of accepting a connection
-    setImmediate(() => {
-      for (const work of this.waiting.splice(0, HANDSHAKES_PER_TICK)) work()
-      this.isScheduled = false
-      this.scheduleBatch()
-    })
-  }
 }
