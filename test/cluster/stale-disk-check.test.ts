@@ -1,5 +1,5 @@
 /** Tests when a restarted node that the voters do not answer repeats its query. */
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { RingAcceptor } from '../../src/cluster/changes/paxos/ring-acceptor.js'
 import { StaleDiskCheck } from '../../src/cluster/changes/stale-disks/stale-disk-check.js'
 import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
@@ -8,29 +8,33 @@ import { bootstrapRing, createPeers, hostIdFor } from './fixture.js'
 
 const TIMEOUT_MS = 1000
 
-/** Returns the times of the node's first ticks. */
-function listTickTimes(multiplier: number): number[] {
+/** Returns the times of the node's first twelve rounds of queries. */
+function listQueryTimes(multiplier: number): number[] {
   const record = bootstrapRing('n1', 'n2', 'n3')
   const outbox = new RingOutbox()
   const acceptor = new RingAcceptor(outbox, NOTHING_RESTORED)
   const deps = { outbox, peers: createPeers(), acceptor, localHealth: { multiplier } }
   const check = new StaleDiskCheck(hostIdFor('n1'), deps, TIMEOUT_MS, { record })
-  return Array.from({ length: 12 }, () => {
+  const send = jest.spyOn(outbox, 'send')
+  const times: number[] = []
+  while (times.length < 12) {
     const now = check.wakeAt
+    send.mockClear()
     check.tick(record, now)
-    return now
-  })
+    if (send.mock.calls.length > 0) times.push(now)
+  }
+  return times
 }
 
 test.each([1, 2, 9])(
   'a restarted node that is slow by a factor of %i stretches the first rounds of its stale-disk check by that factor',
   (multiplier) => {
     const round = multiplier * TIMEOUT_MS
-    expect(listTickTimes(multiplier).slice(0, 4)).toEqual([0, round, 2 * round, 3 * round])
+    expect(listQueryTimes(multiplier).slice(0, 4)).toEqual([0, round, 2 * round, 3 * round])
   },
 )
 
 test('slowness and backoff do not multiply each other in the stale-disk check', () => {
-  const times = listTickTimes(9)
+  const times = listQueryTimes(9)
   expect(times).toEqual(times.map((_, round) => round * 9 * TIMEOUT_MS))
 })

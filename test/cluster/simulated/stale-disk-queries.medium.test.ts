@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { injectFault } from '../../../simulations/engine/fault.js'
 import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
-import { assert, assertDefined } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.js'
 import { decodeRingMessage } from '../../../src/cluster/changes/wire/message.js'
 import { isVoter } from '../../../src/cluster/record/record.js'
 
@@ -39,9 +39,9 @@ function restartWithoutReplies(silentVoters = Infinity) {
   return { world, node, silent, repairLinks: () => (node.receive = receive) }
 }
 
-test('after a power cut of members that are short of CPU time, each asks only the voters, and only a few times', () => {
+test('after a power cut of members with a tenth of a core, each asks only the voters, and only a few times', () => {
   const { world, voters, queries } = startRing()
-  world.limitCpu(0.6)
+  for (const host of world.hosts) world.shareCores([host], 0.1)
   for (const host of world.hosts) world.crash(host)
   injectFault(world, { kind: 'start', nodes: world.hosts.map(({ name }) => name) })
   const areConfirmed = (): boolean => world.hosts.every(({ node }) => node?.trusted === true)
@@ -50,20 +50,13 @@ test('after a power cut of members that are short of CPU time, each asks only th
   expect(queries.ofOthers).toBe(0)
 })
 
-test('while members keep coming up after a power cut, they do not query each other', () => {
-  const { world, voters, queries } = startRing()
-  const others = world.hosts.filter((host) => !voters.includes(host))
-  const [early] = voters
-  assert(early !== undefined, 'the ring has a voter')
-  for (const host of world.hosts) world.crash(host)
-  for (const host of [early, ...others]) {
-    world.start(host, [early.address])
-    world.run(300)
+test('a member that restarts at a new address serves once the voters know that address', () => {
+  const { world, voters } = startRing()
+  for (const host of world.hosts.filter((each) => !voters.includes(each)).slice(0, 3)) {
+    injectFault(world, { kind: 'readdress', nodes: [host.name] })
+    expect(world.until(() => host.node?.trusted === true, 1500, 50)).toBeDefined()
+    world.run(1000)
   }
-  expect(queries.ofOthers).toBe(0)
-  expect(
-    world.until(() => early.node?.canServeRows(early.hostId) === true, 20_000, 500),
-  ).toBeDefined()
 })
 
 test('a restarted member of a large ring repeats a query whose reply was lost', () => {
@@ -76,7 +69,7 @@ test('a restarted member of a large ring repeats a query whose reply was lost', 
 
 test('a restarted member of a large ring turns to its datacenter if the voters are up but never reply', () => {
   const { world, node } = restartWithoutReplies()
-  expect(world.until(() => node.canServeRows(node.self), 45_000, 500)).toBeDefined()
+  expect(world.until(() => node.canServeRows(node.self), 8000, 500)).toBeDefined()
   expect(node.trusted).toBe(false)
 })
 
@@ -92,12 +85,22 @@ test('a restarted member of a large ring asks a silent voter in every round befo
   expect(repeats).toBe(3)
 })
 
-test('a restarted member of a large ring still waits for a silent voter after all first replies were lost', () => {
-  const { world, node, silent } = restartWithoutReplies()
-  world.run(500)
-  // Only the first voter stays silent.
-  silent.splice(1)
-  world.run(4000)
-  expect(node.trusted).toBe(false)
-  expect(world.until(() => node.trusted, 20_000, 100)).toBeDefined()
-})
+test.each([500, 12_500])(
+  'a restarted member still gives a silent voter three rounds after all replies of %i ms were lost',
+  (lostMs) => {
+    const { world, node, silent } = restartWithoutReplies()
+    world.run(lostMs)
+    // Only the first voter stays silent.
+    const repliers = silent.splice(1)
+    let hasAsked = false
+    world.network.onSent = ({ to, bytes }) => {
+      hasAsked ||=
+        repliers.some(({ address }) => address === to) &&
+        decodeRingMessage(bytes)?.body.kind === 'fetchRecords'
+    }
+    expect(world.until(() => hasAsked, 20_000, 50)).toBeDefined()
+    world.run(2900)
+    expect(node.trusted).toBe(false)
+    expect(world.until(() => node.trusted, 2000, 100)).toBeDefined()
+  },
+)

@@ -6,7 +6,7 @@
  */
 import { type Millis, NEVER } from '../../../base/machine.js'
 import { getBackoffFactor, RetryTimer } from '../../../base/timers.js'
-import type { HostId, InstanceId } from '../../../gossip/identity.js'
+import type { HostId } from '../../../gossip/identity.js'
 import type { LocalHealth } from '../../../gossip/probes/local-health.js'
 import type { EncodedRecord } from '../../record/record-codec.js'
 import {
@@ -23,19 +23,14 @@ import type { RestoredRing } from '../wire/durable-ring.js'
 import { hasDatacenterMajority, listDatacenterPeers } from './datacenter-check.js'
 import type { PersistedProgress } from './high-water-marks.js'
 
-/**
- * After this many rounds of the stale-disk check, replies from a majority suffice, even if other
- * voters that are up stay silent.
- */
+/** Once a majority has replied, the other voters that are up have this many rounds to do so too. */
 const MAX_STALE_CHECK_ROUNDS = 3
 /**
- * After a power cut, each voter must reply to every member. So it gets one more round for this many
- * members, both before a query is repeated and before every member of a datacenter queries every other.
+ * A node turns to its datacenter after one timeout, and one more for this many members. After a power
+ * cut, the voters then have time to reply to all of them before every member queries every other.
  */
-const MEMBERS_PER_EXTRA_ROUND = 16
-const MAX_EXTRA_ROUNDS = 8
-/** A healthy node repeats a query after this many rounds, while its connection is still open. */
-const MAX_HEALTHY_REPLY_ROUNDS = 3
+const MEMBERS_PER_EXTRA_TIMEOUT = 16
+const MAX_EXTRA_TIMEOUTS = 32
 /** The members of a datacenter have this many rounds in which to report a stale disk. */
 const DATACENTER_REPLY_ROUNDS = 2
 
@@ -44,12 +39,6 @@ const DATACENTER_REPLY_ROUNDS = 2
  * has also had the latest known record on disk. It never goes back.
  */
 type StaleCheckStage = 'waiting' | 'answered' | 'caught-up'
-
-interface Query {
-  readonly sentAt: Millis
-  /** The recipient's instance, unless it started before this node and so could receive every query. */
-  readonly instanceId: InstanceId | undefined
-}
 
 interface StaleDiskCheckDeps {
   readonly outbox: RingOutbox
@@ -70,11 +59,9 @@ export class StaleDiskCheck {
   private readonly responders = new Set<HostId>()
   private readonly timeout: Millis
   private voterRounds = 0
-  /** Like `voterRounds`, but until a majority has replied, counts only one in each reply time. */
-  private queryRounds = 0
-  private lastQueryRoundAt: Millis = -Infinity
-  /** Bounded by the voters, and cleared when the check is done. */
-  private readonly lastQueries = new Map<HostId, Query>()
+  /** The value of `voterRounds` when a majority had replied. */
+  private majorityRound: number | undefined
+  private firstTickAt: Millis = NEVER
   private lastTickAt: Millis = NEVER
   /** The stale-disk check among the ring voters. */
   private voterCheck: StaleCheckStage
@@ -158,69 +145,42 @@ export class StaleDiskCheck {
    * After startup, queries the other voters until a majority (including this node) has replied.
    * Waits up to `MAX_STALE_CHECK_ROUNDS` rounds for the remaining voters that are up. Without such a
    * majority, it also queries the members of its datacenter. Later rounds last longer and longer,
-   * but a member that starts is queried at once.
+   * but a member that comes up is queried at once.
    */
   tick({ record, digest }: EncodedRecord, now: Millis): void {
     if (this.isDone) return
     const { peers } = this
+    this.firstTickAt = Math.min(this.firstTickAt, now)
     const others = getRingVoters(record).filter(({ hostId }) => hostId !== this.self)
     const silent = others.filter(({ hostId }) => !this.responders.has(hostId))
     const enough = others.length - silent.length + 1 >= majority(others.length + 1)
     const isAwaited = silent.some(({ hostId }) => peers.isPresent(hostId))
-    if (enough && (!isAwaited || this.queryRounds > MAX_STALE_CHECK_ROUNDS)) {
+    if (enough && this.majorityRound === undefined) {
+      this.majorityRound = this.voterRounds
+      this.voterTimer.restart(now, this.computeRoundFactor(0))
+    }
+    const roundsWithMajority = this.voterRounds - (this.majorityRound ?? this.voterRounds)
+    if (enough && (!isAwaited || roundsWithMajority >= MAX_STALE_CHECK_ROUNDS)) {
       this.voterCheck = 'answered'
-      this.lastQueries.clear()
       this.voterTimer.stop()
       this.datacenterTimer.stop()
       return
     }
     const isNewRound = this.voterTimer.isDue(now)
-    if (isNewRound) this.beginVoterRound(record, enough, now)
+    if (isNewRound) {
+      const lateRounds = Math.max(0, this.voterRounds++ - MAX_STALE_CHECK_ROUNDS)
+      this.voterTimer.restart(now, this.computeRoundFactor(enough ? 0 : lateRounds))
+    }
     const listDue = (members: readonly RecordMember[], isRound: boolean): RecordMember[] =>
       members.filter(({ hostId }) => isRound || peers.hasComeUpSince(hostId, this.lastTickAt))
     const isDatacenterRound = this.datacenterTimer.isDue(now)
     if (isDatacenterRound) this.beginDatacenterRound(record, now)
     const silentLocalPeers = enough ? [] : this.advanceDatacenterCheck(record)
-    // The voters beyond a majority have only a few rounds to report a stale disk, and get a query in each.
-    const dueVoters = listDue(silent, isNewRound).filter(
-      ({ hostId }) => enough || this.admitQuery(hostId, record, now),
-    )
-    const due = [...dueVoters, ...listDue(silentLocalPeers, isDatacenterRound)]
+    const due = [...listDue(silent, isNewRound), ...listDue(silentLocalPeers, isDatacenterRound)]
     const body = { kind: 'fetchRecords', epoch: record.epoch, digest } as const
     for (const member of new Set(due))
       this.outbox.send(member.hostId, body, peers.getLastKnownAddress(member))
     this.lastTickAt = now
-  }
-
-  private beginVoterRound(record: RingRecord, hasMajority: boolean, now: Millis): void {
-    const lateRounds = Math.max(0, this.voterRounds++ - MAX_STALE_CHECK_ROUNDS)
-    this.voterTimer.restart(now, this.computeRoundFactor(lateRounds))
-    if (!hasMajority && now - this.lastQueryRoundAt < this.computeReplyTime(record)) return
-    this.queryRounds++
-    this.lastQueryRoundAt = now
-  }
-
-  /**
-   * Allows one query to a process in each reply time. Another would only add a connection to the queue
-   * of a slow voter.
-   */
-  private admitQuery(to: HostId, record: RingRecord, now: Millis): boolean {
-    const { peers } = this
-    const { generation = 0, tag } = peers.identity(to) ?? {}
-    const instanceId = generation >= (peers.identity(this.self)?.generation ?? 0) ? tag : undefined
-    const last = this.lastQueries.get(to)
-    const isRepeated = last !== undefined && last.instanceId === instanceId
-    if (isRepeated && now - last.sentAt < this.computeReplyTime(record)) return false
-    this.lastQueries.set(to, { sentAt: now, instanceId })
-    return true
-  }
-
-  /** How long a voter that is as slow as this node may need to reply to all members; 0 in a small ring. */
-  private computeReplyTime({ members }: RingRecord): Millis {
-    const { multiplier } = this.localHealth
-    const rounds = countExtraRounds(members.length - 1)
-    const factor = multiplier > 1 ? rounds * multiplier : Math.min(rounds, MAX_HEALTHY_REPLY_ROUNDS)
-    return factor * this.timeout
   }
 
   /** A node that is slow itself waits longer, because its peers' replies may only be queued. */
@@ -230,36 +190,31 @@ export class StaleDiskCheck {
 
   /** Until the check in this datacenter is needed, only schedules the next look at that. */
   private beginDatacenterRound(record: RingRecord, now: Millis): void {
-    if (this.datacenterRounds > 0 || this.needsDatacenterCheck(record)) this.datacenterRounds++
+    if (this.datacenterRounds > 0 || this.needsDatacenterCheck(record, now)) this.datacenterRounds++
     const lateRounds = Math.max(0, this.datacenterRounds - MAX_STALE_CHECK_ROUNDS)
-    this.datacenterTimer.restart(now, this.computeRoundFactor(lateRounds))
+    const factor = this.datacenterRounds > 0 ? this.computeRoundFactor(lateRounds) : 1
+    this.datacenterTimer.restart(now, factor)
     this.lastDatacenterTimeoutAt = now
   }
 
   /**
-   * While a majority of the voters is up, they may be busy replying. While members are coming up, this
-   * node may just not have found the voters yet. In both cases only `queryRounds` count.
-   * The extra rounds are skipped if waiting is unlikely to help: a majority needs voters of other
+   * The extra timeouts are skipped if waiting is unlikely to help: a majority needs voters of other
    * datacenters that are not up, while most of this one is up and no more of it is coming up.
    */
-  private needsDatacenterCheck(record: RingRecord): boolean {
+  private needsDatacenterCheck(record: RingRecord, now: Millis): boolean {
     const { peers, self } = this
-    if (this.voterRounds < 2) return false
+    if (now === this.firstTickAt) return false
     const localPeers = listDatacenterPeers(record, self)
-    const voters = getRingVoters(record)
-    const present = voters.filter(({ hostId }) => hostId === self || peers.isPresent(hostId))
-    const isDiscovering = localPeers.some(({ hostId }) =>
-      peers.hasComeUpSince(hostId, this.lastDatacenterTimeoutAt),
-    )
-    const mayBeBusy = isDiscovering || present.length >= majority(voters.length)
-    const rounds = mayBeBusy ? this.queryRounds : this.voterRounds
-    if (rounds >= 2 + countExtraRounds(localPeers.length)) return true
+    const extraTimeouts = Math.floor(localPeers.length / MEMBERS_PER_EXTRA_TIMEOUT)
+    const wait = (1 + Math.min(extraTimeouts, MAX_EXTRA_TIMEOUTS)) * this.timeout
+    if (now >= this.firstTickAt + wait) return true
     const dc = findRingMember(record, self)?.dc
+    const voters = getRingVoters(record)
     const expected = voters.filter((voter) => voter.dc === dc || peers.isPresent(voter.hostId))
     return (
       expected.length < majority(voters.length) &&
       hasDatacenterMajority(record, self, (hostId) => peers.isPresent(hostId)) &&
-      !isDiscovering
+      !localPeers.some(({ hostId }) => peers.hasComeUpSince(hostId, this.lastDatacenterTimeoutAt))
     )
   }
 
@@ -277,8 +232,4 @@ export class StaleDiskCheck {
       ({ hostId }) => !hasReplied(hostId) && this.peers.isPresent(hostId),
     )
   }
-}
-
-function countExtraRounds(peers: number): number {
-  return Math.min(Math.floor(peers / MEMBERS_PER_EXTRA_ROUND), MAX_EXTRA_ROUNDS)
 }
