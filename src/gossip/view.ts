@@ -79,7 +79,7 @@ export interface Evidence {
   readonly phi: number | null
   readonly detail: string
   /**
-   * Marks the report of a silence whose reporter was out of contact itself.
+   * Marks the report of a silence that counts against its reporter; see `reports/blame.ts`.
    * @internal
    */
   readonly isDoubtful?: boolean

@@ -5,7 +5,7 @@ import type { Gossip, QueueStats } from '../gossip/gossip.js'
 import type { HostId, Identity } from '../gossip/identity.js'
 import type { ReadonlyMemberTable } from '../gossip/table/members.js'
 import type { Evidence, GossipView, SeedView } from '../gossip/view.js'
-import { doubtSilences } from '../reports/stability.js'
+import { weighEvidence } from '../reports/blame.js'
 import type { Ring } from '../ring/ring.js'
 import type { RingConsensus } from '../cluster/changes/ring-consensus.js'
 import type { Peers } from '../cluster/changes/state/peers.js'
@@ -294,8 +294,7 @@ export abstract class NodeQueries {
    * entries.
    */
   evidence(hostId: HostId): readonly Evidence[] {
-    const unobservedUntil = this.gossip.wallTime.at(this.peers.downtime.lastGapEnd)
-    return doubtSilences(this.gossip.getEvidence(hostId), unobservedUntil)
+    return weighEvidence(this.gossip, hostId, (id) => this.identityOf(id)?.name ?? id)
   }
 
   /** Returns a member's phi, or null if this node neither suspects nor monitors that member. */

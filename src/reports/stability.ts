@@ -3,17 +3,15 @@
  * keeps failing is up at most moments, so its current state says too little. The stop check and the
  * doctor's findings, and so the alerts, all use this one state.
  *
- * A silence counts only if a node that was in contact with the cluster has reported it. Otherwise one
- * bad link would make every member unstable. For the same reason, a node never judges itself.
+ * A silence counts only if the member is to blame for it (`blame.ts`). A node never judges itself.
  */
 import { at } from '../base/assert.js'
 import type { Millis, WallMillis } from '../base/machine.js'
-import { PHI_CRASH_PROOF } from '../gossip/accusation.js'
 import { MAX_EVIDENCE_ENTRIES } from '../gossip/table/evidence.js'
 import type { Evidence } from '../gossip/view.js'
 
 /** Incidents are counted over five minutes, as the texts of the findings state. */
-const INCIDENT_WINDOW_MS: Millis = 300_000
+export const INCIDENT_WINDOW_MS: Millis = 300_000
 /** One or two incidents can come from a busy moment, a lost packet or a reboot. */
 export const MIN_INCIDENTS = 3
 /** A suspicion is over only after this long, which covers several rounds in which it could recur. */
@@ -32,6 +30,20 @@ export function findInstability(
   evidence: readonly Evidence[],
   now: WallMillis,
 ): Instability | undefined {
+  const { failures, refutationTimes } = findIncidents(evidence, now)
+  const suspicions = refutationTimes.length
+  // A log that has dropped recent entries cannot show that the suspicions were brief.
+  const isTruncated =
+    evidence.length >= MAX_EVIDENCE_ENTRIES && now - at(evidence, 0).time < INCIDENT_WINDOW_MS
+  const incidents = isTruncated ? suspicions : countSuspicionIncidents(refutationTimes, now)
+  return failures + incidents < MIN_INCIDENTS ? undefined : { failures, suspicions }
+}
+
+/** Finds the recent failures and refuted suspicions that count against a member. */
+function findIncidents(
+  evidence: readonly Evidence[],
+  now: WallMillis,
+): { failures: number; refutationTimes: WallMillis[] } {
   let failures = 0
   const refutationTimes: WallMillis[] = []
   let state: 'absent' | 'up' | 'suspected' | 'doubted' | 'stopping' = 'absent'
@@ -66,17 +78,12 @@ export function findInstability(
       default:
     }
   }
-  const suspicions = refutationTimes.length
-  // A log that has dropped recent entries cannot show that the suspicions were brief.
-  const isTruncated =
-    evidence.length >= MAX_EVIDENCE_ENTRIES && now - at(evidence, 0).time < INCIDENT_WINDOW_MS
-  const incidents = isTruncated ? suspicions : countSuspicionIncidents(refutationTimes, now)
-  return failures + incidents < MIN_INCIDENTS ? undefined : { failures, suspicions }
+  return { failures, refutationTimes }
 }
 
 /**
- * Counts a series of suspicions that was brief and is over as one incident. An agent that starts slowly
- * is suspected several times in a few seconds, which must not hold up a rolling restart for minutes.
+ * Counts a series of suspicions that was brief and is over as one incident. One burst of packet loss or
+ * a slow start causes several in a few seconds, which must not hold up a rolling restart for minutes.
  */
 function countSuspicionIncidents(refutationTimes: readonly WallMillis[], now: WallMillis): number {
   let count = refutationTimes.length
@@ -91,21 +98,10 @@ function countSuspicionIncidents(refutationTimes: readonly WallMillis[], now: Wa
   return count
 }
 
-/**
- * Marks the reports of silences as doubtful, up to the time at which this node last lacked a quorum
- * of the ring voters. It loses the quorum only some time after it was cut off.
- */
-export function doubtSilences(evidence: readonly Evidence[], until: WallMillis): Evidence[] {
-  return evidence.map((entry) =>
-    entry.time <= until && entry.phi !== null && entry.phi !== PHI_CRASH_PROOF
-      ? { ...entry, isDoubtful: true }
-      : entry,
-  )
-}
-
 /** Whether a member has refuted a suspicion so recently that it still counts as suspected. */
 export function wasJustSuspected(evidence: readonly Evidence[], now: WallMillis): boolean {
-  return evidence.some(({ kind, time }) => kind === 'refuted' && now - time < SUSPICION_COOLDOWN_MS)
+  const { refutationTimes } = findIncidents(evidence, now)
+  return refutationTimes.some((time) => now - time < SUSPICION_COOLDOWN_MS)
 }
 
 /** Whether a member that is down has announced its stop, to this node or through others. */

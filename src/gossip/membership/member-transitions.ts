@@ -11,7 +11,6 @@ import { assert } from '../../base/assert.js'
 import type { Millis } from '../../base/machine.js'
 import { hasCrashProof, PHI_CRASH_PROOF, toReleasedPhi, type Accusation } from '../accusation.js'
 import type { Counters } from '../counters.js'
-import type { IsolationGuard } from '../probes/local-health.js'
 import type { MonitoredPeers } from '../probes/monitored-peers.js'
 import type { Accuser } from '../event.js'
 import type { AwaitedMembers } from '../table/awaited-members.js'
@@ -44,7 +43,6 @@ export interface MemberTransitionsDeps {
   readonly missing: Pick<MissingMembers, 'has' | 'find' | 'forget'>
   readonly awaited: AwaitedMembers
   readonly evidence: EvidenceLog
-  readonly isolation: Pick<IsolationGuard, 'isCutOff'>
   readonly probeOrder: ProbeOrder
   readonly monitoredPeers: MonitoredPeers
   readonly rtt: RttEstimator
@@ -62,9 +60,6 @@ const MAX_BANS = 1_000_000
 
 /** Further past instances count against the member limit, which keeps the table bounded. */
 const MAX_UNCOUNTED_PAST_INSTANCES = 100_000
-
-/** The suspicions that a member raised while it was cut off spread for this long after its return. */
-const STALE_ACCUSATION_MS: Millis = 15_000
 
 export class MemberTransitions {
   private readonly deps: MemberTransitionsDeps
@@ -213,15 +208,7 @@ export class MemberTransitions {
       : `it did not respond to ${name}`
     const { hostId } = this.members.identity(index)
     const entry = { kind, by: name, phi: hasCrashProof(by) ? PHI_CRASH_PROOF : phi, detail }
-    const isDoubtful = !hasCrashProof(by) && this.wasOutOfContact(by, now)
-    this.deps.evidence.append(hostId, isDoubtful ? { ...entry, isDoubtful } : entry, now)
-  }
-
-  /** To a node that is cut off, every other one is silent. */
-  private wasOutOfContact({ by }: Accusation, now: Millis): boolean {
-    const accuser = this.members.indexOfInstance(by)
-    if (accuser === SELF) return this.deps.isolation.isCutOff(this.members.present, now)
-    return accuser !== NO_MEMBER && this.wasDownSince(accuser, now - STALE_ACCUSATION_MS)
+    this.deps.evidence.append(hostId, entry, now)
   }
 
   markDown(

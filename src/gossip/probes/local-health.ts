@@ -105,11 +105,6 @@ export class IsolationGuard {
     return now - this.lastConnectivityAt > this.timeout
   }
 
-  /** Whether none of several present members has responded for the whole isolation timeout. */
-  isCutOff(present: number, now: Millis): boolean {
-    return this.hasNoResponseSince(now - this.timeout, present)
-  }
-
   /** Discounts a pause of this process, during which it could not receive responses. */
   compensateForPause(duration: Millis): void {
     this.lastConnectivityAt += duration

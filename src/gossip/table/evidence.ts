@@ -17,6 +17,9 @@ interface LoggedEntry {
 }
 
 export class EvidenceLog {
+  /** Counts the appended entries. */
+  version = 0
+  private lastLoggedAt: Millis = 0
   private readonly wallTime: WallTime
   /**
    * Least recently updated first. Bounded by `MAX_LOGGED_MEMBERS` members with
@@ -34,6 +37,17 @@ export class EvidenceLog {
     if (log.length > MAX_EVIDENCE_ENTRIES) log.shift()
     this.logs.delete(hostId)
     this.logs.set(hostId, log)
+    this.lastLoggedAt = now
+    this.version++
+  }
+
+  /** Lists the entries of all members that are at most `span` older than the last one. */
+  listLatest(span: Millis): [HostId, LoggedEntry['entry']][] {
+    const latest: [HostId, LoggedEntry['entry']][] = []
+    for (const [hostId, log] of this.logs)
+      for (const { entry, loggedAt } of log)
+        if (this.lastLoggedAt - loggedAt <= span) latest.push([hostId, entry])
+    return latest
   }
 
   getEntries(hostId: HostId): readonly Evidence[] {

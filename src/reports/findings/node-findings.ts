@@ -231,8 +231,8 @@ export const NODE_FINDINGS = {
         'A member is unstable while it has had three incidents in the last five minutes. An ' +
         'incident is a crash, a silence for which it was marked down, a restart that it did not ' +
         'announce, or a suspicion that it refuted. A few suspicions within 15 s count as one, ' +
-        'once 15 s have passed without another. A silence does not count if only nodes that ' +
-        'were cut off themselves have reported it. A graceful stop is announced directly to ' +
+        'once 15 s have passed without another. A silence does not count if the node that reports ' +
+        'it has itself had such trouble with more members. A graceful stop is announced directly to ' +
         'only 64 members, so in a larger cluster the others may count it too. If all incidents ' +
         'were suspicions, the finding is [member.suspected](#membersuspected) instead.',
       check:

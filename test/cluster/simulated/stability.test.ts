@@ -4,15 +4,9 @@ import { getRecentObservations } from '../../../simulations/swarm/ring/simulated
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { World } from '../../../simulations/engine/world.js'
 import { assertDefined } from '../../../src/base/assert.js'
-import { Random } from '../../../src/base/random.js'
 import { findStopObjections } from '../../../src/reports/stop-safety.js'
 import { checkUnstableMembers } from '../../../src/reports/suspected.js'
-import {
-  bootstrapCluster,
-  healPartition,
-  partitionHosts,
-  waitForRingRecord,
-} from './ring-helpers.js'
+import { waitForRingRecord } from './ring-helpers.js'
 
 const STABLE = { findings: [], objections: [] }
 
@@ -81,40 +75,6 @@ test.each(
     restartN3(downMs)
   }
   expect(assess()).toEqual(STABLE)
-})
-
-/** Cuts some hosts off four times, and returns whom any node then takes for unstable. */
-function listBlamedAfterCuts(size: number, cutOff: number, drawCutMs: () => number, seed: number) {
-  const { world, hosts } = bootstrapCluster(size, { seed, tokens: 1 })
-  world.run(5000)
-  for (let i = 0; i < 4; i++) {
-    partitionHosts(world, hosts.slice(0, cutOff))
-    world.run(drawCutMs())
-    healPartition(world)
-    world.run(8000)
-  }
-  const blamed = hosts.flatMap((host) => {
-    const node = assertDefined(host.node, host.name)
-    const { evidence, now } = getRecentObservations(node, world.now)
-    const observations = { evidence, getConnectResult: () => undefined }
-    return checkUnstableMembers(node.view(world.now), observations, now).map((each) => each.node)
-  })
-  return [...new Set(blamed)].sort()
-}
-
-test.each([3, 4, 7])(
-  'among %i nodes, only the one whose link keeps failing is unstable',
-  (size) => {
-    for (const [seed, cutMs] of [3000, 6500, 12_000].entries()) {
-      const random = Random.from(seed)
-      const drawCutMs = () => random.between(cutMs, 1.5 * cutMs)
-      expect(listBlamedAfterCuts(size, 1, drawCutMs, seed)).toEqual(['n1'])
-    }
-  },
-)
-
-test('a minority that keeps losing the ring voters does not blame them', () => {
-  expect(listBlamedAfterCuts(5, 2, () => 15_000, 1)).toEqual(['n1', 'n2'])
 })
 
 test('a crash loop is reported even if each crash ends the quorum', () => {

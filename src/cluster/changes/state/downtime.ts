@@ -72,7 +72,7 @@ export class DowntimeTracker {
   }
 
   /** When this node last observed nothing. It is Infinity while that lasts. */
-  get lastGapEnd(): Millis {
+  private get lastGapEnd(): Millis {
     return this.gaps.at(-1)?.to ?? -Infinity
   }
 
