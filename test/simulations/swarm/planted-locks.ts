@@ -206,7 +206,6 @@ export const lockBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'an agent that stops right after a restart releases locks still in use',
-    seed: 1246,
     file: 'locks/proposer.ts',
     right: `const isOpen = now >= this.lease.opensAt`,
     wrong: `const isOpen = true`,
@@ -271,7 +270,6 @@ export const lockBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'the clock of a lease does not count a suspend',
-    seed: 290,
     file: 'base/suspend-counter.ts',
     right: `      this.suspendedMs = total`,
     wrong: `      this.suspendedMs = 0`,

@@ -80,7 +80,6 @@ export const gossipBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a member tombstone is dropped before all members have it',
-    seed: 28,
     file: 'gossip/table/tombstones.ts',
     right: `if (this.members.lastAgreedRevision(other) < revision) return false`,
     wrong: ``,
@@ -145,7 +144,7 @@ export const gossipBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a nack counts as no response',
-    seed: 42,
+    seed: 4,
     file: 'gossip/probes/prober.ts',
     right: `probe.pendingRelays = probe.pendingRelays.filter((other) => other !== relay)
     this.isolation.recordConnectivity(now)`,
@@ -304,7 +303,7 @@ export const gossipBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a down report is verified for 3 s too long',
-    seed: 64,
+    seed: 24,
     file: 'gossip/detector/failure-detector.ts',
     right: `this.sendVerification(purpose, now, Math.max(verifyTimeout, timeout))`,
     wrong: `this.sendVerification(purpose, now, Math.max(verifyTimeout, timeout) + 3000)`,

@@ -1,7 +1,7 @@
 /**
  * Draws a gossip scenario from a seed. Each enables only some kinds of faults, because many bugs
- * need a lot of one kind and little of the others (swarm testing; Groce et al., ISSTA 2012). The
- * settings are chosen so that tombstones expire within a run.
+ * need a lot of one kind and little of the others (swarm testing; Groce et al., ISSTA 2012). Over
+ * half have the default settings. Those of the others are scaled, so that tombstones expire within a run.
  */
 import type { Millis } from '../../../../src/base/machine.js'
 import { Random } from '../../../../src/base/random.js'
@@ -55,6 +55,9 @@ const DNS_SHARE = 0.06
 /** The fraction of the remaining scenarios whose links lose large datagrams. */
 const DATAGRAM_LIMIT_SHARE = 0.15
 
+/** The fraction of the scenarios with the default profile that change no setting. */
+const DEFAULT_SETTINGS_SHARE = 0.85
+
 /** Every seed that is a multiple of this has an outage in place of other faults. */
 const SEEDS_PER_OUTAGE = 10
 /** `makeLasting` replaces the nodes and faults of every seed that ends in this digit. */
@@ -68,6 +71,14 @@ export function findOutage(seed: number): OutageChoices | undefined {
 }
 
 export function drawScenario(seed: number): Scenario {
+  const scenario = drawWithScaledSettings(seed)
+  const { profile } = scenario.settings
+  const mayUseDefaults = profile === 'lan' && findOutage(seed)?.outlasts !== 'tombstones'
+  const isDrawn = Random.from(seed).fork('defaults').between(0, 1) < DEFAULT_SETTINGS_SHARE
+  return mayUseDefaults && isDrawn ? { ...scenario, settings: { profile } } : scenario
+}
+
+function drawWithScaledSettings(seed: number): Scenario {
   const random = Random.from(seed).fork('scenario')
   const profile = random.pick(['lan', 'lan', 'lan', 'lan', 'calm', 'wan'] as const)
   const nodes = drawNodes(random.fork('nodes'))

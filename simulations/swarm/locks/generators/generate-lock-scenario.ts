@@ -5,6 +5,7 @@
  * `lock-scenario.ts` describes the fields and the fault kinds. The labels passed to `fork`
  * determine the random streams, so changing one changes the scenario of every seed.
  */
+import { coreAgentSettings } from '../../../../src/agent/configuration/settings.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import { Random } from '../../../../src/base/random.js'
 import { drawLongSpans } from '../../long-spans.js'
@@ -17,6 +18,7 @@ import {
   withRingLoss,
   withRotatingPartition,
   withSuspends,
+  withTtl,
 } from './lock-scenario-variants.js'
 
 const FAULT_KINDS = [
@@ -100,9 +102,13 @@ type RareFault = (typeof RARE_FAULTS)[number] | 'none'
 const NO_VALUE_LOAD: ValueLoad = { writers: 0, pause: 0 }
 
 const LONG_SPANS_ONE_IN = 8
+/** The fraction of scenarios with an agent's default lease. The others have the shortest one. */
+const DEFAULT_TTL_SHARE = 0.55
 
 export function generateLockScenario(seed: number): LockScenario {
-  const scenario = generateFaultPhase(seed)
+  const scaled = generateFaultPhase(seed)
+  const usesDefaults = Random.from(seed).fork('defaults').between(0, 1) < DEFAULT_TTL_SHARE
+  const scenario = usesDefaults ? withTtl(scaled, coreAgentSettings.lockTtl.default) : scaled
   const random = Random.from(seed).fork('long spans')
   if (random.int(LONG_SPANS_ONE_IN) > 0) return scenario
   return { ...scenario, longSpans: drawLongSpans(random, scenario.agents) }

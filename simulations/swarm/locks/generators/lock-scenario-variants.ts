@@ -8,7 +8,7 @@ import { MAX_TRACKED_WRITERS } from '../../../../src/locks/lock.js'
 import { CLIENT_STOP_MS } from '../../../../src/locks/timing.js'
 import type { LockFault, LockLoad, LockScenario, LockStep } from '../lock-scenario.js'
 
-/** The lease of the locks in all generated scenarios. */
+/** The lease for which all scenarios are drawn. `withTtl` adapts them to another. */
 export const LOCK_TTL_MS: Millis = 2000
 
 const MANY_WRITERS_COUNT = MAX_TRACKED_WRITERS + 8
@@ -22,6 +22,25 @@ const FAULTS_REQUIRING_DISK: readonly LockFault['kind'][] = [
   'disk',
   'slow disk',
 ]
+
+/** Changes the lease, and stretches the load and the faults with it, so that as many leases expire. */
+export function withTtl(scenario: LockScenario, ttl: Millis): LockScenario {
+  const { load, register, steps, faultPhase } = scenario
+  const factor = ttl / scenario.ttl
+  const stretch = (action: LockFault): LockFault => {
+    if (action.kind === 'lag')
+      return { ...action, by: action.by * factor, span: action.span * factor }
+    return 'span' in action ? { ...action, span: action.span * factor } : action
+  }
+  return {
+    ...scenario,
+    ttl,
+    load: { ...load, hold: load.hold * factor, pause: load.pause * factor },
+    register: { ...register, pause: register.pause * factor },
+    steps: steps.map(({ at, action }) => ({ at: at * factor, action: stretch(action) })),
+    faultPhase: faultPhase * factor,
+  }
+}
 
 /** Makes the cluster lose its ring once or twice, along with all Paxos promises. */
 export function withRingLoss(random: Random, scenario: LockScenario): LockScenario {
