@@ -287,6 +287,14 @@ export class Node
   }
 
   /**
+   * How often this node has been told that it is down.
+   * @internal
+   */
+  get downReportCount(): number {
+    return this.gossip.localMember.downReportCount
+  }
+
+  /**
    * See `Gossip.skipProbes`.
    * @internal
    */

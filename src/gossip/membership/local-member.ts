@@ -67,6 +67,8 @@ export interface LocalMemberDeps {
 }
 
 export class LocalMember {
+  /** How often this node has been told that it is down, also after it has refuted the suspicion. */
+  downReportCount = 0
   private readonly deps: LocalMemberDeps
   private readonly cluster: string
   private currentPhase: LocalMemberPhase = 'new'
@@ -198,6 +200,7 @@ export class LocalMember {
     if (isBanned(update.state)) return this.handleBan(update.state)
     if (update.state === 'left') return this.startNewGeneration(now)
     const { members, rumors, health, counters, evidence } = this.deps
+    if (update.state === 'down') this.downReportCount++
     if (update.incarnation < members.incarnation(SELF)) return true
     if (update.incarnation >= MAX_INCARNATION) return this.startNewGeneration(now)
     members.set(SELF, 'alive', update.incarnation + 1, now)

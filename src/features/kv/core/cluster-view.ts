@@ -82,7 +82,10 @@ export class ClusterView implements RingAccess, RingReader {
         | 'getMemberMetadata'
         | 'namedRecord'
       >
-    > & { getLastMetadata?(hostId: HostId, key: string): Uint8Array | undefined }
+    > & {
+      getLastMetadata?(hostId: HostId, key: string): Uint8Array | undefined
+      readonly downReportCount?: number
+    }
   /** The node's record list from which the cached history was built; bounded like that list. */
   private cachedSource: readonly EncodedRecord[] = []
   /**
@@ -204,6 +207,14 @@ export class ClusterView implements RingAccess, RingReader {
    */
   time(now: Millis): number {
     return this.node.time(now)
+  }
+
+  /**
+   * How often this node has been told that it is down.
+   * @internal
+   */
+  get downReportCount(): number {
+    return this.node.downReportCount ?? 0
   }
 
   /** Whether gossip considers the member up. */

@@ -108,6 +108,8 @@ export class Repairer implements RepairControl {
   private epoch = 0
   /** The number of losses of rows. A round that began before the latest one restores nothing. */
   private lossCount = 0
+  /** The reports that this node is down which the schedule has taken into account. */
+  private downReportCount = 0
 
   constructor(deps: RepairerDeps) {
     this.deps = deps
@@ -256,10 +258,18 @@ export class Repairer implements RepairControl {
     for (;;) {
       await this.time.sleep(this.times.pollInterval, this.shutdown)
       if (this.shutdown.isStopped) return
+      this.checkOwnReturn()
       this.checkLaggingReplicas()
       void this.refreshWatermarks()
       void this.repairDueSegments()
     }
+  }
+
+  /** A node that was paused or cut off sees no other replica return, but leads rounds too. */
+  private checkOwnReturn(): void {
+    const { self, downReportCount } = this.deps.cluster
+    if (downReportCount > this.downReportCount) this.onReplicaReturned(self)
+    this.downReportCount = downReportCount
   }
 
   private checkLaggingReplicas(): void {
