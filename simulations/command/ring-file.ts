@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import type { ReplicaFault } from '../swarm/ring/drills/combinations.js'
 import type { DrillEpisode } from '../swarm/ring/drills/drill-plan.js'
-import type { RingAction, RingScenario } from '../swarm/ring/ring-scenario.js'
+import { hasRepair, type RingAction, type RingScenario } from '../swarm/ring/ring-scenario.js'
 import { hasField, RING_ALIASES, TranslatedDocument } from './deprecated-names.js'
 import {
   listFaultNodes,
@@ -137,10 +137,11 @@ function findEpisodeObstacle(
 
 function findFaultObstacle(
   fault: ReplicaFault | DrillEpisode,
-  { drill, repairInterval, storeFailureInterval }: RingScenarioFile,
+  scenario: RingScenarioFile,
 ): string | undefined {
+  const { drill, storeFailureInterval } = scenario
   if (drill?.ephemeral === true) return 'ephemeral nodes have no rows'
-  if (repairInterval === undefined) return 'needs repairInterval'
+  if (!hasRepair(scenario)) return 'needs repairInterval or usesDefaults'
   const needsExternalStore = fault === 'store down' || fault === 'store changed'
   if (needsExternalStore === (storeFailureInterval !== undefined)) return undefined
   return needsExternalStore ? 'needs storeFailureInterval' : 'needs the built-in store'

@@ -228,6 +228,8 @@ export const ringScenarioSchema = v.strictObject({
     [],
   ),
   faultPhase: span,
+  /** Whether the agents have their default timings and rates, and repair on their own schedule. */
+  usesDefaults: v.exactOptional(flag),
   /** The mean interval between the repair rounds that a node leads. */
   repairInterval: v.exactOptional(span),
   storeFailureInterval: v.exactOptional(span),

@@ -2,6 +2,7 @@
  * The simulated cluster of a ring-change run: nodes with a data plane, their clients, and the checks
  * that observe them. The phases of a run advance its time and inspect it.
  */
+import type { Configuration } from '../../../src/agent/configuration/configuration.js'
 import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import { withDefaults } from '../../../src/base/settings.js'
@@ -11,6 +12,7 @@ import type { Move, RingRecord } from '../../../src/cluster/record/record.js'
 import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
 import type { HostId } from '../../../src/gossip/identity.js'
 import type { VirtualHost } from '../../engine/host.js'
+import { FAULT_FREE_LINK } from '../../engine/links.js'
 import { World } from '../../engine/world.js'
 import { SimulatedClients } from './simulated-parts/clients.js'
 import { DataNode, type DataNodeOptions } from './simulated-parts/data-node.js'
@@ -24,7 +26,7 @@ import {
 } from './simulated-parts/repair-rounds.js'
 import { RingChecks } from './checkers/ring-checks.js'
 import type { RingCheckName } from './ring-counts.js'
-import type { RingScenario } from './ring-scenario.js'
+import { hasRepair, type RingScenario } from './ring-scenario.js'
 import type { VersionsByValue } from './simulated-parts/store-client.js'
 import { Traps } from './simulated-parts/traps.js'
 import { VirtualPromises } from './simulated-parts/virtual-promises.js'
@@ -38,6 +40,9 @@ const IDLE_REPAIR_INTERVAL_MS: Millis = 10_000
 const CLEANUP_DELAY_MS: Millis = 1000
 /** In MiB per second. Mostly 0 (unlimited), because these runs have few rows. */
 const STREAMING_RATES = [0, 0, 1000 / 2 ** 20]
+
+/** The latency of the fastest disks that a scenario draws. */
+export const FAST_DISK_MS: Millis = 4
 
 /** Thrown to end a run whose violation has been reported. */
 export class RunEnded extends Error {}
@@ -69,6 +74,7 @@ export class RingCluster {
   nodeMillis = 0
   /** The highest epoch that a node has applied. */
   private appliedEpoch = 0
+  private maxRowLatency: Millis
   private readonly random: Random
   /** Names of the nodes that still run an older build; bounded by the scenario. */
   private readonly olderBuilds: Set<string>
@@ -85,6 +91,7 @@ export class RingCluster {
     this.getOverrides = getOverrides
     this.scenario = scenario
     this.seed = seed
+    this.maxRowLatency = scenario.maxRowLatency
     this.random = Random.from(seed).fork('data')
     this.olderBuilds = new Set(scenario.olderBuilds?.map(({ name }) => name))
     const outage = scenario.policies?.outage
@@ -123,6 +130,11 @@ export class RingCluster {
   /** The highest feature level of the nodes that run the current build. */
   get featureLevel(): number {
     return this.scenario.features ?? MAX_FEATURE_LEVEL
+  }
+
+  /** Whether the agents repair on their own schedule, and the run triggers no rounds. */
+  get hasOwnRepairSchedule(): boolean {
+    return this.scenario.usesDefaults === true && this.scenario.repairInterval === undefined
   }
 
   /** The running members of the newest ring record. */
@@ -164,6 +176,22 @@ export class RingCluster {
     const running = new Set(this.world.live.map(({ hostId }) => hostId))
     const members = this.checks.newest?.members
     return this.isConverged() && members?.every(({ hostId }) => running.has(hostId)) === true
+  }
+
+  /** Whether the running agents are exactly the members, each with a complete disk, and no change is pending. */
+  isSound(): boolean {
+    const { world, checks, members } = this
+    return (
+      members.length === world.live.filter(({ isGossipOnly }) => !isGossipOnly).length &&
+      members.length === checks.newest?.members.length &&
+      checks.newest.moves.length === 0 &&
+      members.every(
+        ({ hostId, node }) =>
+          node?.trusted === true &&
+          !checks.getRowStore(hostId).hasLostRows &&
+          node.lazyRingView().pendingRequests.length === 0,
+      )
+    )
   }
 
   /**
@@ -209,6 +237,13 @@ export class RingCluster {
     this.isIdle = false
   }
 
+  /** Makes all disks and links fast. With slow ones, something is always in flight, so time cannot jump. */
+  endDelays(): void {
+    this.maxRowLatency = Math.min(this.maxRowLatency, FAST_DISK_MS)
+    for (const host of this.world.hosts) host.maxExtraWriteLatency = 0
+    this.world.network.links.addOverride({ link: FAULT_FREE_LINK })
+  }
+
   startHost(host: VirtualHost): void {
     this.world.start(host, this.world.seedsOf(host))
   }
@@ -228,7 +263,7 @@ export class RingCluster {
   }
 
   private createNode(options: NodeOptions, now: Millis, host: VirtualHost): DataNode {
-    const { initialSize, policies } = this.scenario
+    const { initialSize, policies, usesDefaults } = this.scenario
     const nodeOptions = {
       ...options,
       expect: this.initialMembers.has(options.hostId) ? initialSize : 0,
@@ -237,7 +272,7 @@ export class RingCluster {
         : this.featureLevel,
       ephemeral: this.checks.isEphemeral,
       ringSettings: withDefaults(releasedRingSettings, {
-        cleanupDelay: CLEANUP_DELAY_MS,
+        ...(usesDefaults !== true && { cleanupDelay: CLEANUP_DELAY_MS }),
         ...(policies?.joinerTimeout !== undefined && {
           joiningNodeTimeout: policies.joinerTimeout,
         }),
@@ -249,30 +284,27 @@ export class RingCluster {
 
   private createDataPlaneOptions(host: VirtualHost): DataNodeOptions {
     const { checks, scenario } = this
-    const { repairInterval, storeFailureInterval } = scenario
+    const { repairInterval, storeFailureInterval, usesDefaults = false } = scenario
     const random = this.random.fork(`${host.name} ${host.startCount}`)
     const getRepairInterval =
       repairInterval === undefined
         ? undefined
         : (): Millis => (this.isIdle ? IDLE_REPAIR_INTERVAL_MS : repairInterval)
     const barrierLags = scenario.drill ? REALISTIC_BARRIER_LAGS_MS : SHORT_BARRIER_LAGS_MS
+    const ownRepairTimes = usesDefaults ? undefined : NO_REPAIR
     return {
       startCount: host.startCount,
-      configuration: {
-        streamThroughput: random.fork('pace').pick(STREAMING_RATES),
-        streamPeerThroughput: 0,
-        streamInterDcThroughput: random.fork('link pace').pick(STREAMING_RATES),
-      },
+      configuration: usesDefaults ? {} : drawStreamingRates(random),
       rows: checks.getRowStore(host.hostId),
-      latency: () => Math.max(scenario.maxRowLatency, host.maxExtraWriteLatency),
+      latency: () => Math.max(this.maxRowLatency, host.maxExtraWriteLatency),
       engine: scenario.engine ?? {},
       random,
       repairInterval: getRepairInterval,
       repairTimes: getRepairInterval
         ? createRepairTimes(random.fork('times'), getRepairInterval, barrierLags)
-        : NO_REPAIR,
+        : ownRepairTimes,
       externalStore:
-        storeFailureInterval === undefined || repairInterval === undefined
+        storeFailureInterval === undefined || !hasRepair(scenario)
           ? undefined
           : {
               failureInterval: () => (this.isRecoveryPhase ? undefined : storeFailureInterval),
@@ -326,6 +358,13 @@ export class RingCluster {
   }
 }
 
+function drawStreamingRates(random: Random): Partial<Configuration> {
+  return {
+    streamThroughput: random.fork('pace').pick(STREAMING_RATES),
+    streamInterDcThroughput: random.fork('link pace').pick(STREAMING_RATES),
+  }
+}
+
 function createChecks(world: World, scenario: RingScenario): RingChecks {
   const tokenOwners = scenario.nodes.filter(({ tieBreaker }) => tieBreaker !== true)
   const datacenters = [...new Set(tokenOwners.map(({ dc }) => dc))].sort()
@@ -334,7 +373,7 @@ function createChecks(world: World, scenario: RingScenario): RingChecks {
     () => world.now,
     datacenters,
   )
-  checks.history.purgesTombstones = scenario.repairInterval !== undefined
+  checks.history.purgesTombstones = hasRepair(scenario)
   checks.isUnattended = scenario.policies !== undefined
   checks.isEphemeral = (scenario.policies ?? scenario.drill)?.ephemeral === true
   checks.usesExternalStores = scenario.storeFailureInterval !== undefined

@@ -16,6 +16,10 @@ export const INITIAL_RING_COUNTS = {
   /** Nodes that stopped voting because their disk is stale. */
   'stale ring voters': 0,
   'majorities lost': 0,
+  /** Runs that ended with a sound ring, so that all checks of warnings and waits applied. */
+  'quiet ends': 0,
+  /** Repairs on an agent's own schedule that had to end within their documented time. */
+  'repair deadlines': 0,
   'datacenters lost': 0,
   /** The loss of a datacenter in a ring with a tie-breaker. */
   'ties broken': 0,

@@ -15,6 +15,7 @@ import { checkDatacenterRemoval } from './checkers/final-removal-check.js'
 import {
   checkHandoverCompletes,
   checkRepair,
+  checkRepairSchedule,
   MAX_WRITE_RESPONSE_MS,
 } from './checkers/final-repair-checks.js'
 import { checkBesideMembers } from './checkers/member-checks.js'
@@ -32,6 +33,7 @@ import { RingCluster, RunEnded } from './ring-cluster.js'
 import type { RingCounts } from './ring-counts.js'
 import { RingOperator } from './simulated-parts/ring-operator.js'
 import {
+  hasRepair,
   performAction,
   type RingAction,
   type RingLongSpan,
@@ -89,7 +91,9 @@ export class RingRun {
       await setUpRing(cluster)
       await this.runFaultPhase()
       agreedAfter = await this.runAfterFaults()
-      await checkQuietEnd(cluster)
+      await checkQuietEnd(cluster, this.operator)
+      if (cluster.hasOwnRepairSchedule)
+        await checkRepairSchedule(cluster, this.operator, this.lastDuplicateAt)
     } catch (error) {
       if (!(error instanceof RunEnded)) throw error
     }
@@ -119,8 +123,7 @@ export class RingRun {
       this.repeatCheck(() => sampleOutage(cluster))
     }
     clients.start()
-    if (scenario.repairInterval !== undefined)
-      this.repeatCheck(() => checks.replicas.checkWatermarks('current'))
+    if (hasRepair(scenario)) this.repeatCheck(() => checks.replicas.checkWatermarks('current'))
     if (scenario.steps.some(isConfigureStep)) this.repeatCheck(() => checks.checkOverdueRequests())
     for (const { at, action } of scenario.steps) {
       await cluster.advance(start + at - world.now)

@@ -183,8 +183,11 @@ export interface RingScenario {
   /** The duration of the fault phase. */
   readonly faultPhase: Millis
   /**
-   * The mean interval between the repair rounds that a node leads; absent if repair is disabled.
+   * Whether the agents have their default timings and rates, and repair on their own schedule.
+   * Otherwise they delete obsolete ranges early, may stream slowly, and need a `repairInterval` to repair.
    */
+  readonly usesDefaults?: boolean
+  /** The mean interval between the repair rounds that the run triggers at each node. */
   readonly repairInterval?: Millis
   /** Set if external stores hold the rows: the mean time between failures of their connections. */
   readonly storeFailureInterval?: Millis
@@ -212,6 +215,13 @@ export interface RingScenario {
   readonly finalRowFaults?: readonly RowFault[]
   /** Initial members that do not support the highest feature level until the given time. */
   readonly olderBuilds?: readonly { readonly name: string; readonly until: Millis }[]
+}
+
+export function hasRepair({
+  usesDefaults,
+  repairInterval,
+}: Pick<RingScenario, 'usesDefaults' | 'repairInterval'>): boolean {
+  return usesDefaults === true || repairInterval !== undefined
 }
 
 /** The kinds of change that operators request. Nodes request the other kinds themselves. */

@@ -7,9 +7,18 @@ import {
   hasDelayedWrites,
   movesDuringRepair,
   restoresDiskDuringRepair,
+  usesDefaults,
 } from './scenario-filters.js'
 
 export const replicaRepairBugs: readonly PlantedBug[] = [
+  {
+    bug: 'a replica that has restarted is repaired only at the steady pace',
+    seed: 2,
+    scenarioFilter: usesDefaults,
+    file: 'features/kv/core/repair/schedule.ts',
+    right: `this.mark(state, NEED.urgentRows)`,
+    wrong: `this.mark(state, NEED.routine)`,
+  },
   {
     bug: 'a row tombstone is purged regardless of the purge watermark',
     file: 'features/kv/core/store/write-rules.ts',

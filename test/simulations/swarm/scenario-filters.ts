@@ -6,7 +6,11 @@
 import type { ReplicaFault } from '../../../simulations/swarm/ring/drills/combinations.js'
 import type { DrillEpisode } from '../../../simulations/swarm/ring/drills/drill-plan.js'
 import type { Millis } from '../../../src/base/machine.js'
-import type { RingAction, RingScenario } from '../../../simulations/swarm/ring/ring-scenario.js'
+import {
+  hasRepair,
+  type RingAction,
+  type RingScenario,
+} from '../../../simulations/swarm/ring/ring-scenario.js'
 import type { RevisionScenarioName } from '../../../simulations/swarm/ring/generators/draw-revisions.js'
 
 export type ScenarioFilter = (scenario: RingScenario) => boolean
@@ -16,6 +20,9 @@ type ActionFilter = (action: RingAction, scenario: RingScenario) => boolean
 const MOVEMENT_DURATION_MS: Millis = 5500
 /** With more steps, one of them tends to end the movement or repair the rows that it missed. */
 const MAX_STEPS = 9
+
+/** The agents have their default settings, and repair on their own schedule. */
+export const usesDefaults: ScenarioFilter = (scenario) => scenario.usesDefaults === true
 
 /** A node has been dead for an hour when the faults begin. */
 export const hasLongDeadNode: ScenarioFilter = ({ prelude }) => prelude?.death !== undefined
@@ -221,7 +228,7 @@ function hasThreeReplicas({ replicationFactor, initialSize, nodes, load }: RingS
 }
 
 function hasThreeReplicasWithoutRepair(scenario: RingScenario): boolean {
-  return hasThreeReplicas(scenario) && scenario.repairInterval === undefined
+  return hasThreeReplicas(scenario) && !hasRepair(scenario)
 }
 
 /** Clients delete half of what they write, and repair rounds start several times a second. */

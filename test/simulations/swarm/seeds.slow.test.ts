@@ -71,6 +71,24 @@ test.each(SWARMS)(
 )
 
 test(
+  'nine ring seeds in ten end with a sound ring, and so with all checks of warnings and waits',
+  async () => {
+    const { counts, runs } = await getSurvey('ring')
+    expect(counts['quiet ends']).toBeGreaterThanOrEqual(0.9 * runs)
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  "a third of the ring seeds check a deadline of the agents' own repair schedule",
+  async () => {
+    const { counts, runs } = await getSurvey('ring')
+    expect(counts['repair deadlines']).toBeGreaterThanOrEqual(runs / 3)
+  },
+  TIMEOUT_MS,
+)
+
+test(
   'the ring seeds combine every operation with every possible kind and state of node',
   async () => {
     const { combinations } = await getSurvey('ring')

@@ -3,7 +3,14 @@
  * and that it does so again after each of the scenario's final disk faults.
  */
 import type { Millis } from '../../../../src/base/machine.js'
+import { Random } from '../../../../src/base/random.js'
 import { checkAllRowsReadable, checkSnapshot, reportStall } from './final-read-checks.js'
+import {
+  awaitRoutineRepair,
+  checkRepairAfterRestart,
+  checkRepairAfterReturn,
+  writePast,
+} from './repair-schedule-checks.js'
 import type { RingCluster } from '../ring-cluster.js'
 import type { RingOperator } from '../simulated-parts/ring-operator.js'
 import { applyRowFault, type RowFault } from '../simulated-parts/row-faults.js'
@@ -21,6 +28,9 @@ const MAX_REPAIR_ROUND_MS: Millis = 30_000
 /** The fault that follows a disk hang is injected after this fraction of the hang. */
 const HANG_OVERLAP_AT = 0.75
 
+/** A restart is the cheapest to simulate. */
+const OCCASIONS = ['restart', 'restart', 'restart', 'return', 'routine'] as const
+
 /** @param lastDuplicateAt the latest time at which a duplicated message can arrive */
 export async function checkRepair(
   cluster: RingCluster,
@@ -35,6 +45,29 @@ export async function checkRepair(
   if (finalRowFaults === undefined) return
   if (await backUpAndMutateRows(cluster, operator))
     await checkRowFaultsRepaired(cluster, operator, finalRowFaults)
+}
+
+/**
+ * Checks one of the occasions on which agents repair by their own schedule. That can take simulated
+ * days, so it follows all other checks.
+ */
+export async function checkRepairSchedule(
+  cluster: RingCluster,
+  operator: RingOperator,
+  lastDuplicateAt: Millis,
+): Promise<void> {
+  const { checks, scenario, seed } = cluster
+  if (checks.violations.length > 0 || checks.isEphemeral || !cluster.isSound()) return
+  cluster.endDelays()
+  const random = Random.from(seed).fork('repair schedule')
+  const replica = random.pick(cluster.tokenOwners)
+  const occasion = scenario.finalRowFaults === undefined ? random.pick(OCCASIONS) : 'routine'
+  if (occasion === 'restart') await checkRepairAfterRestart(cluster, replica)
+  else if (occasion === 'return') await checkRepairAfterReturn(cluster, replica)
+  else {
+    writePast(cluster, replica)
+    await checkRepair(cluster, operator, lastDuplicateAt)
+  }
 }
 
 /**
@@ -74,8 +107,19 @@ async function checkReplicasConverge(
   cluster: RingCluster,
   operator: RingOperator,
 ): Promise<boolean> {
-  const { checks } = cluster
-  const isDone = (): boolean => checks.replicas.unrepairedRows.length === 0
+  const { replicas } = cluster.checks
+  const hasConverged = cluster.hasOwnRepairSchedule
+    ? await awaitRoutineRepair(cluster)
+    : await awaitTriggeredRepair(cluster, operator)
+  if (!hasConverged) reportUnrepaired(cluster, replicas.unrepairedRows)
+  return hasConverged
+}
+
+async function awaitTriggeredRepair(
+  cluster: RingCluster,
+  operator: RingOperator,
+): Promise<boolean> {
+  const isDone = (): boolean => cluster.checks.replicas.unrepairedRows.length === 0
   if (await cluster.waitFor(isDone, REPAIR_TIMEOUT_MS)) return true
   // Ranges may be moving to a node that requested to join and was then lost.
   await operator.intervene()
@@ -83,7 +127,6 @@ async function checkReplicasConverge(
   cluster.isIdle = true
   const hasConverged = await cluster.waitFor(isDone, FUTURE_ROW_TIMEOUT_MS, FUTURE_ROW_POLL_MS)
   cluster.isIdle = false
-  if (!hasConverged) reportUnrepaired(cluster, checks.replicas.unrepairedRows)
   return hasConverged
 }
 

@@ -68,6 +68,8 @@ export async function checkBesideMembers(cluster: RingCluster, count: number): P
       return index !== NO_MEMBER && table.metadataVersion(index) >= version
     })
   }
+  world.network.links.addOverride({ link: FAULT_FREE_LINK })
+  injectFault(world, { kind: 'leave', nodes: hosts.map(({ name }) => name) })
 }
 
 function lists({ table }: LiveNode, other: LiveNode): boolean {

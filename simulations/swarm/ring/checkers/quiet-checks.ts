@@ -1,6 +1,7 @@
 /**
  * Checks that a ring becomes quiet after its last fault: the findings about faults end, the status
- * settles, and a stop that is safe is approved. It runs last, so that it changes no other phase.
+ * settles, and a stop that is safe is approved. The operator first restores the ring, which is possible
+ * unless a quorum is lost.
  */
 import type { Millis } from '../../../../src/base/machine.js'
 import { Random } from '../../../../src/base/random.js'
@@ -10,17 +11,19 @@ import type { Finding } from '../../../../src/reports/finding.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import { awaitStopApproval } from '../drills/agent-verdicts.js'
 import type { RingCluster } from '../ring-cluster.js'
+import type { RingOperator } from '../simulated-parts/ring-operator.js'
 import { listHostFindings } from '../simulated-parts/virtual-agent.js'
 import { computeWaitBounds, type WaitBounds } from './wait-bounds.js'
 
 /** These findings stay for minutes after the incidents that they count. */
 const INSTABILITY_CODES = ['node.unstable', 'member.suspected', 'node.stalled']
-/** No running member with a sound disk justifies these. Other findings can need an operator. */
-const FAULT_CODES = [
-  ...INSTABILITY_CODES,
-  ...['node.down', 'datacenter.down', 'node.expiring', 'node.behind', 'link.broken'],
+/** These findings describe faults that end with the fault phase. */
+const PASSING_CODES = [...INSTABILITY_CODES, 'link.broken', 'disk.failing', 'store.down']
+/** Only a member that is away or lacks its data justifies these. Other findings can need an operator. */
+const ABSENCE_CODES = [
+  ...['node.down', 'datacenter.down', 'node.expiring', 'node.behind'],
   ...['ring.frozen', 'locks.frozen', 'voters.few', 'record.doubted', 'movement.waits'],
-  ...['ranges.degraded', 'ranges.unavailable', 'rows.unconfirmed', 'disk.failing', 'store.down'],
+  ...['ranges.degraded', 'ranges.unavailable', 'rows.unconfirmed'],
 ]
 /** The smallest group that keeps its majority without one member. */
 const MIN_GROUP_SIZE = 3
@@ -28,15 +31,12 @@ const POLL_INTERVAL_MS: Millis = 1000
 /** No probe period is a multiple of this. */
 const IDLE_POLL_MS: Millis = 137
 
-export async function checkQuietEnd(cluster: RingCluster): Promise<void> {
+export async function checkQuietEnd(cluster: RingCluster, operator: RingOperator): Promise<void> {
   const { world, checks } = cluster
   if (checks.violations.length > 0) return
-  if (!isSound(cluster)) {
-    checks.exemptions.allow('a ring with a lasting fault need not become quiet')
-    return
-  }
   cluster.isIdle = true
   cluster.isRecoveryPhase = true
+  await operator.restoreRing()
   const bounds = computeWaitBounds(world.live.length, cluster.scenario.tokens)
   const listFindings = (codes: readonly string[]): [VirtualHost, Finding<string>][] =>
     world.live.flatMap((host) =>
@@ -45,21 +45,23 @@ export async function checkQuietEnd(cluster: RingCluster): Promise<void> {
         .map((finding): [VirtualHost, Finding<string>] => [host, finding]),
     )
   if (listFindings(INSTABILITY_CODES).length > 0) await skipIncidents(cluster, bounds)
-  const hasEnded = (): boolean => listFindings(FAULT_CODES).length === 0
-  if (!(await cluster.waitFor(hasEnded, bounds.stability, POLL_INTERVAL_MS)) && isSound(cluster))
-    for (const [host, { what }] of listFindings(FAULT_CODES).slice(0, 1))
-      checks.reportViolation('warnings', host, `still reports, long after the last fault: ${what}`)
-  else await checkWaitsEnd(cluster, bounds)
+  const listFalseFindings = (): [VirtualHost, Finding<string>][] =>
+    listFindings(cluster.isSound() ? [...PASSING_CODES, ...ABSENCE_CODES] : PASSING_CODES)
+  await cluster.waitFor(() => listFalseFindings().length === 0, bounds.stability, POLL_INTERVAL_MS)
+  for (const [host, { what }] of listFalseFindings().slice(0, 1))
+    checks.reportViolation('warnings', host, `still reports, long after the last fault: ${what}`)
+  if (cluster.isSound()) await checkWaitsEnd(cluster, bounds)
 }
 
 async function checkWaitsEnd(cluster: RingCluster, bounds: WaitBounds): Promise<void> {
   const { world, checks, seed } = cluster
   const findUnsettled = (): VirtualHost | undefined =>
-    world.live.find((host) => host.node?.status(world.readClock(host)).settled === false)
+    cluster.members.find((host) => host.node?.status(world.readClock(host)).settled === false)
   const bound = bounds.change + bounds.settling
   await cluster.waitFor(() => findUnsettled() === undefined, bound, POLL_INTERVAL_MS)
   const unsettled = findUnsettled()
-  if (!isSound(cluster)) return
+  if (!cluster.isSound()) return
+  checks.count('quiet ends')
   if (unsettled !== undefined) {
     checks.reportViolation('waits', unsettled, 'is not settled long after the last fault')
     return
@@ -69,35 +71,16 @@ async function checkWaitsEnd(cluster: RingCluster, bounds: WaitBounds): Promise<
   if (cluster.scenario.engine?.perRow !== undefined) return
   const host = Random.from(seed).fork('last stop').pick(cluster.members)
   if (await awaitStopApproval(cluster, host, bounds.stop)) checks.count('safe stops')
-  else if (isSound(cluster))
+  else if (cluster.isSound())
     checks.reportViolation('waits', host, 'may not stop, although all other members are sound')
 }
 
 /** Jumps over the minutes for which incidents count, if the ring is idle soon. */
 async function skipIncidents(cluster: RingCluster, bounds: WaitBounds): Promise<void> {
   const { world } = cluster
+  cluster.endDelays()
   if (await cluster.waitFor(() => world.isIdle, bounds.settling, IDLE_POLL_MS))
     world.skip(Math.round(bounds.stability - bounds.settling))
-}
-
-/** Whether exactly the members run, each with a complete disk, and no request waits for an operator. */
-function isSound(cluster: RingCluster): boolean {
-  const { world, checks, members } = cluster
-  const { counts, newest } = checks
-  const hadStaleDisk =
-    counts['stale disks restored'] +
-      counts['lost disks found again'] +
-      counts['rows back from a backup'] >
-    0
-  return (
-    !hadStaleDisk &&
-    members.length === world.live.length &&
-    members.length === newest?.members.length &&
-    members.every(({ hostId, node }) => {
-      const isComplete = !checks.getRowStore(hostId).hasLostRows
-      return isComplete && node?.lazyRingView().pendingRequests.length === 0
-    })
-  )
 }
 
 /** Whether the voters, and the replicas of each range in each datacenter, can spare any one node. */

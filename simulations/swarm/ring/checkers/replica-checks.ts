@@ -46,6 +46,13 @@ export class ReplicaChecks {
     return findUnrepairedRows(newest, this.disks, this.clusterTime, tombstones)
   }
 
+  get differingRows(): readonly string[] {
+    const { newest } = this.context
+    return newest === undefined
+      ? []
+      : findUnrepairedRows(newest, this.disks, this.clusterTime, 'kept')
+  }
+
   /** The rows that former replicas have yet to hand over. */
   get rowsAtFormerReplicas(): readonly string[] {
     const { newest } = this.context

@@ -7,6 +7,7 @@ import { drawBatches, isBatchSeed } from './draw-batches.js'
 import { withClockSkew } from './draw-clocks.js'
 import { withDatacenterLoss } from './draw-datacenter-loss.js'
 import { drawDeadNodes, isDeadNodeSeed } from './draw-dead-nodes.js'
+import { withDefaultSettings } from './draw-defaults.js'
 import type { LinkOverride } from '../../../engine/links.js'
 import type { PlannedNode } from '../../../engine/scenario.js'
 import { withAbsence } from './draw-absence.js'
@@ -45,7 +46,9 @@ const FOLLOW_DOCTOR_ONE_IN = 4
 
 export function drawRingScenario(seed: number): RingScenario {
   const scenario = drawWithDefaultThresholds(seed)
-  return withLowThresholds(scenario, Random.from(seed).fork('thresholds'))
+  const random = Random.from(seed)
+  const scaled = withLowThresholds(scenario, random.fork('thresholds'))
+  return withDefaultSettings(scenario, scaled !== scenario, random.fork('defaults')) ?? scaled
 }
 
 function drawWithDefaultThresholds(seed: number): RingScenario {

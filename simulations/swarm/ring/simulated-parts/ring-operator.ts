@@ -1,5 +1,6 @@
 /** The simulated operator, who helps the ring to recover once the faults have ended. */
 import type { Millis } from '../../../../src/base/machine.js'
+import { findBannedNode, findRingMember } from '../../../../src/cluster/record/record.js'
 import { AdviceFollower } from './advice-follower.js'
 import { removeLostMembers } from './operator-cleanup.js'
 import type { RingCluster } from '../ring-cluster.js'
@@ -51,6 +52,31 @@ export class RingOperator {
     const [finding] = adviceFollower.openFindings
     if (finding !== undefined && cluster.hasAllQuorums)
       cluster.reportViolation('advice', `does not help: ${finding.what}. ${finding.next}`)
+  }
+
+  /**
+   * Ends what the faults have left behind. Members that are down return if their disks exist, and
+   * the doctor's advice must resolve the rest, unless a quorum is lost.
+   */
+  async restoreRing(): Promise<void> {
+    const { cluster, adviceFollower } = this
+    const { world, checks } = cluster
+    for (const host of world.hosts)
+      if (host.node === undefined && checks.newest && findRingMember(checks.newest, host.hostId))
+        cluster.startHost(host)
+    const isDone = (): boolean => {
+      // A real agent exits once it has applied the record that bans it.
+      for (const host of world.live) {
+        const record = host.node?.record?.record
+        if (record && findBannedNode(record, host.hostId)) world.crash(host)
+      }
+      return cluster.isSound()
+    }
+    for (let i = 0; i < MAX_FINDINGS_FOLLOWED; i++) {
+      if (await cluster.waitFor(isDone, OPERATOR_INTERVAL_MS, ADVICE_POLL_MS)) return
+      if (!cluster.hasAllQuorums) return
+      await adviceFollower.followNextFinding()
+    }
   }
 
   /**

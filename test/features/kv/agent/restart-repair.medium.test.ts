@@ -1,10 +1,11 @@
 /**
  * Tests, with the repair timings of real agents, that a replica which restarts on a rolled-back disk
  * gets its rows back within seconds. Nothing shows the rollback: no hint exists, and no watermark has
- * risen since the backup.
+ * risen since the backup. One that returns without a restart gets them at the steady pace.
  */
 import { expect, test } from '@jest/globals'
-import { injectFault } from '../../../../simulations/engine/fault.js'
+import { injectFault, type Fault } from '../../../../simulations/engine/fault.js'
+import { writePast } from '../../../../simulations/swarm/ring/checkers/repair-schedule-checks.js'
 import type { RingScenario } from '../../../../simulations/swarm/ring/ring-scenario.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import { AssembledRing } from './assembled-ring.js'
@@ -12,6 +13,10 @@ import { AssembledRing } from './assembled-ring.js'
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`)
 /** At the steady pace, each agent would need a minute for its four segments. */
 const REPAIR_LIMIT_MS: Millis = 30_000
+/** The others mark a silent member down within this time. */
+const ABSENCE_MS: Millis = 12_000
+/** With one token per agent. */
+const STEADY_PASS_MS: Millis = 80_000
 const REAL_TIMINGS = { repairTimes: undefined, repairInterval: undefined }
 const BUILT_IN = { initialSize: 3, tokens: 4 }
 const EXTERNAL = { ...BUILT_IN, repairInterval: 500, storeFailureInterval: 1e9 }
@@ -74,4 +79,17 @@ test.each<Case>([
   await act(ring)
   await ring.waitFor(() => disk.measure() === bytes, REPAIR_LIMIT_MS, 250)
   expect(disk.measure()).toBe(bytes)
+})
+
+test.each<Fault>([
+  { kind: 'stall', nodes: ['n3'], span: ABSENCE_MS },
+  { kind: 'partition', sides: [['n3']], span: ABSENCE_MS },
+])('a replica that returns from a $kind also repairs the ranges that it leads', async (fault) => {
+  const ring = await AssembledRing.start({ initialSize: 3 }, REAL_TIMINGS)
+  await ring.advance(STEADY_PASS_MS)
+  const isRepaired = writePast(ring, ring.host('n3'))
+  expect(isRepaired()).toBe(false)
+
+  injectFault(ring.world, fault)
+  expect(await ring.waitFor(isRepaired, ABSENCE_MS + STEADY_PASS_MS)).toBe(true)
 })
