@@ -1,7 +1,14 @@
 /** A simulated machine with its disk, its clock and its process. */
 import { NEVER } from '../../src/base/machine.js'
-import type { Address, Channel, StreamCloseReason, Millis, Ticket } from '../../src/base/machine.js'
-import type { Node } from '../../src/node/node.js'
+import type {
+  Address,
+  Channel,
+  StreamCloseReason,
+  Machine,
+  Millis,
+  Ticket,
+} from '../../src/base/machine.js'
+import type { Node, NodeCommand, NodeEvent } from '../../src/node/node.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { HostClock, type Micros } from './clock.js'
 import { CpuMeter } from './cpu-costs.js'
@@ -27,6 +34,12 @@ export interface HostLocation {
   readonly gossipOnly?: boolean
   /** The names of the host's seeds, if they are not the first hosts. */
   readonly seeds?: readonly string[]
+}
+
+/** A process that has a node. The kernel drives its `machine`, and checkers read its `node`. */
+export interface HostAgent {
+  readonly node: Node
+  readonly machine: Machine<NodeCommand, NodeEvent>
 }
 
 /** Like a full socket buffer, the backlog drops any further datagram. */
@@ -64,7 +77,7 @@ export class VirtualHost<M = Node> {
   maxExtraWriteLatency: Millis = 0
   /** When the last write will complete. Writes complete in order. */
   lastWriteDoneAt: Micros = 0
-  /** Whether the process exits when its node signals that it may or must stop, as an agent does. */
+  /** Whether a bare node's process exits when the node signals that it may or must stop. */
   exitsOnStop = true
   /** Bounded by the keys of a node. */
   disk = new Map<string, Uint8Array>()
@@ -74,6 +87,8 @@ export class VirtualHost<M = Node> {
   lostDisk: { readonly hostId: HostId; readonly disk: Map<string, Uint8Array> } | undefined
   /** The state machine of the process; undefined while the process is not running. */
   node: M | undefined
+  /** The agent that has this node; undefined if the node runs bare, or not at all. */
+  agent: HostAgent | undefined
   /** Whether the whole machine is off, so that connections time out instead of being refused. */
   isPoweredOff = false
   /** When the process last exited. */
@@ -190,6 +205,7 @@ export class VirtualHost<M = Node> {
   /** Stops the process and discards its backlog. */
   stopProcess(): void {
     this.node = undefined
+    this.agent = undefined
     this.onLoaded = undefined
     this.backlog = []
     this.datagramsInBacklog = 0

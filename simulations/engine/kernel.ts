@@ -26,7 +26,7 @@ import { Processor } from './processor.js'
 import { VirtualScheduler } from './scheduler.js'
 import { RunTrace } from './trace.js'
 
-export interface KernelOptions<M, E> {
+export interface KernelOptions<M, C, E> {
   readonly seed: number
   /** The default link between any two hosts. */
   readonly link?: Partial<Link>
@@ -34,7 +34,9 @@ export interface KernelOptions<M, E> {
   readonly links?: readonly LinkOverride[]
   /** Creates a host's state machine at each start. */
   readonly createMachine: (host: VirtualHost<M>, now: Millis, random: Random) => M
-  /** Whether the process exits after its machine emits this event. */
+  /** Returns the machine that is driven in place of a host's own, if there is one. */
+  readonly getWrapper?: (host: VirtualHost<M>) => Machine<C, E> | undefined
+  /** Whether a process without an agent exits after its machine emits this event. */
   readonly isExitEvent?: (event: E) => boolean
   /** The size of what a step that handles no message has planned, which costs CPU time. */
   readonly countPlannedBytes?: (effects: readonly Effect<E>[]) => number
@@ -71,7 +73,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   drainPromises: () => Promise<void> | undefined = () => undefined
   readonly network: Network<M>
   protected readonly random: Random
-  private readonly options: KernelOptions<M, E>
+  private readonly options: KernelOptions<M, C, E>
   /** Bounded by the scenario. */
   private readonly hostsByName = new Map<string, VirtualHost<M>>()
   private readonly scheduler = new VirtualScheduler()
@@ -82,7 +84,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   /** When the last of the messages sent so far arrives. */
   private lastArrivalAt: Micros = 0
 
-  constructor(options: KernelOptions<M, E>) {
+  constructor(options: KernelOptions<M, C, E>) {
     this.options = options
     this.random = Random.from(options.seed)
     const defaultLink = { ...FAULT_FREE_LINK, ...options.link }
@@ -105,6 +107,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
       trace: this.trace,
       diskRandom: this.random.fork('disks'),
       countPlannedBytes: options.countPlannedBytes ?? (() => 0),
+      getMachine: (host) => options.getWrapper?.(host) ?? host.node,
       onEvent: (host, event) => this.handleEvent(host, event),
       onStep: (host) => this.onStep(host),
     })
@@ -178,7 +181,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
 
   /** Sends a command to a host's machine, and performs the effects. */
   sendCommand(host: VirtualHost<M>, command: C): void {
-    this.drive(host, (node, now) => node.command(command, now))
+    this.driver.stepMachine(host, (machine, now) => machine.command(command, now))
   }
 
   /** Runs one step of a host's machine now, even if the host is paused. */
@@ -381,7 +384,8 @@ export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
 
   private handleEvent(host: VirtualHost<M>, event: E): void {
     this.onEvent({ at: this.now, by: host.name, event })
-    if (host.exitsOnStop && this.options.isExitEvent?.(event) === true) this.crash(host)
+    if (host.agent !== undefined || !host.exitsOnStop) return
+    if (this.options.isExitEvent?.(event) === true) this.crash(host)
   }
 
   private drawHostId(label: string): HostId {

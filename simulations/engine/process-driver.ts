@@ -22,13 +22,15 @@ export interface MachineEvent {
   readonly kind: string
 }
 
-export interface ProcessDriverDeps<M, E> {
+export interface ProcessDriverDeps<M, C, E> {
   readonly scheduler: VirtualScheduler
   readonly network: Network<M>
   readonly trace: RunTrace
   /** Draws the latencies of disk writes. */
   readonly diskRandom: Random
   readonly countPlannedBytes: (effects: readonly Effect<E>[]) => number
+  /** Returns what takes a host's inputs; undefined while its process is not running. */
+  readonly getMachine: (host: VirtualHost<M>) => Machine<C, E> | undefined
   /** Called for every event that a machine emits. */
   readonly onEvent: (host: VirtualHost<M>, event: E) => void
   /** Called after the effects of every step. */
@@ -50,10 +52,10 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
   steps = 0
   /** The source address of the message that is being handled, if any. */
   currentSender: Address | undefined
-  private readonly deps: ProcessDriverDeps<M, E>
+  private readonly deps: ProcessDriverDeps<M, C, E>
   private readonly scheduler: VirtualScheduler
 
-  constructor(deps: ProcessDriverDeps<M, E>) {
+  constructor(deps: ProcessDriverDeps<M, C, E>) {
     this.deps = deps
     this.scheduler = deps.scheduler
   }
@@ -62,6 +64,15 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
   runStep(host: VirtualHost<M>, step: (node: M, now: Millis) => readonly Effect<E>[]): void {
     const { node } = host
     if (node !== undefined) this.completeStep(host, step(node, this.readClock(host)))
+  }
+
+  /** Like `runStep`, for an input, which an agent takes in place of its node. */
+  stepMachine(
+    host: VirtualHost<M>,
+    step: (machine: Machine<C, E>, now: Millis) => readonly Effect<E>[],
+  ): void {
+    const machine = this.deps.getMachine(host)
+    if (machine !== undefined) this.completeStep(host, step(machine, this.readClock(host)))
   }
 
   /** Calls `onLoaded` once a new process has had the CPU time to load, unless it is stopped first. */
@@ -82,12 +93,12 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
 
   /** Passes a message to a host's machine. It is dropped if the process is not running. */
   deliver(host: VirtualHost<M>, from: Address, bytes: Uint8Array, via: Channel): void {
-    const { node } = host
-    if (node === undefined) return
+    const machine = this.deps.getMachine(host)
+    if (machine === undefined) return
     if (!this.canReceive(host)) return host.addToBacklog({ kind: 'message', from, bytes, via })
     if (host.paysAgentCosts) host.cpu.chargeReceipt(from, bytes, via, this.scheduler.now)
     this.currentSender = from
-    this.completeStep(host, node.receive(from, bytes, via, this.readClock(host)))
+    this.completeStep(host, machine.receive(from, bytes, via, this.readClock(host)))
     this.currentSender = undefined
   }
 
@@ -132,10 +143,10 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
   private handleInput(host: VirtualHost<M>, input: ProcessInput): void {
     if (input.kind === 'message') return this.deliver(host, input.from, input.bytes, input.via)
     if (this.isPaused(host)) return host.addToBacklog(input)
-    this.runStep(host, (node, now) =>
+    this.stepMachine(host, (machine, now) =>
       input.kind === 'stored'
-        ? node.stored(input.ticket, input.ok, now)
-        : node.closed(input.peer, input.why, now),
+        ? machine.stored(input.ticket, input.ok, now)
+        : machine.closed(input.peer, input.why, now),
     )
   }
 
@@ -266,9 +277,9 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
 
   /** Makes the timer fire no later than the machine's next deadline. */
   updateTimer(host: VirtualHost<M>): void {
-    const { node } = host
-    if (node === undefined) return
-    host.dueAt = Math.max(this.scheduler.now, host.clock.when(node.wakeAt))
+    const machine = this.deps.getMachine(host)
+    if (machine === undefined) return
+    host.dueAt = Math.max(this.scheduler.now, host.clock.when(machine.wakeAt))
     if (host.dueAt < host.armedAt) this.armTimer(host)
   }
 
@@ -284,8 +295,8 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
 
   private fireTimer(host: VirtualHost<M>): void {
     host.armedAt = NEVER
-    const { node } = host
-    if (node === undefined || this.isPaused(host)) return
+    const machine = this.deps.getMachine(host)
+    if (machine === undefined || this.isPaused(host)) return
     // The deadline may have moved since the timer was armed. `dueAt` is rounded up, so within its
     // last microsecond the machine's own deadline decides.
     if (this.scheduler.now + 1 < host.dueAt) {
@@ -293,7 +304,7 @@ export class ProcessDriver<M extends Machine<C, E>, C, E extends MachineEvent> {
       return
     }
     const now = this.readClock(host)
-    if (node.wakeAt <= now) this.completeStep(host, node.wake(now))
+    if (machine.wakeAt <= now) this.completeStep(host, machine.wake(now))
     else this.updateTimer(host)
   }
 }

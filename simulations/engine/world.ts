@@ -24,7 +24,7 @@ import {
 } from '../../src/gossip/settings.js'
 import type { PresetMember } from '../../src/gossip/membership/preset-members.js'
 import { SimulatedDns } from './dns.js'
-import type { VirtualHost } from './host.js'
+import type { HostAgent, VirtualHost } from './host.js'
 import { Kernel } from './kernel.js'
 import { LibraryNode } from './library-node.js'
 import type { Link, LinkOverride } from './links.js'
@@ -48,6 +48,24 @@ export interface WorldOptions {
   readonly keepsData?: boolean
   /** Creates a host's node, if it is not a plain `Node`. */
   readonly make?: (options: NodeOptions, now: Millis, host: VirtualHost) => Node
+  /** Starts an agent on each host that is not gossip-only. The agent creates its own node. */
+  readonly startAgent?: (start: HostStart) => HostAgent
+}
+
+/** What a host's process starts from. */
+export interface HostStart {
+  readonly world: World
+  readonly host: VirtualHost
+  /** Under their names in an agent's configuration. */
+  readonly settings: Required<
+    Pick<NodeOptions, 'cluster' | 'name' | 'dc' | 'rack' | 'tokens' | 'expect'>
+  > & {
+    readonly replace: string
+    readonly gossip: GossipSettings
+  }
+  readonly state: Required<
+    Pick<NodeOptions, 'hostId' | 'address' | 'restored' | 'restoredRing' | 'wall' | 'random'>
+  >
 }
 
 /** In epoch milliseconds. */
@@ -74,6 +92,7 @@ const BUSY_QUEUES: ReadonlySet<string> = new Set([
 
 export class World extends Kernel<Node, NodeCommand, NodeEvent> {
   private readonly dns: SimulatedDns | undefined
+  private readonly common: SharedNodeOptions
 
   constructor(options: WorldOptions) {
     const settings = createGossipSettings(options.profile ?? 'lan', options.settings)
@@ -85,14 +104,17 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
       tokens: options.tokens ?? 16,
       expect: options.expect ?? 0,
       keepsData: options.keepsData ?? false,
+      startAgent: options.startAgent,
       make: options.make ?? ((node, now) => new Node(node, now)),
     }
     super({
       ...options,
-      createMachine: (host, now, random) => createNode(common, host, now, random),
+      createMachine: (host, now, random) => this.createNode(host, now, random),
+      getWrapper: (host) => host.agent?.machine,
       isExitEvent,
       countPlannedBytes,
     })
+    this.common = common
     this.dns = options.dnsLag === undefined ? undefined : new SimulatedDns(options.dnsLag)
   }
 
@@ -152,9 +174,8 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
   /** Offsets a host's wall clock by `offset`, also across restarts; 0 corrects it. */
   setClock(host: VirtualHost, offset: Millis): void {
     host.wallClockOffset = offset
-    this.drive(host, (node, now) =>
-      node.command({ kind: 'clock', wall: START_WALL_TIME_MS + now + offset }, now),
-    )
+    const wall = START_WALL_TIME_MS + this.readClock(host) + offset
+    this.sendCommand(host, { kind: 'clock', wall })
   }
 
   /** Whether nothing is in flight, and no node is judging a member. See `idle-time.ts`. */
@@ -178,6 +199,19 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
       .slice(0, SEED_COUNT)
     return others.map(({ address }) => address)
   }
+
+  private createNode(host: VirtualHost, now: Millis, random: Random): Node {
+    const { startAgent, make, ringSettings, baseline, keepsData } = this.common
+    const start = describeStart(this.common, host, now, random)
+    if (startAgent !== undefined && !host.isGossipOnly) {
+      host.agent = startAgent({ ...start, world: this, host })
+      return host.agent.node
+    }
+    const { gossip: settings, replace: replaces, ...placement } = start.settings
+    const bare = { settings, ringSettings, ...(baseline && { baseline }), keepsData, replaces }
+    const options = { ...bare, ...placement, ...start.state }
+    return host.isGossipOnly ? new LibraryNode(options, now) : make(options, now, host)
+  }
 }
 
 interface SharedNodeOptions {
@@ -189,43 +223,38 @@ interface SharedNodeOptions {
   readonly expect: number
   readonly keepsData: boolean
   readonly make: NonNullable<WorldOptions['make']>
+  readonly startAgent: WorldOptions['startAgent']
 }
 
-function createNode(
+function describeStart(
   common: SharedNodeOptions,
   host: VirtualHost,
   now: Millis,
   random: Random,
-): Node {
+): Pick<HostStart, 'settings' | 'state'> {
   const cluster = host.cluster ?? common.cluster
   const gossipState = restoreGossipState(host.disk, cluster)
   const ring = restoreRingAndLocks(host.disk)
-  const make: SharedNodeOptions['make'] = host.isGossipOnly
-    ? (options) => new LibraryNode(options, now)
-    : common.make
-  return make(
-    {
-      settings: common.settings,
-      ringSettings: common.ringSettings,
-      ...(common.baseline && { baseline: common.baseline }),
+  return {
+    settings: {
       cluster,
-      hostId: host.hostId,
       name: host.name,
-      address: host.advertised ?? host.address,
       dc: host.dc,
       rack: host.rack,
       tokens: host.isTieBreaker ? 0 : common.tokens,
       expect: common.expect,
-      keepsData: common.keepsData,
-      replaces: host.replaces,
+      replace: host.replaces,
+      gossip: common.settings,
+    },
+    state: {
+      hostId: host.hostId,
+      address: host.advertised ?? host.address,
       restoredRing: ring.kind === 'restored' ? ring.ring : NO_RING_OR_LOCKS,
       restored: gossipState.kind === 'restored' ? gossipState.restored : null,
       wall: START_WALL_TIME_MS + now + host.wallClockOffset,
       random,
     },
-    now,
-    host,
-  )
+  }
 }
 
 function isExitEvent(event: NodeEvent): boolean {

@@ -1,7 +1,8 @@
 /**
- * Puts an agent together: connects its node to the journal, the findings, safe stops, the reports
- * that it publishes and the features. Real and simulated agents run this class, each on its
- * `Platform`. It only relays the node's decisions. Liveness is decided in the node, never here.
+ * Puts an agent together: connects its node to the journal, the findings, readiness, safe stops, the
+ * shutdown, the reports that it publishes and the features. Real and simulated agents extend this
+ * class, each on its `Platform`. It only relays the node's decisions. Liveness is decided in the
+ * node, never here.
  */
 import {
   createAdvice,
@@ -51,6 +52,7 @@ import {
 import { Journal, type AgentEventListener } from './events/journal.js'
 import { silentLog, type Log } from './events/log.js'
 import { WarningFilter } from './events/warning-filter.js'
+import type { OperatorError } from './failure.js'
 import type { AgentSources, DataPlaneHooks, FeatureSet, FeatureState, Host } from './feature.js'
 import { watchDiskConfirmation } from './health/disk-confirmation.js'
 import {
@@ -70,10 +72,12 @@ import { KeyOwners } from './key-owners.js'
 import { InternalAddresses } from './net/internal-addresses.js'
 import { retireStaleConnections } from './net/stale-connections.js'
 import type { Platform } from './platform.js'
+import { createWriteFailureError } from './process/fatal.js'
 import { createAgentSources, type Surroundings } from './runtime/agent-sources.js'
 import type { CoreComponents } from './runtime/components.js'
 import { JoinStatus } from './runtime/join-status.js'
 import { NodeStorage } from './runtime/node-storage.js'
+import { Shutdown } from './runtime/shutdown.js'
 import { VoteReporter } from './runtime/vote-reporter.js'
 import type { AgentClock } from './system/clock.js'
 import { NO_WAIT, type Scope } from './system/scope.js'
@@ -98,12 +102,13 @@ export abstract class AgentAssembly<
   readonly sources: AgentSources
   readonly owners: KeyOwners
   readonly expectRing: () => void
-  /** Set by whatever stops the agent, as soon as it begins. */
-  isStopping = false
+  /** Resolves after `stop`, or rejects with the error that stopped the agent. */
+  readonly ended: Promise<void>
   protected abstract readonly surroundings: Surroundings
   protected readonly components: Components
   protected readonly joinStatus: JoinStatus
-  private readonly platform: Platform
+  protected readonly shutdown: Shutdown
+  protected readonly platform: Platform
   private readonly storage: NodeStorage
   private readonly internalAddresses: InternalAddresses
   private readonly votes: VoteReporter
@@ -161,6 +166,8 @@ export abstract class AgentAssembly<
       explainNoRing: () => this.explainNoRing(),
       log: (text) => this.logAdvice(text),
     })
+    this.shutdown = this.createShutdown()
+    this.ended = this.shutdown.ended
     this.sources = this.createSources()
     platform.setListener({
       onEvent: (event) => this.dispatchEvent(event),
@@ -169,6 +176,10 @@ export abstract class AgentAssembly<
     })
     log.onGap((lines) => this.emit('log.dropped', { lines }))
     reportLogFileProblems(log, this.findings)
+  }
+
+  get isStopping(): boolean {
+    return this.shutdown.isStopping
   }
 
   /** Undefined if this node is no replica: it has no data plane, or no share of a ring. */
@@ -209,7 +220,9 @@ export abstract class AgentAssembly<
     if (this.log !== silentLog) this.expectRing()
   }
 
-  abstract stop(how: StopMode): Promise<void>
+  stop(how: StopMode = 'drain'): Promise<void> {
+    return this.shutdown.stop(how)
+  }
 
   command(command: NodeCommand): string | undefined {
     const reserved = command.kind === 'publish' ? checkApplicationKey(command.key) : undefined
@@ -293,9 +306,24 @@ export abstract class AgentAssembly<
         break
       case 'store.failed':
         this.storage.logFailedWrite(event.key)
+        this.stopIfNotStarted(event.key)
         break
       default:
     }
+    this.shutdown.handleEvent(event)
+  }
+
+  /** Rejects the promises of callers that still wait for the agent to start. */
+  protected handleStopped(error: OperatorError): void {
+    this.joinStatus.joined.reject(error)
+  }
+
+  /** The node cannot start gossiping without a stored generation. */
+  private stopIfNotStarted(unwrittenKey: string): void {
+    if (this.node.view(this.clock.now()).started) return
+    const failure = this.platform.diagnoseWriteFailure()
+    const { dataDir } = this.configuration
+    this.shutdown.stopWithError(createWriteFailureError(dataDir, unwrittenKey, failure))
   }
 
   private dispatchEvent(event: NodeEvent): void {
@@ -361,6 +389,17 @@ export abstract class AgentAssembly<
       getUptimeMs: () => this.clock.now() - this.startedAt,
       getReplicaState: () => this.replicaState,
       isStalled: () => this.dataPlane?.isStalled === true,
+    })
+  }
+
+  private createShutdown(): Shutdown {
+    return new Shutdown(this.components, {
+      clock: this.clock,
+      command: (command) => this.submitCommand(command),
+      emit: this.emit.bind(this),
+      hasLeftRing: () => this.joinStatus.hasLeftRing,
+      onStopping: () => this.surroundings.stopLookups(),
+      onStopped: (error) => this.handleStopped(error),
     })
   }
 

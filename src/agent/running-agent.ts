@@ -1,7 +1,7 @@
 /**
  * The agent of a real process: the assembly on the system's platform, and the parts that need more
- * than a platform supplies. Those are seed lookups, network probes, the files of the data directory,
- * the API and the shutdown.
+ * than a platform supplies. Those are seed lookups, network probes, the files of the data directory
+ * and the API.
  */
 import { resolve } from 'node:path'
 import { describeValue } from '../base/describe-value.js'
@@ -15,7 +15,6 @@ import type { HostId } from '../gossip/identity.js'
 import { describeConflicts } from './configuration/conflicts.js'
 import type { Ring } from '../ring/ring.js'
 import type { AgentCore } from './agent-interface.js'
-import type { StopMode } from './api/sources.js'
 import { collectTrafficCounters } from './api/traffic.js'
 import { AgentAssembly } from './assembly.js'
 import { STATE_LOG_ZEROED, STATE_LOST } from './disk/lost-state.js'
@@ -23,18 +22,17 @@ import { ManifestWriter } from './disk/manifest-writer.js'
 import { suggestEventName } from './events/event-names.js'
 import { isEvent, type AgentEvent, type EventName } from './events/events.js'
 import type { AgentEventListener } from './events/journal.js'
+import type { OperatorError } from './failure.js'
 import type { AddressMove } from './health/address-watch.js'
 import { startListenerWatchdog } from './health/listener-watchdog.js'
 import { listTakenDefaults } from './health/taken-defaults.js'
 import { isUnauthenticatedApi } from './health/unauthenticated-api.js'
 import type { ProgramNode } from './key-owners.js'
-import { createWriteFailureError } from './process/fatal.js'
 import type { Surroundings } from './runtime/agent-sources.js'
 import type { AgentComponents } from './runtime/components.js'
 import { createJoinToken } from './runtime/create-join-token.js'
 import { NetworkChecks } from './runtime/network-checks.js'
 import { SeedContact } from './runtime/seed-contact.js'
-import { Shutdown } from './runtime/shutdown.js'
 import { SystemPlatform } from './runtime/system-platform.js'
 import { watchAddress } from './runtime/watch-address.js'
 import { monotonic } from './system/clock.js'
@@ -47,7 +45,6 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
   readonly now = monotonic
   readonly ready: Promise<void>
   readonly joined: Promise<void>
-  readonly ended: Promise<void>
   protected readonly surroundings: Surroundings
   private readonly system: SystemPlatform
   private readonly manifest: ManifestWriter
@@ -55,7 +52,6 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
   private readonly background: Scope
   private readonly network: NetworkChecks
   private readonly seeds: SeedContact
-  private readonly shutdown: Shutdown
   private readonly becameReady = deferred<undefined>()
   private readonly addressChange = deferred<AddressMove>()
   /** Resolves once the agent should restart at another address. */
@@ -79,10 +75,8 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
     this.network = new NetworkChecks(components, this.background, this.findings, this.links)
     this.seeds = this.createSeedContact()
     this.surroundings = this.describeSurroundings()
-    this.shutdown = this.createShutdown()
     this.ready = this.becameReady.promise
     this.joined = this.joinStatus.joined.promise
-    this.ended = this.shutdown.ended
     scopes.node.defer(() => system.driver.stop())
   }
 
@@ -167,10 +161,6 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
     return createJoinToken(this.components)
   }
 
-  stop(how: StopMode = 'drain'): Promise<void> {
-    return this.shutdown.stop(how)
-  }
-
   async decommission({ force = false } = {}): Promise<void> {
     if (this.configuration.ephemeral) return this.stop()
     const { leaveRing } = await import('./runtime/ring-departures.js')
@@ -215,7 +205,6 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
   protected override handleEvent(event: Exclude<NodeEvent, LockEvent>): void {
     super.handleEvent(event)
     this.network.handleEvent(event)
-    this.shutdown.handleEvent(event)
     switch (event.kind) {
       case 'gossip.started':
         this.manifest.update(event.self)
@@ -235,19 +224,13 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
         // The member may have restarted at another address.
         this.manifest.update()
         break
-      case 'store.failed':
-        this.stopIfNotStarted(event.key)
-        break
       default:
     }
   }
 
-  /** The node cannot start gossiping without a stored generation. */
-  private stopIfNotStarted(unwrittenKey: string): void {
-    if (this.node.view(monotonic()).started) return
-    const failure = this.system.diagnoseWriteFailure()
-    const { dataDir } = this.configuration
-    this.shutdown.stopWithError(createWriteFailureError(dataDir, unwrittenKey, failure))
+  protected override handleStopped(error: OperatorError): void {
+    this.becameReady.reject(error)
+    super.handleStopped(error)
   }
 
   /** Deferred, so that `agent.ready` follows this node's own `member.up` from the same step. */
@@ -297,6 +280,7 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
       view: () => connectivity.view(),
       getConnectResult: (hostId) => connectivity.getConnectResult(hostId),
       listSeeds: () => seeds.lookup.list(),
+      stopLookups: () => seeds.lookup.stop(),
       areSeedsResolved: () => seeds.isResolved,
       addSeeds: (added) => this.background.spawn(() => seeds.lookup.add(added)),
       traffic: () => [
@@ -310,22 +294,6 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
         ...(encryption?.counters ?? []),
       ],
     }
-  }
-
-  private createShutdown(): Shutdown {
-    return new Shutdown(this.components, {
-      command: (command) => this.submitCommand(command),
-      emit: this.emit.bind(this),
-      hasLeftRing: () => this.joinStatus.hasLeftRing,
-      onStopping: () => {
-        this.isStopping = true
-        this.seeds.lookup.stop()
-      },
-      onStopped: (error) => {
-        this.becameReady.reject(error)
-        this.joinStatus.joined.reject(error)
-      },
-    })
   }
 }
 

@@ -11,7 +11,6 @@ import { errorMessage } from '../base/error-details.js'
 import type { Address } from '../base/machine.js'
 import { command, msg, setting, type MessageText } from '../base/message.js'
 import { warnOnce } from '../base/warn-once.js'
-import { Node } from '../node/node.js'
 import { setSha256Implementation } from '../cluster/record/digest.js'
 import type { Finding } from '../reports/finding.js'
 import type { AgentCore, AgentOptions } from './agent-interface.js'
@@ -24,7 +23,7 @@ import {
   renderForOrigins,
 } from './configuration/origins.js'
 import { checkReplaceSetting } from './configuration/replace-setting.js'
-import { checkPlacementUnchanged, getNodeName } from './configuration/ring-placement.js'
+import { checkPlacementUnchanged } from './configuration/ring-placement.js'
 import { openEphemeralState, type OpenedDataDirectory } from './disk/data-directory.js'
 import { openWithLegacyNames } from './disk/legacy-names.js'
 import { readLogIdentity } from './disk/node-manifest.js'
@@ -65,6 +64,7 @@ import {
 } from './joining/local-discovery.js'
 import { readLocalIdentity } from './joining/local-identity.js'
 import { LoadedFeatures } from './loaded-features.js'
+import { createLocalNode } from './local-node.js'
 import { resolveInternalAddress, splitValidAddress } from './net/advertised-address.js'
 import { resolveLastingAddress } from './net/lasting-address.js'
 import { identifyNodeAt, queryPeersForIdentity } from './net/identity-check.js'
@@ -183,7 +183,7 @@ class AgentStartup {
     if (encryption !== undefined) transport.setCipher(encryption.cipher)
     await checkNoDuplicateInstance(configuration, opened, address, bound, transport)
 
-    const self = createLocalNode(configuration, opened, address)
+    const self = createSystemNode(configuration, opened, address)
     this.identifyInLog(self)
     let machine: NodeMachine = self.node
     for (const feature of features.enabled)
@@ -477,22 +477,14 @@ async function checkNoDuplicateInstance(
   }
 }
 
-function createLocalNode(
+function createSystemNode(
   configuration: Configuration,
-  opened: OpenedDataDirectory,
+  { restored, restoredRing }: OpenedDataDirectory,
   address: Address,
 ): LocalNode {
   setSha256Implementation(sha256)
-  const { cluster, dc, rack, tokens, gossip, expect, replace, ring } = configuration
-  const { lockTtl, ephemeral, uniqueName } = configuration
-  const { restored, restoredRing } = opened
   const hostId = restored?.hostId ?? randomUUID()
-  const name = getNodeName(configuration) || hostId.slice(0, 8)
-  const identity = { cluster, hostId, name, address, dc, rack, tokens }
-  const keepsData = configuration.kv || configuration.externalData
-  const role = { expect, replaces: replace, uniqueName, ephemeral, keepsData, lockTtl }
-  const ringOptions = { ...role, ringSettings: ring, restoredRing }
   const { wall, now } = readBothClocks()
-  const environment = { settings: gossip, restored, wall, random: createSystemRandom() }
-  return { node: new Node({ ...identity, ...ringOptions, ...environment }, now), hostId, name }
+  const start = { hostId, address, restored, restoredRing, wall, random: createSystemRandom() }
+  return createLocalNode(configuration, start, now)
 }

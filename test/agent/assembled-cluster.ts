@@ -1,14 +1,11 @@
 /** Simulated agents that run the kernel's assembly, with a feature that records its calls. */
-import type { VirtualHost } from '../../simulations/engine/host.js'
-import { World } from '../../simulations/engine/world.js'
+import { World, type HostStart } from '../../simulations/engine/world.js'
 import {
   VirtualAgent,
   type VirtualAgentOptions,
 } from '../../simulations/swarm/ring/simulated-parts/virtual-agent.js'
-import {
-  flushAgent,
-  VirtualPromises,
-} from '../../simulations/swarm/ring/simulated-parts/virtual-promises.js'
+import { VirtualPromises } from '../../simulations/swarm/ring/simulated-parts/virtual-promises.js'
+import type { Configuration } from '../../src/agent/configuration/configuration.js'
 import type { EmittedEvent, LogLevel } from '../../src/agent/events/event-types.js'
 import type { Log } from '../../src/agent/events/log.js'
 import type { FeatureState } from '../../src/agent/feature.js'
@@ -16,8 +13,7 @@ import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { createNodeRpc } from '../../src/features/common/agent/rpc/node-rpc.js'
 import { ServiceRouter } from '../../src/features/common/core/rpc/service-router.js'
-import type { NodeOptions } from '../../src/node/node-components.js'
-import type { GossipView, MemberView } from '../../src/gossip/view.js'
+import type { MemberView } from '../../src/gossip/view.js'
 import type { Finding } from '../../src/reports/finding.js'
 import type { LogFileProblem } from '../../src/reports/findings/node-findings.js'
 import { decodeMemberFindings } from '../../src/reports/findings-metadata.js'
@@ -25,7 +21,8 @@ import type { ReplicaState } from '../../src/reports/replica-state.js'
 
 const TIMEOUT_MS: Millis = 30_000
 
-type Overrides = Partial<NodeOptions> & Omit<VirtualAgentOptions, 'startCount' | 'markRunnable'>
+type Overrides = Partial<Omit<Configuration, 'api'>> &
+  Pick<VirtualAgentOptions, 'api' | 'featureLevel'> & { internalAddress?: string }
 
 class RecordingLog implements Log {
   readonly dropped = 0
@@ -46,23 +43,17 @@ class RecordingLog implements Log {
 }
 
 class RecordingAgent extends VirtualAgent {
-  readonly log: RecordingLog
+  override readonly log: RecordingLog
   /** The hooks that the assembly has called on the feature, and the kinds of the events. */
   readonly calls: string[] = []
   /** The state of the feature's data plane. */
   rows: ReplicaState = 'serving'
-  viewCount = 0
 
-  constructor(options: NodeOptions & VirtualAgentOptions, now: Millis) {
+  constructor(start: HostStart, options: VirtualAgentOptions) {
     const log = new RecordingLog()
-    super(options, { ...options, log }, now)
+    super(start, { ...options, log })
     this.log = log
     void this.startAgent([{ open: () => createRecordingFeature(this) }])
-  }
-
-  override view(now: Millis): GossipView {
-    this.viewCount++
-    return super.view(now)
   }
 }
 
@@ -78,7 +69,15 @@ export class AssembledCluster {
       seed: 1,
       expect: size,
       tokens: 2,
-      make: (options, now, host) => this.createAgent(options, now, host),
+      startAgent: (start) => {
+        const { api = {}, ...configuration } = this.overrides.get(start.host.name) ?? {}
+        return new RecordingAgent(start, {
+          ...configuration,
+          api,
+          configuration,
+          promises: this.promises,
+        })
+      },
     })
     this.world.drainPromises = () => this.promises.drain()
   }
@@ -101,14 +100,14 @@ export class AssembledCluster {
   }
 
   agent(name: string): RecordingAgent {
-    const { node } = this.world.host(name)
-    if (node instanceof RecordingAgent) return node
+    const { agent } = this.world.host(name)
+    if (agent instanceof RecordingAgent) return agent
     throw new Error(`${name} is not running`)
   }
 
   /** Returns what n1 knows about a member. */
   member(name: string): MemberView {
-    const { members } = this.agent('n1').view(this.world.now)
+    const { members } = this.agent('n1').node.view(this.world.now)
     return assertDefined(
       members.find((each) => each.name === name),
       `the member ${name}`,
@@ -144,23 +143,19 @@ export class AssembledCluster {
     if ((await this.world.runAsyncUntil(condition, TIMEOUT_MS, 100)) === undefined)
       throw new Error(`timed out: ${condition.toString()}`)
   }
-
-  private createAgent(options: NodeOptions, now: Millis, host: VirtualHost): RecordingAgent {
-    const { name, startCount } = host
-    const markRunnable = (): void =>
-      this.promises.markRunnable(name, () => flushAgent(this.world, host))
-    return new RecordingAgent(
-      { ...options, ...this.overrides.get(name), startCount, markRunnable },
-      now,
-    )
-  }
 }
 
 function createRecordingFeature(agent: RecordingAgent): FeatureState {
   const router = new ServiceRouter()
-  createNodeRpc(agent.assembly, { links: agent.assembly.links, accepts: true }).serve(router)
+  createNodeRpc(agent, { links: agent.links, accepts: true }).serve(router)
+  const record = (hook: string): Promise<void> => Promise.resolve(void agent.calls.push(hook))
   return {
     start: () => agent.calls.push('start'),
+    facade: { recorded: true },
+    withdraw: () => record('withdraw'),
+    handOver: () => record('handOver'),
+    drain: () => record('drain'),
+    finish: () => record('finish'),
     onEvent: ({ kind }) => agent.calls.push(kind),
     dataPlane: {
       isExternal: false,

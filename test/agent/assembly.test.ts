@@ -2,10 +2,11 @@
  * The behaviour that each connection of the agent's assembly brings about, in simulated agents.
  * `npm run soak -- wiring` checks that one of these tests fails without each statement.
  */
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { getMemberApiAddress } from '../../src/agent/api/api-metadata.js'
 import { findMemberSettings } from '../../src/agent/configuration/uniform-settings.js'
 import type { EmittedEvent } from '../../src/agent/events/event-types.js'
+import { OperatorError } from '../../src/agent/failure.js'
 import {
   BUILD_METADATA_KEY,
   findMetadataValue,
@@ -25,7 +26,7 @@ const TOO_LARGE = new Uint8Array(1_000_000)
 
 test('a peer learns the API address, the scheme, the build and the settings of an agent', async () => {
   const api = { address: '0.0.0.0:8443', certificate: { expiresAt: 0 } }
-  const cluster = await AssembledCluster.form(2, { api, configuration: { profile: 'wan' } })
+  const cluster = await AssembledCluster.form(2, { api, profile: 'wan' })
   await cluster.world.runAsync(2000)
   const member = cluster.member('n2')
   expect(getMemberApiAddress(member)).toBe(member.address.replace('7946', '8443'))
@@ -57,12 +58,9 @@ test('a link that drops large packets is reported, and prevents a safe stop', as
   const checkStop = async (): Promise<string[]> => {
     let codes: string[] | undefined
     const agent = cluster.agent('n1')
-    world.drive(world.host('n1'), (_, now) => {
-      agent.process.now = now
-      void agent.assembly.safeStop.check().then((found) => (codes = found.map(({ code }) => code)))
-      agent.process.markRunnable()
-      return []
-    })
+    void agent
+      .call(() => agent.safeStop.check())
+      .then((found) => (codes = found.map(({ code }) => code)))
     await cluster.waitFor(() => codes !== undefined)
     return codes ?? []
   }
@@ -85,54 +83,55 @@ test('a link that drops large packets is reported, and prevents a safe stop', as
 
 test('a feature is started before the node, and receives the lock events that the journal omits', async () => {
   const cluster = await AssembledCluster.form(1)
-  const { calls, assembly } = cluster.agent('n1')
-  assembly.command({ kind: 'lock.look', query: 1, name: 'a' })
+  const agent = cluster.agent('n1')
+  const { calls } = agent
+  agent.command({ kind: 'lock.look', query: 1, name: 'a' })
   await cluster.waitFor(() => calls.some((kind) => kind.startsWith('lock.')))
   const order = ['connect', 'start', 'gossip.started', 'ring.changed']
   expect(calls.filter((call) => order.includes(call))).toEqual(order)
-  expect([...assembly.journal.counts.keys()].filter((kind) => kind.startsWith('lock.'))).toEqual([])
+  expect([...agent.journal.counts.keys()].filter((kind) => kind.startsWith('lock.'))).toEqual([])
 })
 
 test('a rejected command returns its reason, and an application cannot set a reserved key', async () => {
-  const { assembly } = (await AssembledCluster.form(1)).agent('n1')
-  const publish = (key: string, value: Uint8Array) =>
-    assembly.command({ kind: 'publish', key, value })
+  const agent = (await AssembledCluster.form(1)).agent('n1')
+  const publish = (key: string, value: Uint8Array) => agent.command({ kind: 'publish', key, value })
   expect(publish('color', new Uint8Array(1))).toBeUndefined()
   expect(publish('color', TOO_LARGE)).toEqual(expect.any(String))
   expect(publish(BUILD_METADATA_KEY, new Uint8Array(1))).toEqual(expect.any(String))
-  expect(assembly.publish(SETTINGS_METADATA_KEY, TOO_LARGE)).toEqual(expect.any(String))
+  expect(agent.publish(SETTINGS_METADATA_KEY, TOO_LARGE)).toEqual(expect.any(String))
 })
 
 test('subscribers and the log get the same events, with the wall time', async () => {
   const cluster = await AssembledCluster.form(1)
-  const { assembly, log, self } = cluster.agent('n1')
+  const agent = cluster.agent('n1')
+  const { log, node } = agent
   const events: EmittedEvent[] = []
-  assembly.subscribe((entry) => events.push(entry))
+  agent.subscribe((entry) => events.push(entry))
   log.events.length = 0
   log.reportGap?.(7)
-  const time = new Date(assembly.clock.wall()).toISOString()
+  const time = new Date(agent.clock.wall()).toISOString()
   expect(events).toMatchObject([
-    { event: 'log.dropped', hostId: self, time, details: { lines: 7 } },
+    { event: 'log.dropped', hostId: node.self, time, details: { lines: 7 } },
   ])
   expect(log.events).toEqual(events)
 })
 
 test('ring.changed names a range movement when it starts and when it ends', async () => {
-  const cluster = await AssembledCluster.form(1, { keepsData: true })
+  const cluster = await AssembledCluster.form(1, { kv: true })
   const agent = cluster.agent('n1')
   const replication = networkTopologyStrategy({ dc1: 1 })
-  agent.assembly.command({ kind: 'intend', change: { kind: 'create', name: 'ks', replication } })
+  agent.command({ kind: 'intend', change: { kind: 'create', name: 'ks', replication } })
   await cluster.world.runAsync(1000)
-  const getMoves = () => agent.record?.record.moves.map(({ id }) => id) ?? []
+  const getMoves = () => agent.node.record?.record.moves.map(({ id }) => id) ?? []
   const getNamed = () =>
     agent.log.events.findLast(({ event }) => event === 'ring.changed')?.details['moves']
   // The joiner has no data plane that streams, so its movement lasts until it is cancelled.
-  cluster.start('n2', { expect: 0, keepsData: true })
+  cluster.start('n2', { expect: 0, kv: true })
   await cluster.waitFor(() => getMoves().length > 0)
   const [id = ''] = getMoves()
   expect(getNamed()).toEqual([id])
 
-  agent.assembly.command({ kind: 'intend', change: { kind: 'cancel', move: id } })
+  agent.command({ kind: 'intend', change: { kind: 'cancel', move: id } })
   await cluster.waitFor(() => getMoves().length === 0)
   expect(getNamed()).toEqual([id])
 })
@@ -140,9 +139,12 @@ test('ring.changed names a range movement when it starts and when it ends', asyn
 test('a peer learns how the voters voted', async () => {
   const cluster = await AssembledCluster.form(2)
   const agent = cluster.agent('n1')
-  agent.assembly.command({ kind: 'intend', change: SETTING_CHANGE })
+  agent.command({ kind: 'intend', change: SETTING_CHANGE })
   await cluster.world.runAsync(5000)
-  const votes = collectVotes(agent.ringView().history, agent.view(cluster.world.now).members)
+  const votes = collectVotes(
+    agent.node.ringView().history,
+    agent.node.view(cluster.world.now).members,
+  )
   expect(votes.at(-1)?.acceptedBy.toSorted()).toEqual(['n1', 'n2'])
 })
 
@@ -161,7 +163,7 @@ test('the node learns that the wall clock was set', async () => {
   const agent = cluster.agent('n1')
   world.setClock(world.host('n1'), 3_600_000)
   await world.runAsync(1500)
-  expect(Math.abs(agent.time(agent.process.now) - agent.assembly.clock.wall())).toBeLessThan(5)
+  expect(Math.abs(agent.node.time(agent.process.now) - agent.clock.wall())).toBeLessThan(5)
 })
 
 test('a failing log file is reported until it works again', async () => {
@@ -177,10 +179,11 @@ test('a failing log file is reported until it works again', async () => {
 /** Makes n2 write its vote on a ring change to a disk in the given state. */
 async function voteWithDisk(diskMode: 'fails' | 'hangs', isStateLost = false) {
   const cluster = await AssembledCluster.form(3)
-  const { platform, assembly } = cluster.agent('n2')
+  const agent = cluster.agent('n2')
+  const { platform } = agent
   platform.writeFailure = { ...platform.writeFailure, isStateLost }
   cluster.world.host('n2').diskMode = diskMode
-  assembly.command({ kind: 'intend', change: SETTING_CHANGE })
+  agent.command({ kind: 'intend', change: SETTING_CHANGE })
   return cluster
 }
 
@@ -188,12 +191,12 @@ test('a failed write is logged, and reported in the same step and until the disk
   const cluster = await voteWithDisk('fails')
   const agent = cluster.agent('n2')
   await cluster.waitFor(() => agent.calls.includes('store.failed'))
-  const self = agent.view(cluster.world.now).members.find((member) => member.self)
+  const self = agent.node.view(cluster.world.now).members.find((member) => member.self)
   expect(self && hasReported(self, 'disk.failing')).toBe(true)
   expect(agent.log.levels).toContain('error')
 
   cluster.world.host('n2').diskMode = 'works'
-  await cluster.waitFor(() => agent.assembly.findings.get('disk.failing') === undefined)
+  await cluster.waitFor(() => agent.findings.get('disk.failing') === undefined)
 })
 
 test('a write that shows a loss of state is reported as state.lost', async () => {
@@ -216,7 +219,7 @@ test('a replica whose disk stays unconfirmed reports it', async () => {
 
 test('an agent whose join is rejected reports node.outside', async () => {
   const cluster = await AssembledCluster.form(1)
-  cluster.start('n2', { expect: 0, replaces: 'nobody' })
+  cluster.start('n2', { expect: 0, replace: 'nobody' })
   await cluster.world.runAsync(1000)
   const { evidence } = await cluster.waitForFinding('n2', 'node.outside')
   expect(evidence).toMatchObject({ reason: 'rejected' })
@@ -225,24 +228,25 @@ test('an agent whose join is rejected reports node.outside', async () => {
 test('a ring change clears node.outside on a member, and builds no view of all members', async () => {
   const cluster = await AssembledCluster.form(1)
   const agent = cluster.agent('n1')
-  const { findings } = agent.assembly
+  const { findings } = agent
   findings.report(createFinding('node.outside', { reason: 'rejected', detail: 'no room' }))
-  const { viewCount } = agent
-  agent.assembly.command({ kind: 'intend', change: SETTING_CHANGE })
+  const view = jest.spyOn(agent.node, 'view')
+  agent.command({ kind: 'intend', change: SETTING_CHANGE })
   await cluster.waitFor(() => findings.get('node.outside') === undefined)
-  expect(agent.viewCount).toBe(viewCount)
+  expect(view).not.toHaveBeenCalled()
 })
 
 test('advice to start an agent names the current members as seeds, in events and in findings', async () => {
   const cluster = await AssembledCluster.form(1)
-  const { assembly, platform, log } = cluster.agent('n1')
+  const agent = cluster.agent('n1')
+  const { platform, log } = agent
   const listAddresses = () => cluster.world.hosts.map(({ address }) => address)
   const steps = [{ do: 'join' } as const]
   const event = { kind: 'ring.refused', wish: 'found', reason: 'too large', steps } as const
   platform.perform([{ kind: 'event', event }])
   expect(JSON.stringify(log.events.at(-1)?.details)).toContain(listAddresses().join())
 
-  assembly.findings.report(createFinding('rows.old-disk', {}, steps))
+  agent.findings.report(createFinding('rows.old-disk', {}, steps))
   await cluster.waitForFinding('n1', 'rows.old-disk')
   cluster.start('n2', { expect: 0 })
   await cluster.waitForRing(2)
@@ -252,7 +256,7 @@ test('advice to start an agent names the current members as seeds, in events and
 })
 
 test('an agent warns once if it starts in, or joins, a ring that is too old to upgrade from', async () => {
-  const cluster = await AssembledCluster.form(2, { features: PREVIOUS_RELEASE_LEVEL - 1 })
+  const cluster = await AssembledCluster.form(2, { featureLevel: PREVIOUS_RELEASE_LEVEL - 1 })
   cluster.world.crash(cluster.world.host('n2'))
   const upgraded = cluster.start('n2')
   await cluster.waitFor(() => upgraded.calls.includes('gossip.started'))
@@ -268,10 +272,56 @@ test('of three agents, one may stop safely, and no second while the first is sto
   await cluster.world.runAsync(20_000)
   const verdicts: boolean[] = []
   for (const [index, name] of ['n1', 'n2'].entries()) {
-    cluster.world.drive(cluster.world.host(name), (_, now) =>
-      cluster.agent(name).requestSafeStop((isApproved) => verdicts.push(isApproved), now),
-    )
+    void cluster
+      .agent(name)
+      .requestSafeStop()
+      .then((isApproved) => verdicts.push(isApproved))
     await cluster.waitFor(() => verdicts.length > index)
   }
   expect(verdicts).toEqual([true, false])
+})
+
+test('a drain takes a feature through the steps of a stop, and then the process ends', async () => {
+  const cluster = await AssembledCluster.form(2)
+  const agent = cluster.agent('n2')
+  expect(agent).toHaveProperty('recorded', true)
+  agent.call(() => agent.sources.stop('drain'))
+  expect(agent.sources.readiness().reasons).toMatchObject([{ code: 'stopping' }])
+  await cluster.waitFor(() => !cluster.world.host('n2').hasProcess)
+  const order = ['withdraw', 'handOver', 'drain', 'self.left', 'finish']
+  expect(agent.calls.filter((call) => order.includes(call))).toEqual(order)
+  expect(agent.log.events.at(-1)?.event).toBe('agent.stopped')
+  expect(cluster.member('n2').liveness).not.toBe('up')
+})
+
+test('a decommissioned agent stops by itself', async () => {
+  const cluster = await AssembledCluster.form(3)
+  const agent = cluster.agent('n3')
+  agent.command({ kind: 'intend', change: { kind: 'leave', hostId: agent.node.self, force: true } })
+  await cluster.waitFor(() => !cluster.world.host('n3').hasProcess)
+  await expect(agent.ended).resolves.toBeUndefined()
+})
+
+test('an agent that cannot store its generation stops with an error', async () => {
+  const cluster = new AssembledCluster(1)
+  const host = cluster.world.add('n1')
+  host.diskMode = 'fails'
+  const agent = cluster.start('n1')
+  await cluster.waitFor(() => !host.hasProcess)
+  await expect(agent.ended).rejects.toBeInstanceOf(OperatorError)
+})
+
+test('an agent is not ready until its seed responds, and says why it has no ring', async () => {
+  const cluster = new AssembledCluster(2)
+  cluster.world.add('n2')
+  const agent = cluster.start('n1')
+  await cluster.world.runAsync(6000)
+  expect(agent.sources.readiness().reasons).toMatchObject([{ code: 'seed.silent' }])
+  expect(agent.log.levels).toContain('info')
+
+  cluster.start('n2')
+  await cluster.waitForRing(2)
+  cluster.world.crash(cluster.world.host('n2'))
+  await cluster.waitFor(() => cluster.member('n2').liveness === 'down')
+  expect(agent.sources.readiness()).toEqual({ ready: true, reasons: [] })
 })

@@ -1,6 +1,6 @@
 /** Tests the timers that the async code of a simulated data plane sets between its node's steps. */
 import { expect, test } from '@jest/globals'
-import { DataNode } from '../../simulations/swarm/ring/simulated-parts/data-node.js'
+import { DataAgent } from '../../simulations/swarm/ring/simulated-parts/data-node.js'
 import { RingCluster } from '../../simulations/swarm/ring/ring-cluster.js'
 import { setUpRing } from '../../simulations/swarm/ring/ring-setup.js'
 
@@ -27,8 +27,9 @@ test('a timer fires on time although the code that set it sent nothing', async (
   let maxDelayMs = 0
   world.onStep = (host) => {
     onStep(host)
-    for (const { node } of world.live)
-      if (node instanceof DataNode) maxDelayMs = Math.max(maxDelayMs, world.now - node.wakeAt)
+    for (const { agent } of world.live)
+      if (agent instanceof DataAgent)
+        maxDelayMs = Math.max(maxDelayMs, world.now - agent.machine.wakeAt)
   }
   clients.resume(100, () => true)
   await cluster.advance(3000)

@@ -120,10 +120,10 @@ export class LifeOperator {
     )
   }
 
-  /** Asks for a safe stop until it is approved. Call it only if all other members are sound. */
-  async awaitStopApproval(host: VirtualHost): Promise<void> {
+  /** Asks for a safe stop until it is approved, and so begins. Call it only if all other members are sound. */
+  async awaitStopApproval(host: VirtualHost, how?: 'drain' | 'leave'): Promise<void> {
     const { cluster } = this
-    if (!(await awaitStopApproval(cluster.ring, host, cluster.bounds.stop)))
+    if (!(await awaitStopApproval(cluster.ring, host, cluster.bounds.stop, how)))
       cluster.failWait(cluster.bounds.stop, `the safe stop of ${host.name}`)
   }
 

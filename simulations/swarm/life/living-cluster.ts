@@ -14,7 +14,7 @@ import { computeWaitBounds, type WaitBounds } from '../ring/checkers/wait-bounds
 import { RingCluster, RunEnded } from '../ring/ring-cluster.js'
 import type { RingScenario } from '../ring/ring-scenario.js'
 import { setUpRing } from '../ring/ring-setup.js'
-import { DataNode } from '../ring/simulated-parts/data-node.js'
+import { findDataAgent } from '../ring/simulated-parts/data-node.js'
 import { listHostFindings } from '../ring/simulated-parts/virtual-agent.js'
 import { Causes } from './checkers/causes.js'
 import { WarningCheck } from './checkers/warning-check.js'
@@ -77,9 +77,6 @@ export class LivingCluster {
         const bytes = world.host(by).node?.record?.bytes.length ?? 0
         this.largestRecordBytes = Math.max(this.largestRecordBytes, bytes)
       }
-      // The process of a real agent stops itself in the same way.
-      if (event.kind === 'ring.decommissioned')
-        world.after(0, () => world.sendCommand(world.host(by), { kind: 'leave' }))
     }
   }
 
@@ -115,7 +112,7 @@ export class LivingCluster {
   /** Waits until the doctor of the resident reports a finding. */
   async expectFinding(code: string): Promise<void> {
     await this.expectWithin(this.bounds.settling, `the report of ${code}`, () =>
-      listHostFindings(this.world, this.resident).some((finding) => finding.code === code),
+      listHostFindings(this.resident).some((finding) => finding.code === code),
     )
   }
 
@@ -182,8 +179,8 @@ export class LivingCluster {
   }
 
   private countRepairRounds(): number {
-    const countRounds = ({ node }: VirtualHost): number =>
-      node instanceof DataNode ? (node.embedded?.services.repairer.counts.rounds ?? 0) : 0
+    const countRounds = (host: VirtualHost): number =>
+      findDataAgent(host)?.embedded?.services.repairer.counts.rounds ?? 0
     return this.agents.reduce((sum, host) => sum + countRounds(host), 0)
   }
 
@@ -220,7 +217,7 @@ export class LivingCluster {
     const host = agents[this.sampleCount++ % agents.length]
     if (host === undefined) return
     this.recovering.delete(host)
-    for (const finding of listHostFindings(this.world, host))
+    for (const finding of listHostFindings(host))
       if (this.warnings.checkFinding(host, finding)) this.recovering.add(host)
     const waits = this.readStatus(host)?.waitingFor ?? []
     if (waits.length > 0)

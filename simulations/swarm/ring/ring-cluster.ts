@@ -6,16 +6,15 @@ import type { Configuration } from '../../../src/agent/configuration/configurati
 import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import { withDefaults } from '../../../src/base/settings.js'
-import type { NodeOptions } from '../../../src/node/node-components.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import type { Move, RingRecord } from '../../../src/cluster/record/record.js'
 import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
 import type { HostId } from '../../../src/gossip/identity.js'
 import type { VirtualHost } from '../../engine/host.js'
 import { FAULT_FREE_LINK } from '../../engine/links.js'
-import { World } from '../../engine/world.js'
+import { World, type HostStart } from '../../engine/world.js'
 import { SimulatedClients } from './simulated-parts/clients.js'
-import { DataNode, type DataNodeOptions } from './simulated-parts/data-node.js'
+import { DataAgent, type DataAgentOptions } from './simulated-parts/data-node.js'
 import { hasVoterQuorum, isSalvageable } from './simulated-parts/operator-cleanup.js'
 import { PathFaults } from './simulated-parts/path-faults.js'
 import {
@@ -80,13 +79,13 @@ export class RingCluster {
   private readonly olderBuilds: Set<string>
   private readonly storeVersions: VersionsByValue = new Map()
   private readonly promises = new VirtualPromises()
-  private readonly getOverrides: (host: VirtualHost) => Partial<DataNodeOptions>
+  private readonly getOverrides: (host: VirtualHost) => Partial<DataAgentOptions>
 
   /** @param getOverrides returns the options in which a host's agent differs from the scenario */
   constructor(
     scenario: RingScenario,
     seed: number,
-    getOverrides: (host: VirtualHost) => Partial<DataNodeOptions> = () => ({}),
+    getOverrides: (host: VirtualHost) => Partial<DataAgentOptions> = () => ({}),
   ) {
     this.getOverrides = getOverrides
     this.scenario = scenario
@@ -101,8 +100,7 @@ export class RingCluster {
       links: scenario.links,
       expect: scenario.initialSize,
       tokens: scenario.tokens,
-      keepsData: true,
-      make: (options, now, host) => this.createNode(options, now, host),
+      startAgent: (start) => this.startAgent(start),
     })
     if (scenario.cores !== undefined) world.limitCpu(scenario.cores)
     const checks = createChecks(world, scenario)
@@ -262,27 +260,28 @@ export class RingCluster {
     this.startHost(host)
   }
 
-  private createNode(options: NodeOptions, now: Millis, host: VirtualHost): DataNode {
+  private startAgent(start: HostStart): DataAgent {
+    const { host } = start
     const { initialSize, policies, usesDefaults } = this.scenario
-    const nodeOptions = {
-      ...options,
-      expect: this.initialMembers.has(options.hostId) ? initialSize : 0,
-      features: this.olderBuilds.has(host.name)
-        ? Math.min(MAX_FEATURE_LEVEL - 1, this.featureLevel)
-        : this.featureLevel,
+    const options = { ...this.createDataPlaneOptions(host), ...this.getOverrides(host) }
+    const configuration = {
+      expect: this.initialMembers.has(host.hostId) ? initialSize : 0,
       ephemeral: this.checks.isEphemeral,
-      ringSettings: withDefaults(releasedRingSettings, {
+      ring: withDefaults(releasedRingSettings, {
         ...(usesDefaults !== true && { cleanupDelay: CLEANUP_DELAY_MS }),
         ...(policies?.joinerTimeout !== undefined && {
           joiningNodeTimeout: policies.joinerTimeout,
         }),
       }),
+      ...options.configuration,
     }
-    const dataOptions = { ...this.createDataPlaneOptions(host), ...this.getOverrides(host) }
-    return new DataNode(nodeOptions, dataOptions, now)
+    const featureLevel = this.olderBuilds.has(host.name)
+      ? Math.min(MAX_FEATURE_LEVEL - 1, this.featureLevel)
+      : this.featureLevel
+    return new DataAgent(start, { featureLevel, ...options, configuration })
   }
 
-  private createDataPlaneOptions(host: VirtualHost): DataNodeOptions {
+  private createDataPlaneOptions(host: VirtualHost): DataAgentOptions {
     const { checks, scenario } = this
     const { repairInterval, storeFailureInterval, usesDefaults = false } = scenario
     const random = this.random.fork(`${host.name} ${host.startCount}`)
@@ -293,7 +292,6 @@ export class RingCluster {
     const barrierLags = scenario.drill ? REALISTIC_BARRIER_LAGS_MS : SHORT_BARRIER_LAGS_MS
     const ownRepairTimes = usesDefaults ? undefined : NO_REPAIR
     return {
-      startCount: host.startCount,
       configuration: usesDefaults ? {} : drawStreamingRates(random),
       rows: checks.getRowStore(host.hostId),
       latency: () => Math.max(this.maxRowLatency, host.maxExtraWriteLatency),
@@ -327,16 +325,8 @@ export class RingCluster {
         this.blockedDataLink.some((other) => other !== host && other.address === from),
       onRangeCleaned: (range, deleted, record) =>
         checks.serving.checkRangeCleanup(host, range, deleted, record),
-      markRunnable: () => this.promises.markRunnable(host.name, () => this.flush(host)),
+      promises: this.promises,
     }
-  }
-
-  /** Executes the work that a node's async code has queued, and arms the timers that it has set. */
-  private flush(host: VirtualHost): void {
-    const { node } = host
-    if (node instanceof DataNode && node.hasPendingWork)
-      this.world.drive(host, (_, now) => node.flush(now))
-    else this.world.updateTimer(host)
   }
 
   private handleRingChange({ node }: VirtualHost): void {

@@ -7,7 +7,7 @@
 import type { Millis } from '../../../src/base/machine.js'
 import type { RunOutcome } from '../../scenarios/run.js'
 import type { Transcript } from '../transcript.js'
-import { DataNode } from './simulated-parts/data-node.js'
+import { findDataAgent } from './simulated-parts/data-node.js'
 import { runDrill } from './drills/drill.js'
 import { checkFailover } from './checkers/failover-check.js'
 import { checkAllRowsReadable, checkSnapshot } from './checkers/final-read-checks.js'
@@ -226,8 +226,7 @@ export class RingRun {
       () => !checks.replicas.hasPendingWrites && clients.isIdle,
       MAX_WRITE_RESPONSE_MS,
     )
-    for (const host of world.live)
-      world.drive(host, (node, now) => (node instanceof DataNode ? node.failPendingCalls(now) : []))
+    for (const host of world.live) findDataAgent(host)?.failPendingCalls()
     await world.runAsync(0)
   }
 

@@ -12,7 +12,7 @@ export type Surroundings = Pick<
   AgentSources,
   'view' | 'getConnectResult' | 'addSeeds' | 'traffic'
 > &
-  Pick<JoinStatusDeps, 'listSeeds' | 'areSeedsResolved'>
+  Pick<JoinStatusDeps, 'listSeeds' | 'areSeedsResolved'> & { readonly stopLookups: () => void }
 
 interface AgentSourcesDeps extends Pick<AgentSources, 'journal' | 'safeStop' | 'command' | 'stop'> {
   readonly joinStatus: JoinStatus

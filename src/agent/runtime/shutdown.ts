@@ -5,6 +5,7 @@
 import type { AdvisedRejection } from '../../base/advice.js'
 import { describeValue } from '../../base/describe-value.js'
 import type { Millis } from '../../base/machine.js'
+import { withTimeout } from '../../base/timers.js'
 import type { NodeCommand, NodeEvent } from '../../node/node.js'
 import { toProtocolSettings } from '../../gossip/settings.js'
 import type { StopMode } from '../api/sources.js'
@@ -13,9 +14,9 @@ import { OperatorError } from '../failure.js'
 import type { Host } from '../feature.js'
 import { createFatalError, createFencedError } from '../process/fatal.js'
 import { HANDOVER_TIMEOUT_MS } from '../process/stop-timeouts.js'
-import { monotonic } from '../system/clock.js'
-import { deferred, within } from '../system/deferred.js'
-import type { AgentComponents } from './components.js'
+import type { AgentClock } from '../system/clock.js'
+import { deferred } from '../system/deferred.js'
+import type { CoreComponents } from './components.js'
 
 /** How long an ephemeral agent waits to be removed from the ring. */
 const RING_LEAVE_TIMEOUT_MS: Millis = 3000
@@ -23,6 +24,7 @@ const RING_LEAVE_TIMEOUT_MS: Millis = 3000
 const LEAVE_GOSSIP_TIMEOUT_MS: Millis = 1000
 
 export interface ShutdownDeps {
+  readonly clock: AgentClock
   /** Submits a command to the node. Returns the rejection, if any. */
   readonly command: (command: NodeCommand) => AdvisedRejection | undefined
   readonly emit: Host['emit']
@@ -35,7 +37,7 @@ export interface ShutdownDeps {
 
 export class Shutdown {
   isStopping = false
-  private readonly components: AgentComponents
+  private readonly components: CoreComponents
   private readonly deps: ShutdownDeps
   private readonly hasEnded = deferred<undefined>()
   /** Resolves after `stop`, or rejects with the error that stopped the agent. */
@@ -50,7 +52,7 @@ export class Shutdown {
   private handoverDeadline: Millis = Infinity
   private failure: OperatorError | undefined
 
-  constructor(components: AgentComponents, deps: ShutdownDeps) {
+  constructor(components: CoreComponents, deps: ShutdownDeps) {
     this.components = components
     this.deps = deps
   }
@@ -105,7 +107,10 @@ export class Shutdown {
 
   /** Makes clients send new work to other nodes, and resolves once they have had time to do so. */
   async withdraw(): Promise<void> {
-    this.handoverDeadline = Math.min(this.handoverDeadline, monotonic() + HANDOVER_TIMEOUT_MS)
+    this.handoverDeadline = Math.min(
+      this.handoverDeadline,
+      this.deps.clock.now() + HANDOVER_TIMEOUT_MS,
+    )
     for (const state of this.components.features.states) await state.withdraw?.()
   }
 
@@ -119,7 +124,7 @@ export class Shutdown {
     const { api, configuration, features, node } = this.components
     this.deps.onStopping()
     this.deps.emit('agent.stopping', { how })
-    if (how === 'now' || !node.view(monotonic()).started) return
+    if (how === 'now' || !node.view(this.deps.clock.now()).started) return
     await Promise.race([this.withdraw(), this.immediateStop.promise])
     await Promise.race([this.handOver(), this.immediateStop.promise])
     // Finish client requests before peers learn that this node is gone.
@@ -134,7 +139,7 @@ export class Shutdown {
       how === 'leave'
         ? toProtocolSettings(configuration.gossip).leaveTimeout + LEAVE_GOSSIP_TIMEOUT_MS
         : LEAVE_GOSSIP_TIMEOUT_MS
-    await within(Promise.race([this.leftGossip.promise, this.immediateStop.promise]), timeoutMs)
+    await this.waitAtMost(this.leftGossip.promise, timeoutMs)
     const finished = Promise.all(features.states.flatMap((state) => state.finish?.() ?? []))
     await Promise.race([finished, this.immediateStop.promise])
   }
@@ -150,10 +155,12 @@ export class Shutdown {
     const change = { kind: 'leave', hostId: this.components.node.self, force: true } as const
     // Rejected if the node is in no ring, or is its last member.
     if (this.deps.command({ kind: 'intend', change }) !== undefined) return
-    await within(
-      Promise.race([this.decommissioned.promise, this.immediateStop.promise]),
-      RING_LEAVE_TIMEOUT_MS,
-    )
+    await this.waitAtMost(this.decommissioned.promise, RING_LEAVE_TIMEOUT_MS)
+  }
+
+  private waitAtMost(event: Promise<undefined>, timeoutMs: Millis): Promise<undefined> {
+    const ended = Promise.race([event, this.immediateStop.promise])
+    return withTimeout(ended, timeoutMs, this.deps.clock.after)
   }
 
   private async close(how: StopMode): Promise<void> {

@@ -36,11 +36,11 @@ test('a cold start, rolling restarts, a join and a decommission log no warning',
   await cluster.waitForRing(4)
   const change = { kind: 'leave', hostId: world.host('n4').hostId, force: false } as const
   world.sendCommand(world.host('n4'), { kind: 'intend', change })
-  await cluster.waitFor(() => cluster.agent('n1').record?.record.members.length === 3)
+  await cluster.waitFor(() => cluster.agent('n1').node.record?.record.members.length === 3)
   await world.runAsync(70_000)
   expect(joinerLog.events.filter(({ level }) => level === 'warn')).toEqual([])
   expect(names.flatMap((name) => listWarnings(cluster, name))).toEqual([])
-  const { missed } = cluster.agent('n1').assembly.journal.getEventsSince('')
+  const { missed } = cluster.agent('n1').journal.getEventsSince('')
   const downs = missed.filter(({ event }) => event === 'member.down')
   expect(downs.map(({ level }) => level)).toEqual(['warn', 'warn'])
 })
@@ -53,7 +53,7 @@ test.each(['joins', 'replaces it'])(
     const seed = world.host('n1')
     world.sendCommand(seed, { kind: 'drain' })
     await world.runAsync(20_000)
-    const { log } = cluster.start('n5', action === 'joins' ? {} : { replaces: seed.hostId })
+    const { log } = cluster.start('n5', action === 'joins' ? {} : { replace: seed.hostId })
     await world.runAsync(90_000)
     const expected = action === 'joins' ? 'seed.silent' : 'member.removed'
     expect(log.events.map(({ event }) => event)).toContain(expected)
@@ -78,13 +78,14 @@ test('a crash and the ban that follows are warnings, but not for an agent that j
 test('repeated pauses are logged when they begin and when they have ended', async () => {
   const cluster = await AssembledCluster.form(1)
   const { world } = cluster
-  const { log, assembly } = cluster.agent('n1')
+  const agent = cluster.agent('n1')
+  const { log } = agent
   const pause = async (): Promise<void> => {
     world.stall(world.host('n1'), 2500)
     await world.runAsync(5000)
   }
   for (let i = 0; i < 20; i++) await pause()
-  expect(assembly.journal.counts.get('node.stalled')).toBe(20)
+  expect(agent.journal.counts.get('node.stalled')).toBe(20)
   expect([listWarnings(cluster, 'n1'), log.levels]).toEqual([['node.stalled'], []])
   await world.runAsync(300_000)
   expect(log.levels).toEqual(['info'])
@@ -118,7 +119,7 @@ async function freezeRing(absences: readonly Absence[]): Promise<AssembledCluste
     await world.runAsync(1000)
   }
   world.sendCommand(world.host('n1'), { kind: 'intend', change: CHANGE })
-  await cluster.waitFor(() => cluster.agent('n1').assembly.journal.counts.has('ring.frozen'))
+  await cluster.waitFor(() => cluster.agent('n1').journal.counts.has('ring.frozen'))
   return cluster
 }
 
@@ -134,8 +135,8 @@ test.each(
   const cluster = await freezeRing(absences)
   expect(countFrozen(cluster)).toBe(1)
   await cluster.world.runAsync(90_000)
-  const { assembly } = cluster.agent('n1')
-  const { missed } = assembly.journal.getEventsSince('')
+  const agent = cluster.agent('n1')
+  const { missed } = agent.journal.getEventsSince('')
   const emitted = missed.filter(({ level }) => level === 'warn').map(({ event }) => event)
   expect(new Set(listWarnings(cluster, 'n1'))).toEqual(new Set(emitted))
   expect(countFrozen(cluster)).toBe(1)
@@ -173,10 +174,11 @@ test('an ephemeral agent that has abandoned a frozen ring does not warn of it', 
   const { world } = cluster
   for (const name of ['n2', 'n3']) world.crash(world.host(name))
   world.sendCommand(world.host('n1'), { kind: 'intend', change: CHANGE })
-  const { log, assembly } = cluster.agent('n1')
-  await cluster.waitFor(() => assembly.journal.counts.has('ring.frozen'))
+  const agent = cluster.agent('n1')
+  const { log } = agent
+  await cluster.waitFor(() => agent.journal.counts.has('ring.frozen'))
   for (const name of ['n4', 'n5']) cluster.start(name, { ephemeral: true })
-  await cluster.waitFor(() => assembly.journal.counts.has('self.reborn'))
+  await cluster.waitFor(() => agent.journal.counts.has('self.reborn'))
   const warnings = countFrozen(cluster)
   await world.runAsync(70_000)
   expect(countFrozen(cluster)).toBe(warnings)

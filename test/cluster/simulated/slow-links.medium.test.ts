@@ -16,10 +16,10 @@ test('a slow fleet with a paused member replaces fewer connections than it has a
   })
   const { world } = fleet
   const listAgents = () =>
-    world.hosts.flatMap(({ node }) => (node instanceof FleetAgent ? [node] : []))
+    world.hosts.flatMap(({ agent }) => (agent instanceof FleetAgent ? [agent] : []))
   const reporters = new Set<string>()
-  world.onStep = ({ name, node }) => {
-    if (node instanceof FleetAgent && node.assembly.findings.get('tcp.blocked')) reporters.add(name)
+  world.onStep = ({ name, agent }) => {
+    if (agent instanceof FleetAgent && agent.findings.get('tcp.blocked')) reporters.add(name)
   }
   const results = [await startAll(fleet), await createKeyspace(fleet)]
   world.stall(at(world.hosts, 5), 10_000)

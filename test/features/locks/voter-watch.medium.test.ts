@@ -13,18 +13,18 @@ async function formWatchedRing(size: number) {
   const cluster = await AssembledCluster.form(size)
   const { world } = cluster
   const n1 = cluster.agent('n1')
-  await cluster.waitFor(() => n1.record?.record.locks?.voters.length === Math.min(size, 5))
+  await cluster.waitFor(() => n1.node.record?.record.locks?.voters.length === Math.min(size, 5))
   const warnings: VoterShortage[] = []
-  const watch = new VoterWatch(n1.assembly.scope, n1, (shortage) => warnings.push(shortage))
-  n1.assembly.subscribe(() => watch.update())
+  const watch = new VoterWatch(n1.scope, n1.node, (shortage) => warnings.push(shortage))
+  n1.subscribe(() => watch.update())
   const run = (durationMs: number) => world.runAsyncUntil(() => false, durationMs, 1000)
   const stop = async (...names: string[]): Promise<void> => {
     const hosts = names.map((name) => world.host(name))
     for (const host of hosts) world.crash(host)
-    await cluster.waitFor(() => hosts.every(({ hostId }) => !n1.isPresent(hostId)))
+    await cluster.waitFor(() => hosts.every(({ hostId }) => !n1.node.isPresent(hostId)))
   }
   const listWarnings = () => warnings.map((each) => ({ ...each, down: each.down.toSorted() }))
-  return { cluster, run, stop, listWarnings, voters: n1.record?.record.locks?.voters ?? [] }
+  return { cluster, run, stop, listWarnings, voters: n1.node.record?.record.locks?.voters ?? [] }
 }
 
 test('a scale-down warns once when no voter is spare, and again when the majority is lost', async () => {

@@ -1,13 +1,13 @@
 /** A simulated agent as users run it: with the built-in store, and without faults. */
+import type { HostStart } from '../../../simulations/engine/world.js'
 import {
-  DataNode,
-  type DataNodeOptions,
+  DataAgent,
+  type DataAgentOptions,
 } from '../../../simulations/swarm/ring/simulated-parts/data-node.js'
 import { RowStore } from '../../../simulations/swarm/ring/simulated-parts/row-store.js'
-import type { Millis } from '../../../src/base/machine.js'
+import type { VirtualPromises } from '../../../simulations/swarm/ring/simulated-parts/virtual-promises.js'
 import type { Change, Entry, Span } from '../../../src/base/storage.js'
 import { WATERMARK_KEYS_SPAN } from '../../../src/features/kv/core/store/repair-watermarks.js'
-import type { NodeOptions } from '../../../src/node/node-components.js'
 
 /** A disk that counts how often its rows are scanned and written. */
 export class FleetDisk extends RowStore {
@@ -23,10 +23,6 @@ export class FleetDisk extends RowStore {
     if (span !== WATERMARK_KEYS_SPAN) this.scans++
     return super.scan(span)
   }
-}
-
-interface FleetAgentOptions extends Pick<DataNodeOptions, 'startCount' | 'markRunnable'> {
-  readonly disk: FleetDisk
 }
 
 const ignore = (): void => undefined
@@ -50,11 +46,10 @@ const FAULT_FREE = {
   onChunkStreamed: ignore,
   onRangeCleaned: ignore,
   onSend: ignore,
-} satisfies Partial<DataNodeOptions>
+} satisfies Partial<DataAgentOptions>
 
-export class FleetAgent extends DataNode {
-  constructor(options: NodeOptions, { disk, ...process }: FleetAgentOptions, now: Millis) {
-    const random = options.random.fork('data')
-    super(options, { ...FAULT_FREE, ...process, rows: disk, random }, now)
+export class FleetAgent extends DataAgent {
+  constructor(start: HostStart, rows: FleetDisk, promises: VirtualPromises) {
+    super(start, { ...FAULT_FREE, promises, rows, random: start.state.random.fork('data') })
   }
 }

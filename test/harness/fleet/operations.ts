@@ -71,11 +71,9 @@ export async function restart(fleet: SimulatedFleet, host: VirtualHost): Promise
   const { world } = fleet
   const measure = fleet.startMeasuring()
   const requestStop = (): void =>
-    world.drive(host, (_, now) => getAgent(host).requestSafeStop(handleVerdict, now))
-  const handleVerdict = (isApproved: boolean): void => {
-    if (isApproved) world.after(0, () => world.sendCommand(host, { kind: 'drain' }))
-    else world.after(1000, requestStop)
-  }
+    void getAgent(host)
+      .requestSafeStop()
+      .then((isApproved) => isApproved || world.after(1000, requestStop))
   requestStop()
   const hasStopped = await fleet.waitFor(() => !host.hasProcess)
   fleet.start([host])
@@ -96,10 +94,10 @@ export function decommission(
   const measure = fleet.startMeasuring()
   for (const { hostId } of hosts) request(fleet, { kind: 'leave', hostId, force: false })
   const previous = world.onEvent
-  // An agent leaves gossip once it is out of the ring.
+  // A bare node does not leave gossip by itself once it is out of the ring.
   world.onEvent = (entry) => {
     previous(entry)
-    if (entry.event.kind === 'ring.decommissioned')
+    if (entry.event.kind === 'ring.decommissioned' && world.host(entry.by).agent === undefined)
       world.after(0, () => world.sendCommand(world.host(entry.by), { kind: 'leave' }))
   }
   return measure(() => hosts.every((host) => !host.hasProcess) && isSettled(fleet))
@@ -142,7 +140,7 @@ function coordinate(fleet: SimulatedFleet, run: (keyValue: KeyValue) => Promise<
     if (coordinator instanceof StoreClient) throw new Error('a fleet has no external stores')
     void run(coordinator)
   }
-  fleet.world.drive(host, (_, now) => getAgent(host).coordinate(begin, now))
+  getAgent(host).coordinate(begin)
 }
 
 /** The host on which the operator runs all commands. */
@@ -150,7 +148,7 @@ function getOperatorHost({ world }: SimulatedFleet): VirtualHost {
   return at(world.hosts, 1)
 }
 
-function getAgent({ node, name }: VirtualHost): FleetAgent {
-  if (node instanceof FleetAgent) return node
+function getAgent({ agent, name }: VirtualHost): FleetAgent {
+  if (agent instanceof FleetAgent) return agent
   throw new Error(`${name} is not running.`)
 }

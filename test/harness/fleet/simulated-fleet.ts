@@ -8,7 +8,6 @@ import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { World } from '../../../simulations/engine/world.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import type { Millis } from '../../../src/base/machine.js'
-import type { NodeOptions } from '../../../src/node/node-components.js'
 import type { NodeEvent } from '../../../src/node/node.js'
 import { FleetAgent, FleetDisk } from './fleet-agent.js'
 
@@ -79,8 +78,7 @@ export class SimulatedFleet {
       seed: options.seed,
       expect: options.agents,
       ...(options.isBare !== true && {
-        keepsData: true,
-        make: (node, now, host) => this.createAgent(node, now, host),
+        startAgent: (start) => new FleetAgent(start, this.getDisk(start.host), this.promises),
       }),
     })
     if (options.cores !== undefined) this.world.limitCpu(options.cores)
@@ -182,20 +180,6 @@ export class SimulatedFleet {
 
   private isConnected(one: VirtualHost, other: VirtualHost): boolean {
     return !this.isCut || isInLastZone(one) === isInLastZone(other)
-  }
-
-  private createAgent(options: NodeOptions, now: Millis, host: VirtualHost): FleetAgent {
-    const disk = this.getDisk(host)
-    const markRunnable = (): void => this.promises.markRunnable(host.name, () => this.flush(host))
-    return new FleetAgent(options, { disk, startCount: host.startCount, markRunnable }, now)
-  }
-
-  /** Executes the work that an agent's async code has queued, and arms the timers that it has set. */
-  private flush(host: VirtualHost): void {
-    const { node } = host
-    if (node instanceof FleetAgent && node.hasPendingWork)
-      this.world.drive(host, (_, now) => node.flush(now))
-    else this.world.updateTimer(host)
   }
 
   private handleEvent(host: VirtualHost, event: NodeEvent): void {

@@ -49,7 +49,7 @@ test('the agents of a ring scenario that uses the defaults are configured like a
     streamThroughput,
     streamInterDcThroughput,
   } = DEFAULTS
-  expect(ring.agent('n1').assembly.configuration).toMatchObject({
+  expect(ring.agent('n1').configuration).toMatchObject({
     gossip,
     ring: ringSettings,
     lockTtl,

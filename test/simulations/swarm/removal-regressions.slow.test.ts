@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { locateRow } from '../../../simulations/swarm/ring/checkers/data-loss.js'
 import {
-  DataNode,
+  findDataAgent,
   type RowCoordinator,
 } from '../../../simulations/swarm/ring/simulated-parts/data-node.js'
 import { KEYSPACE } from '../../../simulations/swarm/ring/keyspace.js'
@@ -107,9 +107,7 @@ test.each([
       outcomes.push(result.kind === 'ended' ? result.outcome.kind : result.kind)
     }
     for (const key of keys)
-      world.drive(world.host('n4'), (node, now) =>
-        node instanceof DataNode ? node.coordinate((store) => void write(store, key), now) : [],
-      )
+      findDataAgent(world.host('n4'))?.coordinate((store) => void write(store, key))
     await world.runAsync(3000)
     for (const host of listHostsIn(run, 'dc2')) world.crash(host)
     for (const host of away) world.start(host, world.seedsOf(host))

@@ -41,7 +41,7 @@ const DATA_KEY = /\d/
 
 export function measureState(host: VirtualHost, options: MeasureOptions): StateSizes {
   const walk = new StateWalk(options)
-  walk.run(host.node)
+  walk.run(host.agent ?? host.node)
   for (const [field, list] of Object.entries(host.node?.record?.record ?? {}))
     if (Array.isArray(list)) walk.add(`record.${field}`, list.length)
   for (const [key, bytes] of host.disk) {

@@ -92,17 +92,10 @@ export async function reportLoads({ cluster, random }: LifeOperator): Promise<vo
 export async function churnTags(operator: LifeOperator): Promise<void> {
   const { cluster } = operator
   const host = cluster.resident
-  const { node } = host
-  if (!(node instanceof VirtualAgent)) return
-  const publish = (key: string, value: Uint8Array | null): string | undefined => {
-    let rejection: string | undefined
-    cluster.world.drive(host, (_, now) => {
-      node.process.now = now
-      rejection = node.assembly.command({ kind: 'publish', key, value })
-      return node.flush(now)
-    })
-    return rejection
-  }
+  const { agent } = host
+  if (!(agent instanceof VirtualAgent)) return
+  const publish = (key: string, value: Uint8Array | null): string | undefined =>
+    agent.command({ kind: 'publish', key, value })
   const end = cluster.causes.begin('change', host.name)
   for (let i = 0; i < TAGS.count; i++) {
     const key = `${TAG_METADATA_PREFIX}job-${operator.takeNumber()}`.padEnd(TAGS.nameLength, '-')

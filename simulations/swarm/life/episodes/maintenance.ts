@@ -22,7 +22,7 @@ export async function spendWeekend(operator: LifeOperator): Promise<void> {
   const host = random.pick(operator.stoppable)
   // When systemd shuts a host down, its agent drains.
   const how = random.pick(['drain', 'outage', 'leave'] as const)
-  if (how !== 'outage') await operator.awaitStopApproval(host)
+  if (how !== 'outage') await operator.awaitStopApproval(host, how)
   const end = await (how === 'outage' ? operator.fail(host, how) : operator.stop(host, how))
   host.isPoweredOff = true
   if (how !== 'leave') {

@@ -27,7 +27,7 @@ import type { Exemptions } from '../../../checkers/exemptions.js'
 import { getPromisedLevel, GLOBAL_QUORUM_LEVELS } from './quorums.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import { locateRow } from './data-loss.js'
-import type { DataNode } from '../simulated-parts/data-node.js'
+import type { DataAgent } from '../simulated-parts/data-node.js'
 import type { CombinationTracker } from '../drills/combinations.js'
 import type { ClientHistory, CoordinatorInfo, ReadLowerBound } from './history.js'
 import { decodeClientValue, KEYSPACE } from '../keyspace.js'
@@ -70,7 +70,7 @@ export interface ClientCall<R extends ClientRequest = ClientRequest> {
   readonly request: R
   readonly host: VirtualHost
   /** The coordinator's process when the call started. */
-  readonly node: DataNode
+  readonly agent: DataAgent
   readonly startedAt: Millis
 }
 
@@ -199,9 +199,9 @@ export class ClientChecks {
   }
 
   /** Checks that a coordinator that is also a replica has stored a write that it acknowledges. */
-  checkStoredLocally({ request, host, node }: ClientCall, { version }: WrittenOutcome): void {
+  checkStoredLocally({ request, host, agent }: ClientCall, { version }: WrittenOutcome): void {
     const { observer } = this
-    const record = node.record?.record
+    const record = agent.node.record?.record
     if (record === undefined || observer.usesExternalStores) return
     const rowKey = toRowKey(record, request.key)
     if (rowKey === undefined || !isStableReplica(record, rowKey, host)) return
@@ -236,16 +236,17 @@ export class ClientChecks {
    * The datacenter of a coordinator, and the record by which it chooses replicas. An external store
    * may still use a record that its agent no longer has.
    */
-  private describeCoordinator({ host, node }: ClientCall): CoordinatorInfo {
+  private describeCoordinator({ host, agent }: ClientCall): CoordinatorInfo {
     const record =
-      node.servingRecord ??
-      (node.record && this.observer.findAncestor(node.record.record, node.servingEpoch))
+      agent.servingRecord ??
+      (agent.node.record &&
+        this.observer.findAncestor(agent.node.record.record, agent.servingEpoch))
     return { dc: host.dc, record: assertDefined(record, 'the record of a coordinator') }
   }
 
   /** Returns the disks to which the coordinator sends a write of the call's key. */
-  private listReplicaDisks({ node, request }: ClientCall): RowStore[] {
-    const record = node.record?.record
+  private listReplicaDisks({ agent, request }: ClientCall): RowStore[] {
+    const record = agent.node.record?.record
     const sets = (record && locateRow(record, request.key)?.plan.writes) ?? []
     return sets.flatMap(({ members }) => members.map(({ id }) => this.observer.getRowStore(id)))
   }

@@ -2,7 +2,7 @@
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import type { VirtualHost } from '../../../engine/host.js'
-import { DataNode } from '../simulated-parts/data-node.js'
+import { findDataAgent } from '../simulated-parts/data-node.js'
 import type { SnapshotBounds } from './history.js'
 import { decodeClientValue } from '../keyspace.js'
 import { hasReplicaQuorum } from '../simulated-parts/operator-cleanup.js'
@@ -109,9 +109,7 @@ function takeSnapshot(cluster: RingCluster, onTaken: (snapshot: TakenSnapshot) =
     if (rows === undefined) retry()
     else onTaken({ rows, coordinator, bounds })
   }
-  world.drive(coordinator, (node, now) =>
-    node instanceof DataNode ? node.takeSnapshot(onResult, now) : [],
-  )
+  findDataAgent(coordinator)?.takeSnapshot(onResult)
 }
 
 /** The number of hints that the running nodes have yet to deliver. */

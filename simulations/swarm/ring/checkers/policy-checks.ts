@@ -25,7 +25,7 @@ import type { HostId } from '../../../../src/gossip/identity.js'
 import { getPlacement } from '../../../../src/ring/placement.js'
 import { majority } from './quorums.js'
 import type { VirtualHost } from '../../../engine/host.js'
-import { DataNode } from '../simulated-parts/data-node.js'
+import { findDataAgent } from '../simulated-parts/data-node.js'
 import { judgeBalance, type Balance } from './ring-balance.js'
 import type { RingCheckName } from '../ring-counts.js'
 
@@ -90,7 +90,7 @@ export class PolicyChecks {
     if (newest !== undefined && now - this.sampledAt >= SAMPLE_INTERVAL) this.sample(newest, now)
     if (now - (this.auditedAt.get(host) ?? 0) < SAMPLE_INTERVAL) return
     this.auditedAt.set(host, now)
-    const missed = host.node instanceof DataNode ? host.node.auditRulesNow() : undefined
+    const missed = findDataAgent(host)?.auditRulesNow()
     if (missed !== undefined) this.report('rule cache', host, missed)
   }
 

@@ -40,7 +40,7 @@ export async function checkQuietEnd(cluster: RingCluster, operator: RingOperator
   const bounds = computeWaitBounds(world.live.length, cluster.scenario.tokens)
   const listFindings = (codes: readonly string[]): [VirtualHost, Finding<string>][] =>
     world.live.flatMap((host) =>
-      listHostFindings(world, host)
+      listHostFindings(host)
         .filter(({ code }) => codes.includes(code))
         .map((finding): [VirtualHost, Finding<string>] => [host, finding]),
     )

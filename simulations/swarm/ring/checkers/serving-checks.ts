@@ -15,7 +15,7 @@ import {
   findAbandonedReplicas,
   findReplicasSkippedByRollback,
 } from './data-loss.js'
-import { DataNode } from '../simulated-parts/data-node.js'
+import { findDataAgent } from '../simulated-parts/data-node.js'
 import type { IsLost } from './operation-history.js'
 import { QuorumOverlapCheck, type ReplicaStates } from './overlap.js'
 import { decodeClientKey } from './replica-convergence.js'
@@ -133,16 +133,16 @@ export class ServingChecks implements ReplicaStates {
     if (rows !== undefined && (rows.hasLostRows || rows.isCorrupt(key))) return false
     const confirmedEpoch = this.getConfirmedEpoch(hostId)
     if (confirmedEpoch < (this.skippedEpochs.get(hostId) ?? 0)) return false
-    const { node } = host
+    const agent = findDataAgent(host)
     // A node that is down will resume with the latest record it had. This holds even for a stale
     // disk, because the node consults its peers first.
-    if (!(node instanceof DataNode))
+    if (agent === undefined)
       return !this.serveDecisions.isEpochStale(this.records, confirmedEpoch, epoch, key)
     // An external store may have an earlier record than its agent.
-    const isServed = node.isServedByStore(epoch, kind, key)
+    const isServed = agent.isServedByStore(epoch, kind, key)
     if (isServed !== undefined) return isServed
-    if (!node.canServeRows(hostId) || node.record === undefined) return false
-    return this.serveDecisions.serves(node.clusterView.history, hostId, epoch, kind, key)
+    if (!agent.node.canServeRows(hostId) || agent.node.record === undefined) return false
+    return this.serveDecisions.serves(agent.clusterView.history, hostId, epoch, kind, key)
   }
 
   hasSeenVersion(hostId: HostId, key: Uint8Array, version: Uint8Array): boolean {
@@ -173,6 +173,6 @@ export class ServingChecks implements ReplicaStates {
 }
 
 /** An external store may serve by an older record than its agent has. 0 if there is no record. */
-function getServingEpoch({ node }: VirtualHost): number {
-  return node instanceof DataNode ? node.servingEpoch : 0
+function getServingEpoch(host: VirtualHost): number {
+  return findDataAgent(host)?.servingEpoch ?? 0
 }

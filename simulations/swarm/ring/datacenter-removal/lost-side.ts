@@ -9,7 +9,7 @@ import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
 import type { Exemptions } from '../../../checkers/exemptions.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import type { World } from '../../../engine/world.js'
-import { DataNode } from '../simulated-parts/data-node.js'
+import { findDataAgent } from '../simulated-parts/data-node.js'
 import { KEYSPACE } from '../keyspace.js'
 
 /** A node that starts contacts the voters at once. */
@@ -84,14 +84,11 @@ export class LostSide {
 
   private write(host: VirtualHost): void {
     const row = { keyspace: KEYSPACE, key: KEY, value: KEY, seen: MIN_HLC_TIME }
-    this.world.drive(host, (node, now) => {
-      if (!(node instanceof DataNode)) return []
-      return node.coordinate((keyValue) => {
-        void keyValue.put({ ...row, level: 'LOCAL_QUORUM' }, REQUEST_INTERVAL_MS).then((result) => {
-          const isAcknowledged = 'outcome' in result && result.outcome.kind === 'written'
-          if (isAcknowledged) this.handleSuccess(host, 'acknowledges a write')
-        })
-      }, now)
+    findDataAgent(host)?.coordinate((keyValue) => {
+      void keyValue.put({ ...row, level: 'LOCAL_QUORUM' }, REQUEST_INTERVAL_MS).then((result) => {
+        const isAcknowledged = 'outcome' in result && result.outcome.kind === 'written'
+        if (isAcknowledged) this.handleSuccess(host, 'acknowledges a write')
+      })
     })
   }
 }

@@ -1,4 +1,5 @@
 /** Asks a simulated agent for its verdicts, with the arguments that the API passes. */
+import type { StopMode } from '../../../../src/agent/api/sources.js'
 import { assertDefined, at } from '../../../../src/base/assert.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import { listBlockedLinks } from '../../../../src/reports/blocked-links.js'
@@ -8,7 +9,7 @@ import { computeFailureTolerance, findStopObjections } from '../../../../src/rep
 import { diagnose } from '../../../../src/features/doctor/core/doctor.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import type { World } from '../../../engine/world.js'
-import { DataNode, getRecentObservations } from '../simulated-parts/data-node.js'
+import { findDataAgent, getRecentObservations } from '../simulated-parts/data-node.js'
 import type { RingCluster } from '../ring-cluster.js'
 
 /**
@@ -31,19 +32,19 @@ export function seemsSafeToStop(world: World, host: VirtualHost): boolean {
 /**
  * Requests a safe stop of each host.
  * @param gap the time from one request to the next
- * @returns the hosts whose stop was approved
+ * @returns the hosts whose stop was approved, and which have begun to stop
  */
 export async function requestSafeStops(
   cluster: RingCluster,
   hosts: readonly VirtualHost[],
   gap: Millis,
+  how?: StopMode,
 ): Promise<VirtualHost[]> {
   const verdicts = new Map<VirtualHost, boolean>()
   for (const host of hosts) {
-    const onDone = (isApproved: boolean): unknown => verdicts.set(host, isApproved)
-    cluster.world.drive(host, (node, now) =>
-      node instanceof DataNode ? node.requestSafeStop(onDone, now) : [],
-    )
+    void findDataAgent(host)
+      ?.requestSafeStop(how)
+      .then((isApproved) => verdicts.set(host, isApproved))
     await cluster.advance(gap)
   }
   await cluster.waitFor(() => verdicts.size === hosts.length, STOP_REPLY_TIMEOUT_MS, STOP_POLL_MS)
@@ -58,9 +59,10 @@ export async function awaitStopApproval(
   cluster: RingCluster,
   host: VirtualHost,
   timeout: Millis,
+  how?: StopMode,
 ): Promise<boolean> {
   const deadline = cluster.world.now + timeout
-  while ((await requestSafeStops(cluster, [host], 0)).length === 0) {
+  while ((await requestSafeStops(cluster, [host], 0, how)).length === 0) {
     if (cluster.world.now > deadline) return false
     await cluster.advance(STOP_RETRY_MS)
   }

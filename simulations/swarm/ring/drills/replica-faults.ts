@@ -7,7 +7,7 @@ import { WatermarkMap } from '../../../../src/features/kv/core/store/repair-wate
 import { majority } from '../checkers/quorums.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import { locateRow } from '../checkers/data-loss.js'
-import { DataNode } from '../simulated-parts/data-node.js'
+import { findDataAgent } from '../simulated-parts/data-node.js'
 import type { RingCluster } from '../ring-cluster.js'
 import type { ReplicaFault } from './combinations.js'
 import { findKeyPerRange, type Probes } from './probes.js'
@@ -73,9 +73,7 @@ export async function imposeFault(fault: ReplicaFault, site: FaultSite): Promise
     case 'store down':
     case 'store changed':
       rows.storeOutage = fault === 'store down' ? 'down' : 'rejected'
-      cluster.world.drive(subject, (node, now) =>
-        node instanceof DataNode ? node.stopStore(now) : [],
-      )
+      findDataAgent(subject)?.stopStore()
       return () => (rows.storeOutage = undefined)
   }
 }

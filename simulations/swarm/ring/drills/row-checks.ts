@@ -2,7 +2,7 @@
 import type { Millis } from '../../../../src/base/machine.js'
 import { decodeVersionMillis } from '../../../../src/features/kv/core/version.js'
 import type { VirtualHost } from '../../../engine/host.js'
-import { DataNode } from '../simulated-parts/data-node.js'
+import { findDataAgent } from '../simulated-parts/data-node.js'
 import { listLackingReplicas } from '../checkers/lost-log-checks.js'
 import type { RingCluster } from '../ring-cluster.js'
 import { getRepairStatus } from './agent-verdicts.js'
@@ -76,7 +76,7 @@ function findMissingWrite(
  * start. Unless it is marked, it must also have those at LOCAL_QUORUM in any datacenter.
  */
 export async function checkSnapshotAt(cluster: RingCluster, host: VirtualHost): Promise<void> {
-  const { world, checks } = cluster
+  const { checks } = cluster
   const { history, newest: record } = checks
   if (record === undefined || checks.usesExternalStores) return
   // The bound of a read at EACH_QUORUM covers the global quorum and those of all datacenters.
@@ -88,19 +88,16 @@ export async function checkSnapshotAt(cluster: RingCluster, host: VirtualHost): 
   const allBounds = listBounds('EACH_QUORUM')
   let hasEnded = false
   checks.combinations.record('snapshot')
-  world.drive(host, (node, now) => {
-    if (!(node instanceof DataNode)) return []
-    return node.takeSnapshot((rows) => {
-      hasEnded = true
-      checks.count(rows === undefined ? 'snapshots refused' : 'snapshots')
-      if (rows === undefined) return
-      if (rows.isMarked) checks.count('snapshots marked')
-      for (const [key, bound] of rows.isMarked ? globalBounds : allBounds) {
-        const violation = history.checkRead(key, bound, rows.versions.get(key) ?? null)
-        if (violation !== undefined)
-          checks.reportViolation('snapshot', host, `${violation}, in a snapshot`)
-      }
-    }, now)
+  findDataAgent(host)?.takeSnapshot((rows) => {
+    hasEnded = true
+    checks.count(rows === undefined ? 'snapshots refused' : 'snapshots')
+    if (rows === undefined) return
+    if (rows.isMarked) checks.count('snapshots marked')
+    for (const [key, bound] of rows.isMarked ? globalBounds : allBounds) {
+      const violation = history.checkRead(key, bound, rows.versions.get(key) ?? null)
+      if (violation !== undefined)
+        checks.reportViolation('snapshot', host, `${violation}, in a snapshot`)
+    }
   })
   await cluster.waitFor(() => hasEnded, SNAPSHOT_WAIT_MS)
 }

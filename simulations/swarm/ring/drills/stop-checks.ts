@@ -124,7 +124,7 @@ export async function checkSafeStops(
   hosts: readonly VirtualHost[],
   options: ProbeOptions = {},
 ): Promise<void> {
-  const { world, checks } = cluster
+  const { checks } = cluster
   // The stop of a replica is the better test.
   const owners = hosts.filter(({ isTieBreaker }) => !isTieBreaker)
   const preferred = owners.length > 0 ? owners : hosts
@@ -137,7 +137,6 @@ export async function checkSafeStops(
     if (cluster.blockedDataLink.length > 0)
       checks.count('stops refused for a blocked link', refused)
     else if (approved.length > 0) checks.count('stops refused beside another', refused)
-    for (const host of approved) world.sendCommand(host, { kind: 'drain' })
     await cluster.advance(1000)
     return approved
   }

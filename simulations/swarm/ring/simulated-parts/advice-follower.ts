@@ -116,9 +116,9 @@ function applyManualFixes(world: World): void {
   }
 }
 
-function isRejectedReplacement({ node, replaces }: VirtualHost): boolean {
-  if (replaces === '' || !(node instanceof VirtualAgent)) return false
-  return node.assembly.findings.get('node.outside') !== undefined
+function isRejectedReplacement({ agent, replaces }: VirtualHost): boolean {
+  if (replaces === '' || !(agent instanceof VirtualAgent)) return false
+  return agent.findings.get('node.outside') !== undefined
 }
 
 /**

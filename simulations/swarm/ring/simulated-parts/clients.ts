@@ -28,7 +28,7 @@ import {
   type ClientWrite,
   type TrackedOperation,
 } from '../checkers/client-checks.js'
-import { DataNode, type RowCoordinator } from './data-node.js'
+import { findDataAgent, type RowCoordinator } from './data-node.js'
 import { KEYSPACE } from '../keyspace.js'
 import type { ObservedPut } from './observed-data-plane.js'
 import { StoreClient } from './store-client.js'
@@ -337,12 +337,13 @@ export class SimulatedClients {
     host: VirtualHost | undefined,
     wanted: R,
   ): ClientCall<R> | undefined {
-    if (!(host?.node instanceof DataNode)) return undefined
+    const agent = host && findDataAgent(host)
+    if (host === undefined || agent === undefined) return undefined
     // The store library has one consistency level, and no fencing tokens.
     const request = this.observer.usesExternalStores
       ? { ...wanted, level: 'QUORUM', fence: undefined }
       : wanted
-    return { request, host, node: host.node, startedAt: this.world.now }
+    return { request, host, agent, startedAt: this.world.now }
   }
 
   /** The session stays busy until the operation ends or `CLIENT_TIMEOUT_MS` elapses. */
@@ -351,7 +352,6 @@ export class SimulatedClients {
     call: ClientCall,
     operate: (coordinator: RowCoordinator) => Promise<RowOperationOutcome | undefined>,
   ): void {
-    const { host, node } = call
     const operationNumber = ++session.operationNumber
     this.busySessions.add(session)
     this.operations.add(call)
@@ -368,9 +368,7 @@ export class SimulatedClients {
       release()
       if (outcome !== undefined) this.checks.countOutcome(outcome)
     }
-    this.world.drive(host, (_, now) =>
-      node.coordinate((coordinator) => void operate(coordinator).then(onDone), now),
-    )
+    call.agent.coordinate((coordinator) => void operate(coordinator).then(onDone))
   }
 }
 

@@ -5,7 +5,7 @@
  */
 import type { Feature, FeatureState } from '../../../../src/agent/feature.js'
 import { DEFAULT_LOCK_TTL_MS } from '../../../../src/cluster/lock-durations.js'
-import type { Address, Channel, Effect, Millis } from '../../../../src/base/machine.js'
+import type { Millis } from '../../../../src/base/machine.js'
 import type { Entry } from '../../../../src/base/storage.js'
 import type { RingRecord } from '../../../../src/cluster/record/record.js'
 import { ExternalDataPlane } from '../../../../src/features/kv/agent/external-data-plane.js'
@@ -15,10 +15,10 @@ import { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
 import type { Repairer, RepairTimes } from '../../../../src/features/kv/core/repair/repairer.js'
 import type { KeyValue } from '../../../../src/features/kv/core/requests/key-value.js'
 import type { WatermarkMap } from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import type { NodeOptions } from '../../../../src/node/node-components.js'
-import type { Node, NodeEvent } from '../../../../src/node/node.js'
+import type { Node } from '../../../../src/node/node.js'
 import type { RecentObservations } from '../../../../src/reports/availability.js'
-import { isDataFrame } from './frames.js'
+import type { VirtualHost } from '../../../engine/host.js'
+import type { HostStart } from '../../../engine/world.js'
 import { scheduleRepairRounds } from './repair-rounds.js'
 import { RowObserver, type RowObserverDeps } from './row-observer.js'
 import { collectSnapshotRows, type SnapshotRows } from './snapshot-rows.js'
@@ -30,10 +30,8 @@ import { openVirtualDisk, type VirtualDiskDeps } from './virtual-row-disk.js'
 /** What clients send their operations to: the built-in store or an external one. */
 export type RowCoordinator = KeyValue | StoreClient
 
-type Effects = readonly Effect<NodeEvent>[]
-
-/** The options of a `DataNode`, in addition to those of its node. */
-export interface DataNodeOptions
+/** The options of a `DataAgent`. */
+export interface DataAgentOptions
   extends
     VirtualAgentOptions,
     Omit<VirtualDiskDeps, 'process' | 'count' | 'isOpen'>,
@@ -47,10 +45,6 @@ export interface DataNodeOptions
     Pick<StoreRoutesDeps, 'failureInterval' | 'claimChecks' | 'versions'> | undefined
   /** Called when an RPC to another node is abandoned too early. */
   readonly onPrematureFailure: (what: string) => void
-  /** Called for each message that the node sends. */
-  readonly onSend: (bytes: Uint8Array) => void
-  /** Whether the data plane's messages from this address are lost, while gossip's arrive. */
-  readonly isDataLinkBlocked: (from: Address) => boolean
 }
 
 /** Returns what an agent passes to the checks of stability. */
@@ -62,34 +56,33 @@ export function getRecentObservations(node: Node, now: Millis): RecentObservatio
   }
 }
 
-export class DataNode extends VirtualAgent {
+/** Returns the agent that runs on a host, if any. */
+export function findDataAgent({ agent }: VirtualHost): DataAgent | undefined {
+  return agent instanceof DataAgent ? agent : undefined
+}
+
+export class DataAgent extends VirtualAgent {
   /** The checkers' view. The data plane has its own. */
   readonly clusterView: ClusterView
   /** Undefined until the disk is open, and with an external store. */
   embedded: EmbeddedDataPlane | undefined
   storeRoutes: SimulatedStoreRoutes | undefined
-  private readonly dataOptions: DataNodeOptions
+  private readonly dataOptions: DataAgentOptions
   private readonly started: Promise<void>
 
-  constructor(options: NodeOptions, dataOptions: DataNodeOptions, now: Millis) {
+  constructor(start: HostStart, dataOptions: DataAgentOptions) {
     const { externalStore } = dataOptions
-    const keepsData = options.ephemeral !== true
+    const keepsData = dataOptions.configuration?.ephemeral !== true
     const configuration = {
       ...dataOptions.configuration,
       kv: keepsData && externalStore === undefined,
       externalData: keepsData && externalStore !== undefined,
     }
-    super({ ...options, keepsData }, { ...dataOptions, configuration }, now)
+    super(start, { ...dataOptions, configuration })
     this.dataOptions = dataOptions
-    this.clusterView = new ClusterView(this, options.hostId, options.dc)
+    this.clusterView = new ClusterView(this.node, start.state.hostId, start.settings.dc)
     this.process.rpc.onPrematureFailure = dataOptions.onPrematureFailure
     this.started = this.startAgent(keepsData ? this.createRowFeatures() : [])
-  }
-
-  override receive(from: Address, bytes: Uint8Array, via: Channel, now: Millis): Effects {
-    const isLost =
-      via === 'stream' && isDataFrame(bytes) && this.dataOptions.isDataLinkBlocked(from)
-    return isLost ? [] : super.receive(from, bytes, via, now)
   }
 
   /**
@@ -97,13 +90,15 @@ export class DataNode extends VirtualAgent {
    * is skipped: it counts itself as down, and must not act on that.
    */
   auditRulesNow(): string | undefined {
-    return this.isPresent(this.self) ? this.auditRules(this.process.now) : undefined
+    return this.node.isPresent(this.node.self)
+      ? this.node.auditRules(this.machine.lastStepAt)
+      : undefined
   }
 
   /** The ring record used to serve rows. An external store may lag behind its node. */
   get servingRecord(): RingRecord | undefined {
     const { servingEpoch, clusterView } = this
-    if (servingEpoch === clusterView.epoch) return this.record?.record
+    if (servingEpoch === clusterView.epoch) return this.node.record?.record
     return clusterView.history.findLast(({ epoch }) => epoch === servingEpoch)
   }
 
@@ -115,28 +110,26 @@ export class DataNode extends VirtualAgent {
   /** Whether the external store would serve a request; undefined if none is serving. */
   isServedByStore(epoch: number, kind: 'read' | 'write', key: Uint8Array): boolean | undefined {
     const store = this.dataOptions.rows.runningStore?.store
-    return store?.servingEpoch === undefined ? undefined : store.serves(this.self, epoch, kind, key)
+    return store?.servingEpoch === undefined
+      ? undefined
+      : store.serves(this.node.self, epoch, kind, key)
   }
 
   /** Starts a client operation with this node as coordinator, unless its store has exited. */
-  coordinate(begin: (coordinator: RowCoordinator) => void, now: Millis): Effects {
+  coordinate(begin: (coordinator: RowCoordinator) => void): void {
     const { runningStore } = this.dataOptions.rows
-    this.process.now = now
     if (runningStore !== undefined) begin(runningStore.client)
     this.whenOpen(({ services }) => begin(services.keyValue))
-    return []
   }
 
   /**
    * Takes a snapshot of the cluster.
    * @param onDone receives the snapshot; not called if an external store holds the rows
    */
-  takeSnapshot(onDone: (saved: SnapshotRows) => void, now: Millis): Effects {
-    this.process.now = now
-    const record = this.record?.record
+  takeSnapshot(onDone: (saved: SnapshotRows) => void): void {
+    const record = this.node.record?.record
     if (record !== undefined)
       this.whenOpen(({ services }) => collectSnapshotRows(services.snapshots, record).then(onDone))
-    return []
   }
 
   /**
@@ -149,19 +142,14 @@ export class DataNode extends VirtualAgent {
     return this.embedded !== undefined
   }
 
-  /** Ends the process of the external store, if there is one. */
-  stopStore(now: Millis): Effects {
-    this.process.now = now
-    this.storeRoutes?.stopStore()
-    this.process.markRunnable()
-    return []
+  /** Fails all RPCs in flight. */
+  failPendingCalls(): void {
+    this.call(() => this.process.rpc.failPendingCalls())
   }
 
-  protected override finishStep(last: Effects): Effects {
-    const effects = super.finishStep(last)
-    for (const effect of effects)
-      if (effect.kind === 'stream') this.dataOptions.onSend(effect.bytes)
-    return effects
+  /** Ends the process of the external store, if there is one. */
+  stopStore(): void {
+    this.call(() => this.storeRoutes?.stopStore())
   }
 
   private createRowFeatures(): Feature[] {
@@ -175,8 +163,8 @@ export class DataNode extends VirtualAgent {
     const { dataOptions, process } = this
     const { rows, repairTimes } = dataOptions
     const isOpen = (): boolean => this.embedded !== undefined
-    const plane = await EmbeddedDataPlane.open(this.assembly, {
-      openRpc: () => observer.observeRpc(createNodePlatform(this.assembly).openRpc()),
+    const plane = await EmbeddedDataPlane.open(this, {
+      openRpc: () => observer.observeRpc(createNodePlatform(this).openRpc()),
       openDisk: (listeners) => openVirtualDisk({ ...dataOptions, process, isOpen }, listeners),
       getFreeBytes: () => Promise.resolve(rows.freeBytes),
       lossMarker: observer.createLossMarker(),
@@ -189,11 +177,11 @@ export class DataNode extends VirtualAgent {
     return plane.state
   }
 
-  private openExternal(store: NonNullable<DataNodeOptions['externalStore']>): FeatureState {
-    const { dataOptions, process, assembly } = this
+  private openExternal(store: NonNullable<DataAgentOptions['externalStore']>): FeatureState {
+    const { dataOptions, process } = this
     const { rows, repairTimes } = dataOptions
-    const plane = new ExternalDataPlane(assembly, {
-      ...createNodePlatform(assembly),
+    const plane = new ExternalDataPlane(this, {
+      ...createNodePlatform(this),
       identityFile: {
         stored: rows.storeIdentity,
         write: (identity) => Promise.resolve(void (rows.storeIdentity = identity)),
@@ -206,8 +194,8 @@ export class DataNode extends VirtualAgent {
         ...dataOptions,
         ...store,
         process,
-        cluster: this,
-        assembly,
+        cluster: this.node,
+        assembly: this,
         plane,
       })
     }

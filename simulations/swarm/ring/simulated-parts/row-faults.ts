@@ -6,7 +6,7 @@ import type { Millis } from '../../../../src/base/machine.js'
 import type { HostId } from '../../../../src/gossip/identity.js'
 import { TIMESTAMP_BOUND_KEY } from '../../../../src/features/kv/core/store/latest-timestamp.js'
 import type { World } from '../../../engine/world.js'
-import { DataNode } from './data-node.js'
+import { findDataAgent } from './data-node.js'
 import type { RowStore } from './row-store.js'
 
 export type RowFault =
@@ -82,8 +82,7 @@ export function applyRowFault(world: World, stores: RowFaultTarget, action: RowF
       for (const name of action.nodes)
         for (const entry of getStore(name).listRestampedRows(action.oneIn, action.by)) {
           stores.onRowRestamped(entry.key, entry.value)
-          const { node } = world.host(name)
-          if (!(node instanceof DataNode && node.applyReplicaWrite(entry))) {
+          if (findDataAgent(world.host(name))?.applyReplicaWrite(entry) !== true) {
             getStore(name).merge(entry)
             // A store holds no timestamp above its stored upper bound. Deleting the bound makes it
             // rescan all rows, as on a disk from an older release.

@@ -85,8 +85,8 @@ export class RowObserver implements RowInstruments, FeatureState {
     this.agent = agent
     this.deps = deps
     this.onRowsMissing = deps.onRowsMissing
-    deps.rows.missedWrites.handleRestart(agent)
-    agent.assembly.subscribe((event) => {
+    deps.rows.missedWrites.handleRestart(agent.node)
+    agent.subscribe((event) => {
       if (isEvent(event, 'ring.streamed')) this.recordStreamingDone(event.details.move)
     })
     agent.process.rpc.onChunk = (method, body, { position, bytes }) => {
@@ -101,7 +101,7 @@ export class RowObserver implements RowInstruments, FeatureState {
   watch({ deps: { hints }, services: { repairReplica } }: EmbeddedDataPlane): void {
     this.deps.rows.missedWrites.hints = hints
     let counted = 0
-    this.agent.assembly.scope.every(COUNTER_POLL_MS, () => {
+    this.agent.scope.every(COUNTER_POLL_MS, () => {
       this.deps.count('tombstones purged', repairReplica.purgedTombstones - counted)
       counted = repairReplica.purgedTombstones
     })
@@ -152,7 +152,7 @@ export class RowObserver implements RowInstruments, FeatureState {
 
   createStore(...args: ConstructorParameters<typeof VersionedStore>): VersionedStore {
     const store = new ObservedStore(...args)
-    const { self } = this.agent
+    const { self } = this.agent.node
     store.trackClientWrite = (result) => this.deps.rows.missedWrites.trackWrite(self, result)
     return store
   }
@@ -202,7 +202,7 @@ export class RowObserver implements RowInstruments, FeatureState {
     const { rows, onRangeCleaned } = this.deps
     let record: RingRecord | undefined
     const isAllowed = await store.remove(entries, () => {
-      record = this.agent.record?.record
+      record = this.agent.node.record?.record
       return mayRemove()
     })
     const deleted = isAllowed ? rows.recordHandover(entries) : []

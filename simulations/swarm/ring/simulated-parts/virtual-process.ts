@@ -15,8 +15,6 @@ export class VirtualProcess {
   readonly rpc: VirtualRpc
   /** The timers, which are discarded when the host crashes. */
   readonly timers = new TimerQueue()
-  /** The time of the current step. */
-  now: Millis
   /** The wall clock's reading, less `now`. */
   wallOffset: Millis = 0
   /**
@@ -24,6 +22,7 @@ export class VirtualProcess {
    * `flush`.
    */
   readonly markRunnable: () => void
+  private readonly readClock: () => Millis
   /** Actions deferred until the next `flush`; bounded by what one step causes. */
   private pending: StepAction[] = []
 
@@ -31,11 +30,11 @@ export class VirtualProcess {
    * @param firstRpcId the first RPC ID. IDs must not be reused after a restart, because a response
    *   to the previous process may still arrive.
    */
-  constructor(firstRpcId: number, now: Millis, markRunnable: () => void) {
-    this.now = now
+  constructor(firstRpcId: number, readClock: () => Millis, markRunnable: () => void) {
+    this.readClock = readClock
     this.markRunnable = markRunnable
     this.time = {
-      now: () => this.now,
+      now: readClock,
       wall: () => Math.floor(this.now + this.wallOffset),
       sleep: (delay, stop) =>
         new Promise<void>((resolve) => {
@@ -51,6 +50,11 @@ export class VirtualProcess {
       after: (delay, action) => this.after(delay, action),
     }
     this.rpc = new VirtualRpc(this.time, firstRpcId, (to, bytes) => this.send(to, bytes))
+  }
+
+  /** The reading of the host's monotonic clock. */
+  get now(): Millis {
+    return this.readClock()
   }
 
   /** Defers an action to the node's next step. */

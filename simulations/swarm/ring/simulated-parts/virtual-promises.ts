@@ -4,9 +4,6 @@
  * deterministic for a given seed.
  */
 import { nextTick } from 'node:process'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { World } from '../../../engine/world.js'
-import { VirtualAgent } from './virtual-agent.js'
 
 export class VirtualPromises {
   /** One per host, in the order of their steps; bounded by the hosts. */
@@ -40,12 +37,4 @@ export class VirtualPromises {
       for (const { flush } of all) flush()
     }
   }
-}
-
-/** Executes the work that an agent's async code has queued, and arms the timers that it has set. */
-export function flushAgent(world: World, host: VirtualHost): void {
-  const { node } = host
-  if (node instanceof VirtualAgent && node.hasPendingWork)
-    world.drive(host, (_, now) => node.flush(now))
-  else world.updateTimer(host)
 }

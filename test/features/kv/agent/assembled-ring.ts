@@ -5,8 +5,8 @@ import { RingCluster } from '../../../../simulations/swarm/ring/ring-cluster.js'
 import type { RingScenario } from '../../../../simulations/swarm/ring/ring-scenario.js'
 import { setUpRing } from '../../../../simulations/swarm/ring/ring-setup.js'
 import {
-  DataNode,
-  type DataNodeOptions,
+  DataAgent,
+  type DataAgentOptions,
 } from '../../../../simulations/swarm/ring/simulated-parts/data-node.js'
 import type { RowStore } from '../../../../simulations/swarm/ring/simulated-parts/row-store.js'
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
@@ -43,7 +43,7 @@ export class AssembledRing extends RingCluster {
 
   static async start(
     overrides: Partial<RingScenario> = {},
-    agentOptions: Partial<DataNodeOptions> = {},
+    agentOptions: Partial<DataAgentOptions> = {},
   ): Promise<AssembledRing> {
     const ring = new AssembledRing({ ...SCENARIO, ...overrides }, 1, () => agentOptions)
     await setUpRing(ring)
@@ -54,9 +54,9 @@ export class AssembledRing extends RingCluster {
     return this.world.host(name)
   }
 
-  agent(name: string): DataNode {
-    const { node } = this.host(name)
-    if (node instanceof DataNode) return node
+  agent(name: string): DataAgent {
+    const { agent } = this.host(name)
+    if (agent instanceof DataAgent) return agent
     throw new Error(`${name} is not running`)
   }
 
@@ -71,15 +71,10 @@ export class AssembledRing extends RingCluster {
     this.startHost(this.host(name))
   }
 
-  /** Runs an action in a step of an agent's process, as a request to its API does. */
-  call(name: string, action: (agent: DataNode) => unknown): void {
+  /** Runs an action in an agent's process, as a request to its API does. */
+  call(name: string, action: (agent: DataAgent) => unknown): void {
     const agent = this.agent(name)
-    this.world.drive(this.host(name), (_, now) => {
-      agent.process.now = now
-      action(agent)
-      agent.process.markRunnable()
-      return agent.flush(now)
-    })
+    agent.call(() => action(agent))
   }
 
   /** Sends a request through n1, and returns whether it succeeded. */
@@ -90,8 +85,8 @@ export class AssembledRing extends RingCluster {
 
   /** Returns an entry of the metadata that an agent gossips. */
   metadata(name: string, key: string): Uint8Array | undefined {
-    const agent = this.agent(name)
-    return agent.getMemberMetadata(agent.self, key)
+    const { node } = this.agent(name)
+    return node.getMemberMetadata(node.self, key)
   }
 
   text(name: string, key: string): string | undefined {

@@ -12,7 +12,7 @@ afterEach(() => void jest.restoreAllMocks())
 
 /** Waits until repair has covered the present for all rows of n2. */
 async function awaitRepair(ring: AssembledRing): Promise<void> {
-  const now = ring.agent('n2').time(ring.world.now)
+  const now = ring.agent('n2').node.time(ring.world.now)
   const { repairer } = assertDefined(ring.agent('n2').embedded, 'an open data plane').services
   await ring.until(() => (repairer.progress[0]?.upTo ?? 0) > now)
 }
@@ -98,7 +98,7 @@ test('the advice for a damaged disk names the current address of a member that h
   const ring = await AssembledRing.start()
   const address = '10.9.9.9:7946'
   ring.restart('n1', () => ring.world.move(ring.host('n1'), address))
-  await ring.until(() => ring.agent('n2').addressOf(ring.host('n1').hostId) === address)
+  await ring.until(() => ring.agent('n2').node.addressOf(ring.host('n1').hostId) === address)
   const say = jest.spyOn(discardingLog, 'say')
   const { deps } = assertDefined(ring.agent('n2').embedded, 'an open data plane')
   ring.call('n2', () => deps.health.onWriteResult(new StorageError('damaged', 'bad block', '')))

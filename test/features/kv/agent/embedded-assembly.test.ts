@@ -36,7 +36,7 @@ function listMissingReplicas(ring: AssembledRing): string[] {
 async function startWithMissedWrite(): Promise<AssembledRing> {
   const ring = await AssembledRing.start()
   ring.world.crash(ring.host('n2'))
-  await ring.until(() => !ring.agent('n1').isPresent(ring.host('n2').hostId))
+  await ring.until(() => !ring.agent('n1').node.isPresent(ring.host('n2').hostId))
   expect(await ring.request('write', 'cart', 'ONE')).toBe(true)
   return ring
 }
@@ -80,7 +80,7 @@ test('a stop flushes the hints, and records that none was lost', async () => {
   const { disk } = getPlane(ring, 'n1').deps
   const close = jest.spyOn(disk, 'close')
   let isClosed = false
-  ring.call('n1', ({ assembly }) => assembly.storageScope.close().then(() => (isClosed = true)))
+  ring.call('n1', (agent) => agent.storageScope.close().then(() => (isClosed = true)))
   await ring.until(() => isClosed)
   expect(ring.disk('n1').missedWrites.stored.stopped).toBe(true)
   expect(close).toHaveBeenCalledTimes(1)
@@ -161,7 +161,7 @@ test('a disk with little space is reported, and streaming to it waits', async ()
   const { freeBytes } = disk
   disk.freeBytes = 0
   const streamed = jest.fn()
-  ring.agent('n3').assembly.subscribe(({ event }) => event === 'ring.streamed' && streamed())
+  ring.agent('n3').subscribe(({ event }) => event === 'ring.streamed' && streamed())
   await ring.until(() => ring.metadata('n3', STREAMING_METADATA_KEY) !== undefined)
   await ring.until(() => ring.finding('n3', 'disk.low') !== undefined)
   expect(disk.measure()).toBe(0)

@@ -116,7 +116,7 @@ test('background repair catches up a store that has missed a write', async () =>
 
 test('the other agents take part in repair, so that its watermark passes the present', async () => {
   const ring = await AssembledRing.start(EXTERNAL)
-  const now = ring.agent('n1').time(ring.world.now)
+  const now = ring.agent('n1').node.time(ring.world.now)
   const { key } = assertDefined(
     ring.checks.newest && locateRow(ring.checks.newest, 'cart'),
     'a row',
@@ -186,7 +186,7 @@ test('the streaming progress of a store is published', async () => {
   const ring = await AssembledRing.start(EXTERNAL)
   await ring.request('write', 'cart', 'QUORUM')
   ring.startHost(ring.host('n3'))
-  ring.agent('n3').assembly.subscribe(({ event }) => {
+  ring.agent('n3').subscribe(({ event }) => {
     if (event === 'ring.copy') ring.disk('n3').diskFullFaults = 1
   })
   await ring.until(() => ring.metadata('n3', STREAMING_METADATA_KEY) !== undefined)
@@ -199,7 +199,7 @@ test('a stop ends repair and closes the connections', async () => {
   const close = jest.spyOn(ring.agent('n1').process.rpc, 'close')
   const countRounds = (): number => getPlane(ring, 'n1').repairer.counts.rounds
   await ring.until(() => countRounds() > 0)
-  ring.call('n1', ({ assembly }) => assembly.storageScope.close())
+  ring.call('n1', (agent) => agent.storageScope.close())
   await ring.advance(5000)
   const rounds = countRounds()
   await ring.advance(10_000)

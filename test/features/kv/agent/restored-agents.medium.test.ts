@@ -29,7 +29,8 @@ const ROW = {
 /** Longer than the grace period of a cleanup, and the reports after it. */
 const CLEANUP_MS = 25_000
 
-const getRecord = (ring: AssembledRing) => assertDefined(ring.agent('n1').record, 'a ring').record
+const getRecord = (ring: AssembledRing) =>
+  assertDefined(ring.agent('n1').node.record, 'a ring').record
 const listLabels = (ring: AssembledRing) => getRecord(ring).keyspaces.map(getKeyspaceLabel)
 const listHolders = (ring: AssembledRing, label: string): string[] =>
   NODES.filter((name) => ring.disk(name).listKeyspace(label).length > 0)
