@@ -4,7 +4,11 @@
  */
 export const ASSEMBLIES = [
   {
-    files: ['src/agent/assembly.ts', 'src/agent/runtime/node-storage.ts'],
+    files: [
+      'src/agent/assembly.ts',
+      'src/agent/local-node.ts',
+      'src/agent/runtime/node-storage.ts',
+    ],
     tests: ['test/agent/assembly.test.ts'],
   },
   {

@@ -70,9 +70,22 @@ async function checkWaitsEnd(cluster: RingCluster, bounds: WaitBounds): Promise<
   // A slow engine may not confirm a stop in time.
   if (cluster.scenario.engine?.perRow !== undefined) return
   const host = Random.from(seed).fork('last stop').pick(cluster.members)
-  if (await awaitStopApproval(cluster, host, bounds.stop)) checks.count('safe stops')
+  if (await awaitStopApproval(cluster, host, bounds.stop))
+    await restartAfterStop(cluster, host, bounds)
   else if (cluster.isSound())
     checks.reportViolation('waits', host, 'may not stop, although all other members are sound')
+}
+
+async function restartAfterStop(
+  cluster: RingCluster,
+  host: VirtualHost,
+  bounds: WaitBounds,
+): Promise<void> {
+  cluster.checks.count('safe stops')
+  if (await cluster.waitFor(() => !host.hasProcess, bounds.stop)) {
+    cluster.startHost(host)
+    await cluster.waitFor(() => cluster.isSound() && cluster.isServing, bounds.settling)
+  } else cluster.checks.reportViolation('waits', host, 'does not end after its stop was approved')
 }
 
 /** Jumps over the minutes for which incidents count, if the ring is idle soon. */
