@@ -30,7 +30,7 @@ export interface ChannelsFacade {
 }
 
 interface ChannelsState extends FeatureState {
-  readonly facade: ChannelsFacade
+  readonly facade?: ChannelsFacade
   /** Returns the RPC between application instances. */
   getRpc(): ApplicationRpc
 }

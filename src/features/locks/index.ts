@@ -52,7 +52,7 @@ export interface LocksFacade {
 }
 
 interface LocksState extends FeatureState {
-  readonly facade: LocksFacade
+  readonly facade?: LocksFacade
   readonly locks: AgentLocks
   /** The address on which the API listens. */
   readonly api: string

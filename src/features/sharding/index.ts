@@ -23,7 +23,7 @@ export interface ShardingFacade {
 }
 
 interface ShardingState extends FeatureState {
-  readonly facade: ShardingFacade
+  readonly facade?: ShardingFacade
   /** The shard groups that this agent's application takes part in. */
   getGroups(): SharedGroups['joinedGroups']
 }

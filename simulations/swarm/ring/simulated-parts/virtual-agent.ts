@@ -20,6 +20,7 @@ import {
   type CoreComponents,
 } from '../../../../src/agent/runtime/components.js'
 import { Scope } from '../../../../src/agent/system/scope.js'
+import { assertDefined } from '../../../../src/base/assert.js'
 import type { Address } from '../../../../src/base/machine.js'
 import type { Rpc } from '../../../../src/base/rpc.js'
 import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
@@ -186,9 +187,9 @@ export type ApplicationAgent = LocksFacade & Pick<ChannelsFacade, 'channel'> & S
 /** Call once the agent has started. Its members must be used within the agent's `call`. */
 export function getApplicationAgent({ features }: VirtualAgent): ApplicationAgent {
   return {
-    ...features.get(locks).facade,
-    ...features.get(channels).facade,
-    ...features.get(sharding).facade,
+    ...assertDefined(features.get(locks).facade, 'the members for locks'),
+    ...assertDefined(features.get(channels).facade, 'the members for channels'),
+    ...assertDefined(features.get(sharding).facade, 'the members for sharding'),
   }
 }
 
