@@ -386,7 +386,6 @@ export abstract class AgentAssembly<
       listSeeds: () => this.surroundings.listSeeds(),
       areSeedsResolved: () => this.surroundings.areSeedsResolved(),
       isStopping: () => this.isStopping,
-      getUptimeMs: () => this.clock.now() - this.startedAt,
       getReplicaState: () => this.replicaState,
       isStalled: () => this.dataPlane?.isStalled === true,
     })

@@ -27,6 +27,8 @@ export function redactStoreAddress(address: string): string {
 interface Replica {
   /** The liveness of the agent. */
   readonly liveness: 'up' | 'suspect' | 'down'
+  /** Whether the reporting agent is still searching for that agent. */
+  readonly unknown?: boolean | undefined
   readonly store?: StoreStatus | undefined
 }
 
@@ -36,6 +38,7 @@ export function isStoreDown({ liveness, store }: Replica): boolean {
 }
 
 /** A replica is up only if both its agent and its store are. */
-export function getReplicaLiveness(replica: Replica): Replica['liveness'] {
+export function getReplicaLiveness(replica: Replica): Replica['liveness'] | 'unknown' {
+  if (replica.unknown) return 'unknown'
   return isStoreDown(replica) ? 'down' : replica.liveness
 }

@@ -545,7 +545,15 @@ const finding = v.looseObject({
 })
 
 const doctor = v.looseObject({
-  well: described(v.boolean(), 'Whether no finding is critical.'),
+  well: described(
+    v.boolean(),
+    'Whether no finding is critical, and no quorum depends on an `unknown` node.',
+  ),
+  unknown: described(
+    v.optional(v.array(v.string())),
+    'Set while this agent has just started, and does not know the state of these nodes. ' +
+      'It then has no findings about the ring, and `mayFail` does not count on them.',
+  ),
   impact: described(
     v.optional(v.string()),
     'What the most important findings mean for users. Empty if there are none.',
@@ -561,7 +569,7 @@ const doctor = v.looseObject({
         unavailable: described(count, 'Those that have no quorum.'),
       }),
     ),
-    'The ranges of all keyspaces. Null without keyspaces.',
+    'The ranges of all keyspaces. Null without keyspaces, or while a node is `unknown`.',
   ),
   findings: described(v.array(finding), 'The problems that this agent sees.'),
   mayFail: described(

@@ -87,6 +87,10 @@ const nodeServices = described(
 const node = v.looseObject({
   ...locatedNodeFields,
   liveness,
+  unknown: described(
+    v.optional(v.literal(true)),
+    'Set if this agent has just started, and has not heard from the node. `liveness` is then `down`.',
+  ),
   state,
   ...incarnationFields,
   phi,

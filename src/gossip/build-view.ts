@@ -15,6 +15,7 @@ import type { MonitoredPeers } from './probes/monitored-peers.js'
 import type { LocalHealth } from './probes/local-health.js'
 import type { OverloadDetector } from './probes/overload.js'
 import type { RttEstimator } from './probes/round-trip.js'
+import type { AwaitedMembers } from './table/awaited-members.js'
 import type { ClusterClock } from './table/cluster-clock.js'
 import type { PastInstances } from './table/past-instances.js'
 import type { RejectedMembers } from './table/rejected-members.js'
@@ -36,6 +37,7 @@ const RECENT_CHANGE_MS: Millis = 10_000
 
 interface ViewDeps {
   readonly members: MemberTable
+  readonly awaited: AwaitedMembers
   readonly localMember: LocalMember
   readonly antiEntropy: AntiEntropy
   readonly transitions: { readonly changedAt: Millis }
@@ -72,6 +74,7 @@ export function buildGossipView(
   }
   views.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
   const fullTable = deps.fullTables.find(now)
+  const search = deps.awaited.viewSearch(now)
   return {
     cluster,
     self: members.identity(SELF).hostId,
@@ -80,6 +83,8 @@ export function buildGossipView(
     digest: members.digest,
     differing: antiEntropy.listDifferingMembers().map((index) => members.identity(index).hostId),
     hasRecentChange: now - deps.transitions.changedAt < RECENT_CHANGE_MS,
+    ...(search && { search }),
+    ...(seeds.includesOthers && views.length === 1 && { isUnjoined: true }),
     health: health.score,
     phiThreshold,
     toleratedSilence: deps.suspicions.tolerance(SELF, now),

@@ -101,6 +101,16 @@ export interface GossipView {
    * @internal
    */
   readonly hasRecentChange?: boolean
+  /**
+   * Set while this node searches for its peers after its start. See `table/awaited-members.ts`.
+   * @internal
+   */
+  readonly search?: PeerSearchView
+  /**
+   * Set if this node has seeds other than itself, but knows no other member.
+   * @internal
+   */
+  readonly isUnjoined?: true
   /** Local health score, 0..8. */
   readonly health: number
   /** The phi at which this node marks a suspect down. */
@@ -115,6 +125,12 @@ export interface GossipView {
   /** Set if this node's member table is full, or that of a peer which therefore rejects it. */
   readonly fullTable?: FullTableView
   readonly counters: Readonly<Record<string, number>>
+}
+
+/** @internal */
+export interface PeerSearchView {
+  /** The members that this node has seen go away. Any other absent member is unknown. */
+  readonly lost: readonly HostId[]
 }
 
 /** A member table that has reached its limit. */

@@ -107,6 +107,7 @@ export function createComponents(
     clusterIdentity: gossip.clusterIdentity,
     highWaterMarks,
     localHealth: gossip.health,
+    peerSearch: gossip.awaited,
     random: random.fork('chain'),
   }
   const locks = {

@@ -78,6 +78,14 @@ export abstract class NodeQueries {
     )
   }
 
+  /**
+   * Whether this node is still searching for its peers after its start.
+   * @internal
+   */
+  isSearchingForPeers(now: MonotonicMillis): boolean {
+    return this.gossip.awaited.isSearching(now)
+  }
+
   /** Returns the wall time in epoch milliseconds, by the clocks of most members. */
   time(now: MonotonicMillis): WallMillis {
     return this.gossip.time(now)

@@ -24,6 +24,7 @@ import { findImpairedReplicas } from './replica-state.js'
 import type { RingView } from './ring-view.js'
 import { listMemberServices, type ServiceInstance } from './service-metadata.js'
 import { findMemberStore } from './store-metadata.js'
+import { findUnknownMembers, isYetToJoin } from './unknown-members.js'
 
 /** One agent or ring member. The API returns these fields as JSON. */
 export interface NodeDescription {
@@ -33,6 +34,8 @@ export interface NodeDescription {
   readonly dc: string
   readonly rack: string
   readonly liveness: Liveness
+  /** Set if this agent has just started, and has not heard from the node. `liveness` is then `down`. */
+  readonly unknown?: true | undefined
   readonly state: NodeState
   readonly generation: number
   readonly incarnation: number
@@ -133,10 +136,13 @@ export function listNodeStatuses(
     })),
   ]
   all.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
+  const unknown = findUnknownMembers(record, view)
+  const isJoining = isYetToJoin(view, record, awaitsRecord)
   return all.map((member) => {
     const node = createNodeStatus(member, record)
+    if (unknown.has(node.hostId)) return { ...node, unknown: true }
     // Without a record every node counts as normal, but this one has yet to join a ring that exists.
-    return awaitsRecord && node.hostId === view.self ? { ...node, state: 'joining' } : node
+    return isJoining && node.hostId === view.self ? { ...node, state: 'joining' } : node
   })
 }
 

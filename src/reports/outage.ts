@@ -39,6 +39,7 @@ import { REPLICA_RULES, type ReplicaState } from './replica-state.js'
 import type { RingView } from './ring-view.js'
 import { addClusterFlags } from './start-flags.js'
 import { adviseRestartOrReplace, findQueuedReplacement } from './restart-advice.js'
+import { findUnknownMembers } from './unknown-members.js'
 
 export interface Outage extends ImpairedMembers {
   /** Members that are down, including those that this agent has not seen since it started. */
@@ -60,11 +61,13 @@ export interface Outage extends ImpairedMembers {
 }
 
 /**
- * Returns the recovery steps for members that are down. Empty if none is down or there is no ring.
+ * Returns the recovery steps for members that are down. Empty if none is down, there is no ring,
+ * or a member is unknown.
  */
 export function adviseOnDownMembers(view: GossipView, ring: RingView): readonly AdvisedStep[] {
   const record = ring.current?.record
-  return record === undefined ? [] : addClusterFlags(assessOutage(record, view, ring).steps, view)
+  if (record === undefined || findUnknownMembers(record, view).size > 0) return []
+  return addClusterFlags(assessOutage(record, view, ring).steps, view)
 }
 
 export function assessOutage(record: RingRecord, view: GossipView, ring: RingView): Outage {

@@ -26,13 +26,20 @@ import type { BalanceReport } from './balance.js'
 import { listNodeStatuses, type NodeDescription } from './cluster-description.js'
 import { resolveKnownRing, type KnownRing } from './known-ring.js'
 import type { RingView } from './ring-view.js'
-import { listJoiningNodes, listRingWaits, listChangesInFlight, type Waiting } from './waiting.js'
+import { isYetToJoin } from './unknown-members.js'
+import {
+  listUnknownMembers,
+  listJoiningNodes,
+  listRingWaits,
+  listChangesInFlight,
+  type Waiting,
+} from './waiting.js'
 
 /** One node as `murmur status` shows it. */
 export interface NodeStatus extends NodeDescription {
   /**
    * Fraction of the ring, 0..1: the ranges of the node's own tokens or, for a keyspace, all ranges
-   * that it replicates. Null if its tokens are not known.
+   * that it replicates. Null if its tokens are not known, or this agent has yet to join.
    */
   readonly owns: number | null
   /**
@@ -59,7 +66,7 @@ export interface ClusterStatus {
   /**
    * Whether the cluster has converged: the live members have the same ring record and have learned
    * of the latest arrival or departure, no member is suspected, no change is pending, and no agent is
-   * waiting to join the ring.
+   * waiting to join the ring or searching for its members.
    */
   readonly settled: boolean
   readonly waitingFor: readonly Waiting[]
@@ -86,8 +93,10 @@ export function createClusterStatus(
   const view = withoutGossipOnly(gossipView)
   const current = ring?.current ?? undefined
   const waitingFor = view.members.flatMap((member) => listGossipWaits(view, member))
-  if (ring !== undefined && current !== undefined)
-    waitingFor.push(...listRingWaits(view, ring, current))
+  if (ring !== undefined && current !== undefined) {
+    const unknown = listUnknownMembers(view, current.record)
+    waitingFor.push(...(unknown.length > 0 ? unknown : listRingWaits(view, ring, current)))
+  }
   // Add these generic reasons only if there is no more specific one.
   if (ring !== undefined && waitingFor.length === 0)
     waitingFor.push(...listJoiningNodes(view, ring))
@@ -139,7 +148,13 @@ export function describeNodes(
   const effective = keyspace ? shares : getCommonShares(ring, replications)
   // Before there is a record, a member without a share is one whose tokens have not arrived.
   const missingShare = current === undefined ? null : 0
-  const nodes = listNodeStatuses(view, record, awaitsRecord).map((node) => ({
+  const described = listNodeStatuses(view, record, awaitsRecord)
+  // The provisional ring says nothing about the ring that this agent is going to join.
+  if (isYetToJoin(view, record, awaitsRecord)) {
+    const nodes = described.map((node) => ({ ...node, owns: null, ownership: null }))
+    return { nodes, ownershipBasis: basis }
+  }
+  const nodes = described.map((node) => ({
     ...node,
     owns: owns.get(node.hostId) ?? missingShare,
     ...(effective !== undefined && {

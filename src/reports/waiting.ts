@@ -18,6 +18,7 @@ import {
 } from '../cluster/record/record.js'
 import type { RingView } from './ring-view.js'
 import { listBlockedChanges } from './blocked-changes.js'
+import { findUnknownMembers, isYetToJoin } from './unknown-members.js'
 
 /** A node that a change waits for. */
 export interface Waiting {
@@ -61,6 +62,13 @@ export function listRingWaits(
   ]
 }
 
+/** Lists the members that this agent is still searching for. */
+export function listUnknownMembers(view: GossipView, record: RingRecord): Waiting[] {
+  return [...findUnknownMembers(record, view)].map((hostId) => {
+    return { name: getNodeName(record, hostId), hostId, for: 'to respond' }
+  })
+}
+
 /** Names the first change, and counts the others: `the join of n4 and 2 more changes`. */
 function describeChanges(
   changes: readonly { readonly id: string }[],
@@ -82,9 +90,11 @@ function describeChanges(
  * until it has made its request, and an operator who took that for convergence would replace the
  * next host's disk too early.
  */
-export function listJoiningNodes({ self, members }: GossipView, ring: RingView): Waiting[] {
+export function listJoiningNodes(view: GossipView, ring: RingView): Waiting[] {
+  const { self, members } = view
   const record = ring.current?.record
-  if (record === undefined && !ring.peers.some(({ present, epoch }) => present && epoch > 0))
+  const hasPeerWithRing = ring.peers.some(({ present, epoch }) => present && epoch > 0)
+  if (record === undefined && !isYetToJoin(view, record, hasPeerWithRing || ring.awaitsRecord))
     return []
   const isJoining = (hostId: HostId): boolean => {
     if (record === undefined) return hostId === self

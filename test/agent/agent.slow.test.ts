@@ -229,7 +229,8 @@ test('both sides report a seed from another cluster, and the clusters do not mer
     ],
   })
   await until(() => received.includes('cluster.foreign a'))
-  expect(seesExactlyUp(blue, 'a') && seesExactlyUp(green, 'b')).toBe(true)
+  expect(seesExactlyUp(blue, 'a')).toBe(true)
+  expect(green.node.status(green.now()).nodes).toMatchObject([{ name: 'b', state: 'joining' }])
 })
 
 test('silent and unresolvable seeds are retried and listed as readiness reasons', async () => {

@@ -227,6 +227,11 @@ describe.each(SEEDS)('in the cluster of seed %i', (seed) => {
   })
 
   test('plan has the shares of status, from the agent and from the JSON of ring', async () => {
+    if (cluster.ring.awaitsRecord === true) {
+      // An agent that has yet to join knows no shares.
+      expect(present.filter(({ owns, ownership }) => (owns ?? ownership) !== null)).toEqual([])
+      return
+    }
     const expected = owners.map(({ name, dc, rack, owns, ownership }) => ({
       ...{ name, dc, rack },
       primary: expect.closeTo(owns ?? NaN, 9),

@@ -142,6 +142,7 @@ function restartConsensus(record: EncodedRecord, changeRequests: readonly Change
     restored,
     highWaterMarks,
     localHealth: { multiplier: 1 },
+    peerSearch: { isUnknown: () => false },
     random: Random.from(1),
   }
   const consensus = new RingConsensus(options, outbox, createPeers())

@@ -97,7 +97,7 @@ function createVoter(
     acceptor,
     proposer,
     validator,
-    staleDiskCheck: { hasWaitedForVoters: true },
+    peerSearch: { isUnknown: () => false },
     random: Random.from(1),
   }
   return { ...deps, proposals: new Proposals(hostIdFor('n1'), deps, settings, 200) }

@@ -2,7 +2,6 @@
  * The definition of readiness, for `/readyz`, `murmur health`, the health file and the metric
  * `murmur_ready`. An external store can cause only a warning, because it may wait for its agent.
  */
-import type { Millis } from '../../base/machine.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import { describeUnresponsiveSeed } from '../../reports/findings/ring-findings.js'
 import type { ReplicaState } from '../../reports/replica-state.js'
@@ -40,19 +39,13 @@ export interface ReadinessInputs {
   readonly hasRing: boolean
   /** The number of members of this node's ring, or 0 if it is a member of none. */
   readonly ringSize: number
-  readonly uptimeMs: Millis
+  readonly isSearchingForPeers: boolean
   readonly isInLockGrace: boolean
   /** Whether it fetches its first ring record, replaces a member, or is an ephemeral non-member. */
   readonly isTakingItsPlace: boolean
   /** Undefined if the node is no replica: it has no data plane, or no share of a ring. */
   readonly replicaState: ReplicaState | undefined
 }
-
-/**
- * How long a restarted member looks for a peer before it is ready without one. In a rolling
- * restart, the next node must not stop before this one has found the others.
- */
-export const PEER_SEARCH_MS: Millis = 5000
 
 interface NodeState {
   readonly ready: boolean
@@ -125,8 +118,9 @@ function listReplicaWarnings(state: ReplicaState | undefined): readonly NotReady
   return code === undefined ? [] : when(true, code)
 }
 
-function needsPeer({ ringSize, uptimeMs }: ReadinessInputs): boolean {
-  return ringSize === 0 || (ringSize > 1 && uptimeMs < PEER_SEARCH_MS)
+/** In a rolling restart, the next node must not stop before this one has found the others. */
+function needsPeer({ ringSize, isSearchingForPeers }: ReadinessInputs): boolean {
+  return ringSize === 0 || (ringSize > 1 && isSearchingForPeers)
 }
 
 function when(applies: boolean, code: keyof typeof MESSAGES): readonly NotReadyReason[] {

@@ -2,7 +2,6 @@
  * How far an agent has come in joining its cluster: the promise `joined`, its readiness, and the
  * reasons why it is not in a ring.
  */
-import type { Millis } from '../../base/machine.js'
 import { RING_METADATA_KEY } from '../../base/metadata-keys.js'
 import { toSentence } from '../../base/sentence.js'
 import type { Node } from '../../node/node.js'
@@ -39,7 +38,6 @@ export interface JoinStatusDeps {
   readonly listSeeds: () => readonly Pick<SeedState, 'seed' | 'addresses' | 'problem'>[]
   readonly areSeedsResolved: () => boolean
   readonly isStopping: () => boolean
-  readonly getUptimeMs: () => Millis
   /** Returns undefined if this node is no replica. */
   readonly getReplicaState: () => ReplicaState | undefined
   /** Whether the disk of the rows hangs, which decides readiness in any state. */
@@ -96,7 +94,7 @@ export class JoinStatus {
       seedProblems: this.listSeedProblems(),
       hasRing: record !== undefined,
       ringSize: isMember ? record.members.length : 0,
-      uptimeMs: this.deps.getUptimeMs(),
+      isSearchingForPeers: node.isSearchingForPeers(this.deps.clock.now()),
       isInLockGrace: node.isInLockGrace(this.deps.clock.now()),
       isTakingItsPlace: this.isJoining || node.isTakingOver,
       replicaState: replicaState && (this.deps.isStalled() ? 'stalled' : replicaState),

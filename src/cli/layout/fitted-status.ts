@@ -86,14 +86,14 @@ function formatWorstNodesFirst(
 /** A sort key that puts the nodes that need attention first. */
 export function attentionRank(node: NodeStatus): number {
   const liveness = getReplicaLiveness(node)
-  return liveness === 'down' ? 0 : liveness === 'suspect' ? 1 : node.state !== 'normal' ? 2 : 3
+  return liveness === 'down' ? 0 : liveness !== 'up' ? 1 : node.state !== 'normal' ? 2 : 3
 }
 
 /** For example `3 down, 90 up`. */
 function formatLivenessCounts(nodes: readonly NodeStatus[]): string {
   const count = (liveness: string): number =>
     nodes.filter((node) => getReplicaLiveness(node) === liveness).length
-  return ['down', 'suspect', 'up']
+  return ['down', 'suspect', 'unknown', 'up']
     .filter((liveness) => count(liveness) > 0)
     .map((liveness) => `${count(liveness)} ${liveness}`)
     .join(', ')

@@ -103,7 +103,7 @@ function listTokenRows(nodes: readonly RingNode[]): TokenRow[] {
 function formatNodeCells(node: RingNode): string[] {
   const { rack, liveness, state, load } = node
   const share = formatShare(getShownShare(node), 2)
-  return [rack, STATUS[liveness], STATES[state], formatLoad(load), share]
+  return [rack, node.unknown ? '?' : STATUS[liveness], STATES[state], formatLoad(load), share]
 }
 
 function formatFixedRow(widest: number, texts: readonly (string | undefined)[]): string {

@@ -55,7 +55,7 @@ const STATE_LETTERS: Record<Exclude<NodeState, 'left'>, string> = {
   moving: 'M',
 }
 
-/** nodetool shows U, D or `?`. A suspected node is shown as `?`. */
+/** nodetool shows U, D or `?`. A suspected or unknown node is shown as `?`. */
 const LIVENESS_LETTERS = { up: 'U', suspect: '?', down: 'D' } as const
 
 const LEGEND = ['Status=Up/Down', '|/ State=Normal/Leaving/Joining/Moving']
@@ -93,6 +93,7 @@ export function formatNodetoolStatus(
       store: _store,
       weight: _weight,
       ownership: _ownership,
+      unknown: _unknown,
       ...node
     }): NodeStatus => {
       const host = splitAddress(node.address)?.host ?? node.address
@@ -203,9 +204,10 @@ export function formatTags(tags: Readonly<Record<string, string>>): string {
 /** `UN`, `DN`, `?N`, `UJ` ... */
 export function formatStateLetters({
   liveness,
+  unknown,
   state,
-}: Pick<NodeStatus, 'liveness' | 'state'>): string {
-  return `${LIVENESS_LETTERS[liveness]}${state === 'left' ? 'L' : STATE_LETTERS[state]}`
+}: Pick<NodeStatus, 'liveness' | 'unknown' | 'state'>): string {
+  return `${unknown ? '?' : LIVENESS_LETTERS[liveness]}${state === 'left' ? 'L' : STATE_LETTERS[state]}`
 }
 
 /** Bytes as Cassandra writes them: `101.12 KiB`, at most two decimals, `?` where unknown. */
@@ -266,7 +268,7 @@ function hasStoreDown(node: NodeStatus): boolean {
 }
 
 function isDown(node: NodeStatus): boolean {
-  return node.liveness === 'down' && node.state !== 'left'
+  return node.liveness === 'down' && !node.unknown && node.state !== 'left'
 }
 
 function formatNodeGroup(

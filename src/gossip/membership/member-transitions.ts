@@ -392,7 +392,7 @@ export class MemberTransitions {
   }
 
   private onJoined(index: MemberIndex, now: Millis): void {
-    this.deps.awaited.handleReturn(this.members.identity(index).hostId, now)
+    this.deps.awaited.handleArrival(this.members.identity(index), now)
     this.deps.probeOrder.add(index)
     this.deps.monitoredPeers.handleMemberChange(index, now)
     this.deps.viewDebouncer.onJoined(this.members.identity(index), now)
@@ -408,6 +408,7 @@ export class MemberTransitions {
 
   /** Called when a member went down, left or was banned. */
   private onNoLongerPresent(index: MemberIndex, now: Millis): void {
+    this.deps.awaited.handleLoss(this.members.identity(index).hostId, now)
     this.deps.monitoredPeers.handleMemberChange(index, now)
     this.deps.clocks.handleMemberGone(this.members.identity(index).hostId)
     this.deps.viewDebouncer.onGone(this.members.identity(index), this.members.state(index), now)

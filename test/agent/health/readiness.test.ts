@@ -1,11 +1,7 @@
 /** Checks the definition of readiness for every combination of its inputs. */
 import { isDeepStrictEqual } from 'node:util'
 import { expect, test } from '@jest/globals'
-import {
-  computeReadiness,
-  PEER_SEARCH_MS,
-  type ReadinessInputs,
-} from '../../../src/agent/health/readiness.js'
+import { computeReadiness, type ReadinessInputs } from '../../../src/agent/health/readiness.js'
 import { REPLICA_STATES } from '../../../src/reports/replica-state.js'
 
 const VALUES: { readonly [Name in keyof ReadinessInputs]: readonly ReadinessInputs[Name][] } = {
@@ -18,7 +14,7 @@ const VALUES: { readonly [Name in keyof ReadinessInputs]: readonly ReadinessInpu
   seedProblems: [[], [{ code: 'seed.silent', message: 'A seed is silent.' }]],
   hasRing: [true, false],
   ringSize: [0, 1, 3],
-  uptimeMs: [PEER_SEARCH_MS - 1, PEER_SEARCH_MS],
+  isSearchingForPeers: [true, false],
   isInLockGrace: [false, true],
   isTakingItsPlace: [false, true],
   replicaState: [undefined, ...REPLICA_STATES],
@@ -41,7 +37,7 @@ const NOT_READY: readonly (readonly [string, (node: ReadinessInputs) => boolean]
   ['node.banned', (node) => node.banned !== undefined],
   ['node.outside', (node) => node.rejected !== undefined],
   ['seed.silent', (node) => isAlone(node) && node.ringSize === 0],
-  ['seed.silent', (node) => isAlone(node) && node.ringSize > 1 && node.uptimeMs < PEER_SEARCH_MS],
+  ['seed.silent', (node) => isAlone(node) && node.ringSize > 1 && node.isSearchingForPeers],
   ['locks.quiet', (node) => node.isInLockGrace],
   ['ring.joining', (node) => node.isTakingItsPlace],
   ['rows.stalled', (node) => node.replicaState === 'stalled'],
@@ -79,7 +75,7 @@ test('the problem of an external store is a warning, and leaves readiness as it 
 })
 
 test('after the search for peers, the readiness of a ring member does not depend on them', () => {
-  const members = ALL_INPUTS.filter((node) => node.ringSize > 0 && node.uptimeMs >= PEER_SEARCH_MS)
+  const members = ALL_INPUTS.filter((node) => node.ringSize > 0 && !node.isSearchingForPeers)
   const dependsOnPeers = (node: ReadinessInputs): boolean => {
     const withPeers = {
       ...node,

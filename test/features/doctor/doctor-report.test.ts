@@ -1,4 +1,4 @@
-/** Tests the advice that the doctor's report takes from the agent's own configuration. */
+/** Tests what the doctor's report takes from the agent's own configuration and state. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -45,6 +45,16 @@ test('an agent with a tokens file advises it for every new agent', async () => {
     ['--kv', '--tokens-file', path],
     ['--tokens-file', path],
   ])
+})
+
+test('an agent that is still looking for its ring has no finding, and is not well', async () => {
+  const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0' }
+  agent = await runAgent(configurationOf({ ...addresses, name: 'n1', dataDir: join(base, 'data') }))
+  if (!(agent instanceof RunningAgent)) throw new TypeError('expected an agent in this process')
+  const { sources } = agent
+  const view = { ...sources.view(), search: { lost: [] }, isUnjoined: true } as const
+  const report = createDoctorReport({ ...sources, view: () => view })
+  expect(report).toMatchObject({ well: false, unknown: ['n1'], findings: [] })
 })
 
 test('an agent without a tokens file advises none', async () => {

@@ -133,17 +133,7 @@ export class WarningCheck {
     const causes = recent.filter(
       (cause) => blamed.length === 0 || blamed.some((name) => affects(cause, name)),
     )
-    return isTrue && causes.length > 0 ? causes : this.excuseStart(host, rule)
-  }
-
-  private excuseStart(host: VirtualHost, { seenFrom }: WarningRule): Cause[] {
-    if (seenFrom === undefined) return []
-    const starts = this.causes
-      .listRecent(['start'], this.bounds.spread)
-      .filter(({ nodes }) => nodes.includes(host.name))
-    if (starts.length > 0)
-      this.checks.exemptions.allow('an agent that has just started has heard from no other')
-    return starts
+    return isTrue && causes.length > 0 ? causes : []
   }
 }
 

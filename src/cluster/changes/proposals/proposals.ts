@@ -19,6 +19,7 @@ import { NEVER, type Millis } from '../../../base/machine.js'
 import type { Random } from '../../../base/random.js'
 import { getBackoffFactor } from '../../../base/timers.js'
 import type { HostId } from '../../../gossip/identity.js'
+import type { AwaitedMembers } from '../../../gossip/table/awaited-members.js'
 import { getJoiningNode, type ChangeRequest } from '../../change-request.js'
 import { findCostlyJoins } from '../../plan/batches.js'
 import { canImproveVoters } from '../../plan/plan.js'
@@ -44,7 +45,6 @@ import { RequestSelector, withoutBlocked, type PlannerAcks } from './request-sel
 import type { ChangeRequests } from '../requests/requests.js'
 import { findAutoRemovalToRollBack } from '../rules/auto-replace.js'
 import type { RingAcceptor } from '../paxos/ring-acceptor.js'
-import type { StaleDiskCheck } from '../stale-disks/stale-disk-check.js'
 import type { RingDeps } from '../state/ring-deps.js'
 import type { RingProposer } from '../paxos/ring-proposer.js'
 import { type Proposal, type LostBallot } from '../paxos/ring-proposer.js'
@@ -59,7 +59,7 @@ import {
 interface ProposalsDeps extends RingDeps {
   readonly requests: ChangeRequests
   readonly acceptor: Pick<RingAcceptor, 'hasAccepted'>
-  readonly staleDiskCheck: Pick<StaleDiskCheck, 'hasWaitedForVoters'>
+  readonly peerSearch: Pick<AwaitedMembers, 'isUnknown'>
   readonly proposer: RingProposer
   readonly validator: ProposalValidator
   readonly random: Random
@@ -519,13 +519,17 @@ export class Proposals {
   }
 
   /** The ring is frozen from when a change lacks a majority of the voters until they are back. */
-  private updateQuorumState({ current: { record }, pending }: UnplannedState): void {
+  private updateQuorumState({ current: { record }, pending, now }: UnplannedState): void {
     if (!this.quorumLost && pending.length === 0 && !hasMovesInFlight(record)) return
-    // A node that has just started has not seen the voters yet.
-    if (!this.deps.staleDiskCheck.hasWaitedForVoters) return
     const { present, needed } = getQuorumStatus(record, this.self, this.deps.peers)
     const isQuorumLost = present.length < needed
     if (isQuorumLost === this.quorumLost) return
+    const mayBeUp = ({ hostId }: { readonly hostId: HostId }): boolean =>
+      present.includes(hostId) || this.deps.peerSearch.isUnknown(hostId, now)
+    if (isQuorumLost && getRingVoters(record).filter(mayBeUp).length >= needed) {
+      this.dueAt = this.recheckAt
+      return
+    }
     this.quorumLost = isQuorumLost
     const { epoch } = record
     this.deps.outbox.emit(

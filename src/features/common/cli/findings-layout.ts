@@ -5,7 +5,7 @@ import { summarizeImpact } from '../core/diagnosis/impact.js'
 import { describeFailures } from '../core/diagnosis/single-failures.js'
 import { wrapParagraph } from '../../../cli/terminal/clip.js'
 import { formatSteps, type TextFormat } from '../../../cli/layout/advice.js'
-import { formatTolerance } from './headline.js'
+import { formatTolerance, formatUnknownNodes } from './headline.js'
 
 type Finding = DoctorResponse['findings'][number]
 
@@ -15,6 +15,15 @@ export function formatDoctorReport(
   url: string,
   format: TextFormat,
 ): string[] {
+  if (doctor.unknown) {
+    const problems = formatProblems(doctor.findings, url, format)
+    const note = `${formatUnknownNodes(doctor.unknown)} Ask again in a few seconds.`
+    return [
+      ...problems,
+      ...(problems.length > 0 ? [''] : []),
+      ...wrapParagraph(note, format.columns),
+    ]
+  }
   if (doctor.findings.length === 0) {
     // They are shown only for a healthy cluster, where they do not distract from a problem.
     const risks = describeFailures(doctor.singleFailures ?? [])

@@ -12,6 +12,7 @@ import {
   type MessageText,
 } from '../../../base/message.js'
 import type { DoctorResponse, MovesResponse } from '../../../client/change-schemas.js'
+import { formatNameList } from '../../../cli/layout/names.js'
 import { withVerb } from '../../../reports/findings/definition.js'
 import { summarizeImpact } from '../core/diagnosis/impact.js'
 import { getStepMessages } from '../../../client/received-advice.js'
@@ -37,7 +38,7 @@ export interface Headline {
  * @param moves the range movements: a node that is being replaced need not be started again
  */
 export function createHeadline(
-  { findings }: DoctorResponse,
+  { findings, unknown }: DoctorResponse,
   { moves }: Pick<MovesResponse, 'moves'>,
   style?: MessageStyle,
 ): Headline {
@@ -46,7 +47,7 @@ export function createHeadline(
   const first = datacenter ?? findings.find(({ grave }) => grave) ?? down[0] ?? findings[0]
   if (first === undefined)
     return {
-      cause: 'No problems found.',
+      cause: unknown ? formatUnknownNodes(unknown) : 'No problems found.',
       impact: '',
       steps: [],
       advice: '',
@@ -78,9 +79,13 @@ function findReplacement(name: string, moves: MovesResponse['moves']): string | 
     ?.by
 }
 
-/** How many more node failures the cluster tolerates; '' without a ring. */
-export function formatTolerance({ mayFail, needed }: DoctorResponse): string {
-  if (mayFail === null) return ''
+export function formatUnknownNodes(names: readonly string[]): string {
+  return `This agent has just started, and does not know the state of ${formatNameList(names)} yet.`
+}
+
+/** How many more node failures the cluster tolerates; '' without a ring, or if that is unknown. */
+export function formatTolerance({ mayFail, needed, unknown }: DoctorResponse): string {
+  if (mayFail === null || unknown) return ''
   if (mayFail === 0) return 'The cluster cannot tolerate another node failure.'
   const failures = formatCount(mayFail, 'more node failure')
   // Services, locks and range movements can depend on a node although data and the ring do not.
@@ -97,9 +102,10 @@ export function formatToleranceWithHint(doctor: DoctorResponse, size: number): M
 
 /** Which nodes must not be stopped now. @param up the number of running nodes */
 export function formatRestartSafety(
-  { mayFail, needed, findings }: DoctorResponse,
+  { mayFail, needed, findings, unknown }: DoctorResponse,
   up: number,
 ): MessageText {
+  if (unknown) return 'Do not stop any node yet.'
   const [first] = needed
   if (mayFail === null || (first === undefined && up === 1)) return ''
   if (first === undefined)

@@ -1,7 +1,7 @@
 /**
  * Builds the response of `GET /v1/doctor`. Its field names are frozen: `well` means that no finding
- * is critical (`grave`), `mayFail` is the number of further node failures that the ring tolerates,
- * and `needed` lists the nodes that must not stop.
+ * is critical (`grave`) or may turn out to be, `mayFail` is the number of further node failures
+ * that the ring tolerates, and `needed` lists the nodes that must not stop.
  */
 import { isLiveMember } from '../../../gossip/member-status.js'
 import { collectFindings, getRecentActivity } from '../../../agent/api/ring-reports.js'
@@ -15,6 +15,8 @@ import { assessOutage } from '../../../reports/outage.js'
 import { countAllRanges } from '../core/range-counts.js'
 import { analyzeFailures, toClusterLayout } from '../../common/core/diagnosis/single-failures.js'
 import { computeFailureTolerance } from '../../../reports/stop-safety.js'
+import { listUnassessedNodes } from '../../../reports/unknown-members.js'
+import { getNodeName } from '../../../cluster/record/record.js'
 
 /** Reports the current findings, and how many further node failures the ring can tolerate. */
 export function createDoctorReport(sources: AgentSources) {
@@ -29,10 +31,17 @@ export function createDoctorReport(sources: AgentSources) {
     record && computeFailureTolerance(record, view, ring, getRecentActivity(sources))
   const outage = record && assessOutage(record, view, ring)
   const layout = record && toClusterLayout(record, describeQuorums(record, view, ring))
+  const ownName = view.members.find((member) => member.self)?.name ?? view.self
+  const unknown = listUnassessedNodes(view, ring).map((hostId) =>
+    record ? getNodeName(record, hostId) : ownName,
+  )
+  const ranges = record && outage ? countAllRanges(record, outage.absentReplicas) : null
+  const mayLackQuorum = outage?.quorumLoss !== 'nothing' || (ranges?.unavailable ?? 0) > 0
   return {
-    well: findings.every(({ grave }) => !grave),
+    well: findings.every(({ grave }) => !grave) && !(unknown.length > 0 && mayLackQuorum),
+    ...(unknown.length > 0 && { unknown }),
     impact: summarizeImpact(findings),
-    ranges: record && outage ? countAllRanges(record, outage.absentReplicas) : null,
+    ranges: unknown.length > 0 ? null : ranges,
     findings,
     mayFail: tolerance?.mayFail ?? null,
     singleFailures: layout === undefined ? [] : analyzeFailures(layout).failures,

@@ -8,7 +8,7 @@ export const commands: FeatureCommands = { groups: { 'Inspect and operate': [add
 
 function addDoctorCommand(program: Command, context: CommandContext): void {
   defineQueryCommand(program, 'doctor', 'diagnose cluster problems and suggest fixes')
-    .option('--exit-code', 'exit with 1 if there is a critical finding')
+    .option('--exit-code', 'exit with 1 if a finding is critical, or a quorum is still unknown')
     .addHelpText('after', DOCTOR_NOTES)
     .action(async (options: QueryOptions & { exitCode?: true }) => {
       const { runDoctor } = await import('./run-doctor.js')

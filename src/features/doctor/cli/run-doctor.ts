@@ -8,7 +8,7 @@ import { formatDoctorReport } from '../../common/cli/findings-layout.js'
 /**
  * Prints the doctor's findings.
  *
- * @throws {CommandFailure} without a message, if --exit-code is set and a finding is critical
+ * @throws {CommandFailure} without a message, if --exit-code is set and the report is not `well`
  */
 export async function runDoctor(
   options: QueryOptions & { readonly exitCode?: true },

@@ -21,6 +21,7 @@ import { refineKeyMismatchFinding, checkForeignRings } from './foreign-rings.js'
 import { checkNonMembers } from './non-members.js'
 import { checkExternalStores } from './external-stores.js'
 import { UNKNOWN_PROGRESS } from './progress-tracker.js'
+import { listUnassessedNodes } from '../../../reports/unknown-members.js'
 import { checkUpgradePath } from '../../../reports/upgrade-path.js'
 import {
   checkDownNodes,
@@ -46,7 +47,7 @@ const HOUR_MS = 3_600_000
 
 /**
  * Returns all findings: those derived from this node's view of the cluster, and those that each
- * node reports about itself.
+ * node reports about itself. The ring and the keys are judged only once every member's state is known.
  *
  * @param progress tells the waits of a healthy change from those that last
  */
@@ -66,15 +67,20 @@ export function diagnose(
       return record && outage ? refineSelfReported(finding, record, outage) : finding
     }),
   )
-  const findings = keepRootCauses([
-    ...(record && outage
+  const isKnown = listUnassessedNodes(view, ring).length === 0
+  const judgeRing = (): HostFinding[] =>
+    record && outage
       ? checkRing({ view, ring, record, outage, now, progress })
-      : checkWithoutRing(view, ring)),
+      : checkWithoutRing(view, ring)
+  const findings = keepRootCauses([
+    ...(isKnown ? judgeRing() : [...checkVersionTooOld(ring), ...checkForeignSeeds(view, ring)]),
     ...checkBrokenLinks(view),
     // Clocks and keys also concern gossip-only members.
     ...checkClocks(gossipView),
     ...(view.fullTable ? [createFinding('members.full', view.fullTable)] : []),
-    ...checkEncryption({ members: gossipView.members, ...keyring }, record, outage),
+    ...(isKnown
+      ? checkEncryption({ members: gossipView.members, ...keyring }, record, outage)
+      : []),
     ...selfReported.filter(({ code }) => code !== 'locks.resting'),
     // All lock voters report the same grace period.
     ...selfReported.filter(({ code }) => code === 'locks.resting').slice(0, 1),

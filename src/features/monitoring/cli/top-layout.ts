@@ -153,7 +153,8 @@ function renderHeadline(
   style: MessageStyle = {},
 ): string[] {
   const { cause, impact, steps, code, isCritical, findings } = createHeadline(doctor, moves, style)
-  const paint = isCritical ? colours.red : code === '' ? colours.green : colours.yellow
+  const isWell = code === '' && doctor.unknown === undefined
+  const paint = isCritical ? colours.red : isWell ? colours.green : colours.yellow
   const hasMore = steps.length > 1 || doctor.findings.length > findings.length
   const more = hasMore ? msg`Run ${command('doctor')} for details.` : ''
   const action = renderMessage(joinMessages([steps[0] ?? '', more]), style)

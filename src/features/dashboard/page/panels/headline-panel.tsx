@@ -128,7 +128,8 @@ interface BannerState extends Omit<Headline, 'advice'> {
 export function getBannerState(liveState: LiveState, view: DashboardView): BannerState {
   const headline =
     getUnreachableHeadline(liveState, view) ?? createHeadline(view.doctor, view.moves)
-  const tone = headline.isCritical ? 'bad' : headline.code === '' ? 'ok' : 'warn'
+  const isWell = headline.code === '' && view.doctor.unknown === undefined
+  const tone = headline.isCritical ? 'bad' : isWell ? 'ok' : 'warn'
   return { ...headline, tone }
 }
 

@@ -84,7 +84,7 @@ function listNodeActions(
   const sameName = status.nodes.filter((each) => each.name === name && each.state !== 'left')
   const node = { hostId, name, hasDuplicateName: sameName.length > 1 }
   const stops = hostId === self.hostId ? [stopDraft('drain', name), stopDraft('leave', name)] : []
-  if (state === 'left' || state === 'leaving') return stops
+  if (state === 'left' || state === 'leaving' || viewNode.unknown) return stops
   const isMember = cluster.epoch !== null && state !== 'joining'
   if (liveness !== 'down') return isMember ? [decommissionDraft(node), ...stops] : stops
   if (!isMember)

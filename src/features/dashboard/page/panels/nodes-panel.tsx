@@ -188,10 +188,12 @@ interface NodeRowProps {
 function NodeRow({ node, view, isUnsafeToStop, isSelected, onSelect }: NodeRowProps) {
   const { hostId, name, liveness, state, since, load, address } = node
   const canStop = liveness === 'down' ? '' : isUnsafeToStop ? 'no' : 'yes'
-  const health = isStoreDown(node) ? `store ${node.store?.state}` : liveness
+  const health = isStoreDown(node) ? `store ${node.store?.state}` : getReplicaLiveness(node)
   // `since` concerns the agent, not its store.
   const when =
-    since && !isStoreDown(node) ? ` for ${formatCoarseDuration(view.time - Date.parse(since))}` : ''
+    since && !isStoreDown(node) && !node.unknown
+      ? ` for ${formatCoarseDuration(view.time - Date.parse(since))}`
+      : ''
   return (
     <>
       <tr class={`${getReplicaLiveness(node)}${isSelected ? ' chosen' : ''}`}>
