@@ -23,10 +23,6 @@ import {
   type Work,
 } from '../../harness/fleet/simulated-fleet.js'
 
-function createFleet(agents: number, coresPerAgent: number): SimulatedFleet {
-  return new SimulatedFleet({ seed: 1, agents, coresPerAgent, limit: 300_000 })
-}
-
 function expectWithin({ seconds, work }: FleetResult, limits: Work): void {
   expect(seconds).toBeDefined()
   expect(work.messages).toBeLessThanOrEqual(limits.messages)
@@ -52,7 +48,7 @@ async function runStableSteps(fleet: SimulatedFleet, agents: number): Promise<vo
 test.each([1, MIN_CORES_PER_AGENT])(
   '30 agents with %d cores each do bounded work in each step of a routine, and lose no row',
   async (coresPerAgent) => {
-    const fleet = createFleet(30, coresPerAgent)
+    const fleet = new SimulatedFleet({ seed: 1, agents: 30, coresPerAgent, limit: 300_000 })
     await runStableSteps(fleet, 30)
     const joiners = fleet.addHosts(6)
     const movement = { messages: 1500, connections: 150, scans: 200, metadataUpdates: 800 }
@@ -65,8 +61,9 @@ test.each([1, MIN_CORES_PER_AGENT])(
   600_000,
 )
 
-test('99 agents with a tenth of a core each do bounded work in each step that moves no range, and lose no row', async () => {
-  const fleet = createFleet(99, MIN_CORES_PER_AGENT)
+test('99 agents that share a tenth of a core per agent do bounded work in each step that moves no range, and lose no row', async () => {
+  const cores = 99 * MIN_CORES_PER_AGENT
+  const fleet = new SimulatedFleet({ seed: 1, agents: 99, cores, limit: 300_000 })
   await runStableSteps(fleet, 99)
   const start = { messages: 800, connections: 150, scans: 150, metadataUpdates: 13 * 99 }
   expectWithin(await cutPower(fleet), start)
