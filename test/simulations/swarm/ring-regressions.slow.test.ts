@@ -848,3 +848,39 @@ test('a safe stop does not rely on a replica that serves only its datacenter whi
   }
   expect((await runRing(scenario, 510_119)).violations).toEqual([])
 })
+
+test('a new replica gets a write that its source rejected as the range began to move', async () => {
+  const reweight = { kind: 'reweight', node: 'n5', weight: 0.25 } as const
+  const scenario: RingScenario = {
+    name: 'drill-1550775',
+    thresholds: {
+      membersWithoutCommittee: 3,
+      committeeSize: 3,
+      groupSize: 3,
+      summarizedMoves: 1,
+      chunkBytes: 128,
+    },
+    initialSize: 5,
+    nodes: [
+      ...listNodeNames(8).map((name, i) => ({
+        ...createNodeSpec(name),
+        startAt: i < 5 ? 0 : null,
+      })),
+      { name: 'tie1', dc: 'dc3', rack: 'rack1', startAt: null, tieBreaker: true },
+    ],
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 20 }, loss: 0 } }],
+    tokens: 2,
+    replicationFactor: 3,
+    load: { clients: 2, keys: 12, pause: 500, fencing: false, burstsAtRingChanges: true },
+    maxRowLatency: 100,
+    maxWriteLatency: 0,
+    steps: [
+      { at: 1, action: { kind: 'start', nodes: ['tie1'] } },
+      { at: 1, action: { kind: 'request', by: 'n1', request: reweight } },
+    ],
+    faultPhase: 3000,
+    repairInterval: 3000,
+    drill: { rounds: [{ fault: 'slow disk', movement: 'replace', hasDownReplica: true }] },
+  }
+  expect((await runRing(scenario, 1_550_775)).violations).toEqual([])
+})

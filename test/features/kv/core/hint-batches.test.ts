@@ -8,7 +8,7 @@ import { createRow, createRows } from './memory-fixtures.js'
 import { hostIdFor } from '../../../cluster/fixture.js'
 import type { DataCluster } from './data-cluster/data-cluster.js'
 import { startWithRowServices } from './data-cluster/layouts.js'
-import { storeRows } from './data-cluster/movements.js'
+import { filterReplicated, joinNodes, storeRows, streamTo } from './data-cluster/movements.js'
 
 const DC1 = ['n1', 'n2', 'n3']
 const target = hostIdFor('n4')
@@ -93,4 +93,20 @@ test('hints are kept while no quorum of the replicas is up', async () => {
   cluster.gossip.down.clear()
   expect(await replayHints(cluster, [])).toBe(true)
   expect(await cluster.getNode('n4').readRows()).toHaveLength(rows.length)
+})
+
+test('a new replica gets the rows that its source receives as hints after the stream', async () => {
+  const cluster = await startWithRowServices({ dc1: 4 }, { dc1: 3 })
+  const all = createRows(100, 10, 20, cluster.keyspace)
+  const rows = filterReplicated(cluster, 'n4', all)
+  await storeRows(cluster, DC1, rows)
+  await joinNodes(cluster, ['n5@dc1/rack1'])
+  expect(await streamTo(cluster, ['n5'])).toBe(true)
+  const expected = filterReplicated(cluster, 'n5', rows)
+  expect((await cluster.getNode('n5').readRows()).length).toBeLessThan(expected.length)
+
+  expect(await replayHints(cluster, rows)).toBe(true)
+  const { hints } = cluster.getNode('n1')
+  expect(await cluster.runUntil(() => hints.isFlushed && hints.all.length === 0)).toBe(true)
+  expect(await cluster.getNode('n5').readRows()).toHaveLength(expected.length)
 })

@@ -2,9 +2,14 @@
  * Hinted handoff: delivers missed rows to a replica that is up again, in batches and
  * rate-limited to leave capacity for clients. A row that cannot be delivered, because another
  * replica of its range is still down, is retried later and does not block the rows after it.
+ *
+ * While a range moves, its new replicas inherit the hints of the old ones, because they may have
+ * streamed the range from a replica that still lacked those rows.
  */
 import type { ClusterView } from '../cluster-view.js'
-import { findRingMember } from '../../../../cluster/record/record.js'
+import { getReplicaPlan, includesReplica } from '../../../../cluster/plan/replica-plan.js'
+import { findRingMember, type RingRecord } from '../../../../cluster/record/record.js'
+import { decodeRowLocation } from '../row.js'
 import type { Hints } from './hints.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import type { AdaptiveRateLimiter } from '../rate-limiter.js'
@@ -124,10 +129,14 @@ export class HintReplayer {
     let count = 0
     let keys = await hints.readBatch(hostId)
     while (keys.length > 0 && cluster.isPresent(hostId) && !this.shutdown.isStopped) {
+      const recordBefore = cluster.record
       const batched = new Set(await deliverBatch(hostId, keys))
       this.deliveredRows += batched.size
       const remaining = keys.filter((key) => !batched.has(key))
       const delivered = [...batched, ...(await this.deliverRows(hostId, remaining))]
+      for (const record of new Set([recordBefore, cluster.record]))
+        for (const key of delivered)
+          for (const heir of listHeirs(record, hostId, key)) hints.add(heir, key)
       await hints.markDelivered(hostId, delivered)
       count += delivered.length
       keys = await hints.readBatch(hostId, keys.at(-1))
@@ -154,4 +163,13 @@ export class HintReplayer {
     }
     return delivered
   }
+}
+
+/** Lists the nodes that a movement adds to the replicas of a row, if `hostId` is an old replica. */
+function listHeirs(record: RingRecord | undefined, hostId: HostId, key: Uint8Array): HostId[] {
+  if (record === undefined || record.moves.length === 0) return []
+  const location = decodeRowLocation(key)
+  const [before, after] = (location && getReplicaPlan(record, location)?.writes) ?? []
+  if (before === undefined || after === undefined || !includesReplica(before, hostId)) return []
+  return after.members.map(({ id }) => id).filter((id) => !includesReplica(before, id))
 }
