@@ -21,19 +21,9 @@ describe('a replica that lacks a row', () => {
 
   function isExcused(millis: number, coordinator: RowStore): boolean {
     const context = { newest: bootstrapRing('n1').record, getRowStore: () => coordinator }
-    const row = { replica, key: 'cart', version: encodeVersion(millis) }
+    const row = { replica, version: encodeVersion(millis) }
     return findFutureRowExemption(context, row, NOW) !== undefined
   }
-
-  test('is excused only for the future rows that were acknowledged on a full disk', () => {
-    const rows = new RowStore()
-    rows.missedWrites.ackedOnFullDisk.push(encodeVersion(FUTURE), encodeVersion(PAST))
-    expect([FUTURE, FUTURE + 1, PAST].map((millis) => isExcused(millis, rows))).toEqual([
-      true,
-      false,
-      false,
-    ])
-  })
 
   test('is excused for a future row only if a later crash has interrupted a write to that replica', () => {
     const rows = new RowStore()

@@ -62,7 +62,7 @@ export const verdictBugs: readonly PlantedBug[] = [
     bug: 'a node with lost rows counts as repaired without the rows from fast clocks',
     scenarioFilter: drillsFault('lost rows'),
     file: 'features/kv/core/repair/repairer.ts',
-    right: `isRecovery ? MAX_HLC_TIME.millis : now`,
+    right: `comparesAll ? MAX_HLC_TIME.millis : now`,
     wrong: `now`,
   },
   {

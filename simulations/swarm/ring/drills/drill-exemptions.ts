@@ -6,34 +6,31 @@ import { decodeRowVersion, decodeVersionMillis } from '../../../../src/features/
 import type { HostId } from '../../../../src/gossip/identity.js'
 import type { RowStore } from '../simulated-parts/row-store.js'
 import { GOSSIP_SPREAD_MS } from './agent-verdicts.js'
-import { LOST_KEY_PREFIX } from './replica-faults.js'
+
+/** Only regular repair delivers such a write, and no report names the replica until then. */
+export const HINTS_LEFT_EXEMPTION = 'a missed write is unreported once its coordinator has left'
 
 interface MissingRow {
   readonly replica: HostId
-  readonly key: string
   readonly version: Uint8Array
 }
 
-/** Repair compares a row only from its timestamp on. Until then, only a hint delivers it. */
+/** If no node knows that a replica is behind, repair compares a row only from its timestamp on. */
 export function findFutureRowExemption(
   context: {
     readonly newest: RingRecord | undefined
     getRowStore(hostId: HostId): RowStore
   },
-  { replica, key, version }: MissingRow,
+  { replica, version }: MissingRow,
   now: Millis,
 ): string | undefined {
   const coordinator = decodeRowVersion(version)?.stamp.hostId
   if (coordinator === undefined || decodeVersionMillis(version) <= now - GOSSIP_SPREAD_MS)
     return undefined
-  // A hint is lost with its coordinator's log, or when that coordinator leaves the ring.
-  const hasLeft = context.newest?.banned.some(({ hostId }) => hostId === coordinator) === true
-  if (key.startsWith(LOST_KEY_PREFIX) || hasLeft)
-    return 'a row whose hint was lost is not repaired before its timestamp'
-  const { ackedOnFullDisk, ackedSinceCrash } = context.getRowStore(coordinator).missedWrites
+  if (context.newest?.banned.some(({ hostId }) => hostId === coordinator) === true)
+    return HINTS_LEFT_EXEMPTION
+  const { ackedSinceCrash } = context.getRowStore(coordinator).missedWrites
   const isThisVersion = (each: Uint8Array): boolean => compareBytes(each, version) === 0
-  if (ackedOnFullDisk.some(isThisVersion))
-    return 'a row whose hint met a full disk is not repaired before its timestamp'
   return ackedSinceCrash.get(replica)?.some(isThisVersion) === false
     ? 'a row whose coordinator crashed before its hint is not repaired before its timestamp'
     : undefined

@@ -14,6 +14,7 @@ import { performAction, type OperatorRequest } from '../ring-scenario.js'
 import { GOSSIP_SPREAD_MS } from './agent-verdicts.js'
 import { losesRows } from './combinations.js'
 import { checkDoctor } from './doctor-checks.js'
+import { HINTS_LEFT_EXEMPTION } from './drill-exemptions.js'
 import type { Drill, DrillEpisode, DrillRound } from './drill-plan.js'
 import { EPISODES } from './episodes.js'
 import { checkReportsAreTrue } from './link-episodes.js'
@@ -136,8 +137,10 @@ class DrillRun {
     // Only the subject knew that it had lost hints. Once it has left, no report can name the replicas
     // that lack those writes, so repair must deliver them in its usual time.
     const hasLeft = cluster.checks.newest?.banned.some(({ hostId }) => hostId === subject.hostId)
-    if (hasLeft === true && isLostWriteMissing(cluster))
+    if (hasLeft === true && isLostWriteMissing(cluster)) {
+      cluster.checks.exemptions.allow(HINTS_LEFT_EXEMPTION)
       await cluster.waitFor(() => !isLostWriteMissing(cluster), COMPLETION_TIMEOUT_MS)
+    }
     if (!cluster.checks.isEphemeral) {
       cluster.checks.combinations.record('repair')
       checkRepairStatus(cluster)

@@ -39,7 +39,7 @@ export function isLostWriteMissing({ world, checks, members }: RingCluster): boo
     const version = checks.history.listAckedVersions(key).at(-1)
     if (version === undefined) return false
     return listLackingReplicas(checks, [key, version]).some(
-      (replica) => findFutureRowExemption(checks, { replica, key, version }, now) === undefined,
+      (replica) => findFutureRowExemption(checks, { replica, version }, now) === undefined,
     )
   })
 }
@@ -60,11 +60,7 @@ function findMissingWrite(
     const lacking = listLackingReplicas(checks, [name, version])
     const host = hosts.find(({ hostId }) => lacking.includes(hostId))
     if (host === undefined) continue
-    const exemption = findFutureRowExemption(
-      checks,
-      { replica: host.hostId, key: name, version },
-      now,
-    )
+    const exemption = findFutureRowExemption(checks, { replica: host.hostId, version }, now)
     if (exemption !== undefined && checks.exemptions.allow(exemption)) continue
     return `${host.name} lacks an acknowledged write of ${name}`
   }

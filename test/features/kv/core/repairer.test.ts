@@ -303,3 +303,18 @@ test('the repairer checks only the replicas of its own segments for missed write
   await countSegmentsAfter(0.1, { view: { record, isBehind } })
   expect([...checked]).toEqual([hostIdFor('n1')])
 })
+
+test.each([true, false])(
+  'rounds compare rows with future timestamps only while a replica is behind: %s',
+  async (isBehind) => {
+    const comparesFuture = new Set<boolean>()
+    const { runFor, repairer } = startRepairer({
+      isN3Behind: () => isBehind,
+      onRequestToN3: (time, { upTo }) =>
+        Promise.resolve(void comparesFuture.add(upTo > START_TIME + time.now + 600_000)),
+    })
+    await runFor(10_000)
+    repairer.stop()
+    expect([...comparesFuture]).toEqual([isBehind])
+  },
+)

@@ -273,11 +273,13 @@ export class Repairer implements RepairControl {
   }
 
   private checkLaggingReplicas(): void {
-    const { cluster } = this.deps
-    const behind = this.schedule.replicas.filter(
-      (hostId) => cluster.isPresent(hostId) && cluster.isBehind(hostId),
-    )
+    const behind = this.listBehind(this.schedule.replicas)
     for (const hostId of this.lagging.update(behind, this.time.now())) this.onReplicaBehind(hostId)
+  }
+
+  private listBehind(replicas: readonly HostId[]): HostId[] {
+    const { cluster } = this.deps
+    return replicas.filter((hostId) => cluster.isPresent(hostId) && cluster.isBehind(hostId))
   }
 
   /** Members that may still have rows of ranges that they no longer own. */
@@ -382,9 +384,12 @@ export class Repairer implements RepairControl {
     const round = { epoch: cluster.epoch, leader: cluster.self, keyspace, range }
     const { lossCount } = this
     const isRecovery = this.schedule.needsRecovery(segment)
+    // This round may end a replica's time of being behind, so it must not leave out a missed write
+    // whose timestamp is still in the future.
+    const comparesAll = isRecovery || this.listBehind(segment.replicas).length > 0
     const times = {
       writeBarrier: now - this.times.barrierLag,
-      upTo: isRecovery ? MAX_HLC_TIME.millis : now,
+      upTo: comparesAll ? MAX_HLC_TIME.millis : now,
       purgeWatermark: this.getPurgeWatermark(segment),
     }
     const steps = new RepairLeader({ ...round, ...times }, segment).run(
