@@ -107,6 +107,10 @@ export const datacenterRemovalSchema = v.looseObject({
           'The new replication. Null if the keyspace has no other datacenter; it is then left ' +
             'unchanged.',
         ),
+        afterWaitingAlters: described(
+          v.optional(v.array(v.string())),
+          'What `after` becomes instead if a `keyspace alter` that is waiting takes effect.',
+        ),
         ranges: described(v.number(), 'The number of ranges.'),
         withoutReplica: described(v.number(), 'Ranges that lose all their replicas.'),
         withoutQuorum: described(

@@ -1,6 +1,5 @@
 /** Tests which replications the swarm accepts after the removal of a datacenter. */
 import { expect, test } from '@jest/globals'
-import { Exemptions } from '../../simulations/checkers/exemptions.js'
 import { findDeviations } from '../../simulations/swarm/ring/datacenter-removal/removal-outcome.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
 import { previewDatacenterRemoval } from '../../src/cluster/changes/recovery/datacenter-removal-preview.js'
@@ -10,11 +9,6 @@ import { applyChanges, bootstrapRing, hostIdFor } from '../cluster/fixture.js'
 const { record } = applyChanges(bootstrapRing('n1', 'n2', 'n3@dc2/rack1'), [
   { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 2, dc2: 1 }) },
 ])
-const preview = previewDatacenterRemoval(
-  { kind: 'plan', isRecovery: false, lost: [hostIdFor('n3')], omitted: [], commands: [] },
-  ['dc2'],
-  record,
-)
 
 function createAlter(name: string): RingChange {
   return { kind: 'alter', name, replication: networkTopologyStrategy({ dc1: 1, dc2: 1 }) }
@@ -27,10 +21,16 @@ function countDeviations(factors: Record<string, number>, ...waiting: RingChange
     members: record.members.filter(({ dc }) => dc === 'dc1'),
     keyspaces: record.keyspaces.map((each) => ({ ...each, replication })),
   }
-  return findDeviations({ record, preview, waiting }, outcome, () => false, new Exemptions()).length
+  const preview = previewDatacenterRemoval(
+    { kind: 'plan', isRecovery: false, lost: [hostIdFor('n3')], omitted: [], commands: [] },
+    ['dc2'],
+    record,
+    waiting.map((change) => ({ change })),
+  )
+  return findDeviations({ record, preview }, outcome, () => false).length
 }
 
-test('a datacenter removal may end with the replication of its dry run or of a waiting alter', () => {
+test('the dry run of a datacenter removal announces the replication with and without a waiting alter', () => {
   expect(countDeviations({ dc1: 2 }, createAlter('shop'))).toBe(0)
   expect(countDeviations({ dc1: 1 }, createAlter('shop'))).toBe(0)
 })

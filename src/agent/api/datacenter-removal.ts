@@ -61,7 +61,7 @@ export function serveDatacenterRemoval(body: RemovalBody, sources: ApiSources): 
     const status = plan.code === 'datacenter.unknown' ? 404 : 409
     return errorResponse(status, plan.code, toSentence(plan.why), plan.steps)
   }
-  const preview = previewDatacenterRemoval(plan, datacenters, record)
+  const preview = previewDatacenterRemoval(plan, datacenters, record, ring.pendingRequests)
   const forecast = forecastRemoval(plan, current, sources, body.dry)
   if (forecast instanceof HttpResponse) return forecast
   const steps = [...forecast.steps, ...adviseOnKeyspaces(preview)]

@@ -79,6 +79,11 @@ function formatPlan(plan: DatacenterRemovalResponse): string[] {
     ...(cancelledJoins.length === 0
       ? []
       : [`Joining nodes that must start again with an empty disk: ${cancelledJoins.join(', ')}.`]),
+    ...keyspaces.flatMap(({ keyspace, afterWaitingAlters = [] }) =>
+      afterWaitingAlters.map(
+        (after) => `A change of ${keyspace} is waiting. With it, the replication ends as ${after}.`,
+      ),
+    ),
     ...(waitsFor === undefined ? [] : [`The removal has to wait: ${waitsFor}.`]),
     ...formatWarnings(plan.warnings),
     ...(rows.length === 0 ? [] : ['', ...formatPaddedTable([head, ...rows]), '']),

@@ -29,7 +29,12 @@ import type { World } from '../../../engine/world.js'
 import { CLAIMS, EpisodeLock } from './episode-lock.js'
 import { LaterAlter } from './later-alter.js'
 import { LostSide, RUNNING_NOTICE_MS } from './lost-side.js'
-import { findDeviations, findLostReplicas, type DryRun } from './removal-outcome.js'
+import {
+  findDeviations,
+  findLostReplicas,
+  findUnannouncedLosses,
+  type DryRun,
+} from './removal-outcome.js'
 
 export interface EpisodeResult {
   /** `recovered` if the datacenter took the ring quorum with it; `kept` if it returned in time. */
@@ -76,11 +81,11 @@ export function removeDatacenters(
     fenced: node.lazyRingView().recovery?.lost ?? [],
   })
   if (plan.kind === 'rejected') return undefined
-  const preview = previewDatacenterRemoval(plan, request.datacenters, record)
-  const waiting = node.lazyRingView().pendingRequests.map(({ change }) => change)
+  const { pendingRequests } = node.lazyRingView()
+  const preview = previewDatacenterRemoval(plan, request.datacenters, record, pendingRequests)
   for (const command of plan.commands) world.sendCommand(host, command)
   const isRejected = plan.isRecovery && node.lazyRingView().recovery === undefined
-  return isRejected ? undefined : { record, preview, waiting }
+  return isRejected ? undefined : { record, preview }
 }
 
 export function removeDatacenter(world: World, host: VirtualHost, dc: string): DryRun | undefined {
@@ -272,8 +277,7 @@ class RemovalEpisode {
     const { world, random, dryRun, stableRecord, violations, laterAlter } = this
     if (dryRun !== undefined && stableRecord !== undefined) {
       const wasAltered = (name: string): boolean => laterAlter.isAppliedTo(name, stableRecord)
-      for (const what of findDeviations(dryRun, stableRecord, wasAltered, this.exemptions))
-        violations.add(what)
+      for (const what of findDeviations(dryRun, stableRecord, wasAltered)) violations.add(what)
     }
     if (isRecovery) await this.lock.acquire(random.pick(this.survivors), CLAIMS.afterRecovery)
     await this.lost.returnAfterRemoval((host) => this.lock.request(host, CLAIMS.ofLostSide))
@@ -294,6 +298,9 @@ class RemovalEpisode {
         this.exemptions.allow('a node begins to join the old ring after the dry run')
       else violations.add(`${host.name} has stopped, but the dry run omits it`)
     }
+    const outcome = this.stableRecord ?? stableRecord
+    if (dryRun !== undefined && outcome !== undefined)
+      for (const what of findUnannouncedLosses(dryRun, outcome)) violations.add(what)
     const undone = this.stableRecord && laterAlter.findViolation(this.stableRecord)
     if (undone !== undefined) violations.add(undone)
   }

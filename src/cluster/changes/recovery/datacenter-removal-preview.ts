@@ -1,7 +1,8 @@
 /** Predicts the outcome of a planned datacenter removal, for its dry run. */
 import { compareNatural } from '../../../base/natural-order.js'
 import type { HostId } from '../../../gossip/identity.js'
-import { formatReplicationOption } from '../../../ring/replication.js'
+import { formatReplicationOption, type Replication } from '../../../ring/replication.js'
+import type { ChangeRequest } from '../../change-request.js'
 import { replicationAfter } from '../../plan/layout.js'
 import { EMPTY_PLANNER_INPUTS, indexAcks } from '../../plan/plan.js'
 import { cannotCompleteWithout } from '../../plan/barriers.js'
@@ -17,10 +18,12 @@ import { computeKeyspaceLosses } from './recovery.js'
 /** The fields are those of the API's response. */
 export type DatacenterRemovalPreview = ReturnType<typeof previewDatacenterRemoval>
 
+/** @param waiting the requests that the voters may decide before the removal */
 export function previewDatacenterRemoval(
   { isRecovery, lost, omitted }: DatacenterRemovalPlan,
   datacenters: readonly string[],
   record: RingRecord,
+  waiting: readonly Pick<ChangeRequest, 'change'>[],
 ) {
   const getNames = (hostIds: readonly HostId[]): string[] =>
     listNodeNames(record, hostIds).sort(compareNatural)
@@ -31,14 +34,24 @@ export function previewDatacenterRemoval(
   const alteration = record.moves.find(
     (move) => move.alters !== null && move.stage !== 'back' && !rolledBack.includes(move),
   )
+  const formatRemainder = (replication: Replication): string | null => {
+    const after = omitDatacenters(replication, [...datacenters, ...omitted], survivors)
+    return after === undefined ? null : formatReplicationOption(after)
+  }
   const keyspaces = record.keyspaces.map((keyspace, index) => {
     const { replication } = keyspace
     const altered = alteration ? replicationAfter(alteration, keyspace) : replication
-    const after = omitDatacenters(altered, [...datacenters, ...omitted], survivors)
+    const after = formatRemainder(altered)
+    const alternatives = waiting.flatMap(({ change }) =>
+      change.kind === 'alter' && change.name === keyspace.name
+        ? (formatRemainder(change.replication) ?? [])
+        : [],
+    )
     return {
       ...losses[index],
       before: formatReplicationOption(replication),
-      after: after === undefined ? null : formatReplicationOption(after),
+      after,
+      afterWaitingAlters: [...new Set(alternatives)].filter((each) => each !== after),
     }
   })
   const banned = rolledBack
