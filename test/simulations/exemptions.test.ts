@@ -54,6 +54,25 @@ test('an accepted data loss excuses only the writes that no surviving replica ho
   expect(history.checkAfterRepair('cart', null)).toBeDefined()
 })
 
+test('a read during a loss must reflect the versions that survive it', () => {
+  const held = encodeVersion(1000)
+  const lost = encodeVersion(2000)
+  const history = new ClientHistory(KEYSPACE, ['dc1'])
+  const coordinator = { dc: 'dc1', record }
+  for (const version of [held, lost]) history.recordAck('cart', 'ALL', coordinator, version)
+  const atOne = history.getLowerBound('cart', 'ONE', coordinator)
+  const atQuorum = history.getLowerBound('cart', 'QUORUM', coordinator)
+  history.acceptDataLoss((_, version) => version === lost)
+  for (const bound of [atOne, atQuorum]) {
+    expect(history.checkRead('cart', bound, held)).toBeUndefined()
+    expect(history.checkRead('cart', bound, null)).toBeDefined()
+    expect(history.checkNotShadowed('cart', bound, encodeVersion(500))).toBeDefined()
+  }
+  history.recordReplicaLoss()
+  expect(history.checkRead('cart', atOne, null)).toBeUndefined()
+  expect(history.checkRead('cart', atQuorum, null)).toBeDefined()
+})
+
 test('an accepted data loss excuses nothing in a range that lost no replica', () => {
   const isLost = createLossPredicate(record, new Set([hostIdFor('n9')]), {
     hasSeenVersion: () => false,

@@ -4,6 +4,7 @@
  * timestamp.
  */
 import { compareBytes } from '../../../../src/base/byte-order.js'
+import { getOrCompute } from '../../../../src/base/cache.js'
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
 import { compareTimestamps, isWritten } from '../../../../src/features/kv/core/store/row-fence.js'
 import {
@@ -17,15 +18,20 @@ import { FencingOrderCheck } from './fencing-order.js'
 import { getQuorumScopes, type IsLost, type QuorumScope } from './operation-history.js'
 import { Exemptions } from '../../../checkers/exemptions.js'
 
-/** The oldest version that a read may return. */
-export interface ReadLowerBound {
-  readonly version: Uint8Array | null
-  /**
-   * The number of data losses before the read started. After a further loss, the bound no longer
-   * applies.
-   */
-  readonly losses: number
-}
+/**
+ * The versions that were acknowledged when an operation started. It must reflect the newest one
+ * that has not been lost by its end.
+ */
+export type ReadLowerBound = readonly {
+  readonly scope: BoundScope
+  /** Oldest first. Later versions are appended, so only the first `count` apply. */
+  readonly versions: readonly Uint8Array[]
+  readonly count: number
+}[]
+
+/** The replicas that have acknowledged a version: a quorum, or every replica. */
+type BoundScope = QuorumScope | typeof EVERY_REPLICA
+const EVERY_REPLICA = Symbol('every replica')
 
 /** The newest version that a majority had acknowledged when a snapshot started, by key. */
 export type SnapshotBounds = ReadonlyMap<string, Uint8Array | undefined>
@@ -36,12 +42,6 @@ export interface CoordinatorInfo {
   readonly record: RingRecord
 }
 
-/** A version that all replicas acknowledged, with the ring record that defined those replicas. */
-interface FullyAckedVersion {
-  readonly version: Uint8Array
-  readonly record: RingRecord
-}
-
 export class ClientHistory {
   /** Checks the fenced rows. */
   readonly tokenOrder = new FencingOrderCheck()
@@ -49,10 +49,10 @@ export class ClientHistory {
   private readonly deletes = new Map<string, Uint8Array[]>()
   /** The acknowledged versions by key and quorum scope, oldest first; bounded by the run. */
   private readonly lowerBounds = new Map<string, Map<QuorumScope, Uint8Array[]>>()
-  /**
-   * The newest version that was acknowledged at ALL under each record, by key; bounded by the run.
-   */
-  private readonly fullyAcked = new Map<string, FullyAckedVersion[]>()
+  /** The versions that were acknowledged at ALL, by key and record, oldest first; bounded by the run. */
+  private readonly fullyAcked = new Map<string, Map<RingRecord, Uint8Array[]>>()
+  /** The versions that have been removed from the lists above; bounded by those lists. */
+  private readonly lost = new Map<BoundScope, Set<Uint8Array>>()
   /** The versions that were acknowledged at any level, by key, oldest first; bounded by the run. */
   private readonly acked = new Map<string, Uint8Array[]>()
   private readonly keyspace: string
@@ -60,7 +60,6 @@ export class ClientHistory {
   private readonly exemptions: Exemptions
   /** Whether replicas purge a tombstone once all of them have received it. */
   purgesTombstones = false
-  private losses = 0
 
   constructor(keyspace: string, dcs: readonly string[], exemptions = new Exemptions()) {
     this.exemptions = exemptions
@@ -100,28 +99,35 @@ export class ClientHistory {
     appendIfNewer(this.acked, key, version)
     this.raiseLowerBounds(key, getQuorumScopes({ level, dc: coordinator.dc }, this.dcs), version)
     if (level !== 'ALL') return
-    const { record } = coordinator
-    const others = (this.fullyAcked.get(key) ?? []).filter((old) => old.record !== record)
-    const existing = this.fullyAcked.get(key)?.find((old) => old.record === record)
-    const isNewer = existing === undefined || compareBytes(version, existing.version) > 0
-    this.fullyAcked.set(key, [...others, isNewer ? { version, record } : existing])
+    const byRecord = getOrCompute(this.fullyAcked, key, () => new Map<RingRecord, Uint8Array[]>())
+    appendIfNewer(byRecord, coordinator.record, version)
   }
 
-  /** Returns the oldest version that a read starting now may return. */
+  /** Returns the versions that a read starting now must reflect. */
   getLowerBound(
     key: string,
     level: ConsistencyLevel,
     coordinator: CoordinatorInfo,
   ): ReadLowerBound {
-    const { keyspace, losses } = this
-    const fullyAcked = (this.fullyAcked.get(key) ?? []).filter(({ record: written }) =>
-      mustReadSeeWrite({ keyspace, key, read: coordinator.record, written }),
+    const { keyspace } = this
+    const fullyAcked = [...(this.fullyAcked.get(key) ?? [])]
+      .filter(([written]) => mustReadSeeWrite({ keyspace, key, read: coordinator.record, written }))
+      .map(([, versions]) => ({ scope: EVERY_REPLICA, versions, count: versions.length }) as const)
+    const quorumAcked = getQuorumScopes({ level, dc: coordinator.dc }, this.dcs).map((scope) => {
+      const versions = this.lowerBounds.get(key)?.get(scope) ?? []
+      return { scope, versions, count: versions.length }
+    })
+    return [...fullyAcked, ...quorumAcked]
+  }
+
+  private findNewestSurvivor(lowerBound: ReadLowerBound): Uint8Array | undefined {
+    return findNewest(
+      lowerBound.flatMap(
+        ({ scope, versions, count }) =>
+          versions.findLast((each, i) => i < count && this.lost.get(scope)?.has(each) !== true) ??
+          [],
+      ),
     )
-    const quorumAcked = getQuorumScopes({ level, dc: coordinator.dc }, this.dcs).flatMap(
-      (scope) => this.lowerBounds.get(key)?.get(scope)?.at(-1) ?? [],
-    )
-    const newest = findNewest([...fullyAcked.map(({ version }) => version), ...quorumAcked])
-    return { version: newest ?? null, losses }
   }
 
   /**
@@ -133,12 +139,10 @@ export class ClientHistory {
    */
   checkRead(
     key: string,
-    { version, losses }: ReadLowerBound,
+    lowerBound: ReadLowerBound,
     actual: Uint8Array | null,
   ): string | undefined {
-    if (losses !== this.losses && this.exemptions.allow('data was lost during a read'))
-      return undefined
-    return this.checkVersion(key, version, actual)
+    return this.checkVersion(key, this.findNewestSurvivor(lowerBound), actual)
   }
 
   /**
@@ -179,10 +183,10 @@ export class ClientHistory {
 
   private checkVersion(
     key: string,
-    oldest: Uint8Array | null | undefined,
+    oldest: Uint8Array | undefined,
     actual: Uint8Array | null,
   ): string | undefined {
-    if (oldest === null || oldest === undefined) return undefined
+    if (oldest === undefined) return undefined
     const isRecent = actual !== null && compareBytes(actual, oldest) >= 0
     if (!isMissing(actual))
       return isRecent ? undefined : `a stale row of ${key} where a later write was acknowledged`
@@ -208,11 +212,8 @@ export class ClientHistory {
     lowerBound: ReadLowerBound,
     written: Uint8Array,
   ): string | undefined {
-    const { version, losses } = lowerBound
-    const isHidden = version !== null && compareBytes(version, written) > 0
-    if (!isHidden) return undefined
-    if (losses !== this.losses && this.exemptions.allow('data was lost during a write'))
-      return undefined
+    const version = this.findNewestSurvivor(lowerBound)
+    if (version === undefined || compareBytes(version, written) <= 0) return undefined
     const lead = decodeVersionMillis(version) - decodeVersionMillis(written)
     return `a write of ${key} hidden behind an earlier one, which was stamped ${lead} ms later`
   }
@@ -233,10 +234,9 @@ export class ClientHistory {
 
   /** Forgets the versions whose loss an operator has accepted. Older ones must still be read. */
   acceptDataLoss(isLost: IsLost): void {
-    this.losses++
     for (const [key, byScope] of this.lowerBounds) {
       for (const [scope, versions] of byScope) {
-        const held = versions.filter((version) => !isLost(key, version, scope))
+        const held = this.removeLost(scope, versions, (version) => isLost(key, version, scope))
         if (held.length < versions.length && scope === 'quorum') this.tokenOrder.acceptDataLoss(key)
         byScope.set(scope, held)
       }
@@ -250,11 +250,7 @@ export class ClientHistory {
             !this.exemptions.allow('no survivor of an accepted data loss holds a write'),
         ),
       )
-    for (const [key, versions] of this.fullyAcked)
-      this.fullyAcked.set(
-        key,
-        versions.filter(({ version }) => !isLost(key, version)),
-      )
+    this.removeLostFullyAcked(isLost)
   }
 
   /**
@@ -262,8 +258,27 @@ export class ClientHistory {
    * miss writes at ALL.
    */
   recordReplicaLoss(): void {
-    this.losses++
-    this.fullyAcked.clear()
+    this.removeLostFullyAcked(() => true)
+  }
+
+  private removeLostFullyAcked(isLost: IsLost): void {
+    for (const [key, byRecord] of this.fullyAcked)
+      for (const [record, versions] of byRecord)
+        byRecord.set(
+          record,
+          this.removeLost(EVERY_REPLICA, versions, (version) => isLost(key, version)),
+        )
+  }
+
+  /** Returns the remaining versions as a new list, because operations in flight refer to the old one. */
+  private removeLost(
+    scope: BoundScope,
+    versions: readonly Uint8Array[],
+    isLost: (version: Uint8Array) => boolean,
+  ): Uint8Array[] {
+    const lost = getOrCompute(this.lost, scope, () => new Set<Uint8Array>())
+    for (const version of versions) if (isLost(version)) lost.add(version)
+    return versions.filter((version) => !lost.has(version))
   }
 
   private raiseLowerBounds(key: string, scopes: readonly QuorumScope[], version: Uint8Array): void {

@@ -130,7 +130,8 @@ test("an unfenced write inherits the row's guard, so a write with an older token
   const history = new ClientHistory('shop', ['dc1'])
   const violations = [5, 6].map((token) => {
     const version = encodeRowVersion({ stamp, value: key, guard: { ...guard, token } })
-    return history.checkNotShadowed('row', { version, losses: 0 }, storedVersion)
+    const lowerBound = [{ scope: 'quorum', versions: [version], count: 1 }] as const
+    return history.checkNotShadowed('row', lowerBound, storedVersion)
   })
   expect(violations).toEqual([undefined, expect.stringContaining('hidden')])
 })
