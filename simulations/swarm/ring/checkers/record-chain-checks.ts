@@ -29,7 +29,6 @@ import {
 import { digestHex, type RecordDigest } from '../../../../src/cluster/record/digest.js'
 import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
 import { getRingVoters, type Move, type RingRecord } from '../../../../src/cluster/record/record.js'
-import type { Exemptions } from '../../../checkers/exemptions.js'
 import { majority } from './quorums.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import { listMovedRanges } from './moved-ranges.js'
@@ -48,7 +47,6 @@ const END_COUNT_BY_STAGE = {
 } as const
 
 interface ChainObserver {
-  readonly exemptions: Exemptions
   readonly outages: OutageLog
   now(): Millis
   count(what: string): void
@@ -61,6 +59,8 @@ interface ChainObserver {
   /** Called when the first record of a recovery appears. */
   onRecovery(record: RingRecord): void
 }
+
+type Disk = ReadonlyMap<string, Uint8Array>
 
 export class RecordChainChecks {
   private readonly hosts: () => readonly VirtualHost[]
@@ -78,6 +78,8 @@ export class RecordChainChecks {
    * the faults.
    */
   private readonly lostDisks = new Map<string, number>()
+  /** What each of those disks held when it was lost or rolled back; bounded by the faults. */
+  private readonly formerDisks = new Map<string, Disk[]>()
   private recordLost = false
   /** Bounded by the nodes of the run. */
   private readonly lastStepAt = new Map<string, Millis>()
@@ -99,9 +101,10 @@ export class RecordChainChecks {
     this.records.push(encoded.record)
   }
 
-  /** Records that a disk was lost or rolled back, so that its votes can no longer be checked. */
-  recordDiskLoss(hostId: string): void {
+  /** Call before a disk is lost or rolled back. Keeps its content, as evidence of votes and streams. */
+  recordDiskLoss({ hostId, disk }: VirtualHost): void {
     this.lostDisks.set(hostId, this.records.length)
+    getOrCompute(this.formerDisks, hostId, () => []).push(new Map(disk))
   }
 
   /**
@@ -296,39 +299,28 @@ export class RecordChainChecks {
   }
 
   private hasStreamed(hostId: string, move: Move): boolean {
-    const host = this.hosts().find((other) => other.hostId === hostId)
-    const isOnDisk =
-      restoreRingKeys(host?.disk, 'streamedMoves')?.streamedMoves.includes(
-        getLastStreamId(move),
-      ) === true
-    const first = this.records.find(({ moves }) => moves.some(({ id }) => id === move.id))
-    return isOnDisk || this.exemptLostDisk(hostId, first?.epoch ?? move.since)
+    const streamId = getLastStreamId(move)
+    return this.listDisks(hostId).some(
+      (disk) => restoreRingKeys(disk, 'streamedMoves')?.streamedMoves.includes(streamId) === true,
+    )
   }
 
-  /**
-   * Whether the disk of a voter shows that it has accepted a record, or has this or a later one.
-   */
+  /** Whether a disk of a voter shows that it has accepted a record, or has this or a later one. */
   private hasAccepted(hostId: string, encoded: EncodedRecord): boolean {
-    const host = this.hosts().find((other) => other.hostId === hostId)
-    const stored = restoreRingKeys(host?.disk, 'vote', 'record')
-    const parentEpoch = encoded.record.epoch - 1
-    if (stored === undefined) return this.exemptLostDisk(hostId, parentEpoch)
-    const { vote, record } = stored
-    const value = vote.epoch === encoded.record.epoch ? vote.accepted?.value : undefined
-    const same = value !== undefined && compareBytes(value, encoded.bytes) === 0
-    return (
-      same ||
-      (record?.record.epoch ?? 0) >= encoded.record.epoch ||
-      this.exemptLostDisk(hostId, parentEpoch)
-    )
+    return this.listDisks(hostId).some((disk) => {
+      const stored = restoreRingKeys(disk, 'vote', 'record')
+      if (stored === undefined) return false
+      const { vote, record } = stored
+      const value = vote.epoch === encoded.record.epoch ? vote.accepted?.value : undefined
+      const same = value !== undefined && compareBytes(value, encoded.bytes) === 0
+      return same || (record?.record.epoch ?? 0) >= encoded.record.epoch
+    })
   }
 
-  /** Whether a disk was lost or rolled back late enough to undo what its node did under an epoch. */
-  private exemptLostDisk(hostId: string, epoch: number): boolean {
-    return (
-      (this.lostDisks.get(hostId) ?? 0) >= epoch &&
-      this.observer.exemptions.allow('the disk that held the evidence of a vote was lost')
-    )
+  /** A node's disk, followed by those that it has lost. */
+  private listDisks(hostId: string): Disk[] {
+    const host = this.hosts().find((other) => other.hostId === hostId)
+    return [...(host === undefined ? [] : [host.disk]), ...(this.formerDisks.get(hostId) ?? [])]
   }
 
   private report(host: VirtualHost, what: string): void {
@@ -341,12 +333,12 @@ export class RecordChainChecks {
  * state is corrupt.
  */
 function restoreRingKeys(
-  disk: ReadonlyMap<string, Uint8Array> | undefined,
+  disk: Disk,
   ...names: readonly (keyof typeof ringKeys)[]
 ): RestoredRing | undefined {
   const keys = names.map((name) => ringKeys[name])
   const entries = keys.flatMap((key) => {
-    const bytes = disk?.get(key)
+    const bytes = disk.get(key)
     return bytes === undefined ? [] : [[key, bytes] as const]
   })
   const stored = restoreRing(new Map(entries))

@@ -113,7 +113,6 @@ export class RingChecks implements ClientObserver, RingCheckContext {
     this.history = new ClientHistory(KEYSPACE, dcs, this.exemptions)
     this.operations = new OperationHistory(dcs, now)
     this.chainChecks = new RecordChainChecks(hosts, {
-      exemptions: this.exemptions,
       now,
       count: (what) => this.count(what),
       outages: this.outages,
@@ -301,7 +300,7 @@ export class RingChecks implements ClientObserver, RingCheckContext {
   /** Called before a host loses its disk or gets a stale one. */
   beforeDiskLoss(host: VirtualHost, to: keyof typeof COUNT_BY_DISK_FAULT): void {
     if (to !== 'found' || host.lostDisk !== undefined) this.counts[COUNT_BY_DISK_FAULT[to]]++
-    this.chainChecks.recordDiskLoss(host.hostId)
+    this.chainChecks.recordDiskLoss(host)
     if (to === 'old') this.getRowStore(host.hostId).missedWrites.isRolledBack = true
   }
 
