@@ -1,8 +1,10 @@
 /**
  * Checks that no member is declared down too early. A live node must have had at least the minimum
  * suspicion timeout to refute, counted from the first suspicion by any node. An exited process may
- * be declared down sooner, but not before a quick restart could have completed.
+ * be declared down sooner, but not before a quick restart could have completed. Both times count
+ * on the clock of the node that decides, which may jump. Other nodes may adopt its verdict.
  */
+import { getOrCompute } from '../../src/base/cache.js'
 import type { Millis } from '../../src/base/machine.js'
 import { isGossipOnly, type InstanceId } from '../../src/gossip/identity.js'
 import { SELF } from '../../src/gossip/table/members.js'
@@ -17,13 +19,8 @@ export class SuspicionTimeoutCheck implements Check {
   private readonly context: CheckContext
   private readonly minSuspicionMs: Millis
   private readonly minCrashWaitMs: Millis
-  /** Hosts whose clocks jump forward, so that their suspicions end early; bounded by the hosts. */
-  private readonly hostsWithClockJump: ReadonlySet<string>
-  /**
-   * Incarnations that hosts with a clock jump declared down, which other nodes then adopt; bounded
-   * by the refutations.
-   */
-  private readonly prematureDowns = new Map<InstanceId, Set<number>>()
+  /** The incarnations whose time has run out on some node's clock; bounded by the refutations. */
+  private readonly expired = new Map<InstanceId, Set<number>>()
   /** When each incarnation was first suspected; bounded by the refutations. */
   private readonly suspectedAt = new Map<InstanceId, Map<number, Millis>>()
 
@@ -40,10 +37,6 @@ export class SuspicionTimeoutCheck implements Check {
       ({ fault }) => fault.kind === 'refuse' && fault.breaks,
     )
     this.minCrashWaitMs = breaksConnections ? 0 : context.settings.crashTimeout / fastest
-    const jumps = context.scenario.steps.flatMap(({ fault }) =>
-      fault.kind === 'clock jump' && fault.jump > 0 ? fault.nodes : [],
-    )
-    this.hostsWithClockJump = new Set(jumps)
   }
 
   onChange({ host, change: { row, before, after }, now }: MemberChange): void {
@@ -52,21 +45,22 @@ export class SuspicionTimeoutCheck implements Check {
     if (after.state === 'suspect') return this.recordSuspicion(tag, after.incarnation, now)
     if (after.state !== 'down' || before?.identity.tag !== tag) return
     if (!isPresent(before.state)) return
-    if (this.hostsWithClockJump.has(host.name))
-      return this.recordPrematureDown(tag, after.incarnation)
-    if (this.prematureDowns.get(tag)?.has(after.incarnation) === true) return
+    if (this.expired.get(tag)?.has(after.incarnation) === true) return
     const since = this.suspectedAt.get(tag)?.get(after.incarnation)
     const instance = this.context.truth.findInstance(tag)
     const hasAnnouncedStop = (instance?.endedAt ?? null) !== null
     // A node sends nothing until it has stored its next generation. Behind a firewall that refuses
     // connections, it is then indistinguishable from an exited process.
     const isAwaitingGeneration = instance?.host.node?.running === false
-    const hasTimedOut = since !== undefined && now - since >= this.minSuspicionMs - 1
+    const hasTimedOut =
+      since !== undefined && this.measure(host, since, now) >= this.minSuspicionMs - 1
+    if (hasTimedOut || this.isDead(instance, host, now)) {
+      getOrCompute(this.expired, tag, () => new Set<number>()).add(after.incarnation)
+      return
+    }
     const { exemptions } = this.context
     if (
       hasAnnouncedStop ||
-      hasTimedOut ||
-      this.isDead(instance, now) ||
       (isAwaitingGeneration &&
         exemptions.allow('a node is silent until it has persisted its generation')) ||
       (this.isCutOffFromOnlyPeer(host, now) &&
@@ -94,22 +88,23 @@ export class SuspicionTimeoutCheck implements Check {
     )
   }
 
-  private isDead(instance: NodeInstance | undefined, now: Millis): boolean {
+  private isDead(instance: NodeInstance | undefined, observer: VirtualHost, now: Millis): boolean {
     if (instance === undefined || this.context.truth.isAlive(instance)) return false
     const { host, startCount, lastStepAt, identity } = instance
     // A gossip-only member cannot restart, so there is nothing to wait for once it has a successor.
     if (isGossipOnly(identity) && this.context.truth.hasSuccessor(instance)) return true
-    return (
-      now - (host.startCount === startCount ? host.diedAt : lastStepAt) >= this.minCrashWaitMs - 1
-    )
+    const diedAt = host.startCount === startCount ? host.diedAt : lastStepAt
+    return this.measure(observer, diedAt, now) >= this.minCrashWaitMs - 1
   }
 
-  /** A forward clock jump ends suspicions early, and other nodes adopt the result. */
-  private recordPrematureDown(instanceId: InstanceId, incarnation: number): void {
-    this.context.exemptions.allow('a clock jump ends suspicions early')
-    this.prematureDowns.set(
-      instanceId,
-      (this.prematureDowns.get(instanceId) ?? new Set()).add(incarnation),
+  /** The time that has passed for a host, including the jumps of its monotonic clock, which never goes back. */
+  private measure({ name }: VirtualHost, from: Millis, to: Millis): Millis {
+    return this.context.scenario.steps.reduce(
+      (sum, { at, fault }) =>
+        fault.kind === 'clock jump' && fault.nodes.includes(name) && from <= at && at <= to
+          ? sum + Math.max(0, fault.jump)
+          : sum,
+      to - from,
     )
   }
 
