@@ -1,6 +1,7 @@
 /** Acts on the doctor's verdicts: how many ranges are unavailable, and that nothing is wrong. */
 import { at } from '../../../../src/base/assert.js'
 import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.js'
+import { getMovePlacements } from '../../../../src/cluster/plan/affected-ranges.js'
 import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
 import {
   getNodeName,
@@ -8,6 +9,7 @@ import {
   type RingRecord,
 } from '../../../../src/cluster/record/record.js'
 import type { Finding } from '../../../../src/reports/finding.js'
+import type { Member } from '../../../../src/ring/member.js'
 import { getPlacement } from '../../../../src/ring/placement.js'
 import { majority } from '../checkers/quorums.js'
 import type { VirtualHost } from '../../../engine/host.js'
@@ -37,7 +39,7 @@ export async function checkDoctor(cluster: RingCluster, probes: Probes): Promise
     // The count and the keys must be of the same ring.
     if (checks.newest === newest)
       for (const { host, findings } of reports) {
-        const problem = compareOutage(cluster, newest, readOutage(findings), keys, failing)
+        const problem = compareOutage(newest, readOutage(findings), keys, failing)
         if (problem !== undefined) checks.reportViolation('ranges', host, problem)
       }
   }
@@ -78,42 +80,43 @@ function readOutage(findings: readonly Finding<string>[]): ReportedOutage {
 
 /**
  * Describes how a reported outage differs from the observed one. The doctor names no ranges, so they
- * are taken to be those that have no quorum without the nodes that it names.
+ * are taken to be those that have no quorum without the nodes that it names. Requests must fail
+ * exactly there, and the count must be theirs: in the current ring, or else in one that a movement leads to.
  *
- * @param keys one key in each range
+ * @param keys one key in each range, except in tiny ones
  * @param failing those whose requests failed
  */
 function compareOutage(
-  { checks }: RingCluster,
   record: RingRecord,
   { count, absent }: ReportedOutage,
   keys: readonly string[],
   failing: ReadonlySet<string>,
 ): string | undefined {
-  const mismatch = `reports ${count} unavailable ranges, but requests fail in ${failing.size}`
-  // A movement has the ranges of two rings, so its count need not be that of the probed ones.
-  if (record.moves.length > 0) {
-    if (failing.size > 0 && count === 0) return mismatch
-    if (count !== failing.size) checks.exemptions.allow('a movement has the ranges of two rings')
-    return undefined
-  }
-
-  const ring = getTokenRing(record)
-  const placement = getPlacement(ring, at(record.keyspaces, 0).replication)
-  const misjudged = keys.find((key) => {
-    const replicas = placement.replicasOfKey(key)
-    const left = replicas.filter(({ id }) => !absent.includes(getNodeName(record, id)))
-    return left.length < majority(replicas.length) !== failing.has(key)
-  })
+  const lacksQuorum = (replicas: readonly Member[]): boolean =>
+    replicas.filter(({ id }) => !absent.includes(getNodeName(record, id))).length <
+    majority(replicas.length)
+  const keyspace = at(record.keyspaces, 0)
+  const placements = [
+    getPlacement(getTokenRing(record), keyspace.replication),
+    ...record.moves.map((move) => getMovePlacements(record, move, keyspace)[1]),
+  ]
+  const outage = `an outage of [${absent.join(', ')}]`
+  const misjudged = keys.find(
+    (key) => placements.some((each) => lacksQuorum(each.replicasOfKey(key))) !== failing.has(key),
+  )
   if (misjudged !== undefined) {
     const outcome = failing.has(misjudged) ? 'fail' : 'succeed'
-    return `reports an outage of [${absent.join(', ')}], but requests for ${misjudged} ${outcome}`
+    return `reports ${outage}, but requests for ${misjudged} ${outcome}`
   }
-  if (count === failing.size) return undefined
-  const isWithinError = count > failing.size && count <= failing.size + ring.size - keys.length
-  return isWithinError && checks.exemptions.allow('a range is too small to find a key in')
+  const counts = placements.map(
+    (each) =>
+      Array.from({ length: each.ring.size }, (_, i) => each.replicasAt(i)).filter(lacksQuorum)
+        .length,
+  )
+  const expected = counts.find((each) => each > 0) ?? 0
+  return count === expected
     ? undefined
-    : mismatch
+    : `reports ${count} unavailable ranges, but ${outage} costs ${expected}`
 }
 
 /** Changes a setting and takes a lock, and describes the voters on whose disks no vote appears. */
