@@ -17,14 +17,8 @@ import {
   encodeRowEntry,
   encodeRowKey,
 } from '../../../../src/features/kv/core/row.js'
-import { getWatermarkTime } from '../../../../src/features/kv/core/store/write-rules.js'
-import {
-  decodeRowVersion,
-  type Fence,
-  type RowTimestamp,
-} from '../../../../src/features/kv/core/version.js'
-import type { Exemptions } from '../../../checkers/exemptions.js'
-import { getPromisedLevel, GLOBAL_QUORUM_LEVELS } from './quorums.js'
+import type { Fence, RowTimestamp } from '../../../../src/features/kv/core/version.js'
+import { countNeededReplicas, getPromisedLevel, GLOBAL_QUORUM_LEVELS } from './quorums.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import { locateRow } from './data-loss.js'
 import type { DataAgent } from '../simulated-parts/data-node.js'
@@ -40,7 +34,6 @@ import { LONG_KEY_LENGTH } from '../simulated-parts/workload.js'
 export interface ClientObserver {
   readonly history: ClientHistory
   readonly operations: OperationHistory
-  readonly exemptions: Exemptions
   readonly usesExternalStores: boolean
   readonly combinations: CombinationTracker
   count(name: RingCount): void
@@ -178,24 +171,25 @@ export class ClientChecks {
     if (version !== null) history.recordRead(key, level, this.describeCoordinator(call), version)
   }
 
-  /** Checks that a hung disk or an oversized key does not make an unrelated operation fail. */
+  /**
+   * Checks that a write of an overlong key is refused, and that any other request succeeds if the
+   * replicas whose disks work are enough for its level.
+   */
   checkAvailability(call: ClientCall, outcome: RowOperationOutcome): void {
-    if (outcome.kind !== 'failed' || outcome.trouble === 'guarded') return
-    const { observer } = this
-    const { exemptions } = observer
-    const { host, startedAt } = call
     const { key } = call.request
     const level = getCheckedLevel(call)
-    if (key.length === LONG_KEY_LENGTH && exemptions.allow('a key is too long for some engines'))
-      return
-    // Every other level can do without one disk, even that of its coordinator.
-    const disks = level === 'ALL' ? this.listReplicaDisks(call) : []
-    const hasHung = disks.some(({ hangsUntil }) => hangsUntil > startedAt)
-    if (hasHung && exemptions.allow('an operation needs a hung disk')) return
-    const wasFull = disks.some(({ fullUntil }) => fullUntil > startedAt)
-    if (wasFull && exemptions.allow('an operation at ALL needs a full disk')) return
-    const errors = [outcome.trouble, ...outcome.said].join(', ')
-    observer.reportViolation('served', host, `fails with ${key} at ${level}: ${errors}`)
+    const errors = outcome.kind === 'failed' ? [outcome.trouble, ...outcome.said] : []
+    const report = (what: string): void =>
+      this.observer.reportViolation(
+        'served',
+        call.host,
+        `${what} ${key} at ${level}: ${errors.join(', ')}`,
+      )
+    const isWrite = 'value' in call.request
+    if (isWrite && key.length === LONG_KEY_LENGTH) {
+      if (errors[0] !== 'refused') report('does not refuse')
+    } else if (errors.length > 0 && errors[0] !== 'guarded' && this.hasEnoughDisks(call, isWrite))
+      report('fails with')
   }
 
   /** Checks that a coordinator that is also a replica has stored a write that it acknowledges. */
@@ -205,17 +199,7 @@ export class ClientChecks {
     if (record === undefined || observer.usesExternalStores) return
     const rowKey = toRowKey(record, request.key)
     if (rowKey === undefined || !isStableReplica(record, rowKey, host)) return
-    const store = observer.getRowStore(host.hostId)
-    if (store.hasSeenVersion(rowKey, version)) return
-    const isFaulty = store.diskFullFaults > 0 || store.isCorrupt(rowKey)
-    if (isFaulty && observer.exemptions.allow("the coordinator's disk is full or corrupt")) return
-    // While a slow disk was writing, repair may have raised the write barrier above this timestamp.
-    const isLate = getWatermarkTime(version) <= store.watermarks.at(rowKey).writeBarrier
-    if (isLate && observer.exemptions.allow("the coordinator's own barrier rejects a write")) return
-    // At a low consistency level, another replica may acknowledge what the local fence rejects.
-    const stored = store.get(rowKey)
-    const isFenced = stored !== null && hasHigherFencingToken(stored, version)
-    if (isFenced && observer.exemptions.allow("the coordinator's own fence rejects a write")) return
+    if (observer.getRowStore(host.hostId).hasStored(rowKey, version)) return
     const violation = `a write of ${request.key} is acknowledged, and not on the disk here`
     observer.reportViolation('own disk', host, violation)
   }
@@ -244,11 +228,19 @@ export class ClientChecks {
     return { dc: host.dc, record: assertDefined(record, 'the record of a coordinator') }
   }
 
-  /** Returns the disks to which the coordinator sends a write of the call's key. */
-  private listReplicaDisks({ agent, request }: ClientCall): RowStore[] {
+  /** Whether each replica set of a call has had as many working disks as its level needs. */
+  private hasEnoughDisks(call: ClientCall, isWrite: boolean): boolean {
+    const { agent, request, startedAt } = call
     const record = agent.node.record?.record
     const sets = (record && locateRow(record, request.key)?.plan.writes) ?? []
-    return sets.flatMap(({ members }) => members.map(({ id }) => this.observer.getRowStore(id)))
+    return sets.every(({ members }) => {
+      const working = members
+        .map(({ id }) => this.observer.getRowStore(id))
+        .filter(
+          ({ hangsUntil, fullUntil }) => Math.max(hangsUntil, isWrite ? fullUntil : 0) <= startedAt,
+        )
+      return working.length >= countNeededReplicas(getCheckedLevel(call), members.length)
+    })
   }
 
   /** Checks that a client wrote the value, and that its write was not rejected. */
@@ -301,11 +293,4 @@ function isStableReplica(record: RingRecord, rowKey: Uint8Array, host: VirtualHo
   const [replicas, pendingReplicas] = getReplicaPlan(record, location)?.writes ?? []
   if (replicas === undefined || pendingReplicas !== undefined) return false
   return includesReplica(replicas, host.hostId)
-}
-
-/** Whether a stored version has a higher fencing token than a written one, which may have none. */
-function hasHigherFencingToken(stored: Uint8Array, written: Uint8Array): boolean {
-  const { guard, bid } = decodeRowVersion(stored) ?? {}
-  const writtenToken = decodeRowVersion(written)?.guard?.token ?? 0
-  return Math.max(guard?.token ?? 0, bid?.token ?? 0) > writtenToken
 }

@@ -107,7 +107,7 @@ export class MissedWriteChecks {
       const replicas = listReadReplicas(record, rowKey)
       for (const id of replicas) {
         if (!wasSentWrite(id, write, rowKey) || !isRequired(id, replicas, write)) continue
-        if (disks.getRowStore(id).hasSeenVersion(rowKey, write.version)) continue
+        if (disks.getRowStore(id).hasStored(rowKey, write.version)) continue
         const exemption =
           findWriteExemption(write, rowKey, replicas, disks) ??
           findReplicaExemption(id, write, rowKey, disks) ??
@@ -182,9 +182,9 @@ function findReplicaExemption(
   const store = getRowStore(id)
   if (record.epoch < store.streamedAtEpoch || store.hasDropped(rowKey))
     return 'a replica that streamed or restored a row has only what its sources had'
-  if (getRowStore(coordinator).missedWrites.unrecorded.has(id))
-    return 'a coordinator crashed before it recorded a missed write'
-  return store.isCorrupt(rowKey) ? 'a corrupt row is not reported as a missed write' : undefined
+  return getRowStore(coordinator).missedWrites.unrecorded.has(id)
+    ? 'a coordinator crashed before it recorded a missed write'
+    : undefined
 }
 
 /**

@@ -9,6 +9,13 @@ export function majority(count: number): number {
   return Math.ceil((count + 1) / 2)
 }
 
+/** How many of a row's replicas a request needs, if they are all in one datacenter. */
+export function countNeededReplicas(level: ConsistencyLevel, replicas: number): number {
+  if (level === 'ALL') return replicas
+  if (level === 'TWO') return 2
+  return level === 'ONE' || level === 'LOCAL_ONE' ? 1 : majority(replicas)
+}
+
 /** The levels that include a majority of all replicas. */
 export const GLOBAL_QUORUM_LEVELS: ReadonlySet<ConsistencyLevel> = new Set([
   'QUORUM',

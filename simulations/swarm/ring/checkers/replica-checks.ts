@@ -2,6 +2,7 @@
  * Checks the rows on the replicas' disks: that missed writes are reported and delivered, that purge
  * watermarks are safe, and that repair loses nothing.
  */
+import { compareBytes } from '../../../../src/base/byte-order.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import type { RingRecord } from '../../../../src/cluster/record/record.js'
 import type { VirtualHost } from '../../../engine/host.js'
@@ -12,7 +13,6 @@ import {
   findRowsAtFormerReplicas,
   findUnrepairedRows,
   findWatermarkViolations,
-  hasFutureTimestamp,
 } from './replica-convergence.js'
 import type { RingCheckContext } from './ring-check-context.js'
 import type { RowStore } from '../simulated-parts/row-store.js'
@@ -67,9 +67,7 @@ export class ReplicaChecks {
 
   /** Records a write that a coordinator acknowledged using the replicas of the given record. */
   recordWrite({ hostId }: VirtualHost, key: string, version: Uint8Array, record: RingRecord): void {
-    const { diskFullFaults, missedWrites } = this.context.getRowStore(hostId)
-    const { hints, ackedOnFullDisk, ackedSinceCrash } = missedWrites
-    if (diskFullFaults > 0) ackedOnFullDisk.push(version)
+    const { hints, ackedSinceCrash } = this.context.getRowStore(hostId).missedWrites
     for (const versions of ackedSinceCrash.values()) versions.push(version)
     this.missedWrites.add({ key, version, coordinator: hostId, hints, record })
   }
@@ -97,19 +95,22 @@ export class ReplicaChecks {
 
   /** Checks, once all replicas are equal, that no acknowledged write is lost at any level. */
   checkNoLostWrites(): void {
-    const { context, clusterTime } = this
+    const { context } = this
     const { newest, history, exemptions } = context
     if (newest === undefined) return
     for (const name of history.keys) {
       const row = locateRow(newest, name)
       if (row === undefined) continue
       const versions = row.plan.reads.members.map(({ id }) => context.getRowStore(id).get(row.key))
-      const [version] = versions
-      const violation = version === undefined ? version : history.checkAfterRepair(name, version)
+      // Repair may have yet to copy a version with a future timestamp, so the newest one counts.
+      const version =
+        versions
+          .flatMap((each) => each ?? [])
+          .sort(compareBytes)
+          .at(-1) ?? null
+      const violation = versions.length > 0 ? history.checkAfterRepair(name, version) : undefined
       if (violation === undefined) continue
-      if (hasFutureTimestamp(versions, clusterTime))
-        exemptions.allow('repair has not yet compared a row with a future timestamp')
-      else if (this.allDisks.some((rows) => rows.wasCorrupted(row.key)))
+      if (this.allDisks.some((rows) => rows.wasCorrupted(row.key)))
         exemptions.allow('a corrupt row may be the only replica of a write at ONE')
       else context.reportClusterViolations('lost', [`${violation}, once all replicas were equal`])
     }

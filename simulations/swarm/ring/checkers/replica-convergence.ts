@@ -173,7 +173,7 @@ export function findRowsAtFormerReplicas(
 }
 
 /** Whether a row's timestamp is so far in the future that repair skips it. */
-export function hasFutureTimestamp(stored: readonly (Uint8Array | null)[], time: Millis): boolean {
+function hasFutureTimestamp(stored: readonly (Uint8Array | null)[], time: Millis): boolean {
   return stored.some(
     (value) => value !== null && decodeVersionMillis(value) > time + FUTURE_TIMESTAMP_MS,
   )

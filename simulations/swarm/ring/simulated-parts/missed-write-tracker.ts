@@ -35,8 +35,6 @@ export class SimulatedMissedWriteTracker {
    * outstanding, or the entry was not yet on disk; bounded by the hosts.
    */
   readonly unrecorded = new Set<HostId>()
-  /** The versions that the host acknowledged while it could store no hint; bounded by the run. */
-  readonly ackedOnFullDisk: Uint8Array[] = []
   /** For each replica in `unrecorded`, the versions acknowledged since that crash; bounded by the run. */
   readonly ackedSinceCrash = new Map<HostId, Uint8Array[]>()
   /** Whether the disk was replaced by a stale one, which loses log entries. */

@@ -386,6 +386,11 @@ export class RowStore {
     return time <= purgeWatermark || (hasPurged && time <= writeBarrier)
   }
 
+  /** Like `hasSeenVersion`, but a corrupt row counts with the version that it had before. */
+  hasStored(key: Uint8Array, version: Uint8Array): boolean {
+    return this.isCorrupt(key) ? this.hasCorrupted(key, version) : this.hasSeenVersion(key, version)
+  }
+
   private isPurgeable(key: Uint8Array, version: Uint8Array): boolean {
     if (!isTombstoneVersion(version) || isGone(version)) return false
     return getWatermarkTime(version) <= this.watermarks.at(key).purgeWatermark
