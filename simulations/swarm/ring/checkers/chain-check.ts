@@ -14,9 +14,8 @@ export class ChainCheck implements Check {
   private readonly hosts: VirtualHost[] = []
   private now: Millis = 0
 
-  constructor({ exemptions, report }: CheckContext) {
+  constructor({ report }: CheckContext) {
     this.chain = new RecordChainChecks(() => this.hosts, {
-      exemptions,
       outages: new OutageLog(),
       now: () => this.now,
       reportViolation: (_, host, what) => report(host, what),
