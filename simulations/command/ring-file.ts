@@ -55,6 +55,7 @@ function validateScenario(value: unknown, defaultName: string): RingFileResult {
     ...validateNodeReferences(parsed.output),
     ...validateInitialSize(file),
     ...validateDrill(file),
+    ...validateApplication(file),
   ]
   if (problems.length > 0) return { kind: 'invalid', problems }
   const { name = defaultName, ...rest } = file
@@ -104,6 +105,17 @@ function validateInitialSize({ initialSize, nodes }: RingScenarioFile): FileProb
   return [
     { path: 'initialSize', message: `there are only ${nodes.length} nodes (got ${initialSize})` },
   ]
+}
+
+function validateApplication(file: RingScenarioFile): FileProblem[] {
+  if (file.application === undefined)
+    return file.steps.flatMap(({ action }, i) =>
+      action.kind === 'graceful restart'
+        ? { path: `steps.${i}.action`, message: 'needs application' }
+        : [],
+    )
+  if (file.drill === undefined && file.policies === undefined) return []
+  return [{ path: 'application', message: 'cannot be combined with a drill or policies' }]
 }
 
 function validateDrill(file: RingScenarioFile): FileProblem[] {
@@ -175,6 +187,8 @@ function listActionNodes(action: RingAction): NodeReference[] {
     case 'future timestamps':
     case 'packet limit':
     case 'dead connections':
+    case 'stalled connections':
+    case 'graceful restart':
       return action.nodes.map((name, i): NodeReference => [`nodes.${i}`, name])
     case 'late return':
       return [

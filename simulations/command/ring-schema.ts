@@ -70,6 +70,8 @@ const ringActions = [
     span,
   }),
   v.strictObject({ kind: v.literal('dead connections'), nodes: names, span }),
+  v.strictObject({ kind: v.literal('stalled connections'), nodes: names, span }),
+  v.strictObject({ kind: v.literal('graceful restart'), nodes: names, span }),
   v.strictObject({ kind: v.literal('request'), by: name, request }),
   v.strictObject({
     kind: v.literal('mid-move crash'),
@@ -205,6 +207,14 @@ export const ringScenarioSchema = v.strictObject({
           bystander: v.exactOptional(v.strictObject({ node: name, removedBy: span })),
         }),
       ),
+    }),
+  ),
+  /** An application on every agent, which uses channels, shards and locks. */
+  application: v.exactOptional(
+    v.strictObject({
+      shards: v.picklist([1, 2, 4, 8, 16, 32, 64], 'must be a power of two up to 64'),
+      answersHang: v.optional(flag, false),
+      stopsHang: v.optional(flag, false),
     }),
   ),
   /** Replaces the recovery phase. Each round holds a replica in a faulty state and acts on the verdicts. */

@@ -320,6 +320,7 @@ export class RingCluster {
       onChunkStreamed: (chunkId) => checks.onChunkStreamed(host, chunkId),
       onSend: (bytes) => checks.onSend(host, bytes),
       openPath: (peer) => this.paths.open(host, peer),
+      openBacklog: (peer) => this.paths.openBacklog(this.world, host, peer),
       isDataLinkBlocked: (from) =>
         this.blockedDataLink.includes(host) &&
         this.blockedDataLink.some((other) => other !== host && other.address === from),

@@ -117,6 +117,14 @@ export const INITIAL_RING_COUNTS = {
   /** Rows that were rewritten with a future timestamp. */
   'future timestamps': 0,
   'writes repeated': 0,
+  /** What the application saw. */
+  'messages delivered': 0,
+  'messages not delivered': 0,
+  'locks taken from a live holder': 0,
+  'shards handed over': 0,
+  'hanging stops of shards': 0,
+  'answers that outlast their owner': 0,
+  'graceful stops': 0,
   /** Failed client operations, by error code. */
   'operations fenced': 0,
   'operations unavailable': 0,
@@ -135,6 +143,8 @@ export type RingCheckName =
   /** A replica misses a write, and no node reports it. */
   | 'behind'
   | 'chain'
+  /** A message arrives out of order or twice, or its sender is told the wrong outcome. */
+  | 'channels'
   | 'connections'
   | 'deletion'
   /** The doctor finds nothing, although a replica or a voter does not work, or reports a sound link. */
@@ -148,6 +158,8 @@ export type RingCheckName =
   | 'floors'
   /** A member was removed without justification. */
   | 'giving up'
+  /** A handover does not end, or the application does not work after the faults. */
+  | 'handover'
   | 'history'
   /** An outage keeps a dead node of another datacenter in the ring. */
   | 'independence'
@@ -156,6 +168,8 @@ export type RingCheckName =
   | 'liveness'
   /** A change moves data in a datacenter that it does not concern. */
   | 'locality'
+  /** A lock passes on without notice to its holder, or without a higher token. */
+  | 'locks'
   | 'lost'
   /** A current disk was reported as stale, or one that predates a repair was not. */
   | 'old rows'
@@ -182,6 +196,8 @@ export type RingCheckName =
   | 'served'
   /** A change leaves a range on fewer nodes or racks, and no operator has accepted that. */
   | 'serving'
+  /** An instance acts for a shard that it does not own, or starts one that is not saved. */
+  | 'shards'
   | 'snapshot'
   /** Something stops working after a stop that was reported as safe. */
   | 'stop'

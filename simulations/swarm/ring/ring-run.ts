@@ -7,6 +7,7 @@
 import type { Millis } from '../../../src/base/machine.js'
 import type { RunOutcome } from '../../scenarios/run.js'
 import type { Transcript } from '../transcript.js'
+import { SimulatedApplication } from './application/application.js'
 import { findDataAgent } from './simulated-parts/data-node.js'
 import { runDrill } from './drills/drill.js'
 import { checkFailover } from './checkers/failover-check.js'
@@ -74,6 +75,7 @@ export function runRing(
 export class RingRun {
   readonly cluster: RingCluster
   private readonly operator: RingOperator
+  private application: SimulatedApplication | undefined
   private faultsStartedAt: Millis = 0
 
   constructor(scenario: RingScenario, seed: number) {
@@ -123,6 +125,8 @@ export class RingRun {
       this.repeatCheck(() => sampleOutage(cluster))
     }
     clients.start()
+    this.application =
+      scenario.application && new SimulatedApplication(cluster, scenario.application)
     if (hasRepair(scenario)) this.repeatCheck(() => checks.replicas.checkWatermarks('current'))
     if (scenario.steps.some(isConfigureStep)) this.repeatCheck(() => checks.checkOverdueRequests())
     for (const { at, action } of scenario.steps) {
@@ -132,6 +136,7 @@ export class RingRun {
     await cluster.advance(start + scenario.faultPhase - world.now)
     cluster.traps.disarm()
     clients.stop()
+    await this.application?.endFaults()
   }
 
   /** Runs a check now, and then periodically until the run ends. */
@@ -148,6 +153,9 @@ export class RingRun {
       traps.add(action)
     else if (isRowFault(action)) applyRowFault(world, checks, action)
     else if (isPathFault(action)) world.after(action.span, paths.add(action))
+    else if (action.kind === 'graceful restart')
+      for (const name of action.nodes)
+        this.application?.restartGracefully(world.host(name), action.span)
     else performAction(world, action)
   }
 
@@ -161,6 +169,7 @@ export class RingRun {
     if (staysDead === true) await checkWaitsForDeadNodes(cluster, operator)
 
     const recovery = await runRecoveryPhase(cluster, operator)
+    await this.application?.finish(cluster.hasVoterQuorum)
     if (recovery.kind === 'converged') await this.verifyRows()
     if (recovery.kind === 'quorum lost') await this.verifySurvivingRanges()
     if (staysDead === true && checks.violations.length === 0 && cluster.isFullyConverged)

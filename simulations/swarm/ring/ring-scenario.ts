@@ -89,6 +89,8 @@ export type RingAction =
     }
   | RowFault
   | TimedPathFault
+  /** Calls `stop('drain')` on agents that run the application, and starts them `span` after that. */
+  | { readonly kind: 'graceful restart'; readonly nodes: readonly string[]; readonly span: Millis }
   /** Starts a new node that replaces another. */
   | { readonly kind: 'replace'; readonly node: string; readonly by: string }
   /** Restarts a node in another rack, or as a replacement for another node. */
@@ -144,6 +146,15 @@ export interface OutageExpectations {
   readonly bystander?: { readonly node: string; readonly removedBy: Millis }
 }
 
+/** The application that runs on every agent, from the start of the fault phase. */
+export interface ApplicationPlan {
+  readonly shards: number
+  /** Whether some calls of `answer` never return. */
+  readonly answersHang: boolean
+  /** Whether some calls of a shard's `stop` never return. */
+  readonly stopsHang: boolean
+}
+
 export interface RingLongSpan extends LongSpan {
   /** Requested just before the span, so that the change may have to wait for its end. */
   readonly request?: OperatorRequest
@@ -170,6 +181,7 @@ export interface RingScenario {
   readonly thresholds?: Partial<SizeThresholds>
   readonly prelude?: RingPrelude
   readonly policies?: Policies
+  readonly application?: ApplicationPlan
   /** Replaces the recovery phase. */
   readonly drill?: Drill
   /**
@@ -240,7 +252,9 @@ export function performAction(
   world: World,
   action: Exclude<
     RingAction,
-    RowFault | TimedPathFault | { kind: 'mid-move crash' | 'trap' | 'late return' }
+    | RowFault
+    | TimedPathFault
+    | { kind: 'mid-move crash' | 'trap' | 'late return' | 'graceful restart' }
   >,
 ): void {
   switch (action.kind) {

@@ -3,6 +3,7 @@
  * by the swarm's general checks, not by a test written for it.
  */
 import { defineMutationTests } from './mutation-tests.js'
+import { applicationBugs } from './planted-application.js'
 import { replicaRepairBugs } from './planted-repair.js'
 import { lockBugs } from './planted-locks.js'
 import { ringBugs } from './planted-ring.js'
@@ -22,6 +23,6 @@ const dataPlaneBugs = [
 
 defineMutationTests(
   { swarm: 'gossip', bugs: gossipBugs, seeds: 400 },
-  { swarm: 'ring', bugs: [...ringBugs, ...dataPlaneBugs], seeds: 4000 },
+  { swarm: 'ring', bugs: [...ringBugs, ...dataPlaneBugs, ...applicationBugs], seeds: 4000 },
   { swarm: 'locks', bugs: lockBugs, seeds: 20_000 },
 )

@@ -3,6 +3,7 @@
  * only a subset of the step kinds.
  */
 import { Random } from '../../../../src/base/random.js'
+import { isApplicationSeed, withApplication } from './draw-application.js'
 import { drawBatches, isBatchSeed } from './draw-batches.js'
 import { withClockSkew } from './draw-clocks.js'
 import { withDatacenterLoss } from './draw-datacenter-loss.js'
@@ -67,6 +68,7 @@ function drawWithDefaultThresholds(seed: number): RingScenario {
   if (isSilentLossSeed(random.fork('silent loss'))) return drawSilentLoss(seed)
   if (isExchangeSeed(seed)) return drawExchanges(seed)
   const general = drawGeneralScenario(seed, random)
+  if (isApplicationSeed(seed)) return withApplication(general, random.fork('application'))
   const faulty = withPathFault(withNodeAndRowFaults(general, random), random.fork('path faults'))
   return withExtensions(faulty, random)
 }

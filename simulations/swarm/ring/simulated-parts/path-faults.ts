@@ -3,7 +3,10 @@
  * connections, which only the simulated RPC transport has, so the engine's network lacks them.
  */
 import type { Address, Millis } from '../../../../src/base/machine.js'
+import { toMicros } from '../../../engine/clock.js'
 import type { VirtualHost } from '../../../engine/host.js'
+import type { World } from '../../../engine/world.js'
+import { encodeDataFrame } from './frames.js'
 
 export type PathFault =
   /** Datagrams and frames of more than `bytes` vanish, as in a tunnel with too small an MTU. */
@@ -15,6 +18,11 @@ export type PathFault =
     }
   /** A firewall forgets the open RPC connections from and to these nodes. New ones work. */
   | { readonly kind: 'dead connections'; readonly nodes: readonly string[] }
+  /**
+   * What these nodes send on their open RPC connections arrives only when the fault ends, as TCP's
+   * retransmissions do after a loss. New connections work, and overtake them.
+   */
+  | { readonly kind: 'stalled connections'; readonly nodes: readonly string[] }
 
 export type TimedPathFault = PathFault & { readonly span: Millis }
 
@@ -23,14 +31,19 @@ export type Path = (way: 'in' | 'out', bytes: number) => boolean
 
 export const OPEN_PATH: Path = () => true
 
+/** Takes a message for later delivery if its connection is stalled. Returns whether it did. */
+export type Backlog = (message: Uint8Array) => boolean
+
 export function isPathFault(action: { readonly kind: string }): action is TimedPathFault {
-  return action.kind === 'packet limit' || action.kind === 'dead connections'
+  return ['packet limit', 'dead connections', 'stalled connections'].includes(action.kind)
 }
 
 export class PathFaults {
   private readonly findHost: (address: Address) => VirtualHost | undefined
   /** Each with the number of faults before it; bounded by the scenario. */
   private readonly active = new Map<PathFault, number>()
+  /** What each active fault sends when it ends; bounded by the messages during the fault. */
+  private readonly retransmissions = new Map<PathFault, (() => void)[]>()
   private added = 0
 
   constructor(findHost: (address: Address) => VirtualHost | undefined) {
@@ -40,7 +53,33 @@ export class PathFaults {
   /** @returns a function that ends the fault */
   add(fault: PathFault): () => void {
     this.active.set(fault, this.added++)
-    return () => this.active.delete(fault)
+    this.retransmissions.set(fault, [])
+    return () => {
+      for (const retransmit of this.retransmissions.get(fault) ?? []) retransmit()
+      this.retransmissions.delete(fault)
+      this.active.delete(fault)
+    }
+  }
+
+  /**
+   * Returns the backlog of a connection that a host opens now. Like a kernel's buffer, it outlasts
+   * the sending process, but reaches only the process that accepted the connection.
+   */
+  openBacklog(world: World, host: VirtualHost, peer: Address): Backlog {
+    const addedBefore = this.added
+    return (message) => {
+      for (const [fault, number] of this.active) {
+        const isStalled = fault.kind === 'stalled connections' && number >= addedBefore
+        if (!isStalled || !fault.nodes.includes(host.name)) continue
+        const startCount = this.findHost(peer)?.startCount ?? 0
+        this.retransmissions.get(fault)?.push(() => {
+          if (this.findHost(peer)?.isRunningSince(startCount) === true && !host.isPoweredOff)
+            world.network.sendFrame(host, peer, encodeDataFrame(message), toMicros(world.now))
+        })
+        return true
+      }
+      return false
+    }
   }
 
   /** Returns the path of a connection that a host opens now. */
@@ -48,6 +87,7 @@ export class PathFaults {
     const addedBefore = this.added
     return (way, bytes) => {
       for (const [fault, number] of this.active) {
+        if (fault.kind === 'stalled connections') continue
         const other = this.findHost(peer)?.name ?? ''
         const [from, to] = way === 'out' ? [name, other] : [other, name]
         const leaves = fault.nodes.includes(from)

@@ -38,7 +38,7 @@ import type { Finding } from '../../../../src/reports/finding.js'
 import type { HostAgent, VirtualHost } from '../../../engine/host.js'
 import type { HostStart, World } from '../../../engine/world.js'
 import { AgentMachine, type AgentMachineOptions } from './agent-machine.js'
-import type { Path } from './path-faults.js'
+import type { Backlog, Path } from './path-faults.js'
 import { VirtualPlatform } from './virtual-platform.js'
 import { VirtualProcess } from './virtual-process.js'
 import type { VirtualPromises } from './virtual-promises.js'
@@ -71,6 +71,8 @@ export interface VirtualAgentOptions
   readonly api?: Partial<CoreApi>
   /** Returns the path of a new connection to a peer. By default, it has no faults. */
   readonly openPath?: (peer: Address) => Path
+  /** Returns the backlog of a new connection to a peer. By default, it never stalls. */
+  readonly openBacklog?: (peer: Address) => Backlog
 }
 
 export class VirtualAgent extends AgentAssembly implements HostAgent {
@@ -106,6 +108,7 @@ export class VirtualAgent extends AgentAssembly implements HostAgent {
     )
     process.wallOffset = state.wall - process.now
     if (options.openPath !== undefined) process.rpc.openPath = options.openPath
+    if (options.openBacklog !== undefined) process.rpc.openBacklog = options.openBacklog
     const self = createLocalNode(configuration, { ...state, features: featureLevel }, process.now)
     const platform = new VirtualPlatform(self.node, process, configuration.cluster)
     const root = new Scope(process.time, (error) => {

@@ -1,6 +1,7 @@
 /**
  * An `Rpc` over the simulated network: request-response calls, and streams with windowed flow
- * control. As in an agent, calls to a node share one connection per lane.
+ * control. As in an agent, calls to a node share one connection per lane. An ordered lane does not
+ * wait for a replaced connection, so the order of channels must not rest on that.
  */
 import { Reader } from '../../../../src/base/bytes.js'
 import { getOrCompute } from '../../../../src/base/cache.js'
@@ -20,7 +21,7 @@ import type { ServiceClock } from '../../../../src/base/timers.js'
 import { RpcError, unknownMethodError } from '../../../../src/base/rpc.js'
 import type { CallOptions, StreamChunk, Rpc, Service } from '../../../../src/base/rpc.js'
 import { getFrameWriter } from './frames.js'
-import { OPEN_PATH, type Path } from './path-faults.js'
+import { OPEN_PATH, type Backlog, type Path } from './path-faults.js'
 
 /** The maximum number of chunks that are sent but not yet consumed. */
 const STREAM_WINDOW_CHUNKS = 2
@@ -68,6 +69,7 @@ interface OutgoingCall {
 interface Connection {
   readonly to: Address
   readonly path: Path
+  readonly backlog: Backlog
   readonly calls: PendingCalls<PendingCall>
   stallWatch?: StallWatch
   /** The ID of the last ping. */
@@ -105,6 +107,8 @@ export class VirtualRpc implements Rpc {
   stalls = 0
   /** Returns the path of a new connection. */
   openPath: (to: Address) => Path = () => OPEN_PATH
+  /** Returns the backlog of a new connection. */
+  openBacklog: (to: Address) => Backlog = () => () => false
   /** Called when a call is failed before its timeout, although the network has not lost it. */
   onPrematureFailure: (request: string) => void = () => undefined
   /** Called for each chunk received, with the method and body of the stream's request. */
@@ -128,11 +132,12 @@ export class VirtualRpc implements Rpc {
     to: Address,
     method: string,
     body: Uint8Array,
-    { timeout, lane = '' }: CallOptions,
+    { timeout, lane = '', bodyPrefix }: CallOptions,
   ): Promise<Uint8Array> {
     const key = `${to} ${lane}`
     const connection = getOrCompute(this.connections, key, () => this.connect(to, key))
-    return this.request(connection, method, body, timeout)
+    const whole = bodyPrefix === undefined ? body : Buffer.concat([bodyPrefix, body])
+    return this.request(connection, method, whole, timeout)
   }
 
   askOverNewConnection(
@@ -283,6 +288,7 @@ export class VirtualRpc implements Rpc {
     const connection: Connection = {
       to,
       path: this.openPath(to),
+      backlog: this.openBacklog(to),
       calls: new PendingCalls(this.time, owner),
       received: 0,
       isStuck: { in: false, out: false },
@@ -428,7 +434,8 @@ export class VirtualRpc implements Rpc {
 
   private sendOver(connection: Connection, message: RpcMessage): void {
     const bytes = encodeRpcMessage(message)
-    if (passes(connection, 'out', bytes)) this.send(connection.to, bytes)
+    if (passes(connection, 'out', bytes) && !connection.backlog(bytes))
+      this.send(connection.to, bytes)
   }
 
   private sendMessage(to: Address, message: RpcMessage): void {
