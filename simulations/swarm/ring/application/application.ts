@@ -17,8 +17,11 @@ const RECOVERY_LIMIT_MS: Millis = 30_000
 const LOCK_TURN_MS: Millis = 5000
 /** The documented wait of a handover for `stop`. */
 const STOP_LIMIT_MS: Millis = 60_000
-/** The documented 15 s for shards, and then the waits for locks, peers and the last calls. */
-const GRACEFUL_STOP_LIMIT_MS: Millis = 25_000
+/**
+ * Just above the sum of a stop's waits: 15 s for shards and 2 s for their release, 1 s for other
+ * work under locks and 2 s for its release, 1 s for peers, and 5 s for the last calls.
+ */
+const GRACEFUL_STOP_LIMIT_MS: Millis = 26_001
 
 export class SimulatedApplication implements SharedApplication {
   readonly plan: ApplicationPlan
