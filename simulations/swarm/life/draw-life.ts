@@ -19,6 +19,7 @@ const ROUTINE_WITH_ROWS = {
   'load reports': 4,
   tags: 4,
   locks: 10,
+  jobs: 6,
   keyspace: 6,
 } as const
 
@@ -28,8 +29,8 @@ const EPHEMERAL_ROUTINE = {
   'ephemeral deployment': 20,
   pause: 30,
   'flaky link': 3,
-  tags: 4,
   locks: 10,
+  jobs: 6,
 } as const
 
 const LIGHT_EPISODES = [
@@ -39,6 +40,7 @@ const LIGHT_EPISODES = [
   'load reports',
   'tags',
   'locks',
+  'jobs',
 ] as const
 
 /** The episodes that last for hours, each with those that may happen meanwhile. */

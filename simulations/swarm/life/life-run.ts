@@ -11,7 +11,6 @@ import { checkAging, measureFitness } from './checkers/aging-check.js'
 import { LeakCheck } from './checkers/level-check.js'
 import { DAY_MS, HOUR_MS, type EpisodeKind, type Life } from './draw-life.js'
 import {
-  churnLocks,
   churnTags,
   deployEphemeralAgents,
   deployInstances,
@@ -19,6 +18,7 @@ import {
   stopInstances,
   useKeyspace,
 } from './episodes/applications.js'
+import { churnLocks, runJobs } from './episodes/library.js'
 import { growAndShrink, restartAll, spendWeekend } from './episodes/maintenance.js'
 import { flakeLink, loosenCable, loseHost, pauseProcess, stallProcess } from './episodes/mishaps.js'
 import { LifeOperator } from './life-operator.js'
@@ -50,6 +50,7 @@ const EPISODES: Readonly<Record<EpisodeKind, (operator: LifeOperator) => Promise
   'load reports': reportLoads,
   tags: churnTags,
   locks: churnLocks,
+  jobs: runJobs,
   keyspace: useKeyspace,
 }
 

@@ -81,7 +81,8 @@ export class LeakCheck {
 
   /** What the first round has not made larger does not leak, but may hold the parties to the last change. */
   private getVariation(name: string, level: number): number {
-    if (/^disk .* bytes$/.test(name)) return LONGER_NUMBERS_BYTES
+    // A new kind of value has no size to compare with. Its keys are counted.
+    if (/^disk .* bytes$/.test(name)) return this.level.has(name) ? LONGER_NUMBERS_BYTES : Infinity
     return level > (this.young?.get(name)?.unexplained ?? 0) ? 0 : this.cluster.life.size
   }
 

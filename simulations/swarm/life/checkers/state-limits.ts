@@ -47,6 +47,10 @@ export function listLimits({
     [1024, 'MemberPage.metadata[]'],
     // What the routine has done.
     [bans, 'record.banned'],
+    // A lock voter never forgets that it has revoked the session of a host.
+    [bans, 'SessionTable.rejected', 'SessionTable.revoked', 'disk lock/refused/*'],
+    // The senders that have left in the last round are forgotten at the next change of members.
+    [bans / 2, 'DeliveryOrder.positions'],
     [(life.size + bans) * HIGH_WATER_MARK_BYTES, 'disk ring/seen[] bytes'],
     [bans + MAX_SLOTS_BESIDES_BANS, 'MemberPage.identities', 'MemberPage.metadata'],
     [bans + MAX_SLOTS_BESIDES_BANS, 'MemberTable.freeIndexes', 'ProbeOrder.displaced'],

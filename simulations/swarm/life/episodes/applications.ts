@@ -1,10 +1,8 @@
 /** The episodes in which applications use the cluster. */
 import type { Millis } from '../../../../src/base/machine.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { MAX_SESSION_TTL_MS } from '../../../../src/locks/timing.js'
 import { TAG_METADATA_PREFIX } from '../../../../src/gossip/tags.js'
 import type { VirtualHost } from '../../../engine/host.js'
-import { acquireLock } from '../../ring/checkers/failover-check.js'
 import { createKeyspaceChange } from '../../ring/ring-scenario.js'
 import { VirtualAgent } from '../../ring/simulated-parts/virtual-agent.js'
 import { HOUR_MS } from '../draw-life.js'
@@ -17,7 +15,6 @@ const MAX_STARTUP_MS: Millis = 3000
 const EARLY_CRASH_MS: Millis = 50
 /** Together, the names take more than the quota of an agent's metadata. */
 const TAGS = { count: 1100, nameLength: 64, interval: 10 }
-const LOCKS_PER_EPISODE = 20
 const LOAD_REPORT_ROUNDS = 4
 /** Each agent measures its disk at least this often. */
 const LOAD_POLL_MS: Millis = 15_000
@@ -108,20 +105,6 @@ export async function churnTags(operator: LifeOperator): Promise<void> {
     publish(key, null)
   }
   end()
-}
-
-/** Jobs take and release a lock of a new name each. */
-export async function churnLocks(operator: LifeOperator): Promise<void> {
-  const { cluster } = operator
-  // The first voters of an ephemeral ring wait out the leases of an earlier one.
-  const bound = MAX_SESSION_TTL_MS + cluster.bounds.settling
-  for (let i = 0; i < LOCKS_PER_EPISODE; i++) {
-    const host = i % 2 === 0 ? cluster.resident : operator.pickMember()
-    const claim = operator.takeNumber()
-    if (!(await acquireLock(cluster.world, host, claim, bound)))
-      cluster.failWait(bound, 'a lock that nobody holds')
-    cluster.world.sendCommand(host, { kind: 'lock.release', claims: [claim] })
-  }
 }
 
 /** A keyspace of a new name is created, and dropped some hours later. */

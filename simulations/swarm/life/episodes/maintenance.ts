@@ -1,16 +1,18 @@
 /** The episodes in which an operator works on the agents. */
 import { HOUR_MS } from '../draw-life.js'
 import type { LifeOperator } from '../life-operator.js'
+import { holdLock } from './library.js'
 
 /** Restarts each agent but the resident, as soon as that is safe. */
 export async function restartAll(operator: LifeOperator): Promise<void> {
   const { cluster, random } = operator
-  await cluster.underLoad(async () => {
+  const restartInTurn = async (): Promise<void> => {
     for (const host of operator.stoppable) {
       await operator.awaitStopApproval(host)
       await operator.restart(host, random.between(1000, 15_000))
     }
-  })
+  }
+  await holdLock(operator, () => cluster.underLoad(restartInTurn))
 }
 
 /**
@@ -41,10 +43,10 @@ export async function spendWeekend(operator: LifeOperator): Promise<void> {
 export async function growAndShrink(operator: LifeOperator): Promise<void> {
   const { cluster, random } = operator
   const { rack } = operator.pickMember()
-  await cluster.underLoad(() => operator.addAgent(rack))
+  await holdLock(operator, () => cluster.underLoad(() => operator.addAgent(rack)))
   await operator.runOverlapping()
   await cluster.liveFor(random.between(1, 8) * HOUR_MS)
   await cluster.settle()
   const leaving = random.pick(operator.stoppable.filter((host) => host.rack === rack))
-  await cluster.underLoad(() => operator.decommission(leaving))
+  await holdLock(operator, () => cluster.underLoad(() => operator.decommission(leaving)))
 }
