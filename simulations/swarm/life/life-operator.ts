@@ -52,12 +52,6 @@ export class LifeOperator {
     world.start(host, this.seeds)
   }
 
-  /** Takes the hosts that have left the ring out of the seeds, as an update of their DNS name would. */
-  updateSeeds(): void {
-    const { world } = this.cluster
-    for (const host of world.live) world.sendCommand(host, world.resolveSeeds(host, this.seeds))
-  }
-
   private get seeds(): Address[] {
     const members = this.cluster.world.hosts.filter((host) => this.isInRing(host))
     return members.slice(0, SEED_COUNT).map(({ address }) => address)
@@ -99,7 +93,6 @@ export class LifeOperator {
     const what = `the decommission of ${host.name}`
     await cluster.expectWithin(cluster.bounds.change, what, () => !host.hasProcess)
     end()
-    this.updateSeeds()
     await cluster.settle()
   }
 
@@ -163,7 +156,6 @@ export class LifeOperator {
     const { cluster } = this
     const bound = DEFAULT_LOCK_TTL_MS + cluster.bounds.change
     await cluster.expectWithin(bound, `the removal of ${host.name}`, () => !this.isInRing(host))
-    this.updateSeeds()
     await cluster.settle()
   }
 }

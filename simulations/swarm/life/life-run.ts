@@ -111,7 +111,6 @@ async function live(
   const { life, ring } = cluster
   const operator = new LifeOperator(cluster, Random.from(life.seed).fork('operator'))
   await cluster.start()
-  operator.updateSeeds()
   enterPhase('first day')
   await cluster.liveFor(FIRST_DAY_MS)
   const young = measuresAging ? await measureFitness(operator) : undefined

@@ -102,6 +102,5 @@ export async function loseHost(operator: LifeOperator): Promise<void> {
   await ring.waitFor(() => !operator.isInRing(dead), getTimeLeft())
   if (operator.isInRing(dead)) cluster.failWait(bound, `the removal of ${dead.name}`)
   end()
-  operator.updateSeeds()
   await cluster.underLoad(() => operator.addAgent(dead.rack))
 }
