@@ -9,7 +9,6 @@ import type { TakenDefault } from '../../reports/findings/node-findings.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { isExplicitlySet } from '../configuration/origins.js'
 import { coreAgentSettings } from '../configuration/settings.js'
-import { usesDefaultBind } from '../joining/local-discovery.js'
 import type { BoundSockets } from '../net/sockets.js'
 
 /** @param api the address at which the API listens, or '' if it is off */
@@ -18,8 +17,8 @@ export function listTakenDefaults(
   { host, port }: Pick<BoundSockets, 'host' | 'port'>,
   api: Address,
 ): TakenDefault[] {
-  if (!usesDefaultBind(configuration) || isLoopback(host)) return []
   const { origins, bind, dataDir } = configuration
+  if (isExplicitlySet(origins, 'bind') || isLoopback(host)) return []
   const boundAddress = joinAddress(splitAddress(bind)?.host ?? host, port)
   const all: TakenDefault[] = [
     { setting: 'bind', taken: bind, used: boundAddress },
