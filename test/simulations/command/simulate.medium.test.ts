@@ -275,13 +275,15 @@ describe('a scenario file', () => {
   })
 
   test('with a drill is rejected if its ring cannot have the fault', () => {
-    const { repairInterval, ...withoutRepair } = drawRingScenario(7)
+    const { repairInterval = 3000, ...drawn } = drawRingScenario(7)
+    const withoutRepair = { ...drawn, usesDefaults: false }
     const listPaths = (ring: object): unknown => {
       const parsed = parseRingScenario(ring, 'mine')
       return parsed.kind === 'invalid' ? parsed.problems.map(({ path }) => path) : []
     }
     const drill = { rounds: [{ fault: 'store down', movement: 'join' }] }
     expect(listPaths({ ...withoutRepair, repairInterval })).toEqual([])
+    expect(listPaths({ ...withoutRepair, usesDefaults: true })).toEqual([])
     expect(listPaths(withoutRepair)).toContain('drill.rounds.0.fault')
     expect(listPaths({ ...withoutRepair, repairInterval, drill })).toEqual(['drill.rounds.0.fault'])
     expect(listPaths({ ...withoutRepair, repairInterval, initialSize: 2 })).toEqual(['drill'])

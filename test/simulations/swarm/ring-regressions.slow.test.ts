@@ -310,11 +310,21 @@ test('a joining node streams from the other replicas if its source has a stale d
     ],
   }
   const run = new RingRun(scenario, 1)
-  const { violations, counts } = await run.run(true)
-  expect(violations).toEqual([])
-  expect(counts).toMatchObject({ 'stale ring voters': 1, 'multi-source streams': 1 })
-  // The node with the stale disk did not have to be stopped.
-  expect(run.cluster.world.host('n4').node).toBeDefined()
+  const { world, checks } = run.cluster
+  // The operator replaces the stale disk at the end of the run, but the join must not need that.
+  let afterJoin: object | undefined
+  const watchJoin = (): void => {
+    if (checks.newest?.members.length === 5 && checks.newest.moves.length === 0)
+      afterJoin = { ...checks.counts, isStaleNodeRunning: world.host('n4').node !== undefined }
+    else world.after(100, watchJoin)
+  }
+  watchJoin()
+  expect((await run.run(true)).violations).toEqual([])
+  expect(afterJoin).toMatchObject({
+    'stale ring voters': 1,
+    'multi-source streams': 1,
+    isStaleNodeRunning: true,
+  })
 })
 
 test('the final snapshot of a run waits for nodes that have all just restarted', async () => {
