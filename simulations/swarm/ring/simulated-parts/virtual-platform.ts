@@ -19,7 +19,7 @@ export class VirtualPlatform implements Platform {
   readonly clock: AgentClock
   /** The simulated network has one address per host, so this is only recorded. Bounded by them. */
   readonly routes = new Map<Address, Address | undefined>()
-  /** How often the connections to each host were replaced. Simulated ones never become stale. */
+  /** How often the connections to each host were replaced. */
   readonly retirements = new Map<Address, number>()
   /** What `diagnoseWriteFailure` finds. */
   writeFailure: WriteFailure = {
@@ -96,6 +96,7 @@ export class VirtualPlatform implements Platform {
 
   retireConnections(address: Address): void {
     this.retirements.set(address, (this.retirements.get(address) ?? 0) + 1)
+    this.process.rpc.retireConnections(address)
   }
 
   /** Called when the simulated disk has completed a write. Writes complete in order. */

@@ -206,6 +206,15 @@ export class VirtualRpc implements Rpc {
     for (const stream of this.outgoingStreams.values()) if (stream.to === peer) cancelStream(stream)
   }
 
+  /** Makes further calls to a peer use new connections. Those in flight finish on the old ones. */
+  retireConnections(peer: Address): void {
+    for (const [key, { to, calls }] of this.connections)
+      if (to === peer) {
+        this.connections.delete(key)
+        calls.retire()
+      }
+  }
+
   /** Fails all calls in flight, except streams. */
   failPendingCalls(): void {
     for (const { isStream, handle } of [...this.pending.values()])
