@@ -11,14 +11,19 @@ import type { Platform, PlatformListener } from '../platform.js'
 import { machineClock } from '../system/clock.js'
 import type { AgentComponents } from './components.js'
 
+type PlatformComponents = Pick<
+  AgentComponents,
+  'configuration' | 'machine' | 'opened' | 'scopes' | 'transport'
+>
+
 export class SystemPlatform implements Platform {
   readonly clock = machineClock
   readonly driver: Driver<NodeCommand, NodeEvent>
   readonly store: StateStore
-  private readonly components: AgentComponents
+  private readonly components: PlatformComponents
   private listener: PlatformListener | undefined
 
-  constructor(components: AgentComponents) {
+  constructor(components: PlatformComponents) {
     const { machine, opened, scopes, transport } = components
     const getListener = (): PlatformListener => assertDefined(this.listener, 'a listener')
     this.components = components

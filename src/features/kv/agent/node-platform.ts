@@ -1,8 +1,8 @@
 /** What every data plane takes from its agent: RPC on the agent's port. */
 import type { Host } from '../../../agent/feature.js'
-import { createNodeRpc } from '../../common/agent/rpc/node-rpc.js'
+import { createNodeRpc, type RpcHost } from '../../common/agent/rpc/node-rpc.js'
 import type { DataPlanePlatform } from './data-plane-platform.js'
 
-export function createNodePlatform(host: Host): DataPlanePlatform {
+export function createNodePlatform(host: RpcHost & Pick<Host, 'links'>): DataPlanePlatform {
   return { openRpc: () => createNodeRpc(host, { links: host.links, accepts: true }) }
 }

@@ -8,12 +8,14 @@ import { getClusterId } from '../../../../cluster/record/record.js'
 import type { Traffic } from './rpc-socket.js'
 import { TcpRpc } from './tcp-rpc.js'
 
+export type RpcHost = Pick<Host, 'node' | 'transport' | 'configuration' | 'address'>
+
 /**
  * Creates a transport that identifies itself as this node and dials through the same stream layer
  * as gossip. A platform without sockets has a transport of its own.
  */
 export function createNodeRpc(
-  { node, transport, configuration: { cluster }, address }: Host,
+  { node, transport, configuration: { cluster }, address }: RpcHost,
   use: RpcUse = {},
 ): Rpc & { readonly traffic?: Traffic } {
   if ('openRpc' in transport) return transport.openRpc(use)
