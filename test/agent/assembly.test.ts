@@ -7,6 +7,7 @@ import { getMemberApiAddress } from '../../src/agent/api/api-metadata.js'
 import { findMemberSettings } from '../../src/agent/configuration/uniform-settings.js'
 import type { EmittedEvent } from '../../src/agent/events/event-types.js'
 import { OperatorError } from '../../src/agent/failure.js'
+import { deferred } from '../../src/agent/system/deferred.js'
 import {
   BUILD_METADATA_KEY,
   findMetadataValue,
@@ -324,4 +325,29 @@ test('an agent is not ready until its seed responds, and says why it has no ring
   cluster.world.crash(cluster.world.host('n2'))
   await cluster.waitFor(() => cluster.member('n2').liveness === 'down')
   expect(agent.sources.readiness()).toEqual({ ready: true, reasons: [] })
+})
+
+test('a drain finishes the requests to the API before its peers learn of it', async () => {
+  const requests = deferred<undefined>()
+  const cluster = await AssembledCluster.form(2, { api: { drain: () => requests.promise } })
+  const agent = cluster.agent('n2')
+  agent.call(() => agent.sources.stop('drain'))
+  await cluster.world.runAsync(3000)
+  expect(cluster.member('n2').liveness).toBe('up')
+  agent.call(() => requests.resolve(undefined))
+  await cluster.waitFor(() => !cluster.world.host('n2').hasProcess)
+})
+
+test('with uniqueName, an agent that lost its disk and its address replaces its namesake', async () => {
+  const cluster = await AssembledCluster.form(3)
+  const { world } = cluster
+  const host = world.host('n3')
+  const { hostId } = host
+  world.crash(host)
+  world.loseDisk(host)
+  world.move(host, '10.9.0.3:7946')
+  cluster.start('n3', { expect: 0, uniqueName: true })
+  const listBans = () => cluster.agent('n1').node.record?.record.banned ?? []
+  await world.runAsyncUntil(() => listBans().length > 0, 300_000, 1000)
+  expect(listBans()).toMatchObject([{ hostId, as: 'replaced' }])
 })

@@ -11,6 +11,7 @@ import {
   VALUE_REGISTER_PREFIX,
 } from '../../src/locks/lock.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { ENCRYPTION_OVERHEAD_BYTES } from '../../src/gossip/dissemination/message-sender.js'
 import { Node } from '../../src/node/node.js'
 import { bootstrapCluster } from '../cluster/simulated/ring-helpers.js'
 import { nth } from '../gossip/simulated/cluster-helpers.js'
@@ -385,4 +386,21 @@ test('a write with a token from before a recovery fails and returns the empty va
   const cluster = new RegisterCluster(5, 3)
   for (const by of ['n4', 'n5'])
     expect(cluster.write(by, 7, 'late')).toMatchObject({ made: false, token: 0, text: '' })
+})
+
+test("the fragments of a node's large write leave room for encryption", () => {
+  const maxDatagramBytes = 1000
+  const { world, hosts } = bootstrapCluster(3, { seed: 1, settings: { maxDatagramBytes } })
+  world.run(10_000)
+  let largest = 0
+  world.network.onSent = ({ bytes, via }) => {
+    if (via === 'datagram') largest = Math.max(largest, bytes.length)
+  }
+  const text = 'x'.repeat(5 * maxDatagramBytes)
+  world.sendCommand(nth(hosts, 0), { kind: 'lock.write', query: 1, name: NAME, after: 0, text })
+  world.run(1000)
+  expect(world.events.map(({ event }) => event)).toContainEqual(
+    expect.objectContaining({ kind: 'lock.text', made: true }),
+  )
+  expect(largest + ENCRYPTION_OVERHEAD_BYTES).toBeLessThanOrEqual(maxDatagramBytes)
 })

@@ -1,11 +1,12 @@
 /** Tests when the doctor reports a lasting overload, and when it stops. */
 import { expect, test } from '@jest/globals'
 import type { Delay } from '../../../simulations/engine/delay.js'
+import { listHostFindings } from '../../../simulations/swarm/ring/simulated-parts/virtual-agent.js'
 import {
   OVERLOAD_SAMPLE_INTERVAL_MS,
   OverloadTracker,
 } from '../../../src/features/doctor/core/overload-tracker.js'
-import { formCluster, getGossipView, nth } from '../../gossip/simulated/cluster-helpers.js'
+import { AssembledCluster } from '../../agent/assembled-cluster.js'
 
 const MINUTE = 60_000
 /** Like the wait in a queue, it differs from one message to the next. */
@@ -28,10 +29,10 @@ test.each([
   expect(track(samples)).toBe(expected)
 })
 
-/** A cluster of eight, whose first node has a tracker. */
-function observeCluster() {
-  const { world, hosts } = formCluster(8, { seed: 1 })
-  const tracker = new OverloadTracker()
+/** A cluster of eight, whose first agent is asked for its findings. */
+async function observeCluster() {
+  const { world } = await AssembledCluster.form(8)
+  const { hosts } = world
   return {
     /** Delays all that the last `count` hosts send, until the returned function is called. */
     delay(count: number, delay: Delay): () => void {
@@ -40,35 +41,35 @@ function observeCluster() {
       world.network.links.addOverride(override)
       return () => world.network.links.removeOverride(override)
     },
-    /** Returns the codes that were reported at any time. */
-    run(duration: number): string[] {
+    /** Returns the codes of overloads that were reported at any time. */
+    async run(duration: number): Promise<string[]> {
       const codes = new Set<string>()
       for (let elapsed = 0; elapsed < duration; elapsed += OVERLOAD_SAMPLE_INTERVAL_MS) {
-        world.run(OVERLOAD_SAMPLE_INTERVAL_MS)
-        tracker.addSample(getGossipView(world, nth(hosts, 0)).overload ?? 0)
-        for (const { code } of tracker.listFindings()) codes.add(code)
+        await world.runAsync(OVERLOAD_SAMPLE_INTERVAL_MS)
+        for (const { code } of listHostFindings(world.host('n1')))
+          if (code === 'cluster.overloaded') codes.add(code)
       }
       return [...codes]
     },
   }
 }
 
-test('cluster.overloaded is reported while most members queue their acks, and ends afterwards', () => {
-  const cluster = observeCluster()
+test('cluster.overloaded is reported while most members queue their acks, and ends afterwards', async () => {
+  const cluster = await observeCluster()
   const end = cluster.delay(7, QUEUEING)
-  expect(cluster.run(2 * MINUTE)).toEqual(['cluster.overloaded'])
-  expect(cluster.run(MINUTE)).toEqual(['cluster.overloaded'])
+  expect(await cluster.run(2 * MINUTE)).toEqual(['cluster.overloaded'])
+  expect(await cluster.run(MINUTE)).toEqual(['cluster.overloaded'])
   end()
-  cluster.run(MINUTE)
-  expect(cluster.run(MINUTE)).toEqual([])
+  await cluster.run(MINUTE)
+  expect(await cluster.run(MINUTE)).toEqual([])
 })
 
 test.each<[string, number, Delay]>([
   ['a healthy cluster', 7, { kind: 'uniform', from: 0.2, to: 0.8 }],
   ['a move of all other members to a distance of 400 ms', 7, { kind: 'constant', of: 400 }],
   ['two slow members', 2, QUEUEING],
-])('no overload is reported for %s', (_, count, delay) => {
-  const cluster = observeCluster()
+])('no overload is reported for %s', async (_, count, delay) => {
+  const cluster = await observeCluster()
   cluster.delay(count, delay)
-  expect(cluster.run(3 * MINUTE)).toEqual([])
+  expect(await cluster.run(3 * MINUTE)).toEqual([])
 })
