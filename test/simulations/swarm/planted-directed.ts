@@ -1,6 +1,6 @@
 /**
- * Bugs in gossip and the stores that need an order of events or a size that the swarm rarely or never
- * draws. Each names the test that must fail with it.
+ * Bugs in code that no swarm runs, or that need an order of events or a size that the swarm rarely or
+ * never draws. Each names the test that must fail with it.
  */
 import type { DirectedTest } from './directed-tests.js'
 import type { PlantedBug } from './planted.js'
@@ -264,5 +264,19 @@ export const directedBugs: readonly DirectedBug[] = [
     file: 'features/kv/core/streaming/disputed-rows.ts',
     right: `if (verdict === 'present') present`,
     wrong: `if (verdict !== 'present') present`,
+  },
+  {
+    bug: "a read of Patroni's keys is served from the agent's cache",
+    foundBy: ['features/consul/patroni-simulation.slow.test.ts', 'a leader keeps the leader key'],
+    file: 'features/consul/agent/consul-store.ts',
+    right: `if (isFresh) return`,
+    wrong: `return`,
+  },
+  {
+    bug: 'the catalogue is cached until the number of members changes',
+    foundBy: ['features/services/convergence.test.ts', 'every catalogue converges after faults'],
+    file: 'features/services/agent/catalogue.ts',
+    right: `this.snapshot?.digest === digest && this.snapshot.size === size`,
+    wrong: `this.snapshot?.size === size`,
   },
 ]
