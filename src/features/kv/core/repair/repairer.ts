@@ -98,8 +98,8 @@ export class Repairer implements RepairControl {
   private readonly times: RepairTimes
   private readonly shutdown = new StopSignal()
   private isRepairing = false
-  /** The start of this node makes its segments urgent, but it has none until it can lead rounds. */
-  private hasJustStarted = true
+  /** A restart of this node makes its segments urgent, but it has none until it can lead rounds. */
+  private hasJustRestarted = false
   /** Whether a segment may be due before the next turn of the steady pace. */
   private mayBeUrgent = true
   /** When the segments of the last failed or incomplete rounds are due again. */
@@ -132,6 +132,8 @@ export class Repairer implements RepairControl {
   }
 
   start(): void {
+    // A node that starts without a ring is new, and has no rows that could have been rolled back.
+    this.hasJustRestarted = this.deps.cluster.record !== undefined
     this.startGrace()
     void this.runPollLoop()
   }
@@ -369,8 +371,8 @@ export class Repairer implements RepairControl {
     this.watermarks = await store.readWatermarks()
     if (this.shutdown.isStopped || this.time.now() < this.graceUntil) return undefined
     if (findTargetRejection(cluster) !== undefined || !this.updateSegments()) return undefined
-    if (this.hasJustStarted) this.schedule.onReplicaRestarted(cluster.self)
-    this.hasJustStarted = false
+    if (this.hasJustRestarted) this.schedule.onReplicaRestarted(cluster.self)
+    this.hasJustRestarted = false
     const allowsRoutine = this.steadyPace.takeTurn(this.time.now())
     const segment = this.schedule.takeNext(cluster.time(this.time.now()), allowsRoutine)
     if (allowsRoutine && segment) this.steadyPace.onTurnUsed(this.time.now(), this.segments.length)
