@@ -119,18 +119,17 @@ test('a peer that is seen to stop during the search is down at once', async () =
   expect(readReports(cluster, 'n1').complaints).toContain('node.down')
 })
 
-test('agents that keep appearing prolong the search for a minute at most', async () => {
+test('a peer that keeps restarting does not prolong the search', async () => {
   const cluster = await formRing()
   const { world } = cluster
   await stop(cluster, ['n3'], 'drain')
   await world.runAsync(10_000)
   await stop(cluster, ['n1'])
   cluster.start('n1')
-  for (let elapsed = 0; elapsed <= 60_000; elapsed += 4000) {
+  for (let elapsed = 0; elapsed <= 2 * PEER_SEARCH_MS; elapsed += 4000) {
     await stop(cluster, ['n2'], 'drain')
     cluster.start('n2')
     await world.runAsync(1000)
-    if (elapsed === 40_000) expect(readReports(cluster, 'n1').letters['n3']).toBe('?N')
   }
   expect(readReports(cluster, 'n1').letters['n3']).toBe('DN')
 })

@@ -9,7 +9,7 @@ import { NEVER, type Millis } from '../../base/machine.js'
 import { isGossipOnly, type HostId, type Identity } from '../identity.js'
 import type { PeerSearchView } from '../view.js'
 
-/** The search ends once no agent has appeared for this long. */
+/** The search ends once no further agent has appeared for this long. */
 export const PEER_SEARCH_MS: Millis = 5000
 /** The wait ends once no awaited member has returned for this long. */
 const RETURN_TIMEOUT_MS: Millis = 15_000
@@ -52,7 +52,8 @@ export class AwaitedMembers {
   handleArrival(member: Identity, now: Millis): void {
     if (this.hostIds.delete(member.hostId))
       this.deadline = Math.min(now + this.timeout, this.latestDeadline)
-    if (isGossipOnly(member)) return
+    // A member in a crash loop would otherwise hide an outage.
+    if (isGossipOnly(member) || this.lost.has(member.hostId)) return
     if (this.needsFirstContact) this.latestDeadline = now + MAX_TIMEOUTS * this.timeout
     if (this.needsFirstContact || this.isSearching(now))
       this.searchEndsAt = Math.min(now + PEER_SEARCH_MS, this.latestDeadline)
