@@ -365,7 +365,8 @@ export class Node
     if (this.consensus.current !== this.propagatedRecord) {
       this.propagatedRecord = this.consensus.current
       this.gossip.setRingId(this.consensus.header.clusterId)
-      const { locks = null } = this.propagatedRecord?.record ?? {}
+      const { locks = null, banned = [] } = this.propagatedRecord?.record ?? {}
+      this.gossip.seeds.ringBans = banned
       this.locks.reconfigure(locks, now, this.consensus.header.clusterId)
     } else if (!this.locks.hasPendingOutput) return output
     return [...output, ...this.runLocks(now)]

@@ -8,7 +8,7 @@
  * pooled seed is pinged only while the answer is new, and again once it cannot be stale any more.
  */
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
-import { NO_INSTANCE, type Identity, type InstanceId } from '../identity.js'
+import { NO_INSTANCE, type HostId, type Identity, type InstanceId } from '../identity.js'
 import { readInternalAddress } from '../internal-address.js'
 import { NO_MEMBER, SELF, type MemberTable } from '../table/members.js'
 import type { Outbox } from '../outbox.js'
@@ -74,6 +74,8 @@ interface Seed {
   doubtfulFrom: Millis
   /** The first of the lookups that have listed the address since a member last responded there. */
   silentSince: Millis
+  /** When the last member at the address was banned, or `NEVER`. It outlasts the tombstone. */
+  bannedAt: Millis
 }
 
 const NOT_IN_DOUBT = { doubtfulFrom: NEVER, silentSince: NEVER } as const
@@ -96,6 +98,8 @@ export class SeedList {
    * Whether this node is itself a configured seed, so that it accepts nodes that ping it as a seed.
    */
   includesSelf = false
+  /** The hosts that the ring bans. To gossip, a decommissioned one has only left, and may return. */
+  ringBans: readonly { readonly hostId: HostId }[] = []
 
   constructor(ownAddress: Address, members: MemberTable, outbox: Outbox) {
     this.ownAddress = ownAddress
@@ -173,6 +177,7 @@ export class SeedList {
     seed.tries = 0
     seed.foreignUntil = 0
     seed.isRejected = false
+    seed.bannedAt = NEVER
     if (seed.silentSince !== NEVER) seed.doubtfulFrom = 0
     seed.silentSince = NEVER
     if (seed.instanceId === member.tag) return
@@ -208,20 +213,17 @@ export class SeedList {
     if (seed === undefined || this.isJoined(seed)) return
     seed.tries++
     seed.isRejected = false
+    this.updateBanTime(seed)
     if (seed.isFallback && this.hasJoined && seed.tries >= MAX_FALLBACK_TRIES)
       this.seeds = this.seeds.filter((other) => other !== seed)
     if (this.isHidden(seed) || isForeign(seed) || seed.tries % REPORT_EVERY_N_FAILURES !== 1) return
-    if (this.isInternalToOtherDatacenter(address) || this.findBanTime(address) !== NEVER) return
+    if (this.isInternalToOtherDatacenter(address) || seed.bannedAt !== NEVER) return
     this.outbox.event({ kind: 'seed.silent', address, tries: seed.tries })
   }
 
   /** Returns when the last member at an address was banned, or `NEVER` unless all of them were. */
   findBanTime(address: Address): Millis {
-    const { members } = this
-    const times = members
-      .listAtAddress(address)
-      .map((index) => (isBanned(members.state(index)) ? members.since(index) : NEVER))
-    return times.length === 0 ? NEVER : Math.max(...times)
+    return this.find(address)?.bannedAt ?? NEVER
   }
 
   markForeign(address: Address): void {
@@ -237,6 +239,16 @@ export class SeedList {
       tries: seed.tries,
       ...(seed.isRejected && { leadsTo: 'refused' }),
     }))
+  }
+
+  private updateBanTime(seed: Seed): void {
+    const { members, ringBans } = this
+    const times = members.listAtAddress(seed.address).map((index) => {
+      const { hostId } = members.identity(index)
+      const hasBan = isBanned(members.state(index)) || ringBans.some((ban) => ban.hostId === hostId)
+      return hasBan ? members.since(index) : NEVER
+    })
+    if (times.length > 0) seed.bannedAt = Math.max(...times)
   }
 
   private assessPooledSeed(address: Address, now: Millis): Pick<Seed, keyof typeof NOT_IN_DOUBT> {
@@ -307,6 +319,7 @@ function createSeed(address: Address): Seed {
     instanceId: 0,
     foreignUntil: 0,
     isRejected: false,
+    bannedAt: NEVER,
     ...NOT_IN_DOUBT,
   }
 }
