@@ -98,6 +98,14 @@ class Cluster {
     this.nodes.delete(getAddress(number))
   }
 
+  /** Runs the other nodes while these stand still. */
+  pause(numbers: readonly number[]): void {
+    const all = new Map(this.nodes)
+    for (const number of numbers) this.crash(number)
+    this.run()
+    for (const [address, node] of all) this.nodes.set(address, node)
+  }
+
   command(number: number, command: NodeCommand): void {
     this.call(getAddress(number), (node) => node.command(command, this.now))
   }
@@ -173,7 +181,8 @@ export function listNodeFields(build: Build): string[] {
   // The probes of this node fail late, so that an overdue heartbeat raises its suspicion.
   cluster.start(5, { relayWait: 60_000, suspicionFactor: 10 })
   cluster.run()
-  for (const number of [1, 2]) cluster.crash(number)
+  // The ring freezes and thaws.
+  cluster.pause([1, 2])
   cluster.run()
   const blocked = [[4], [2, 3]].flatMap((crashed) => listFieldsOfBlockedJoin(build, crashed))
   return [...new Set([...listPaths(cluster.fields), ...blocked])].sort()
