@@ -51,7 +51,9 @@ function perform({ world, checks }: RingCluster, action: RingAction): void {
     action.kind === 'trap' ||
     action.kind === 'late return' ||
     action.kind === 'packet limit' ||
-    action.kind === 'dead connections'
+    action.kind === 'dead connections' ||
+    action.kind === 'stalled connections' ||
+    action.kind === 'graceful restart'
   )
     throw new Error(`a comparison cannot inject the fault "${action.kind}"`)
   if (isRowFault(action)) applyRowFault(world, checks, action)
