@@ -8,6 +8,12 @@ import type { Millis } from '../base/machine.js'
 export const DEFAULT_LOCK_TTL_MS: Millis = 10_000
 
 /**
+ * The default of an agent's setting `lockTtl`. A node that pauses for longer is marked down and loses
+ * its locks anyway, so a higher default would only delay failover.
+ */
+export const AGENT_LOCK_TTL_MS: Millis = 5000
+
+/**
  * Time that protected work has to stop after its holder is notified of losing the lock. The lock is
  * not granted again before then.
  */

@@ -9,6 +9,7 @@ import { splitAddress } from '../../base/address.js'
 import { toReleasedDeclarations } from '../../base/released-keys.js'
 import type { SettingDeclarations } from '../../base/settings.js'
 import { utf8Length } from '../../base/utf8.js'
+import { AGENT_LOCK_TTL_MS } from '../../cluster/lock-durations.js'
 import { releasedRingSettings } from '../../cluster/released-ring-settings.js'
 import { streamThroughput } from '../../cluster/stream-throughput.js'
 import { DEFAULT_CLUSTER_NAME, DEFAULT_LOCATION } from '../../gossip/identity.js'
@@ -409,9 +410,7 @@ export const coreAgentSettings = {
   lockTtl: {
     kind: 'number',
     unit: 'ms',
-    // A node that pauses for longer than this is marked down and loses its locks anyway, so a
-    // higher default would only delay failover.
-    default: 5000,
+    default: AGENT_LOCK_TTL_MS,
     min: 2000,
     max: 60_000,
     rare: true,

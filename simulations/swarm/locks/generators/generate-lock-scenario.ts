@@ -5,7 +5,7 @@
  * `lock-scenario.ts` describes the fields and the fault kinds. The labels passed to `fork`
  * determine the random streams, so changing one changes the scenario of every seed.
  */
-import { coreAgentSettings } from '../../../../src/agent/configuration/settings.js'
+import { AGENT_LOCK_TTL_MS } from '../../../../src/cluster/lock-durations.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import { Random } from '../../../../src/base/random.js'
 import { drawLongSpans } from '../../long-spans.js'
@@ -108,7 +108,7 @@ const DEFAULT_TTL_SHARE = 0.55
 export function generateLockScenario(seed: number): LockScenario {
   const scaled = generateFaultPhase(seed)
   const usesDefaults = Random.from(seed).fork('defaults').between(0, 1) < DEFAULT_TTL_SHARE
-  const scenario = usesDefaults ? withTtl(scaled, coreAgentSettings.lockTtl.default) : scaled
+  const scenario = usesDefaults ? withTtl(scaled, AGENT_LOCK_TTL_MS) : scaled
   const random = Random.from(seed).fork('long spans')
   if (random.int(LONG_SPANS_ONE_IN) > 0) return scenario
   return { ...scenario, longSpans: drawLongSpans(random, scenario.agents) }
