@@ -17,7 +17,13 @@ import {
   encodeRowEntry,
   encodeRowKey,
 } from '../../../../src/features/kv/core/row.js'
-import type { Fence, RowTimestamp } from '../../../../src/features/kv/core/version.js'
+import { getWatermarkTime } from '../../../../src/features/kv/core/store/write-rules.js'
+import {
+  decodeRowVersion,
+  type Fence,
+  type RowTimestamp,
+} from '../../../../src/features/kv/core/version.js'
+import type { Exemptions } from '../../../checkers/exemptions.js'
 import { countNeededReplicas, getPromisedLevel, GLOBAL_QUORUM_LEVELS } from './quorums.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import { locateRow } from './data-loss.js'
@@ -34,6 +40,7 @@ import { LONG_KEY_LENGTH } from '../simulated-parts/workload.js'
 export interface ClientObserver {
   readonly history: ClientHistory
   readonly operations: OperationHistory
+  readonly exemptions: Exemptions
   readonly usesExternalStores: boolean
   readonly combinations: CombinationTracker
   count(name: RingCount): void
@@ -199,7 +206,15 @@ export class ClientChecks {
     if (record === undefined || observer.usesExternalStores) return
     const rowKey = toRowKey(record, request.key)
     if (rowKey === undefined || !isStableReplica(record, rowKey, host)) return
-    if (observer.getRowStore(host.hostId).hasStored(rowKey, version)) return
+    const store = observer.getRowStore(host.hostId)
+    if (store.hasStored(rowKey, version)) return
+    // While a slow disk was writing, repair may have raised the write barrier above this timestamp.
+    const isLate = getWatermarkTime(version) <= store.watermarks.at(rowKey).writeBarrier
+    if (isLate && observer.exemptions.allow("the coordinator's own barrier rejects a write")) return
+    // At a low consistency level, another replica may acknowledge what the local fence rejects.
+    const stored = store.get(rowKey)
+    const isFenced = stored !== null && hasHigherFencingToken(stored, version)
+    if (isFenced && observer.exemptions.allow("the coordinator's own fence rejects a write")) return
     const violation = `a write of ${request.key} is acknowledged, and not on the disk here`
     observer.reportViolation('own disk', host, violation)
   }
@@ -293,4 +308,11 @@ function isStableReplica(record: RingRecord, rowKey: Uint8Array, host: VirtualHo
   const [replicas, pendingReplicas] = getReplicaPlan(record, location)?.writes ?? []
   if (replicas === undefined || pendingReplicas !== undefined) return false
   return includesReplica(replicas, host.hostId)
+}
+
+/** Whether a stored version has a higher fencing token than a written one, which may have none. */
+function hasHigherFencingToken(stored: Uint8Array, written: Uint8Array): boolean {
+  const { guard, bid } = decodeRowVersion(stored) ?? {}
+  const writtenToken = decodeRowVersion(written)?.guard?.token ?? 0
+  return Math.max(guard?.token ?? 0, bid?.token ?? 0) > writtenToken
 }
