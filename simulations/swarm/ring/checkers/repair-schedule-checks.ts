@@ -12,6 +12,7 @@ import { injectFault } from '../../../engine/fault.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import { findKeyPerRange } from '../drills/probes.js'
 import type { RingCluster } from '../ring-cluster.js'
+import { findDataAgent } from '../simulated-parts/data-node.js'
 import { locateRow } from './data-loss.js'
 import { computeWaitBounds } from './wait-bounds.js'
 
@@ -25,6 +26,8 @@ const JUMP_MS: Millis = 18_000
 const RUN_AFTER_JUMP_MS: Millis = 2000
 /** No probe period is a multiple of this. */
 const IDLE_POLL_MS: Millis = 137
+const START_POLL_MS: Millis = 10
+/** A round may still use a disk that was slow. */
 const SLOW_DISK_MS: Millis = 3000
 const MAX_BUSY_MS: Millis = 600_000
 /** The other members mark a silent one down within this time. */
@@ -34,10 +37,12 @@ export async function checkRepairAfterRestart(
   cluster: RingCluster,
   replica: VirtualHost,
 ): Promise<void> {
-  await endRoundsInFlight(cluster)
+  await cluster.advance(SLOW_DISK_MS)
   const isRepaired = writePast(cluster, replica)
   cluster.world.crash(replica)
   cluster.startHost(replica)
+  await cluster.waitFor(() => replica.node?.running === true, PROMPT_REPAIR_MS, START_POLL_MS)
+  resetConnections(cluster)
   if (!(await cluster.waitFor(isRepaired, PROMPT_REPAIR_MS)))
     cluster.checks.reportViolation('repair', replica, 'lacks rows although it has restarted')
 }
@@ -47,7 +52,8 @@ export async function checkRepairAfterReturn(
   cluster: RingCluster,
   replica: VirtualHost,
 ): Promise<void> {
-  await endRoundsInFlight(cluster)
+  await cluster.advance(SLOW_DISK_MS)
+  resetConnections(cluster)
   const isRepaired = writePast(cluster, replica)
   injectFault(cluster.world, { kind: 'partition', sides: [[replica.name]], span: ABSENCE_MS })
   await cluster.advance(ABSENCE_MS)
@@ -89,10 +95,12 @@ async function awaitSteadyPass(cluster: RingCluster, isDone: () => boolean): Pro
   return true
 }
 
-/** A leader waits two minutes for a lost response. A round may still use a disk that was slow. */
-async function endRoundsInFlight(cluster: RingCluster): Promise<void> {
-  await cluster.advance(SLOW_DISK_MS)
-  await cluster.waitFor(() => cluster.world.isIdle, MAX_BUSY_MS, IDLE_POLL_MS)
+/**
+ * An operating system resets the connections of a process that has exited. The simulated network does
+ * not, so a leader would wait two minutes for the response to a request that such a process had received.
+ */
+function resetConnections({ world }: RingCluster): void {
+  for (const host of world.live) findDataAgent(host)?.failPendingCalls()
 }
 
 async function skip(cluster: RingCluster, duration: Millis): Promise<void> {
@@ -124,7 +132,10 @@ export function writePast(cluster: RingCluster, host: VirtualHost): () => boolea
   const record = checks.newest
   const listReplicas = (name: string): HostId[] =>
     (checks.newest && locateRow(checks.newest, name))?.plan.reads.members.map(({ id }) => id) ?? []
-  const millis = Math.floor(host.node?.time(world.readClock(host)) ?? 0)
+  // A round leaves out the rows whose timestamps are in its leader's future.
+  const millis = Math.floor(
+    Math.min(...cluster.members.flatMap((each) => each.node?.time(world.readClock(each)) ?? [])),
+  )
   const value = encodeRowVersion({
     stamp: { millis, counter: 0, hostId },
     value: new Uint8Array(1),

@@ -105,10 +105,7 @@ function drawActions(state: DrawState, kind: StepKind, span: Millis): RingAction
         { kind: 'restart', nodes, disk: 'kept' },
       ]
     case 'clock offset':
-      return [
-        { kind, nodes, offset: random.pick([-20_000, 20_000]) },
-        { kind, nodes, offset: 0 },
-      ]
+      return [{ kind, nodes, offset: random.pick([-20_000, 20_000]) }]
     case 'join':
     case 'decommission':
     case 'replace':

@@ -5,7 +5,10 @@
  */
 import { expect, test } from '@jest/globals'
 import { injectFault, type Fault } from '../../../../simulations/engine/fault.js'
-import { writePast } from '../../../../simulations/swarm/ring/checkers/repair-schedule-checks.js'
+import {
+  checkRepairAfterRestart,
+  writePast,
+} from '../../../../simulations/swarm/ring/checkers/repair-schedule-checks.js'
 import type { RingScenario } from '../../../../simulations/swarm/ring/ring-scenario.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import { AssembledRing } from './assembled-ring.js'
@@ -93,3 +96,13 @@ test.each<Fault>([
   injectFault(ring.world, fault)
   expect(await ring.waitFor(isRepaired, ABSENCE_MS + STEADY_PASS_MS)).toBe(true)
 })
+
+test.each([20_000, -20_000])(
+  'a replica whose clock is off by %d ms gets the rows of the past when it restarts',
+  async (offset) => {
+    const ring = await AssembledRing.start({ initialSize: 3 }, REAL_TIMINGS)
+    injectFault(ring.world, { kind: 'clock offset', nodes: ['n3'], offset })
+    await checkRepairAfterRestart(ring, ring.host('n3'))
+    expect(ring.checks.violations).toEqual([])
+  },
+)
