@@ -4,12 +4,15 @@
  * clients see decides: what worked before, what fails without the nodes, and what works once they are back.
  */
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
+import { groupBy } from '../../../../src/base/group-by.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import type { Random } from '../../../../src/base/random.js'
 import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
 import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.js'
 import { getPlacement } from '../../../../src/ring/placement.js'
 import type { VirtualHost } from '../../../engine/host.js'
+import { locateRow } from '../checkers/data-loss.js'
+import { majority } from '../checkers/quorums.js'
 import type { RingCluster } from '../ring-cluster.js'
 import {
   GOSSIP_SPREAD_MS,
@@ -176,7 +179,11 @@ async function checkStop(
   for (const host of hosts) world.crash(host)
   await cluster.advance(GOSSIP_SPREAD_MS)
 
-  const failed = await probes.send(requests.filter((request) => !failedBefore.includes(request)))
+  const failed = await probes.send(
+    requests.filter(
+      (each) => !failedBefore.includes(each) && !dependsOnFault(record, each, avoided, hosts),
+    ),
+  )
   const losesLocks = hadLocks && (await probes.acquireLock(client)) === undefined
   const losesRingChanges = hadRingChanges && !(await probes.changeSetting(client))
 
@@ -188,9 +195,7 @@ async function checkStop(
   const ofWritableRows = failed.filter(
     (request) => !errorsBefore.has(describeRequest({ ...request, kind: 'write' })),
   )
-  const recovered = await selectCausedByStop(cluster, probes, ofWritableRows)
-  const causedByStop =
-    avoided.length > 0 ? await selectFailingAgain(cluster, probes, recovered, hosts) : recovered
+  const causedByStop = await selectCausedByStop(cluster, probes, ofWritableRows)
 
   const failures = causedByStop.slice(0, 1).map(describeRequest)
   if (losesLocks) failures.push('a lock')
@@ -217,23 +222,25 @@ async function selectCausedByStop(
 }
 
 /**
- * Returns the requests that fail again when the same nodes stop once more. Beside a faulty node, one
- * failure can be chance: a large response to another request may have stalled their connection.
- * The fault still lasts, so a quorum that needs the stopped nodes fails every time.
+ * Whether a request needs a faulty node in a quorum of which no replica has stopped. It can then fail at
+ * any time, so it cannot show what the stop causes. LOCAL_QUORUM tests its quorums in other datacenters.
  */
-async function selectFailingAgain(
-  cluster: RingCluster,
-  probes: Probes,
-  requests: readonly RowRequest[],
-  hosts: readonly VirtualHost[],
-): Promise<RowRequest[]> {
-  if (requests.length === 0 || !cluster.isServing) return [...requests]
-  for (const host of hosts) cluster.world.crash(host)
-  await cluster.advance(GOSSIP_SPREAD_MS)
-  const failed = await probes.send(requests)
-  if (failed.length === 0)
-    cluster.checks.exemptions.allow('a request beside a faulty node fails in only one of two stops')
-  for (const host of hosts) cluster.startHost(host)
-  await cluster.waitFor(() => cluster.isServing, RESTART_TIMEOUT_MS)
-  return failed
+function dependsOnFault(
+  record: RingRecord,
+  { coordinator, key, level }: RowRequest,
+  faulty: readonly VirtualHost[],
+  stopped: readonly VirtualHost[],
+): boolean {
+  const replicas = locateRow(record, key)?.plan.reads.members ?? []
+  const quorums =
+    level === 'QUORUM'
+      ? [replicas]
+      : [...groupBy(replicas, ({ dc }) => dc)]
+          .filter(([dc]) => level === 'EACH_QUORUM' || dc === coordinator.dc)
+          .map(([, members]) => members)
+  return quorums.some((members) => {
+    const count = (hosts: readonly VirtualHost[]): number =>
+      hosts.filter(({ hostId }) => members.some(({ id }) => id === hostId)).length
+    return count(stopped) === 0 && members.length - count(faulty) < majority(members.length)
+  })
 }
