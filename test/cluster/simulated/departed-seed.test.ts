@@ -8,7 +8,8 @@ const minTombstoneAge = 60_000
 
 test.each([true, false])('a seed that has left gossip (decommissioned: %s)', (isDecommissioned) => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1, settings: { minTombstoneAge } })
-  const [seed, restarted] = [assertDefined(hosts[0], 'n1'), assertDefined(hosts[2], 'n3')]
+  const seed = assertDefined(hosts[0], 'n1')
+  const restarted = assertDefined(hosts[2], 'n3')
   if (isDecommissioned) {
     submitChange(world, seed, { kind: 'leave', hostId: seed.hostId, force: false })
     waitForRingRecord(world, hosts.slice(1), ({ members }) => members.length === 2)
