@@ -76,6 +76,20 @@ const bugs: readonly PlantedBug[] = [
     wrong: `groups?.close(deadline - 15_000)`,
   },
   {
+    bug: 'a graceful stop closes its locks without a handover',
+    seed: 11,
+    file: 'agent/runtime/shutdown.ts',
+    right: `await Promise.race([this.handOver(), this.immediateStop.promise])`,
+    wrong: ``,
+  },
+  {
+    bug: 'a request that is not repeatable is retried after a broken connection',
+    seed: 11,
+    file: 'features/sharding/agent/forwarding.ts',
+    right: `if (!isOutcomeUnknown || repeatable) return undefined`,
+    wrong: `return undefined`,
+  },
+  {
     bug: 'a request that outlasts its shard gets its response',
     seed: 11,
     file: SHARD,

@@ -65,7 +65,10 @@ export class SimulatedApplication implements SharedApplication {
         if (!process.wasPausedSince(startedAt))
           checks.reportViolation('handover', host, 'does not end its graceful stop in time')
       })
-      await agent.stop('drain')
+      const stopped = agent.stop('drain')
+      if (agent.sources.readiness().ready)
+        checks.reportViolation('handover', host, 'is ready while it stops')
+      await stopped
       checks.count('graceful stops')
       world.after(downtime, () => {
         if (!host.hasProcess) this.cluster.startHost(host)
@@ -141,7 +144,10 @@ export class SimulatedApplication implements SharedApplication {
     )
     this.instances.set(host, instance)
     agent.ended.then(
-      () => process.recordGracefulStop(),
+      () => {
+        process.recordGracefulStop()
+        this.shards.onGracefulStop(process)
+      },
       () => undefined,
     )
     runInProcess(agent, () => (agent.isStopping ? Promise.resolve() : instance.run(random)))

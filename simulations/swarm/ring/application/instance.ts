@@ -148,7 +148,8 @@ export class ApplicationInstance {
       parts: plan.shards,
       start: (shard, lease) => this.startShard(shard, lease, callbacks),
       stop: (shard) => this.stopShard(shard, callbacks),
-      answer: async (shard) => {
+      answer: async (shard, _key, bytes) => {
+        shards.onExecution(this.process, decodeNumber(bytes))
         const ownership = this.ownerships.get(shard)
         shards.onCallback(this.process, 'answer', shard, ownership)
         await this.compute(callbacks)
@@ -157,8 +158,9 @@ export class ApplicationInstance {
     })
     const keys = findKeyOfEachShard(group)
     const ask = async (shard: number): Promise<void> => {
-      const options = { repeatable: random.int(2) === 0 }
-      const response = await group.ask(keys.get(shard) ?? '', new Uint8Array(), options)
+      const repeatable = random.int(2) === 0
+      const request = encodeNumber(shards.onAsk(repeatable))
+      const response = await group.ask(keys.get(shard) ?? '', request, { repeatable })
       shards.onResponse(this.process, shard, decodeNumber(response))
     }
     while (await this.pause(random, MEAN_ASK_PAUSE_MS))

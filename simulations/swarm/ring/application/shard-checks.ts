@@ -1,5 +1,7 @@
 /** Checks the guarantee of sharding, and each handover, against the callbacks and responses. */
+import { at } from '../../../../src/base/assert.js'
 import type { Millis } from '../../../../src/base/machine.js'
+import { LockError } from '../../../../src/features/locks/agent/lock-error.js'
 import type { World } from '../../../engine/world.js'
 import type { RingChecks } from '../checkers/ring-checks.js'
 import type { Grant, HolderChecks, HolderTerm } from './holder-checks.js'
@@ -22,6 +24,10 @@ export class ShardChecks {
   private readonly latest = new Map<number, ShardTerm>()
   /** By the number of a response: why no caller may get it, if so. Bounded by the run. */
   private readonly responses: (string | undefined)[] = []
+  /** By the number of a request. Bounded by the run. */
+  private readonly requests: { readonly isRepeatable: boolean; wasExecuted: boolean }[] = []
+  /** The owners whose agent has closed the lock of a shard that was not being handed over. */
+  private readonly cutShort = new WeakSet<ApplicationProcess>()
 
   constructor(world: World, checks: RingChecks, holders: HolderChecks) {
     this.world = world
@@ -34,6 +40,11 @@ export class ShardChecks {
     const previous = this.latest.get(shard)
     const ownership: ShardTerm = { term, stage: 'starting' }
     this.latest.set(shard, ownership)
+    lease.signal.addEventListener('abort', () => {
+      const reason: unknown = lease.signal.reason
+      if (reason instanceof LockError && reason.code === 'lock.closed' && !term.isOver)
+        this.cutShort.add(owner)
+    })
     if (previous?.stage === 'saved') this.checks.count('shards handed over')
     else if (previous !== undefined && this.isStopOwed(previous))
       this.report(
@@ -41,6 +52,24 @@ export class ShardChecks {
         `starts ${term.name} before ${previous.term.holder.host.name} has saved it`,
       )
     return ownership
+  }
+
+  /** A closed lock leaves a shard one second, whereas a handover waits for its requests and `stop`. */
+  onGracefulStop(owner: ApplicationProcess): void {
+    if (this.cutShort.has(owner))
+      this.checks.reportViolation('handover', owner.host, 'closes its locks before its shards')
+  }
+
+  /** @returns the number of the request */
+  onAsk(isRepeatable: boolean): number {
+    return this.requests.push({ isRepeatable, wasExecuted: false }) - 1
+  }
+
+  onExecution(owner: ApplicationProcess, number: number): void {
+    const request = at(this.requests, number)
+    if (request.wasExecuted && !request.isRepeatable)
+      this.report(owner, `executes request ${number} again, although it is not repeatable`)
+    request.wasExecuted = true
   }
 
   /** @param ownership the instance's last one of the shard */
