@@ -99,6 +99,7 @@ export const lifeBugs: readonly LifeBug[] = [
       'leakedObject',
       'leakedInClosure',
       'TimerQueue.timers',
+      'listenTo().callbacks',
       'disk leaked/*',
       'disk audit',
     ],
@@ -112,6 +113,7 @@ export const lifeBugs: readonly LifeBug[] = [
     }
     ${ON_EVENT}`,
     also: [
+      { file: 'features/locks/agent/locks.ts', right: `removeAbortListener?.()`, wrong: `` },
       {
         file: 'locks/lock-registers.ts',
         right: `this.retained.set(name, register)`,

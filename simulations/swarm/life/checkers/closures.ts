@@ -1,4 +1,8 @@
-/** Reads the variables that functions have captured, through the debugger protocol. */
+/**
+ * Reads the variables that functions have captured, through the debugger protocol. V8 does not document
+ * the form of `[[Scopes]]`, so only the slow tier, whose Node version is pinned, may use this file. The
+ * planted leaks in closures go unnoticed, and so fail their test, if that form changes.
+ */
 import { Session, type Runtime } from 'node:inspector'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { getOrCompute } from '../../../../src/base/cache.js'

@@ -94,6 +94,7 @@ class StateWalk {
     if (typeof value === 'function') this.functions.push([name, value])
     else if (ArrayBuffer.isView(value)) this.addBuffer(name, value.byteLength)
     else if (Array.isArray(value)) this.visitList(name, value)
+    else if (value instanceof AbortController) this.visit(name, value.signal)
     else if (value instanceof AbortSignal) this.visitList(name, getEventListeners(value, 'abort'))
     else if (value instanceof Map || value instanceof Set)
       this.visitEntries(name, [...value.entries()])

@@ -25,8 +25,8 @@ export async function churnLocks(operator: LifeOperator): Promise<void> {
   for (let i = 0; i < LOCKS_PER_EPISODE; i++) {
     const name = `lock${operator.takeNumber()}`
     const host = i % 2 === 0 ? cluster.resident : operator.pickMember()
-    await runAt(cluster, [host], 'a lock that nobody holds', async (agent) => {
-      const lock = await agent.lock(name, NOTE)
+    await runAt(cluster, [host], 'a lock that nobody holds', async (agent, _, signal) => {
+      const lock = await agent.lock(name, { ...NOTE, signal })
       await lock.release()
     })
   }
@@ -83,18 +83,23 @@ export async function runJobs(operator: LifeOperator): Promise<void> {
   }
 }
 
-/** Runs a task in the process of each host, and waits for all. An error fails the life. */
+/**
+ * Runs a task in the process of each host, and waits for all. An error fails the life. The signal
+ * lasts as long as the agent, so a listener that stays on it counts as a leak.
+ */
 async function runAt<Result>(
   cluster: LivingCluster,
   hosts: readonly VirtualHost[],
   what: string,
-  task: (agent: ApplicationAgent, index: number) => Promise<Result>,
+  task: (agent: ApplicationAgent, index: number, signal: AbortSignal) => Promise<Result>,
 ): Promise<Result[]> {
   let running = hosts.length
   const tasks = hosts.map(({ agent }, index) => {
     assert(agent instanceof VirtualAgent, 'a running agent')
     return new Promise<Result>((resolve) => {
-      agent.process.time.after(0, () => resolve(task(getApplicationAgent(agent), index)))
+      agent.process.time.after(0, () =>
+        resolve(task(getApplicationAgent(agent), index, agent.scope.signal)),
+      )
       agent.process.markRunnable()
     }).finally(() => running--)
   })
