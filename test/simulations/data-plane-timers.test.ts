@@ -1,6 +1,6 @@
 /** Tests the timers that the async code of a simulated data plane sets between its node's steps. */
 import { expect, test } from '@jest/globals'
-import { DataAgent } from '../../simulations/swarm/ring/simulated-parts/data-node.js'
+import { DataAgent } from '../../simulations/swarm/ring/simulated-parts/data-agent.js'
 import { RingCluster } from '../../simulations/swarm/ring/ring-cluster.js'
 import { setUpRing } from '../../simulations/swarm/ring/ring-setup.js'
 

@@ -14,7 +14,7 @@ import { computeWaitBounds, type WaitBounds } from '../ring/checkers/wait-bounds
 import { RingCluster, RunEnded } from '../ring/ring-cluster.js'
 import type { RingScenario } from '../ring/ring-scenario.js'
 import { setUpRing } from '../ring/ring-setup.js'
-import { findDataAgent } from '../ring/simulated-parts/data-node.js'
+import { findDataAgent } from '../ring/simulated-parts/data-agent.js'
 import { listHostFindings } from '../ring/simulated-parts/virtual-agent.js'
 import { Causes } from './checkers/causes.js'
 import { WarningCheck } from './checkers/warning-check.js'

@@ -14,7 +14,7 @@ import type { VirtualHost } from '../../engine/host.js'
 import { FAULT_FREE_LINK } from '../../engine/links.js'
 import { World, type HostStart } from '../../engine/world.js'
 import { SimulatedClients } from './simulated-parts/clients.js'
-import { DataAgent, type DataAgentOptions } from './simulated-parts/data-node.js'
+import { DataAgent, type DataAgentOptions } from './simulated-parts/data-agent.js'
 import { hasVoterQuorum, isSalvageable } from './simulated-parts/operator-cleanup.js'
 import { PathFaults } from './simulated-parts/path-faults.js'
 import {

@@ -1,6 +1,6 @@
 /** Tests when a member is unstable, with the evidence that real gossip collects. */
 import { expect, test } from '@jest/globals'
-import { getRecentObservations } from '../../../simulations/swarm/ring/simulated-parts/data-node.js'
+import { getRecentObservations } from '../../../simulations/swarm/ring/simulated-parts/data-agent.js'
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { World } from '../../../simulations/engine/world.js'
 import { assertDefined } from '../../../src/base/assert.js'

@@ -3,7 +3,7 @@ import type { HostStart } from '../../../simulations/engine/world.js'
 import {
   DataAgent,
   type DataAgentOptions,
-} from '../../../simulations/swarm/ring/simulated-parts/data-node.js'
+} from '../../../simulations/swarm/ring/simulated-parts/data-agent.js'
 import { RowStore } from '../../../simulations/swarm/ring/simulated-parts/row-store.js'
 import type { VirtualPromises } from '../../../simulations/swarm/ring/simulated-parts/virtual-promises.js'
 import type { Change, Entry, Span } from '../../../src/base/storage.js'

@@ -1,6 +1,6 @@
 /** The steps of `bench/operations.py`, an operator's routine, for a simulated fleet. */
 import { KEYSPACE } from '../../../simulations/swarm/ring/keyspace.js'
-import type { RowCoordinator } from '../../../simulations/swarm/ring/simulated-parts/data-node.js'
+import type { RowCoordinator } from '../../../simulations/swarm/ring/simulated-parts/data-agent.js'
 import { StoreClient } from '../../../simulations/swarm/ring/simulated-parts/store-client.js'
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { at } from '../../../src/base/assert.js'

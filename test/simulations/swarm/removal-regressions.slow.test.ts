@@ -4,7 +4,7 @@ import { locateRow } from '../../../simulations/swarm/ring/checkers/data-loss.js
 import {
   findDataAgent,
   type RowCoordinator,
-} from '../../../simulations/swarm/ring/simulated-parts/data-node.js'
+} from '../../../simulations/swarm/ring/simulated-parts/data-agent.js'
 import { KEYSPACE } from '../../../simulations/swarm/ring/keyspace.js'
 import { removeDatacenter } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.js'
 import { RingRun } from '../../../simulations/swarm/ring/ring-run.js'

@@ -2,7 +2,7 @@
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import type { VirtualHost } from '../../../engine/host.js'
-import { findDataAgent } from '../simulated-parts/data-node.js'
+import { findDataAgent } from '../simulated-parts/data-agent.js'
 import type { SnapshotBounds } from './history.js'
 import { decodeClientValue } from '../keyspace.js'
 import { hasReplicaQuorum } from '../simulated-parts/operator-cleanup.js'

@@ -25,7 +25,7 @@ import type { HostId } from '../../../../src/gossip/identity.js'
 import { getPlacement } from '../../../../src/ring/placement.js'
 import { majority } from './quorums.js'
 import type { VirtualHost } from '../../../engine/host.js'
-import { findDataAgent } from '../simulated-parts/data-node.js'
+import { findDataAgent } from '../simulated-parts/data-agent.js'
 import { judgeBalance, type Balance } from './ring-balance.js'
 import type { RingCheckName } from '../ring-counts.js'
 

@@ -15,7 +15,7 @@ import {
   findAbandonedReplicas,
   findReplicasSkippedByRollback,
 } from './data-loss.js'
-import { findDataAgent } from '../simulated-parts/data-node.js'
+import { findDataAgent } from '../simulated-parts/data-agent.js'
 import type { IsLost } from './operation-history.js'
 import { QuorumOverlapCheck, type ReplicaStates } from './overlap.js'
 import { decodeClientKey } from './replica-convergence.js'

@@ -9,7 +9,7 @@ import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
 import type { Exemptions } from '../../../checkers/exemptions.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import type { World } from '../../../engine/world.js'
-import { findDataAgent } from '../simulated-parts/data-node.js'
+import { findDataAgent } from '../simulated-parts/data-agent.js'
 import { KEYSPACE } from '../keyspace.js'
 
 /** A node that starts contacts the voters at once. */

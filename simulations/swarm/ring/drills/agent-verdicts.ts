@@ -9,7 +9,7 @@ import { computeFailureTolerance, findStopObjections } from '../../../../src/rep
 import { diagnose } from '../../../../src/features/doctor/core/doctor.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import type { World } from '../../../engine/world.js'
-import { findDataAgent, getRecentObservations } from '../simulated-parts/data-node.js'
+import { findDataAgent, getRecentObservations } from '../simulated-parts/data-agent.js'
 import type { RingCluster } from '../ring-cluster.js'
 
 /**

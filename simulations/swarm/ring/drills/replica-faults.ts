@@ -7,7 +7,7 @@ import { WatermarkMap } from '../../../../src/features/kv/core/store/repair-wate
 import { majority } from '../checkers/quorums.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import { locateRow } from '../checkers/data-loss.js'
-import { findDataAgent } from '../simulated-parts/data-node.js'
+import { findDataAgent } from '../simulated-parts/data-agent.js'
 import type { RingCluster } from '../ring-cluster.js'
 import type { ReplicaFault } from './combinations.js'
 import { findKeyPerRange, type Probes } from './probes.js'

@@ -2,7 +2,7 @@
 import type { Millis } from '../../../../src/base/machine.js'
 import { decodeVersionMillis } from '../../../../src/features/kv/core/version.js'
 import type { VirtualHost } from '../../../engine/host.js'
-import { findDataAgent } from '../simulated-parts/data-node.js'
+import { findDataAgent } from '../simulated-parts/data-agent.js'
 import { listLackingReplicas } from '../checkers/lost-log-checks.js'
 import type { RingCluster } from '../ring-cluster.js'
 import { getRepairStatus } from './agent-verdicts.js'

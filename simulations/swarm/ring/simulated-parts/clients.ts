@@ -28,7 +28,7 @@ import {
   type ClientWrite,
   type TrackedOperation,
 } from '../checkers/client-checks.js'
-import { findDataAgent, type RowCoordinator } from './data-node.js'
+import { findDataAgent, type RowCoordinator } from './data-agent.js'
 import { KEYSPACE } from '../keyspace.js'
 import type { ObservedPut } from './observed-data-plane.js'
 import { StoreClient } from './store-client.js'

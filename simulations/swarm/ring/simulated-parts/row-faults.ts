@@ -6,7 +6,7 @@ import type { Millis } from '../../../../src/base/machine.js'
 import type { HostId } from '../../../../src/gossip/identity.js'
 import { TIMESTAMP_BOUND_KEY } from '../../../../src/features/kv/core/store/latest-timestamp.js'
 import type { World } from '../../../engine/world.js'
-import { findDataAgent } from './data-node.js'
+import { findDataAgent } from './data-agent.js'
 import type { RowStore } from './row-store.js'
 
 export type RowFault =

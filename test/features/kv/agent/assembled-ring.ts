@@ -7,7 +7,7 @@ import { setUpRing } from '../../../../simulations/swarm/ring/ring-setup.js'
 import {
   DataAgent,
   type DataAgentOptions,
-} from '../../../../simulations/swarm/ring/simulated-parts/data-node.js'
+} from '../../../../simulations/swarm/ring/simulated-parts/data-agent.js'
 import type { RowStore } from '../../../../simulations/swarm/ring/simulated-parts/row-store.js'
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
 import type { Millis } from '../../../../src/base/machine.js'
