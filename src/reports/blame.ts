@@ -71,9 +71,13 @@ export function weighEvidence(
 function getCulprits(log: EvidenceLog, getName: (hostId: HostId) => string): Culprits {
   const cached = cache.get(log)
   if (cached?.version === log.version) return cached.culprits
-  const silences = log
-    .listLatest(INCIDENT_WINDOW_MS)
-    .filter(([, entry]) => isSilence(entry))
+  const entries = log.listLatest(INCIDENT_WINDOW_MS)
+  const lastReturns = new Map<HostId, number>()
+  for (const [i, [hostId, { kind }]] of entries.entries())
+    if (kind === 'refuted' || kind === 'up') lastReturns.set(hostId, i)
+  // Until a member responds again, it may be dead, which is no fault of its accusers.
+  const silences = entries
+    .filter(([hostId, entry], i) => isSilence(entry) && i < (lastReturns.get(hostId) ?? 0))
     .map(([hostId, { by }]) => ({ accuser: by, accused: getName(hostId) }))
   const culprits = findCulprits(silences)
   cache.set(log, { version: log.version, culprits })

@@ -129,6 +129,16 @@ test.each(['50 % loss', 'cuts of 7 s'] as const)(
   },
 )
 
+test('a node that keeps pausing is unstable although its accusers have reported more dead members', () => {
+  const world = createWorldWithRing({ nodes: 12, tokens: 1 })
+  world.run(3000)
+  injectFault(world, { kind: 'outage', nodes: world.hosts.slice(3).map(({ name }) => name) })
+  injectFault(world, { kind: 'stall', nodes: ['n0'], span: 20_000 })
+  world.run(30_000)
+  TROUBLES.pauses(world, ['n0'])
+  for (const name of ['n1', 'n2']) expect(listUnstable(world, world.host(name))).toEqual(['n0'])
+})
+
 test('five minutes after its link is repaired, a node is stable, and its reports count again', () => {
   const { world } = disturbRing({ size: 3, faulty: 1, trouble: 'cuts of 7 s' })
   world.run(300_000)
