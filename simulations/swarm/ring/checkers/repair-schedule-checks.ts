@@ -12,7 +12,7 @@ import { injectFault } from '../../../engine/fault.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import { findKeyPerRange } from '../drills/probes.js'
 import type { RingCluster } from '../ring-cluster.js'
-import { findDataAgent } from '../simulated-parts/data-node.js'
+import { findDataAgent } from '../simulated-parts/data-agent.js'
 import { locateRow } from './data-loss.js'
 import { computeWaitBounds } from './wait-bounds.js'
 
