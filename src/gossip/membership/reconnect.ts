@@ -112,7 +112,7 @@ export class Reconnector {
   }
 
   private skipsSeed(address: Address, now: Millis): boolean {
-    const isLongBanned = now - this.seeds.findBanTime(address) >= this.settings.minTombstoneAge
+    const isLongBanned = this.seeds.wasBannedBy(address, now - this.settings.minTombstoneAge)
     return isLongBanned && this.random.int(ATTEMPTS_PER_PING_OF_BANNED_SEED) !== 0
   }
 

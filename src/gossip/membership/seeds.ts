@@ -25,6 +25,9 @@ const MAX_SEEDS = 64
  */
 const MAX_FALLBACK_TRIES = 100
 
+/** A ring's bans have no addresses, so an unknown seed is taken for one of them after this many tries. */
+const TRIES_TO_ASSUME_BAN = 500
+
 /** An unresponsive seed is reported on its first failure and then at this interval. */
 const REPORT_EVERY_N_FAILURES = 20
 
@@ -221,9 +224,12 @@ export class SeedList {
     this.outbox.event({ kind: 'seed.silent', address, tries: seed.tries })
   }
 
-  /** Returns when the last member at an address was banned, or `NEVER` unless all of them were. */
-  findBanTime(address: Address): Millis {
-    return this.find(address)?.bannedAt ?? NEVER
+  /** Whether a seed's member was banned by this time, or so long ago that no tombstone tells when. */
+  wasBannedBy(address: Address, time: Millis): boolean {
+    const { bannedAt = NEVER, tries = 0 } = this.find(address) ?? {}
+    if (bannedAt !== NEVER) return bannedAt <= time
+    const mayBeBanned = this.ringBans.length > 0 && tries >= TRIES_TO_ASSUME_BAN
+    return mayBeBanned && this.members.listAtAddress(address).length === 0
   }
 
   markForeign(address: Address): void {

@@ -31,3 +31,24 @@ test.each([true, false])('a seed that has left gossip (decommissioned: %s)', (is
     isPingedOften: pings > 10,
   }).toEqual({ isReported: !isDecommissioned, isPingedOften: !isDecommissioned })
 })
+
+test('a node that starts after the tombstone of a decommissioned seed is gone soon pings it rarely', () => {
+  const { world, hosts } = bootstrapCluster(3, { seed: 1, settings: { minTombstoneAge } })
+  const seed = assertDefined(hosts[0], 'n1')
+  const restarted = assertDefined(hosts[2], 'n3')
+  submitChange(world, seed, { kind: 'leave', hostId: seed.hostId, force: false })
+  waitForRingRecord(world, hosts.slice(1), ({ members }) => members.length === 2)
+  if (seed.hasProcess) world.sendCommand(seed, { kind: 'leave' })
+  world.run(3 * minTombstoneAge)
+  world.crash(restarted)
+  world.start(restarted, [seed.address])
+  let pings = 0
+  world.network.onSent = ({ to }) => {
+    if (to === seed.address) pings++
+  }
+  world.run(300_000)
+  expect(pings).toBeGreaterThan(400)
+  pings = 0
+  world.run(60_000)
+  expect(pings).toBeLessThan(10)
+})
