@@ -170,6 +170,14 @@ function listFieldsOfBlockedJoin(build: Build, crashed: readonly number[]): stri
   return listPaths(cluster.fields)
 }
 
+/** One node hears from neither peer for a while, so that its reports of them are doubtful. */
+function listFieldsOfIsolation(build: Build): string[] {
+  const cluster = createCluster(build)
+  cluster.pause([2, 3])
+  cluster.run()
+  return listPaths(cluster.fields)
+}
+
 /** Returns sorted paths such as `record.record.locks.since` and `event(member.up).hostId`. */
 export function listNodeFields(build: Build): string[] {
   const cluster = createCluster(build)
@@ -185,5 +193,7 @@ export function listNodeFields(build: Build): string[] {
   cluster.pause([1, 2])
   cluster.run()
   const blocked = [[4], [2, 3]].flatMap((crashed) => listFieldsOfBlockedJoin(build, crashed))
-  return [...new Set([...listPaths(cluster.fields), ...blocked])].sort()
+  return [
+    ...new Set([...listPaths(cluster.fields), ...blocked, ...listFieldsOfIsolation(build)]),
+  ].sort()
 }
