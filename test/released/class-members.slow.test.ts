@@ -32,6 +32,9 @@ const INTERNAL_READERS: Readonly<Record<string, RegExp>> = {
 /** Internals that a release exposed, and that a later one has removed without a successor. */
 const REMOVED = ['Gossip.strangers']
 
+/** Reads that decided only whether to defer the ring's tick, which a node never does. */
+const REMOVED_READS = ['Node.wakeAt in this#handleGossipMessage', 'Node.wakeAt in this#isBehind']
+
 function toKey(className: string, member: string): string {
   return `${CURRENT_CLASS_NAMES[className] ?? className}.${member}`
 }
@@ -82,7 +85,9 @@ test('a probe covers every released read of a member that is now deprecated or u
       ),
   )
   expect(reads.map(({ key }) => key)).toContain('Node.isForgetful')
-  expect([...new Set(uncovered.map(({ key, reader }) => `${key} in ${reader}`))]).toEqual([])
+  expect([...new Set(uncovered.map(({ key, reader }) => `${key} in ${reader}`))]).toEqual(
+    REMOVED_READS,
+  )
 })
 
 function isReleased({ exportNames, name }: ClassMember): boolean {
