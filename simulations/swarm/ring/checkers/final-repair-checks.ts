@@ -160,6 +160,8 @@ async function checkRowFaultsRepaired(
       await cluster.advance(fault.span * HANG_OVERLAP_AT)
       continue
     }
+    // Such reads meet the resurrected rows before repair does.
+    if (fault.kind === 'restore rows' && !(await checkAllRowsReadable(cluster, 'ALL'))) return
     await checkSnapshot(cluster)
     if (!(await checkAllRowsReadable(cluster, 'QUORUM'))) return
     if (!(await checkReplicasConverge(cluster, operator))) return
