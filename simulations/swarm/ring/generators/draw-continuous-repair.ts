@@ -110,6 +110,8 @@ function drawMove(
     { kind: 'request', by, request: alter },
     { kind: 'request', by, request: alter },
     { kind: 'request', by, request: { kind: 'rebalance' } },
-    { kind: 'start', nodes: [random.pick(joiners.slice(0, 3))] },
+    ...(joiners.length === 0
+      ? []
+      : [{ kind: 'start' as const, nodes: [random.pick(joiners.slice(0, 3))] }]),
   ])
 }
