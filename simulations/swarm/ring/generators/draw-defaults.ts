@@ -32,6 +32,8 @@ function needsScaledSettings(scenario: RingScenario): boolean {
     olderBuilds.length > 0 ||
     // Repair would keep a slow engine busy for the whole run.
     scenario.engine?.perRow !== undefined ||
+    // Hints alone must deliver the rows, which repair would do too.
+    scenario.deadNode !== undefined ||
     repairInterval < MIN_REPLACEABLE_REPAIR_INTERVAL_MS ||
     needsEarlyRepair(scenario)
   )
