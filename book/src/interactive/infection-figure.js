@@ -604,63 +604,6 @@
     }
   };
 
-  // src/base/datagram-stack.ts
-  var SLOW_DATAGRAM_MS = 50;
-  var DATAGRAM_TURN_MS = 400;
-  var MAX_WAITING = 1024;
-  var MAX_AGE_MS = 2e4;
-  var DatagramStack = class {
-    /** Oldest first. */
-    waiting = [];
-    push(datagram, now) {
-      if (this.waiting.push({ datagram, receivedAt: now }) > MAX_WAITING) this.waiting.shift();
-    }
-    takeNewest(now) {
-      const newest = this.waiting.pop();
-      if (newest !== void 0 && now - newest.receivedAt <= MAX_AGE_MS) return newest.datagram;
-      this.clear();
-      return void 0;
-    }
-    get isEmpty() {
-      return this.waiting.length === 0;
-    }
-    clear() {
-      this.waiting = [];
-    }
-  };
-
-  // simulations/engine/datagram-turns.ts
-  var DatagramTurns = class {
-    waiting = new DatagramStack();
-    /** When the process began the datagram that it handles directly, if any. */
-    startedAt = NEVER;
-    isTurnScheduled = false;
-    turnEndsAt = NEVER;
-    /** Called whenever the process is ready for its next input. */
-    endStep(now) {
-      this.isTurnScheduled ||= now - this.startedAt >= SLOW_DATAGRAM_MS;
-      this.startedAt = NEVER;
-    }
-    /** @returns false if the datagram must be handled now */
-    setAside(datagram, now) {
-      if (this.isTurnScheduled) this.waiting.push(datagram, now);
-      else this.startedAt = now;
-      return this.isTurnScheduled;
-    }
-    /** Returns the next datagram of the turn that ends an iteration of the event loop. */
-    takeInTurn(now) {
-      this.turnEndsAt = Math.min(this.turnEndsAt, now + DATAGRAM_TURN_MS);
-      const datagram = now < this.turnEndsAt ? this.waiting.takeNewest(now) : void 0;
-      if (datagram !== void 0) return datagram;
-      this.turnEndsAt = NEVER;
-      this.isTurnScheduled = !this.isEmpty;
-      return void 0;
-    }
-    get isEmpty() {
-      return this.waiting.isEmpty;
-    }
-  };
-
   // simulations/engine/host.ts
   var MAX_BACKLOG = 200;
   var MAX_RELIABLE_BACKLOG = 1e5;
@@ -694,7 +637,7 @@
     maxExtraWriteLatency = 0;
     /** When the last write will complete. Writes complete in order. */
     lastWriteDoneAt = 0;
-    /** Whether the process exits when its node signals that it may or must stop, as an agent does. */
+    /** Whether a bare node's process exits when the node signals that it may or must stop. */
     exitsOnStop = true;
     /** Bounded by the keys of a node. */
     disk = /* @__PURE__ */ new Map();
@@ -704,6 +647,8 @@
     lostDisk;
     /** The state machine of the process; undefined while the process is not running. */
     node;
+    /** The agent that has this node; undefined if the node runs bare, or not at all. */
+    agent;
     /** Whether the whole machine is off, so that connections time out instead of being refused. */
     isPoweredOff = false;
     /** When the process last exited. */
@@ -737,8 +682,6 @@
     /** Inputs that arrived while the process was paused; bounded by the two limits above. */
     backlog = [];
     datagramsInBacklog = 0;
-    /** Used only at an agent's costs. */
-    datagramTurns = new DatagramTurns();
     constructor(name, index, location, hostId, address) {
       this.name = name;
       this.index = index;
@@ -777,7 +720,7 @@
       return input;
     }
     get hasBacklog() {
-      return this.backlog.length > 0 || !this.datagramTurns.isEmpty;
+      return this.backlog.length > 0;
     }
     get backlogLength() {
       return this.backlog.length;
@@ -801,10 +744,10 @@
     /** Stops the process and discards its backlog. */
     stopProcess() {
       this.node = void 0;
+      this.agent = void 0;
       this.onLoaded = void 0;
       this.backlog = [];
       this.datagramsInBacklog = 0;
-      this.datagramTurns = new DatagramTurns();
       this.cpu.endProcess();
     }
     /** Resets the per-process state for a new start. The disk is retained. */
@@ -1323,6 +1266,11 @@
       const { node } = host;
       if (node !== void 0) this.completeStep(host, step(node, this.readClock(host)));
     }
+    /** Like `runStep`, for an input, which an agent takes in place of its node. */
+    stepMachine(host, step) {
+      const machine = this.deps.getMachine(host);
+      if (machine !== void 0) this.completeStep(host, step(machine, this.readClock(host)));
+    }
     /** Calls `onLoaded` once a new process has had the CPU time to load, unless it is stopped first. */
     load(host, onLoaded) {
       if (!host.paysAgentCosts) return onLoaded();
@@ -1339,12 +1287,12 @@
     }
     /** Passes a message to a host's machine. It is dropped if the process is not running. */
     deliver(host, from, bytes, via) {
-      const { node } = host;
-      if (node === void 0) return;
+      const machine = this.deps.getMachine(host);
+      if (machine === void 0) return;
       if (!this.canReceive(host)) return host.addToBacklog({ kind: "message", from, bytes, via });
       if (host.paysAgentCosts) host.cpu.chargeReceipt(from, bytes, via, this.scheduler.now);
       this.currentSender = from;
-      this.completeStep(host, node.receive(from, bytes, via, this.readClock(host)));
+      this.completeStep(host, machine.receive(from, bytes, via, this.readClock(host)));
       this.currentSender = void 0;
     }
     /** Passes an input to the host's current process at `time`, unless that has exited by then. */
@@ -1381,9 +1329,9 @@
     handleInput(host, input) {
       if (input.kind === "message") return this.deliver(host, input.from, input.bytes, input.via);
       if (this.isPaused(host)) return host.addToBacklog(input);
-      this.runStep(
+      this.stepMachine(
         host,
-        (node, now) => input.kind === "stored" ? node.stored(input.ticket, input.ok, now) : node.closed(input.peer, input.why, now)
+        (machine, now) => input.kind === "stored" ? machine.stored(input.ticket, input.ok, now) : machine.closed(input.peer, input.why, now)
       );
     }
     scheduleResume(host, time) {
@@ -1410,27 +1358,15 @@
     }
     /** Returns undefined if it is the timer's turn. */
     takeInputBeforeTimer(host) {
-      const { datagramTurns } = host;
-      if (!host.paysAgentCosts && datagramTurns.isEmpty)
+      if (!host.paysAgentCosts)
         return host.inputsSinceTimer++ < MAX_INPUTS_BEFORE_TIMER ? host.takeFromBacklog() : void 0;
-      const now = this.readClock(host);
-      datagramTurns.endStep(now);
-      for (; ; ) {
-        const input = this.takeInputOfTick(host, now) ?? datagramTurns.takeInTurn(now);
-        if (input !== void 0) return input;
+      if (host.inputsLeftInTick === 0) {
         if (!host.hasBacklog || host.ticksSinceTimer === MAX_TICKS_BEFORE_TIMER) return void 0;
         host.ticksSinceTimer++;
         host.inputsLeftInTick = host.backlogLength;
       }
-    }
-    /** Returns the next input of the current iteration that is not set aside. */
-    takeInputOfTick(host, now) {
-      while (host.inputsLeftInTick > 0) {
-        host.inputsLeftInTick--;
-        const input = host.takeFromBacklog();
-        if (input && !(isDatagram(input) && host.datagramTurns.setAside(input, now))) return input;
-      }
-      return void 0;
+      host.inputsLeftInTick--;
+      return host.takeFromBacklog();
     }
     /** Pauses a process that has used up its turn. */
     waitForCore(host) {
@@ -1513,9 +1449,9 @@
     }
     /** Makes the timer fire no later than the machine's next deadline. */
     updateTimer(host) {
-      const { node } = host;
-      if (node === void 0) return;
-      host.dueAt = Math.max(this.scheduler.now, host.clock.when(node.wakeAt));
+      const machine = this.deps.getMachine(host);
+      if (machine === void 0) return;
+      host.dueAt = Math.max(this.scheduler.now, host.clock.when(machine.wakeAt));
       if (host.dueAt < host.armedAt) this.armTimer(host);
     }
     /** Tasks cannot be cancelled, so the task of a superseded timer runs and does nothing. */
@@ -1529,14 +1465,14 @@
     }
     fireTimer(host) {
       host.armedAt = NEVER;
-      const { node } = host;
-      if (node === void 0 || this.isPaused(host)) return;
+      const machine = this.deps.getMachine(host);
+      if (machine === void 0 || this.isPaused(host)) return;
       if (this.scheduler.now + 1 < host.dueAt) {
         if (host.dueAt !== NEVER) this.armTimer(host);
         return;
       }
       const now = this.readClock(host);
-      if (node.wakeAt <= now) this.completeStep(host, node.wake(now));
+      if (machine.wakeAt <= now) this.completeStep(host, machine.wake(now));
       else this.updateTimer(host);
     }
   };
@@ -1753,6 +1689,7 @@
         trace: this.trace,
         diskRandom: this.random.fork("disks"),
         countPlannedBytes: options.countPlannedBytes ?? (() => 0),
+        getMachine: (host) => options.getWrapper?.(host) ?? host.node,
         onEvent: (host, event) => this.handleEvent(host, event),
         onStep: (host) => this.onStep(host)
       });
@@ -1814,7 +1751,7 @@
     }
     /** Sends a command to a host's machine, and performs the effects. */
     sendCommand(host, command) {
-      this.drive(host, (node, now) => node.command(command, now));
+      this.driver.stepMachine(host, (machine, now) => machine.command(command, now));
     }
     /** Runs one step of a host's machine now, even if the host is paused. */
     drive(host, step) {
@@ -1979,7 +1916,8 @@
     }
     handleEvent(host, event) {
       this.onEvent({ at: this.now, by: host.name, event });
-      if (host.exitsOnStop && this.options.isExitEvent?.(event) === true) this.crash(host);
+      if (host.agent !== void 0 || !host.exitsOnStop) return;
+      if (this.options.isExitEvent?.(event) === true) this.crash(host);
     }
     drawHostId(label) {
       const random = this.random.fork(label);
