@@ -127,7 +127,7 @@ export interface GossipView {
   readonly counters: Readonly<Record<string, number>>
 }
 
-/** @internal */
+/** What a starting node knows while it searches for its peers. */
 export interface PeerSearchView {
   /** The members that this node has seen go away. Any other absent member is unknown. */
   readonly lost: readonly HostId[]
