@@ -27,8 +27,8 @@ export class EpisodeLock {
   private readonly reportViolation: (what: string) => void
   /** The fencing tokens granted to survivors, in order. */
   private readonly tokens: number[] = []
-  /** The name of the survivor that holds the lock. */
-  private holder: string | undefined
+  /** The process of the survivor that holds the lock, for as long as it runs. */
+  private holder: { readonly host: VirtualHost; readonly startCount: number } | undefined
 
   constructor(world: World, lost: LostSide, reportViolation: (what: string) => void) {
     this.world = world
@@ -54,20 +54,16 @@ export class EpisodeLock {
 
   handleEvent({ by, event }: Parameters<World['onEvent']>[0]): void {
     if (!('claim' in event) || event.claim < FIRST_CLAIM) return
-    if (event.kind === 'lock.lost' && by === this.holder) this.holder = undefined
+    if (event.kind === 'lock.lost' && by === this.holder?.host.name) this.holder = undefined
     if (event.kind === 'lock.granted') this.handleGrant(this.world.host(by), event.token)
-  }
-
-  handleCrash(host: VirtualHost): void {
-    if (this.holder === host.name) this.holder = undefined
   }
 
   private handleGrant(host: VirtualHost, token: number): void {
     if (this.lost.hosts.includes(host)) return this.lost.handleSuccess(host, 'is granted a lock')
-    if (this.holder !== undefined)
-      this.reportViolation(`${host.name} and ${this.holder} hold one lock`)
+    if (this.holder?.host.isRunningSince(this.holder.startCount) === true)
+      this.reportViolation(`${host.name} and ${this.holder.host.name} hold one lock`)
     if (token <= (this.tokens.at(-1) ?? 0)) this.reportViolation('a fencing token fell')
-    this.holder = host.name
+    this.holder = { host, startCount: host.startCount }
     this.tokens.push(token)
   }
 }

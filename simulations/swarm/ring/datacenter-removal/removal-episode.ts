@@ -400,7 +400,6 @@ class RemovalEpisode {
     if (random.int(4) > 0)
       world.after(crashAfter, () => {
         world.crash(victim)
-        this.lock.handleCrash(victim)
         world.after(downtime, () => void world.start(victim, world.seedsOf(victim)))
       })
     if (isRecovery && random.int(3) > 0)
