@@ -46,7 +46,7 @@ export function listLimits({
     // Deleted tags stay until they fill the quota of their member.
     [1024, 'MemberPage.metadata[]'],
     // What the routine has done.
-    [bans, 'record.banned'],
+    [bans, 'record.banned', 'SeedList.ringBans'],
     // A lock voter never forgets that it has revoked the session of a host.
     [bans, 'SessionTable.rejected', 'SessionTable.revoked', 'disk lock/refused/*'],
     // The senders that have left in the last round are forgotten at the next change of members.
