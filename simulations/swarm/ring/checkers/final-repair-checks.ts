@@ -160,13 +160,17 @@ async function checkRowFaultsRepaired(
       await cluster.advance(fault.span * HANG_OVERLAP_AT)
       continue
     }
-    // Such reads meet the resurrected rows before repair does.
-    if (fault.kind === 'restore rows' && !(await checkAllRowsReadable(cluster, 'ALL'))) return
     await checkSnapshot(cluster)
     if (!(await checkAllRowsReadable(cluster, 'QUORUM'))) return
     if (!(await checkReplicasConverge(cluster, operator))) return
     if (!(await checkAllRowsReadable(cluster, 'QUORUM'))) return
   }
+  // Above, repair or a snapshot usually meets the resurrected rows before a read does.
+  const restore = faults.find(({ kind }) => kind === 'restore rows')
+  if (restore === undefined) return
+  await cluster.idle(MAX_REPAIR_ROUND_MS)
+  applyRowFault(cluster.world, cluster.checks, restore)
+  if (await checkAllRowsReadable(cluster, 'ALL')) await checkReplicasConverge(cluster, operator)
 }
 
 function reportUnrepaired(cluster: RingCluster, rows: readonly string[]): void {
