@@ -17,6 +17,8 @@ import { getRingEpoch, getRingRecord } from './ring-helpers.js'
 
 /** Several times the first retry interval of each request. */
 const SLOW_REPLY_MS: Millis = 8000
+/** A member turns to a datacenter of 100 after seven seconds, whatever the voters do. */
+const BEFORE_DATACENTER_CHECK_MS: Millis = 6000
 const POLL_INTERVAL_MS: Millis = 100
 
 function isFetch(bytes: Uint8Array): boolean {
@@ -71,7 +73,7 @@ describe.each([30, 100, 300])('among %i members', (size) => {
     )
     for (const host of restarted) world.crash(host)
     for (const host of world.live)
-      if (isVoter(record, host.hostId)) world.stall(host, SLOW_REPLY_MS)
+      if (isVoter(record, host.hostId)) world.stall(host, BEFORE_DATACENTER_CHECK_MS)
     for (const host of restarted) world.start(host, world.seedsOf(host))
     const isTrusted = (): boolean => restarted.every(({ node }) => node?.trusted)
     expect(world.until(isTrusted, 60_000, POLL_INTERVAL_MS)).toBeDefined()
@@ -102,7 +104,7 @@ test('the members of an isolated datacenter do not query each other while it is 
   const meter = new TrafficMeter(world, ({ bytes }) => isFetch(bytes))
   for (const host of members) {
     world.start(host, world.seedsOf(host))
-    world.run(POLL_INTERVAL_MS)
+    world.run(BEFORE_DATACENTER_CHECK_MS / members.length)
   }
   expect(meter.max.connections).toBeLessThanOrEqual(voters)
   const isServing = (): boolean => members.every(({ node, hostId }) => node?.canServeRows(hostId))
