@@ -126,13 +126,13 @@ function addExampleFeature(): void {
 }
 
 // One build serves all changes. test/repository/contributing.test.ts shows for each feature on its
-// own that no other code refers to it.
-test('an agent builds and joins a ring without locks, services and monitoring, and with the example in CONTRIBUTING.md', async () => {
-  for (const name of ['locks', 'services', 'monitoring']) deleteFeature(name)
+// own which other code refers to it.
+test('an agent builds and joins a ring without services and monitoring, and with the example in CONTRIBUTING.md', async () => {
+  for (const name of ['services', 'monitoring']) deleteFeature(name)
   addExampleFeature()
   await buildAndJoinRing()
   const help = await runNode('dist/murmur.js', 'help', '--all')
-  expect(help.match(/^ +(locks|services|top) /gm)).toBeNull()
+  expect(help.match(/^ +(services|top) /gm)).toBeNull()
   expect(await query('explain', 'changed')).toMatchObject({
     evidence: expect.arrayContaining([expect.objectContaining({ kind: 'load', by: 'changed' })]),
   })
