@@ -79,7 +79,7 @@ import { JoinStatus } from './runtime/join-status.js'
 import { NodeStorage } from './runtime/node-storage.js'
 import { Shutdown } from './runtime/shutdown.js'
 import { VoteReporter } from './runtime/vote-reporter.js'
-import type { AgentClock } from './system/clock.js'
+import { readBothClocks, type AgentClock } from './system/clock.js'
 import { NO_WAIT, type Scope } from './system/scope.js'
 
 export abstract class AgentAssembly<
@@ -118,6 +118,8 @@ export abstract class AgentAssembly<
   private lastMoveIds: readonly string[] = []
   private hasWarnedOfUpgrade = false
   private startedAt: Millis
+  /** What the node was created with. Opening the features takes long enough for NTP to set the clock. */
+  private readonly initialClocks: ReturnType<typeof readBothClocks>
 
   constructor(components: Components, platform: Platform) {
     const { configuration, scopes, node, name, log } = components
@@ -135,6 +137,7 @@ export abstract class AgentAssembly<
     this.features = components.features
     this.transport = components.transport
     this.startedAt = clock.now()
+    this.initialClocks = readBothClocks(clock)
     const localNode = {
       name,
       get hostId() {
@@ -215,7 +218,8 @@ export abstract class AgentAssembly<
     this.publish(SETTINGS_METADATA_KEY, encodeUniformSettings(this.configuration))
     for (const state of features.states) state.start?.()
     watchDiskConfirmation(scopes.node, this, this.findings)
-    watchWallClock(scopes.node, this.clock, (wall) => this.command({ kind: 'clock', wall }))
+    const setClock = (wall: number): unknown => this.command({ kind: 'clock', wall })
+    watchWallClock(scopes.node, this.clock, setClock, this.initialClocks)
     // An application without a log may not need a ring, so it is advised only when it uses one.
     if (this.log !== silentLog) this.expectRing()
   }

@@ -158,14 +158,21 @@ test('an agent that is paused three times reports node.stalled', async () => {
   expect((await cluster.waitForFinding('n2', 'node.stalled')).evidence).toMatchObject({ pauses: 3 })
 })
 
-test('the node learns that the wall clock was set', async () => {
-  const cluster = await AssembledCluster.form(1)
-  const { world } = cluster
-  const agent = cluster.agent('n1')
-  world.setClock(world.host('n1'), 3_600_000)
-  await world.runAsync(1500)
-  expect(Math.abs(agent.node.time(agent.process.now) - agent.clock.wall())).toBeLessThan(5)
-})
+test.each(['runs', 'starts'])(
+  'the node learns that the wall clock was set while it %s',
+  async (phase) => {
+    const cluster = await AssembledCluster.form(1)
+    const { world } = cluster
+    if (phase === 'starts') {
+      world.crash(world.host('n1'))
+      cluster.start('n1')
+    }
+    const agent = cluster.agent('n1')
+    world.setClock(world.host('n1'), 3_600_000)
+    await world.runAsync(1500)
+    expect(Math.abs(agent.node.time(agent.process.now) - agent.clock.wall())).toBeLessThan(5)
+  },
+)
 
 test('a failing log file is reported until it works again', async () => {
   const cluster = await AssembledCluster.form(1)
