@@ -247,9 +247,10 @@ describe('the countdown of a dead node across restarts of the voters', () => {
       for (const name of SURVIVORS.split(' '))
         world.host(name).wallClockOffset += clockChange * SECOND
       start(SURVIVORS)
-      world.run(5 * SECOND)
+      // The doctor judges the ring once the search for peers has ended.
+      world.run(10 * SECOND)
       const [evidence] = listEvidence('node.expiring')
-      const secondsFromStart = Number(Reflect.get(evidence ?? {}, 'secondsLeft')) + 5
+      const secondsFromStart = Number(Reflect.get(evidence ?? {}, 'secondsLeft')) + 10
       expect(secondsFromStart).toBeGreaterThanOrEqual(295)
       expect(secondsFromStart).toBeLessThanOrEqual(310)
     },
