@@ -28,7 +28,7 @@ const QUIET_PERIOD_MS = 20_000
 
 /** Collections that may grow in this test, because their fixed limits are higher than it reaches. */
 const HAS_HIGH_LIMIT =
-  /\.record\.(banned|settled)$|^ClusterClock\.samples$|^VoterHighWaterMarks\.highest$/
+  /\.record\.(banned|settled)$|^SeedList\.ringBans$|^ClusterClock\.samples$|^VoterHighWaterMarks\.highest$/
 /** A lock voter remembers the last revoked session of each host until the lock voters change. */
 const HAS_ENTRY_PER_DEAD_HOLDER = /^SessionTable\.(rejected|revoked)$/
 /**
