@@ -162,7 +162,7 @@ async function checkRowFaultsRepaired(
     }
     await checkSnapshot(cluster)
     if (!(await checkAllRowsReadable(cluster, 'QUORUM'))) return
-    if (!(await checkReplicasConverge(cluster, operator))) return
+    if (!(await checkFaultRepaired(cluster, operator, fault))) return
     if (!(await checkAllRowsReadable(cluster, 'QUORUM'))) return
   }
   // Above, repair or a snapshot usually meets the resurrected rows before a read does.
@@ -170,7 +170,18 @@ async function checkRowFaultsRepaired(
   if (restore === undefined) return
   await cluster.idle(MAX_REPAIR_ROUND_MS)
   applyRowFault(cluster.world, cluster.checks, restore)
-  if (await checkAllRowsReadable(cluster, 'ALL')) await checkReplicasConverge(cluster, operator)
+  if (await checkAllRowsReadable(cluster, 'ALL'))
+    await checkFaultRepaired(cluster, operator, restore)
+}
+
+/** A resurrected row is deleted by a tombstone that only its replica keeps, until one more pass. */
+async function checkFaultRepaired(
+  cluster: RingCluster,
+  operator: RingOperator,
+  { kind }: RowFault,
+): Promise<boolean> {
+  if (kind === 'restore rows' && cluster.hasOwnRepairSchedule) await awaitRoutineRepair(cluster)
+  return await checkReplicasConverge(cluster, operator)
 }
 
 function reportUnrepaired(cluster: RingCluster, rows: readonly string[]): void {
