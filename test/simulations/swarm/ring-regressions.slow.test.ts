@@ -840,8 +840,9 @@ test('a node with a stale disk recovers while other repairs are requested contin
   }
   const { violations, counts } = await runRing(scenario, 100_666)
   expect(violations).toEqual([])
-  expect(counts['stale disks detected']).toBe(2)
-  expect(counts['lost logs repaired']).toBe(2)
+  // The checks end with one more restore.
+  expect(counts['stale disks detected']).toBe(3)
+  expect(counts['lost logs repaired']).toBe(3)
 })
 
 test('a safe stop does not rely on a replica that serves only its datacenter while another is up', async () => {
