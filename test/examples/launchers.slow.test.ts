@@ -22,7 +22,12 @@ const NOTE = `
     JSON.stringify({ event, pid: process.pid, file: ${MODULE_URL}, ...fields }) + '\\n')
 `
 const OBSERVE_RING = `
-  const report = (event) => note('ring', { ...event?.details, size: agent.ring().members.length })
+  const countVoters = () => {
+    const locks = agent.node.ringView().current?.record.locks
+    return locks?.before?.length > 0 ? undefined : locks?.voters.length
+  }
+  const report = (event) =>
+    note('ring', { ...event?.details, size: agent.ring().members.length, voters: countVoters() })
   agent.on('ring.changed', report)
   report()
 `
@@ -33,6 +38,8 @@ interface Entry {
   readonly pid: number
   readonly file: string
   readonly size?: number
+  /** The number of lock voters. Absent while they change. */
+  readonly voters?: number
   readonly epoch?: number
   readonly digest?: string
 }
@@ -132,10 +139,10 @@ function expectOneLeaderAtATime(): void {
 testWithPm2(
   'under PM2, a reload behind a moved link passes the leadership to the new release',
   async () => {
-    await pm2('start', deploy('old', true), '--instances', '2', '--kill-timeout', '20000')
-    await until(() => hasLed('old') && listRingSizes('old').includes(2))
+    await pm2('start', deploy('old', true), '--instances', '3', '--kill-timeout', '20000')
+    await until(() => hasLed('old') && readJournal('ring').some(({ voters }) => voters === 3))
     deploy('new', true)
-    await pm2('reload', 'leader')
+    await pm2('reload', 'leader', '--parallel', '1')
     await until(() => hasLed('new'))
     expectOneLeaderAtATime()
     const firstRecords = readJournal('ring').filter(({ epoch }) => epoch === 1)
