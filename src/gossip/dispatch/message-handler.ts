@@ -10,7 +10,6 @@ import type { CrashDetector } from '../detector/crash-detector.js'
 import type { FailureDetector } from '../detector/failure-detector.js'
 import type { AntiEntropy, MessageOrigin } from '../dissemination/anti-entropy.js'
 import type { MessageSender } from '../dissemination/message-sender.js'
-import type { RumorQueue } from '../dissemination/rumors.js'
 import { isGossipOnly, NO_INSTANCE, type Identity } from '../identity.js'
 import type { Discovery } from '../membership/discovery.js'
 import type { FullTables } from '../membership/full-tables.js'
@@ -34,7 +33,6 @@ interface MessageHandlerDeps {
   readonly members: MemberTable
   readonly clocks: ClusterClock
   readonly messageSender: MessageSender
-  readonly rumors: RumorQueue
   readonly antiEntropy: AntiEntropy
   readonly pendingPings: PendingPings
   readonly brokenLinks: BrokenLinks
@@ -95,9 +93,6 @@ export class MessageHandler {
     if (body.kind === 'wrong-instance') this.endPredecessor(body.seq, message, now)
     if (message.rumors.length > 0) rumorHandler.handleRumors(message, from, via, now)
     const index = members.indexOfInstance(sender)
-    // Only a seed is pinged without a target, and it may be the only member that knows the sender.
-    const isJoining = body.kind === 'ping' && body.target === NO_INSTANCE && before === NO_MEMBER
-    if (isJoining && index !== NO_MEMBER) this.deps.rumors.includeInRounds(index)
     this.handleBody(message, { to: from, via, index }, now)
     if (message.memberLimit !== undefined) fullTables.handleNotice(from, message.memberLimit, now)
     this.handleAntiEntropy(message, { to: from, via, index })

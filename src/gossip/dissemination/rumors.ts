@@ -57,8 +57,6 @@ export class RumorQueue {
   private readonly baseline: BaselineSwitches
   /** At most one rumor per member; bounded by the member table. */
   private readonly byMember = new Map<MemberIndex, PendingRumor>()
-  /** The members whose rumor is only piggybacked, and starts no gossip round. Bounded likewise. */
-  private readonly passive = new Set<MemberIndex>()
   /**
    * Member indexes, bucketed by send count. Stale entries are skipped lazily. Bounded by
    * compaction.
@@ -91,7 +89,6 @@ export class RumorQueue {
     if ((content & RUMOR_CONTENT.metadata) === 0 && pendingMetadata !== 0)
       merged.afterVersion = existing?.afterVersion ?? 0
     this.byMember.set(index, merged)
-    this.passive.delete(index)
     if (existing?.sendCount !== 0) this.getBucket(0).push(index)
   }
   // ANCHOR_END: spread
@@ -119,16 +116,6 @@ export class RumorQueue {
     if (skippedSends > 0) this.countDuplicate(index, skippedSends)
   }
 
-  /** Leaves a member's introduction to the messages that are sent anyway. */
-  piggybackOnly(index: MemberIndex): void {
-    if (this.byMember.get(index)?.content === RUMOR_CONTENT.introduction) this.passive.add(index)
-  }
-
-  /** Undoes `piggybackOnly`. */
-  includeInRounds(index: MemberIndex): void {
-    this.passive.delete(index)
-  }
-
   /**
    * Counts an introduction received from other nodes as if this node had sent it (feedback; Demers
    * et al., 1987). Otherwise, when a whole cluster starts at once, every node would gossip about
@@ -145,7 +132,6 @@ export class RumorQueue {
 
   forget(index: MemberIndex): void {
     this.byMember.delete(index)
-    this.passive.delete(index)
   }
 
   get size(): number {
@@ -154,10 +140,6 @@ export class RumorQueue {
 
   get hasPending(): boolean {
     return this.byMember.size > 0
-  }
-
-  get needsRound(): boolean {
-    return this.byMember.size > this.passive.size
   }
 
   /**
@@ -359,7 +341,7 @@ export class GossipRounds {
     if (this.rumors.urgentRounds > 0 && !this.urgentLimiter.refillAndCheck(now))
       this.rumors.urgentRounds = 0
     const urgent = this.rumors.urgentRounds > 0
-    if ((this.nextRoundAt !== NEVER && !urgent) || !this.rumors.needsRound) return
+    if ((this.nextRoundAt !== NEVER && !urgent) || !this.rumors.hasPending) return
     if (this.members.presentOthers === 0) return
     const gap = urgent
       ? Math.min(URGENT_ROUND_INTERVAL_MS, this.settings.gossipPeriod)

@@ -59,12 +59,6 @@ const MAX_OLDER_MEMBERS_GOSSIPED = 128
 const NEW_NODE_PERIOD_MS: Millis = 60_000
 
 /**
- * In a larger cluster, an admission that follows a start causes no gossip round. When many members
- * start, all nodes would otherwise run rounds until the slowest has made its last contact.
- */
-const MAX_MEMBERS_FOR_START_ROUNDS = 32
-
-/**
  * Nodes may disagree this much on a tombstone's age, because ages are sent in whole seconds and
  * messages take time.
  */
@@ -259,10 +253,6 @@ export class Admission {
     )
       this.deps.rumors.forget(index)
     else this.deps.rumors.countDuplicate(index, rumorCount)
-    const isLarge = this.members.present > MAX_MEMBERS_FOR_START_ROUNDS
-    const isNewer = introduction.identity.generation > this.members.identity(SELF).generation
-    if ((isNew || isNewer) && isLarge && !this.settings.noFeedback)
-      this.deps.rumors.piggybackOnly(index)
   }
 
   /**
