@@ -17,7 +17,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { build } from './build.mjs'
 import { install } from './install.mjs'
-import { root } from './run.mjs'
+import { root, runTypeScript } from './run.mjs'
 
 /**
  * The nodejs.org build included in the Linux packages. It is taken from npm, whose packages include
@@ -165,6 +165,7 @@ async function release(repository) {
     ),
   )
   console.log(formatPublishingInstructions(packed))
+  runTypeScript('bench/check-source.ts', [])
 }
 
 function describeMuslLag() {

@@ -38,6 +38,16 @@ export class Results {
     )
   }
 
+  /** @throws {Error} if the results were measured with other code than that of this hash */
+  checkSource(sourceHash: string): void {
+    const other = [...this.parts.values()].find(({ build }) => build.sourceHash !== sourceHash)
+    if (other === undefined) return
+    throw new Error(
+      `The benchmark results are of the source ${other.build.sourceHash} (commit ${other.build.commit}), ` +
+        `but this source is ${sourceHash}. Run \`npm run bench\`, and then \`npm run regenerate -- tables\`.`,
+    )
+  }
+
   /** Returns the records of a part that have the given values. */
   list<K extends RecordKind>(
     part: PartName,

@@ -29,6 +29,12 @@ test('results may differ in their commit, but not in the source of the product',
   expect(() => new Results(folder)).toThrow('different builds')
 })
 
+test('the check before a release names the source of outdated results', () => {
+  save('idle', [], { ...BUILD, sourceHash: '0a1b2c' })
+  expect(() => new Results(folder).checkSource('0a1b2c')).not.toThrow()
+  expect(() => new Results(folder).checkSource('3d4e5f')).toThrow(/0a1b2c.*3d4e5f/)
+})
+
 test('records are saved even if they fit no schema and their program fails', async () => {
   const log = jest.spyOn(console, 'log').mockReturnValue()
   const run = new PartRun([join(folder, 'idle.json')], PROVENANCE, new AbortController().signal)

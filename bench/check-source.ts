@@ -1,0 +1,10 @@
+/** Warns if the saved results are not of the source in this checkout. `npm run release` runs it. */
+import { errorMessage } from '../src/base/error-details.js'
+import { readProvenance } from './publish/provenance.js'
+import { Results } from './publish/results.js'
+
+try {
+  new Results().checkSource(readProvenance().build.sourceHash)
+} catch (error) {
+  console.error(`Warning: ${errorMessage(error)}`)
+}
