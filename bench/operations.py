@@ -20,6 +20,7 @@ import time
 from typing import NamedTuple
 
 from agent_process import AgentProcess, stop_all
+from lab.adapters.murmur import is_repaired
 
 SEEDS = [f"127.0.0.1:{7000 + index}" for index in range(3)]
 ROWS = 20_000
@@ -30,11 +31,12 @@ STEP_LIMIT_S = 400
 IDLE_WINDOW_S = 130
 # Longer than the delay of the cleanup that follows each step, so that the pause before it does not count as calm.
 CALM_WINDOW_S = 12
-# Agents are calm once they use less than this multiple of their idle CPU time.
-CALM_FACTOR = 1.5
-# Until idling has been measured, they are calm once two windows differ by less than that factor, and they use less than this
-# share of the cores.
+# Calm agents use less than this share of the cores,
 CALM_SHARE_OF_CORES = 0.5
+# and less than this multiple of their idle CPU time. It leaves room for the routine repair that follows a step for minutes.
+CALM_FACTOR = 3
+# Until idling has been measured, their use must instead have fallen by less than this factor since the last window.
+FALLING_FACTOR = 1.5
 # The commands that observe the agents must not starve with them.
 OBSERVER_PRIORITY = 15
 
@@ -161,10 +163,11 @@ class Routine:
         return None
 
     def is_calm(self, window, previous):
+        if window.cpu_seconds >= CALM_SHARE_OF_CORES * window.seconds * len(os.sched_getaffinity(0)):
+            return False
         if self.idle_cores_per_agent is not None:
             return window.cores_per_agent < CALM_FACTOR * self.idle_cores_per_agent
-        has_spare_cores = window.cpu_seconds < CALM_SHARE_OF_CORES * window.seconds * len(os.sched_getaffinity(0))
-        return has_spare_cores and previous is not None and previous.cores_per_agent < CALM_FACTOR * window.cores_per_agent
+        return previous is not None and previous.cores_per_agent < FALLING_FACTOR * window.cores_per_agent
 
     def is_settled(self, count):
         """Whether three agents each list this many nodes, all up and none joining or leaving."""
@@ -234,9 +237,16 @@ class Routine:
         # The new keyspace is no part of the import.
         return self.wait_until_calm() is not None and self.measure("import", lambda: self.succeeds("kv", "import", "shop", self.rows_file))
 
+    def complete_first_repair(self):
+        def wait_for(agent):
+            return wait_until(lambda: is_repaired(self.run_command("repair", "status", "--json", agent=agent).stdout))
+
+        return self.succeeds("repair", "now") and all(map(wait_for, self.members))
+
     def measure_idle(self):
-        # The check of the rows is no part of idling.
-        if self.wait_until_calm() is None:
+        # The first repair and the check of the rows are no part of idling.
+        if not self.complete_first_repair() or self.wait_until_calm() is None:
+            print("idle: the agents did not become idle", flush=True)
             return False
         bytes_before = count_loopback_bytes()
         window = self.measure_window(IDLE_WINDOW_S)

@@ -34,9 +34,24 @@ def command(index, name, addr, join, folder, opts):
     return argv + opts.get("rest", "").split()
 
 
-def setup_command(addr):
-    """The argv that creates a keyspace."""
-    return [*MURMUR, "keyspace", "create", "lab", "--replication", "3", "--wait", "--api", f"{addr}:7980"]
+def list_setup_steps(addrs):
+    """Creates a keyspace, and completes its first repair, which would otherwise count as idling.
+
+    Each step is an argv, and a test of its output."""
+    def step(addr, *words, is_done=lambda _: True):
+        return [*MURMUR, *words, "--api", f"{addr}:7980"], is_done
+
+    return [step(addrs[0], "keyspace", "create", "lab", "--replication", "3", "--wait"),
+            step(addrs[0], "repair", "now"),
+            *(step(addr, "repair", "status", "--json", is_done=is_repaired) for addr in addrs)]
+
+
+def is_repaired(output):
+    """Whether `murmur repair status --json` shows that the first repair has ended.
+
+    Ask every agent, because each leaves out the reports that its peers still hold back."""
+    keyspaces = json.loads(output or "{}").get("keyspaces", [])
+    return bool(keyspaces) and all(each["provedTo"] for each in keyspaces)
 
 
 def parse(line):
