@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Takes real agents in three zones through a cold start, a partition, and the loss and return of a zone.
 
-    python3 bench/fleet.py murmur|serf [--per-zone 33] [--events N] [--checkout FOLDER] [--keep]
+    python3 bench/fleet.py murmur|serf [--per-zone 7] [--events N] [--checkout FOLDER] [--keep]
 
 For each event it prints the time until every running agent has the right list of members, the CPU time of all agents
 meanwhile, and how often an agent logged a member as down that was running and reachable. The last line has the same
@@ -25,6 +25,8 @@ ZONES = (1, 2, 3)
 SEEDS = [f"10.9.0.{zone}:7000" for zone in ZONES]
 # A starting agent logs only its first 100 members singly.
 MAX_PER_ZONE = 33
+# On two cores, each agent then has just under the supported minimum of a tenth of a core.
+DEFAULT_PER_ZONE = 7
 EVENT_LIMIT_S = 150
 RING_LIMIT_S = 300
 POLL_INTERVAL_S = 0.25
@@ -201,7 +203,7 @@ def create_network():
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("system", choices=["murmur", "serf"])
-    parser.add_argument("--per-zone", type=int, default=MAX_PER_ZONE, choices=range(1, MAX_PER_ZONE + 1), metavar="N")
+    parser.add_argument("--per-zone", type=int, default=DEFAULT_PER_ZONE, choices=range(1, MAX_PER_ZONE + 1), metavar="N")
     parser.add_argument("--events", type=int, choices=range(1, 7), help="stop after this many; 1 is the cold start")
     parser.add_argument("--checkout", default=os.path.join(os.path.dirname(__file__), ".."), help="a built checkout to measure")
     parser.add_argument("--keep", action="store_true", help="keep the agents' logs")

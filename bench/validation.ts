@@ -1,18 +1,16 @@
 /**
- * Validates the simulator: measures real agents and real memberlist in the lab, simulates both with
- * the same settings and link delay, and prints a table of the differences. It takes about seven
- * minutes, and needs root, Python 3, `ip`, `nsenter`, /dev/net/tun and Go.
+ * Validates the simulator: measures real agents and real memberlist in the lab, and simulates both
+ * with the same settings and link delay. bench/README.md describes the method.
  *
- *     npm run bench:validation -- [--nodes 30] [--updates 25] [--deaths 5] [--idle SECONDS]
+ *   node --import tsx bench/validation.ts [--nodes 30] [--updates 15] [--deaths 5] [--idle SECONDS]
  */
-import { loadavg } from 'node:os'
 import { parseArgs } from 'node:util'
 import * as v from 'valibot'
 import { sweep } from '../simulations/command/library/simulate.js'
 import type { ProtocolChoice, ScenarioDocument } from '../simulations/command/library/types.js'
 import { WARM_UP_MS } from '../simulations/scenarios/built-in/cluster.js'
-import { assertDefined } from '../src/base/assert.js'
 import { runLabExperiment } from './lab.js'
+import { printRecord } from './publish/records.js'
 import { compileMemberlist } from './size/memberlist-binary.js'
 import { median } from './statistics.js'
 
@@ -21,7 +19,7 @@ const DELAY_MS = 25
 const LOSS_PERCENT = { lossless: 0, lossy: 20 } as const
 /** Longer than memberlist's state exchange, which delivers an update that gossip has missed. */
 const LIMIT_MS = 45_000
-const SEEDS = Array.from({ length: 51 }, (_, i) => i + 1)
+const SEEDS = Array.from({ length: 25 }, (_, i) => i + 1)
 
 const SYSTEMS = [
   { name: 'murmur', labArgs: ['--opt', 'rest=--log-level debug'], model: { use: 'murmur' } },
@@ -36,7 +34,7 @@ const SYSTEMS = [
 const { values: options } = parseArgs({
   options: {
     nodes: { type: 'string', default: '30' },
-    updates: { type: 'string', default: '25' },
+    updates: { type: 'string', default: '15' },
     deaths: { type: 'string', default: '5' },
     // A whole period of memberlist's state exchange.
     idle: { type: 'string', default: '30' },
@@ -64,9 +62,13 @@ async function measureCluster(system: (typeof SYSTEMS)[number]) {
     ...['--window', options.idle, '--delay', String(DELAY_MS), '--limit', String(LIMIT_MS / 1000)],
     ...['--loss', String(LOSS_PERCENT.lossy), ...system.labArgs],
   ])
-  const { version, result } = assertDefined(measured, `a measurement of ${system.name}`)
+  if (measured === undefined) {
+    process.exitCode = 1
+    return []
+  }
+  const { version, result } = measured
   console.error(`${system.name} ${version}: ${JSON.stringify(result)}`)
-  return { ...system, real: v.parse(resultSchema, result) }
+  return [{ ...system, version, real: v.parse(resultSchema, result) }]
 }
 
 async function simulatePhase(model: ProtocolChoice, lossPercent: number): Promise<Phase> {
@@ -91,45 +93,26 @@ async function simulatePhase(model: ProtocolChoice, lossPercent: number): Promis
   }
 }
 
-const MEASURES = [
-  { label: 'Update reaches all, s', digits: 2, of: (phase: Phase) => phase.update_s },
-  { label: 'All know of a dead host, s', digits: 1, of: (phase: Phase) => phase.death_s },
-  { label: 'Idle traffic per node, B/s', digits: 0, of: (phase: Phase) => [phase.bytes_per_s] },
-]
-
-function formatSamples(samples: readonly number[], digits: number): string {
-  const format = (value: number): string => (value === Infinity ? 'never' : value.toFixed(digits))
-  const range = ` (${format(Math.min(...samples))}–${format(Math.max(...samples))})`
-  return format(median(samples)) + (samples.length > 1 ? range : '')
-}
-
-function formatDeviation(real: readonly number[], simulated: readonly number[]): string {
-  const percent = Math.round(100 * (median(simulated) / median(real) - 1))
-  const isKnown = Number.isFinite(median(real)) && Number.isFinite(percent)
-  return isKnown ? `${percent > 0 ? '+' : ''}${percent} %` : 'unknown'
+/** JSON prints an infinite median as null. */
+function summarize(phase: Phase) {
+  return {
+    updateSeconds: median(phase.update_s),
+    deathSeconds: median(phase.death_s),
+    bytesPerSecond: phase.bytes_per_s,
+  }
 }
 
 compileMemberlist()
-const formatLoad = (): string =>
-  loadavg()
-    .map((load) => load.toFixed(1))
-    .join(', ')
-console.error(`Load averages before: ${formatLoad()}`)
 // Both clusters run at once, which halves the time: memberlist uses little CPU.
 const clusters = await Promise.all(SYSTEMS.map(measureCluster))
-console.error(`Load averages after: ${formatLoad()}`)
-
-console.log(
-  '| System | Loss | Measure | Real | Simulated | Difference |\n|---|--:|---|--:|--:|--:|',
-)
-for (const { name, model, real } of clusters) {
+for (const { name, version, model, real } of clusters.flat())
   for (const phase of ['lossless', 'lossy'] as const) {
-    const simulated = await simulatePhase(model, LOSS_PERCENT[phase])
-    for (const { label, digits, of } of MEASURES) {
-      const pair = [of(real[phase]), of(simulated)] as const
-      const figures = pair.map((samples) => formatSamples(samples, digits))
-      const cells = [name, `${LOSS_PERCENT[phase]} %`, label, ...figures, formatDeviation(...pair)]
-      console.log(`| ${cells.join(' | ')} |`)
-    }
+    const lossPercent = LOSS_PERCENT[phase]
+    printRecord('validation', {
+      system: name,
+      version,
+      lossPercent,
+      real: summarize(real[phase]),
+      simulated: summarize(await simulatePhase(model, lossPercent)),
+    })
   }
-}

@@ -7,6 +7,16 @@ const CLUSTER_SIZES = ['10000', '1000', '100', '10']
 /** Keeps the start of one process, which is measured, from competing with that of the next. */
 const START_INTERVAL_MS = 8000
 const MEMORY_RUNS = 3
+/** The protocol, the scenario and the number of nodes. */
+const SIMULATIONS = [
+  ['murmur', 'convergence', '100'],
+  ['murmur', 'convergence', '1000'],
+  ['murmur', 'convergence', '10000'],
+  ['murmur', 'bootstrap', '100'],
+  ['swim', 'convergence', '1000'],
+  ['cassandra', 'convergence', '300'],
+  ['push', 'convergence', '100000'],
+]
 
 export const PARTS = {
   async cassandra(run) {
@@ -30,10 +40,17 @@ export const PARTS = {
     await runScript(run, 'streaming', '300000', '100')
     await runScript(run, 'streaming', '200000', '1000')
   },
+  async failover(run) {
+    for (const signal of ['SIGKILL', 'SIGTERM']) await runScript(run, 'failover', signal)
+  },
   ring: (run) => runBundled(run, 'ring'),
   noise: (run) => runScript(run, 'simulated', 'noise'),
   'heavy-loss': (run) => runScript(run, 'simulated', 'heavy-loss'),
-  operations: (run) => runPython(run, 'operations', '20'),
+  async 'simulator-cost'(run) {
+    for (const args of SIMULATIONS) await runScript(run, 'simulator-cost', ...args)
+  },
+  validation: (run) => runScript(run, 'validation'),
+  operations: (run) => runPython(run, 'operations', '20', '--encrypted'),
 } satisfies Record<string, (run: PartRun) => Promise<void>>
 
 export type PartName = keyof typeof PARTS

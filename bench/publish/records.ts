@@ -11,6 +11,12 @@ const cost = v.object({
   cpuMsPerSecond: v.number(),
   residentMib: v.number(),
 })
+/** Medians. */
+const gossip = v.object({
+  updateSeconds: seconds,
+  deathSeconds: seconds,
+  bytesPerSecond: v.number(),
+})
 
 export const RECORDS = {
   cassandra: v.object({ ...subject, step: v.string(), seconds, error: v.optional(v.string()) }),
@@ -18,6 +24,7 @@ export const RECORDS = {
   detection: v.object({ ...subject, seconds: v.array(seconds), falseDowns: v.number() }),
   fleet: v.object({
     ...subject,
+    agents: v.number(),
     events: v.record(
       v.string(),
       v.object({ seconds, cpuSeconds: v.number(), falseDowns: v.number() }),
@@ -69,6 +76,15 @@ export const RECORDS = {
     /** A plain copy between two LevelDB databases. */
     copy: v.object({ seconds: v.number(), cpuSeconds: v.number() }),
   }),
+  failover: v.object({
+    signal: v.picklist(['SIGKILL', 'SIGTERM']),
+    /** For each stop, the time until another instance leads. */
+    leaderMs: numbers,
+    /** For each restart, the slowest request to a shard. */
+    shardMs: numbers,
+    requests: v.number(),
+    failedRequests: v.number(),
+  }),
   ring: v.object({
     ...subject,
     /** Tokens per node. */
@@ -98,6 +114,14 @@ export const RECORDS = {
     worstSeconds: seconds,
     messagesPerNode: v.nullable(v.number()),
   }),
+  'simulator-cost': v.object({
+    protocol: v.string(),
+    scenario: v.string(),
+    nodes: v.number(),
+    cpuSeconds: v.number(),
+    residentMib: v.number(),
+  }),
+  validation: v.object({ ...subject, lossPercent: v.number(), real: gossip, simulated: gossip }),
 }
 
 export type RecordKind = keyof typeof RECORDS

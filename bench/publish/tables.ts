@@ -41,8 +41,11 @@ export const TABLES: Readonly<Record<string, (results: Results) => Table>> = {
   etcd,
   memory,
   streaming,
+  failover,
   noise,
   'heavy-loss': heavyLoss,
+  'simulator-cost': simulatorCost,
+  validation,
   ring,
 }
 
@@ -70,7 +73,7 @@ function headlines(results: Results): Table {
     row('All of 30 agents know of a killed process', detectionTime('crash', formatMedian), 'Serf'),
     row('All of 30 agents know of a dead host', detectionTime('dead-host', formatMedian), 'Serf'),
     row(
-      'CPU time to start 99 agents; ours also form a ring and open stores',
+      `CPU time to start ${describeFleet(results)}; ours also form a ring and open stores`,
       fleetStart('cpuSeconds'),
       'Serf',
     ),
@@ -113,6 +116,10 @@ function build(results: Results): Table {
 
 function nameWithVersion(results: Results, part: PartName, name: string): string {
   return `${name} ${results.getVersion(part, name.toLowerCase())}`.trim()
+}
+
+function describeFleet(results: Results): string {
+  return `${results.find('fleet', 'fleet')?.agents ?? 'all'} agents`
 }
 
 /** Returns the header and a row builder for a comparison with one other system. */
@@ -163,7 +170,10 @@ function serf(results: Results): Table {
     row('All of 30 agents know of a killed process', detectionTime('crash')),
     row('All of 30 agents know of a dead host', detectionTime('dead-host')),
     row('False downs during those failures', falseDowns),
-    row('99 agents start at once, until all know each other', fleetStart('seconds')),
+    row(
+      `A start of ${describeFleet(results)} at once, until all know each other`,
+      fleetStart('seconds'),
+    ),
     row('The CPU time of all agents until then', fleetStart('cpuSeconds')),
   ]
 }
@@ -189,7 +199,7 @@ function zones(results: Results): Table {
     formatCount(events[name]?.falseDowns),
   ]
   return [
-    ['', 'Time', 'False downs'],
+    [describeFleet(results), 'Time', 'False downs'],
     row('All start, until each has the ring', 'every agent has the ring'),
     row('A zone is cut off', 'a zone is cut off'),
     row('That partition heals', 'the partition heals'),
@@ -358,6 +368,22 @@ function streaming(results: Results): Table {
   ]
 }
 
+function failover(results: Results): Table {
+  const signals = ['SIGKILL', 'SIGTERM'] as const
+  const row = acrossColumns(
+    signals.map((signal) => results.find('failover', 'failover', { signal })),
+  )
+  return [
+    ['', ...signals],
+    row('Until another instance leads', ({ leaderMs }) => formatSamples(leaderMs, ' ms')),
+    row('The slowest request to a shard', ({ shardMs }) => formatSamples(shardMs, ' ms')),
+    row(
+      'Failed requests',
+      (run) => `${formatCount(run.failedRequests)} of ${formatCount(run.requests)}`,
+    ),
+  ]
+}
+
 function noise(results: Results): Table {
   const detectors = ['phi 8', 'phi 12', 'fixed timeout'] as const
   const format = ({ falseDowns, margin, detectionSeconds }: RecordOf<'noise'>): string =>
@@ -386,6 +412,41 @@ function heavyLoss(results: Results): Table {
     row('Median time', ({ medianSeconds }) => formatNumber(medianSeconds, ' s')),
     row('Worst time', ({ worstSeconds }) => formatNumber(worstSeconds, ' s')),
     row('Mean messages per node', ({ messagesPerNode }) => formatNumber(messagesPerNode)),
+  ]
+}
+
+function simulatorCost(results: Results): Table {
+  const rows = results
+    .list('simulator-cost', 'simulator-cost')
+    .map((run) => [
+      `\`${run.protocol}\` in \`${run.scenario}\``,
+      formatCount(run.nodes),
+      formatNumber(run.cpuSeconds, ' s'),
+      formatNumber(run.residentMib, ' MiB'),
+    ])
+  const header = ['Protocol and scenario', 'Nodes', 'CPU time', 'Peak memory']
+  return [header, ...(rows.length > 0 ? rows : [header.map(() => NOT_MEASURED)])]
+}
+
+function validation(results: Results): Table {
+  const listRows = (lossPercent: number): Table => {
+    const records = ['murmur', 'memberlist'].map((system) =>
+      results.find('validation', 'validation', { system, lossPercent }),
+    )
+    const row = (label: string, field: keyof RecordOf<'validation'>['real']): string[] =>
+      acrossColumns(records)(
+        `${label}, ${lossPercent} % loss`,
+        ({ real, simulated }) => `${formatNumber(real[field])} / ${formatNumber(simulated[field])}`,
+      )
+    return [
+      row('Seconds until an update reaches all', 'updateSeconds'),
+      row('Seconds until all know of a dead host', 'deathSeconds'),
+      row('Idle traffic per node in B/s', 'bytesPerSecond'),
+    ]
+  }
+  return [
+    ['Real / simulated', 'Murmuration', nameWithVersion(results, 'validation', 'memberlist')],
+    ...[0, 20].flatMap(listRows),
   ]
 }
 

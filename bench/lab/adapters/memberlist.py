@@ -12,7 +12,7 @@ READY = re.compile(r"^ready")
 
 def version():
     build = subprocess.run(["go", "version", "-m", PROGRAM], capture_output=True, text=True).stdout
-    return re.search(r"hashicorp/memberlist\s+(\S+)", build)[1]
+    return re.search(r"hashicorp/memberlist\s+v(\S+)", build)[1]
 
 
 def command(index, name, addr, join, folder, opts):
