@@ -40,7 +40,7 @@ async function runExperiment(system: System, experiment: string, flags: readonly
 }
 
 async function measureIdleCost(system: System, encryptionFlags: readonly string[]): Promise<void> {
-  const timing = ['--settle', '45', '--window', '180', '--windows', '1']
+  const timing = ['--settle', '90', '--window', '180', '--windows', '1']
   const measured = await runExperiment(system, 'steady', [...timing, ...encryptionFlags])
   if (measured === undefined) return
   const result = v.parse(IdleResult, measured.result)
