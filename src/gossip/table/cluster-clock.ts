@@ -8,6 +8,7 @@ import { MIN_VALID_WALL_TIME_MS, type WallTime } from './wall-time.js'
 import type { HostId, Identity } from '../identity.js'
 import type { Message } from '../wire/message.js'
 import type { Outbox } from '../outbox.js'
+import { NO_MEMBER, type MemberTable } from '../table/members.js'
 import type { ClockView } from '../view.js'
 
 /**
@@ -181,6 +182,18 @@ export class ClusterClock {
   compensateForPause(duration: Millis): void {
     this.staleUntil =
       duration > MAX_CLOCK_SKEW_MS / 2 ? this.now + BACKLOG_DRAIN_MS : this.staleUntil + duration
+  }
+
+  /**
+   * Keeps the samples of present members as fresh as their pings would have.
+   * @internal
+   */
+  skipProbes(duration: Millis, members: Pick<MemberTable, 'indexOfInstance' | 'isPresent'>): void {
+    for (const [hostId, sample] of this.samples) {
+      const index = members.indexOfInstance(sample.identity.tag)
+      if (index !== NO_MEMBER && members.isPresent(index))
+        this.samples.set(hostId, { ...sample, receivedAt: sample.receivedAt + duration })
+    }
   }
 
   /** Handles a change of the local wall clock. */

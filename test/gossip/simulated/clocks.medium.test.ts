@@ -292,3 +292,16 @@ test.each([
     expect(Math.max(...times) - Math.min(...times)).toBeLessThan(1000)
   },
 )
+
+test('a node with a wrong clock keeps the cluster time when the simulator skips an idle day (seed 11)', () => {
+  const { world, hosts } = formCluster(4, { seed: 11 })
+  const skewed = nth(hosts, 3)
+  restartWithClockOffset(world, skewed, -3 * 3_600_000)
+  world.run(60_000)
+  world.until(() => world.isIdle, 60_000, 137)
+  world.skip(86_400_000)
+  const readTime = (host: VirtualHost): number =>
+    assertDefined(host.node, 'it runs').time(world.readClock(host))
+  const isOff = (): boolean => Math.abs(readTime(skewed) - readTime(nth(hosts, 0))) > 1000
+  expect(world.until(isOff, 60_000, 100)).toBeUndefined()
+})
