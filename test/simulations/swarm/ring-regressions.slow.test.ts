@@ -895,3 +895,30 @@ test('a new replica gets a write that its source rejected as the range began to 
   }
   expect((await runRing(scenario, 1_550_775)).violations).toEqual([])
 })
+
+test('routine repair need not purge a tombstone whose timestamp follows its first pass', async () => {
+  const scenario: RingScenario = {
+    name: 'a deletion that is timestamped a day ahead',
+    initialSize: 4,
+    nodes: listNodeNames(9).map((name, i) => ({
+      ...createNodeSpec(name),
+      startAt: i < 4 ? 0 : null,
+    })),
+    links: [{ link: { delay: { kind: 'lognormal', median: 2, sigma: 1.5 }, loss: 0 } }],
+    tokens: 1,
+    replicationFactor: 2,
+    load: { clients: 2, keys: 40, pause: 100, fencing: false, batches: true, bursts: true },
+    maxRowLatency: 400,
+    maxWriteLatency: 20,
+    steps: [
+      { at: 3771, action: { kind: 'cut', from: ['n3', 'n2'], to: ['n4'], span: 14_697 } },
+      {
+        at: 7795,
+        action: { kind: 'future timestamps', nodes: ['n1', 'n4'], oneIn: 3, by: 86_400_000 },
+      },
+    ],
+    faultPhase: 8795,
+    usesDefaults: true,
+  }
+  expect((await runRing(scenario, 1_581_065)).violations).toEqual([])
+})

@@ -63,19 +63,20 @@ export async function checkRepairAfterReturn(
 
 /**
  * Waits for two routine passes: the first makes the replicas equal, and the second purges the
- * tombstones that the first has confirmed.
+ * tombstones that the first has confirmed. A row whose timestamp follows the first is not due.
  *
  * @returns whether each did so in time
  */
 export async function awaitRoutineRepair(cluster: RingCluster): Promise<boolean> {
   const { replicas } = cluster.checks
-  const isDone = (): boolean => replicas.unrepairedRows.length === 0
+  const firstPassAt = replicas.clusterTime + ROUTINE_INTERVAL_MS
+  const isDone = (): boolean => replicas.listUnrepairedRows(firstPassAt).length === 0
   const awaitPass = async (): Promise<boolean> => {
     await skip(cluster, ROUTINE_INTERVAL_MS)
     return await awaitSteadyPass(cluster, isDone)
   }
-  if (isDone() || (await awaitPass())) return true
-  return replicas.differingRows.length === 0 && (await awaitPass())
+  if (replicas.unrepairedRows.length === 0 || (await awaitPass())) return true
+  return replicas.listDifferingRows(firstPassAt).length === 0 && (await awaitPass())
 }
 
 /** A ring change makes new ranges, so the time of a pass starts again. */

@@ -17,6 +17,9 @@ import {
 import type { RingCheckContext } from './ring-check-context.js'
 import type { RowStore } from '../simulated-parts/row-store.js'
 
+/** Rows with timestamps further in the future than this are not compared. */
+const FUTURE_TIMESTAMP_MS: Millis = 1_000_000
+
 export class ReplicaChecks {
   private readonly context: RingCheckContext
   private readonly missedWrites = new MissedWriteChecks()
@@ -39,18 +42,20 @@ export class ReplicaChecks {
 
   /** The rows that still differ between replicas or still have tombstones. */
   get unrepairedRows(): readonly string[] {
+    return this.listUnrepairedRows(this.clusterTime + FUTURE_TIMESTAMP_MS)
+  }
+
+  /** @param upTo leaves out the rows with later timestamps, in epoch milliseconds */
+  listUnrepairedRows(upTo: Millis): readonly string[] {
     const { newest, usesExternalStores } = this.context
     if (newest === undefined) return []
     // The store library never purges a tombstone.
-    const tombstones = usesExternalStores ? 'kept' : 'purged'
-    return findUnrepairedRows(newest, this.disks, this.clusterTime, tombstones)
+    return findUnrepairedRows(newest, this.disks, upTo, usesExternalStores ? 'kept' : 'purged')
   }
 
-  get differingRows(): readonly string[] {
+  listDifferingRows(upTo: Millis): readonly string[] {
     const { newest } = this.context
-    return newest === undefined
-      ? []
-      : findUnrepairedRows(newest, this.disks, this.clusterTime, 'kept')
+    return newest === undefined ? [] : findUnrepairedRows(newest, this.disks, upTo, 'kept')
   }
 
   /** The rows that former replicas have yet to hand over. */
@@ -141,7 +146,7 @@ export class ReplicaChecks {
   }
 
   /** The time in epoch milliseconds, according to a live node. */
-  private get clusterTime(): Millis {
+  get clusterTime(): Millis {
     const { hosts, now } = this.context
     const host = hosts().find(({ node }) => node !== undefined)
     return host?.node?.time(now()) ?? 0

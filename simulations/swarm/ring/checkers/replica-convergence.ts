@@ -24,9 +24,6 @@ import { majority } from './quorums.js'
 import type { RunningDisks } from './missed-write-checks.js'
 import type { PlacedRow, RowStore } from '../simulated-parts/row-store.js'
 
-/** Rows with timestamps further in the future than this are not compared. */
-const FUTURE_TIMESTAMP_MS: Millis = 1_000_000
-
 /**
  * Checks the purge watermarks of replicas. For every version at or below its watermark that any
  * other replica holds, a replica must have that version or a later one, or have purged its
@@ -127,12 +124,12 @@ function isTokenOnly(stored: Uint8Array): boolean {
 
 /**
  * Describes the rows that differ between replicas or still have a tombstone that is to be purged.
- * @param time epoch milliseconds
+ * @param upTo leaves out the rows with later timestamps, in epoch milliseconds
  */
 export function findUnrepairedRows(
   record: RingRecord,
   { live, getRowStore }: RunningDisks,
-  time: Millis,
+  upTo: Millis,
   tombstones: 'purged' | 'kept',
 ): readonly string[] {
   const found = new Set<string>()
@@ -141,7 +138,7 @@ export function findUnrepairedRows(
     const stored = (replicaPlan?.reads.members ?? []).map(({ id }) =>
       getRowStore(id).getByKeyString(row),
     )
-    if (hasFutureTimestamp(stored, time)) continue
+    if (stored.some((value) => value !== null && decodeVersionMillis(value) > upTo)) continue
     const name = decodeClientKey(key)
     const [first = null] = stored
     const isTombstone = first !== null && isUnguardedTombstone(first) && !isTokenOnly(first)
@@ -170,13 +167,6 @@ export function findRowsAtFormerReplicas(
     }),
   )
   return [...new Set(found)].map((name) => `a former replica has ${name}`)
-}
-
-/** Whether a row's timestamp is so far in the future that repair skips it. */
-function hasFutureTimestamp(stored: readonly (Uint8Array | null)[], time: Millis): boolean {
-  return stored.some(
-    (value) => value !== null && decodeVersionMillis(value) > time + FUTURE_TIMESTAMP_MS,
-  )
 }
 
 function isSameValue(a: Uint8Array | null, b: Uint8Array | null): boolean {
