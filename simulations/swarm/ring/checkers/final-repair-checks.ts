@@ -107,27 +107,28 @@ async function checkReplicasConverge(
   cluster: RingCluster,
   operator: RingOperator,
 ): Promise<boolean> {
-  const { replicas } = cluster.checks
-  const hasConverged = cluster.hasOwnRepairSchedule
+  const unrepaired = cluster.hasOwnRepairSchedule
     ? await awaitRoutineRepair(cluster)
     : await awaitTriggeredRepair(cluster, operator)
-  if (!hasConverged) reportUnrepaired(cluster, replicas.unrepairedRows)
-  return hasConverged
+  reportUnrepaired(cluster, unrepaired)
+  return unrepaired.length === 0
 }
 
+/** @returns the rows that were not repaired in time */
 async function awaitTriggeredRepair(
   cluster: RingCluster,
   operator: RingOperator,
-): Promise<boolean> {
-  const isDone = (): boolean => cluster.checks.replicas.unrepairedRows.length === 0
-  if (await cluster.waitFor(isDone, REPAIR_TIMEOUT_MS)) return true
+): Promise<readonly string[]> {
+  const { replicas } = cluster.checks
+  const isDone = (): boolean => replicas.unrepairedRows.length === 0
+  if (await cluster.waitFor(isDone, REPAIR_TIMEOUT_MS)) return []
   // Ranges may be moving to a node that requested to join and was then lost.
   await operator.intervene()
   // Repair skips rows with future timestamps until that time arrives.
   cluster.isIdle = true
   const hasConverged = await cluster.waitFor(isDone, FUTURE_ROW_TIMEOUT_MS, FUTURE_ROW_POLL_MS)
   cluster.isIdle = false
-  return hasConverged
+  return hasConverged ? [] : replicas.unrepairedRows
 }
 
 /**

@@ -20,6 +20,8 @@ import { computeWaitBounds } from './wait-bounds.js'
 const ROUTINE_INTERVAL_MS: Millis = 12 * 3_600_000
 const TIME_PER_RANGE_MS: Millis = (6 * 60_000) / 16
 const PROMPT_REPAIR_MS: Millis = 15_000
+/** A round confirms the rows up to a minute before its leader's time, and clocks may differ by another. */
+const MAX_CONFIRMATION_LAG_MS: Millis = 180_000
 
 /** Time jumps for most of the gap between two routine rounds, and the nodes run for the rest. */
 const JUMP_MS: Millis = 18_000
@@ -62,21 +64,28 @@ export async function checkRepairAfterReturn(
 }
 
 /**
- * Waits for two routine passes: the first makes the replicas equal, and the second purges the
- * tombstones that the first has confirmed. A row whose timestamp follows the first is not due.
+ * Waits for two routine passes. Each makes the replicas equal in the rows whose timestamps precede
+ * it, and the second purges the tombstones that the first has confirmed.
  *
- * @returns whether each did so in time
+ * @returns the rows that were not repaired in time
  */
-export async function awaitRoutineRepair(cluster: RingCluster): Promise<boolean> {
+export async function awaitRoutineRepair(cluster: RingCluster): Promise<readonly string[]> {
   const { replicas } = cluster.checks
-  const firstPassAt = replicas.clusterTime + ROUTINE_INTERVAL_MS
-  const isDone = (): boolean => replicas.listUnrepairedRows(firstPassAt).length === 0
-  const awaitPass = async (): Promise<boolean> => {
-    await skip(cluster, ROUTINE_INTERVAL_MS)
-    return await awaitSteadyPass(cluster, isDone)
+  if (replicas.unrepairedRows.length === 0) return []
+  const firstUpTo = replicas.clusterTime + ROUTINE_INTERVAL_MS - MAX_CONFIRMATION_LAG_MS
+  const listUnrepaired = (differingUpTo: Millis): readonly string[] => {
+    const overdue = replicas.listUnrepairedRows(firstUpTo)
+    return overdue.length > 0 ? overdue : replicas.listDifferingRows(differingUpTo)
   }
-  if (replicas.unrepairedRows.length === 0 || (await awaitPass())) return true
-  return replicas.listDifferingRows(firstPassAt).length === 0 && (await awaitPass())
+  const awaitPass = async (upTo: Millis): Promise<boolean> => {
+    await skip(cluster, ROUTINE_INTERVAL_MS)
+    return await awaitSteadyPass(cluster, () => listUnrepaired(upTo).length === 0)
+  }
+  if (await awaitPass(firstUpTo)) return []
+  const differing = replicas.listDifferingRows(firstUpTo)
+  if (differing.length > 0) return differing
+  const secondUpTo = firstUpTo + ROUTINE_INTERVAL_MS
+  return (await awaitPass(secondUpTo)) ? [] : listUnrepaired(secondUpTo)
 }
 
 /** A ring change makes new ranges, so the time of a pass starts again. */
