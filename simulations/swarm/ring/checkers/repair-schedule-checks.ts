@@ -20,7 +20,7 @@ import { computeWaitBounds } from './wait-bounds.js'
 const ROUTINE_INTERVAL_MS: Millis = 12 * 3_600_000
 const TIME_PER_RANGE_MS: Millis = (6 * 60_000) / 16
 const PROMPT_REPAIR_MS: Millis = 15_000
-/** A round confirms the rows up to a minute before its leader's time, and clocks may differ by another. */
+/** A round confirms rows up to a minute before its time, and two clocks may each be off by a minute. */
 const MAX_CONFIRMATION_LAG_MS: Millis = 180_000
 
 /** Time jumps for most of the gap between two routine rounds, and the nodes run for the rest. */
