@@ -32,7 +32,7 @@ func (m *countingMemory) Merge(keyspace string, rows []Row) error {
 	return m.memory.Merge(keyspace, rows)
 }
 
-// test/store/rounds.test.ts does the same.
+// test/store/rounds.medium.test.ts does the same.
 func TestARoundMakesReplicasEqualAndScansEachAboutOnce(t *testing.T) {
 	for seed := range 12 {
 		random := rand.New(rand.NewSource(int64(seed)))

@@ -1,6 +1,6 @@
 /**
  * An exhaustive model of one range while a batch of nodes joins, leaves or is exchanged. It extends
- * `range-movement-model.test.ts` to ranges whose replicas all change, and to nodes that are
+ * `range-movement-model.medium.test.ts` to ranges whose replicas all change, and to nodes that are
  * withdrawn from the batch. The records, barriers, replica plans and stream tasks are the
  * production ones.
  *

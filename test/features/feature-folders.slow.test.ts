@@ -125,7 +125,7 @@ function addExampleFeature(): void {
   edit('src/features/list.ts', (text) => text.replace(/^]$/m, `${line}]`))
 }
 
-// One build serves all changes. test/repository/contributing.test.ts shows for each feature on its
+// One build serves all changes. test/repository/contributing.medium.test.ts shows for each feature on its
 // own which other code refers to it.
 test('an agent builds and joins a ring without services and monitoring, and with the example in CONTRIBUTING.md', async () => {
   for (const name of ['services', 'monitoring']) deleteFeature(name)

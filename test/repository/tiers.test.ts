@@ -32,8 +32,8 @@ test('the oldest Node runs the golden traces, the released interfaces and a real
   expect(required).toContain('test/end-to-end/smoke.test.ts')
   const computations = [
     'test/gossip/phi.test.ts',
-    'test/cluster/simulated/stability.test.ts',
-    'test/features/kv/core/batch-reads.test.ts',
+    'test/cluster/simulated/stability.medium.test.ts',
+    'test/features/kv/core/batch-reads.medium.test.ts',
   ]
   expect(portable.map(({ path }) => path)).toEqual(expect.arrayContaining(computations))
   expect(await selectPlatformTests([...required, ...computations])).toEqual(required)

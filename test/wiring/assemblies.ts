@@ -16,20 +16,20 @@ export const ASSEMBLIES: readonly Assembly[] = [
       'src/agent/runtime/node-storage.ts',
       'src/agent/runtime/vote-reporter.ts',
     ],
-    tests: ['test/agent/assembly.test.ts'],
+    tests: ['test/agent/assembly.medium.test.ts'],
   },
   {
     files: ['src/features/kv/agent/rows-data-plane.ts'],
     tests: [
-      'test/features/kv/agent/embedded-assembly.test.ts',
-      'test/features/kv/agent/embedded-assembly-repair.test.ts',
+      'test/features/kv/agent/embedded-assembly.medium.test.ts',
+      'test/features/kv/agent/embedded-assembly-repair.medium.test.ts',
       'test/features/kv/agent/restored-agents.medium.test.ts',
     ],
   },
   {
     files: ['src/features/kv/agent/external-data-plane.ts'],
     tests: [
-      'test/features/kv/agent/external-assembly.test.ts',
+      'test/features/kv/agent/external-assembly.medium.test.ts',
       'test/features/kv/agent/restored-agents.medium.test.ts',
     ],
   },
@@ -39,13 +39,13 @@ export const ASSEMBLIES: readonly Assembly[] = [
       'src/features/common/agent/rpc/node-rpc.ts',
       'src/features/kv/agent/node-platform.ts',
     ],
-    tests: ['test/agent/platform-contract.test.ts'],
+    tests: ['test/agent/platform-contract.medium.test.ts'],
     needsJest: true,
   },
   {
     files: ['src/node/node-components.ts'],
     tests: [
-      'test/agent/assembly.test.ts',
+      'test/agent/assembly.medium.test.ts',
       'test/locks/value-registers.medium.test.ts',
       'test/cluster/simulated/unique-name.medium.test.ts',
     ],
@@ -67,7 +67,7 @@ export const ASSEMBLIES: readonly Assembly[] = [
       'src/compose/agent.ts',
     ],
     tests: [
-      'test/agent/assembly.test.ts',
+      'test/agent/assembly.medium.test.ts',
       'test/compose/embedded.test.ts',
       'test/agent/agent.slow.test.ts',
       'test/agent/ephemeral.slow.test.ts',
@@ -85,7 +85,7 @@ export const ASSEMBLIES: readonly Assembly[] = [
   {
     files: ['src/features/consul/index.ts'],
     tests: [
-      'test/features/consul/calls.test.ts',
+      'test/features/consul/calls.medium.test.ts',
       'test/features/consul/patroni-services.slow.test.ts',
     ],
     needsJest: true,
@@ -102,7 +102,10 @@ export const ASSEMBLIES: readonly Assembly[] = [
   },
   {
     files: ['src/features/doctor/index.ts'],
-    tests: ['test/features/doctor/overload.test.ts', 'test/features/doctor/doctor-report.test.ts'],
+    tests: [
+      'test/features/doctor/overload.medium.test.ts',
+      'test/features/doctor/doctor-report.test.ts',
+    ],
     needsJest: true,
   },
   {
@@ -129,7 +132,10 @@ export const ASSEMBLIES: readonly Assembly[] = [
   },
   {
     files: ['src/features/monitoring/index.ts'],
-    tests: ['test/golden/metrics.test.ts', 'test/features/monitoring/prometheus.slow.test.ts'],
+    tests: [
+      'test/golden/metrics.medium.test.ts',
+      'test/features/monitoring/prometheus.slow.test.ts',
+    ],
     needsJest: true,
   },
   {
@@ -140,7 +146,7 @@ export const ASSEMBLIES: readonly Assembly[] = [
   {
     files: ['src/features/security/index.ts'],
     tests: [
-      'test/features/security/api/access.test.ts',
+      'test/features/security/api/access.medium.test.ts',
       'test/features/security/encryption/agents.slow.test.ts',
     ],
     needsJest: true,

@@ -1,7 +1,7 @@
 /**
  * Explores every execution of a script of requests to one row. Each round trip may reach any subset
  * of the replicas. Between any two round trips the range movement may advance and disks may lose
- * the row. All nodes use the same ring record here; `../range-movement-model.test.ts` covers
+ * the row. All nodes use the same ring record here; `../range-movement-model.medium.test.ts` covers
  * differing epochs.
  */
 import { at } from '../../../src/base/assert.js'

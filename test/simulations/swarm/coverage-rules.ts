@@ -188,10 +188,10 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
   },
   'cluster/changes/proposals/proposals.ts': { completesAllMoves: COSTLY_BATCH },
   [`${KV}/streaming/range-cleaner.ts`]: {
-    compact: ['features/kv/agent/range-cleaner.test.ts', 'with a compaction after each'],
+    compact: ['features/kv/agent/range-cleaner.medium.test.ts', 'with a compaction after each'],
     // Few seeds drop a keyspace that has rows.
     dropKeyspace: [
-      'features/kv/agent/range-cleaner.test.ts',
+      'features/kv/agent/range-cleaner.medium.test.ts',
       'only rows of keyspaces that are not',
     ],
   },
@@ -206,7 +206,7 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
     addMarker: UNSTORED_TOKEN,
     retryRestore: LOST_ROW,
     reportLostRowOverwritten: LOST_ROW,
-    merge: [`${KV}/versioned-store.test.ts`, 'concurrent merges share one disk write'],
+    merge: [`${KV}/versioned-store.medium.test.ts`, 'concurrent merges share one disk write'],
   },
   // These need a rare order of events.
   'locks/value-reads.ts': {

@@ -65,7 +65,7 @@ export const directedBugs: readonly DirectedBug[] = [
   {
     bug: 'the epoch fence checks only the first row of a batch',
     foundBy: [
-      'features/kv/core/batch-ring-changes.test.ts',
+      'features/kv/core/batch-ring-changes.medium.test.ts',
       'acknowledge no moving row of a batch',
     ],
     file: 'features/kv/core/requests/replica.ts',
@@ -76,7 +76,10 @@ export const directedBugs: readonly DirectedBug[] = [
   },
   {
     bug: 'an attempt under a new ring record forgets that its row was sent',
-    foundBy: ['features/kv/core/batch-ring-changes.test.ts', 'sent before a join split its batch'],
+    foundBy: [
+      'features/kv/core/batch-ring-changes.medium.test.ts',
+      'sent before a join split its batch',
+    ],
     file: 'features/kv/core/requests/coordinator.ts',
     right: `this.attempts++`,
     wrong: `this.attempts++
@@ -120,7 +123,7 @@ export const directedBugs: readonly DirectedBug[] = [
   },
   {
     bug: 'a held write that expires keeps its bytes',
-    foundBy: ['features/kv/core/byte-limit-release.test.ts', 'after many have expired'],
+    foundBy: ['features/kv/core/byte-limit-release.medium.test.ts', 'after many have expired'],
     file: 'features/kv/core/requests/replica.ts',
     right: `this.reply(pending, createRejection('timed out`,
     wrong: `this.reply({ ...pending, bytes: 0 }, createRejection('timed out`,
@@ -164,14 +167,17 @@ export const directedBugs: readonly DirectedBug[] = [
   },
   {
     bug: 'a failed call keeps its share of the writes in flight to a replica',
-    foundBy: ['features/kv/core/byte-limit-release.test.ts', 'a coordinator sends writes'],
+    foundBy: ['features/kv/core/byte-limit-release.medium.test.ts', 'a coordinator sends writes'],
     file: 'features/kv/core/requests/key-value.ts',
     right: `semaphore?.release(bytes)`,
     wrong: `if (reply !== undefined) semaphore?.release(bytes)`,
   },
   {
     bug: 'a failed call keeps its share of the requests that a forwarder has in flight',
-    foundBy: ['features/kv/core/byte-limit-release.test.ts', 'a forwarder passes requests on'],
+    foundBy: [
+      'features/kv/core/byte-limit-release.medium.test.ts',
+      'a forwarder passes requests on',
+    ],
     file: 'features/kv/core/requests/forwarder.ts',
     right: `return await call(to, method, body, FORWARDED_TIMEOUT_MS)
     } finally {
@@ -212,7 +218,7 @@ export const directedBugs: readonly DirectedBug[] = [
   },
   {
     bug: 'a batch that the store has failed keeps its bytes',
-    foundBy: ['features/kv/core/byte-limit-release.test.ts', 'a store takes writes after'],
+    foundBy: ['features/kv/core/byte-limit-release.medium.test.ts', 'a store takes writes after'],
     file: 'features/kv/core/store/commit-queue.ts',
     right: `        failures++
 `,
@@ -274,7 +280,10 @@ export const directedBugs: readonly DirectedBug[] = [
   },
   {
     bug: 'the catalogue is cached until the number of members changes',
-    foundBy: ['features/services/convergence.test.ts', 'every catalogue converges after faults'],
+    foundBy: [
+      'features/services/convergence.medium.test.ts',
+      'every catalogue converges after faults',
+    ],
     file: 'features/services/agent/catalogue.ts',
     right: `this.snapshot?.digest === digest && this.snapshot.size === size`,
     wrong: `this.snapshot?.size === size`,

@@ -166,7 +166,7 @@ export const ringBugs: readonly PlantedBug[] = [
     wrong: `getMovePlacements(record, { ...move, alters: null }, keyspace)`,
   },
   {
-    // test/cluster/range-movement-model.test.ts finds this bug by exhaustive search.
+    // test/cluster/range-movement-model.medium.test.ts finds this bug by exhaustive search.
     bug: 'neither side of a stream checks that the source has applied the movement',
     scenarioFilter: streamsFromLaggingSource,
     file: 'cluster/changes/streaming/range-streaming.ts',

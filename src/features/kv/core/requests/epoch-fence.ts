@@ -5,7 +5,7 @@
  *
  * A request is outdated if its range has changed since the epoch that it carries. Changes elsewhere
  * on the ring do not affect it. There is no grace period for the previous epoch:
- * test/cluster/range-movement-model.test.ts shows how that would lose writes.
+ * test/cluster/range-movement-model.medium.test.ts shows how that would lose writes.
  */
 import type { HostId } from '../../../../gossip/identity.js'
 import { findBannedNode, type RingRecord } from '../../../../cluster/record/record.js'

@@ -8,7 +8,7 @@
  * tests disables parts of the protocol and shows that a write is then lost.
  *
  * `fencing-model.slow.test.ts` adds fencing tokens, several datacenters and lost disks, and
- * `batch-movement-model.test.ts` several nodes that join or leave together.
+ * `batch-movement-model.medium.test.ts` several nodes that join or leave together.
  */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
