@@ -1,9 +1,6 @@
-/**
- * Implements `Engine` on LevelDB. Writes are synced to disk, and each scan reads from one snapshot.
- */
+/** Implements `Engine` on LevelDB. Writes are synced to disk. */
 import {
   splitIntoScanBatches,
-  MAX_SCAN_BATCH_BYTES,
   type Change,
   type Engine,
   type Entry,
@@ -16,18 +13,9 @@ import type { LevelDatabase } from '../../../agent/disk/level-binding.js'
 import { countChangeBytes, type Commit, type LevelFile } from '../../../agent/disk/level-file.js'
 import { toStorageError } from '../../../agent/disk/level-errors.js'
 import { createCorruptRowError } from './checksummed-storage.js'
+import { LevelScan, toScanOptions } from './level-scan.js'
 import { LogPreallocator } from './log-preallocator.js'
 
-/**
- * Nearly a full scan batch, because streaming pays for each batch with a message, a write and a
- * digest. The margin is for the entry that crosses this limit, so that results rarely need splitting.
- */
-const READ_AHEAD_BYTES = MAX_SCAN_BATCH_BYTES - 16 * 1024
-/**
- * Limits how long a batch of small entries keeps clients waiting. Each iterator also reserves
- * native memory for this many entries, which only garbage collection releases.
- */
-const MAX_SCAN_ENTRIES = 1024
 /** Limits the entries that one commit deletes or rewrites. */
 export const MAX_READ_AHEAD_ENTRIES = 4096
 
@@ -116,20 +104,18 @@ export class LevelEngine implements Engine {
     )
   }
 
-  async *scan({ from, to }: Span): AsyncIterable<readonly Entry[]> {
-    const iterator = await this.file.read((level) =>
-      Promise.resolve(createScanIterator(level, { from, to })),
-    )
+  async *scan(span: Span): AsyncIterable<readonly Entry[]> {
+    const scan = await this.file.read((level) => Promise.resolve(new LevelScan(level, span)))
     const end = deferred<undefined>()
     this.scans.add(end.promise)
     try {
       for (;;) {
-        const read = await this.file.read(() => iterator.nextv(MAX_SCAN_ENTRIES))
-        if (read.length === 0) return
-        yield* splitIntoScanBatches(read.map(([key, value]) => ({ key, value })))
+        const entries = await this.file.read(() => scan.read())
+        if (entries.length === 0) return
+        yield* splitIntoScanBatches(entries)
       }
     } finally {
-      await iterator.close().finally(() => {
+      await scan.close().finally(() => {
         this.scans.delete(end.promise)
         end.resolve(undefined)
       })
@@ -174,14 +160,6 @@ export class LevelEngine implements Engine {
 }
 
 /**
- * Creates an iterator that does not fill the block cache. A scan reads each row only once, and
- * would evict rows that clients use.
- */
-export function createScanIterator(level: LevelDatabase, span: Span) {
-  return level.iterator(toScanOptions(span))
-}
-
-/**
  * Deletes the keys of a span in batches. LevelDB's `clear` would bypass the commit counter, and does
  * not sync between its batches: a power loss could tear one and keep a later one, which looks like a
  * lost write.
@@ -208,12 +186,4 @@ async function rewriteKeys(
 ): Promise<void> {
   const values = await level.getMany(keys).catch(() => undefined)
   if (values !== undefined) await commit(keys.map((key, i) => ({ key, value: values[i] ?? null })))
-}
-
-function toScanOptions(span: Span) {
-  return { ...toLevelRange(span), highWaterMarkBytes: READ_AHEAD_BYTES, fillCache: false }
-}
-
-function toLevelRange({ from, to }: Span): { readonly gte: Uint8Array; readonly lt?: Uint8Array } {
-  return to === null ? { gte: from } : { gte: from, lt: to }
 }
