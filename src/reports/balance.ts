@@ -22,7 +22,7 @@ import { getTokenRing, listBalancedReplications } from '../cluster/plan/layout.j
 import { getNodeName, type RingRecord } from '../cluster/record/record.js'
 
 /**
- * The embedded store measures keyspaces without its write buffer of 16 MiB. Below this mean load,
+ * A small embedded store measures keyspaces without its write buffer of 16 MiB. Below this mean load,
  * the sizes are therefore missing, or credit recent rows to the keyspaces that had rows earlier.
  */
 const MIN_MEAN_LOAD_BYTES = 64 * 2 ** 20

@@ -1,6 +1,6 @@
 /** Measures the free space on a directory's disk, and enforces a reserve. */
 import { execFile } from 'node:child_process'
-import { readdir, stat, statfs } from 'node:fs/promises'
+import { opendir, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 
 /** The relevant fields of statvfs(3). */
@@ -66,17 +66,28 @@ const MAX_COMPACTION_BYTES = 128 * 1024 * 1024
  */
 async function getWriteReserve(directory: string, configuredBytes: number): Promise<number> {
   if (configuredBytes >= 2 * MAX_COMPACTION_BYTES) return configuredBytes
-  const compactionBytes = Math.min(await measureDirectory(directory), MAX_COMPACTION_BYTES)
+  const compactionBytes = await measureDirectory(directory, MAX_COMPACTION_BYTES)
   return Math.max(configuredBytes, 2 * compactionBytes)
 }
 
-/** Files that disappear meanwhile count as empty. */
-async function measureDirectory(directory: string): Promise<number> {
-  const names = await readdir(directory, { recursive: true }).catch(() => [])
-  const files = await Promise.all(
-    names.map((name) => stat(join(directory, name)).catch(() => undefined)),
-  )
-  return files.reduce((sum, file) => sum + (file?.isFile() === true ? file.size : 0), 0)
+/**
+ * Returns the size of a directory's files, or `maxBytes` if that is less. It stops there, so that a
+ * large store costs no more. Whatever disappears or cannot be read counts as empty.
+ */
+export async function measureDirectory(directory: string, maxBytes: number): Promise<number> {
+  let bytes = 0
+  try {
+    for await (const entry of await opendir(directory)) {
+      const path = join(directory, entry.name)
+      const file = await stat(path).catch(() => undefined)
+      if (file?.isFile() === true) bytes += file.size
+      else if (entry.isDirectory()) bytes += await measureDirectory(path, maxBytes - bytes)
+      if (bytes >= maxBytes) return maxBytes
+    }
+  } catch {
+    // Writes report a faulty disk.
+  }
+  return bytes
 }
 
 /** Keeps a minimum of space free on a disk, checking periodically as data is written. */

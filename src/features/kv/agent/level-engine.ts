@@ -14,6 +14,7 @@ import { countChangeBytes, type Commit, type LevelFile } from '../../../agent/di
 import { toStorageError } from '../../../agent/disk/level-errors.js'
 import { createCorruptRowError } from './checksummed-storage.js'
 import { LevelScan, toScanOptions } from './level-scan.js'
+import type { LargeWriteBuffer } from './level-write-buffer.js'
 import { LogPreallocator } from './log-preallocator.js'
 
 /** Limits the entries that one commit deletes or rewrites. */
@@ -39,13 +40,19 @@ interface PendingRead {
 export class LevelEngine implements Engine {
   private readonly file: LevelFile
   private readonly preallocator: LogPreallocator
+  private readonly largeBuffer: LargeWriteBuffer | undefined
   private pendingReads: PendingRead[] = [] // bounded by the waiting callers
   /** One promise per open scan, resolved when the scan ends; bounded by the open scans. */
   private readonly scans = new Set<Promise<undefined>>()
   /** Compactions run one at a time, because each occupies one of the few threads in Node's pool. */
   private lastCompaction: Promise<void> = Promise.resolve()
 
-  constructor(file: LevelFile, mayPreallocateLog = (): boolean => false) {
+  constructor(
+    file: LevelFile,
+    mayPreallocateLog = (): boolean => false,
+    largeBuffer?: LargeWriteBuffer,
+  ) {
+    this.largeBuffer = largeBuffer
     this.file = file
     this.preallocator = new LogPreallocator(file.directory, mayPreallocateLog)
   }
@@ -93,12 +100,14 @@ export class LevelEngine implements Engine {
   }
 
   write(changes: readonly Change[]): Promise<void> {
+    const bytes = countChangeBytes(changes)
     return this.file.write(
-      countChangeBytes(changes),
-      async (commit) => {
+      bytes,
+      async (commit, level) => {
         // An empty batch adds no record, and an extended log without one would look emptied.
         if (changes.length > 0) await this.preallocator.prepareWrite()
         await commit(changes)
+        await this.largeBuffer?.recordWrite(bytes, () => level.compactRange(UNUSED_KEY, UNUSED_KEY))
       },
       isSpaceFreeing(changes),
     )

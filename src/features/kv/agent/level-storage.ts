@@ -13,6 +13,7 @@ import { LevelFile, warnOfLoss, type LevelOptions } from '../../../agent/disk/le
 import { toStorageError } from '../../../agent/disk/level-errors.js'
 import { MAX_READ_AHEAD_ENTRIES, LevelEngine } from './level-engine.js'
 import { createScanIterator } from './level-scan.js'
+import { LARGE_BUFFER_BYTES, LargeWriteBuffer, SMALL_BUFFER_BYTES } from './level-write-buffer.js'
 import { hasChecksum, ChecksummedStorage, withChecksum } from './checksummed-storage.js'
 import { measureFileBytes } from './log-preallocator.js'
 
@@ -24,13 +25,11 @@ const MIGRATION_PAUSE_MS = 5
 const MIB = 1024 * 1024
 
 /**
- * Takes up to about 80 MiB: two write buffers, the block cache, and an index for each open table.
+ * Takes two write buffers, and about 50 MiB for the block cache and the indexes of open tables.
  * LevelDB maps up to 1,000 tables per process into memory and closes their descriptors. Where it
  * cannot, it uses at most a fifth of the limit on descriptors.
  */
-const TUNING: LevelTuning = {
-  // Each flush of a buffer rewrites the next level, so small buffers multiply the bytes written.
-  writeBufferSize: 16 * MIB,
+const TUNING: Omit<LevelTuning, 'writeBufferSize'> = {
   cacheSize: 4 * MIB,
   // An uncached read decompresses one block.
   blockSize: 4096,
@@ -55,8 +54,7 @@ export class LevelStorage extends ChecksummedStorage {
   private readonly file: LevelFile
   private readonly level: LevelEngine
 
-  private constructor(file: LevelFile, options: LevelStorageOptions, hasLegacyValues: boolean) {
-    const level = new LevelEngine(file, options.mayPreallocateLog)
+  private constructor(file: LevelFile, level: LevelEngine, hasLegacyValues: boolean) {
     super(level, hasLegacyValues)
     this.file = file
     this.level = level
@@ -74,7 +72,10 @@ export class LevelStorage extends ChecksummedStorage {
       storage?.clearCache()
       return reportLoss(log)
     }
-    const file = await LevelFile.open(directory, { ...options, onLoss }, TUNING)
+    const largeBuffer = await LargeWriteBuffer.choose(directory, options)
+    const writeBufferSize = largeBuffer === undefined ? SMALL_BUFFER_BYTES : LARGE_BUFFER_BYTES
+    const tuning = { ...TUNING, writeBufferSize }
+    const file = await LevelFile.open(directory, { ...options, onLoss }, tuning)
     try {
       // Builds without checksum support must be locked out before the first checksummed value is
       // written.
@@ -84,7 +85,8 @@ export class LevelStorage extends ChecksummedStorage {
         if (isNew) await markChecksumsComplete(directory)
       }
       const hasLegacyValues = !existsSync(join(directory, CHECKSUMS_COMPLETE_FILE))
-      storage = new LevelStorage(file, options, hasLegacyValues)
+      const engine = new LevelEngine(file, options.mayPreallocateLog, largeBuffer)
+      storage = new LevelStorage(file, engine, hasLegacyValues)
       return storage
     } catch (error) {
       await file.close()
