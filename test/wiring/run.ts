@@ -10,7 +10,6 @@ import { Worker } from 'node:worker_threads'
 import ts from 'typescript'
 import { preserveImportMeta } from '../../scripts/jest/bundle.mjs'
 import { ASSEMBLIES } from './assemblies.js'
-import { passesInJest } from './jest-process.js'
 import { addSwitches, applyRemoval, listRemovals, type Removal } from './removals.js'
 
 const THREAD = resolve('test/wiring/test-thread.ts')
@@ -26,16 +25,13 @@ const read = (file: string): string => readFileSync(file, 'utf8')
 
 const undetected: Removal[] = []
 let total = 0
-for (const { files, tests, needsJest } of ASSEMBLIES) {
+for (const { files, tests } of ASSEMBLIES) {
   const removals = files.flatMap((file) => listRemovals(file, read(file))).filter(isSelected)
   if (removals.length === 0) continue
   total += removals.length
-  if (needsJest === true) undetected.push(...listPassingInJest(tests, removals))
-  else {
-    await bundle(tests, removals)
-    undetected.push(...(await listPassingTests(removals)))
-    rmSync(BUNDLE)
-  }
+  await bundle(tests, removals)
+  undetected.push(...(await listPassingTests(removals)))
+  rmSync(BUNDLE)
 }
 const survivors = listPassingTypeCheck(undetected)
 for (const removal of undetected) {
@@ -48,13 +44,6 @@ console.log(
     `${undetected.length - survivors.length} only the type check, ${survivors.length} nothing.`,
 )
 process.exitCode = total > 0 && survivors.length === 0 ? 0 : 1
-
-function listPassingInJest(tests: readonly string[], removals: readonly Removal[]): Removal[] {
-  if (!passesInJest(tests, {})) throw new Error(`A test fails without any removal: ${tests.join()}`)
-  return removals.filter((removal) =>
-    passesInJest(tests, { [resolve(removal.file)]: applyRemoval(read(removal.file), removal) }),
-  )
-}
 
 async function bundle(tests: readonly string[], removals: readonly Removal[]): Promise<void> {
   const importThread = (name: string): string => `import { ${name} } from ${JSON.stringify(THREAD)}`
