@@ -192,8 +192,9 @@ function openFile(path: string): number | undefined {
   try {
     return openSync(path, NON_BLOCKING_APPEND | constants.O_CREAT)
   } catch (error) {
-    const found = errorCodes(error).includes('ENXIO') ? statSync(path) : undefined
-    if (found?.isFIFO() === true) return undefined
+    // The error for a socket differs between Linux and macOS, so the file's type decides the advice.
+    const found = existsSync(path) ? statSync(path) : undefined
+    if (found?.isFIFO() === true && errorCodes(error).includes('ENXIO')) return undefined
     throw new OperatorError(
       'log.unwritable',
       `Cannot write the log file ${path}: ${errorMessage(error)}.`,

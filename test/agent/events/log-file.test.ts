@@ -1,7 +1,7 @@
 /** Tests the log file: rotation by size and age, external rotation, and special files. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
-import {
+import fs, {
   chmodSync,
   chownSync,
   closeSync,
@@ -19,6 +19,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { once } from 'node:events'
+import { syncBuiltinESMExports } from 'node:module'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -193,6 +194,24 @@ test('a socket as log file, like /dev/stdout under systemd, is rejected with spe
     expect.objectContaining({ next: expect.stringContaining('socket') }),
   )
   await once(server.close(), 'close')
+})
+
+test('a socket as log file gets the same advice on macOS, where opening it fails with another error', async () => {
+  const server = createServer().listen(path)
+  await once(server, 'listening')
+  const open = jest.spyOn(fs, 'openSync').mockImplementationOnce(() => {
+    throw Object.assign(new Error('not supported'), { code: 'EOPNOTSUPP' })
+  })
+  syncBuiltinESMExports()
+  try {
+    expect(() => createFileOutput({ path, size: 0, days: 0, keep: 1 }, onProblem)).toThrow(
+      expect.objectContaining({ next: expect.stringContaining('socket') }),
+    )
+  } finally {
+    open.mockRestore()
+    syncBuiltinESMExports()
+    await once(server.close(), 'close')
+  }
 })
 
 test('a pipe without a reader does not block startup and gets its lines later', () => {
