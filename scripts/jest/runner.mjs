@@ -20,6 +20,8 @@ export default class BundlingRunner extends TestRunner {
     const [tests, ...rest] = args
     // Tests name files relative to the project, and an editor may start Jest anywhere.
     process.chdir(root)
+    // No result may depend on the machine's time zone. Workers and their children inherit this one.
+    process.env['TZ'] = 'UTC'
     const paths = tests.map(({ path }) => path)
     const { folder, sources } = await bundleTests(paths, {
       coverage: this._globalConfig.collectCoverage,

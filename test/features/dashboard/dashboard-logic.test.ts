@@ -177,23 +177,41 @@ test('the timeline draws intervals in proportion to their duration', () => {
   ])
 })
 
+function inTimeZone(zone: string, run: () => void): void {
+  const original = process.env['TZ']
+  process.env['TZ'] = zone
+  try {
+    run()
+  } finally {
+    process.env['TZ'] = original
+  }
+}
+
+test.each(['Pacific/Pago_Pago', 'America/St_Johns', 'Asia/Kathmandu', 'Pacific/Kiritimati'])(
+  'the ticks of the timeline fall on round local times in %s',
+  (zone) => {
+    inTimeZone(zone, () => {
+      const now = new Date(2026, 2, 1, 15, 5).getTime()
+      const span = 600_000
+      const from = now - span
+      const ticks = computeTicks({ span, from, toPosition: (time) => (time - from) / span }, now)
+      expect(ticks.map(({ label }) => label)).toEqual(['14:56', '14:58', '15:00', '15:02'])
+    })
+  },
+)
+
 test.each([
   ['2026-03-26T12:00Z', '2026-04-01T12:00Z'],
   ['2026-10-22T12:00Z', '2026-10-28T12:00Z'],
 ])('the timeline from %s to %s has one tick per midnight across a DST change', (first, last) => {
-  const zone = process.env['TZ']
-  process.env['TZ'] = 'Europe/Berlin'
-  try {
+  inTimeZone('Europe/Berlin', () => {
     const from = Date.parse(first)
     const now = Date.parse(last)
     const toPosition = (time: number): number => (time - from) / (now - from)
     const ticks = computeTicks({ span: now - from, from, toPosition }, now)
     expect(ticks.map(({ time }) => new Date(time).getHours())).toEqual([0, 0, 0, 0, 0])
     expect(new Set(ticks.map(({ label }) => label)).size).toBe(5)
-  } finally {
-    if (zone === undefined) delete process.env['TZ']
-    else process.env['TZ'] = zone
-  }
+  })
 })
 
 test('the history survives an agent restart, but resets if another agent takes the address', () => {
