@@ -3,6 +3,8 @@
  * and the warnings of the others.
  */
 import { relative } from 'node:path'
+import { COMMITTED_COSTS, readCosts } from './cost-table.mjs'
+import { Progress } from './progress.mjs'
 
 const IS_TERMINAL = process.stderr.isTTY
 const CLEAR_LINE = IS_TERMINAL ? '\r\x1b[K' : ''
@@ -18,13 +20,16 @@ const BAR_WIDTH = 30
  */
 
 export default class QuietReporter {
-  #files = { total: 0, finished: 0, failed: 0 }
+  #root
+  #progress
+  #failedFiles = 0
   #startedAt = performance.now()
   #progressTimer = setInterval(() => this.#printProgress(), PROGRESS_INTERVAL_MS).unref()
 
-  /** @param {{ numTotalTestSuites: number }} totals */
-  onRunStart({ numTotalTestSuites }) {
-    this.#files.total = numTotalTestSuites
+  /** @param {{ rootDir: string, nonFlagArgs: readonly string[] }} config `npm test` names each file */
+  constructor({ rootDir, nonFlagArgs }) {
+    this.#root = rootDir
+    this.#progress = new Progress(nonFlagArgs, readCosts(rootDir, COMMITTED_COSTS))
   }
 
   /**
@@ -32,10 +37,10 @@ export default class QuietReporter {
    * @param {FileResult} result
    */
   onTestResult(_test, { testFilePath, failureMessage, console: logged = [] }) {
-    const path = relative('.', testFilePath)
-    this.#files.finished++
+    const path = relative(this.#root, testFilePath)
+    this.#progress.finish(path)
     if (failureMessage) {
-      this.#files.failed++
+      this.#failedFiles++
       print([`FAIL ${path}`, ...logged.map(({ message }) => message), failureMessage])
       return
     }
@@ -48,10 +53,10 @@ export default class QuietReporter {
   }
 
   #printProgress() {
-    const { total, finished, failed } = this.#files
+    const { share } = this.#progress
     const seconds = Math.round((performance.now() - this.#startedAt) / 1000)
-    const text = `${finished} of ${total} files, ${failed} failed, ${seconds} s`
-    const bar = '#'.repeat(Math.floor((BAR_WIDTH * finished) / total)).padEnd(BAR_WIDTH, '.')
+    const text = `${Math.floor(100 * share)} %, ${this.#failedFiles} failed, ${seconds} s`
+    const bar = '#'.repeat(Math.floor(BAR_WIDTH * share)).padEnd(BAR_WIDTH, '.')
     process.stderr.write(IS_TERMINAL ? `${CLEAR_LINE}[${bar}] ${text}` : `${text}\n`)
   }
 }
