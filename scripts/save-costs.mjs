@@ -4,7 +4,7 @@
  */
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { findOverruns, formatOverruns, readBudgets } from './jest/budgets.mjs'
+import { BUDGETS, findOverruns, readBudgets } from './jest/budgets.mjs'
 import { COMMITTED_COSTS, MEASURED_COSTS, readCosts, updateCosts } from './jest/cost-table.mjs'
 import { root } from './run.mjs'
 
@@ -22,5 +22,7 @@ console.log(
     ? `There are no new measurements. Run npm test or npm run test:all on Node ${budgets.node} first.`
     : `Saved the costs of ${measured.size} files in ${COMMITTED_COSTS}. Commit it.`,
 )
-for (const line of formatOverruns(findOverruns(readCosts(root, COMMITTED_COSTS), budgets)))
-  console.log(line)
+for (const { folder, cpu, budget } of findOverruns(readCosts(root, COMMITTED_COSTS), budgets))
+  console.log(
+    `OVER BUDGET ${folder} takes ${cpu.toFixed(1)} reference workloads, and ${BUDGETS} gives it ${budget}.`,
+  )

@@ -40,14 +40,3 @@ export function findOverruns(costs, budgets) {
     .map(([folder, cpu]) => ({ folder, cpu, budget: budgets.folders[folder] ?? 0 }))
     .filter(({ cpu, budget }) => cpu > budget)
 }
-
-/**
- * @param {ReturnType<typeof findOverruns>} overruns
- * @returns {string[]} one line for each
- */
-export function formatOverruns(overruns) {
-  return overruns.map(
-    ({ folder, cpu, budget }) =>
-      `OVER BUDGET ${folder} takes ${cpu.toFixed(1)} reference workloads, and ${BUDGETS} gives it ${budget}.`,
-  )
-}

@@ -1,10 +1,10 @@
 /**
  * The second reporter of `npm test`. It saves the cost of each test file, and ends the run with the
- * costliest files and the folders that exceed their budgets. It never fails a run, because times vary.
+ * costliest files. It never fails a run, because times vary.
  */
 import { relative } from 'node:path'
-import { findOverruns, formatOverruns, getBudgetFolder, readBudgets } from './budgets.mjs'
-import { COMMITTED_COSTS, MEASURED_COSTS, readCosts, updateCosts } from './cost-table.mjs'
+import { readBudgets } from './budgets.mjs'
+import { MEASURED_COSTS, updateCosts } from './cost-table.mjs'
 import { OrphanSampler } from './cpu-time.mjs'
 import { ReferenceSampler } from './reference-workload.mjs'
 
@@ -46,18 +46,15 @@ export default class CostReporter {
       elapsedSeconds: result.perfStats.runtime / 1000,
       isComplete: !result.failureMessage && !result.numPendingTests,
     }))
-    const lines = [...formatCostliestFiles(times), ...this.#saveAndCompare(times)]
+    const lines = [...formatCostliestFiles(times), ...this.#save(times)]
     process.stderr.write(`${lines.join('\n')}\n`)
   }
 
   /**
-   * Files that did not run count at their committed cost, so that one tier or one new file is
-   * enough to judge a folder.
-   *
    * @param {readonly Time[]} times
    * @returns {string[]} the lines to print
    */
-  #saveAndCompare(times) {
+  #save(times) {
     const budgets = readBudgets(this.#root)
     // Other versions of Node run the tests and the reference workload at other relative speeds.
     if (parseInt(process.versions.node) !== budgets.node) return []
@@ -71,10 +68,7 @@ export default class CostReporter {
         ]),
     )
     updateCosts(this.#root, MEASURED_COSTS, measured)
-    const folders = new Set([...measured.keys()].map(getBudgetFolder))
-    const costs = new Map([...readCosts(this.#root, COMMITTED_COSTS), ...measured])
-    const overruns = findOverruns(costs, budgets).filter(({ folder }) => folders.has(folder))
-    return [formatRow([referenceSeconds], 'the reference workload'), ...formatOverruns(overruns)]
+    return [formatRow([referenceSeconds], 'the reference workload')]
   }
 }
 

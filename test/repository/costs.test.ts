@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { BUDGETS, getBudgetFolder, readBudgets } from '../../scripts/jest/budgets.mjs'
+import { BUDGETS, findOverruns, getBudgetFolder, readBudgets } from '../../scripts/jest/budgets.mjs'
 import CostReporter from '../../scripts/jest/cost-reporter.mjs'
 import { COMMITTED_COSTS, MEASURED_COSTS } from '../../scripts/jest/cost-table.mjs'
 import { readCosts, updateCosts } from '../../scripts/jest/cost-table.mjs'
@@ -13,8 +13,6 @@ import { readSources } from '../harness/sources.js'
 type FileResult = Parameters<CostReporter['onRunComplete']>[1]['testResults'][number]
 
 const THIS_NODE = parseInt(process.versions.node)
-/** More reference workloads than any budget below allows, on any machine. */
-const ENDLESS_SECONDS = 1e9
 
 let project = ''
 beforeEach(() => {
@@ -66,26 +64,22 @@ test('a run saves the costs of the files that passed in full, in proportion to t
   expect(Number(b?.cpu) / Number(a?.cpu)).toBeCloseTo(3)
 })
 
-test('a run names its folders over budget, counting the files that did not run at their committed cost', () => {
-  const folders = ['grown', 'shrunk', 'full', 'not-run'].map((name) => `test/${name}`)
-  const budgets = Object.fromEntries(folders.map((folder) => [folder, 10]))
-  write(BUDGETS, JSON.stringify({ node: THIS_NODE, folders: budgets }))
-  const committed = ['shrunk/a', 'full/b', 'not-run/a'].map((name) => `test/${name}.test.ts`)
-  for (const file of committed) write(file)
-  const cost = { cpu: 11, elapsedSeconds: 1 }
-  updateCosts(project, COMMITTED_COSTS, new Map(committed.map((file) => [file, cost])))
-
-  const output = report({
-    'test/grown/deep/a.test.ts': { cpuSeconds: ENDLESS_SECONDS },
-    'test/shrunk/a.test.ts': { cpuSeconds: 0 },
-    'test/full/a.test.ts': { cpuSeconds: 0 },
-    'test/features/new/a.test.ts': { cpuSeconds: 1 },
-  })
-  expect(output.match(/(?<=^OVER BUDGET )\S+/gm)?.sort()).toEqual([
-    'test/features/new',
-    'test/full',
-    'test/grown',
+test('a folder exceeds its budget by the sum of its files, and one without a budget always does', () => {
+  const files = ['grown/a', 'grown/deep/b', 'full/a', 'features/new/a']
+  const costs = new Map(
+    files.map((file) => [`test/${file}.test.ts`, { cpu: 6, elapsedSeconds: 1 }]),
+  )
+  const folders = { 'test/grown': 10, 'test/full': 6, 'test/features': 10 }
+  expect(findOverruns(costs, { node: THIS_NODE, folders })).toEqual([
+    { folder: 'test/grown', cpu: 12, budget: 10 },
+    { folder: 'test/features/new', cpu: 6, budget: 0 },
   ])
+})
+
+test('the committed costs of every folder are within its budget', () => {
+  const costs = readCosts('.', COMMITTED_COSTS)
+  expect(costs.size).toBeGreaterThan(0)
+  expect(findOverruns(costs, readBudgets('.'))).toEqual([])
 })
 
 test('an update of the table replaces the measured files, keeps the others and drops deleted ones', () => {
