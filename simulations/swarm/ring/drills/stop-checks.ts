@@ -179,10 +179,11 @@ async function checkStop(
   for (const host of hosts) world.crash(host)
   await cluster.advance(GOSSIP_SPREAD_MS)
 
+  const isExcused = (request: RowRequest): boolean =>
+    dependsOnFault(record, request, avoided, hosts) &&
+    checks.exemptions.allow('a request needs an impaired replica, with or without the stop')
   const failed = await probes.send(
-    requests.filter(
-      (each) => !failedBefore.includes(each) && !dependsOnFault(record, each, avoided, hosts),
-    ),
+    requests.filter((each) => !failedBefore.includes(each) && !isExcused(each)),
   )
   const losesLocks = hadLocks && (await probes.acquireLock(client)) === undefined
   const losesRingChanges = hadRingChanges && !(await probes.changeSetting(client))
@@ -218,7 +219,10 @@ async function selectCausedByStop(
   if (!(await cluster.waitFor(() => cluster.isServing, RESTART_TIMEOUT_MS))) return [...failed]
   await cluster.advance(GOSSIP_SPREAD_MS)
   const stillFailing = await probes.send(failed)
-  return failed.filter((request) => !stillFailing.includes(request))
+  const isExcused = (request: RowRequest): boolean =>
+    stillFailing.includes(request) &&
+    cluster.checks.exemptions.allow('a request still fails after the stopped nodes have returned')
+  return failed.filter((request) => !isExcused(request))
 }
 
 /**
