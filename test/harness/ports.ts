@@ -20,13 +20,13 @@ interface PortPool {
 }
 
 // `fetch` refuses port 10,080. Benchmarks use ports from 30,000.
-const CLUSTER_POOL: PortPool = { start: 11_000, end: 20_000, blockSize: 150 }
+const CLUSTER_POOL: PortPool = { start: 10_400, end: 20_000, blockSize: 150 }
 const SINGLE_POOL: PortPool = { start: 27_100, end: 30_000, blockSize: 2 }
 const RELEASED_PORTS_LOCK = 26_099
 
-/** Each archive in test/released uses the first hundred ports of one thousand, from 20,000 on. */
+/** Each archive in test/released uses the first hundred ports of one thousand, from 19,000 on. */
 function isReleasedPort(port: number): boolean {
-  return port >= 20_000 && port % 1000 < 100
+  return port >= 19_000 && port % 1000 < 100
 }
 
 /**
@@ -58,10 +58,10 @@ async function reserveBlock({ start, end, blockSize }: PortPool): Promise<number
   const offset = randomInt(blockCount)
   for (let i = 0; i < blockCount; i++) {
     const lockPort = start + ((offset + i) % blockCount) * blockSize
-    if (isReleasedPort(lockPort)) continue
+    const ports = Array.from({ length: blockSize - 1 }, (_, index) => lockPort + 1 + index)
+    if ([lockPort, ...ports].some(isReleasedPort)) continue
     const lock = await tryLock(lockPort)
     if (lock === undefined) continue
-    const ports = Array.from({ length: blockSize - 1 }, (_, index) => lockPort + 1 + index)
     if ((await Promise.all(ports.map(isPortFree))).every(Boolean)) return lockPort + 1
     lock.close()
   }

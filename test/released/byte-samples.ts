@@ -1,5 +1,5 @@
 /**
- * Encoded samples of what levels 4 to 9 send or store, and `../decoders/formats.ts` does not
+ * Encoded samples of what levels 4 to 10 send or store, and `../decoders/formats.ts` does not
  * draw. The sample names are the keys of `bytes-*.json`, so they are frozen.
  */
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
@@ -7,6 +7,7 @@ import { encodeUniformSettings } from '../../src/agent/configuration/uniform-set
 import { ECHO_METHOD } from '../../src/agent/health/link-monitor.js'
 import { encodeJoinToken } from '../../src/agent/keys/join-token.js'
 import { createKey } from '../../src/agent/keys/keyring.js'
+import { encodeIdentityQuery } from '../../src/agent/net/identity-check.js'
 import { RESERVED_METADATA_KEYS } from '../../src/base/metadata-keys.js'
 import { createChangeRequest, encodeChangeRequests } from '../../src/cluster/change-request.js'
 import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.js'
@@ -41,6 +42,7 @@ import * as requests from '../../src/features/kv/core/requests/request-codec.js'
 import { PREFILL_STATUS_METHOD } from '../../src/features/kv/core/streaming/prefill-peers.js'
 import * as streaming from '../../src/features/kv/core/streaming/streaming-codec.js'
 import { STREAM_DIFFERENCES_METHOD } from '../../src/features/kv/core/streaming/streaming-source.js'
+import { FORGOTTEN_INCARNATION } from '../../src/gossip/table/forgotten.js'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 import * as stops from '../../src/stops/stop-messages.js'
 import { encodeMessage as encodeStoreMessage } from '../../src/store/peer-messages.js'
@@ -157,6 +159,11 @@ const messages: Readonly<Record<string, Uint8Array | null | undefined>> = {
   'store that is down': encodeStoreStatus({ state: 'down', address: null }),
   'store that is up': encodeStoreStatus({ state: 'up', address: '10.0.0.1:9042' }),
   'store that is rejected': encodeStoreStatus({ state: 'rejected', address: null }),
+  'store that cannot reach others': encodeStoreStatus({ state: 'up', address: '10.0.0.1:9042' }, [
+    hostA,
+    hostB,
+  ]),
+  'identity query': encodeIdentityQuery('orders', hostA),
   'full member table': fullTable,
   'split batch': forwarding.encodeForwardRequest({
     method: forwarding.SPLIT_BATCH_METHOD,
@@ -302,6 +309,7 @@ export const byteSamples: Readonly<Record<string, string>> = {
   'RPC methods': methods.join(' '),
   'RPC methods of level 9': [stops.CONFIRM_METHOD, stops.PING_METHOD, HINT_NOTICE_METHOD].join(' '),
   'RPC methods that test a link': [ECHO_METHOD, PING_METHOD.toString()].join(' '),
+  'incarnation of a forgotten member': String(FORGOTTEN_INCARNATION),
   'record size limit': String(MAX_RECORD_BYTES),
   ...Object.fromEntries(
     [...RESERVED_METADATA_KEYS].map(([name, role]) => [`metadata key ${name}`, role]),

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { byteSamples } from './byte-samples.js'
 import { readFixture } from './fixtures.js'
 
-test.each(['b1117093', 'ec7a2f0c', 'ed50286d', '691f3849', 'a37075624', 'd02c54564'])(
+test.each(['b1117093', 'ec7a2f0c', 'ed50286d', '691f3849', 'a37075624', 'd02c54564', '23a532577'])(
   'messages, metadata keys and reason codes are encoded as in %s',
   (build) => {
     const released = JSON.parse(readFixture(`bytes-${build}.json`)) as Record<string, string>

@@ -24,6 +24,7 @@ const LEVEL_NAMES: Readonly<Record<number, string>> = {
   7: 'seven',
   8: 'eight',
   9: 'nine',
+  10: 'ten',
 }
 /** The longest wait for replicas that the API accepts. */
 const READ_TIMEOUT_MS = 30_000

@@ -1,6 +1,7 @@
 /** Every exported value of a released build is still exported. The type check covers the types. */
 import { expect, test } from '@jest/globals'
 import * as level3 from './exports-1ad6ef40.js'
+import * as level10 from './exports-23a532577.js'
 import * as level2 from './exports-62f1bdf.js'
 import * as level8 from './exports-691f3849.js'
 import * as level9 from './exports-a37075624.js'
@@ -22,6 +23,7 @@ test.each<[build: string, exports: object]>([
   ['691f3849', level8],
   ['a37075624', level9],
   ['d02c54564', version070],
+  ['23a532577', level10],
 ])('the package defines every value that %s exported', (_, exports) => {
   const entries = Object.entries(exports)
   expect(entries.length).toBeGreaterThan(40)

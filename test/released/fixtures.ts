@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import type { JoiningNode } from '../../src/cluster/change-request.js'
 
-/** Version 0.7.0. Checks of mixed-version clusters run it beside this build. */
-export const LAST_RELEASE = 'd02c54564'
+/** Version 0.8.0. Checks of mixed-version clusters run it beside this build. */
+export const LAST_RELEASE = '23a532577'
 
 /** The releases, oldest first, each with the highest feature level that it supports. */
 export const RELEASES = [
@@ -18,6 +18,7 @@ export const RELEASES = [
   { build: '691f3849', level: 8 },
   { build: 'a37075624', level: 9 },
   { build: 'd02c54564', level: 9 },
+  { build: '23a532577', level: 10 },
 ] as const
 
 export const RELEASED_BUILDS = RELEASES.map(({ build }) => build)
@@ -97,4 +98,5 @@ export const INTERRUPTED_MOVEMENTS = [
   { build: '691f3849', command: ['local', 'add'], stage: 'prepare' },
   { build: 'a37075624', command: ['local', 'add'], stage: 'read-new' },
   { build: 'd02c54564', command: ['local', 'add'], stage: 'prepare' },
+  { build: '23a532577', command: ['local', 'add'], stage: 'read-new' },
 ] as const

@@ -10,7 +10,15 @@ function readPaths(build: string): string[] {
 
 test('a running Node has every field that it had in the releases from b1117093 on', () => {
   const current = new Set(listNodeFields(core))
-  for (const build of ['b1117093', 'ec7a2f0c', 'ed50286d', '691f3849', 'a37075624', 'd02c54564']) {
+  for (const build of [
+    'b1117093',
+    'ec7a2f0c',
+    'ed50286d',
+    '691f3849',
+    'a37075624',
+    'd02c54564',
+    '23a532577',
+  ]) {
     const released = readPaths(build)
     expect(released).toContain('record.record.locks.since')
     expect({ build, missing: released.filter((path) => !current.has(path)) }).toEqual({

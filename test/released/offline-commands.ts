@@ -47,6 +47,8 @@ export const OFFLINE_COMMANDS: readonly string[] = [
   `${SWEEP} --measure detectionLastMs --figure plot.svg --json`,
   `${SWEEP} --measure detectionLastMs --figure plot.svg --csv`,
   `${SWEEP} --measure detectionLastMs --against detectionFirstMs --figure plot.svg --json`,
+  'simulate rebalance --nodes 3 --joins 1 --size 0.01 --compare none --json',
+  'simulate rebalance --nodes 3 --joins 1 --size 0.01 --seeds 1 --csv',
   'simulate file ring.json --json',
   'simulate swarm --runs 1 --workers 1 --json',
 ]

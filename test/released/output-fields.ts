@@ -20,7 +20,7 @@ const HOST_ID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/
 
 /** The builds from which each kind of output was recorded. */
 const RECORDED_BUILDS = {
-  offline: ['ed50286d', '691f3849', 'a37075624', 'd02c54564'],
+  offline: ['ed50286d', '691f3849', 'a37075624', 'd02c54564', '23a532577'],
   cluster: ['691f3849', 'a37075624'],
 }
 /** Its successor moved columns, so no later build can match the positions of both. */

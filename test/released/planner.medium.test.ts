@@ -27,6 +27,7 @@ const DEPENDENT_SEEDS: Readonly<Partial<Record<string, number>>> = {
   fairShares: 34,
   rackMixing: 37,
   balanceKeyspace: 39,
+  exchanges: 41,
 }
 /** `bytes.test.ts` covers these. */
 const MESSAGE_FEATURES: readonly string[] = [

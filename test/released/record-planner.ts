@@ -1,4 +1,5 @@
 /** Prints random histories of this checkout's planner at its highest feature level. See README.md. */
+import { assertDefined } from '../../src/base/assert.js'
 import { encodeToBytes } from '../../src/base/codec.js'
 import { Random } from '../../src/base/random.js'
 import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.js'
@@ -22,7 +23,7 @@ import { createAllAcks, hostIdFor, createJoiningNode } from '../cluster/fixture.
 import { toHex, type PlannerCall, type PlannerHistory, type PlannerStep } from './fixtures.js'
 import { replayCall } from './planner-replay.js'
 
-const HISTORIES = 40
+const HISTORIES = 46
 const STEPS_PER_HISTORY = 70
 const MAX_INPUT_BYTES = 65_536
 /** In thousandths. The first is out of range. */
@@ -45,13 +46,14 @@ const SETTINGS = [
 ] as const
 
 /**
- * A request, an online recovery, several requests to join, or a step in which all nodes acknowledge
- * and none requests.
+ * A request, an online recovery, several requests at once, the cancellation of one node's part of a
+ * batch, or a step in which all nodes acknowledge and none requests.
  */
 type OpeningStep =
   | RingChange
   | { readonly kind: 'recover'; readonly lost: readonly string[] }
-  | { readonly kind: 'joins'; readonly nodes: readonly JoiningNode[] }
+  | { readonly kind: 'together'; readonly changes: readonly RingChange[] }
+  | { readonly kind: 'withdraw'; readonly name: string }
   | { readonly kind: 'acknowledge' }
 
 /** Takes a movement through its three stages. */
@@ -63,10 +65,37 @@ function rebalanceTwice(bar: number): OpeningStep[] {
   return [{ kind: 'rebalance', bar }, ...COMPLETION, { kind: 'rebalance', bar }]
 }
 
-/** Nodes that join together. Each name has the form `NAME@DC/RACK`. */
+/** @param joiners each has the form `NAME@DC/RACK` */
+function requestTogether(
+  joiners: readonly string[],
+  leavers: readonly string[],
+  tokens: number,
+): OpeningStep {
+  const joins = joiners.map((name): RingChange => ({
+    kind: 'join',
+    who: createJoiningNode(name, tokens, MAX_FEATURE_LEVEL),
+  }))
+  const leaves = leavers.map((name): RingChange => ({
+    kind: 'leave',
+    hostId: hostIdFor(name),
+    force: false,
+  }))
+  return { kind: 'together', changes: [...joins, ...leaves] }
+}
+
 function joinTogether(...names: readonly string[]): OpeningStep[] {
-  const nodes = names.map((name) => createJoiningNode(name, 8, MAX_FEATURE_LEVEL))
-  return [{ kind: 'joins', nodes }, ...COMPLETION]
+  return [requestTogether(names, [], 8), ...COMPLETION]
+}
+
+/** Starts to exchange two of the three members of dc1, and then cancels the part of one node. */
+function withdrawFromExchange(name: string): OpeningStep[] {
+  return [
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) },
+    requestTogether(['n91@dc1/a', 'n92@dc1/a'], ['n1', 'n3'], 4),
+    { kind: 'withdraw', name },
+    ...COMPLETION,
+    ...COMPLETION,
+  ]
 }
 
 /**
@@ -173,6 +202,36 @@ const OPENINGS: Readonly<Record<number, readonly OpeningStep[]>> = {
     ...joinTogether('n91@dc1/d'),
     ...rebalanceTwice(1020),
   ],
+  41: [
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3, dc2: 2 }) },
+    requestTogether(['n91@dc1/a'], ['n1'], 4),
+    ...COMPLETION,
+    requestTogether(['n92@dc1/a'], ['n2'], 4),
+    ...COMPLETION,
+    ...COMPLETION,
+  ],
+  42: withdrawFromExchange('n91'),
+  43: withdrawFromExchange('n1'),
+  44: [
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) },
+    requestTogether(['n91@dc1/d', 'n92@dc1/d'], ['n1', 'n2'], 4),
+    ...COMPLETION,
+    requestTogether(['n93@dc1/b'], ['n3', 'n4', 'n5'], 8),
+    ...COMPLETION,
+  ],
+  45: [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+    requestTogether(['n91@dc1/a', 'n92@dc1/a', 'n93@dc1/a'], ['n1', 'n2', 'n3'], 4),
+    ...COMPLETION,
+    requestTogether(['n94@dc1/a', 'n95@dc1/a'], ['n91'], 2),
+    ...COMPLETION,
+  ],
+  46: [
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3, dc2: 2 }) },
+    requestTogether(['n91@dc1/a'], ['n1', 'n2', 'n3'], 4),
+    { kind: 'remove', hostIds: [hostIdFor('n1')], loseData: false },
+    ...COMPLETION,
+  ],
 }
 
 /** Nodes that acknowledge nothing, by seed: a replaced node and most of the other datacenter. */
@@ -197,6 +256,8 @@ const LAYOUTS: Readonly<Record<number, Readonly<Record<string, number>>>> = {
   38: { 'dc1/a': 2, 'dc1/b': 2, 'dc1/c': 2 },
   39: { 'dc1/a': 6, 'dc2/a': 3 },
   40: { 'dc1/a': 2, 'dc1/b': 1, 'dc1/c': 1, 'dc1/d': 1 },
+  44: { 'dc1/a': 2, 'dc1/b': 2, 'dc1/c': 2 },
+  45: { 'dc1/a': 3 },
 }
 
 /** Draws valid and invalid requests, so that rejections and their reasons are recorded too. */
@@ -245,9 +306,12 @@ class HistoryRecorder {
     const scripted = this.opening.shift()
     if (scripted?.kind === 'recover') return this.recover(parent, { lost: scripted.lost })
     if (scripted?.kind === 'acknowledge') return this.planNext(parent, [], [], 1)
-    if (scripted?.kind === 'joins') {
-      const joins = scripted.nodes.map((who): RingChange => ({ kind: 'join', who }))
-      return this.planNext(parent, joins, [], 0)
+    if (scripted?.kind === 'together') return this.planNext(parent, scripted.changes, [], 0)
+    if (scripted?.kind === 'withdraw') {
+      const parts = parent.record.moves.flatMap(({ batch }) => batch?.parts ?? [])
+      const part = parts.find(({ hostId }) => hostId === hostIdFor(scripted.name))
+      const move = assertDefined(part, `the part of ${scripted.name}`).id
+      return this.planNext(parent, [{ kind: 'cancel', move }], [], 0)
     }
     if (scripted !== undefined) return this.planNext(parent, [scripted], [], 0)
     const { record } = parent

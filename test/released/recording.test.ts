@@ -78,6 +78,16 @@ const VERSION_0_7_RECORDING = {
   bootstrapStep: 34,
   traceHash: '6eda7550d469b3c2',
 }
+const LEVEL_10_RECORDING = {
+  file: 'test/released/recording-23a532577.rec',
+  release: '0.8.0',
+  hostId: '893e98af-8c94-4f18-96d3-f04205f7877d',
+  began: '2027-01-02T14:13:39.249Z',
+  steps: 66,
+  receivedMessages: 26,
+  bootstrapStep: 41,
+  traceHash: 'd933d3eb3c0520f3',
+}
 const RECORDINGS = [
   LEVEL_4_RECORDING,
   LEVEL_5_RECORDING,
@@ -86,6 +96,7 @@ const RECORDINGS = [
   LEVEL_8_RECORDING,
   LEVEL_9_RECORDING,
   VERSION_0_7_RECORDING,
+  LEVEL_10_RECORDING,
 ]
 
 async function replay(

@@ -43,10 +43,11 @@ const LATER_OPTIONS: Readonly<Partial<Record<string, readonly string[]>>> = {
 }
 
 /** The last of the released columns. A release appends those that it has added. */
-const LATER_RESULTS: readonly string[] = [
+const LAST_COLUMNS: readonly string[] = [
   ...['ringFinalMs', 'ringCoverage', 'ringRequestsMs', 'ringRatifiedMs', 'ringEpochs'],
   ...['ringProposers', 'ringProposals', 'ringCompeting', 'ringBytes', 'ringMovedPercent'],
   ...['ringMinimumPercent', 'ringFullestBeforePercent', 'ringFullestAfterPercent'],
+  ...['size', 'ringLostQuorumPercent', 'ringLostPercent'],
 ]
 
 /** @param settings the names that `--set` gives, in its order */
@@ -55,7 +56,7 @@ export function orderColumns(row: RunRow, scenario: string, settings: readonly s
     ...['run', 'scenario', 'protocol', 'seed', 'nodes', ...(RELEASED_OPTIONS[scenario] ?? [])],
     ...['delay', 'profile', ...settings, ...RELEASED_RESULTS],
     ...(LATER_OPTIONS[scenario] ?? []),
-    ...LATER_RESULTS,
+    ...LAST_COLUMNS,
   ]
   const placeholders = released.filter((name) => name in row).map((name) => [name, null] as const)
   // A key keeps the position at which it first occurs.
