@@ -21,6 +21,7 @@ import { CorruptRowError, type Entry, type Span } from '../../../../src/base/sto
 import {
   NO_WATERMARKS,
   raiseWatermarksTo,
+  WatermarkMap,
 } from '../../../../src/features/kv/core/store/repair-watermarks.js'
 import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
@@ -296,4 +297,19 @@ test('the snapshot stream sends keepalives while it waits for the next row', asy
     jest.useRealTimers()
   }
   expect(text).toMatch(/\n\{"rows":1\}\n$/)
+})
+
+test('a snapshot merges the watermarks once for each change, and not for each batch', async () => {
+  const stores = await createThreeStores('abcdefgh')
+  const raise = raiseWatermarksTo({ writeBarrier: 1, purgeWatermark: 1 })
+  stores[0].onRow = async () => {
+    await stores[0].versionedStore.updateWatermarks([getKeyspaceSpan(SHOP)], raise)
+  }
+  const merge = jest.spyOn(WatermarkMap.prototype, 'minWith')
+  try {
+    expect((await takeSnapshot(stores))[0]).toBe('abcdefgh')
+    expect(merge).toHaveBeenCalledTimes(1)
+  } finally {
+    merge.mockRestore()
+  }
 })

@@ -1,5 +1,5 @@
 /**
- * Reads all rows of a cluster for a backup. Each node streams a snapshot of its store, and the
+ * Reads all rows of a cluster for a backup. Each node streams the rows of its store, and the
  * coordinating agent merges the streams. If a node is down or has lost rows, or a row is corrupt,
  * enough other replicas must have the affected rows. Rows that a QUORUM read would treat as deleted
  * are omitted.
@@ -96,8 +96,8 @@ export class Snapshots implements Pick<Service, 'stream'> {
   }
 
   /**
-   * Streams this node's rows. A broken stream is not resumed, because it would continue from a
-   * newer snapshot.
+   * Streams this node's rows. A broken stream is not resumed, because the node may have
+   * changed its ranges or lost rows in between.
    */
   async *stream(
     method: string,
@@ -260,11 +260,14 @@ export class Snapshots implements Pick<Service, 'stream'> {
   private async *scanChunks(): AsyncGenerator<SnapshotChunk, void> {
     const { storage, store, rateLimiter } = this.deps
     let watermarks = await store.readWatermarks()
+    let lastMerged = watermarks
     let { from } = ALL_ROWS
     const readWatermarksUpTo = async (to: Uint8Array | null): Promise<readonly PurgedSpan[]> => {
       // Take the minimum, because a range given away during the scan has lost both its rows and its
-      // watermark.
-      watermarks = watermarks.minWith(await store.readWatermarks())
+      // watermark. Maps are immutable, and a merge visits all repair segments, so none is repeated.
+      const current = await store.readWatermarks()
+      if (current !== lastMerged) watermarks = watermarks.minWith(current)
+      lastMerged = current
       const spans = watermarks.splitSpan({ from, to })
       from = to ?? from
       return spans.flatMap(({ watermarks: { purgeWatermark }, ...span }) =>
