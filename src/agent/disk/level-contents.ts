@@ -4,7 +4,6 @@
  */
 import { Reader } from '../../base/bytes.js'
 import type { Change } from '../../base/storage.js'
-import { readLog } from './log-check.js'
 
 /** A batch stays encoded, because the objects for a whole log of small rows would fill the heap. */
 export interface LoggedBatch {
@@ -59,12 +58,13 @@ const OTHER_FIELDS: Readonly<Record<number, string>> = {
   9: 'n',
 }
 
-/** Returns undefined if the manifest is corrupt. */
-export function decodeManifest(bytes: Buffer): LevelManifest | undefined {
-  const { records, isCorrupt } = readLog(bytes)
-  if (isCorrupt || records.length === 0) return undefined
-  let { logNumber, flushSequence, lastSequence } = EMPTY_MANIFEST
-  for (const edit of records) {
+/** Applies records of a manifest file. Returns undefined if one is malformed. */
+export function applyManifestEdits(
+  manifest: LevelManifest,
+  edits: readonly Buffer[],
+): LevelManifest | undefined {
+  let { logNumber, flushSequence, lastSequence } = manifest
+  for (const edit of edits) {
     const reader = new Reader(edit)
     const previousLogNumber = logNumber
     while (reader.remaining > 0 && !reader.failed) {

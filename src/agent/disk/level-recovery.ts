@@ -8,18 +8,18 @@
  * 4. Check that the database has the changes of the logs. If LevelDB skipped any, apply them again.
  * 5. Delete the kept logs. After a failure or a crash, the next open continues with them.
  */
-import { readdir, readFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { readdir } from 'node:fs/promises'
 import { compareBytes } from '../../base/byte-order.js'
 import type { Change } from '../../base/storage.js'
 import type { CommitCount, CommitCounter } from './commit-counter.js'
 import { LEGACY_COUNTER_FILE } from './legacy-counter.js'
 import { writeBatch } from './level-binding.js'
 import type { LevelClass, LevelDatabase, LevelTuning } from './level-binding.js'
-import { decodeManifest, EMPTY_MANIFEST } from './level-contents.js'
+import { EMPTY_MANIFEST } from './level-contents.js'
 import type { LevelManifest, LoggedBatch } from './level-contents.js'
 import { CorruptLogError, createCorruptStoreError } from './level-errors.js'
 import { deleteLogs, getLogName, keepLog, listLogs, loadLog, type LoadedLog } from './level-logs.js'
+import { readManifest } from './level-manifest.js'
 import { findZeroedRecord } from './log-check.js'
 
 const KEYS_PER_READ = 1024
@@ -114,15 +114,6 @@ async function readStoredFiles(directory: string): Promise<StoredFiles> {
       kept.push(await loadLog(directory, file))
   }
   return { names, manifest, live, kept }
-}
-
-async function readManifest(directory: string): Promise<LevelManifest> {
-  const current = await readFile(join(directory, 'CURRENT'), 'utf8')
-  const [, name] = /^(MANIFEST-\d+)\n$/.exec(current) ?? []
-  if (name === undefined) throw createCorruptStoreError(directory, 'CURRENT is malformed')
-  const manifest = decodeManifest(await readFile(join(directory, name)))
-  if (manifest === undefined) throw createCorruptStoreError(directory, `${name} is malformed`)
-  return manifest
 }
 
 function isRefusedForZeros({ hasZeros, bytes }: LoadedLog, tolerance: ZeroTolerance): boolean {

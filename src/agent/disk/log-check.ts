@@ -72,6 +72,35 @@ export function readLog(log: Buffer): LogContents {
   }
 }
 
+/** Returns the bytes of a file from one offset up to another. */
+type ReadRange = (from: number, to: number) => Promise<Buffer>
+
+/**
+ * Finds the same records as `readLog`, but holds only a part of an intact log in memory.
+ * @returns false if the log is corrupt
+ */
+export async function readLogInParts(
+  size: number,
+  readRange: ReadRange,
+  onRecords: (records: readonly Buffer[]) => void,
+): Promise<boolean> {
+  let unfinished: ScannedFragment[] = [] // bounded by one record
+  // Parts of this size keep the alignment by which damage is judged.
+  for (let from = 0; from < size; from += PREALLOCATED_LOG_BYTES) {
+    const part = scanFragments(await readRange(from, Math.min(size, from + PREALLOCATED_LOG_BYTES)))
+    if (part.some(isDamaged)) {
+      // The kind of damage depends on all that follows it.
+      const rest = scanFragments(await readRange(from, size))
+      onRecords(assembleRecords([...unfinished, ...rest]))
+      return rest.find(isDamaged)?.damage !== 'corrupt'
+    }
+    const fragments = [...unfinished, ...part]
+    onRecords(assembleRecords(fragments))
+    unfinished = fragments.slice(fragments.findLastIndex(endsBatch) + 1)
+  }
+  return true
+}
+
 /**
  * Goes from header to header, and does not search values for records. Stops before a record that is
  * cut off, and after the first damage if that is corruption.
@@ -267,7 +296,9 @@ const CRC32C_TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
  */
 export function crc32c(bytes: Uint8Array, before = 0): number {
   let crc = ~before
-  for (const byte of bytes) crc = (CRC32C_TABLE[(crc ^ byte) & 255] ?? 0) ^ (crc >>> 8)
+  // An index is faster than an iterator, and a start checks every byte of the logs.
+  for (let i = 0; i < bytes.length; i++)
+    crc = (CRC32C_TABLE[(crc ^ (bytes[i] ?? 0)) & 255] ?? 0) ^ (crc >>> 8)
   return ~crc >>> 0
 }
 

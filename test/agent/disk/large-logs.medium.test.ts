@@ -4,10 +4,12 @@ import { ClassicLevel } from 'classic-level'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
 import {
   findZeroedRecord,
   PREALLOCATED_LOG_BYTES,
   readLog,
+  readLogInParts,
   SECTOR_BYTES,
 } from '../../../src/agent/disk/log-check.js'
 import { assertDefined } from '../../../src/base/assert.js'
@@ -52,4 +54,34 @@ test('a crash may tear the batch with which a log outgrows its preallocation', a
   const { records, isCorrupt, hasHole } = readLog(torn)
   expect([records.length, isCorrupt, hasHole]).toEqual([1, false, false])
   expect(findZeroedRecord(torn)).toBeUndefined()
+})
+
+async function readInParts(log: Buffer) {
+  const checksums: number[] = []
+  let longestRead = 0
+  const readRange = (from: number, to: number): Promise<Buffer> => {
+    longestRead = Math.max(longestRead, to - from)
+    return Promise.resolve(log.subarray(from, to))
+  }
+  const isIntact = await readLogInParts(log.length, readRange, (records) => {
+    for (const record of records) checksums.push(crc32(record))
+  })
+  return { checksums, isCorrupt: !isIntact, longestRead }
+}
+
+test('a log is read in parts of bounded size, with the same result for each kind of damage', async () => {
+  const log = await createLog(BATCH_BYTES, PREALLOCATED_LOG_BYTES, BATCH_BYTES)
+  expect((await readInParts(log)).longestRead).toBe(PREALLOCATED_LOG_BYTES)
+  const damages = [
+    (offset: number) => log.subarray(0, offset),
+    (offset: number) => zeroSectorAt(log, offset),
+    (offset: number) => Buffer.from(log).fill(0, offset),
+    (offset: number) => Buffer.from(log).fill(1, offset, offset + 1),
+  ]
+  const offsets = [BATCH_BYTES / 2, PREALLOCATED_LOG_BYTES, log.length - BATCH_BYTES / 2]
+  for (const variant of [log, ...damages.flatMap((damage) => offsets.map(damage))]) {
+    const { records, isCorrupt } = readLog(variant)
+    const checksums = records.map((record) => crc32(record))
+    expect(await readInParts(variant)).toMatchObject({ checksums, isCorrupt })
+  }
 })
