@@ -22,6 +22,9 @@ const CHECKSUMS_COMPLETE_FILE = 'all-summed'
 /** Pause between batches of the checksum migration, which leaves disk bandwidth for clients. */
 const MIGRATION_PAUSE_MS = 5
 
+/** Writes and votes wait behind these calls in Node's thread pool. */
+const MAX_CONCURRENT_STATS = 64
+
 const MIB = 1024 * 1024
 
 /**
@@ -157,8 +160,13 @@ export class LevelStorage extends ChecksummedStorage {
     const { directory } = this.file
     const names = await readdir(directory).catch(() => undefined)
     if (names === undefined) return undefined
-    const sizes = names.map((name) => measureFileBytes(directory, name).catch(() => 0))
-    return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0)
+    const measure = (name: string) => measureFileBytes(directory, name).catch(() => 0)
+    let total = 0
+    for (let from = 0; from < names.length; from += MAX_CONCURRENT_STATS) {
+      const sizes = await Promise.all(names.slice(from, from + MAX_CONCURRENT_STATS).map(measure))
+      for (const size of sizes) total += size
+    }
+    return total
   }
 }
 

@@ -5,7 +5,7 @@
  * The extension is a hole, so it takes no disk space. LevelDB continues to write at its own offset,
  * and skips the zeros when it reads the log. `agent/disk/log-check.ts` handles torn writes.
  */
-import { readdir, stat, truncate } from 'node:fs/promises'
+import { access, readdir, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { PREALLOCATED_LOG_BYTES } from '../../../agent/disk/log-check.js'
 
@@ -23,6 +23,7 @@ export class LogPreallocator {
   private readonly directory: string
   private readonly isEnabled: () => boolean
   private writeCount = 0
+  private logPath: string | undefined
 
   constructor(directory: string, isEnabled: () => boolean) {
     this.directory = directory
@@ -42,14 +43,26 @@ export class LogPreallocator {
   }
 
   private async extendCurrentLog(): Promise<void> {
-    const logs = (await readdir(this.directory)).filter((name) => LOG_NAME.test(name))
-    const [current] = logs.sort((a, b) => parseInt(b, 10) - parseInt(a, 10))
-    if (current === undefined) return
-    const path = join(this.directory, current)
+    const path = await this.findLog()
+    if (path === undefined) return
     const { size, blocks } = await stat(path)
     const usedBytes = Math.min(size, blocks * STAT_BLOCK_BYTES)
     const steps = Math.ceil((usedBytes + MIN_UNUSED_BYTES) / PREALLOCATED_LOG_BYTES)
     if (size < steps * PREALLOCATED_LOG_BYTES) await truncate(path, steps * PREALLOCATED_LOG_BYTES)
+  }
+
+  /**
+   * Returns the same log until LevelDB has deleted it, which it does soon after it has begun the
+   * next one. Listing a large store would delay the write.
+   */
+  private async findLog(): Promise<string | undefined> {
+    if (this.logPath !== undefined)
+      await access(this.logPath).catch(() => (this.logPath = undefined))
+    if (this.logPath !== undefined) return this.logPath
+    const logs = (await readdir(this.directory)).filter((name) => LOG_NAME.test(name))
+    const [newest] = logs.sort((a, b) => parseInt(b, 10) - parseInt(a, 10))
+    if (newest !== undefined) this.logPath = join(this.directory, newest)
+    return this.logPath
   }
 }
 
