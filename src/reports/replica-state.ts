@@ -80,7 +80,7 @@ export const REPLICA_RULES: Readonly<Record<ReplicaState, ReplicaRules>> = {
     endsByItself: true,
   },
   stalled: {
-    reason: 'its disk does not complete writes',
+    reason: 'its store does not complete writes',
     requests: 'reads-only',
     countsInQuorums: false,
     isComplete: true,
@@ -98,7 +98,7 @@ export const REPLICA_RULES: Readonly<Record<ReplicaState, ReplicaRules>> = {
   },
   // Writes still reach the store, because a request may have a longer timeout than the default.
   slow: {
-    reason: 'its disk is too slow for the timeout of writes',
+    reason: 'its store is too slow for the timeout of writes',
     requests: 'serve',
     countsInQuorums: false,
     isComplete: true,

@@ -23,11 +23,19 @@ export function toStorageError(directory: string, error: unknown): StorageError 
   )
 }
 
+/**
+ * Names both causes, because they cannot be told apart safely: a disk may also hang while compaction
+ * is behind, and asking LevelDB could then block the main thread.
+ */
+export const WRITE_DELAY_ADVICE =
+  'During an import or other heavy writing, write more slowly so that compaction catches up. ' +
+  'Otherwise, check the disk'
+
 export function createDiskTimeoutError(directory: string, timeoutMs: number): StorageError {
   return new StorageError(
     'failed',
-    `The disk of the store ${directory} has not responded for ${timeoutMs / 1000} s.`,
-    'Check that disk. The agent recovers as soon as it responds.',
+    `The store ${directory} has not completed a write for ${timeoutMs / 1000} s.`,
+    `${WRITE_DELAY_ADVICE}. The agent recovers as soon as the write completes.`,
   )
 }
 

@@ -85,7 +85,7 @@ const MESSAGES = {
   'ring.joining': 'The node has not taken its place in the ring yet.',
   'rows.unconfirmed':
     'Not serving rows after a restart, until enough peers confirm that the local disk is not stale.',
-  'rows.stalled': 'The disk does not complete writes.',
+  'rows.stalled': 'The store does not complete writes.',
   'rows.lost': 'Not serving rows until repair has restored those that the disk lost.',
   'rows.refused':
     'Not completing writes, because the disk is full or too slow, or the store fails.',

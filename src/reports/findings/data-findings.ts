@@ -225,13 +225,12 @@ export const DATA_FINDINGS = {
     cause: ({ error }) => `Rejecting writes: ${withoutFullStop(error)}`,
     impact: 'Writes succeed only if enough other replicas accept them.',
     runbook: {
-      examples: [{ error: 'The disk has not completed a write for 10 s.' }],
+      examples: [{ error: 'The store has not completed a write for 10 s.' }],
       background: 'Do not stop any of the other replicas.',
       check:
         "The node's log names the cause: free space below `minFreeDisk`, no free file " +
-        'descriptors, a disk that has failed or has not responded for 10 s, a disk [so ' +
-        'slow](repair.md#replica-states) that writes time out, or a storage engine that is ' +
-        'missing or empty.',
+        'descriptors, a failed disk, writes that [wait too long](repair.md#replica-states) for ' +
+        'the disk or for compaction, or a storage engine that is missing or empty.',
       fix: [
         'Remove that cause, for example by [making space](recovery.md#a-disk-is-filling-up). ' +
           'The node retries every 10 s, and resumes by itself',

@@ -7,6 +7,7 @@ import { STALL_TIMEOUT_MS, type WriteDelay } from '../core/store/stall-detector.
 import type { AdvisedStep } from '../../../base/advice.js'
 import { DEFAULT_ROW_TIMEOUT_MS } from '../../../base/row-timeout.js'
 import type { StorageError } from '../../../base/storage.js'
+import { WRITE_DELAY_ADVICE } from '../../../agent/disk/level-errors.js'
 import { withRowsLostCondition } from '../../../agent/disk/rows-directory.js'
 import type { Log } from '../../../agent/events/log.js'
 import type { FindingReporter } from '../../../agent/health/local-findings.js'
@@ -18,13 +19,13 @@ const TRUNCATED_RANGE_FINDING = createFinding('rows.engine', {})
 const DELAY_FINDINGS: Readonly<Record<WriteDelay, Finding>> = {
   slow: createFinding(
     'rows.refused',
-    { error: `The disk is too slow for the timeout of ${DEFAULT_ROW_TIMEOUT_MS / 1000} s.` },
-    ['Check the disk and its load. The node counts in quorums again once a write is fast'],
+    { error: `The store is too slow for the timeout of ${DEFAULT_ROW_TIMEOUT_MS / 1000} s.` },
+    [`${WRITE_DELAY_ADVICE}. The node counts in quorums again once a write is fast`],
   ),
   stalled: createFinding(
     'rows.refused',
-    { error: `The disk has not completed a write for ${STALL_TIMEOUT_MS / 1000} s.` },
-    ['Check the disk. The node accepts writes again once the disk responds'],
+    { error: `The store has not completed a write for ${STALL_TIMEOUT_MS / 1000} s.` },
+    [`${WRITE_DELAY_ADVICE}. The node accepts writes again once the pending one completes`],
   ),
 }
 

@@ -104,7 +104,11 @@ export class CommitQueue {
     const bytes = estimateMemory(queued.task)
     if (bytes > 0 && this.pendingBytes + bytes > this.maxPendingBytes)
       return queued.reject(
-        new StorageError('failed', 'Too many writes are waiting for the disk.', 'Check the disk.'),
+        new StorageError(
+          'failed',
+          'Too many writes are waiting for the disk.',
+          'Write more slowly, or check the disk.',
+        ),
       )
     this.pendingBytes += bytes
     this.lanes[queued.task.lane].push(queued)
