@@ -296,7 +296,7 @@ const CRC32C_TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
  */
 export function crc32c(bytes: Uint8Array, before = 0): number {
   let crc = ~before
-  // An index is faster than an iterator, and a start checks every byte of the logs.
+  // oxlint-disable-next-line typescript/prefer-for-of -- hot path: every byte of the logs at a start
   for (let i = 0; i < bytes.length; i++)
     crc = (CRC32C_TABLE[(crc ^ (bytes[i] ?? 0)) & 255] ?? 0) ^ (crc >>> 8)
   return ~crc >>> 0

@@ -91,7 +91,8 @@ export class LevelScan {
   private async closeCursor(): Promise<void> {
     const { cursor } = this
     this.cursor = undefined
-    await cursor?.iterator.close().finally(() => cursor.snapshot.close())
+    await cursor?.iterator.close()
+    await cursor?.snapshot.close()
   }
 }
 
