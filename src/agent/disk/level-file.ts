@@ -183,6 +183,19 @@ export class LevelFile {
     }).catch(() => undefined)
   }
 
+  /**
+   * Reopens the database between two writes, unless the disk is full. Pending reads finish first, and
+   * new ones wait.
+   * @param isIdle whether no scan is open, which would fail, and no long read is pending
+   */
+  reopenIfIdle(isIdle: () => boolean): Promise<void> {
+    return this.runExclusive(async () => {
+      await this.prepareForWrite(0)
+      if (isIdle()) this.reopen()
+      await this.current
+    })
+  }
+
   async close(): Promise<void> {
     if (this.isClosed) return
     this.isClosed = true

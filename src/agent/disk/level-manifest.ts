@@ -9,10 +9,16 @@ import { createCorruptStoreError } from './level-errors.js'
 import { readLogInParts } from './log-check.js'
 
 /** @throws {StorageError} damaged, or the error of a failed read */
-export async function readManifest(directory: string): Promise<LevelManifest> {
+export async function readManifestName(directory: string): Promise<string> {
   const current = await readFile(join(directory, 'CURRENT'), 'utf8')
   const [, name] = /^(MANIFEST-\d+)\n$/.exec(current) ?? []
   if (name === undefined) throw createCorruptStoreError(directory, 'CURRENT is malformed')
+  return name
+}
+
+/** @throws {StorageError} damaged, or the error of a failed read */
+export async function readManifest(directory: string): Promise<LevelManifest> {
+  const name = await readManifestName(directory)
   const file = await open(join(directory, name))
   const manifest = await decodeManifest(file).finally(() => file.close())
   if (manifest === undefined) throw createCorruptStoreError(directory, `${name} is malformed`)

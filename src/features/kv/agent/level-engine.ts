@@ -46,6 +46,7 @@ export class LevelEngine implements Engine {
   private readonly scans = new Set<Promise<undefined>>()
   /** Compactions run one at a time, because each occupies one of the few threads in Node's pool. */
   private lastCompaction: Promise<void> = Promise.resolve()
+  private pendingCompactions = 0
 
   constructor(
     file: LevelFile,
@@ -55,6 +56,11 @@ export class LevelEngine implements Engine {
     this.largeBuffer = largeBuffer
     this.file = file
     this.preallocator = new LogPreallocator(file.directory, mayPreallocateLog)
+  }
+
+  /** Whether no scan or requested compaction is in progress. */
+  get isIdle(): boolean {
+    return this.scans.size === 0 && this.pendingCompactions === 0
   }
 
   /**
@@ -114,20 +120,22 @@ export class LevelEngine implements Engine {
   }
 
   async *scan(span: Span): AsyncIterable<readonly Entry[]> {
-    const scan = await this.file.read((level) => Promise.resolve(new LevelScan(level, span)))
     const end = deferred<undefined>()
     this.scans.add(end.promise)
     try {
-      for (;;) {
-        const entries = await this.file.read(() => scan.read())
-        if (entries.length === 0) return
-        yield* splitIntoScanBatches(entries)
+      const scan = await this.file.read((level) => Promise.resolve(new LevelScan(level, span)))
+      try {
+        for (;;) {
+          const entries = await this.file.read(() => scan.read())
+          if (entries.length === 0) return
+          yield* splitIntoScanBatches(entries)
+        }
+      } finally {
+        await scan.close()
       }
     } finally {
-      await scan.close().finally(() => {
-        this.scans.delete(end.promise)
-        end.resolve(undefined)
-      })
+      this.scans.delete(end.promise)
+      end.resolve(undefined)
     }
   }
 
@@ -137,10 +145,12 @@ export class LevelEngine implements Engine {
    * without waiting, because streaming can take hours.
    */
   async compact(from: Uint8Array, to: Uint8Array): Promise<void> {
+    this.pendingCompactions++
     this.lastCompaction = Promise.all([this.lastCompaction, ...this.scans])
       .then(() => this.compactNow(from, to))
       // The store has been closed or cannot be opened. Writes report that error.
       .catch(() => undefined)
+      .finally(() => this.pendingCompactions--)
     if (this.scans.size === 0) await this.lastCompaction
   }
 

@@ -16,6 +16,7 @@ import { createScanIterator } from './level-scan.js'
 import { LARGE_BUFFER_BYTES, LargeWriteBuffer, SMALL_BUFFER_BYTES } from './level-write-buffer.js'
 import { hasChecksum, ChecksummedStorage, withChecksum } from './checksummed-storage.js'
 import { measureFileBytes } from './log-preallocator.js'
+import { ManifestGrowth } from './manifest-growth.js'
 
 /** A marker file that exists once every value has a checksum. */
 const CHECKSUMS_COMPLETE_FILE = 'all-summed'
@@ -56,11 +57,13 @@ export class LevelStorage extends ChecksummedStorage {
   readonly hasNoOtherWriter = true
   private readonly file: LevelFile
   private readonly level: LevelEngine
+  private readonly manifestGrowth: ManifestGrowth
 
   private constructor(file: LevelFile, level: LevelEngine, hasLegacyValues: boolean) {
     super(level, hasLegacyValues)
     this.file = file
     this.level = level
+    this.manifestGrowth = new ManifestGrowth(file.directory)
   }
 
   /**
@@ -142,8 +145,15 @@ export class LevelStorage extends ChecksummedStorage {
     return this.level.compact(from, to)
   }
 
-  probe(): Promise<void> {
-    return this.file.probe()
+  /** Checks whether a write would succeed. Also reopens the database if its manifest is long. */
+  async probe(): Promise<void> {
+    await this.file.probe()
+    try {
+      if (await this.manifestGrowth.isReopenDue())
+        await this.file.reopenIfIdle(() => this.level.isIdle)
+    } catch {
+      // The next probe tries again. A failed reopen has been reported through `heard`.
+    }
   }
 
   /**
