@@ -54,11 +54,11 @@ import {
   hasBootstrapOptions,
   resolveBootstrapOptions,
 } from './joining/bootstrap-options.js'
+import { withFreeDataDirectory } from './joining/local-directories.js'
 import {
   describeDoubt,
   discoverLocalPeers,
   usesDefaultBind,
-  withFreeDataDirectory,
   withFreePort,
   type LocalPeers,
 } from './joining/local-discovery.js'

@@ -4,9 +4,8 @@
  * user's home directory. Agents of other hosts or users are never contacted. `local-identity.ts`
  * decides which of them belong together.
  */
-import { existsSync } from 'node:fs'
-import { appendFile, mkdir, readdir, readFile, rm } from 'node:fs/promises'
-import { homedir, hostname } from 'node:os'
+import { mkdir, readdir, rm } from 'node:fs/promises'
+import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import * as v from 'valibot'
 import { isLoopback, splitAddress } from '../../base/address.js'
@@ -15,7 +14,7 @@ import type { Address, Millis } from '../../base/machine.js'
 import { msg, setting, type MessageText } from '../../base/message.js'
 import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.js'
 import type { Configuration } from '../configuration/configuration.js'
-import { PRIVATE_DIRECTORY_MODE, PRIVATE_FILE_MODE } from '../disk/private-files.js'
+import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
 import { readJsonFile, replaceFile } from '../disk/atomic-file.js'
 import { OperatorError } from '../failure.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
@@ -37,24 +36,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
  * Gossip ports start at 7946 and API ports at 7980, which leaves room for 34 agents. Also limits
  * the data directories tried and the files read.
  */
-const MAX_LOCAL_AGENTS = 34
-/**
- * A locked directory is retried once after this delay, because a restarting agent may be about to
- * release it.
- */
-const LOCK_RETRY_DELAY_MS: Millis = 1000
+export const MAX_LOCAL_AGENTS = 34
 
 /**
  * Time for an agent that started just earlier to write its file, so that both agree on which was
  * first.
  */
 const REGISTRATION_DELAY_MS: Millis = 50
-
-/** Keeps the name of a script's data directory within the limit of a file name. */
-const MAX_SCRIPT_NAME_CHARS = 60
-
-/** Lists the scripts that have used a numbered data directory, one in each line. */
-const SCRIPTS_FILE = 'scripts'
 
 /** The contents of an agent's registration file. */
 const RegistrationSchema = v.object({
@@ -89,77 +77,14 @@ export async function withFreePort<T>(
   }
 }
 
-/**
- * Starts an agent in ./murmur-data or, if that is locked, in ./murmur-data-2 and so on. A script that
- * first starts beside another program gets a series of its own. That program would otherwise take one
- * of the script's directories later, and with it the script's ring. A script never changes its series,
- * because it would leave its own ring behind.
- *
- * @param identity given for an application that uses local discovery
- */
-export async function withFreeDataDirectory<T>(
-  base: Configuration,
-  start: (configuration: Configuration) => Promise<T>,
-  identity?: LocalIdentity,
-): Promise<T> {
-  const isDirectoryFixed = !usesDefaultBind(base) || isExplicitlySet(base.origins, 'dataDir')
-  const script = identity?.dataParent === undefined ? undefined : getScriptName(identity)
-  const own = Object.freeze({ ...base, dataDir: `${base.dataDir}-for-${script ?? ''}` })
-  for (let instance = 1, hasWaited = false, hasUsedSeries = false; ;) {
-    const next = instance === 1 ? base : withInstanceNumber(base, instance)
-    if (identity !== undefined && script !== undefined) {
-      hasUsedSeries ||= await listsScript(next.dataDir, script)
-      const isExtra = instance > 1 && !hasUsedSeries && !existsSync(next.dataDir)
-      if ((isExtra && (await isBesideAnotherProgram(identity))) || existsSync(own.dataDir))
-        return withFreeDataDirectory(own, start)
-    }
-    try {
-      const started = await start(next)
-      if (script !== undefined) await recordScript(next.dataDir, script)
-      return started
-    } catch (error) {
-      if (isDirectoryFixed || instance === MAX_LOCAL_AGENTS || !hasErrorCode(error, 'data.locked'))
-        throw error
-      if (hasWaited) instance++
-      else await sleep(LOCK_RETRY_DELAY_MS)
-      hasWaited = true
-    }
-  }
-}
-
 /** Whether agents run in this working directory, and a new agent would join none of them. */
-async function isBesideAnotherProgram(identity: LocalIdentity): Promise<boolean> {
+export async function isBesideAnotherProgram(identity: LocalIdentity): Promise<boolean> {
   const all = await readRegistrations(getRegistrationFolder(), identity).catch(() => [])
   const others = all.filter(({ dataParent }) => dataParent === identity.dataParent)
   return others.length > 0 && selectPeers(identity, others).length === 0
 }
 
-function getScriptName({ scriptId = '' }: LocalIdentity): string {
-  return (scriptId.slice(-MAX_SCRIPT_NAME_CHARS).match(/[\p{L}\d]+/gu) ?? ['script']).join('-')
-}
-
-async function listsScript(dataDir: string, script: string): Promise<boolean> {
-  const text = await readFile(join(dataDir, SCRIPTS_FILE), 'utf8').catch(() => '')
-  return text.split('\n').includes(script)
-}
-
-/** Never rejects, because the agent is running by now. */
-async function recordScript(dataDir: string, script: string): Promise<void> {
-  if (await listsScript(dataDir, script)) return
-  const options = { mode: PRIVATE_FILE_MODE }
-  await appendFile(join(dataDir, SCRIPTS_FILE), `${script}\n`, options).catch(doNothing)
-}
-
-function withInstanceNumber(base: Configuration, instance: number): Configuration {
-  const name = base.name || `${hostname().slice(0, 56)}-${instance}`
-  return Object.freeze({ ...base, name, dataDir: getNumberedPath(base.dataDir, instance) })
-}
-
-function getNumberedPath(dataDir: string, instance: number): string {
-  return instance === 1 ? dataDir : `${dataDir}-${instance}`
-}
-
-function hasErrorCode(error: unknown, code: string): boolean {
+export function hasErrorCode(error: unknown, code: string): boolean {
   return error instanceof OperatorError && error.code === code
 }
 

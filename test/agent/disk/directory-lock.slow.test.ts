@@ -10,7 +10,7 @@ import { Worker } from 'node:worker_threads'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
 import { OWNER_DIRECTORY } from '../../../src/agent/disk/level-lock.js'
-import { withFreeDataDirectory } from '../../../src/agent/joining/local-discovery.js'
+import { withFreeDataDirectory } from '../../../src/agent/joining/local-directories.js'
 import { bundleTestProgram } from '../../harness/bundled.js'
 import { tryOpen } from './open-elsewhere.js'
 
