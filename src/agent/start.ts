@@ -99,11 +99,17 @@ export async function startAgent(
       requested.origins.usual === 'program' &&
       usesLocalDiscovery(requested) &&
       !hasBootstrapOptions(requested)
+    const warn = (text: MessageText): void =>
+      warnApplication(
+        getBaseLog(options),
+        'own data directory',
+        renderForOrigins(requested.origins, text),
+      )
     return await withFreeDataDirectory(
       requested,
       (configuration) => runStartupSteps(entries, configuration, options),
       isDiscoveredApplication
-        ? await readLocalIdentity(requested, openEphemeralState())
+        ? { identity: await readLocalIdentity(requested, openEphemeralState()), warn }
         : undefined,
     )
   } catch (error) {
@@ -117,7 +123,7 @@ async function runStartupSteps(
   options: AgentOptions,
 ): Promise<AgentCore> {
   const logIdentity = await readLogIdentity(requested)
-  const baseLog = options.log === undefined ? silentLog : adaptLogger(options.log)
+  const baseLog = getBaseLog(options)
   const log = withStyle(
     baseLog.child?.(logIdentity) ?? baseLog,
     createMessageStyle(requested.origins),
@@ -130,6 +136,10 @@ async function runStartupSteps(
     await startup.scopes.root.close()
     throw error
   }
+}
+
+function getBaseLog({ log }: AgentOptions): Log {
+  return log === undefined ? silentLog : adaptLogger(log)
 }
 
 type LogIdentity = Awaited<ReturnType<typeof readLogIdentity>>

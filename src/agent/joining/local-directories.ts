@@ -6,8 +6,10 @@ import { join } from 'node:path'
 // oxlint-disable-next-line murmur/scoped -- awaited by startup
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.js'
+import { msg, setting, type MessageText } from '../../base/message.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { isExplicitlySet } from '../configuration/origins.js'
+import { hasLeftMarker, readNodeManifest } from '../disk/node-manifest.js'
 import { PRIVATE_FILE_MODE } from '../disk/private-files.js'
 import {
   hasErrorCode,
@@ -29,42 +31,113 @@ const MAX_SCRIPT_NAME_CHARS = 60
 /** Lists the scripts that have used a numbered data directory, one in each line. */
 const SCRIPTS_FILE = 'scripts'
 
+const INSTANCE_NUMBERS = Array.from({ length: MAX_LOCAL_AGENTS }, (_, index) => index + 1)
+
 /**
- * Starts an agent in ./murmur-data or, if that is locked, in ./murmur-data-2 and so on. A script that
- * first starts beside another program gets a series of its own. That program would otherwise take one
- * of the script's directories later, and with it the script's ring. A script never changes its series,
- * because it would leave its own ring behind.
- *
- * @param identity given for an application that uses local discovery
+ * What a directory can hold, in the order in which an application tries them: a node of its cluster
+ * with a ring, one without, no such node, and one that has left the ring. An instance that took a
+ * missing directory before its ring's would bootstrap a second ring.
+ */
+const CONTENTS_BY_PREFERENCE = ['ring', 'node', 'none', 'left'] as const
+
+type Contents = (typeof CONTENTS_BY_PREFERENCE)[number]
+
+/** An application that uses local discovery. */
+interface Application {
+  readonly identity: LocalIdentity
+  readonly warn: (text: MessageText) => void
+}
+
+/**
+ * Starts an agent in a directory that is not locked, of the series ./murmur-data, ./murmur-data-2 and
+ * so on. Any agent other than an application's takes the lowest number, because operators move a
+ * directory aside to start a new node.
  */
 export async function withFreeDataDirectory<T>(
   base: Configuration,
   start: (configuration: Configuration) => Promise<T>,
-  identity?: LocalIdentity,
+  application?: Application,
 ): Promise<T> {
-  const isDirectoryFixed = !usesDefaultBind(base) || isExplicitlySet(base.origins, 'dataDir')
-  const script = identity?.dataParent === undefined ? undefined : getScriptName(identity)
-  const own = Object.freeze({ ...base, dataDir: `${base.dataDir}-for-${script ?? ''}` })
-  for (let instance = 1, hasWaited = false, hasUsedSeries = false; ;) {
-    const next = instance === 1 ? base : withInstanceNumber(base, instance)
-    if (identity !== undefined && script !== undefined) {
-      hasUsedSeries ||= await listsScript(next.dataDir, script)
-      const isExtra = instance > 1 && !hasUsedSeries && !existsSync(next.dataDir)
-      if ((isExtra && (await isBesideAnotherProgram(identity))) || existsSync(own.dataDir))
-        return withFreeDataDirectory(own, start)
-    }
+  if (!usesDefaultBind(base) || isExplicitlySet(base.origins, 'dataDir')) return start(base)
+  const identity = base.ephemeral ? undefined : application?.identity
+  const locked = new Set<string>()
+  for (let hasWaited = false; ; hasWaited = true) {
+    const next = identity
+      ? await chooseForApplication(base, identity, locked)
+      : withInstanceNumber(base, locked.size + 1)
     try {
       const started = await start(next)
-      if (script !== undefined) await recordScript(next.dataDir, script)
+      if (identity === undefined) return started
+      if (listPaths(base).includes(next.dataDir))
+        await recordScript(next.dataDir, getScriptName(identity))
+      else application?.warn(describeOwnSeries(next.dataDir, base.dataDir))
       return started
     } catch (error) {
-      if (isDirectoryFixed || instance === MAX_LOCAL_AGENTS || !hasErrorCode(error, 'data.locked'))
-        throw error
-      if (hasWaited) instance++
+      if (!hasErrorCode(error, 'data.locked') || locked.size === MAX_LOCAL_AGENTS - 1) throw error
+      if (hasWaited) locked.add(next.dataDir)
       else await sleep(LOCK_RETRY_DELAY_MS)
-      hasWaited = true
     }
   }
+}
+
+/**
+ * A script that first starts beside another program gets a series of its own. That program would
+ * otherwise take one of the script's directories later, and with it the script's ring. A script never
+ * changes its series, because it would leave its own ring behind.
+ */
+async function chooseForApplication(
+  base: Configuration,
+  identity: LocalIdentity,
+  locked: ReadonlySet<string>,
+): Promise<Configuration> {
+  const script = getScriptName(identity)
+  const own = Object.freeze({ ...base, dataDir: `${base.dataDir}-for-${script}` })
+  if (listPaths(own).some((path) => existsSync(path))) return chooseInSeries(own, identity, locked)
+  const next = await chooseInSeries(base, identity, locked)
+  const existing = listPaths(base).filter((path) => existsSync(path))
+  if (existing.length === 0 || existing.includes(next.dataDir)) return next
+  const hasUsed = await Promise.all(existing.map((path) => listsScript(path, script)))
+  return !hasUsed.includes(true) && (await isBesideAnotherProgram(identity)) === true ? own : next
+}
+
+async function chooseInSeries(
+  series: Configuration,
+  identity: LocalIdentity,
+  locked: ReadonlySet<string>,
+): Promise<Configuration> {
+  const paths = listPaths(series)
+  const contents = await Promise.all(paths.map((path) => readContents(path, series.cluster)))
+  const hasRing = contents.includes('ring')
+  // Without a ring to join, an instance that passed over a node that has left would bootstrap one.
+  const order = hasRing ? CONTENTS_BY_PREFERENCE : (['node', 'left', 'none'] as const)
+  const index =
+    order
+      .map((wanted) => paths.findIndex((path, i) => contents[i] === wanted && !locked.has(path)))
+      .find((each) => each >= 0) ?? 0
+  const next = withInstanceNumber(series, index + 1)
+  // The instances that hold the ring's directories may be starting or stopping, and so unregistered.
+  const mustJoin =
+    hasRing &&
+    contents[index] !== 'ring' &&
+    series.expect === 1 &&
+    (await isBesideAnotherProgram(identity)) === false
+  return mustJoin ? Object.freeze({ ...next, expect: 0 }) : next
+}
+
+async function readContents(dataDir: string, cluster: string): Promise<Contents> {
+  const manifest = await readNodeManifest(dataDir)
+  // An agent can start without a manifest, and older ones do not record whether they have a ring.
+  if (manifest === undefined) return existsSync(join(dataDir, 'state')) ? 'node' : 'none'
+  if (manifest.cluster !== cluster) return 'none'
+  if (hasLeftMarker(dataDir)) return 'left'
+  return manifest.hasRing === false ? 'node' : 'ring'
+}
+
+function describeOwnSeries(dataDir: string, usual: string): MessageText {
+  return msg`This script uses the data directory ${dataDir}, because another program held ${usual} at
+    its first start. It shares no rows or locks with the ring there. If it should, stop both programs,
+    move this script's directories elsewhere, and start it first. To keep this directory for a single
+    instance, set ${setting('dataDir', dataDir)}.`
 }
 
 function getScriptName({ scriptId = '' }: LocalIdentity): string {
@@ -84,8 +157,13 @@ async function recordScript(dataDir: string, script: string): Promise<void> {
 }
 
 function withInstanceNumber(base: Configuration, instance: number): Configuration {
+  if (instance === 1) return base
   const name = base.name || `${hostname().slice(0, 56)}-${instance}`
   return Object.freeze({ ...base, name, dataDir: getNumberedPath(base.dataDir, instance) })
+}
+
+function listPaths({ dataDir }: Configuration): string[] {
+  return INSTANCE_NUMBERS.map((instance) => getNumberedPath(dataDir, instance))
 }
 
 function getNumberedPath(dataDir: string, instance: number): string {

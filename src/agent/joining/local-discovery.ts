@@ -77,9 +77,15 @@ export async function withFreePort<T>(
   }
 }
 
-/** Whether agents run in this working directory, and a new agent would join none of them. */
-export async function isBesideAnotherProgram(identity: LocalIdentity): Promise<boolean> {
-  const all = await readRegistrations(getRegistrationFolder(), identity).catch(() => [])
+/**
+ * Whether agents run in this working directory, and a new agent would join none of them.
+ * @returns undefined if agents cannot register
+ */
+export async function isBesideAnotherProgram(
+  identity: LocalIdentity,
+): Promise<boolean | undefined> {
+  const all = await readRegistrations(getRegistrationFolder(), identity).catch(() => undefined)
+  if (all === undefined) return undefined
   const others = all.filter(({ dataParent }) => dataParent === identity.dataParent)
   return others.length > 0 && selectPeers(identity, others).length === 0
 }
