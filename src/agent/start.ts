@@ -12,6 +12,7 @@ import type { Address } from '../base/machine.js'
 import { command, msg, setting, type MessageText } from '../base/message.js'
 import { warnOnce } from '../base/warn-once.js'
 import { setSha256Implementation } from '../cluster/record/digest.js'
+import { getClusterId } from '../cluster/record/record.js'
 import type { Finding } from '../reports/finding.js'
 import type { AgentCore, AgentOptions } from './agent-interface.js'
 import { openConfiguredApi } from './api/configured-api.js'
@@ -95,10 +96,9 @@ export async function startAgent(
   options: AgentOptions,
 ): Promise<AgentCore> {
   try {
-    const isDiscoveredApplication =
-      requested.origins.usual === 'program' &&
-      usesLocalDiscovery(requested) &&
-      !hasBootstrapOptions(requested)
+    const isDiscovered = usesLocalDiscovery(requested) && !hasBootstrapOptions(requested)
+    if (requested.application && !isDiscovered) throw createUnusedApplicationError()
+    const isDiscoveredApplication = isDiscovered && requested.origins.usual === 'program'
     const warn = (text: MessageText): void =>
       warnApplication(
         getBaseLog(options),
@@ -136,6 +136,15 @@ async function runStartupSteps(
     await startup.scopes.root.close()
     throw error
   }
+}
+
+function createUnusedApplicationError(): OperatorError {
+  return new OperatorError(
+    'application.unused',
+    msg`${setting('application')} has no effect: an agent with ${setting('bind')}, ${setting('seeds')},
+      ${setting('new')} or ${setting('join')} does not look for others on this machine.`,
+    msg`Remove ${setting('application')}.`,
+  )
 }
 
 function getBaseLog({ log }: AgentOptions): Log {
@@ -224,7 +233,11 @@ class AgentStartup {
     await agent.openFeatures()
     host.resolve(agent)
     if (localPeers !== undefined)
-      agent.on('ring.changed', () => void localPeers.registerRing(agent.hostId))
+      agent.on('ring.changed', () => {
+        const current = agent.node.record
+        if (current !== undefined)
+          void localPeers.registerRing(agent.hostId, getClusterId(current.record, current.digest))
+      })
     await this.launch(agent, configuration)
     return agent
   }

@@ -89,3 +89,13 @@ test('the handle tracker notices a leaked timer that does not keep the process a
   expect([...handles.open.values()]).toEqual(['Timeout'])
   clearInterval(timer)
 })
+
+test.each([{ bind: '127.0.0.1:0' }, { seeds: ['127.0.0.1:1'] }, { new: true }])(
+  'an agent with %j rejects the setting application, which would have no effect',
+  async (settings) => {
+    const configuration = configurationOf({ ...settings, application: 'shop', dataDir: folder })
+    await expect(startAgent(FEATURES, configuration, {})).rejects.toMatchObject({
+      code: 'application.unused',
+    })
+  },
+)

@@ -110,6 +110,16 @@ export const coreAgentSettings = {
     problem: validateName,
     why: 'Cluster name. Agents with different cluster names never merge.',
   },
+  application: {
+    kind: 'text',
+    single: true,
+    shape: 'NAME',
+    default: '',
+    problem: (value) => (value === '' ? undefined : validateName(value)),
+    why:
+      'Long-running scripts that give the same name find each other on this machine, as the ' +
+      'instances of one script do. Different names keep nothing apart.',
+  },
   dc: {
     kind: 'text',
     shape: 'NAME',

@@ -92,19 +92,24 @@ async function chooseForApplication(
 ): Promise<Configuration> {
   const script = getScriptName(identity)
   const own = Object.freeze({ ...base, dataDir: `${base.dataDir}-for-${script}` })
-  if (listPaths(own).some((path) => existsSync(path))) return chooseInSeries(own, identity, locked)
-  const next = await chooseInSeries(base, identity, locked)
+  const hasOwnSeries = listPaths(own).some((path) => existsSync(path))
+  const { next, isRingLocked } = await chooseInSeries(hasOwnSeries ? own : base, locked)
   const existing = listPaths(base).filter((path) => existsSync(path))
-  if (existing.length === 0 || existing.includes(next.dataDir)) return next
-  const hasUsed = await Promise.all(existing.map((path) => listsScript(path, script)))
-  return !hasUsed.includes(true) && (await isBesideAnotherProgram(identity)) === true ? own : next
+  const isListed = await Promise.all(existing.map((path) => listsScript(path, script)))
+  const hasUsedSeries = hasOwnSeries || isListed.includes(true)
+  const isExtra = !hasUsedSeries && existing.length > 0 && !existing.includes(next.dataDir)
+  if (!isExtra && !isRingLocked) return next
+  const isBeside = await isBesideAnotherProgram(identity)
+  if (isExtra && isBeside === true) return own
+  // Instances that are starting or stopping hold their directories, but are not registered.
+  const isOwnRing = isBeside === false && (hasUsedSeries || identity.application !== undefined)
+  return isRingLocked && isOwnRing && next.expect === 1
+    ? Object.freeze({ ...next, expect: 0 })
+    : next
 }
 
-async function chooseInSeries(
-  series: Configuration,
-  identity: LocalIdentity,
-  locked: ReadonlySet<string>,
-): Promise<Configuration> {
+/** `isRingLocked` says that the series has a ring, but only in directories that are locked. */
+async function chooseInSeries(series: Configuration, locked: ReadonlySet<string>) {
   const paths = listPaths(series)
   const contents = await Promise.all(paths.map((path) => readContents(path, series.cluster)))
   const hasRing = contents.includes('ring')
@@ -114,14 +119,10 @@ async function chooseInSeries(
     order
       .map((wanted) => paths.findIndex((path, i) => contents[i] === wanted && !locked.has(path)))
       .find((each) => each >= 0) ?? 0
-  const next = withInstanceNumber(series, index + 1)
-  // The instances that hold the ring's directories may be starting or stopping, and so unregistered.
-  const mustJoin =
-    hasRing &&
-    contents[index] !== 'ring' &&
-    series.expect === 1 &&
-    (await isBesideAnotherProgram(identity)) === false
-  return mustJoin ? Object.freeze({ ...next, expect: 0 }) : next
+  return {
+    next: withInstanceNumber(series, index + 1),
+    isRingLocked: hasRing && contents[index] !== 'ring',
+  }
 }
 
 async function readContents(dataDir: string, cluster: string): Promise<Contents> {

@@ -12,7 +12,6 @@ import { isLoopback, splitAddress } from '../../base/address.js'
 import { errorMessage } from '../../base/error-details.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { msg, setting, type MessageText } from '../../base/message.js'
-import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
 import { readJsonFile, replaceFile } from '../disk/atomic-file.js'
@@ -20,7 +19,7 @@ import { OperatorError } from '../failure.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
 import { isExplicitlySet } from '../configuration/origins.js'
 import {
-  areAlikeIfNamed,
+  areInOnePlace,
   identifyScript,
   isUncertainJoin,
   LocalIdentitySchema,
@@ -107,7 +106,7 @@ export interface LocalPeers {
   /** An agent that is not among them, but may belong to this application. */
   readonly lookalike?: Registration | undefined
   /** Records that this agent has a ring, so that later agents join it. Never rejects. */
-  registerRing(hostId: string): Promise<void>
+  registerRing(hostId: string, ringId: string): Promise<void>
   /** Deletes this agent's registration file. */
   unregister(): Promise<void>
 }
@@ -187,8 +186,8 @@ async function createRegistrationFile(
   /** The file is rewritten at most once, and never after its deletion. */
   let rewriting: Promise<void> | undefined
   return {
-    registerRing: (hostId) =>
-      (rewriting ??= write({ ...registration, isNew: false, hasRing: true, hostId }).catch(
+    registerRing: (hostId, ringId) =>
+      (rewriting ??= write({ ...registration, isNew: false, hasRing: true, hostId, ringId }).catch(
         doNothing,
       )),
     unregister: async () => {
@@ -214,15 +213,15 @@ export function describeDoubt(
       towards the majority even after it has stopped. If they are two applications, give each its own
       ${name}. A new name needs new data directories.`
   if (lookalike === undefined) return undefined
-  const howToJoin =
-    self.cluster === DEFAULT_CLUSTER_NAME && areAlikeIfNamed(self, lookalike)
-      ? msg`give both one ${name}`
-      : msg`give this one a new ${setting('dataDir')}, its own ${setting('bind')}, and
-          ${setting('seeds', lookalike.address)} in place of ${setting('expect')}`
-  return msg`This agent does not count ${describeAgent(lookalike)} as an instance of its application.
-    If their rings are separate, each has its own leaders and lock holders. To join them, ${howToJoin}.
-    To keep them apart, give each its own ${name} and working directory. A new name needs new data
-    directories.`
+  const place = areInOnePlace(self, lookalike) ? '' : ' and one working directory'
+  const dropRing = self.ephemeral
+    ? ''
+    : ', move away the data directories of the one whose rows you do not need'
+  return msg`This agent does not join ${describeAgent(lookalike)}. If their rings are separate, locks
+    are not shared: both can hold the same lock. Long-running scripts of one application need the same
+    ${setting('application', 'NAME')}, ${setting('cluster')} and ${setting('expect')}${place}. Rings never
+    merge, so stop both programs${dropRing}, and start them again. To keep them apart, give each its own ${name}
+    and working directory. A new cluster name needs new data directories.`
 }
 
 function describeAgent({

@@ -7,6 +7,7 @@ import { realpathSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, join, relative, sep } from 'node:path'
 import * as v from 'valibot'
+import { getClusterId } from '../../cluster/record/record.js'
 import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { isExplicitlySet } from '../configuration/origins.js'
@@ -47,6 +48,11 @@ export const LocalIdentitySchema = v.object({
   /** The link `current`, if it pointed to the working directory at the start. */
   link: v.optional(v.string()),
   ephemeral: v.optional(v.boolean()),
+
+  // Version 0.8.0 lacks the remaining fields.
+  /** The setting of that name. */
+  application: v.optional(v.string()),
+  ringId: v.optional(v.string()),
 })
 
 export type LocalIdentity = v.InferOutput<typeof LocalIdentitySchema>
@@ -57,7 +63,7 @@ const PackageSchema = v.object({ name: v.optional(v.string()) })
 const NamedPackageSchema = v.required(PackageSchema)
 
 export async function readLocalIdentity(
-  { cluster, ephemeral, expect, origins }: Configuration,
+  { application, cluster, ephemeral, expect, origins }: Configuration,
   { restored, restoredRing }: Pick<OpenedDataDirectory, 'restored' | 'restoredRing'>,
 ): Promise<LocalIdentity> {
   const main = process.argv[1] ?? ''
@@ -67,7 +73,8 @@ export async function readLocalIdentity(
   const hostId = restored?.hostId
   const members = restored?.members.map(({ identity }) => identity.hostId) ?? []
   const peers = members.filter((each) => each !== hostId)
-  const hasRing = restoredRing.record !== null
+  const { record: stored } = restoredRing
+  const hasRing = stored !== null
   return {
     cluster,
     program: resolveLinks(main),
@@ -84,6 +91,8 @@ export async function readLocalIdentity(
     directory,
     link: findReleaseLink(directory),
     ephemeral,
+    application: application || undefined,
+    ringId: hasRing ? getClusterId(stored.record, stored.digest) : undefined,
   }
 }
 
@@ -103,6 +112,16 @@ export function findScript(main: string, env: NodeJS.ProcessEnv): string {
  */
 export function selectPeers<T extends LocalIdentity>(self: LocalIdentity, all: readonly T[]): T[] {
   const others = all.filter(({ cluster }) => cluster === self.cluster)
+  const chosen = chooseRing(self, others)
+  // The application's other scripts are seeds too, because the chosen agents may be about to stop.
+  const ringId = [self, ...chosen].find((each) => each.ringId !== undefined)?.ringId
+  return others.filter(
+    (other) =>
+      chosen.includes(other) || (areOneApplication(self, other) && areEqual(ringId, other.ringId)),
+  )
+}
+
+function chooseRing<T extends LocalIdentity>(self: LocalIdentity, others: readonly T[]): T[] {
   const closest = others.filter((other) => areClose(self, other))
   if (![self, ...closest].every(({ isNew }) => isNew)) return closest
   const related = others.filter((other) => areAlike(self, other))
@@ -124,14 +143,20 @@ export function yieldsTo(self: LocalIdentity, older: LocalIdentity): boolean {
 export function isUncertainJoin(a: LocalIdentity, b: LocalIdentity): boolean {
   const isSameFile =
     a.script === b.script || (a.program === b.program && !isPm2Container(a.program))
-  return (a.isNew === true || b.isNew === true) && !(isSameFile && a.directory === b.directory)
+  const isIntended = (isSameFile || areOneApplication(a, b)) && a.directory === b.directory
+  return (a.isNew === true || b.isNew === true) && !isIntended
 }
 
 /** Whether the user may expect two agents that are not peers to be in one cluster. */
 export function mayBeSameApplication(a: LocalIdentity, b: LocalIdentity): boolean {
+  if (a.cluster !== b.cluster) return areEqual(a.application, b.application)
+  // An agent that is still on its way into the ring is no sign of a split.
+  if (areOneApplication(a, b)) return b.hasRing === true || !canBootstrapTogether(a, b)
   return (
-    a.cluster === b.cluster &&
-    (isNamed(a) || areEqual(a.project, b.project) || areEqual(a.dataParent, b.dataParent))
+    isNamed(a) ||
+    areEqual(a.application, b.application) ||
+    areEqual(a.project, b.project) ||
+    areEqual(a.dataParent, b.dataParent)
   )
 }
 
@@ -169,21 +194,28 @@ function isPm2Container(path: string): boolean {
   return PM2_CONTAINER_PATTERN.test(basename(path))
 }
 
-/** Whether two agents run one script in one place, although its file or its launcher differs. */
+/** Whether two agents run one application in one place, although their files or launchers differ. */
 function areAlike(a: LocalIdentity, b: LocalIdentity): boolean {
+  if (areOneApplication(a, b)) return true
   if (isNamed(a)) return areAlikeIfNamed(a, b)
   return areEqual(a.scriptId, b.scriptId) && areEqual(a.dataParent, b.dataParent)
 }
 
-/**
- * Ephemeral releases need no common directory. Under PM2, applications with several scripts rely on
- * the name alone.
- */
-export function areAlikeIfNamed(a: LocalIdentity, b: LocalIdentity): boolean {
+/** Under PM2, applications with several scripts rely on the name alone. */
+function areAlikeIfNamed(a: LocalIdentity, b: LocalIdentity): boolean {
   if (a.program === b.program && isPm2Container(a.program)) return true
+  return areEqual(a.scriptId, b.scriptId) && areInOnePlace(a, b)
+}
+
+/** The place counts too, because a staging copy has the same setting. */
+function areOneApplication(a: LocalIdentity, b: LocalIdentity): boolean {
+  return areEqual(a.application, b.application) && areInOnePlace(a, b)
+}
+
+/** Ephemeral releases need no common directory. */
+export function areInOnePlace(a: LocalIdentity, b: LocalIdentity): boolean {
   const areEphemeral = a.ephemeral === true && b.ephemeral === true
-  const isSamePlace = areEqual(a.directory, b.directory) || areEqual(a.link, b.link)
-  return areEqual(a.scriptId, b.scriptId) && (isSamePlace || areEphemeral)
+  return areEphemeral || areEqual(a.directory, b.directory) || areEqual(a.link, b.link)
 }
 
 function haveDifferentProjects(a: LocalIdentity, b: LocalIdentity): boolean {

@@ -22,6 +22,7 @@ export const AGENT_EXIT_CODES: readonly ExitCode[] = [
       'its own stale disk',
     errors: [
       'api.open',
+      'application.unused',
       'consul.open',
       'data.twice',
       'ephemeral.directory',

@@ -81,10 +81,17 @@ test('an application without a ring creates a directory only if none has a node 
   }
 })
 
-test('an instance bootstraps no ring while an unregistered one holds the directory with the ring', async () => {
-  const [, dataDir, locked = ''] = createSeries('data', ['left', 'missing', 'ring'])
-  expect(await choose({ locked })).toEqual({ dataDir, expect: 0, warnings: 0 })
-})
+test.each([
+  { script: 'web', expected: 0 },
+  { script: 'cron', expected: 1 },
+])(
+  'while an unregistered $script holds the directory with the ring, web starts with expect $expected',
+  async ({ script, expected }) => {
+    const [, dataDir, locked = ''] = createSeries('data', ['left', 'missing', 'ring'])
+    writeFileSync(join(locked, 'scripts'), script)
+    expect(await choose({ locked })).toEqual({ dataDir, expect: expected, warnings: 0 })
+  },
+)
 
 test('the command starts a new node after its first data directory was moved aside', async () => {
   const [dataDir] = createSeries('data', ['missing', 'ring'])

@@ -37,7 +37,7 @@ async function register(script: string, fields: Partial<LocalIdentity> = {}) {
 
 test('an agent that has joined a ring no longer counts as new', async () => {
   const web = await register('/web', { expect: 0 })
-  await web.registerRing('web')
+  await web.registerRing('web', 'ring')
   expect(await register('/cron')).toMatchObject({ seeds: [web.address], isFirst: false })
 })
 
@@ -51,7 +51,11 @@ test('an agent that cannot register starts alone, with a warning', async () => {
 
 test('a registration that is being rewritten does not outlive its agent', async () => {
   const web = await register('/web')
-  await Promise.all([web.registerRing('web'), web.unregister(), web.registerRing('web')])
+  await Promise.all([
+    web.registerRing('web', 'ring'),
+    web.unregister(),
+    web.registerRing('web', 'ring'),
+  ])
   expect(readdirSync(folder)).toEqual([])
 })
 
@@ -111,3 +115,31 @@ test('an agent with its own data directory joins version 0.7.0 in its working di
   const fields = { scriptId: 'app.js', ephemeral: false, directory: realpathSync('.') }
   expect((await register('/2/app.js', fields)).seeds).toEqual([old.address])
 })
+
+/** Registers a script that declares its application. */
+const declare = (script: string, fields: Partial<LocalIdentity> = {}) =>
+  register(script, { scriptId: script, application: 'shop', ...fields })
+
+test.each([
+  { workerRing: 'a', isSplit: false },
+  { workerRing: 'b', isSplit: true },
+])(
+  'a new instance takes seeds from one ring of its application, and warns of a second: $isSplit',
+  async ({ workerRing, isSplit }) => {
+    const [worker, web] = [await declare('/worker'), await declare('/web')]
+    expect(web).toMatchObject({ seeds: [worker.address], isFirst: false, uncertainPeer: undefined })
+    await web.registerRing('web', 'a')
+    await worker.registerRing('worker', workerRing)
+    const { seeds, lookalike } = await declare('/web')
+    expect(seeds).toEqual(isSplit ? [web.address] : [worker.address, web.address])
+    expect(lookalike?.address).toBe(isSplit ? worker.address : undefined)
+  },
+)
+
+test.each([{ cluster: 'blog' }, { expect: 3 }, { ephemeral: false }, { application: undefined }])(
+  'a script that declares its application is warned that it does not join one with %p',
+  async (fields) => {
+    const { address } = await declare('/worker', fields)
+    expect(await declare('/web')).toMatchObject({ seeds: [], lookalike: { address } })
+  },
+)

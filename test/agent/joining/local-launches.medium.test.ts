@@ -131,6 +131,8 @@ const isJoinedByName = (pair: Pair): boolean =>
 const isWarned = ({ self, other, joins }: Pair): boolean =>
   joins ? isUncertainJoin(self, other) : mayBeSameApplication(self, other)
 const getDirectory = ({ cwd, code }: Launch): string => (cwd === 'shop/current' ? code : cwd)
+const joinsAs = ({ self, other }: Pair, own?: string, others?: string): boolean =>
+  selectPeers({ ...self, application: own }, [{ ...other, application: others }]).length > 0
 
 test.each<[string, (pair: Pair) => boolean, (pair: Pair) => boolean]>([
   ['members of one ring join', ({ rings }) => rings === 'shared', ({ joins }) => joins],
@@ -192,6 +194,21 @@ test.each<[string, (pair: Pair) => boolean, (pair: Pair) => boolean]>([
       rings === 'shared' ||
       (a.code === b.code && a.main === b.main && getDirectory(a) === getDirectory(b)),
     (pair) => pair.joins && !isWarned(pair),
+  ],
+  [
+    'scripts in one working directory join if they declare one application',
+    (pair) => isFresh(pair) && pair.a.cwd === pair.b.cwd,
+    (pair) => joinsAs(pair, 'shop', 'shop'),
+  ],
+  [
+    'an application that only one of two agents declares changes nothing',
+    ({ rings }) => rings === 'other',
+    (pair) => joinsAs(pair, 'shop') === pair.joins && joinsAs(pair, 'shop', 'blog') === pair.joins,
+  ],
+  [
+    'declaring an application joins neither two rings nor a staging copy with a disk',
+    ({ a, b, rings }) => rings === 'separate' || (a.owner !== b.owner && a.storage === 'default'),
+    (pair) => joinsAs(pair, 'shop', 'shop') === pair.joins,
   ],
   [
     'two new agents agree',
