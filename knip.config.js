@@ -23,6 +23,7 @@ const config = {
     'bench/compare/worker.ts',
     'bench/datacenters/{,run-}procedures.ts',
     'test/end-to-end/*.ts',
+    'test/compose/deployments/run.ts',
     'test/simulations/swarm/{thread,coverage-thread,record-call,directed-bug}.ts',
     'test/simulations/life/{run,thread}.ts',
     'test/wiring/{run,test-thread}.ts',

@@ -28,6 +28,7 @@ const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fr
   shifted     the simulated tests with all their seeds shifted, --rounds times
   stalls      the portable tests of agents and clients, with a stall after each TCP connect
   processes   real agents are killed, replaced and removed under load, --rounds times
+  deployments an application's instances start, reload and leave in a drawn order, --rounds times
   judge       fault injection with real agents in network namespaces: test/linearizability/README.md
   datacenters docs/datacenters.md is followed under load, with delay between real agents
   deploy      the release on bare hosts and Kubernetes; installs packages: test/deploy/README.md
@@ -99,6 +100,7 @@ const parts = {
     args: () => ['--import', STALLS, 'scripts/test.mjs', '--platform', ...STALLED_TESTS],
   },
   processes: seededScriptPart('test/end-to-end/durability.ts'),
+  deployments: seededScriptPart('test/compose/deployments/run.ts'),
   judge: judgePart(),
   datacenters: {
     ...singleRunPart('bench/datacenters/procedures.ts'),
