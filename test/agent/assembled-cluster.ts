@@ -8,7 +8,8 @@ import { VirtualPromises } from '../../simulations/swarm/ring/simulated-parts/vi
 import type { Configuration } from '../../src/agent/configuration/configuration.js'
 import type { EmittedEvent, LogLevel } from '../../src/agent/events/event-types.js'
 import type { Log } from '../../src/agent/events/log.js'
-import type { FeatureState } from '../../src/agent/feature.js'
+import type { Feature, FeatureState } from '../../src/agent/feature.js'
+import type { Surroundings } from '../../src/agent/runtime/agent-sources.js'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { createNodeRpc } from '../../src/features/common/agent/rpc/node-rpc.js'
@@ -21,8 +22,13 @@ import type { ReplicaState } from '../../src/reports/replica-state.js'
 
 const TIMEOUT_MS: Millis = 30_000
 
+interface RecordingOptions extends VirtualAgentOptions {
+  /** Opened after the recording feature. */
+  readonly features?: readonly Feature[]
+}
+
 type Overrides = Partial<Omit<Configuration, 'api'>> &
-  Pick<VirtualAgentOptions, 'api' | 'featureLevel'> & { internalAddress?: string }
+  Pick<RecordingOptions, 'api' | 'featureLevel' | 'features' | 'log'> & { internalAddress?: string }
 
 class RecordingLog implements Log {
   readonly dropped = 0
@@ -43,17 +49,21 @@ class RecordingLog implements Log {
 }
 
 class RecordingAgent extends VirtualAgent {
+  /** Stays empty if the options name another log. */
   override readonly log: RecordingLog
+  declare readonly surroundings: Surroundings
+  readonly started: Promise<void>
+  readonly joined = this.joinStatus.joined.promise
   /** The hooks that the assembly has called on the feature, and the kinds of the events. */
   readonly calls: string[] = []
   /** The state of the feature's data plane. */
   rows: ReplicaState = 'serving'
 
-  constructor(start: HostStart, options: VirtualAgentOptions) {
+  constructor(start: HostStart, { features = [], ...options }: RecordingOptions) {
     const log = new RecordingLog()
-    super(start, { ...options, log })
+    super(start, { log, ...options })
     this.log = log
-    void this.startAgent([{ open: () => createRecordingFeature(this) }])
+    this.started = this.startAgent([{ open: () => createRecordingFeature(this) }, ...features])
   }
 }
 

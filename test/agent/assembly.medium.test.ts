@@ -6,13 +6,16 @@ import { expect, jest, test } from '@jest/globals'
 import { getMemberApiAddress } from '../../src/agent/api/api-metadata.js'
 import { findMemberSettings } from '../../src/agent/configuration/uniform-settings.js'
 import type { EmittedEvent } from '../../src/agent/events/event-types.js'
+import { silentLog } from '../../src/agent/events/log.js'
 import { OperatorError } from '../../src/agent/failure.js'
+import type { Feature, FeatureState } from '../../src/agent/feature.js'
 import { deferred } from '../../src/agent/system/deferred.js'
 import {
   BUILD_METADATA_KEY,
   findMetadataValue,
   SCHEME_METADATA_KEY,
   SETTINGS_METADATA_KEY,
+  VOTES_METADATA_KEY,
 } from '../../src/base/metadata-keys.js'
 import { PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import { findBuild } from '../../src/reports/build-info.js'
@@ -20,10 +23,16 @@ import { createFinding } from '../../src/reports/finding.js'
 import { hasReported } from '../../src/reports/findings-metadata.js'
 import { collectVotes } from '../../src/reports/vote-metadata.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import { AssembledRing } from '../features/kv/agent/assembled-ring.js'
 import { AssembledCluster } from './assembled-cluster.js'
 
 const SETTING_CHANGE = { kind: 'configure', name: 'app.color', value: 'blue' } as const
 const TOO_LARGE = new Uint8Array(1_000_000)
+
+/** Settles like the promise if that has settled already, and otherwise resolves to 'pending'. */
+function peek(promise: Promise<unknown>): Promise<unknown> {
+  return Promise.race([promise, Promise.resolve('pending')])
+}
 
 test('a peer learns the API address, the scheme, the build and the settings of an agent', async () => {
   const api = { address: '0.0.0.0:8443', certificate: { expiresAt: 0 } }
@@ -93,12 +102,61 @@ test('a feature is started before the node, and receives the lock events that th
   expect([...agent.journal.counts.keys()].filter((kind) => kind.startsWith('lock.'))).toEqual([])
 })
 
+test('an agent does not start if two features add the same member to it', async () => {
+  const cluster = new AssembledCluster(1)
+  const agent = cluster.start('n1', { features: [{ open: () => ({ facade: { recorded: 1 } }) }] })
+  await expect(agent.started).rejects.toThrow('agent.recorded')
+})
+
+test('the uptime does not include the time that the features took to open', async () => {
+  const cluster = new AssembledCluster(1)
+  const opened = deferred<FeatureState>()
+  const agent = cluster.start('n1', { features: [{ open: () => opened.promise }] })
+  await cluster.world.runAsync(5000)
+  agent.call(() => opened.resolve({}))
+  await cluster.world.runAsync(2000)
+  expect(agent.sources.uptime()).toBeCloseTo(2)
+})
+
+test('the owner of a key has the URL that a feature knows for it', async () => {
+  const url = 'http://10.0.0.1:3000'
+  const feature: Feature = {
+    open: ({ node }) => ({ getMemberUrls: () => new Map([[node.self, url]]) }),
+  }
+  const cluster = await AssembledCluster.form(1, { features: [feature] })
+  expect(cluster.agent('n1').owners.findOwners('cart')).toMatchObject([{ name: 'n1', url }])
+})
+
+test('an agent without a log emits a warning of the process instead', async () => {
+  const agent = (await AssembledCluster.form(1, { log: silentLog })).agent('n1')
+  const emitWarning = jest.spyOn(process, 'emitWarning').mockReturnValue()
+  try {
+    agent.warn('slow')
+    expect(emitWarning.mock.calls).toEqual([['slow', { type: 'MurmurationWarning' }]])
+  } finally {
+    emitWarning.mockRestore()
+  }
+})
+
+test('an ephemeral agent has joined once it is in the ring', async () => {
+  const cluster = new AssembledCluster(2)
+  const agent = cluster.start('n1', { ephemeral: true })
+  await cluster.world.runAsync(1000)
+  expect(await peek(agent.joined)).toBe('pending')
+  cluster.start('n2', { ephemeral: true })
+  await cluster.waitForRing(2)
+  expect(await peek(agent.joined)).toBeUndefined()
+})
+
 test('a rejected command returns its reason, and an application cannot set a reserved key', async () => {
   const agent = (await AssembledCluster.form(1)).agent('n1')
   const publish = (key: string, value: Uint8Array) => agent.command({ kind: 'publish', key, value })
   expect(publish('color', new Uint8Array(1))).toBeUndefined()
   expect(publish('color', TOO_LARGE)).toEqual(expect.any(String))
   expect(publish(BUILD_METADATA_KEY, new Uint8Array(1))).toEqual(expect.any(String))
+  expect(agent.sources.command({ kind: 'publish', key: 'color', value: TOO_LARGE })).toMatchObject({
+    kind: 'command.refused',
+  })
   expect(agent.publish(SETTINGS_METADATA_KEY, TOO_LARGE)).toEqual(expect.any(String))
 })
 
@@ -147,6 +205,20 @@ test('a peer learns how the voters voted', async () => {
     agent.node.view(cluster.world.now).members,
   )
   expect(votes.at(-1)?.acceptedBy.toSorted()).toEqual(['n1', 'n2'])
+})
+
+test('the voters of a ring with a committee do not gossip their votes', async () => {
+  const names = ['n1', 'n2', 'n3', 'n4']
+  const ring = await AssembledRing.start({
+    nodes: names.map((name) => ({ name, dc: 'dc1', rack: 'rack1', startAt: 0 })),
+    initialSize: names.length,
+    thresholds: { membersWithoutCommittee: 3, committeeSize: 3 },
+  })
+  ring.call('n1', (agent) => agent.command({ kind: 'intend', change: SETTING_CHANGE }))
+  await ring.until(
+    () => ring.checks.newest?.config.some(({ name }) => name === SETTING_CHANGE.name) === true,
+  )
+  expect(names.filter((name) => ring.metadata(name, VOTES_METADATA_KEY) !== undefined)).toEqual([])
 })
 
 test('an agent that is paused three times reports node.stalled', async () => {
@@ -223,6 +295,9 @@ test('a replica whose disk stays unconfirmed reports it', async () => {
   cluster.agent('n1').rows = 'unconfirmed'
   await cluster.world.runAsync(11_000)
   expect(cluster.listFindingCodes('n1')).toEqual(['rows.unconfirmed'])
+  expect(cluster.agent('n1').sources.readiness().warnings).toMatchObject([
+    { code: 'rows.unconfirmed' },
+  ])
 })
 
 test('an agent whose join is rejected reports node.outside', async () => {
@@ -293,11 +368,13 @@ test('a drain takes a feature through the steps of a stop, and then the process 
   const cluster = await AssembledCluster.form(2)
   const agent = cluster.agent('n2')
   expect(agent).toHaveProperty('recorded', true)
+  const stopLookups = jest.spyOn(agent.surroundings, 'stopLookups')
   agent.call(() => agent.sources.stop('drain'))
   expect(agent.sources.readiness().reasons).toMatchObject([{ code: 'stopping' }])
   await cluster.waitFor(() => !cluster.world.host('n2').hasProcess)
   const order = ['withdraw', 'handOver', 'drain', 'self.left', 'finish']
   expect(agent.calls.filter((call) => order.includes(call))).toEqual(order)
+  expect(stopLookups).toHaveBeenCalledTimes(1)
   expect(agent.log.events.at(-1)?.event).toBe('agent.stopped')
   expect(cluster.member('n2').liveness).not.toBe('up')
 })
@@ -317,6 +394,7 @@ test('an agent that cannot store its generation stops with an error', async () =
   const agent = cluster.start('n1')
   await cluster.waitFor(() => !host.hasProcess)
   await expect(agent.ended).rejects.toBeInstanceOf(OperatorError)
+  await expect(peek(agent.joined)).rejects.toBeInstanceOf(OperatorError)
 })
 
 test('an agent is not ready until its seed responds, and says why it has no ring', async () => {
