@@ -21,15 +21,15 @@ const HOST_ID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/
 /** The builds from which each kind of output was recorded. */
 const RECORDED_BUILDS = {
   offline: ['ed50286d', '691f3849', 'a37075624', 'd02c54564', '23a532577'],
-  cluster: ['691f3849', 'a37075624'],
+  cluster: ['691f3849', 'a37075624', '23a532577'],
 }
 /** Its successor moved columns, so no later build can match the positions of both. */
 const BUILD_WITH_OTHER_POSITIONS = 'ed50286d'
 /**
- * What one run happened to show: the contents of three collections that may rightly be empty, and the
- * commit, which a build without git history does not know.
+ * What one run happened to show: the contents of three collections that may rightly be empty, the
+ * commit, which a build without git history does not know, and the time of a repair that has ended.
  */
-const INCIDENTAL_FIELDS = /\.excused\.|\.(idle|waitsFor)\[]|\.commit: string$/
+const INCIDENTAL_FIELDS = /\.excused\.|\.(idle|waitsFor)\[]|\.(commit|provedTo): string$/
 /**
  * Releases up to 0.6.0 gave `push` and `pull` values for events in which they take no part. Those
  * results were wrong, so their columns keep their places, but are empty.
