@@ -383,6 +383,7 @@ test('a shard whose start throws is released with a warning and retried', async 
 async function startSlowInstance(slow: 'start' | 'answer' | 'stop', durationMs: number) {
   const cluster = new FakeShardCluster()
   const calls: string[] = []
+  const signals: AbortSignal[] = []
   const call = async (name: typeof slow): Promise<Uint8Array> => {
     const isSlow = name === slow && !calls.includes(name)
     calls.push(name)
@@ -393,13 +394,16 @@ async function startSlowInstance(slow: 'start' | 'answer' | 'stop', durationMs: 
   }
   const a = addGroupMember(cluster, 'a', {
     parts: 1,
-    start: () => call('start'),
+    start: (_part, { signal }) => {
+      signals.push(signal)
+      return call('start')
+    },
     answer: () => call('answer'),
     stop: () => call('stop'),
   })
   const reply = a.ask('key', encodeText('1'), { wait: Infinity }).then(decodeText, getCode)
   await advanceUntil(() => calls.includes(slow === 'stop' ? 'answer returned' : slow))
-  return { cluster, a, calls, reply }
+  return { cluster, a, calls, signals, reply }
 }
 
 const getCode = (error: unknown): unknown => (error instanceof ShareError ? error.code : error)
@@ -437,6 +441,7 @@ test.each([
   ['stop', 50_000, 1],
   ['stop', 10_000, 0],
   ['answer', 9000, 0],
+  ['answer', 50_000, 1],
 ] as const)('a handover waits for a call of %s that takes %d ms', (name, durationMs, warnings) =>
   withFakeTimers(async () => {
     const { cluster, a, calls, reply } = await startSlowInstance(name, durationMs)
@@ -449,15 +454,62 @@ test.each([
   }),
 )
 
-test.each([
-  [240_000, ['start']],
-  [Infinity, ['start', 'start']],
-])('an assigned shard whose start takes %d ms is served in the end', (durationMs, starts) =>
+test.each(
+  (['start', 'answer'] as const).flatMap((name) =>
+    [5000, 70_000, 290_000].map((ageMs) => [name, ageMs] as const),
+  ),
+)('a handover waits a minute for a call of %s that began %d ms earlier', (name, ageMs) =>
   withFakeTimers(async () => {
-    const { calls, reply } = await startSlowInstance('start', durationMs)
-    await advanceBy(310_000, 1000)
+    const { cluster, a, calls, reply } = await startSlowInstance(name, ageMs + 58_000)
+    await advanceBy(ageMs, 1000)
+    addGroupMember(cluster, 'b', { parts: 1, start: () => calls.push('next owner') })
+    void a.close()
+    await advanceBy(65_000, 1000)
+    expect(calls.slice(-4)).toEqual([`${name} returned`, 'stop', 'stop returned', 'next owner'])
+    expect(await advanceUntilSettled(reply)).not.toMatch(/^share/)
+  }),
+)
+
+test('a hung request does not fail the next one after a lost lock', () =>
+  withFakeTimers(async () => {
+    const { cluster, a } = await startSlowInstance('answer', Infinity)
+    cluster.expireLease('rooms/0')
+    const next = a.ask('key', encodeText('2')).then(decodeText, getCode)
+    await advanceBy(16_000)
+    expect(await next).toBe('a')
+  }))
+
+test.each([
+  [35_000, 'a'],
+  [Infinity, 'share.unsure'],
+])(
+  'a shutdown during a handover shares its time between a request of %d ms and stop',
+  (durationMs, outcome) =>
+    withFakeTimers(async () => {
+      const { cluster, a, calls, reply } = await startSlowInstance('answer', durationMs)
+      void a.close()
+      await advanceBy(30_000, 1000)
+      void cluster.agents.get('a')?.shares.close(monotonic() + 15_000)
+      await advanceBy(9000)
+      expect([calls.at(-1), await reply]).toEqual(['stop returned', outcome])
+    }),
+)
+
+test.each([
+  [240_000, [false], ['start']],
+  [358_000, [true], ['start', 'stop', 'start']],
+  [Infinity, [true], ['start', 'start']],
+])('an assigned shard whose start takes %d ms is served in the end', (durationMs, aborts, order) =>
+  withFakeTimers(async () => {
+    const { calls, signals, reply } = await startSlowInstance('start', durationMs)
+    const listAborts = (): boolean[] => signals.map(({ aborted }) => aborted)
+    await advanceBy(295_000, 1000)
+    expect(listAborts()).toEqual([false])
+    await advanceBy(60_000, 1000)
+    expect(listAborts()).toEqual(aborts)
+    await advanceBy(15_000, 1000)
+    expect(calls.filter((call) => call === 'start' || call === 'stop')).toEqual(order)
     expect(await advanceUntilSettled(reply)).toBe('a')
-    expect(calls.filter((call) => call === 'start')).toEqual(starts)
   }),
 )
 

@@ -118,7 +118,7 @@ const bugs: readonly PlantedBug[] = [
     seed: 74,
     scenarioFilter: hasHangingAnswers,
     file: SHARD,
-    right: `Math.min(servedUntil + ANSWER_TIMEOUT_MS, `,
+    right: `Math.min(servedUntil + timeoutMs, `,
     wrong: `Math.min(Infinity, `,
   },
   {
@@ -126,8 +126,8 @@ const bugs: readonly PlantedBug[] = [
     seed: 164,
     scenarioFilter: hasHangingStops,
     file: SHARD,
-    right: `() => calledAt + getTimeout())`,
-    wrong: `() => Infinity)`,
+    right: `(getLimitStart?.() ?? calledAt) + CALLBACK_TIMEOUT_MS`,
+    wrong: `Infinity`,
   },
   {
     bug: 'a graceful stop waits for ever for a call of answer',

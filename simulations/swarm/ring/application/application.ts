@@ -15,8 +15,8 @@ import { ShardChecks } from './shard-checks.js'
 const RECOVERY_LIMIT_MS: Millis = 30_000
 /** The time in which a lock passes to the next member, over the slowest links and disks. */
 const LOCK_TURN_MS: Millis = 5000
-/** The documented wait of a handover for `stop`. */
-const STOP_LIMIT_MS: Millis = 60_000
+/** The documented wait of a handover for a callback. */
+const CALLBACK_LIMIT_MS: Millis = 60_000
 /**
  * Just above the sum of a stop's waits: 15 s for shards and 2 s for their release, 1 s for other
  * work under locks and 2 s for its release, 1 s for peers, and 5 s for the last calls.
@@ -116,9 +116,15 @@ export class SimulatedApplication implements SharedApplication {
         const problem = instance === undefined ? 'runs no application' : findProblem(instance)
         return problem === undefined ? [] : [[host, problem]]
       })
-    const hangLeft = Math.max(0, this.shards.lastHangAt + STOP_LIMIT_MS - cluster.world.now)
-    const limit = hangLeft + RECOVERY_LIMIT_MS + cluster.members.length * LOCK_TURN_MS
-    await cluster.waitFor(() => listProblems().length === 0, limit)
+    const { world } = cluster
+    const beganAt = world.now
+    const limit = RECOVERY_LIMIT_MS + cluster.members.length * LOCK_TURN_MS
+    // A request that hung during the faults holds up the next handover, which may begin only now.
+    for (let hangAt; hangAt !== this.shards.lastHangAt;) {
+      hangAt = this.shards.lastHangAt
+      const deadline = Math.max(beganAt, hangAt + CALLBACK_LIMIT_MS) + limit
+      await cluster.waitFor(() => listProblems().length === 0, deadline - world.now)
+    }
     for (const [host, problem] of listProblems())
       cluster.checks.reportViolation('handover', host, `${problem}, long after the last fault`)
   }

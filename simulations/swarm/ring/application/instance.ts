@@ -39,7 +39,7 @@ const RECOVERY_PAUSE_MS: Millis = 1000
 const MAX_START_MS: Millis = 200
 const MAX_STOP_MS: Millis = 700
 /** The documented wait of a handover for requests in flight. */
-const ANSWER_LIMIT_MS: Millis = 10_000
+const ANSWER_LIMIT_MS: Millis = 60_000
 /** The default note has the process ID, which differs between runs. */
 const NOTE = 'simulated'
 
@@ -111,10 +111,13 @@ export class ApplicationInstance {
   }
 
   /** The body of an `answer`: mostly prompt, but it may be slow, throw or hang. */
-  private async compute(random: Random): Promise<void> {
+  private async compute(random: Random, onHang?: () => void): Promise<void> {
     const draw = this.isFaulty ? random.int(50) : Infinity
     if (draw === 0) throw new Error('the application failed')
-    if (draw === 1 && this.shared.plan.answersHang) await deferred().promise
+    if (draw === 1 && this.shared.plan.answersHang) {
+      onHang?.()
+      await deferred().promise
+    }
     if (draw < 8) await this.clock.sleep(random.pick([300, 2000, 6000, 14_000]))
   }
 
@@ -152,7 +155,7 @@ export class ApplicationInstance {
         shards.onExecution(this.process, decodeNumber(bytes))
         const ownership = this.ownerships.get(shard)
         shards.onCallback(this.process, 'answer', shard, ownership)
-        await this.compute(callbacks)
+        await this.compute(callbacks, () => shards.onAnswerHangs(ownership))
         return encodeNumber(shards.onAnswerReturns(shard, ownership))
       },
     })

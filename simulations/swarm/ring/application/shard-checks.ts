@@ -10,12 +10,13 @@ import type { ApplicationProcess } from './process.js'
 /** The time for which an instance owns a shard. */
 export interface ShardTerm {
   readonly term: HolderTerm
+  readonly signal: AbortSignal
   /** The application moves it on. `saved` means that `stop` has returned or thrown. */
   stage: 'starting' | 'serving' | 'stopping' | 'hanging' | 'saved'
 }
 
 export class ShardChecks {
-  /** When a `stop` that never returns was last called. */
+  /** When a handover last began to wait for a callback that never returns. */
   lastHangAt: Millis = -Infinity
   private readonly world: World
   private readonly checks: RingChecks
@@ -38,7 +39,7 @@ export class ShardChecks {
   onStart(owner: ApplicationProcess, shard: number, lease: Grant): ShardTerm {
     const term = this.holders.onGrant(owner, `shard ${shard}`, lease)
     const previous = this.latest.get(shard)
-    const ownership: ShardTerm = { term, stage: 'starting' }
+    const ownership: ShardTerm = { term, signal: lease.signal, stage: 'starting' }
     this.latest.set(shard, ownership)
     lease.signal.addEventListener('abort', () => {
       const reason: unknown = lease.signal.reason
@@ -82,6 +83,10 @@ export class ShardChecks {
     const problem = this.findWhyNotServing(shard, ownership)
     if (problem !== undefined)
       this.report(owner, `runs \`${callback}\` of shard ${shard} ${problem}`)
+  }
+
+  onAnswerHangs(ownership: ShardTerm | undefined): void {
+    ownership?.signal.addEventListener('abort', () => (this.lastHangAt = this.world.now))
   }
 
   onStopHangs(): void {

@@ -34,11 +34,13 @@ export interface ShardLease {
    */
   readonly token: number
   /**
-   * Aborts when the shard is reassigned or its lock is lost. Background work on the shard must then
-   * stop.
+   * Aborts when the shard is reassigned, its lock is lost, or `start` has run for 5 minutes.
+   * Background work on the shard must then stop.
    */
   readonly signal: AbortSignal
 }
+
+type CallbackName = 'start' | 'answer' | 'stop'
 
 /** The operations that a shard needs from its group. */
 interface ShardCallbacks {
@@ -53,11 +55,14 @@ interface ShardCallbacks {
  * waiting requests.
  */
 const SHARD_RETRY_DELAY_MS: Millis = 1000
-/** How long a handover waits for requests in flight: less than the requests behind it wait by default. */
-export const ANSWER_TIMEOUT_MS: Millis = 10_000
-/** When a `start` or `stop` causes a warning, because requests for its shard begin to time out. */
+/**
+ * How long requests that have outlasted their lock delay the shard's next `start` here: less than
+ * the requests behind them wait by default.
+ */
+export const LOST_ANSWER_TIMEOUT_MS: Millis = 10_000
+/** When a callback causes a warning, because requests for its shard begin to time out. */
 const SLOW_CALLBACK_MS: Millis = 15_000
-/** The limit of a `start` whose shard is still assigned here, so that no other instance waits for it. */
+/** When a `start` is aborted although its shard is still assigned here. */
 export const START_TIMEOUT_MS: Millis = 300_000
 
 /** The local state of one shard of a group. */
@@ -77,6 +82,8 @@ export class LocalShard {
   private readonly stateChanged: Condition
   /** When the agent's shutdown stops waiting for callbacks. */
   private shutdownDeadline: Millis = Infinity
+  /** When it stops waiting for requests: halfway, so that `stop` can still run. */
+  private shutdownAnswerDeadline: Millis = Infinity
   /** Why the application's last `start` failed, as a sentence. */
   failure: string | undefined
 
@@ -106,6 +113,8 @@ export class LocalShard {
   /** Releases the shard. Resolves once all local work on it has ended or timed out. */
   async unassign(shutdownDeadline: Millis = Infinity): Promise<void> {
     this.shutdownDeadline = Math.min(this.shutdownDeadline, shutdownDeadline)
+    const halfway = (this.clock.now() + shutdownDeadline) / 2
+    this.shutdownAnswerDeadline = Math.min(this.shutdownAnswerDeadline, halfway)
     this.assignment?.abort()
     this.assignment = undefined
     this.stateChanged.notify()
@@ -149,21 +158,15 @@ export class LocalShard {
   private async runOwnershipTerm(unassigned: AbortSignal): Promise<void> {
     const lock = await this.acquireLock(unassigned)
     if (lock === undefined) return
-    const signal = anySignal([unassigned, lock.signal])
     lock.signal.addEventListener('abort', () => this.stateChanged.notify())
-    const started = await this.runCallback(
-      'start',
-      () => this.callbacks.start(this.index, { lock: lock.name, token: lock.token, signal }),
-      () => (signal.aborted ? CALLBACK_TIMEOUT_MS : START_TIMEOUT_MS),
-    )
+    const { started, signal } = await this.runStart(lock, unassigned)
     if (!started) {
       await lock.release()
       return sleepUnlessAborted(this.clock, SHARD_RETRY_DELAY_MS, unassigned)
     }
-    this.failure = undefined
     await this.serve(lock, signal)
     const servedUntil = this.clock.now()
-    await this.finishRequests(servedUntil, lock.signal)
+    await this.finishRequests(servedUntil, CALLBACK_TIMEOUT_MS, lock.signal)
     if (lock.remainingMs() > 0)
       await this.runCallback('stop', () => this.callbacks.stop(this.index))
     else
@@ -174,7 +177,7 @@ export class LocalShard {
     await lock.release()
     // If the lock was lost, requests may still be running. They belong to the previous term, and
     // should finish before the shard starts again.
-    await this.finishRequests(servedUntil)
+    await this.finishRequests(servedUntil, LOST_ANSWER_TIMEOUT_MS)
   }
 
   private async acquireLock(unassigned: AbortSignal): Promise<GrantedLock | undefined> {
@@ -191,9 +194,39 @@ export class LocalShard {
     }
   }
 
+  /**
+   * Runs `start`. Its time limit counts from the abort of its signal, because only that asks it to end.
+   * @returns whether it succeeded, and the signal that it received
+   */
+  private async runStart(
+    lock: GrantedLock,
+    unassigned: AbortSignal,
+  ): Promise<{ started: boolean; signal: AbortSignal }> {
+    const calledAt = this.clock.now()
+    // oxlint-disable-next-line murmur/scoped -- public interface: `ShardLease.signal`
+    const overdue = new AbortController()
+    const signal = anySignal([unassigned, lock.signal, overdue.signal])
+    let abortedAt = signal.aborted ? calledAt : Infinity
+    signal.addEventListener('abort', () => (abortedAt = this.clock.now()), { once: true })
+    const cancelAbort = this.clock.after(START_TIMEOUT_MS, () => {
+      if (signal.aborted) return
+      this.warn('start', 'aborted', `${this.describeWait(calledAt)}, so it is aborted and retried.`)
+      overdue.abort()
+      this.stateChanged.notify()
+    })
+    const started = await this.runCallback(
+      'start',
+      () => this.callbacks.start(this.index, { lock: lock.name, token: lock.token, signal }),
+      () => abortedAt,
+    )
+    cancelAbort()
+    return { started, signal }
+  }
+
   /** Serves requests until `signal` aborts. */
   private async serve(lock: GrantedLock, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return
+    this.failure = undefined
     this.servingLock = lock
     this.stateChanged.notify()
     await new Promise((resolve) => signal.addEventListener('abort', resolve))
@@ -202,15 +235,19 @@ export class LocalShard {
   }
 
   /**
-   * Waits for the requests in flight, and fails those that remain. At a shutdown they get half of
-   * the remaining time, so that `stop` can still run.
-   *
+   * Waits for the requests in flight, and fails those that remain.
    * @param lost ends the wait early
    */
-  private async finishRequests(servedUntil: Millis, lost?: AbortSignal): Promise<void> {
-    const isInTime = await this.waitUntil(
+  private async finishRequests(
+    servedUntil: Millis,
+    timeoutMs: Millis,
+    lost?: AbortSignal,
+  ): Promise<void> {
+    const isInTime = await this.waitForCallback(
+      'answer',
+      servedUntil,
       () => this.inFlight.size === 0 || lost?.aborted === true,
-      () => Math.min(servedUntil + ANSWER_TIMEOUT_MS, (servedUntil + this.shutdownDeadline) / 2),
+      () => Math.min(servedUntil + timeoutMs, this.shutdownAnswerDeadline),
     )
     for (const pendingReply of this.inFlight) pendingReply.resolve(UNKNOWN_OUTCOME_REPLY)
     if (isInTime) return
@@ -220,12 +257,13 @@ export class LocalShard {
 
   /**
    * Runs a callback of the application, and warns if it is slow, throws or times out.
+   * @param getLimitStart returns when its time limit began; by default at the call
    * @returns whether it succeeded
    */
   private async runCallback(
     name: 'start' | 'stop',
     run: () => unknown,
-    getTimeout = (): Millis => CALLBACK_TIMEOUT_MS,
+    getLimitStart?: () => Millis,
   ): Promise<boolean> {
     const calledAt = this.clock.now()
     const call: { outcome?: 'returned' | { readonly error: unknown } } = {}
@@ -237,15 +275,8 @@ export class LocalShard {
       () => settle('returned'),
       (error: unknown) => settle({ error }),
     )
-    const isSettled = (): boolean => call.outcome !== undefined
-    const isPrompt = await this.waitUntil(isSettled, () => calledAt + SLOW_CALLBACK_MS)
-    if (!isPrompt && this.clock.now() < this.shutdownDeadline)
-      this.warn(
-        name,
-        'slow',
-        `${this.describeWait(calledAt)}. Until it does, the shard is not served.`,
-      )
-    await this.waitUntil(isSettled, () => calledAt + getTimeout())
+    const getDeadline = (): Millis => (getLimitStart?.() ?? calledAt) + CALLBACK_TIMEOUT_MS
+    await this.waitForCallback(name, calledAt, () => call.outcome !== undefined, getDeadline)
     const { outcome } = call
     if (outcome === undefined)
       this.warn(
@@ -258,6 +289,27 @@ export class LocalShard {
     return outcome === 'returned'
   }
 
+  /**
+   * Waits for a callback, and warns if it is slow.
+   * @returns whether it ended in time
+   */
+  private async waitForCallback(
+    name: CallbackName,
+    since: Millis,
+    hasEnded: () => boolean,
+    getDeadline: () => Millis,
+  ): Promise<boolean> {
+    const slowAt = since + SLOW_CALLBACK_MS
+    if (await this.waitUntil(hasEnded, () => Math.min(slowAt, getDeadline()))) return true
+    if (this.clock.now() < Math.min(getDeadline(), this.shutdownDeadline))
+      this.warn(
+        name,
+        'slow',
+        `${this.describeWait(since)}. Until it does, the shard is not served.`,
+      )
+    return this.waitUntil(hasEnded, getDeadline)
+  }
+
   /** @returns whether the condition held before the deadline, and before that of a shutdown */
   private async waitUntil(condition: () => boolean, getDeadline: () => Millis): Promise<boolean> {
     // The last wait takes one tick, so that work which is already complete counts.
@@ -268,7 +320,7 @@ export class LocalShard {
     return condition()
   }
 
-  private warn(name: 'start' | 'answer' | 'stop', problem: string, text: string): void {
+  private warn(name: CallbackName, problem: string, text: string): void {
     const why = `\`${name}\` of shard ${this.index} ${text}`
     if (name === 'start') this.failure = why.replace(/\.?$/, '.')
     this.callbacks.warn(`${name} ${problem}`, why)

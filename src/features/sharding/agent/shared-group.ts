@@ -32,14 +32,15 @@ export interface ShareOptions {
   readonly parts: number
   /**
    * Called when this instance becomes the owner of a shard. Requests are served once it has
-   * completed. If it throws, or has not completed after 5 minutes, it is called again.
+   * completed. If it throws, it is called again. After 5 minutes its signal aborts, and it has a
+   * minute to end before it is called again.
    */
   start?(part: number, lease: ShardLease): unknown
   /**
    * Called before a shard is handed over, which happens once it has completed or thrown, or after a
    * minute. A shutdown allows less. No request for the shard is still in flight, unless it has held
-   * up the handover for 10 s, or the lock was lost. In the latter case another instance may start the
-   * shard after one second.
+   * up the handover for a minute, or the lock was lost. In the latter case another instance may start
+   * the shard after one second.
    */
   stop?(part: number): unknown
   /** Handles a request that any participant sent with `ask`, for a shard owned by this instance. */
