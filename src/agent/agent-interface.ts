@@ -130,7 +130,7 @@ export interface AgentCore {
    *
    * @param options `force` accepts that a keyspace has fewer nodes or racks than replicas afterwards
    * @throws {OperatorError} `change.refused` if the ring cannot do without this member. The agent
-   *   keeps running. If it lost to a simultaneous change, it has already left its shard groups.
+   *   keeps running, and rejoins the shard groups that it had handed over.
    *   `agent.stopped` if the agent stops first.
    * @since 0.8.0
    */

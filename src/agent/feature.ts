@@ -79,6 +79,8 @@ export interface FeatureState {
    * @param deadline when waits for the application must end, on the monotonic clock
    */
   handOver?(deadline: Millis): Promise<void>
+  /** Undoes a completed `handOver`, because the ring has refused the decommission that followed it. */
+  takeBack?(): void
   /** The third step: finishes the remaining work. Later features in the list drain first. */
   drain?(): Promise<void>
   /** The last step, once peers know of the stop: finishes what they have already asked for. */

@@ -58,6 +58,8 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
   readonly addressMove = this.addressChange.promise
   /** Whether the data directory is that of a node that has left the ring. */
   private hadLeftAtStart = false
+  /** The calls of `decommission` that have not failed. */
+  private decommissionCount = 0
 
   constructor(components: AgentComponents) {
     const system = new SystemPlatform(components)
@@ -164,7 +166,14 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
   async decommission({ force = false } = {}): Promise<void> {
     if (this.configuration.ephemeral) return this.stop()
     const { leaveRing } = await import('./runtime/ring-departures.js')
-    await leaveRing(this, force, () => this.shutdown.handOver())
+    this.decommissionCount++
+    try {
+      await leaveRing(this, force, () => this.shutdown.handOver())
+    } catch (error) {
+      if (--this.decommissionCount === 0 && !this.isStopping)
+        for (const state of this.components.features.states) state.takeBack?.()
+      throw error
+    }
     // A node that has left stops by itself, once the remaining members no longer need it for that.
     await (this.joinStatus.hasLeftRing && !this.hadLeftAtStart ? this.ended : this.stop('leave'))
   }

@@ -36,6 +36,28 @@ test('after two of five instances leave at once, locks survive a stop of a third
   await restarted.decommission()
 })
 
+test('if both instances leave at once, the refused one serves all shards again', async () => {
+  const agents = await formRing(2)
+  const stopping = new Set<Agent>()
+  const join = async (agent: Agent) => {
+    // Neither requests its change before both have passed the early check.
+    const stop = async (): Promise<void> => {
+      stopping.add(agent)
+      await until(() => stopping.size === 2)
+    }
+    const barrier = await agent.share(agent.name, { parts: 1, stop })
+    await until(() => barrier.own.length === 1)
+    return agent.share('rooms', { parts: 4, answer: (_part, _key, bytes) => bytes })
+  }
+  const groups = await Promise.all(agents.map(join))
+  const outcomes = await Promise.allSettled(agents.map((agent) => agent.decommission()))
+  const refused = outcomes.findIndex(({ status }) => status === 'rejected')
+  expect(outcomes[refused]).toMatchObject({ reason: { code: 'change.refused' } })
+  const request = Uint8Array.of(7)
+  expect(await groups[refused]?.ask('lobby', request, { wait: Infinity })).toEqual(request)
+  await until(() => groups[refused]?.own.length === 4)
+})
+
 test('errors name the voters that are down, and another instance can remove them', async () => {
   const [first, ...others] = await formRing(3)
   await expect(first.remove(['n2'])).rejects.toMatchObject({ code: 'change.refused' })

@@ -45,7 +45,12 @@ export const feature: Feature<ShardingState> = {
           return groups.share(group, options)
         }),
     }
-    return { facade, handOver, getGroups: () => groups?.joinedGroups ?? [] }
+    return {
+      facade,
+      handOver,
+      takeBack: () => groups?.reopen(),
+      getGroups: () => groups?.joinedGroups ?? [],
+    }
   },
 
   metrics({ features }, report) {

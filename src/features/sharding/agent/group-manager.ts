@@ -55,6 +55,8 @@ export interface ShareHost extends Omit<GroupHost, 'send' | 'finishBeforeStop' |
 interface JoinedGroup {
   readonly membership: GroupMembership
   readonly instance: SharedGroup
+  /** Whether the agent has rejoined the group, which the application may take for closed. */
+  readonly isReopened: boolean
 }
 
 export class SharedGroups implements Pick<Service, 'answer'> {
@@ -66,6 +68,8 @@ export class SharedGroups implements Pick<Service, 'answer'> {
    * stopped and their requests have ended. Bounded by the groups left at the same time.
    */
   private readonly leaving = new Set<SharedGroup>()
+  /** The groups that `close` has left, by name, until they are joined again. */
+  private readonly handedOver = new Map<string, SharedGroup>()
   /** Coalesces a burst of events into one recomputation. */
   private readonly refreshTimer: Timer
 
@@ -86,10 +90,10 @@ export class SharedGroups implements Pick<Service, 'answer'> {
   share(group: string, options: ShareOptions): Share {
     const { parts } = options
     validateGroup(group, parts)
-    if (this.groups.has(group))
+    const joined = this.groups.get(group)
+    if (joined?.isReopened === false)
       throw new ShareError('share.twice', `This instance has already joined the group ${group}.`)
-    const conflicting = this.listParticipants(group).find((each) => each.parts !== parts)
-    if (conflicting !== undefined) throw createShardCountError(group, parts, conflicting.parts)
+    void joined?.instance.close()
     const { host } = this
     const groupHost: GroupHost = {
       ...host,
@@ -107,7 +111,17 @@ export class SharedGroups implements Pick<Service, 'answer'> {
       this.leaving.add(instance)
       this.reassignLeavingGroup(instance)
     })
-    this.groups.set(group, { membership: { group, parts, since: this.host.time() }, instance })
+    this.join(instance, { isReopened: false })
+    return instance
+  }
+
+  /** @throws {ShareError} */
+  private join(instance: SharedGroup, { isReopened }: Pick<JoinedGroup, 'isReopened'>): void {
+    const { group, parts } = instance
+    const conflicting = this.listParticipants(group).find((each) => each.parts !== parts)
+    if (conflicting !== undefined) throw createShardCountError(group, parts, conflicting.parts)
+    const membership = { group, parts, since: this.host.time() }
+    this.groups.set(group, { membership, instance, isReopened })
     const rejection =
       this.groups.size > MAX_SHARED_GROUPS
         ? `the limit is ${MAX_SHARED_GROUPS} groups`
@@ -116,8 +130,8 @@ export class SharedGroups implements Pick<Service, 'answer'> {
       this.groups.delete(group)
       throw new ShareError('share.full', `Cannot join the group ${group}: ${rejection}.`)
     }
+    this.handedOver.delete(group)
     this.refreshTimer.start(0)
-    return instance
   }
 
   get joinedGroups(): readonly SharedGroup[] {
@@ -129,8 +143,25 @@ export class SharedGroups implements Pick<Service, 'answer'> {
    * @param deadline when the wait for the application's callbacks ends
    */
   async close(deadline: Millis): Promise<void> {
+    for (const instance of this.joinedGroups) this.handedOver.set(instance.group, instance)
     const all = [...this.joinedGroups, ...this.leaving]
     await Promise.all(all.map((instance) => instance.closeBy(deadline)))
+  }
+
+  /** Rejoins the groups that a completed `close` has left, unless the application has closed them. */
+  reopen(): void {
+    for (const instance of this.handedOver.values()) {
+      if (instance.wasClosedByApplication) continue
+      try {
+        this.join(instance, { isReopened: true })
+        this.leaving.delete(instance)
+        instance.reopen()
+      } catch (error) {
+        if (!(error instanceof ShareError)) throw error
+        this.warn(instance.group, error)
+      }
+    }
+    this.handedOver.clear()
   }
 
   async answer(method: string, body: Uint8Array, from: Address): Promise<Uint8Array> {
@@ -161,7 +192,7 @@ export class SharedGroups implements Pick<Service, 'answer'> {
       const [first = membership] = all
       if (first.parts !== membership.parts) {
         const why = createShardCountError(group, membership.parts, first.parts)
-        this.host.warn(`shard group ${group}: ${why.code}`, `${why.message} ${why.next}`)
+        this.warn(group, why)
         void instance.closeWithError(why)
       } else {
         const compatible = all.filter(({ parts }) => parts === membership.parts)
@@ -189,6 +220,10 @@ export class SharedGroups implements Pick<Service, 'answer'> {
           .map((membership) => ({ ...membership, hostId })),
       )
       .sort((a, b) => a.since - b.since || (a.hostId < b.hostId ? -1 : 1))
+  }
+
+  private warn(group: string, { code, message, next }: ShareError): void {
+    this.host.warn(`shard group ${group}: ${code}`, `${message} ${next}`)
   }
 
   private publish(): string | undefined {

@@ -136,6 +136,8 @@ export class SharedGroup implements Share {
   private closedError: ShareError | undefined
   /** Whether all shards have stopped since then. Until they have, callbacks may need to `ask`. */
   private hasStopped = false
+  /** Whether the application has called `close`, which the agent must never undo. */
+  wasClosedByApplication = false
   /** The number of calls of `ask` in progress. */
   private askCount = 0
   /** By cause; bounded by the kinds of warning. */
@@ -249,7 +251,14 @@ export class SharedGroup implements Share {
   }
 
   close(): Promise<void> {
+    this.wasClosedByApplication = true
     return this.closeBy(Infinity)
+  }
+
+  /** Undoes a completed `closeBy`. The shards start at the next reassignment. */
+  reopen(): void {
+    this.closedError = undefined
+    this.hasStopped = false
   }
 
   /** Leaves the group, and waits for the application's callbacks at most until the deadline. */
