@@ -5,6 +5,9 @@
 
 Every call crosses a socket, which costs some speed, and there is one more process to supervise.
 While the engine is down the node rejects row requests; it catches up when the engine returns.
+
+Other tools may read the file at any time. Keep it on a local disk, together with its `-wal` file,
+which holds the latest writes even after the engine has stopped.
 """
 
 import os
@@ -12,6 +15,7 @@ import socket
 import sqlite3
 import struct
 import sys
+from contextlib import closing
 
 # A `scan` response ends after this many bytes. The agent then continues after the last row.
 PAGE_BYTES = 256 * 1024
@@ -40,6 +44,11 @@ def write(stream, *fields):
     stream.flush()
 
 
+def select_range(start, end):
+    """Returns a range's condition. One with OR for both cases would read to the end of the table."""
+    return ("key >= ?", [start]) if end is None else ("key >= ? AND key < ?", [start, end])
+
+
 def handle_call(db, call, *fields):
     if call == b"get":
         row = db.execute("SELECT value FROM rows WHERE key = ?", fields).fetchone()
@@ -52,26 +61,30 @@ def handle_call(db, call, *fields):
                 else:
                     db.execute("REPLACE INTO rows VALUES (?, ?)", [key, value])
         return []
-    span = "key >= ?1 AND (?2 IS NULL OR key < ?2)"
     if call == b"scan":
+        where, bounds = select_range(*fields)
         found, size = [], 0
-        for key, value in db.execute(f"SELECT key, value FROM rows WHERE {span} ORDER BY key", fields):
-            found += key, value
-            size += len(value) + 100  # Count a fixed overhead, so that small rows also fill the page.
-            if size >= PAGE_BYTES:
-                break
+        # An unfinished query would keep the log from being emptied.
+        with closing(db.execute(f"SELECT key, value FROM rows WHERE {where} ORDER BY key", bounds)) as rows:
+            for key, value in rows:
+                found += key, value
+                size += len(value) + 100  # Count a fixed overhead, so that small rows also fill the page.
+                if size >= PAGE_BYTES:
+                    break
         return found
     if call == b"drop":
+        where, bounds = select_range(*fields)
         with db:
-            db.execute(f"DELETE FROM rows WHERE {span}", fields)
+            db.execute(f"DELETE FROM rows WHERE {where}", bounds)
         return []
     raise ValueError(f"unknown call {call}")
 
 
 def main(file, path):
     db = sqlite3.connect(file)
-    # With FULL, a power failure can restore the last write's journal, which rolls that write back.
-    db.execute("PRAGMA synchronous = EXTRA")
+    # With a write-ahead log, readers never block a write.
+    db.execute("PRAGMA journal_mode = WAL")
+    db.execute("PRAGMA synchronous = FULL")
     db.execute("CREATE TABLE IF NOT EXISTS rows (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID")
     if os.path.exists(path):
         os.remove(path)
