@@ -5,6 +5,9 @@
  *
  * The members that went down last are pinged most often. They are the ones behind a partition,
  * whereas earlier failures are mostly crashes, whose number must not slow the healing.
+ *
+ * A seed that has left the ring is pinged like any other. Only those pings show a reinstalled host
+ * at its address that it must not bootstrap a second ring.
  */
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
@@ -25,15 +28,7 @@ const SLOW_RECONNECT_INTERVAL_MS: Millis = 30_000
 /** The fraction of the pings to down members whose target is chosen regardless of its age. */
 const UNIFORM_FRACTION = 0.25
 
-/**
- * A seed that was banned `minTombstoneAge` ago gets one in this many of its attempts, which still find
- * a new node at its address. Until then it gets all of them, because they show a reinstalled host that
- * it must not bootstrap a second ring.
- */
-const ATTEMPTS_PER_PING_OF_BANNED_SEED = 100
-
-type ReconnectSettings = Pick<ProtocolSettings, 'reconnectRate' | 'minTombstoneAge'> &
-  BaselineSwitches
+type ReconnectSettings = Pick<ProtocolSettings, 'reconnectRate'> & BaselineSwitches
 
 export type ReconnectAttempt =
   /** A member that is marked down. */
@@ -78,8 +73,7 @@ export class Reconnector {
       this.settings.slowReconnect && this.random.int(this.members.present) >= down.length
     if (down.length > 0 && !isThrottled && (absent.length === 0 || this.random.int(2) === 0))
       return { kind: 'member', index: this.pickDownMember(down) }
-    const attempt = absent.length === 0 ? undefined : this.random.pick(absent)
-    return attempt?.kind === 'seed' && this.skipsSeed(attempt.address, now) ? undefined : attempt
+    return absent.length === 0 ? undefined : this.random.pick(absent)
   }
 
   /** Returns the addresses of all targets: seeds, then missing members, then down members. */
@@ -109,11 +103,6 @@ export class Reconnector {
       MIN_ATTEMPT_INTERVAL_MS,
       (this.members.present / this.settings.reconnectRate) * 1000,
     )
-  }
-
-  private skipsSeed(address: Address, now: Millis): boolean {
-    const isLongBanned = this.seeds.wasBannedBy(address, now - this.settings.minTombstoneAge)
-    return isLongBanned && this.random.int(ATTEMPTS_PER_PING_OF_BANNED_SEED) !== 0
   }
 
   /** Prefers the n-th latest failure with probability 1 / (n (n + 1)), however many precede it. */

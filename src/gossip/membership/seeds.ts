@@ -10,7 +10,7 @@
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import { NO_INSTANCE, type HostId, type Identity, type InstanceId } from '../identity.js'
 import { readInternalAddress } from '../internal-address.js'
-import { NO_MEMBER, SELF, type MemberTable } from '../table/members.js'
+import { NO_MEMBER, SELF, type MemberIndex, type MemberTable } from '../table/members.js'
 import type { Outbox } from '../outbox.js'
 import { isBanned, isGone } from '../precedence.js'
 import type { SeedView } from '../view.js'
@@ -24,9 +24,6 @@ const MAX_SEEDS = 64
  * into small groups.
  */
 const MAX_FALLBACK_TRIES = 100
-
-/** A ring's bans have no addresses, so an unknown seed is taken for one of them after this many tries. */
-const TRIES_TO_ASSUME_BAN = 500
 
 /** An unresponsive seed is reported on its first failure and then at this interval. */
 const REPORT_EVERY_N_FAILURES = 20
@@ -77,8 +74,8 @@ interface Seed {
   doubtfulFrom: Millis
   /** The first of the lookups that have listed the address since a member last responded there. */
   silentSince: Millis
-  /** When the last member at the address was banned, or `NEVER`. It outlasts the tombstone. */
-  bannedAt: Millis
+  /** Whether the last member at the address was banned. It outlasts the tombstone. */
+  wasBanned: boolean
 }
 
 const NOT_IN_DOUBT = { doubtfulFrom: NEVER, silentSince: NEVER } as const
@@ -180,7 +177,7 @@ export class SeedList {
     seed.tries = 0
     seed.foreignUntil = 0
     seed.isRejected = false
-    seed.bannedAt = NEVER
+    seed.wasBanned = false
     if (seed.silentSince !== NEVER) seed.doubtfulFrom = 0
     seed.silentSince = NEVER
     if (seed.instanceId === member.tag) return
@@ -216,20 +213,12 @@ export class SeedList {
     if (seed === undefined || this.isJoined(seed)) return
     seed.tries++
     seed.isRejected = false
-    this.updateBanTime(seed)
+    seed.wasBanned = this.hasLeftRing(seed)
     if (seed.isFallback && this.hasJoined && seed.tries >= MAX_FALLBACK_TRIES)
       this.seeds = this.seeds.filter((other) => other !== seed)
     if (this.isHidden(seed) || isForeign(seed) || seed.tries % REPORT_EVERY_N_FAILURES !== 1) return
-    if (this.isInternalToOtherDatacenter(address) || seed.bannedAt !== NEVER) return
+    if (this.isInternalToOtherDatacenter(address) || seed.wasBanned) return
     this.outbox.event({ kind: 'seed.silent', address, tries: seed.tries })
-  }
-
-  /** Whether a seed's member was banned by this time, or so long ago that no tombstone tells when. */
-  wasBannedBy(address: Address, time: Millis): boolean {
-    const { bannedAt = NEVER, tries = 0 } = this.find(address) ?? {}
-    if (bannedAt !== NEVER) return bannedAt <= time
-    const mayBeBanned = this.ringBans.length > 0 && tries >= TRIES_TO_ASSUME_BAN
-    return mayBeBanned && this.members.listAtAddress(address).length === 0
   }
 
   markForeign(address: Address): void {
@@ -247,14 +236,14 @@ export class SeedList {
     }))
   }
 
-  private updateBanTime(seed: Seed): void {
-    const { members, ringBans } = this
-    const times = members.listAtAddress(seed.address).map((index) => {
-      const { hostId } = members.identity(index)
-      const hasBan = isBanned(members.state(index)) || ringBans.some((ban) => ban.hostId === hostId)
-      return hasBan ? members.since(index) : NEVER
-    })
-    if (times.length > 0) seed.bannedAt = Math.max(...times)
+  private hasLeftRing({ address, wasBanned }: Seed): boolean {
+    const known = this.members.listAtAddress(address)
+    return known.length === 0 ? wasBanned : known.every((index) => this.hasBan(index))
+  }
+
+  private hasBan(index: MemberIndex): boolean {
+    const { hostId } = this.members.identity(index)
+    return isBanned(this.members.state(index)) || this.ringBans.some((ban) => ban.hostId === hostId)
   }
 
   private assessPooledSeed(address: Address, now: Millis): Pick<Seed, keyof typeof NOT_IN_DOUBT> {
@@ -325,7 +314,7 @@ function createSeed(address: Address): Seed {
     instanceId: 0,
     foreignUntil: 0,
     isRejected: false,
-    bannedAt: NEVER,
+    wasBanned: false,
     ...NOT_IN_DOUBT,
   }
 }

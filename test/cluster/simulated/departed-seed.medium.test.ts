@@ -29,10 +29,10 @@ test.each([true, false])('a seed that has left gossip (decommissioned: %s)', (is
   expect({
     isReported: findEvents(world, 'seed.silent', leftAt).length > 0,
     isPingedOften: pings > 10,
-  }).toEqual({ isReported: !isDecommissioned, isPingedOften: !isDecommissioned })
+  }).toEqual({ isReported: !isDecommissioned, isPingedOften: true })
 })
 
-test('a node that starts after the tombstone of a decommissioned seed is gone soon pings it rarely', () => {
+test('a node that starts after the tombstone of a decommissioned seed is gone keeps pinging it', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1, settings: { minTombstoneAge } })
   const seed = assertDefined(hosts[0], 'n1')
   const restarted = assertDefined(hosts[2], 'n3')
@@ -50,5 +50,5 @@ test('a node that starts after the tombstone of a decommissioned seed is gone so
   expect(pings).toBeGreaterThan(400)
   pings = 0
   world.run(60_000)
-  expect(pings).toBeLessThan(10)
+  expect(pings).toBeGreaterThan(60)
 })

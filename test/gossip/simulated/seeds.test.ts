@@ -177,7 +177,7 @@ describe.each(seeds(1, 2))('a seed that was removed (seed %i)', (seed) => {
   world.start(world.add('late'), [removed.address, nth(hosts, 1).address])
   world.run(5000)
   const startedAt = world.now
-  const pingsLater = countPings(300_000)
+  const pingsLater = countPings(30_000)
   const reports = findEvents(world, 'seed.silent', removedAt)
   world.loseDisk(removed)
   world.start(removed)
@@ -187,8 +187,8 @@ describe.each(seeds(1, 2))('a seed that was removed (seed %i)', (seed) => {
     expect(pingsAtFirst).toBeGreaterThan(90)
   })
 
-  test('is pinged a few times a minute once minTombstoneAge has passed', () => {
-    expect(pingsLater).toBeLessThan(30)
+  test('is pinged as often once minTombstoneAge has passed', () => {
+    expect(pingsLater).toBeGreaterThan(90)
   })
 
   test('is not reported by any node that knows of the removal', () => {
