@@ -13,6 +13,7 @@ import type { NodeEvent } from '../node/node.js'
 import { createFinding, describeFinding } from '../reports/finding.js'
 import type { HostId } from '../gossip/identity.js'
 import { describeConflicts } from './configuration/conflicts.js'
+import { isExplicitlySet } from './configuration/origins.js'
 import type { Ring } from '../ring/ring.js'
 import type { AgentCore } from './agent-interface.js'
 import { collectTrafficCounters } from './api/traffic.js'
@@ -31,6 +32,7 @@ import type { ProgramNode } from './key-owners.js'
 import type { Surroundings } from './runtime/agent-sources.js'
 import type { AgentComponents } from './runtime/components.js'
 import { createJoinToken } from './runtime/create-join-token.js'
+import { watchDepartedSeeds } from './runtime/departed-seeds.js'
 import { NetworkChecks } from './runtime/network-checks.js'
 import { SeedContact } from './runtime/seed-contact.js'
 import { SystemPlatform } from './runtime/system-platform.js'
@@ -102,6 +104,10 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
     this.reportStartupFindings()
     encryption?.start(this)
     this.startWatchers()
+    const { origins, seeds } = this.configuration
+    // Locally discovered seeds do not count, because each new instance discovers its own.
+    if (isExplicitlySet(origins, 'seeds') || isExplicitlySet(origins, 'join'))
+      watchDepartedSeeds(this, seeds)
     void this.seeds.startGossip()
   }
 

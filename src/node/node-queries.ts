@@ -298,6 +298,14 @@ export abstract class NodeQueries {
   }
 
   /**
+   * Whether every configured seed has left the ring, while this node has not.
+   * @internal
+   */
+  haveSeedsLeft(): boolean {
+    return this.gossip.seeds.haveAllLeft
+  }
+
+  /**
    * Returns this node's observations and conclusions about a member, oldest first; at most 32
    * entries.
    */

@@ -58,6 +58,15 @@ test('if both instances leave at once, the refused one serves all shards again',
   await until(() => groups[refused]?.own.length === 4)
 })
 
+test('an instance reports that its only seed has left', async () => {
+  const [first, second] = await formRing(2)
+  const reported: unknown[] = []
+  second?.on('seed.departed', ({ details }) => reported.push(details.seeds))
+  await first.decommission()
+  await until(() => reported.length > 0)
+  expect(reported).toEqual([[first.address]])
+})
+
 test('errors name the voters that are down, and another instance can remove them', async () => {
   const [first, ...others] = await formRing(3)
   await expect(first.remove(['n2'])).rejects.toMatchObject({ code: 'change.refused' })

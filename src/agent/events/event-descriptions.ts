@@ -127,6 +127,10 @@ export const EVENT_DESCRIPTIONS: {
   'address.opened': { meaning: 'The agent has reopened it', fields: { address: '' } },
   'seed.joined': { meaning: 'A seed has responded', fields: { address: '' } },
   'seed.silent': { meaning: 'A seed does not respond', fields: { address: '', tries: '' } },
+  'seed.departed': {
+    meaning: 'The last seed has left the ring',
+    fields: { seeds: '', reason: '' },
+  },
   'seed.unresolvable': {
     meaning: 'The name of a seed does not resolve',
     fields: { seed: '', problem: '' },

@@ -231,6 +231,9 @@ export const EVENT_DEFINITIONS = {
   },
   'seed.joined': { level: 'info', details: ({ address }) => ({ address }) },
   'seed.silent': { level: 'warn', details: ({ address, tries }) => ({ address, tries }) },
+  'seed.departed': agentEvent<{ readonly seeds: readonly string[]; readonly reason: string }>(
+    'warn',
+  ),
   'seed.unresolvable': agentEvent<{ readonly seed: string; readonly problem: string }>('warn'),
   'cluster.foreign': {
     level: 'warn',

@@ -214,6 +214,6 @@ export async function resolveSeed(seed: string, resolver: Resolver): Promise<rea
   return found
 }
 
-function isNumeric(seed: string): boolean {
+export function isNumeric(seed: string): boolean {
   return /^(\d+\.\d+\.\d+\.\d+|\[.*\]):\d+$/.test(seed)
 }

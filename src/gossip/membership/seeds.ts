@@ -221,6 +221,14 @@ export class SeedList {
     this.outbox.event({ kind: 'seed.silent', address, tries: seed.tries })
   }
 
+  /** Whether every configured seed has left the ring, while this node has not. */
+  get haveAllLeft(): boolean {
+    if (this.includesSelf || this.isUnresolved || !this.includesOthers) return false
+    return (
+      this.seeds.every((seed) => seed.isFallback || this.hasLeftRing(seed)) && !this.hasBan(SELF)
+    )
+  }
+
   markForeign(address: Address): void {
     const seed = this.find(address)
     if (seed !== undefined) seed.foreignUntil = seed.tries + FOREIGN_STATUS_TRIES
