@@ -10,6 +10,7 @@
  * WARNING: with that port, never open the file while the agent runs, not even to read it. Other
  * tools do not see the port's lock and delete its log, so a crash then loses acknowledged writes.
  */
+/// <reference types="node" />
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 
@@ -54,7 +55,7 @@ export default async function open(directory) {
 
     async *scan({ from, to }) {
       for (let next = from; ;) {
-        /** @type {import('murmuration-cluster/storage').Entry[]} */
+        /** @type {Row[]} */
         const rows = []
         let size = 0
         const { where, bounds } = selectRange(next, to)
@@ -88,12 +89,24 @@ function selectRange(from, to) {
     : { where: `key >= ${BLOB} AND key < ${BLOB}`, bounds: [from, to] }
 }
 
+/**
+ * The parts of `node:sqlite` that the engine uses.
+ * @typedef {import('murmuration-cluster/storage').Entry} Row
+ * @typedef {{ get(...values): Row | undefined, run(...values): void, iterate(...values): Iterable<Row> }} Statement
+ * @typedef {{ exec(sql): void, prepare(sql): Statement, close(): void }} Database
+ * @typedef {{ DatabaseSync: new (file) => Database, StatementSync: { prototype: Partial<Statement> } }} Sqlite
+ */
+
 /** Opens the file with Node's own SQLite. Returns undefined if that is missing or too old. */
 function openBuiltIn(file) {
+  /** @type {Sqlite | undefined} */
+  // oxlint-disable-next-line typescript/no-unnecessary-condition -- Node 21 to 22.2 lack the function
   const sqlite = process.getBuiltinModule?.('node:sqlite')
   if (sqlite?.StatementSync.prototype.iterate === undefined) return undefined
   const db = new sqlite.DatabaseSync(file)
+  /** @type {Record<string, Statement>} */
   const statements = {}
+  /** @param {string} sql */
   const prepare = (sql) => (statements[sql] ??= db.prepare(sql))
   return {
     exec: (sql) => db.exec(sql),
@@ -110,10 +123,12 @@ async function openPort(file) {
   const db = new sqlite.Database(file)
   // The port has no shared memory, and SQLite then requires an exclusive lock for its log.
   db.exec('PRAGMA locking_mode = EXCLUSIVE')
+  /** @type {Record<string, import('node-sqlite3-wasm').Statement>} */
   const statements = {}
   return {
     exec: (sql) => db.exec(sql),
     get: (sql, values) => db.get(sql, values),
+    /** @param {string} sql */
     run: (sql, values) => (statements[sql] ??= db.prepare(sql)).run(values),
     *iterate(sql, values) {
       const statement = db.prepare(sql)
