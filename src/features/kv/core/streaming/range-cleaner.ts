@@ -33,6 +33,7 @@ import {
   encodeRowBatch,
   SpanDigest,
 } from './streaming-codec.js'
+import { SpaceReclaimer, type SpaceReclaimerDeps } from './space-reclaimer.js'
 import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
 
 /** Delay before a retry after an owner was unreachable or the store failed. */
@@ -44,18 +45,8 @@ const CALL_OPTIONS = { timeout: 15_000 }
  * in between.
  */
 const MAX_UNCOMPARED_BYTES = 16 * 1024
-/**
- * The store is compacted each time this much has been deleted. The disk may be almost full, and
- * shutdown has to wait for a running compaction.
- */
-const COMPACTION_CHUNK_BYTES = 32 * 1024 * 1024
-/**
- * Deletions are compacted once they add up to this, over any number of ranges. Less is left to
- * background compaction, because compacting also rewrites the surrounding files.
- */
-const MIN_COMPACTION_BYTES = 4 * 1024 * 1024
 
-export interface RangeCleanerDeps extends Omit<StreamingSourceDeps, 'store'> {
+export interface RangeCleanerDeps extends Omit<StreamingSourceDeps, 'store'>, SpaceReclaimerDeps {
   readonly store: Pick<VersionedStore, 'updateWatermarks' | 'readWatermarks' | 'flush' | 'remove'>
   readonly rpc: Rpc
   readonly time: WorkerClock
@@ -83,13 +74,11 @@ export class RangeCleaner {
   private work: Promise<void> = Promise.resolve()
   /** The epoch of the cleanup that is running. */
   private epoch = 0
-  /** The spans whose deleted rows still take space. These add up to `uncompactedBytes`. */
-  private readonly uncompacted: { readonly from: Uint8Array; readonly to: Uint8Array }[] = []
-  /** Stays below `MIN_COMPACTION_BYTES` between chunks. */
-  private uncompactedBytes = 0
+  private readonly reclaimer: SpaceReclaimer
 
   constructor(deps: RangeCleanerDeps) {
     this.deps = deps
+    this.reclaimer = new SpaceReclaimer(deps, this.shutdown)
   }
 
   enqueue(drop: DropEvent): void {
@@ -116,6 +105,7 @@ export class RangeCleaner {
       for (const arc of mergeIntoArcs(remaining)) failed.push(await this.clearArc(arc))
       remaining = failed.flat()
       isClean = remaining.length === 0 && (await this.clearUnlistedKeyspaces(drop))
+      await this.reclaimer.endPass()
       if (!isClean) await this.deps.time.sleep(RETRY_DELAY_MS, this.shutdown)
     }
     if (!this.mayContinue()) return
@@ -180,7 +170,8 @@ export class RangeCleaner {
   private async clearChunk(span: Span, owners: readonly HostId[]): Promise<Span | undefined> {
     let { from } = span
     let bytes = 0
-    let mustCompact = false
+    let hasFailed = false
+    const maxBytes = this.reclaimer.bytesLeftInChunk
     try {
       for await (const batch of this.deps.storage.scan(span)) {
         const last = batch[batch.length - 1]
@@ -194,25 +185,18 @@ export class RangeCleaner {
           this.counts.dropped += batch.length
         from = next
         bytes += countEntryBytes(batch)
-        if (bytes >= COMPACTION_CHUNK_BYTES) break
+        if (bytes >= maxBytes) break
       }
     } catch (error) {
-      // Deletions use space until they are compacted, so they may be what filled the disk.
-      mustCompact = bytes > 0
+      hasFailed = true
       throw error
     } finally {
-      if (bytes > 0) this.uncompacted.push({ from: span.from, to: from })
-      this.uncompactedBytes += bytes
-      if (mustCompact || this.uncompactedBytes >= MIN_COMPACTION_BYTES) await this.compact()
+      this.reclaimer.recordDeletion({ from: span.from, to: from }, bytes)
+      // Deletions use space until they are compacted, so they may be what filled the disk.
+      if (bytes >= maxBytes || (hasFailed && bytes > 0)) await this.reclaimer.compact()
+      else if (hasFailed) await this.reclaimer.compactIfWorthwhile()
     }
-    return bytes >= COMPACTION_CHUNK_BYTES ? { from, to: span.to } : undefined
-  }
-
-  /** Compacts each span by itself, because the rows in between may be most of the store. */
-  private async compact(): Promise<void> {
-    this.uncompactedBytes = 0
-    for (const { from, to } of this.uncompacted.splice(0))
-      if (!this.shutdown.isStopped) await this.deps.storage.compact?.(from, to)
+    return bytes >= maxBytes ? { from, to: span.to } : undefined
   }
 
   /** Sends a batch to an owner. A large batch is skipped if the owner's digest matches. */

@@ -1,0 +1,106 @@
+/**
+ * Decides when the rows that cleanup has deleted are compacted away. Each compaction flushes the
+ * clients' recent writes, whose keys are scattered, and merges them into every level. In a large
+ * store that rewrites about 100 MiB, however little was deleted, so compactions must be few.
+ */
+import { compareBytes } from '../../../../base/byte-order.js'
+import type { Span, Storage } from '../../../../base/storage.js'
+import type { StopSignal } from '../../../../base/timers.js'
+import { ALL_ROWS } from '../row.js'
+
+const MIB = 1024 * 1024
+/**
+ * A chunk is what is deleted between two compactions. The first is small, because deletions take
+ * space too and the disk may be almost full. A later one is as large as all earlier ones together.
+ */
+const FIRST_CHUNK_BYTES = 32 * MIB
+/** Bounds the space that a stop or crash leaves to background compaction. */
+const MAX_CHUNK_BYTES = 128 * MIB
+/**
+ * Spans are compacted as one while the rows between them add up to at most this. Rewriting those
+ * costs less than another compaction. A shutdown has to wait for it.
+ */
+const MAX_KEPT_BYTES = 96 * MIB
+/** A last chunk is left for later if it is below both this size and this share of the store. */
+const MIN_CHUNK_BYTES = 4 * MIB
+const MIN_CHUNK_SHARE = 0.02
+
+export interface SpaceReclaimerDeps {
+  readonly storage: Storage
+  /** Estimates the disk space of a span without reading it. Absent if the store cannot. */
+  readonly estimateBytes?: ((span: Span) => Promise<number | undefined>) | undefined
+  /** Called at the end of a pass that has compacted. */
+  readonly onSpaceReclaimed?: (() => void) | undefined
+}
+
+interface BoundedSpan extends Span {
+  readonly to: Uint8Array
+}
+
+export class SpaceReclaimer {
+  private readonly deps: SpaceReclaimerDeps
+  private readonly shutdown: StopSignal
+  /** The spans whose deleted rows still take space. These add up to `deletedBytes`, one chunk. */
+  private readonly spans: BoundedSpan[] = []
+  private deletedBytes = 0
+  /** Since the current pass over the obsolete ranges began. */
+  private reclaimedBytes = 0
+
+  constructor(deps: SpaceReclaimerDeps, shutdown: StopSignal) {
+    this.deps = deps
+    this.shutdown = shutdown
+  }
+
+  /** How much more may be deleted before the next compaction. */
+  get bytesLeftInChunk(): number {
+    const chunkBytes = Math.min(Math.max(this.reclaimedBytes, FIRST_CHUNK_BYTES), MAX_CHUNK_BYTES)
+    return chunkBytes - this.deletedBytes
+  }
+
+  recordDeletion(span: BoundedSpan, bytes: number): void {
+    if (bytes > 0) this.spans.push(span)
+    this.deletedBytes += bytes
+  }
+
+  /** Compacts an incomplete chunk, if that is worth its cost. */
+  async compactIfWorthwhile(): Promise<void> {
+    if (this.deletedBytes === 0) return
+    const storeBytes = await this.estimateBytes(ALL_ROWS)
+    if (this.deletedBytes >= Math.min(MIN_CHUNK_BYTES, MIN_CHUNK_SHARE * storeBytes))
+      await this.compact()
+  }
+
+  /** The next pass starts with a small chunk again, because the disk may have filled up by then. */
+  async endPass(): Promise<void> {
+    // Background compaction makes up for a failure.
+    await this.compactIfWorthwhile().catch(() => undefined)
+    if (this.reclaimedBytes > 0) this.deps.onSpaceReclaimed?.()
+    this.reclaimedBytes = 0
+  }
+
+  async compact(): Promise<void> {
+    this.reclaimedBytes += this.deletedBytes
+    this.deletedBytes = 0
+    for (const { from, to } of await this.mergeNearbySpans(this.spans.splice(0)))
+      if (!this.shutdown.isStopped) await this.deps.storage.compact?.(from, to)
+  }
+
+  private async mergeNearbySpans(spans: BoundedSpan[]): Promise<BoundedSpan[]> {
+    const merged: { from: Uint8Array; to: Uint8Array }[] = []
+    let keptBytes = 0
+    for (const { from, to } of spans.sort((a, b) => compareBytes(a.from, b.from))) {
+      const last = merged.at(-1)
+      if (last !== undefined && compareBytes(last.to, from) < 0)
+        keptBytes += await this.estimateBytes({ from: last.to, to: from })
+      if (last === undefined || keptBytes > MAX_KEPT_BYTES) {
+        merged.push({ from, to })
+        keptBytes = 0
+      } else if (compareBytes(last.to, to) < 0) last.to = to
+    }
+    return merged
+  }
+
+  private async estimateBytes(span: Span): Promise<number> {
+    return (await this.deps.estimateBytes?.(span)) ?? Infinity
+  }
+}
