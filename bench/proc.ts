@@ -14,3 +14,8 @@ export function readLoopbackTraffic(): { readonly bytes: number; readonly packet
   const [, bytes, packets] = /lo: *(\d+) +(\d+)/.exec(readFileSync('/proc/net/dev', 'utf8')) ?? []
   return { bytes: Number(bytes), packets: Number(packets) }
 }
+
+/** Returns the bytes that a process has caused to be written to a disk. */
+export function readWrittenBytes(pid: number): number {
+  return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1])
+}

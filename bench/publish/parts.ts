@@ -40,6 +40,8 @@ export const PARTS = {
     await runScript(run, 'streaming', '300000', '100')
     await runScript(run, 'streaming', '200000', '1000')
   },
+  'full-ring-small': (run) => runScript(run, 'full-ring', '512'),
+  'full-ring': (run) => runScript(run, 'full-ring', '5120'),
   async failover(run) {
     for (const signal of ['SIGKILL', 'SIGTERM']) await runScript(run, 'failover', signal)
   },

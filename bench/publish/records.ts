@@ -18,6 +18,8 @@ const gossip = v.object({
   bytesPerSecond: v.number(),
 })
 
+export const FULL_RING_STEPS = ['idle', 'backup', 'restart', 'join', 'decommission'] as const
+
 export const RECORDS = {
   cassandra: v.object({ ...subject, step: v.string(), seconds, error: v.optional(v.string()) }),
   idle: v.object({ ...subject, isEncrypted: v.boolean(), ...cost.entries, privateMib: v.number() }),
@@ -76,6 +78,27 @@ export const RECORDS = {
     /** A plain copy between two LevelDB databases. */
     copy: v.object({ seconds: v.number(), cpuSeconds: v.number() }),
   }),
+  'full-ring': v.object({
+    ...subject,
+    mibPerNode: v.number(),
+    step: v.picklist(FULL_RING_STEPS),
+    seconds: v.number(),
+    /** Of all agents together, like `writtenMib`. The other sizes are the highest of any agent. */
+    cpuSeconds: v.number(),
+    writtenMib: v.number(),
+    startDiskMib: v.number(),
+    peakDiskMib: v.number(),
+    /** As `murmur status` shows it after the step. */
+    loadMib: v.number(),
+    anonymousMib: v.number(),
+    pauseMs: v.number(),
+    falseDowns: v.number(),
+    requests: v.number(),
+    failedRequests: v.number(),
+    p99Ms: v.number(),
+    slowestMs: v.number(),
+  }),
+  'full-ring-rows': v.object({ ...subject, lostRows: v.number(), missingReplicas: v.number() }),
   failover: v.object({
     signal: v.picklist(['SIGKILL', 'SIGTERM']),
     /** For each stop, the time until another instance leads. */

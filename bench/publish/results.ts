@@ -7,6 +7,8 @@ import { Provenance } from './provenance.js'
 import { RECORDS, type RecordKind, type RecordOf } from './records.js'
 
 export const RESULTS_FOLDER = 'bench/results'
+/** These take too long to repeat with every other part, so their tables name their own commit. */
+const SEPARATE_PARTS: readonly string[] = ['full-ring', 'full-ring-small'] satisfies PartName[]
 
 const SavedPart = v.object({
   ...Provenance.entries,
@@ -31,16 +33,23 @@ export class Results {
       const saved: unknown = JSON.parse(readFileSync(join(folder, file), 'utf8'))
       this.parts.set(basename(file, '.json'), v.parse(SavedPart, saved))
     }
-    if (new Set([...this.parts.values()].map(describeBuild)).size <= 1) return
-    const lines = [...this.parts].map(([name, part]) => `\n  ${name}: ${describeBuild(part)}`)
+    if (new Set([...this.commonParts.values()].map(describeBuild)).size <= 1) return
+    const lines = [...this.commonParts].map(([name, part]) => `\n  ${name}: ${describeBuild(part)}`)
     throw new Error(
       `The results are of different builds. Run the older parts again.${lines.join('')}`,
     )
   }
 
+  /** The parts that must be of one build. */
+  get commonParts(): ReadonlyMap<string, SavedPart> {
+    return new Map([...this.parts].filter(([name]) => !SEPARATE_PARTS.includes(name)))
+  }
+
   /** @throws {Error} if the results were measured with other code than that of this hash */
   checkSource(sourceHash: string): void {
-    const other = [...this.parts.values()].find(({ build }) => build.sourceHash !== sourceHash)
+    const other = [...this.commonParts.values()].find(
+      ({ build }) => build.sourceHash !== sourceHash,
+    )
     if (other === undefined) return
     throw new Error(
       `The benchmark results are of the source ${other.build.sourceHash} (commit ${other.build.commit}), ` +

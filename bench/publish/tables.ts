@@ -13,6 +13,7 @@ import {
   ringStep,
   type Cell,
 } from './cells.js'
+import { fullRing } from './full-ring-table.js'
 import type { PartName } from './parts.js'
 import type { RecordOf } from './records.js'
 import type { Results, SavedPart } from './results.js'
@@ -41,6 +42,8 @@ export const TABLES: Readonly<Record<string, (results: Results) => Table>> = {
   etcd,
   memory,
   streaming,
+  'full-ring': (results) => fullRing(results, 'full-ring'),
+  'full-ring-small': (results) => fullRing(results, 'full-ring-small'),
   failover,
   noise,
   'heavy-loss': heavyLoss,
@@ -99,9 +102,9 @@ function headlines(results: Results): Table {
 
 function build(results: Results): Table {
   const list = (read: (part: SavedPart) => string): string =>
-    [...new Set([...results.parts.values()].map(read))].sort().join(', ') || NOT_MEASURED
+    [...new Set([...results.commonParts.values()].map(read))].sort().join(', ') || NOT_MEASURED
   // All parts have the same product, so the commit of any one identifies it.
-  const [first] = results.parts.values()
+  const [first] = results.commonParts.values()
   return [
     ['Murmuration', 'Commit', 'Node.js', 'Machine', 'Date'],
     [
