@@ -105,7 +105,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a shard is served while its stop runs',
-    seed: 11,
+    seed: 83,
     file: SHARD,
     right: `    this.servingLock = undefined
 `,
@@ -115,7 +115,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a handover waits for ever for a request in flight',
-    seed: 74,
+    seed: 83,
     scenarioFilter: hasHangingAnswers,
     file: SHARD,
     right: `Math.min(servedUntil + timeoutMs, `,
