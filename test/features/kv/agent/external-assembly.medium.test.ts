@@ -129,6 +129,8 @@ test('the other agents take part in repair, so that its watermark passes the pre
 test('repair is told when the store of another agent has reconnected', async () => {
   const ring = await AssembledRing.start(EXTERNAL)
   stopStore(ring, 'n2', 'down')
+  // Its own poll would also find that the replica is behind.
+  ring.call('n1', () => getPlane(ring, 'n1').repairer.stop())
   await ring.advance(2000)
   const onBehind = jest.spyOn(getPlane(ring, 'n1').repairer, 'onReplicaBehind')
   ring.disk('n2').storeOutage = undefined
