@@ -55,7 +55,7 @@ async function choose({ isApplication = true, locked = '' } = {}) {
     next.dataDir === locked
       ? Promise.reject(new OperatorError('data.locked', 'Locked.', 'Wait.'))
       : Promise.resolve(next)
-  const application = isApplication ? { identity, warn: () => void warnings++ } : undefined
+  const application = isApplication ? { identity, warn: () => warnings++ } : undefined
   const chosen = await withFreeDataDirectory(base, open, application)
   return { dataDir: chosen.dataDir, expect: chosen.expect, warnings }
 }

@@ -126,7 +126,8 @@ test.each([
 ])(
   'a new instance takes seeds from one ring of its application, and warns of a second: $isSplit',
   async ({ workerRing, isSplit }) => {
-    const [worker, web] = [await declare('/worker'), await declare('/web')]
+    const worker = await declare('/worker')
+    const web = await declare('/web')
     expect(web).toMatchObject({ seeds: [worker.address], isFirst: false, uncertainPeer: undefined })
     await web.registerRing('web', 'a')
     await worker.registerRing('worker', workerRing)
