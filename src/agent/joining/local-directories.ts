@@ -137,8 +137,9 @@ async function readContents(dataDir: string, cluster: string): Promise<Contents>
 function describeOwnSeries(dataDir: string, usual: string): MessageText {
   return msg`This script uses the data directory ${dataDir}, because another program held ${usual} at
     its first start. It shares no rows or locks with the ring there. If it should, stop both programs,
-    move this script's directories elsewhere, and start it first. To keep this directory for a single
-    instance, set ${setting('dataDir', dataDir)}.`
+    and move this script's directories elsewhere. Then give both one ${setting('application', 'NAME')},
+    or give the other program its own ${setting('dataDir')}. If all is as intended, and this script has
+    one instance, set its ${setting('dataDir')} to this directory.`
 }
 
 function getScriptName({ scriptId = '' }: LocalIdentity): string {
