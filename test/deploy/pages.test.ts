@@ -9,8 +9,13 @@ const read = (path: string): string => readFileSync(path, 'utf8')
 
 /** Prefixes of the commands that no script runs, by page. */
 const NOT_RUN: Readonly<Record<string, readonly string[]>> = {
-  // The simulator has its own tests, and deploys nothing.
-  'README.md': ['murmur simulate convergence', 'murmur simulate rebalance'],
+  // The simulator and the book have their own tests. None of these deploys anything.
+  'README.md': [
+    'murmur simulate convergence',
+    'murmur simulate rebalance',
+    'npm run book:serve',
+    'npm test',
+  ],
   'docs/install.md': [],
   'docs/postgresql.md': [],
   'docs/kubernetes.md': [],

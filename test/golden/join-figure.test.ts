@@ -1,5 +1,9 @@
-/** Generates the README's picture: a ring before, during and after a join that the planner decides. */
+/**
+ * Generates the picture of a join in six steps, for the README, the architecture page and chapter 24.
+ * Its rings are those that the planner decides.
+ */
 import { test } from '@jest/globals'
+import { arrow, centredAt, label, onCircle, type Point } from '../../book/course/figures/shapes.js'
 import { renderSvgFrame } from '../../simulations/lessons/plot.js'
 import { assertDefined, at } from '../../src/base/assert.js'
 import { NODE_COLOURS } from '../../src/cli/layout/node-colours.js'
@@ -7,9 +11,8 @@ import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { svgElement, svgRect, svgText } from '../../src/features/common/core/markup/svg.js'
-import { createArcPath, pointAt } from '../../src/features/dashboard/page/ring/circle.js'
-import { getOwnership } from '../../src/ring/ownership.js'
+import { svgElement, svgRect } from '../../src/features/common/core/markup/svg.js'
+import { createArcPath } from '../../src/features/dashboard/page/ring/circle.js'
 import { Placement } from '../../src/ring/placement.js'
 import { rangeFraction, type Range } from '../../src/ring/range.js'
 import { fractionBetween, MIN_TOKEN } from '../../src/ring/token.js'
@@ -18,66 +21,108 @@ import { applyChanges, createJoiningNode, finishMoves } from '../cluster/fixture
 import { hostIdFor, withKeyspace } from '../cluster/fixture.js'
 import { expectGeneratedFile } from './generated.js'
 
-/** Few tokens and one replica, so that a range is wide enough for the name of its only owner. */
+/** Few tokens and one replica, so that each range is visible and has one owner. */
 const TOKENS = 4
 const REPLICAS = 1
 const MEMBERS = ['n1', 'n2', 'n3', 'n4']
 const JOINER = 'n5'
 
-/** The picture has its own background, because a page's theme may differ from the system's. */
-const STYLE = `.paper{fill:#fff}.figure text.on-light{fill:#111}
-@media (prefers-color-scheme:dark){.figure{--fg:#e6e9ee}.paper{fill:#14171d}}`
+/** As an image, the picture has its own background, because a page's theme may differ from the system's. */
+const IMAGE_STYLE = `.paper{fill:#fff}
+@media (prefers-color-scheme:dark){.figure{--fg:#e6e9ee;--series-0:#5cb3f0;--series-2:#3fc79a}.paper{fill:#14171d}}`
+const IMAGE_WIDTH = 560
 
-const PANEL_WIDTH = 290
-const HEIGHT = 330
-const RADIUS = 88
-const BAND = 30
-/** As fractions of the ring: the gap between ranges, and the shortest range that gets a name. */
-const GAP = 0.003
-const MIN_NAMED_RANGE = 0.035
-const CENTRED = { 'text-anchor': 'middle' }
+const TITLE = 'A ring of four nodes rebalances when a fifth joins'
+/** Three panels in a row are still legible on a phone. */
+const PANEL_WIDTH = 150
+const MARGIN = 15
+const PANEL_HEIGHT = 190
+const WIDTH = 3 * PANEL_WIDTH + 2 * MARGIN
+const HEIGHT = 2 * PANEL_HEIGHT
+const RADIUS = 48
+const BAND = 12
+/** The gap between ranges, as a fraction of the ring. */
+const GAP = 0.004
 
 test('docs/figures/join.svg shows what the planner does (update it with npm run regenerate -- golden)', () => {
   const createNode = (name: string) => createJoiningNode(name, TOKENS, MAX_FEATURE_LEVEL)
   const first = withKeyspace(createFirstRecord(MEMBERS.map(createNode), 0), REPLICAS)
   const last = finishMoves(applyChanges(first, [{ kind: 'join', who: createNode(JOINER) }]))
-  expectGeneratedFile('docs/figures/join.svg', drawJoin(first.record, last.record))
+  const panels = drawJoin(first.record, last.record)
+  const background = [
+    svgElement('style', {}, [IMAGE_STYLE]),
+    svgRect(0, 0, WIDTH, HEIGHT, { class: 'paper', rx: 10 }),
+  ]
+  const image = renderSvgFrame(TITLE, WIDTH, HEIGHT, [...background, ...panels])
+  expectGeneratedFile(
+    'docs/figures/join.svg',
+    image.replace('<svg ', `<svg width="${IMAGE_WIDTH}" `),
+  )
+  expectGeneratedFile('book/src/join.svg', renderSvgFrame(TITLE, WIDTH, HEIGHT, panels))
 })
 
-function drawJoin(first: RingRecord, last: RingRecord): string {
+function drawJoin(first: RingRecord, last: RingRecord): string[] {
   const before = getKeyspacePlacement(first)
   const after = getKeyspacePlacement(last)
   const transfers = computeTransfers(before, after)
-  const moving = transfers.map(({ range, target }) =>
-    drawRange(range, target.id, RADIUS + BAND + 3),
-  )
-  const moved = [formatPercent(totalTransferFraction(transfers)), 'of the keys', `go to ${JOINER}`]
-  const panels = [
+  const seat = (index: number): Point => onCircle((index - 0.5) / MEMBERS.length, 56)
+  const members = MEMBERS.map((name, i) => drawNode(seat(i), name))
+  const link = (from: number, to: number, series: number) =>
+    arrow(seat(from), seat(to), { series, gap: 16 })
+  const annotate = (index: number, text: string): string => {
+    const [x, y] = seat(index)
+    return label([x, y - Math.sign(y) * 25], text, { 'font-size': 13 })
+  }
+  return [
     drawPanel(
       0,
-      [`1. ${JOINER} asks to join,`, 'and gossip tells every node'],
-      describeOwnership(before),
-      drawRing(before),
+      ['A request', 'spreads'],
+      [
+        ...members,
+        drawNode([0, 0], JOINER),
+        arrow([0, 0], seat(0), { gap: 16 }),
+        link(0, 1, 0),
+        link(0, 3, 0),
+        link(1, 2, 0),
+      ],
     ),
-    drawPanel(1, ['2. Each node computes the same plan,', 'and a majority ratifies it'], moved, [
-      ...drawRing(before),
-      ...moving,
-    ]),
+    drawPanel(
+      1,
+      ['The views', 'agree'],
+      [...members, ...MEMBERS.map((_, i) => annotate(i, `${JOINER} joins`))],
+    ),
     drawPanel(
       2,
-      ['3. Only those ranges move,', 'and the ring is balanced again'],
-      describeOwnership(after),
-      drawRing(after),
+      ['Each voter computes', 'the same plan'],
+      [...members, ...MEMBERS.map((_, i) => centredAt(seat(i), drawRing(after, 23, 9)))],
+    ),
+    drawPanel(
+      3,
+      ['A majority', 'ratifies it'],
+      [...members, ...drawRing(after, 14, 7), ...[1, 2, 3].map((i) => annotate(i, 'yes'))],
+    ),
+    drawPanel(
+      4,
+      ['Data', 'moves'],
+      [
+        ...drawRing(before),
+        ...transfers.map(({ range, target }) =>
+          drawRange(range, target.id, RADIUS + BAND + 2, BAND),
+        ),
+        label([0, -9], formatPercent(totalTransferFraction(transfers))),
+        label([0, 9], `to ${JOINER}`),
+      ],
+    ),
+    drawPanel(
+      5,
+      ['The load', 'falls'],
+      [
+        ...drawRing(after),
+        label([0, -9], `n1: ${formatShare(after, 'n1')}`),
+        label([0, 9], `was ${formatShare(before, 'n1')}`),
+      ],
     ),
   ]
-  const width = panels.length * PANEL_WIDTH
-  const background = svgRect(0, 0, width, HEIGHT, { class: 'paper', rx: 10 })
-  const title = 'A ring of four nodes rebalances when a fifth joins'
-  return renderSvgFrame(title, width, HEIGHT, [
-    svgElement('style', {}, [STYLE]),
-    background,
-    ...panels,
-  ])
 }
 
 function getKeyspacePlacement(record: RingRecord): Placement {
@@ -89,44 +134,47 @@ function getKeyspacePlacement(record: RingRecord): Placement {
 
 function drawPanel(
   index: number,
-  caption: readonly string[],
-  centre: readonly string[],
-  arcs: readonly string[],
+  [first, second]: readonly [string, string],
+  parts: readonly string[],
 ): string {
-  return svgElement('g', { transform: `translate(${(index + 0.5) * PANEL_WIDTH} 188)` }, [
-    ...caption.map((line, i) => svgText(0, -164 + i * 18, line, CENTRED)),
-    ...arcs,
-    ...centre.map((line, i) => svgText(0, -14 + i * 19, line, { ...CENTRED, 'font-size': 15 })),
-  ])
-}
-
-function describeOwnership(placement: Placement): string[] {
-  const shares = [...getOwnership(placement).effective]
-  const extremes = new Set([Math.min(...shares), Math.max(...shares)].map(formatPercent))
-  return ['each is primary for', [...extremes].join(' to '), 'of the keys']
-}
-
-function drawRing({ ring }: Placement): string[] {
-  return Array.from({ length: ring.size }, (_, i) =>
-    drawRange(ring.rangeAt(i), ring.ownerAt(i).id, RADIUS),
+  const x = MARGIN + ((index % 3) + 0.5) * PANEL_WIDTH
+  const y = Math.floor(index / 3) * PANEL_HEIGHT + 116
+  return centredAt(
+    [x, y],
+    [label([0, -99], `${index + 1}. ${first}`), label([0, -82], second), ...parts],
   )
 }
 
-function drawRange(range: Range, owner: string, radius: number): string {
+function formatShare({ ring }: Placement, name: string): string {
+  let share = 0
+  for (let i = 0; i < ring.size; i++)
+    if (ring.ownerAt(i).id === hostIdFor(name)) share += rangeFraction(ring.rangeAt(i))
+  return formatPercent(share)
+}
+
+function drawNode([x, y]: Point, name: string): string {
+  const disc = svgElement('circle', { cx: x, cy: y, r: 14, fill: getColour(hostIdFor(name)) })
+  return disc + label([x, y], name, { style: 'fill:#111' })
+}
+
+function drawRing({ ring }: Placement, radius = RADIUS, band = BAND): string[] {
+  return Array.from({ length: ring.size }, (_, i) =>
+    drawRange(ring.rangeAt(i), ring.ownerAt(i).id, radius, band),
+  )
+}
+
+function drawRange(range: Range, owner: string, radius: number, band: number): string {
   const from = fractionBetween(MIN_TOKEN, range.left)
-  const length = rangeFraction(range)
-  const names = [...MEMBERS, JOINER]
-  const index = names.map(hostIdFor).indexOf(owner)
-  const arc = svgElement('path', {
-    d: createArcPath(from + GAP / 2, from + length - GAP / 2, radius),
+  return svgElement('path', {
+    d: createArcPath(from + GAP / 2, from + rangeFraction(range) - GAP / 2, radius),
     fill: 'none',
-    stroke: at(NODE_COLOURS, index),
-    'stroke-width': BAND,
+    stroke: getColour(owner),
+    'stroke-width': band,
   })
-  if (length < MIN_NAMED_RANGE) return arc
-  const [x, y] = pointAt(from + length / 2, radius)
-  const look = { ...CENTRED, class: 'on-light', 'font-size': 13 }
-  return arc + svgText(Math.round(x), Math.round(y) + 4, at(names, index), look)
+}
+
+function getColour(hostId: string): string {
+  return at(NODE_COLOURS, [...MEMBERS, JOINER].map(hostIdFor).indexOf(hostId))
 }
 
 function formatPercent(share: number): string {
