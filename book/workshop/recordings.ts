@@ -8,8 +8,8 @@ import { SEQUENCES } from '../course/sequences/scenarios.js'
 import { drawArchitectures } from './architectures/systems.js'
 import { breach, chapters, fences, type Book, type Breach, type Rule } from './book.js'
 import { perform } from './commands.js'
+import { drawIdeas } from './drawings/ideas.js'
 import { isOneInclude } from './includes.js'
-import { drawStoppedClock } from './stopped-clock.js'
 
 /** Whether a path is a chapter's check output or figure, which test/book/course.slow.test.ts verifies. */
 const isReport = (path: string): boolean => /^(outputs|figures)\/mine-/.test(path)
@@ -34,10 +34,7 @@ export async function recordedNow(
     const path = `figures/sequence-${name}.svg`
     if (wanted(path) && isShown(book, path)) made.set(path, renderSequence(await trace()))
   }
-  for (const [path, svg] of drawArchitectures().set(
-    'figures/stopped-clock.svg',
-    drawStoppedClock(),
-  ))
+  for (const [path, svg] of [...drawArchitectures(), ...drawIdeas()])
     if (wanted(path) && isShown(book, path)) made.set(path, svg)
   return made
 }

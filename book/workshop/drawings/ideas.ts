@@ -1,0 +1,29 @@
+/** Lists the drawings that explain an idea. Unlike the other figures, they come from no run. */
+import { drawStoppedClock } from '../stopped-clock.js'
+import { drawAntiEntropy, drawOvertaking, drawRumor } from './gossip.js'
+import { drawMissedWrite, drawOverlap, drawTwoEpochs } from './quorums.js'
+import { drawIncarnations, drawIndirectProbe } from './swim.js'
+import { drawRackWalk, drawTokenCircle, drawTokenJoin } from './tokens.js'
+import { drawDeadline, drawWindow } from './views.js'
+
+const DRAWINGS = {
+  overtaking: drawOvertaking,
+  rumor: drawRumor,
+  'anti-entropy': drawAntiEntropy,
+  'indirect-probe': drawIndirectProbe,
+  incarnations: drawIncarnations,
+  'stopped-clock': drawStoppedClock,
+  'token-circle': drawTokenCircle,
+  'token-join': drawTokenJoin,
+  'rack-walk': drawRackWalk,
+  'views-window': drawWindow,
+  'views-deadline': drawDeadline,
+  'quorum-miss': drawMissedWrite,
+  'quorum-overlap': drawOverlap,
+  'quorum-epochs': drawTwoEpochs,
+}
+
+/** Returns each drawing by its path under book/src. */
+export function drawIdeas(): Map<string, string> {
+  return new Map(Object.entries(DRAWINGS).map(([name, draw]) => [`figures/${name}.svg`, draw()]))
+}
