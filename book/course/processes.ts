@@ -7,6 +7,7 @@ import { ringFrom } from './given/agreed.js'
 import type { NodeEvent } from './given/node.js'
 import { stageIn } from './given/ring.js'
 import { getShares } from './joins.js'
+import { describeEvent, drawRing } from './terminal.js'
 
 const FIRST_PORT = 7960
 const HOST = fileURLToPath(new URL('local-node.ts', import.meta.url))
@@ -21,6 +22,7 @@ export class Processes {
   private readonly addresses: ReadonlyMap<string, string>
   private readonly running = new Map<string, ChildProcess>()
   private readonly from = performance.now()
+  private drawnEpoch = 0
   private finish: () => void = () => undefined
 
   constructor(count: number, as: string, folder: string) {
@@ -71,9 +73,21 @@ export class Processes {
       // Each node shows only its own view.
       if (event.kind === 'fact' && event.key === 'view' && event.of !== address) return
       const time = ((performance.now() - this.from) / 1000).toFixed(1).padStart(6)
-      process.stdout.write(`${time} s  ${name}  ${this.replaceAddresses(formatEvent(event))}\n`)
+      const { isTTY } = process.stdout
+      const text = (isTTY ? describeEvent(event) : undefined) ?? formatEvent(event)
+      process.stdout.write(`${time} s  ${name}  ${this.replaceAddresses(text)}\n`)
+      if (isTTY) this.drawNewRing(event)
     })
     return `${name} is process ${child.pid}`
+  }
+
+  /** Draws a ring with tokens when the first node adopts it, unless its data is still moving. */
+  private drawNewRing(event: NodeEvent): void {
+    if (event.kind !== 'ring' || event.epoch <= this.drawnEpoch) return
+    if (!event.members.startsWith('{') || stageIn(event.members) !== undefined) return
+    this.drawnEpoch = event.epoch
+    const picture = drawRing(ringFrom(event.members), (address) => this.replaceAddresses(address))
+    process.stdout.write(`\n${picture}\n\n`)
   }
 
   /** Replaces node names in a JSON command with their addresses. */

@@ -1,6 +1,8 @@
 /** Figures of chapters 21 to 24. */
 import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
+import { svgElement } from '../../../src/features/common/core/markup/svg.js'
+import { renderSvgFrame } from '../../../simulations/lessons/plot.js'
 import type { Subject } from '../chapter.js'
 import { deposed } from '../chapters/22.1.js'
 import { firstRing, type ChangeRequest } from '../given/agreed.js'
@@ -12,6 +14,7 @@ import type * as plan from '../solution/plan.js'
 import type * as ring from '../solution/ring.js'
 import { curves, lanes, reigns, stacked, turnsOf } from './draw.js'
 import type { Figures, Lanes, Turn } from './draw.js'
+import { arc, centredAt, label } from './shapes.js'
 
 const AROUND = 'position on the ring, in per cent'
 
@@ -32,6 +35,39 @@ function rangesOf(
     at: (token / 2 ** 32) * 100,
     state: stateOf(replicasOf(posts, token + 1, replicationFactor)),
   }))
+}
+
+/** Draws two rings side by side, each with its members' shares of the keys inside. Ranges of n6 stand out. */
+function drawJoin(
+  subject: Subject,
+  { names, addressOf }: Cluster,
+  rings: Readonly<Record<'before' | 'after', readonly ring.Member[]>>,
+): string {
+  const addresses = names.map(addressOf)
+  const circles = Object.entries(rings).map(([when, members], column) => {
+    const ranges = rangesOf(subject, members, 1, ([owner]) => owner)
+    const arcs = ranges.map(({ at, state = '' }, i) =>
+      arc(
+        at / 100,
+        (ranges[i + 1]?.at ?? 100) / 100,
+        state === addressOf('n6') ? 102 : 88,
+        addresses.indexOf(state),
+      ),
+    )
+    const legend = [...getShares(members)].flatMap(([address, share]) => {
+      const index = addresses.indexOf(address)
+      const y = index * 19 - 48
+      return [
+        svgElement('circle', { cx: -40, cy: y, r: 6, class: `f${index}` }),
+        label([8, y], `${names[index] ?? address}: ${(100 * share).toFixed(0)} %`),
+      ]
+    })
+    return centredAt(
+      [115 + column * 230, 112],
+      [...arcs, ...legend, label([0, 118], `${when} n6 joins`)],
+    )
+  })
+  return renderSvgFrame('A join', 460, 242, circles)
 }
 
 export const MEMBERSHIP = ['in', 'out', 'rows move']
@@ -214,22 +250,7 @@ export const ofRing: Figures = {
     )
     const { nodes } = joinWithoutFirst(cluster, seed, 45_000)
     const { old, members } = getLatestRing(nodes, 'n6')
-    const join = lanes({
-      title: 'A join',
-      states: nodes.names,
-      lanes: Object.entries({ before: old, after: members }).map(([lane, each]) => {
-        const shares = getShares(each)
-        let end = 0
-        const turns = nodes.names.map((name): Turn => {
-          const percent = 100 * (shares.get(nodes.addressOf(name)) ?? 0)
-          end += percent
-          return { at: end - percent, state: name, label: `${percent.toFixed(0)} %` }
-        })
-        return [lane, turns]
-      }),
-      to: 100,
-      axis: 'share of the keys, before and after n6 joins',
-    })
+    const join = drawJoin(subject, nodes, { before: old, after: members })
     return stacked(
       'A longer wait gives fewer proposals but a later ring. Below: n6 takes a share from each member',
       [plot, join],
