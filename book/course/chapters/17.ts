@@ -1,6 +1,7 @@
 /** Chapter 17: rumors spread node metadata, and anti-entropy delivers what they missed. */
+import type { Millis } from '../../../src/base/machine.js'
 import type * as solution from '../solution/facts.js'
-import { chapterOf, type Check } from '../chapter.js'
+import { chapterOf, type Check, type Draft } from '../chapter.js'
 import type { Cluster } from '../given/cluster.js'
 import type { Start } from '../given/node.js'
 import { hashOf } from '../solution/facts.js'
@@ -152,6 +153,92 @@ const isCheapAtRest: Check = {
   },
 }
 
+const ownerSendsToAll: Draft<typeof solution> = {
+  bug: 'the owner sends each update to all peers, and nobody forwards it',
+  section: 'Rumor spreading',
+  breaks: 'with lost, duplicated',
+  sees: /still has 11/,
+  plant: ({ Facts }) => ({
+    Facts: class extends Facts {
+      private readonly everyone: readonly string[]
+
+      constructor(start: Start) {
+        super(start)
+        this.everyone = start.peers
+      }
+
+      override command(words: readonly string[]): void {
+        super.command(words)
+        const updates = [...this.rumors.keys()].map((name) => this.encodeFact(name))
+        for (const peer of this.everyone) this.send(peer, 'answer', ...updates)
+        this.rumors.clear()
+      }
+
+      override receive(from: string, words: readonly string[]): void {
+        super.receive(from, words)
+        this.rumors.clear()
+      }
+    },
+  }),
+}
+
+const drafts: readonly Draft<typeof solution>[] = [
+  {
+    bug: 'facts have no versions',
+    section: 'Which value is newer?',
+    breaks: 'with lost, duplicated',
+    sees: /had \d+ and took \d+/,
+    plant: ({ Facts }) => ({
+      Facts: class extends Facts {
+        protected override applyUpdate(name: string, { value }: { value: string }): void {
+          super.applyUpdate(name, { version: (this.known.get(name)?.version ?? 0) + 1, value })
+        }
+      },
+    }),
+  },
+  ownerSendsToAll,
+  {
+    bug: 'rumors never expire',
+    section: 'When to stop',
+    breaks: 'at rest',
+    sees: /\d+ and \d+ bytes per second/,
+    plant: ({ Facts }) => ({
+      Facts: class extends Facts {
+        protected override countTransmission(name: string): void {
+          this.rumors.set(name, (this.rumors.get(name) ?? 0) - 1)
+        }
+      },
+    }),
+  },
+  {
+    bug: 'the round of anti-entropy never comes',
+    section: 'Anti-entropy',
+    breaks: 'a node that was partitioned',
+    sees: /the minimum is 2, on n4/,
+    plant: ({ Facts }) => ({
+      Facts: class extends Facts {
+        override due(now: Millis): void {
+          this.round = 0
+          super.due(now)
+        }
+      },
+    }),
+  },
+  {
+    bug: 'anti-entropy always sends the whole list of versions',
+    section: 'The cost of finding no difference',
+    breaks: 'at rest',
+    sees: /\d+ and \d+ bytes per second/,
+    plant: ({ Facts }) => ({
+      Facts: class extends Facts {
+        protected override digest(): string {
+          return this.versions().sort().join(',')
+        }
+      },
+    }),
+  },
+]
+
 export const chapter = chapterOf<typeof solution>({
   number: 17,
   title: 'Gossip dissemination',
@@ -163,33 +250,11 @@ export const chapter = chapterOf<typeof solution>({
   },
   checks: [spreads, forwardsRumors, repairs, keepsOrder, isCheapAtRest],
   omission: {
+    ...ownerSendsToAll,
     idea: 'every node forwards what it learns',
-    section: 'Rumor spreading',
-    bug: 'the owner sends each update to all peers, and nobody forwards it',
     breaks: 'with all replies lost',
-    plant: ({ Facts }) => ({
-      Facts: class extends Facts {
-        private readonly everyone: readonly string[]
-
-        constructor(start: Start) {
-          super(start)
-          this.everyone = start.peers
-        }
-
-        override command(words: readonly string[]): void {
-          super.command(words)
-          const updates = [...this.rumors.keys()].map((name) => this.encodeFact(name))
-          for (const peer of this.everyone) this.send(peer, 'answer', ...updates)
-          this.rumors.clear()
-        }
-
-        override receive(from: string, words: readonly string[]): void {
-          super.receive(from, words)
-          this.rumors.clear()
-        }
-      },
-    }),
   },
+  drafts,
   planted: [
     {
       bug: 'a fact is attributed to the node that forwarded it',

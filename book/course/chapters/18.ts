@@ -1,7 +1,7 @@
 /** Chapter 18: SWIM, which passes the two checks that heartbeats fail in chapter 12. */
-import type { Millis } from '../../../src/base/machine.js'
+import type { Address, Millis } from '../../../src/base/machine.js'
 import type * as solution from '../solution/swim.js'
-import { chapterOf, type Check } from '../chapter.js'
+import { chapterOf, type Check, type Draft, type Planted } from '../chapter.js'
 import type { Part, Start } from '../given/node.js'
 import { agreesWithItself, falseAlarms, findsDeath, price, returns } from '../liveness.js'
 import { Heartbeat } from '../solution/heartbeat.js'
@@ -54,6 +54,88 @@ const suspectsFirst: Check = {
   },
 }
 
+const omitsIndirectProbes: Draft<typeof solution> = {
+  bug: 'indirect probes are ignored',
+  breaks: falseAlarms.promise,
+  section: 'Indirect probes',
+  sees: /197 false positives/,
+  plant: ({ Swim }) => ({
+    Swim: class extends Swim {
+      override receive(...[from, words, now]: Parameters<Part['receive']>): void {
+        if (words[0] !== 'relay') super.receive(from, words, now)
+      }
+    },
+  }),
+}
+
+const omitsSuspicion: Planted<typeof solution> = {
+  bug: 'a failed probe declares a member dead',
+  violates: 'Suspicion first',
+  breaks: 'a node that pauses for 1.5 s',
+  plant: ({ Swim }) => ({
+    Swim: class extends Swim {
+      constructor(start: Start) {
+        super(start)
+        this.command(['timeout', '0'])
+      }
+    },
+  }),
+}
+
+const drafts: readonly Draft<typeof solution>[] = [
+  omitsIndirectProbes,
+  {
+    bug: 'each node believes only its own probes',
+    section: 'Telling the others',
+    breaks: findsDeath.promise,
+    sees: /some never do/,
+    plant: ({ Swim }) => ({
+      Swim: class extends Swim {
+        override receive(from: Address, words: readonly string[], now: Millis): void {
+          const [word, subject = '', origin] = words
+          const state = this.states.get(subject) ?? 0
+          // The state after dead is alive, in the next incarnation.
+          if (word === 'ack' && origin === this.self && state % 3 === 2)
+            this.applyUpdate(subject, state + 1, now)
+          super.receive(from, words.slice(0, 3), now)
+        }
+      },
+    }),
+  },
+  {
+    bug: 'a death is final',
+    section: 'Refutation',
+    breaks: returns.promise,
+    sees: /19 still have it down/,
+    plant: ({ Swim }) => ({
+      Swim: class extends Swim {
+        protected override applyUpdate(member: Address, reported: number, now: Millis): void {
+          if (member !== this.self) super.applyUpdate(member, reported, now)
+        }
+      },
+    }),
+  },
+  {
+    ...omitsSuspicion,
+    section: 'Suspicion',
+    breaks: falseAlarms.promise,
+    sees: /149 false positives/,
+  },
+  {
+    bug: 'an expired update is never sent again',
+    section: 'After a partition',
+    breaks: healsPartition.promise,
+    sees: /\d+ of \d+ down verdicts remain/,
+    plant: ({ Swim }) => ({
+      Swim: class extends Swim {
+        protected override listAlwaysIncluded(): Address[] {
+          return []
+        }
+      },
+    }),
+  },
+]
+
 export const chapter = chapterOf<typeof solution>({
   number: 18,
   title: 'SWIM failure detection',
@@ -75,26 +157,15 @@ export const chapter = chapterOf<typeof solution>({
   ],
   omission: {
     idea: 'probes and suspicion replace heartbeats to everyone',
-    section: 'Failure detection with probes and suspicion',
+    section: 'Failure detection with probes',
     bug: 'the heartbeats of chapter 12 are kept',
     violates: 'Bounded load',
     breaks: price.promise,
     plant: () => ({ Swim: Heartbeat }),
   },
+  drafts,
   planted: [
-    {
-      bug: 'a failed probe declares a member dead',
-      violates: 'Suspicion first',
-      breaks: 'a node that pauses for 1.5 s',
-      plant: ({ Swim }) => ({
-        Swim: class extends Swim {
-          constructor(start: Start) {
-            super(start)
-            this.command(['timeout', '0'])
-          }
-        },
-      }),
-    },
+    omitsSuspicion,
     {
       bug: 'a node that is declared dead does not refute it',
       violates: 'Refutation',
@@ -148,16 +219,6 @@ export const chapter = chapterOf<typeof solution>({
         },
       }),
     },
-    {
-      bug: 'indirect probes are ignored',
-      breaks: 'with 10 % message loss',
-      plant: ({ Swim }) => ({
-        Swim: class extends Swim {
-          override receive(...[from, words, now]: Parameters<Part['receive']>): void {
-            if (words[0] !== 'relay') super.receive(from, words, now)
-          }
-        },
-      }),
-    },
+    omitsIndirectProbes,
   ],
 })

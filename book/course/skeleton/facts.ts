@@ -30,20 +30,16 @@ export class Facts extends Part {
 
   /** Handles `publish KEY VALUE`, which sets a fact of this node. */
   override command(_words: readonly string[], _now: Millis): void {
-    // 1. Increment its version, and apply it like an update from another node.
+    // 1. Apply the fact like an update from another node, and send it to every peer.
   }
 
   override due(now: Millis): void {
     this.wakeAt = now + 1000
-    // 2. If there are rumors, send them to one random peer.
-    // 4. In every third round, also send a digest of all known facts.
+    // One round. The first version does nothing here.
   }
 
   override receive(_from: Address, _words: readonly string[]): void {
-    // 3. Apply newer facts, and emit each: this.tell({ kind: 'fact', of, key, value }). Reply with
-    //    this node's rumors.
-    // 5. If a digest differs, reply with a list of versions. Given such a list, send the facts that
-    //    are newer here.
+    // 2. Store the fact, and emit it: this.tell({ kind: 'fact', of, key, value }).
   }
 }
 // ANCHOR_END: facts

@@ -13,7 +13,7 @@ export class Swim extends Part {
 
   constructor({ now, random }: Start) {
     super()
-    // Keep each member's state (alive, suspect or dead) and its incarnation.
+    // Keep each member's state.
     this.wakeAt = this.nextProbeAt = now + random.between(0, 1000)
   }
 
@@ -24,15 +24,13 @@ export class Swim extends Part {
 
   override receive(_from: Address, _words: readonly string[], _now: Millis): void {
     // 2. Reply to a `ping` with an `ack`.
-    // 3. On `relay` (SWIM's ping-req), ping the target and forward its ack.
-    // 5. Merge the piggybacked updates, and refute any suspicion of this node.
+    // 4. An ack ends the probe of its sender, and shows that this member is up.
   }
 
   override due(now: Millis): void {
     // 1. Once a second, ping the next member of a shuffled list.
     if (now >= this.nextProbeAt) this.nextProbeAt = now + 1000
-    // 3. Without an ack after 300 ms, ask three other members to ping the target.
-    // 4. Without an ack after 950 ms, suspect it. Declare it dead after `suspicionTimeout`.
+    // 3. Without an ack after 950 ms, declare it dead: this.tell({ kind: 'down', peer }).
     this.wakeAt = Math.min(this.nextProbeAt, this.relayAt)
   }
 }

@@ -22,10 +22,10 @@ export class Facts extends Part {
   private readonly peers: readonly Address[]
   private readonly random: Random
   /** By `owner/key`. */
-  private readonly known = new Map<string, Fact>()
+  protected readonly known = new Map<string, Fact>()
   /** The remaining transmissions of each rumor. */
   protected readonly rumors = new Map<string, number>()
-  private round = 0
+  protected round = 0
 
   constructor({ self, peers, random, now }: Start) {
     super()
@@ -64,7 +64,7 @@ export class Facts extends Part {
   }
   // ANCHOR_END: receive
 
-  private applyUpdate(name: string, fact: Fact): void {
+  protected applyUpdate(name: string, fact: Fact): void {
     const before = this.known.get(name)?.version ?? 0
     // A duplicate shows that other nodes are spreading this rumor too.
     if (fact.version === before) this.countTransmission(name)
@@ -83,7 +83,7 @@ export class Facts extends Part {
     return selected.map(([name]) => this.encodeFact(name))
   }
 
-  private countTransmission(name: string): void {
+  protected countTransmission(name: string): void {
     const remaining = (this.rumors.get(name) ?? 0) - 1
     if (remaining > 0) this.rumors.set(name, remaining)
     else this.rumors.delete(name)

@@ -17,7 +17,7 @@ const NO_PROBE = { target: '', relayAt: NEVER, endAt: NEVER }
 
 // ANCHOR: swim
 export class Swim extends Part {
-  private readonly self: Address
+  protected readonly self: Address
   private readonly random: Random
   /** Each member's state, as 3 * incarnation + ALIVE, SUSPECT or DEAD. The larger value wins. */
   protected readonly states = new Map<Address, number>()
@@ -101,7 +101,7 @@ export class Swim extends Part {
     if (state % 3 === ALIVE) this.applyUpdate(target, state + SUSPECT, now)
   }
 
-  private applyUpdate(member: Address, reported: number, now: Millis): void {
+  protected applyUpdate(member: Address, reported: number, now: Millis): void {
     const before = this.states.get(member) ?? UNKNOWN
     // A node refutes every report that it is suspect or dead, with a higher incarnation.
     const mustRefute = member === this.self && reported % 3 !== ALIVE
@@ -117,21 +117,20 @@ export class Swim extends Part {
     this.wakeAt = Math.min(this.wakeAt, this.suspicionDeadlines.get(member) ?? NEVER)
   }
 
-  /**
-   * Sends a message with the least-sent updates and this node's own state. If the recipient is
-   * suspect or dead, the message says so, which lets it refute that.
-   */
+  /** The members whose state is sent even after their updates have expired. */
+  protected listAlwaysIncluded(to: Address): Address[] {
+    // A recipient can refute only what it hears of.
+    const isSuspectOrDead = (this.states.get(to) ?? ALIVE) % 3 !== ALIVE
+    return isSuspectOrDead ? [this.self, to] : [this.self]
+  }
+
+  /** Sends a message, and piggybacks the least-sent updates on it. */
   private sendWithUpdates(to: Address, ...words: readonly string[]): void {
     const selected = [...this.transmissionsLeft].sort(([, a], [, b]) => b - a).slice(0, 6)
     for (const [member, remaining] of selected)
       if (remaining === 1) this.transmissionsLeft.delete(member)
       else this.transmissionsLeft.set(member, remaining - 1)
-    const isSuspectOrDead = (this.states.get(to) ?? ALIVE) % 3 !== ALIVE
-    const included = new Set([
-      this.self,
-      ...(isSuspectOrDead ? [to] : []),
-      ...selected.map(([each]) => each),
-    ])
+    const included = new Set([...this.listAlwaysIncluded(to), ...selected.map(([each]) => each)])
     this.send(
       to,
       ...words,

@@ -52,21 +52,17 @@ impl Part for Facts {
 
     /// An operator sets a fact of this node: `publish KEY VALUE`.
     fn command(&mut self, out: &mut Out, words: &[&str], now: Millis) {
-        // 1. Increment its version, and apply it like an update from another node.
+        // 1. Apply the fact like an update from another node, and send it to every peer.
+        //    `part::escape` escapes spaces and slashes, and `unescape` undoes it.
     }
 
     fn due(&mut self, out: &mut Out, now: Millis) {
         self.wake_at = now + 1000.0;
-        // 2. If there are rumors, send them to one random peer.
-        //    `part::escape` escapes spaces and slashes, and `unescape` undoes it.
-        // 4. In every third round, also send a digest of all facts: see `DefaultHasher::new`.
+        // One round. The first version does nothing here. For a hash, see `DefaultHasher::new`.
     }
 
     fn receive(&mut self, out: &mut Out, from: &str, words: &[&str], now: Millis) {
-        // 3. Apply newer facts, and emit each: `out.tell(Event::Fact { of, key, value })`.
-        //    Reply with this node's rumors.
-        // 5. If a digest differs, reply with a list of versions. Given such a list, send the facts
-        //    that are newer here.
+        // 2. Store the fact, and emit it: `out.tell(Event::Fact { of, key, value })`.
     }
 }
 // ANCHOR_END: facts

@@ -10,7 +10,7 @@ fn main() {
 
 // ANCHOR: swim
 struct Swim {
-    // Keep each member's state (alive, suspect or dead) and its incarnation.
+    // Keep each member's state.
     // Take a `BTreeMap`: the order of a `HashMap` is random.
     next: Millis,
     suspicion_timeout: Millis,
@@ -41,8 +41,7 @@ impl Part for Swim {
 
     fn receive(&mut self, out: &mut Out, from: &str, words: &[&str], now: Millis) {
         // 2. Answer a `ping` with an `ack`.
-        // 3. On `relay` (SWIM's ping-req), ping the target and forward its ack.
-        // 5. Merge the piggybacked updates, and refute any suspicion of this node.
+        // 4. An ack ends the probe of its sender, and shows that this member is up.
     }
 
     fn due(&mut self, out: &mut Out, now: Millis) {
@@ -50,8 +49,7 @@ impl Part for Swim {
         if now >= self.next {
             self.next = now + 1000.0;
         }
-        // 3. No ack after 300 ms: ask three others to ping it.
-        // 4. No ack after 950 ms: suspect it. After `suspicion_timeout` it is dead: `Event::Down`.
+        // 3. Without an ack after 950 ms, declare it dead: `Event::Down`.
     }
 }
 // ANCHOR_END: swim

@@ -44,19 +44,15 @@ func (f *Facts) Meet(peer string, _ part.Millis) { f.peers = append(f.peers, pee
 
 // Command sets a fact of this node: publish KEY VALUE.
 func (f *Facts) Command(out *part.Out, words []string, now part.Millis) {
-	// 1. Increment its version, and apply it like an update from another node.
+	// 1. Apply the fact like an update from another node, and send it to every peer.
+	//    part.Escape escapes spaces and slashes, and part.Unescape undoes it.
 }
 
 func (f *Facts) Due(out *part.Out, now part.Millis) {
 	f.wakeAt = now + 1000
-	// 2. If there are rumors, send them to one random peer.
-	//    part.Escape escapes spaces and slashes, and part.Unescape undoes it.
-	// 4. In every third round, also send a digest of all facts: see hash/fnv.
+	// One round. The first version does nothing here. For a hash, see hash/fnv.
 }
 
 func (f *Facts) Receive(out *part.Out, from string, words []string, now part.Millis) {
-	// 3. Apply newer facts, and emit each: out.Tell(part.Fact{Of: of, Key: key, Value: value}).
-	//    Reply with this node's rumors.
-	// 5. If a digest differs, reply with a list of versions. Given such a list, send the facts that
-	//    are newer here.
+	// 2. Store the fact, and emit it: out.Tell(part.Fact{Of: of, Key: key, Value: value}).
 }

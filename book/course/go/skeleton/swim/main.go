@@ -12,7 +12,7 @@ func main() { part.Serve(NewSwim) }
 
 type Swim struct {
 	part.Base
-	// Keep each member's state (alive, suspect or dead) and its incarnation.
+	// Keep each member's state.
 	// If that is a map, range over part.Keys of it: its iteration order is random.
 	next             part.Millis
 	relayAt          part.Millis
@@ -36,8 +36,7 @@ func (s *Swim) Command(_ *part.Out, words []string, _ part.Millis) {
 
 func (s *Swim) Receive(out *part.Out, from string, words []string, now part.Millis) {
 	// 2. Answer a ping with an ack.
-	// 3. On `relay` (SWIM's ping-req), ping the target and forward its ack.
-	// 5. Merge the piggybacked updates, and refute any suspicion of this node.
+	// 4. An ack ends the probe of its sender, and shows that this member is up.
 }
 
 func (s *Swim) Due(out *part.Out, now part.Millis) {
@@ -45,6 +44,5 @@ func (s *Swim) Due(out *part.Out, now part.Millis) {
 	if now >= s.next {
 		s.next = now + 1000
 	}
-	// 3. No ack after 300 ms: ask three others to ping it.
-	// 4. No ack after 950 ms: suspect it. After suspicionTimeout it is dead: out.Tell(part.Down{Peer: it}).
+	// 3. Without an ack after 950 ms, declare it dead: out.Tell(part.Down{Peer: it}).
 }
