@@ -29,7 +29,7 @@ import { SEND_STALL_TIMEOUT_MS } from '../../src/features/common/agent/rpc/rpc-s
 import { MAX_INBOUND_RPC_CONNECTIONS } from '../../src/features/common/agent/rpc/tcp-rpc.js'
 import { CALLBACK_TIMEOUT_MS } from '../../src/features/locks/agent/lead.js'
 import {
-  LOST_ANSWER_TIMEOUT_MS,
+  SHORT_ANSWER_TIMEOUT_MS,
   START_TIMEOUT_MS,
 } from '../../src/features/sharding/agent/local-shard.js'
 import { MAX_SHARE_PAYLOAD_BYTES } from '../../src/features/sharding/agent/share-messages.js'
@@ -136,7 +136,8 @@ const limits: Readonly<Record<string, string>> = {
   'Shards per group': formatCount(MAX_SHARDS),
   'Shard groups': formatCount(MAX_SHARED_GROUPS),
   'Shard request or response': formatBytes(MAX_SHARE_PAYLOAD_BYTES),
-  '`answer` after its shard has lost the lock': formatSeconds(LOST_ANSWER_TIMEOUT_MS),
+  '`answer` at `close()`, or after its shard has lost the lock':
+    formatSeconds(SHORT_ANSWER_TIMEOUT_MS),
   "A shard's `start`, `answer` or `stop` at a handover, or a leader that has lost its lock":
     formatSeconds(CALLBACK_TIMEOUT_MS),
   '`start` of a shard that stays assigned': formatSeconds(START_TIMEOUT_MS),

@@ -444,9 +444,9 @@ test.each([
   ['answer', 50_000, 1],
 ] as const)('a handover waits for a call of %s that takes %d ms', (name, durationMs, warnings) =>
   withFakeTimers(async () => {
-    const { cluster, a, calls, reply } = await startSlowInstance(name, durationMs)
+    const { cluster, calls, reply } = await startSlowInstance(name, durationMs)
     addGroupMember(cluster, 'b', { parts: 1, start: () => calls.push('next owner') })
-    void a.close()
+    void cluster.agents.get('a')?.shares.close(Infinity)
     await advanceBy(durationMs + 2000)
     expect(calls.slice(-2)).toEqual(['stop returned', 'next owner'])
     expect(await advanceUntilSettled(reply)).not.toMatch(/^share/)
@@ -460,15 +460,25 @@ test.each(
   ),
 )('a handover waits a minute for a call of %s that began %d ms earlier', (name, ageMs) =>
   withFakeTimers(async () => {
-    const { cluster, a, calls, reply } = await startSlowInstance(name, ageMs + 58_000)
+    const { cluster, calls, reply } = await startSlowInstance(name, ageMs + 58_000)
     await advanceBy(ageMs, 1000)
     addGroupMember(cluster, 'b', { parts: 1, start: () => calls.push('next owner') })
-    void a.close()
+    void cluster.agents.get('a')?.shares.close(Infinity)
     await advanceBy(65_000, 1000)
     expect(calls.slice(-4)).toEqual([`${name} returned`, 'stop', 'stop returned', 'next owner'])
     expect(await advanceUntilSettled(reply)).not.toMatch(/^share/)
   }),
 )
+
+test('close calls stop within the 20 s of a supervisor, although a request hangs', () =>
+  withFakeTimers(async () => {
+    const { a, calls, reply } = await startSlowInstance('answer', Infinity)
+    void a.close()
+    await advanceBy(9000)
+    expect(calls.at(-1)).toBe('answer')
+    await advanceBy(2000)
+    expect([calls.at(-1), await reply]).toEqual(['stop returned', 'share.unsure'])
+  }))
 
 test('a hung request does not fail the next one after a lost lock', () =>
   withFakeTimers(async () => {
@@ -486,8 +496,8 @@ test.each([
   'a shutdown during a handover shares its time between a request of %d ms and stop',
   (durationMs, outcome) =>
     withFakeTimers(async () => {
-      const { cluster, a, calls, reply } = await startSlowInstance('answer', durationMs)
-      void a.close()
+      const { cluster, calls, reply } = await startSlowInstance('answer', durationMs)
+      void cluster.agents.get('a')?.shares.close(Infinity)
       await advanceBy(30_000, 1000)
       void cluster.agents.get('a')?.shares.close(monotonic() + 15_000)
       await advanceBy(9000)

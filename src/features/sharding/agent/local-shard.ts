@@ -56,10 +56,10 @@ interface ShardCallbacks {
  */
 const SHARD_RETRY_DELAY_MS: Millis = 1000
 /**
- * How long requests that have outlasted their lock delay the shard's next `start` here: less than
- * the requests behind them wait by default.
+ * The wait for requests where a minute is too long: after a lost lock, because the requests behind
+ * them would time out, and at `close`, because a supervisor may be about to kill the process.
  */
-export const LOST_ANSWER_TIMEOUT_MS: Millis = 10_000
+export const SHORT_ANSWER_TIMEOUT_MS: Millis = 10_000
 /** When a callback causes a warning, because requests for its shard begin to time out. */
 const SLOW_CALLBACK_MS: Millis = 15_000
 /** When a `start` is aborted although its shard is still assigned here. */
@@ -82,7 +82,7 @@ export class LocalShard {
   private readonly stateChanged: Condition
   /** When the agent's shutdown stops waiting for callbacks. */
   private shutdownDeadline: Millis = Infinity
-  /** When it stops waiting for requests: halfway, so that `stop` can still run. */
+  /** When a shutdown or `close` stops waiting for requests, so that `stop` can still run. */
   private shutdownAnswerDeadline: Millis = Infinity
   /** Why the application's last `start` failed, as a sentence. */
   failure: string | undefined
@@ -110,11 +110,18 @@ export class LocalShard {
     this.ownershipLoop ??= this.runOwnershipLoop()
   }
 
+  /** Limits how long the shard's last `stop` waits for requests. */
+  limitRequests(timeoutMs: Millis): void {
+    this.shutdownAnswerDeadline = Math.min(
+      this.shutdownAnswerDeadline,
+      this.clock.now() + timeoutMs,
+    )
+  }
+
   /** Releases the shard. Resolves once all local work on it has ended or timed out. */
   async unassign(shutdownDeadline: Millis = Infinity): Promise<void> {
     this.shutdownDeadline = Math.min(this.shutdownDeadline, shutdownDeadline)
-    const halfway = (this.clock.now() + shutdownDeadline) / 2
-    this.shutdownAnswerDeadline = Math.min(this.shutdownAnswerDeadline, halfway)
+    this.limitRequests((shutdownDeadline - this.clock.now()) / 2)
     this.assignment?.abort()
     this.assignment = undefined
     this.stateChanged.notify()
@@ -177,7 +184,7 @@ export class LocalShard {
     await lock.release()
     // If the lock was lost, requests may still be running. They belong to the previous term, and
     // should finish before the shard starts again.
-    await this.finishRequests(servedUntil, LOST_ANSWER_TIMEOUT_MS)
+    await this.finishRequests(servedUntil, SHORT_ANSWER_TIMEOUT_MS)
   }
 
   private async acquireLock(unassigned: AbortSignal): Promise<GrantedLock | undefined> {

@@ -24,7 +24,7 @@ import {
 } from './share-messages.js'
 import { ShareError } from './share-error.js'
 import { type AskOptions, forwardToOwner } from './forwarding.js'
-import { type ShardLease, LocalShard } from './local-shard.js'
+import { type ShardLease, LocalShard, SHORT_ANSWER_TIMEOUT_MS } from './local-shard.js'
 
 /** The shard count and the callbacks with which an application joins a group. */
 export interface ShareOptions {
@@ -39,8 +39,8 @@ export interface ShareOptions {
   /**
    * Called before a shard is handed over, which happens once it has completed or thrown, or after a
    * minute. A shutdown allows less. No request for the shard is still in flight, unless it has held
-   * up the handover for a minute, or the lock was lost. In the latter case another instance may start
-   * the shard after one second.
+   * up the handover for a minute (`close` for 10 s), or the lock was lost. In the latter case another
+   * instance may start the shard after one second.
    */
   stop?(part: number): unknown
   /** Handles a request that any participant sent with `ask`, for a shard owned by this instance. */
@@ -86,7 +86,7 @@ export interface Share extends AsyncDisposable {
   ask(key: string, bytes: Uint8Array, options?: AskOptions): Promise<Uint8Array>
   /**
    * Leaves the group. Resolves once all local shards have stopped and others can take them over.
-   * From then on, `ask` rejects new requests.
+   * From then on, `ask` rejects new requests. Requests in flight get 10 s to finish.
    */
   close(): Promise<void>
 }
@@ -252,6 +252,7 @@ export class SharedGroup implements Share {
 
   close(): Promise<void> {
     this.wasClosedByApplication = true
+    for (const shard of this.shards) shard.limitRequests(SHORT_ANSWER_TIMEOUT_MS)
     return this.closeBy(Infinity)
   }
 
