@@ -100,11 +100,7 @@ export async function startAgent(
     if (requested.application && !isDiscovered) throw createUnusedApplicationError()
     const isDiscoveredApplication = isDiscovered && requested.origins.usual === 'program'
     const warn = (text: MessageText): void =>
-      warnApplication(
-        getBaseLog(options),
-        'own data directory',
-        renderForOrigins(requested.origins, text),
-      )
+      warnApplication(getBaseLog(options), String(text), renderForOrigins(requested.origins, text))
     return await withFreeDataDirectory(
       requested,
       (configuration) => runStartupSteps(entries, configuration, options),

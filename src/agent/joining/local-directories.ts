@@ -12,8 +12,8 @@ import { isExplicitlySet } from '../configuration/origins.js'
 import { hasLeftMarker, readNodeManifest } from '../disk/node-manifest.js'
 import { PRIVATE_FILE_MODE } from '../disk/private-files.js'
 import {
+  findNeighbours,
   hasErrorCode,
-  isBesideAnotherProgram,
   MAX_LOCAL_AGENTS,
   usesDefaultBind,
 } from './local-discovery.js'
@@ -42,6 +42,10 @@ const CONTENTS_BY_PREFERENCE = ['ring', 'node', 'none', 'left'] as const
 
 type Contents = (typeof CONTENTS_BY_PREFERENCE)[number]
 
+const RING_LOCKED_WARNING = msg`Another process holds the data directory with this script's ring, so
+  this agent waits for that ring instead of bootstrapping a second one. If that process was stopping,
+  restart this one. If it is another program, give this script its own ${setting('dataDir')}.`
+
 /** An application that uses local discovery. */
 interface Application {
   readonly identity: LocalIdentity
@@ -59,18 +63,18 @@ export async function withFreeDataDirectory<T>(
   application?: Application,
 ): Promise<T> {
   if (!usesDefaultBind(base) || isExplicitlySet(base.origins, 'dataDir')) return start(base)
-  const identity = base.ephemeral ? undefined : application?.identity
+  if (base.ephemeral) return start(base)
   const locked = new Set<string>()
   for (let hasWaited = false; ; hasWaited = true) {
-    const next = identity
-      ? await chooseForApplication(base, identity, locked)
+    const next = application
+      ? await chooseForApplication(base, application, locked)
       : withInstanceNumber(base, locked.size + 1)
     try {
       const started = await start(next)
-      if (identity === undefined) return started
+      if (application === undefined) return started
       if (listPaths(base).includes(next.dataDir))
-        await recordScript(next.dataDir, getScriptName(identity))
-      else application?.warn(describeOwnSeries(next.dataDir, base.dataDir))
+        await recordScript(next.dataDir, getScriptName(application.identity))
+      else application.warn(describeOwnSeries(next.dataDir, base.dataDir))
       return started
     } catch (error) {
       if (!hasErrorCode(error, 'data.locked') || locked.size === MAX_LOCAL_AGENTS - 1) throw error
@@ -87,38 +91,50 @@ export async function withFreeDataDirectory<T>(
  */
 async function chooseForApplication(
   base: Configuration,
-  identity: LocalIdentity,
+  { identity, warn }: Application,
   locked: ReadonlySet<string>,
 ): Promise<Configuration> {
   const script = getScriptName(identity)
   const own = Object.freeze({ ...base, dataDir: `${base.dataDir}-for-${script}` })
   const hasOwnSeries = listPaths(own).some((path) => existsSync(path))
-  const { next, isRingLocked } = await chooseInSeries(hasOwnSeries ? own : base, locked)
   const existing = listPaths(base).filter((path) => existsSync(path))
   const isListed = await Promise.all(existing.map((path) => listsScript(path, script)))
-  const hasUsedSeries = hasOwnSeries || isListed.includes(true)
+  const used = existing.filter((_, index) => isListed[index])
+  const hasUsedSeries = hasOwnSeries || used.length > 0
+  const isDeclared = identity.application !== undefined
+  // The scripts of one application may differ in settings that a directory cannot change.
+  const preferred = isDeclared ? used : []
+  const { next, isRingLocked } = await chooseInSeries(hasOwnSeries ? own : base, locked, preferred)
   const isExtra = !hasUsedSeries && existing.length > 0 && !existing.includes(next.dataDir)
-  if (!isExtra && !isRingLocked) return next
-  const isBeside = await isBesideAnotherProgram(identity)
-  if (isExtra && isBeside === true) return own
+  const mustJoin = isRingLocked && (hasUsedSeries || isDeclared) && next.expect === 1
+  if (!isExtra && !mustJoin) return next
+  const neighbours = await findNeighbours(identity)
+  if (neighbours === 'other programs') return isExtra ? own : next
+  if (neighbours === 'unknown' || !mustJoin) return next
   // Instances that are starting or stopping hold their directories, but are not registered.
-  const isOwnRing = isBeside === false && (hasUsedSeries || identity.application !== undefined)
-  return isRingLocked && isOwnRing && next.expect === 1
-    ? Object.freeze({ ...next, expect: 0 })
-    : next
+  if (neighbours === 'none') warn(RING_LOCKED_WARNING)
+  return Object.freeze({ ...next, expect: 0 })
 }
 
-/** `isRingLocked` says that the series has a ring, but only in directories that are locked. */
-async function chooseInSeries(series: Configuration, locked: ReadonlySet<string>) {
+/**
+ * @param preferred come first among directories with the same contents
+ * @returns in `isRingLocked`, whether the series has a ring, but only in directories that are locked
+ */
+async function chooseInSeries(
+  series: Configuration,
+  locked: ReadonlySet<string>,
+  preferred: readonly string[],
+) {
   const paths = listPaths(series)
   const contents = await Promise.all(paths.map((path) => readContents(path, series.cluster)))
   const hasRing = contents.includes('ring')
   // Without a ring to join, an instance that passed over a node that has left would bootstrap one.
   const order = hasRing ? CONTENTS_BY_PREFERENCE : (['node', 'left', 'none'] as const)
-  const index =
-    order
-      .map((wanted) => paths.findIndex((path, i) => contents[i] === wanted && !locked.has(path)))
-      .find((each) => each >= 0) ?? 0
+  const [chosen = series.dataDir] = order.flatMap((wanted) => {
+    const free = paths.filter((path, i) => contents[i] === wanted && !locked.has(path))
+    return free.find((path) => preferred.includes(path)) ?? free
+  })
+  const index = paths.indexOf(chosen)
   return {
     next: withInstanceNumber(series, index + 1),
     isRingLocked: hasRing && contents[index] !== 'ring',
@@ -137,9 +153,9 @@ async function readContents(dataDir: string, cluster: string): Promise<Contents>
 function describeOwnSeries(dataDir: string, usual: string): MessageText {
   return msg`This script uses the data directory ${dataDir}, because another program held ${usual} at
     its first start. It shares no rows or locks with the ring there. If it should, stop both programs,
-    and move this script's directories elsewhere. Then give both one ${setting('application', 'NAME')},
-    or give the other program its own ${setting('dataDir')}. If all is as intended, and this script has
-    one instance, set its ${setting('dataDir')} to this directory.`
+    move this script's directories elsewhere, and give long-running scripts one
+    ${setting('application', 'NAME')}. Otherwise, if this script has a single instance, set its
+    ${setting('dataDir')} to this directory.`
 }
 
 function getScriptName({ scriptId = '' }: LocalIdentity): string {

@@ -76,17 +76,15 @@ export async function withFreePort<T>(
   }
 }
 
-/**
- * Whether agents run in this working directory, and a new agent would join none of them.
- * @returns undefined if agents cannot register
- */
-export async function isBesideAnotherProgram(
+/** Tells who runs in this working directory. A new agent would join none of the `other programs`. */
+export async function findNeighbours(
   identity: LocalIdentity,
-): Promise<boolean | undefined> {
+): Promise<'none' | 'peers' | 'other programs' | 'unknown'> {
   const all = await readRegistrations(getRegistrationFolder(), identity).catch(() => undefined)
-  if (all === undefined) return undefined
+  if (all === undefined) return 'unknown'
   const others = all.filter(({ dataParent }) => dataParent === identity.dataParent)
-  return others.length > 0 && selectPeers(identity, others).length === 0
+  if (others.length === 0) return 'none'
+  return selectPeers(identity, others).length > 0 ? 'peers' : 'other programs'
 }
 
 export function hasErrorCode(error: unknown, code: string): boolean {
@@ -213,14 +211,19 @@ export function describeDoubt(
       towards the majority even after it has stopped. If they are two applications, give each its own
       ${name}. A new name needs new data directories.`
   if (lookalike === undefined) return undefined
-  const place = areInOnePlace(self, lookalike) ? '' : ' and one working directory'
-  const dropRing = self.ephemeral
-    ? ''
-    : ', move away the data directories of the one whose rows you do not need'
+  const place = areInOnePlace(self, lookalike) ? '' : ', one working directory'
+  const expect =
+    self.ephemeral === lookalike.ephemeral
+      ? msg`the same ${setting('expect')}`
+      : msg`${setting('expect', '0')} in the ephemeral one`
+  const dropRing =
+    self.ephemeral === true || lookalike.ephemeral === true
+      ? ''
+      : ', move away the data directories of the one whose rows you do not need'
   return msg`This agent does not join ${describeAgent(lookalike)}. If their rings are separate, locks
     are not shared: both can hold the same lock. Long-running scripts of one application need the same
-    ${setting('application', 'NAME')}, ${setting('cluster')} and ${setting('expect')}${place}. Rings never
-    merge, so stop both programs${dropRing}, and start them again. To keep them apart, give each its own ${name}
+    ${setting('application', 'NAME')} and ${setting('cluster')}${place}, and ${expect}. Rings never merge,
+    so stop both programs${dropRing}, and start them again. To keep them apart, give each its own ${name}
     and working directory. A new cluster name needs new data directories.`
 }
 

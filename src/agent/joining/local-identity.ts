@@ -113,11 +113,14 @@ export function findScript(main: string, env: NodeJS.ProcessEnv): string {
 export function selectPeers<T extends LocalIdentity>(self: LocalIdentity, all: readonly T[]): T[] {
   const others = all.filter(({ cluster }) => cluster === self.cluster)
   const chosen = chooseRing(self, others)
-  // The application's other scripts are seeds too, because the chosen agents may be about to stop.
+  // The application's other scripts are seeds too: the chosen agents may be about to stop, and one
+  // that started earlier may wait for this ring.
   const ringId = [self, ...chosen].find((each) => each.ringId !== undefined)?.ringId
+  const belongsInRing = (other: T): boolean =>
+    areEqual(ringId, other.ringId) ||
+    (self.hasRing === true && other.isNew === true && other.expect === 0)
   return others.filter(
-    (other) =>
-      chosen.includes(other) || (areOneApplication(self, other) && areEqual(ringId, other.ringId)),
+    (other) => chosen.includes(other) || (areOneApplication(self, other) && belongsInRing(other)),
   )
 }
 
@@ -151,7 +154,8 @@ export function isUncertainJoin(a: LocalIdentity, b: LocalIdentity): boolean {
 export function mayBeSameApplication(a: LocalIdentity, b: LocalIdentity): boolean {
   if (a.cluster !== b.cluster) return areEqual(a.application, b.application)
   // An agent that is still on its way into the ring is no sign of a split.
-  if (areOneApplication(a, b)) return b.hasRing === true || !canBootstrapTogether(a, b)
+  if (areOneApplication(a, b))
+    return a.hasRing === true || b.hasRing === true || !canBootstrapTogether(a, b)
   return (
     isNamed(a) ||
     areEqual(a.application, b.application) ||
@@ -207,7 +211,7 @@ function areAlikeIfNamed(a: LocalIdentity, b: LocalIdentity): boolean {
   return areEqual(a.scriptId, b.scriptId) && areInOnePlace(a, b)
 }
 
-/** The place counts too, because a staging copy has the same setting. */
+/** The place counts too, because a staging copy with a disk would remain a voter. */
 function areOneApplication(a: LocalIdentity, b: LocalIdentity): boolean {
   return areEqual(a.application, b.application) && areInOnePlace(a, b)
 }

@@ -47,9 +47,15 @@ function createSeries(name: string, states: readonly (typeof STATES)[number][]):
   })
 }
 
-async function choose({ isApplication = true, locked = '' } = {}) {
+async function choose({ isApplication = true, locked = '', declared = {} } = {}) {
   const base = { ...configurationOf({ cluster: 'shop', expect: 1 }), dataDir: join(folder, 'data') }
-  const identity = { cluster: 'shop', program: 'web', scriptId: 'web', dataParent: folder }
+  const identity = {
+    cluster: 'shop',
+    program: 'web',
+    scriptId: 'web',
+    dataParent: folder,
+    ...declared,
+  }
   let warnings = 0
   const open = (next: Configuration): Promise<Configuration> =>
     next.dataDir === locked
@@ -82,16 +88,23 @@ test('an application without a ring creates a directory only if none has a node 
 })
 
 test.each([
-  { script: 'web', expected: 0 },
-  { script: 'cron', expected: 1 },
+  { script: 'web', expected: 0, warnings: 1 },
+  { script: 'cron', expected: 1, warnings: 0 },
 ])(
   'while an unregistered $script holds the directory with the ring, web starts with expect $expected',
-  async ({ script, expected }) => {
+  async ({ script, expected, warnings }) => {
     const [, dataDir, locked = ''] = createSeries('data', ['left', 'missing', 'ring'])
     writeFileSync(join(locked, 'scripts'), script)
-    expect(await choose({ locked })).toEqual({ dataDir, expect: expected, warnings: 0 })
+    expect(await choose({ locked })).toEqual({ dataDir, expect: expected, warnings })
   },
 )
+
+test('each script of a declared application returns to the directory that it has used', async () => {
+  const [first, second = ''] = createSeries('data', ['ring', 'ring'])
+  writeFileSync(join(second, 'scripts'), 'web')
+  expect(await choose({ declared: { application: 'shop' } })).toMatchObject({ dataDir: second })
+  expect(await choose()).toMatchObject({ dataDir: first })
+})
 
 test('the command starts a new node after its first data directory was moved aside', async () => {
   const [dataDir] = createSeries('data', ['missing', 'ring'])

@@ -144,3 +144,9 @@ test.each([{ cluster: 'blog' }, { expect: 3 }, { ephemeral: false }, { applicati
     expect(await declare('/web')).toMatchObject({ seeds: [], lookalike: { address } })
   },
 )
+
+test('a restarted member contacts a script of its application that waits for a ring', async () => {
+  const worker = await declare('/worker', { expect: 0 })
+  const web = await declare('/web', { isNew: false, hasRing: true, ringId: 'a' })
+  expect(web).toMatchObject({ seeds: [worker.address], lookalike: undefined })
+})
