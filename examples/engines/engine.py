@@ -7,10 +7,11 @@ Every call crosses a socket, which costs some speed, and there is one more proce
 While the engine is down the node rejects row requests; it catches up when the engine returns.
 
 Other tools may read the file at any time. Keep it on a local disk, together with its `-wal` file,
-which holds the latest writes even after the engine has stopped.
+which holds the latest writes until the engine stops cleanly.
 """
 
 import os
+import signal
 import socket
 import sqlite3
 import struct
@@ -80,8 +81,16 @@ def handle_call(db, call, *fields):
     raise ValueError(f"unknown call {call}")
 
 
+def close_and_exit(db):
+    """Closing moves the log into the file, so that a copy of that file alone has all rows."""
+    db.close()
+    os._exit(0)  # A normal exit could wait for the agent's socket.
+
+
 def main(file, path):
     db = sqlite3.connect(file)
+    for number in signal.SIGTERM, signal.SIGINT:
+        signal.signal(number, lambda *_: close_and_exit(db))
     # With a write-ahead log, readers never block a write.
     db.execute("PRAGMA journal_mode = WAL")
     db.execute("PRAGMA synchronous = FULL")

@@ -76,11 +76,13 @@ async function countRows(engine: Engine, to: Uint8Array | null = null): Promise<
   const isPython = name === 'engine.py'
   const testWithoutPort = isPython || hasBuiltInSqlite ? test : test.skip
 
+  let python: ChildProcess | undefined
+
   async function open(directory: string): Promise<Engine> {
     let storage = `examples/engines/${name}`
     if (isPython) {
       const socket = join(createDirectory(), 'socket')
-      startPython(storage, join(directory, FILE), socket)
+      python = startPython(storage, join(directory, FILE), socket)
       storage = `unix:${socket}`
     }
     const engine = await (await loadEngine(storage)).open(directory)
@@ -102,6 +104,18 @@ async function countRows(engine: Engine, to: Uint8Array | null = null): Promise<
     const directory = await createRows()
     await connect(directory, 'PRAGMA cache_size = 1; BEGIN; DELETE FROM rows WHERE length(key) > 0')
     expect(await countRows(await open(copyAsAfterCrash(directory)))).toBe(1000)
+  })
+
+  test('after a clean stop, a copy of the one file has all rows', async () => {
+    const directory = await createRows()
+    const engine = await open(directory)
+    await engine.write([{ key: toKey(1000), value: toKey(0) }])
+    const closeEngine = cleanups.pop()
+    await closeEngine?.()
+    if (python?.kill()) await once(python, 'exit')
+    const copy = createDirectory()
+    writeFileSync(join(copy, FILE), readFileSync(join(directory, FILE)))
+    expect(await countRows(await open(copy))).toBe(1001)
   })
 
   test('a scan or a drop of the first rows never reads the last page', async () => {
