@@ -283,6 +283,7 @@ export class RowServices {
       ...common,
       timeSlicer: new TimeSlicer(common.time, () => this.keyValue.isBusy),
       sessionId,
+      isSnapshotActive: () => this.snapshots.isBeingRead,
       onStaleDisk: () => onStaleDisk(this.recoverLostRows()),
       onRowsMissing: (keyspace, range) => {
         this.repairer.recoverRange(keyspace, range)

@@ -51,6 +51,7 @@ class TestReplica {
   store = new VersionedStore(this.storage)
   /** Set when the replica detects that its store was restored from an older backup. */
   reportedStaleDisk = false
+  isSnapshotActive = false
   sessionId = 1
   time = NOW
   /** Number of rows received through repair. */
@@ -72,6 +73,7 @@ class TestReplica {
       sessionId: this.sessionId,
       rateLimiter: this.rateLimiter,
       timeSlicer: new TimeSlicer(time),
+      isSnapshotActive: () => this.isSnapshotActive,
       onStaleDisk: () => (this.reportedStaleDisk = true),
       onRowsMissing: () => undefined,
     }).handleRequest(request)
@@ -506,3 +508,15 @@ test.each([
       expect(await getReplica('n2').storage.get(key)).toEqual(value)
   },
 )
+
+test('a replica keeps its tombstones until a snapshot has finished reading it', async () => {
+  const replicas = createReplicas()
+  const reader = assertDefined(replicas.get(hostIdFor('n2')), 'n2')
+  await reader.store.put(createRow(1, 5, null))
+  await runRound(replicas, WHOLE_RING)
+  for (const isActive of [true, true, false]) {
+    reader.isSnapshotActive = isActive
+    expect((await runRound(replicas, WHOLE_RING, { purgeWatermark: NOW })).isEqual).toBe(true)
+    expect(await reader.rows()).toHaveLength(isActive ? 1 : 0)
+  }
+})

@@ -56,6 +56,11 @@ export interface RepairReplicaDeps {
   readonly time: WorkerClock
   /** Differs after each start, so that rounds begun before a restart are rejected. */
   readonly sessionId: number
+  /**
+   * Whether a snapshot is reading this node. Tombstones must then stay: it may already have read the
+   * deleted row from a replica that had missed the deletion.
+   */
+  readonly isSnapshotActive?: () => boolean
   /** Called once, when a round shows that the disk is stale, for example restored from a backup. */
   readonly onStaleDisk: () => void
   /** Called when a round shows that this replica lacks rows of a segment that a majority has. */
@@ -179,12 +184,14 @@ export class RepairReplica implements RepairResponder {
     const { keyspace, range, purgeWatermark } = round
     /** Tombstones at or below the purge watermark; bounded by the segment. */
     const purgeable: Entry[] = []
+    const mayPurge = this.deps.isSnapshotActive?.() !== true
     let remainingTombstones = 0
     const sketcher = new Sketcher(range, buckets, round)
     await this.scan(round, [range], (entry) => {
       sketcher.add(entry)
       if (!isUnguardedTombstone(entry.value)) return
-      if (purgeIfBelowWatermark(entry.value, purgeWatermark) !== entry.value) purgeable.push(entry)
+      if (mayPurge && purgeIfBelowWatermark(entry.value, purgeWatermark) !== entry.value)
+        purgeable.push(entry)
       else if (purgeIfBelowWatermark(entry.value, MAX_WATERMARK) !== entry.value)
         remainingTombstones++
     })
