@@ -74,6 +74,8 @@ export class RangeCleaner {
   private work: Promise<void> = Promise.resolve()
   /** The epoch of the cleanup that is running. */
   private epoch = 0
+  /** Whether no pass has visited all obsolete ranges since the start. */
+  private isFirstPass = true
   private readonly reclaimer: SpaceReclaimer
 
   constructor(deps: RangeCleanerDeps) {
@@ -104,6 +106,7 @@ export class RangeCleaner {
       const failed: (readonly ObsoleteRange[])[] = []
       for (const arc of mergeIntoArcs(remaining)) failed.push(await this.clearArc(arc))
       remaining = failed.flat()
+      if (this.mayContinue()) this.isFirstPass = false
       isClean = remaining.length === 0 && (await this.clearUnlistedKeyspaces(drop))
       await this.reclaimer.endPass()
       if (!isClean) await this.deps.time.sleep(RETRY_DELAY_MS, this.shutdown)
@@ -127,6 +130,7 @@ export class RangeCleaner {
       for (const { from: start, to } of spans)
         for (let from: Uint8Array | null = start; from && this.mayContinue();) {
           const key: Uint8Array | undefined = await findFirstKey(this.deps.storage, { from, to })
+          if (this.isFirstPass) await this.reclaimer.recordLeftovers({ from, to: key ?? to })
           if (key === undefined) break
           partSpans ??= listPartSpans(arc)
           const { part, span } = findPartSpan(partSpans, key)

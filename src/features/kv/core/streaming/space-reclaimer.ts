@@ -14,7 +14,7 @@ const MIB = 1024 * 1024
  * space too and the disk may be almost full. A later one is as large as all earlier ones together.
  */
 const FIRST_CHUNK_BYTES = 32 * MIB
-/** Bounds the space that a stop or crash leaves to background compaction. */
+/** Bounds the space that a stop or crash leaves to the next start. */
 const MAX_CHUNK_BYTES = 128 * MIB
 /**
  * Spans are compacted as one while the rows between them add up to at most this. Rewriting those
@@ -24,6 +24,10 @@ const MAX_KEPT_BYTES = 96 * MIB
 /** A last chunk is left for later if it is below both this size and this share of the store. */
 const MIN_CHUNK_BYTES = 4 * MIB
 const MIN_CHUNK_SHARE = 0.02
+/** The estimate for an empty span may include an adjacent row and the index of its table. */
+const MIN_LEFTOVER_BYTES = 2 * MIB
+/** More is left to background compaction, because a shutdown would have to wait for it. */
+const MAX_LEFTOVER_BYTES = 2 * MAX_CHUNK_BYTES
 
 export interface SpaceReclaimerDeps {
   readonly storage: Storage
@@ -60,6 +64,14 @@ export class SpaceReclaimer {
   recordDeletion(span: BoundedSpan, bytes: number): void {
     if (bytes > 0) this.spans.push(span)
     this.deletedBytes += bytes
+  }
+
+  /** Records a span without rows if it still takes space, as after a restart during a cleanup. */
+  async recordLeftovers({ from, to }: Span): Promise<void> {
+    if (to === null || compareBytes(from, to) >= 0) return
+    const bytes = await this.estimateBytes({ from, to })
+    if (bytes >= MIN_LEFTOVER_BYTES && bytes <= MAX_LEFTOVER_BYTES)
+      this.recordDeletion({ from, to }, bytes)
   }
 
   /** Compacts an incomplete chunk, if that is worth its cost. */
