@@ -4,7 +4,7 @@
  */
 import { MAX_SCAN_BATCH_BYTES, spanAfter, type Entry, type Span } from '../../../base/storage.js'
 import type { LevelDatabase } from '../../../agent/disk/level-binding.js'
-import { startTimer } from '../../../agent/system/clock.js'
+import { monotonic, startTimer } from '../../../agent/system/clock.js'
 
 /**
  * Nearly a full scan batch, because streaming pays for each batch with a message, a write and a
@@ -19,6 +19,12 @@ const MAX_SCAN_ENTRIES = 1024
 
 /** A scan costs as much extra disk space as compaction writes in this time. */
 const ITERATOR_LIFETIME_MS = 1000
+/**
+ * Ending an iterator passes over all deleted rows around the end of the span. Where that is slow,
+ * the next one lives longer, so that it takes at most this share of the scan's time.
+ */
+const MAX_EXPIRY_TIME_FRACTION = 0.05
+const MAX_ITERATOR_LIFETIME_MS = 30_000
 
 interface Cursor {
   readonly snapshot: ReturnType<LevelDatabase['snapshot']>
@@ -29,15 +35,23 @@ interface Cursor {
 export class LevelScan {
   private readonly level: LevelDatabase
   private readonly setTimer: typeof startTimer
+  private readonly now: () => number
+  private lifetimeMs = ITERATOR_LIFETIME_MS
   private unread: Span
   private cursor: Cursor | undefined
   /** Reads and expiries run one at a time. After one has failed, all later reads fail. */
   private lastStep: Promise<unknown> = Promise.resolve()
 
-  constructor(level: LevelDatabase, span: Span, setTimer = startTimer) {
+  constructor(
+    level: LevelDatabase,
+    span: Span,
+    setTimer = startTimer,
+    now: () => number = monotonic,
+  ) {
     this.level = level
     this.unread = span
     this.setTimer = setTimer
+    this.now = now
   }
 
   /** Returns the next entries, or none at the end of the span. */
@@ -67,13 +81,19 @@ export class LevelScan {
   private openCursor(): Cursor {
     const snapshot = this.level.snapshot()
     const iterator = this.level.iterator({ ...toScanOptions(this.unread), snapshot })
-    const cancelExpiry = this.setTimer(ITERATOR_LIFETIME_MS, () => {
-      const expire = () => this.checkForSkippedRows(cursor).finally(() => this.closeCursor())
+    const cancelExpiry = this.setTimer(this.lifetimeMs, () => {
       // The next read reports the error.
-      this.enqueue(expire).catch(() => undefined)
+      this.enqueue(() => this.expire(cursor)).catch(() => undefined)
     })
     const cursor: Cursor = { snapshot, iterator, cancelExpiry }
     return cursor
+  }
+
+  private async expire(cursor: Cursor): Promise<void> {
+    const startedAt = this.now()
+    await this.checkForSkippedRows(cursor).finally(() => this.closeCursor())
+    const lifetimeMs = (this.now() - startedAt) / MAX_EXPIRY_TIME_FRACTION
+    this.lifetimeMs = Math.min(Math.max(lifetimeMs, ITERATOR_LIFETIME_MS), MAX_ITERATOR_LIFETIME_MS)
   }
 
   /**

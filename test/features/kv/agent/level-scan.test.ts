@@ -102,3 +102,22 @@ test('a paused scan does not keep the tables that compaction has replaced', asyn
   await scan.return?.()
   await storage.close()
 })
+
+test('an iterator lives longer only if the previous one was slow to end', async () => {
+  await writeBatch(level, ROWS)
+  const timers: { ms: number; expire: () => void }[] = []
+  const setTimer = (ms: number, expire: () => void) => {
+    timers.push({ ms, expire })
+    return () => undefined
+  }
+  let now = 0
+  let expiryMs = 0
+  const scan = new LevelScan(level, ALL_KEYS, setTimer, () => (now += expiryMs))
+  await scan.read()
+  for (expiryMs of [500, 60_000, 1]) {
+    timers.at(-1)?.expire()
+    await scan.read()
+  }
+  await scan.close()
+  expect(timers.map(({ ms }) => ms)).toEqual([1000, 10_000, 30_000, 1000])
+})
