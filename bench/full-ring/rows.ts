@@ -8,6 +8,7 @@ import { withChecksum } from '../../src/features/kv/agent/checksummed-storage.js
 import { LevelStorage } from '../../src/features/kv/agent/level-storage.js'
 import { ALL_ROWS, decodeRowEntry, encodeRowKey, type Row } from '../../src/features/kv/core/row.js'
 import { encodeRowVersion } from '../../src/features/kv/core/version.js'
+import { tokenOf } from '../../src/ring/token.js'
 
 export const MIB = 2 ** 20
 export const VALUE_BYTES = 4000
@@ -34,12 +35,11 @@ export async function fillStore(directory: string, rowCount: number): Promise<vo
   const level = await openLevel(directory)
   let first = 0
   for (const share of PASS_ENDS) {
-    const keys: Uint8Array[] = []
-    for (; first < share * rowCount; first++)
-      keys.push(encodeRowKey(keyspace, Buffer.from(formatKey(first))))
-    keys.sort((a, b) => Buffer.compare(a, b))
-    for (let i = 0; i < keys.length; i += BATCH_ROWS) {
-      const rows = keys.slice(i, i + BATCH_ROWS).map((key) => {
+    const pass = sortByToken(first, Math.ceil(share * rowCount) - first)
+    first += pass.length
+    for (let i = 0; i < pass.length; i += BATCH_ROWS) {
+      const rows = Array.from(pass.subarray(i, i + BATCH_ROWS), (row) => {
+        const key = encodeRowKey(keyspace, Buffer.from(formatKey(row)))
         const value = encodeRowVersion({ stamp, value: Buffer.from(createValue(0)) })
         return withChecksum({ key, value })
       })
@@ -60,6 +60,13 @@ export async function countRows(directory: string): Promise<number> {
   return count
 }
 
+/** Returns row numbers, because a million keys on the heap would slow down every garbage collection. */
+function sortByToken(first: number, count: number): Uint32Array {
+  const rows = Uint32Array.from({ length: count }, (_, i) => first + i)
+  const tokens = Int32Array.from(rows, (row) => tokenOf(Buffer.from(formatKey(row))).hi)
+  return rows.sort((a, b) => (tokens[a - first] ?? 0) - (tokens[b - first] ?? 0))
+}
+
 async function readFirstRow(directory: string): Promise<Row> {
   const storage = await LevelStorage.open(directory)
   let row: Row | undefined
@@ -68,7 +75,7 @@ async function readFirstRow(directory: string): Promise<Row> {
   return assertDefined(row, 'the first row')
 }
 
-/** A flushed buffer of sorted rows sinks without being rewritten, so it gets the size of a table. */
+/** Each batch fills the write buffer, and becomes a table of the size that an agent writes. */
 async function openLevel(directory: string): Promise<LevelDatabase> {
   const level: LevelDatabase = new ClassicLevel(directory, {
     keyEncoding: 'view',
