@@ -14,7 +14,9 @@ const toOffset = (key: Uint8Array): number => Buffer.from(key).readUInt16BE()
 const listOffsets = (from: number, count: number): number[] =>
   Array.from({ length: count }, (_, i) => from + i)
 
-function createReclaimer(storeMib: number) {
+function createReclaimer(storeMib: number, msPerMib = 0) {
+  let now = 0
+  const time = { now: () => now, sleep: () => Promise.resolve() }
   const compactions: [from: number, to: number][] = []
   const compact = (from: Uint8Array, to: Uint8Array): Promise<void> =>
     Promise.resolve(void compactions.push([toOffset(from), toOffset(to)]))
@@ -23,13 +25,15 @@ function createReclaimer(storeMib: number) {
   const storage = Object.assign(new MemoryStorage(), { compact })
   const onSpaceReclaimed = jest.fn()
   const reclaimer = new SpaceReclaimer(
-    { storage, estimateBytes, onSpaceReclaimed },
+    { storage, time, estimateBytes, onSpaceReclaimed },
     new StopSignal(),
   )
   const runPass = async (offsets: readonly number[]): Promise<void> => {
+    reclaimer.beginPass()
     for (const offset of offsets) {
+      now += msPerMib
       reclaimer.recordDeletion({ from: toKey(offset), to: toKey(offset + 1) }, MIB)
-      if (reclaimer.bytesLeftInChunk <= 0) await reclaimer.compact()
+      await reclaimer.compactIfDue()
     }
     await reclaimer.endPass()
   }
@@ -41,6 +45,12 @@ test('chunks grow with the space that was freed, and are small again in the next
   await runPass(listOffsets(0, 400))
   await runPass(listOffsets(400, 64))
   expect(compactions.map(([from, to]) => to - from)).toEqual([32, 32, 64, 128, 128, 16, 32, 32])
+})
+
+test('a throttled cleanup frees space every 20 s', async () => {
+  const { compactions, runPass } = createReclaimer(5000, 2000)
+  await runPass(listOffsets(0, 30))
+  expect(compactions.map(([from, to]) => to - from)).toEqual([10, 10, 10])
 })
 
 test('sixteen small ranges that lie close together share four compactions', async () => {

@@ -103,6 +103,7 @@ export class RangeCleaner {
     if (spares.length > 0) await this.deps.store.flush()
     let remaining: readonly ObsoleteRange[] = spares
     for (let isClean = false; !isClean && this.mayContinue();) {
+      this.reclaimer.beginPass()
       const failed: (readonly ObsoleteRange[])[] = []
       for (const arc of mergeIntoArcs(remaining)) failed.push(await this.clearArc(arc))
       remaining = failed.flat()
@@ -175,7 +176,7 @@ export class RangeCleaner {
     let { from } = span
     let bytes = 0
     let hasFailed = false
-    const maxBytes = this.reclaimer.bytesLeftInChunk
+    const maxBytes = this.reclaimer.bytesUntilCheck
     try {
       for await (const batch of this.deps.storage.scan(span)) {
         const last = batch[batch.length - 1]
@@ -197,8 +198,9 @@ export class RangeCleaner {
     } finally {
       this.reclaimer.recordDeletion({ from: span.from, to: from }, bytes)
       // Deletions use space until they are compacted, so they may be what filled the disk.
-      if (bytes >= maxBytes || (hasFailed && bytes > 0)) await this.reclaimer.compact()
+      if (hasFailed && bytes > 0) await this.reclaimer.compact()
       else if (hasFailed) await this.reclaimer.compactIfWorthwhile()
+      else await this.reclaimer.compactIfDue()
     }
     return bytes >= maxBytes ? { from, to: span.to } : undefined
   }

@@ -5,7 +5,7 @@
  */
 import { compareBytes } from '../../../../base/byte-order.js'
 import type { Span, Storage } from '../../../../base/storage.js'
-import type { StopSignal } from '../../../../base/timers.js'
+import type { StopSignal, WorkerClock } from '../../../../base/timers.js'
 import { ALL_ROWS } from '../row.js'
 
 const MIB = 1024 * 1024
@@ -16,12 +16,14 @@ const MIB = 1024 * 1024
 const FIRST_CHUNK_BYTES = 32 * MIB
 /** Bounds the space that a stop or crash leaves to the next start. */
 const MAX_CHUNK_BYTES = 128 * MIB
+/** A throttled cleanup stops collecting deletions after this long, so that it still frees space soon. */
+const MAX_CHUNK_MS = 20_000
 /**
  * Spans are compacted as one while the rows between them add up to at most this. Rewriting those
  * costs less than another compaction. A shutdown has to wait for it.
  */
 const MAX_KEPT_BYTES = 96 * MIB
-/** A last chunk is left for later if it is below both this size and this share of the store. */
+/** An incomplete chunk is left for later if it is below both this size and this share of the store. */
 const MIN_CHUNK_BYTES = 4 * MIB
 const MIN_CHUNK_SHARE = 0.02
 /** The estimate for an empty span may include an adjacent row and the index of its table. */
@@ -31,6 +33,7 @@ const MAX_LEFTOVER_BYTES = 2 * MAX_CHUNK_BYTES
 
 export interface SpaceReclaimerDeps {
   readonly storage: Storage
+  readonly time: WorkerClock
   /** Estimates the disk space of a span without reading it. Absent if the store cannot. */
   readonly estimateBytes?: ((span: Span) => Promise<number | undefined>) | undefined
   /** Called at the end of a pass that has compacted. */
@@ -49,16 +52,26 @@ export class SpaceReclaimer {
   private deletedBytes = 0
   /** Since the current pass over the obsolete ranges began. */
   private reclaimedBytes = 0
+  private chunkStartedAt = 0
 
   constructor(deps: SpaceReclaimerDeps, shutdown: StopSignal) {
     this.deps = deps
     this.shutdown = shutdown
   }
 
-  /** How much more may be deleted before the next compaction. */
-  get bytesLeftInChunk(): number {
-    const chunkBytes = Math.min(Math.max(this.reclaimedBytes, FIRST_CHUNK_BYTES), MAX_CHUNK_BYTES)
-    return chunkBytes - this.deletedBytes
+  /** Each pass starts with a small chunk, because the disk may have filled up since the last. */
+  beginPass(): void {
+    this.reclaimedBytes = 0
+    this.chunkStartedAt = this.deps.time.now()
+  }
+
+  /** How much more may be deleted before the next call of `compactIfDue`. */
+  get bytesUntilCheck(): number {
+    return Math.min(this.chunkBytes - this.deletedBytes, FIRST_CHUNK_BYTES)
+  }
+
+  private get chunkBytes(): number {
+    return Math.min(Math.max(this.reclaimedBytes, FIRST_CHUNK_BYTES), MAX_CHUNK_BYTES)
   }
 
   recordDeletion(span: BoundedSpan, bytes: number): void {
@@ -74,6 +87,12 @@ export class SpaceReclaimer {
       this.recordDeletion({ from, to }, bytes)
   }
 
+  async compactIfDue(): Promise<void> {
+    if (this.deletedBytes >= this.chunkBytes) await this.compact()
+    else if (this.deps.time.now() - this.chunkStartedAt >= MAX_CHUNK_MS)
+      await this.compactIfWorthwhile()
+  }
+
   /** Compacts an incomplete chunk, if that is worth its cost. */
   async compactIfWorthwhile(): Promise<void> {
     if (this.deletedBytes === 0) return
@@ -82,12 +101,10 @@ export class SpaceReclaimer {
       await this.compact()
   }
 
-  /** The next pass starts with a small chunk again, because the disk may have filled up by then. */
   async endPass(): Promise<void> {
     // Background compaction makes up for a failure.
     await this.compactIfWorthwhile().catch(() => undefined)
     if (this.reclaimedBytes > 0) this.deps.onSpaceReclaimed?.()
-    this.reclaimedBytes = 0
   }
 
   async compact(): Promise<void> {
@@ -95,6 +112,7 @@ export class SpaceReclaimer {
     this.deletedBytes = 0
     for (const { from, to } of await this.mergeNearbySpans(this.spans.splice(0)))
       if (!this.shutdown.isStopped) await this.deps.storage.compact?.(from, to)
+    this.chunkStartedAt = this.deps.time.now()
   }
 
   private async mergeNearbySpans(spans: BoundedSpan[]): Promise<BoundedSpan[]> {
