@@ -15,6 +15,12 @@ const STEP_TITLES: Record<Step['step'], string> = {
 }
 
 export function fullRing(results: Results, part: PartName): string[][] {
+  const commit = results.parts.get(part)?.build.commit
+  if (commit === undefined)
+    return [
+      ['Part', 'Result'],
+      [`\`${part}\``, NOT_MEASURED],
+    ]
   const system = 'murmur'
   const steps = FULL_RING_STEPS.map((step) => results.find(part, 'full-ring', { system, step }))
   const row = (label: string, format: (step: Step) => string): string[] => [
@@ -22,13 +28,9 @@ export function fullRing(results: Results, part: PartName): string[][] {
     ...steps.map((step) => (step === undefined ? NOT_MEASURED : format(step))),
   ]
   const size = formatNumber(steps[0]?.mibPerNode, ' MiB per node')
-  const commit = results.parts.get(part)?.build.commit
   const rows = results.find(part, 'full-ring-rows', { system })
   return [
-    [
-      commit ? `${size}, commit ${commit}` : '',
-      ...FULL_RING_STEPS.map((step) => STEP_TITLES[step]),
-    ],
+    [`${size}, commit ${commit}`, ...FULL_RING_STEPS.map((step) => STEP_TITLES[step])],
     row('Time, s', (step) => formatNumber(step.seconds)),
     row('CPU time, s', (step) => formatNumber(step.cpuSeconds)),
     row('Written, MiB', (step) => formatNumber(step.writtenMib)),
