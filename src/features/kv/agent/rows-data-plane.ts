@@ -218,9 +218,6 @@ export class EmbeddedDataPlane implements DataPlaneHooks {
       hash: () => new BufferedHash(),
       sessionId: host.clock.wall(),
       getStoredBytes: () => this.loadReporter?.publishedBytes ?? 0,
-      // A custom engine needs no compaction, and may have to read a span to measure it.
-      estimateBytes: disk.storage.compact && disk.measureSize,
-      onSpaceReclaimed: () => this.loadReporter?.publishNextMeasurement(),
       getWriteError: () => health.writeError,
       checkStreamingSpace: createStreamingSpaceCheck(
         getRowsDirectory(dataDir),

@@ -80,8 +80,6 @@ export interface RowServicesDeps extends DiskMonitorDeps {
   readonly repairTimes?: RepairTimes | undefined
   /** Returns the total size of the rows in bytes. */
   readonly getStoredBytes: () => number
-  readonly estimateBytes?: RangeCleanerDeps['estimateBytes']
-  readonly onSpaceReclaimed?: RangeCleanerDeps['onSpaceReclaimed']
   /** Pauses streaming before the disk is full. */
   readonly checkStreamingSpace?: SpaceCheck
   readonly onMoveStreamed?: RangeStreamerDeps['onMoveStreamed']
@@ -264,8 +262,6 @@ export class RowServices {
     return new RangeCleaner({
       ...common,
       store: cleanupStore ?? store,
-      estimateBytes: this.deps.estimateBytes,
-      onSpaceReclaimed: this.deps.onSpaceReclaimed,
       isSnapshotActive: () => this.snapshots.isBeingRead,
       onUnlistedKeyspaces: this.deps.onUnlistedKeyspaces,
       onCleaned: (epoch) =>

@@ -9,7 +9,7 @@ import type { ObsoleteRange } from '../../../../src/cluster/ring-event.js'
 import { RangeCleaner } from '../../../../src/features/kv/core/streaming/range-cleaner.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
 import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
-import { getKeyspaceSpan, getRangeSpans } from '../../../../src/features/kv/core/row.js'
+import { getKeyspaceSpan } from '../../../../src/features/kv/core/row.js'
 import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.js'
 import {
   ALL_KEYS,
@@ -308,33 +308,5 @@ test.each([1, 500])(
     const writtenKeys = written.mock.calls.flat(2).map((change) => toHex(change.key))
     expect(writtenKeys).toHaveLength(count - 1)
     expect(writtenKeys).not.toContain(toHex(key))
-  },
-)
-
-test.each([
-  { mib: 1, expected: [] },
-  { mib: 8, expected: getRangeSpans('shop', HALF_RING) },
-])(
-  'after a start, an emptied range of $mib MiB is compacted $expected.length times',
-  async ({ mib, expected }) => {
-    const compacted: Span[] = []
-    const compact = (from: Uint8Array, to: Uint8Array): Promise<void> =>
-      Promise.resolve(void compacted.push({ from, to }))
-    const node = await cluster.add('c', Object.assign(new MemoryStorage(), { compact }))
-    let cleanups = 0
-    const cleaner = new RangeCleaner({
-      storage: node.storage,
-      store: node.store,
-      rpc: node.rpc,
-      cluster: node,
-      rateLimiter: new AdaptiveRateLimiter(0, machineClock),
-      time: machineClock,
-      estimateBytes: () => Promise.resolve(mib * 2 ** 20),
-      onCleaned: () => cleanups++,
-    })
-    cleaner.enqueue(createDropEffect([obsoleteRange]))
-    cleaner.enqueue(createDropEffect([obsoleteRange]))
-    await until(() => cleanups === 2, 'two cleanups')
-    expect(compacted).toEqual(expected)
   },
 )

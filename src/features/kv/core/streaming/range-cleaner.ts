@@ -33,7 +33,6 @@ import {
   encodeRowBatch,
   SpanDigest,
 } from './streaming-codec.js'
-import { SpaceReclaimer, type SpaceReclaimerDeps } from './space-reclaimer.js'
 import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
 
 /** Delay before a retry after an owner was unreachable or the store failed. */
@@ -45,8 +44,18 @@ const CALL_OPTIONS = { timeout: 15_000 }
  * in between.
  */
 const MAX_UNCOMPARED_BYTES = 16 * 1024
+/**
+ * The store is compacted each time this much has been deleted. The disk may be almost full, and
+ * shutdown has to wait for a running compaction.
+ */
+const COMPACTION_CHUNK_BYTES = 32 * 1024 * 1024
+/**
+ * Deletions are compacted once they add up to this, over any number of ranges. Less is left to
+ * background compaction, because compacting also rewrites the surrounding files.
+ */
+const MIN_COMPACTION_BYTES = 4 * 1024 * 1024
 
-export interface RangeCleanerDeps extends Omit<StreamingSourceDeps, 'store'>, SpaceReclaimerDeps {
+export interface RangeCleanerDeps extends Omit<StreamingSourceDeps, 'store'> {
   readonly store: Pick<VersionedStore, 'updateWatermarks' | 'readWatermarks' | 'flush' | 'remove'>
   readonly rpc: Rpc
   readonly time: WorkerClock
@@ -74,13 +83,13 @@ export class RangeCleaner {
   private work: Promise<void> = Promise.resolve()
   /** The epoch of the cleanup that is running. */
   private epoch = 0
-  /** Whether no pass has visited all obsolete ranges since the start. */
-  private isFirstPass = true
-  private readonly reclaimer: SpaceReclaimer
+  /** The spans whose deleted rows still take space. These add up to `uncompactedBytes`. */
+  private readonly uncompacted: { readonly from: Uint8Array; readonly to: Uint8Array }[] = []
+  /** Stays below `MIN_COMPACTION_BYTES` between chunks. */
+  private uncompactedBytes = 0
 
   constructor(deps: RangeCleanerDeps) {
     this.deps = deps
-    this.reclaimer = new SpaceReclaimer(deps, this.shutdown)
   }
 
   enqueue(drop: DropEvent): void {
@@ -103,13 +112,10 @@ export class RangeCleaner {
     if (spares.length > 0) await this.deps.store.flush()
     let remaining: readonly ObsoleteRange[] = spares
     for (let isClean = false; !isClean && this.mayContinue();) {
-      this.reclaimer.beginPass()
       const failed: (readonly ObsoleteRange[])[] = []
       for (const arc of mergeIntoArcs(remaining)) failed.push(await this.clearArc(arc))
       remaining = failed.flat()
-      if (this.mayContinue()) this.isFirstPass = false
       isClean = remaining.length === 0 && (await this.clearUnlistedKeyspaces(drop))
-      await this.reclaimer.endPass()
       if (!isClean) await this.deps.time.sleep(RETRY_DELAY_MS, this.shutdown)
     }
     if (!this.mayContinue()) return
@@ -131,7 +137,6 @@ export class RangeCleaner {
       for (const { from: start, to } of spans)
         for (let from: Uint8Array | null = start; from && this.mayContinue();) {
           const key: Uint8Array | undefined = await findFirstKey(this.deps.storage, { from, to })
-          if (this.isFirstPass) await this.reclaimer.recordLeftovers({ from, to: key ?? to })
           if (key === undefined) break
           partSpans ??= listPartSpans(arc)
           const { part, span } = findPartSpan(partSpans, key)
@@ -175,8 +180,7 @@ export class RangeCleaner {
   private async clearChunk(span: Span, owners: readonly HostId[]): Promise<Span | undefined> {
     let { from } = span
     let bytes = 0
-    let hasFailed = false
-    const maxBytes = this.reclaimer.bytesUntilCheck
+    let mustCompact = false
     try {
       for await (const batch of this.deps.storage.scan(span)) {
         const last = batch[batch.length - 1]
@@ -190,19 +194,25 @@ export class RangeCleaner {
           this.counts.dropped += batch.length
         from = next
         bytes += countEntryBytes(batch)
-        if (bytes >= maxBytes) break
+        if (bytes >= COMPACTION_CHUNK_BYTES) break
       }
     } catch (error) {
-      hasFailed = true
+      // Deletions use space until they are compacted, so they may be what filled the disk.
+      mustCompact = bytes > 0
       throw error
     } finally {
-      this.reclaimer.recordDeletion({ from: span.from, to: from }, bytes)
-      // Deletions use space until they are compacted, so they may be what filled the disk.
-      if (hasFailed && bytes > 0) await this.reclaimer.compact()
-      else if (hasFailed) await this.reclaimer.compactIfWorthwhile()
-      else await this.reclaimer.compactIfDue()
+      if (bytes > 0) this.uncompacted.push({ from: span.from, to: from })
+      this.uncompactedBytes += bytes
+      if (mustCompact || this.uncompactedBytes >= MIN_COMPACTION_BYTES) await this.compact()
     }
-    return bytes >= maxBytes ? { from, to: span.to } : undefined
+    return bytes >= COMPACTION_CHUNK_BYTES ? { from, to: span.to } : undefined
+  }
+
+  /** Compacts each span by itself, because the rows in between may be most of the store. */
+  private async compact(): Promise<void> {
+    this.uncompactedBytes = 0
+    for (const { from, to } of this.uncompacted.splice(0))
+      if (!this.shutdown.isStopped) await this.deps.storage.compact?.(from, to)
   }
 
   /** Sends a batch to an owner. A large batch is skipped if the owner's digest matches. */
