@@ -52,6 +52,12 @@ export class LifeOperator {
     world.start(host, this.seeds)
   }
 
+  /** Gives all agents the current seeds, as an updated DNS name would. */
+  updateSeeds(): void {
+    const { world, ring } = this.cluster
+    for (const host of ring.members) world.sendCommand(host, world.resolveSeeds(host, this.seeds))
+  }
+
   private get seeds(): Address[] {
     const members = this.cluster.world.hosts.filter((host) => this.isInRing(host))
     return members.slice(0, SEED_COUNT).map(({ address }) => address)

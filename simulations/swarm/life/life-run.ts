@@ -121,7 +121,11 @@ async function live(
   await runRoutine(operator, (name) => enterPhase(`${name} in the second round`))
   await level.check()
 
-  if (young !== undefined) checkAging(cluster, young, await measureFitness(operator))
+  if (young !== undefined) {
+    // Departed seeds are pinged for ever on purpose, at a fixed rate that does not grow with age.
+    operator.updateSeeds()
+    checkAging(cluster, young, await measureFitness(operator))
+  }
   await checkAllRowsReadable(ring, 'QUORUM')
   ring.checks.checkLinearizability()
 }
