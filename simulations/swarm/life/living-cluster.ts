@@ -43,6 +43,8 @@ export class LivingCluster {
   /** The time that jumps have skipped. */
   skippedMs: Millis = 0
   largestRecordBytes = 0
+  /** The number of locks that were held while members restarted, joined or left. */
+  locksHeldThroughChanges = 0
   private residentHost: VirtualHost | undefined
   private isWatching = false
   private nextSampleAt: Millis = 0

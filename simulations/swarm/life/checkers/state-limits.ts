@@ -21,6 +21,7 @@ export function listLimits({
   life,
   ring,
   largestRecordBytes,
+  locksHeldThroughChanges,
 }: LivingCluster): ReadonlyMap<string, number> {
   const bans = ring.checks.newest?.banned.length ?? 0
   const recordBytes = largestRecordBytes + RECORD_ENVELOPE_BYTES
@@ -49,6 +50,8 @@ export function listLimits({
     [bans, 'record.banned', 'SeedList.ringBans'],
     // A lock voter never forgets that it has revoked the session of a host.
     [bans, 'SessionTable.rejected', 'SessionTable.revoked', 'disk lock/refused/*'],
+    // A known leak: voters may keep the register of such a lock after its release.
+    [locksHeldThroughChanges, 'LockRegisters.retained', 'disk lock/held/*'],
     // The senders that have left in the last round are forgotten at the next change of members.
     [bans / 2, 'DeliveryOrder.positions'],
     [(life.size + bans) * HIGH_WATER_MARK_BYTES, 'disk ring/seen[] bytes'],

@@ -49,6 +49,7 @@ export async function holdLock(
   const hosts = [cluster.resident]
   const locks = await runAt(cluster, hosts, 'a lock', (agent) => agent.lock(name, NOTE))
   await action()
+  cluster.locksHeldThroughChanges++
   for (const lock of locks) {
     if (lock.signal.aborted) cluster.ring.reportViolation('waits', `${name} was lost`)
     await runAt(cluster, hosts, 'a release', () => lock.release())
