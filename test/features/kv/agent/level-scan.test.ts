@@ -86,15 +86,18 @@ test.each([0, 1, 2])(
 test('a paused scan does not keep the tables that compaction has replaced', async () => {
   await level.close()
   const storage = await LevelStorage.open(directory, { reserve: 0, writeBuffer: 65_536 })
-  await storage.write(ROWS)
-  await storage.compact(END, END)
+  for (const rows of [ROWS, [...ROWS.slice(0, 1), ...ROWS.slice(-1)]]) {
+    await storage.write(rows)
+    await storage.compact(END, END)
+  }
   const replaced = await listTables()
   const scan = storage.scan(ALL_KEYS)[Symbol.asyncIterator]()
   await scan.next()
   await until(async () => {
-    // Lookups that pass through a table make LevelDB compact it.
-    await storage.write(ROWS.slice(-1).concat(ROWS.slice(0, 1)))
+    // Lookups that pass through the second table make LevelDB merge it with the first.
     await storage.getEach(Array.from({ length: 200 }, () => Uint8Array.of(5, 5)))
+    // A flush deletes unused tables. Its own table must lie elsewhere, or it would take the lookups.
+    await storage.write([{ key: Uint8Array.of(200), value: randomBytes(100_000) }])
     return !(await listTables()).includes(replaced[0] ?? '')
   }, 'the deletion of the first table')
   expect(replaced).not.toEqual([])
