@@ -9,7 +9,7 @@
  */
 import { assertDefined } from '../base/assert.js'
 import { allocateTokens, resolveCollisions, type TokenRequest } from './allocate.js'
-import { completeTokens, inheritTokens } from './inherit.js'
+import { completeTokens, inheritTokens, type InheritanceRules } from './inherit.js'
 import { withoutTokens, type TokenAssignment } from './member.js'
 import type { AllocationRules } from './rack-mixing.js'
 import type { Replication } from './replication.js'
@@ -69,14 +69,18 @@ function* allocateBatch(
   seed: string,
   rules: AllocationRules,
   leaving: readonly string[] = [],
+  inheritance: InheritanceRules = {},
 ): Steps<readonly TokenAssignment[]> {
   const leavers = leaving.length === 0 ? [] : ring.claims().filter(({ id }) => leaving.includes(id))
   const remaining = leavers.reduce((rest, { id }) => rest.without(id), ring)
-  const heirs = inheritTokens(remaining, replication, requests, leavers)
-  let grown = heirs.length === 0 ? remaining : Ring.of([...remaining.claims(), ...heirs])
+  const heirs = inheritTokens(remaining, replication, requests, leavers, inheritance)
+  const inherited = heirs.map(({ assignment }) => assignment)
+  let grown = heirs.length === 0 ? remaining : Ring.of([...remaining.claims(), ...inherited])
   const others = requests.filter(({ joiner }) => !grown.has(joiner.id))
-  for (const request of requests.filter((each) => !others.includes(each))) {
-    grown = completeTokens(grown, replication, request)
+  for (const { joiner } of requests) {
+    const count = heirs.find(({ assignment }) => assignment.id === joiner.id)?.count
+    if (count === undefined) continue
+    grown = completeTokens(grown, replication, { joiner, count })
     yield
   }
   grown = yield* allocateNewTokens(grown, replication, others, seed, rules)

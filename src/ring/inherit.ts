@@ -17,9 +17,29 @@ import { createZone } from './zone.js'
 /** Trying every gap for more tokens than this takes long, and gains little. */
 const MAX_THOROUGH_TOKENS = 63
 
+/** An heir gets no more tokens than a node may ask for. */
+const MAX_HEIR_TOKENS = 1024
+
+export interface InheritanceRules {
+  /**
+   * Whether an heir may exceed its token count to get the share of its weight. It needs to if the
+   * ranges that it inherits are small, as after a weight was lowered.
+   */
+  readonly isByWeight?: boolean
+  /** The only node from which an heir inherits, by the heir's ID. Other heirs inherit from any. */
+  readonly predecessors?: ReadonlyMap<string, string>
+}
+
+interface Inheritance {
+  readonly assignment: TokenAssignment
+  /** How many tokens the heir has in the end. */
+  readonly count: number
+}
+
 interface Heir {
   readonly member: Member
   readonly count: number
+  readonly maxTokens: number
   readonly tokens: Token[]
   /** The part of its weight that the inherited tokens do not cover. */
   weightLeft: number
@@ -32,7 +52,7 @@ interface Donor {
 
 /**
  * Returns the joining nodes that inherit tokens, with those tokens. A node inherits no more than
- * its token count and its weight allow. The result does not depend on the order of the arguments.
+ * its weight and the rules allow. The result does not depend on the order of the arguments.
  *
  * @param remaining the ring without the leaving nodes
  */
@@ -41,11 +61,13 @@ export function inheritTokens(
   replication: Replication,
   requests: readonly Required<TokenRequest>[],
   leavers: readonly TokenAssignment[],
-): TokenAssignment[] {
+  { isByWeight = false, predecessors }: InheritanceRules,
+): Inheritance[] {
   if (leavers.length === 0) return []
   const heirs = requests
     .map(({ joiner, count }): Heir => {
-      return { member: joiner, count, tokens: [], weightLeft: getWeight(joiner) }
+      const maxTokens = isByWeight ? Math.max(count, MAX_HEIR_TOKENS) : count
+      return { member: joiner, count, maxTokens, tokens: [], weightLeft: getWeight(joiner) }
     })
     .sort(compareMembers)
   const donors = leavers
@@ -68,11 +90,22 @@ export function inheritTokens(
     // A rack that holds one replica of every range divides it among its own nodes only.
     ({ member: a }, { member: b }) => a.dc === b.dc && !racksWithOwnReplica.has(a.id),
   ]
+  const mayInherit = ({ member: a }: Heir, { member: b }: Donor): boolean =>
+    (predecessors?.get(a.id) ?? b.id) === b.id
   for (const fits of preferences)
-    for (const heir of heirs) for (const donor of donors) if (fits(heir, donor)) pass(donor, heir)
-  return heirs
-    .filter(({ tokens }) => tokens.length > 0)
-    .map(({ member, tokens }) => ({ ...withoutTokens(member), tokens: tokens.sort(compareTokens) }))
+    for (const heir of heirs)
+      for (const donor of donors)
+        if (mayInherit(heir, donor) && fits(heir, donor)) pass(donor, heir)
+  return heirs.filter(({ tokens }) => tokens.length > 0).map(toInheritance)
+}
+
+/** The weight that is not covered yet gets its proportion of the heir's token count. */
+function toInheritance({ member, count, maxTokens, tokens, weightLeft }: Heir): Inheritance {
+  const further = Math.max(0, Math.round((count * weightLeft) / getWeight(member)))
+  return {
+    assignment: { ...withoutTokens(member), tokens: tokens.sort(compareTokens) },
+    count: Math.min(maxTokens, Math.max(count, tokens.length + further)),
+  }
 }
 
 function compareMembers(a: Heir | Donor, b: Heir | Donor): number {
@@ -85,7 +118,7 @@ function pass(donor: Donor, heir: Heir): void {
   const weightPerToken = getWeight(member) / member.tokens.length
   const count = Math.min(
     tokensLeft.length,
-    heir.count - heir.tokens.length,
+    heir.maxTokens - heir.tokens.length,
     Math.round(heir.weightLeft / weightPerToken),
   )
   if (count <= 0) return

@@ -7,7 +7,7 @@
  * current stage. At most two stages can then complete a request at any moment (as in F1's schema
  * change, VLDB 2013; a model in the test suite shows what breaks without this barrier).
  */
-import { getLastStreamId, getLeavingHosts } from '../record/batch.js'
+import { getJoiningHosts, getLastStreamId, getLeavingHosts } from '../record/batch.js'
 import {
   listNodeNames,
   majority,
@@ -17,7 +17,7 @@ import {
 } from '../record/record.js'
 import { getAffectedReplicas, type ReplicaGroup } from './affected-ranges.js'
 import { getLockHandoverId } from './lock-voter-reports.js'
-import { isNeededForLocks } from './lock-voters.js'
+import { hasLostLockQuorum, isNeededForLocks } from './lock-voters.js'
 import { excuseRemoteReplicas } from './local-replacement.js'
 import { NO_ABANDONED_NODES, type AckLookup, type AbandonedNodes } from './step.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -118,8 +118,40 @@ export function checkLockBarrier(
   record: RingRecord,
   move: Move,
   acks: AckLookup,
+  isDown: (hostId: HostId) => boolean,
 ): BarrierWait | undefined {
   if (!getLeavingHosts(move).some((hostId) => isNeededForLocks(record, hostId))) return undefined
+  // The handover does not begin while the node that is to get the vote is down.
+  const missing = getJoiningHosts(move).filter(isDown)
+  return missing.length > 0 && getLockHandoverId(record) === undefined
+    ? { reason: { code: 'wait.lock-state', nodes: listNodeNames(record, missing) }, missing }
+    : createLockWait(record, acks)
+}
+
+/**
+ * A rollback waits until its joining nodes have handed their lock votes back. Without a quorum they
+ * cannot, and the rollback goes ahead, because it blocks the removal of the dead voters. If that
+ * would reset the locks, it first waits for a request to remove one of those.
+ */
+export function checkLockReturnBarrier(
+  record: RingRecord,
+  move: Move,
+  acks: AckLookup,
+  isDown: (hostId: HostId) => boolean,
+): BarrierWait | undefined {
+  const { locks } = record
+  const voting = getJoiningHosts(move).filter((hostId) => isNeededForLocks(record, hostId))
+  if (locks === null || voting.length === 0) return undefined
+  const { joining, withDataLoss } = acks.abandoned
+  const maySkipHandover =
+    !hasLostLockQuorum(locks, (hostId) => voting.includes(hostId)) ||
+    [...joining, ...withDataLoss].some((hostId) => isNeededForLocks(record, hostId))
+  return maySkipHandover && hasLostLockQuorum(locks, isDown)
+    ? undefined
+    : createLockWait(record, acks)
+}
+
+function createLockWait(record: RingRecord, acks: AckLookup): BarrierWait {
   const handover = getLockHandoverId(record) ?? ''
   const missing = (record.locks?.voters ?? []).filter(
     (hostId) => !acks.hasStreamed(handover, hostId),

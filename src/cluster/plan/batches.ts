@@ -170,6 +170,7 @@ function getAllocation(
       seed,
       getAllocationRules(record.features),
       listLeavers(requests),
+      { isByWeight: hasFeature(record.features, 'inheritanceByWeight') },
     )
   })
 }
@@ -254,6 +255,8 @@ function startBatch(
   if (tokenCount > 0 && checkTokensFit(moving, tokenCount) !== undefined) return undefined
   const assignments = tokenCount > 0 ? getAllocation(record, requests, seed).finish() : []
   const tokens = assignments.map(({ id, tokens }) => ({ hostId: id, tokens }))
+  const allocated = tokens.reduce((sum, each) => sum + each.tokens.length, 0)
+  if (allocated > tokenCount && checkTokensFit(moving, allocated) !== undefined) return undefined
   const started = beginMove(moving, createBatch(record, requests, tokens))
   if ('kind' in started || checkListLimits(started.record) !== undefined) return undefined
   const { start } = started

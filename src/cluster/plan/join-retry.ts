@@ -3,7 +3,8 @@
  *
  * The rows that it has streamed will miss later writes. That is as safe as for any member whose
  * movement is rolled back: the next movement streams every range again, and deletes the rows that
- * were purged meanwhile. A joining node has not voted.
+ * were purged meanwhile. A joining node has not voted on the ring, and a new lock voter always
+ * fetches the registers.
  */
 import type { HostId } from '../../gossip/identity.js'
 import { ANY_EPOCH, createChangeRequest, NO_AUTHOR, type ChangeRequest } from '../change-request.js'

@@ -9,10 +9,11 @@
  */
 import { assert } from '../../base/assert.js'
 import type { HostId } from '../../gossip/identity.js'
-import { getLeavingHosts } from '../record/batch.js'
+import { getJoiningHosts, getLeavingHosts } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import type { PlanReason } from '../record/reason.js'
 import {
+  type Move,
   majority,
   findRingMember,
   listNodeNames,
@@ -29,6 +30,7 @@ import {
   type PlanStep,
 } from './step.js'
 import { chooseVoters, type VoterContext } from './voter-placement.js'
+import { groupBy } from '../../base/group-by.js'
 
 const MAX_LOCK_VOTERS = 5
 
@@ -50,7 +52,9 @@ export function planLockVoters(
   acks?: LockVoterAcks,
 ): PlanStep | undefined {
   const { locks } = record
-  const eligible = listEligibleLockVoters(record)
+  const substitutes = listSubstitutes(record, context)
+  const members = listEligibleLockVoters(record)
+  const eligible = members.length > 0 ? members : substitutes
   if (!hasFeature(record.features, 'locks') || eligible.length === 0) return undefined
   if (locks === null) return resetLockVoters(record, epoch, context)
 
@@ -63,7 +67,12 @@ export function planLockVoters(
     return resetLockVoters(record, epoch, context, candidates, 'stale-disks')
 
   if (isHandoverInProgress(locks)) return undefined
-  const voters = selectLockVoters(record, candidates, locks.voters, context)
+  const select = (hostIds: readonly HostId[]): readonly HostId[] =>
+    selectLockVoters(record, hostIds, locks.voters, context)
+  const further = substitutes.filter((id) => !candidates.includes(id) && !staleVoters.includes(id))
+  const usual = select(candidates)
+  const needsSubstitutes = further.length > 0 && isWeakening(record, locks.voters, usual)
+  const voters = needsSubstitutes ? select([...candidates, ...further]) : usual
   if (voters.join() === locks.voters.join()) return undefined
   return startLockHandover(record, locks, voters, epoch)
 }
@@ -158,7 +167,10 @@ export function isNeededForLocks({ locks }: RingRecord, hostId: HostId): boolean
 }
 
 /** Whether the current or the previous lock voters lack a usable majority. */
-function hasLostLockQuorum(locks: LockVoters, isUnusable: (hostId: HostId) => boolean): boolean {
+export function hasLostLockQuorum(
+  locks: LockVoters,
+  isUnusable: (hostId: HostId) => boolean,
+): boolean {
   return findLostLockQuorum(locks, isUnusable) !== undefined
 }
 
@@ -185,19 +197,65 @@ function isPermanentlyGone(record: RingRecord, hostId: HostId): boolean {
   return record.moves.some(({ kind, nodes }) => kind === 'remove' && nodes.includes(hostId))
 }
 
-/**
- * Returns the members that may become or remain lock voters. A member that is being exchanged counts
- * until its rows are streamed. Its successor cannot vote yet, so a ring of three would otherwise
- * depend on a single lock voter for all that time.
- */
+/** Returns the members that may become or remain lock voters. */
 function listEligibleLockVoters(record: RingRecord): HostId[] {
   const exchanged = record.moves
-    .filter(({ kind, stage }) => kind === 'exchange' && stage === 'prepare')
-    .flatMap(getLeavingHosts)
+    .filter(({ kind }) => kind === 'exchange')
+    .flatMap((move) => listEligibleInExchange(record, move))
   return record.members
     .filter(({ hostId, state }) => state === 'normal' || exchanged.includes(hostId))
     .filter(({ hostId }) => !isPermanentlyGone(record, hostId))
     .map(({ hostId }) => hostId)
+}
+
+/**
+ * A member that is being exchanged may vote while it serves reads. A ring of three would otherwise
+ * depend on a single lock voter for all that time. A joining node gets a vote only as a substitute.
+ */
+function listEligibleInExchange(record: RingRecord, move: Move): readonly HostId[] {
+  if (move.stage === 'prepare') return getLeavingHosts(move)
+  if (!hasFeature(record.features, 'steadyLockVoters')) return []
+  if (move.stage === 'back') return getLeavingHosts(move)
+  return getJoiningHosts(move).filter((hostId) => record.locks?.voters.includes(hostId))
+}
+
+/**
+ * Returns a joining node of the same datacenter for each lock voter that an exchange is about to
+ * retire. While that node is down, the voter is its own substitute, and the exchange waits.
+ */
+function listSubstitutes(record: RingRecord, { isDown }: VoterContext): HostId[] {
+  const move = record.moves.find(({ kind, stage }) => kind === 'exchange' && stage === 'read-new')
+  if (move === undefined || !hasFeature(record.features, 'steadyLockVoters')) return []
+  const isVoter = (hostId: HostId): boolean => record.locks?.voters.includes(hostId) === true
+  const isUp = (hostId: HostId): boolean => isDown?.(hostId) !== true
+  const joiners = getJoiningHosts(move)
+    .filter((hostId) => !isVoter(hostId))
+    .sort((a, b) => Number(isUp(b)) - Number(isUp(a)))
+  const byDatacenter = groupBy(joiners, (hostId) => findRingMember(record, hostId)?.dc)
+  return getLeavingHosts(move)
+    .filter(isVoter)
+    .flatMap((leaver) => {
+      const joiner = byDatacenter.get(findRingMember(record, leaver)?.dc)?.shift()
+      if (joiner === undefined) return []
+      return isUp(joiner) ? joiner : leaver
+    })
+}
+
+/** Whether the next voters would be fewer, or would have their majority elsewhere. */
+function isWeakening(
+  record: RingRecord,
+  voters: readonly HostId[],
+  next: readonly HostId[],
+): boolean {
+  return (
+    next.length < voters.length ||
+    findMajorityDatacenter(record, next) !== findMajorityDatacenter(record, voters)
+  )
+}
+
+function findMajorityDatacenter(record: RingRecord, voters: readonly HostId[]): string | undefined {
+  const byDatacenter = groupBy(voters, (hostId) => findRingMember(record, hostId)?.dc)
+  return [...byDatacenter].find(([, { length }]) => length >= majority(voters.length))?.[0]
 }
 
 function selectLockVoters(
@@ -207,5 +265,9 @@ function selectLockVoters(
   context: VoterContext,
 ): readonly HostId[] {
   const candidates = hostIds.flatMap((hostId) => findRingMember(record, hostId) ?? [])
-  return chooseVoters(record, { candidates, incumbents, maxVoters: MAX_LOCK_VOTERS }, context)
+  const preferred = hasFeature(record.features, 'steadyLockVoters')
+    ? findMajorityDatacenter(record, incumbents)
+    : undefined
+  const choice = { candidates, incumbents, maxVoters: MAX_LOCK_VOTERS }
+  return chooseVoters(record, choice, context, preferred)
 }

@@ -90,7 +90,7 @@ function memoizeDraftRecord(
 /** The next record while it is being planned. */
 export class RecordDraft {
   private readonly parent: EncodedRecord
-  private readonly voterContext: VoterContext
+  private readonly voterContext: Required<VoterContext>
   private record: RingRecord
   /** At most one per change. */
   private readonly reasons: RecordedReason[] = []
@@ -117,7 +117,7 @@ export class RecordDraft {
   advanceMove(id: string, acks: AckLookup): void {
     const move = this.record.moves.find((other) => other.id === id)
     if (move === undefined) return
-    const step = advanceMove(this.record, move, acks)
+    const step = advanceMove(this.record, move, acks, this.voterContext.isDown)
     if (!('record' in step)) {
       this.blocked.push({ id, why: describeWait(step.reason), ...step })
       return

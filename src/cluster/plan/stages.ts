@@ -40,7 +40,13 @@ import {
 import type { HostId } from '../../gossip/identity.js'
 import type { MoveValues } from '../record/reason-text.js'
 import type { PlanReason } from '../record/reason.js'
-import { filterSurvivors, type BarrierWait, checkBarrier, checkLockBarrier } from './barriers.js'
+import {
+  checkLockReturnBarrier,
+  filterSurvivors,
+  type BarrierWait,
+  checkBarrier,
+  checkLockBarrier,
+} from './barriers.js'
 import { completeMove, revertMove } from './move-effects.js'
 import { continueBatch, listRemainingNodes } from './withdrawal.js'
 
@@ -222,6 +228,7 @@ export function advanceMove(
   record: RingRecord,
   move: Move,
   acks: AckLookup,
+  isDown: (hostId: HostId) => boolean,
 ): PlanStep | BarrierWait {
   const waiting = checkBarrier(record, move, acks)
   if (waiting !== undefined) return waiting
@@ -234,13 +241,13 @@ export function advanceMove(
       }
     case 'read-new':
       return (
-        checkLockBarrier(record, move, acks) ?? {
+        checkLockBarrier(record, move, acks, isDown) ?? {
           record: completeMove(record, move),
           reason: { code: 'move.completed', ...values },
         }
       )
     case 'back':
-      return revertCancelled(record, move)
+      return checkLockReturnBarrier(record, move, acks, isDown) ?? revertCancelled(record, move)
   }
 }
 // ANCHOR_END: advance

@@ -42,23 +42,42 @@ export interface PlacementRequest {
   readonly seed: string
 }
 
-/** Places voters among members of a record. */
+/**
+ * Places voters among members of a record.
+ * @param preferred which of two datacenters gets the majority if they are equally large
+ */
 export function chooseVoters(
   record: RingRecord,
   choice: Pick<PlacementRequest, 'candidates' | 'incumbents' | 'maxVoters'>,
   { seed, isDown = () => false }: VoterContext,
+  preferred?: string,
 ): readonly HostId[] {
-  return placeVoters({ ...choice, majorityDatacenter: findLargerDatacenter(record), isDown, seed })
+  const majorityDatacenter = findLargerDatacenter(record, preferred)
+  return placeVoters({ ...choice, majorityDatacenter, isDown, seed })
 }
 
-/** If the members that stay are in two datacenters of different sizes, returns the larger one. */
-const findLargerDatacenter = memoize((record: RingRecord): string | undefined => {
+/** If the members that stay are in two datacenters, returns the larger one. */
+function findLargerDatacenter(record: RingRecord, ifEqual?: string): string | undefined {
   if (!hasFeature(record.features, 'largerDatacenterMajority')) return undefined
-  const staying = record.members.filter(({ state }) => state === 'normal')
-  const [one, other, third] = groupBy(staying, ({ dc }) => dc).values()
+  const [one, other, third] = listDatacenterSizes(record)
   if (one === undefined || other === undefined || third !== undefined) return undefined
-  if (one.length === other.length) return undefined
-  return (one.length > other.length ? one : other)[0]?.dc
+  if (one.size === other.size) return ifEqual
+  return (one.size > other.size ? one : other).dc
+}
+
+/** Counts the members that stay. A member and the node that it is exchanged for count as one. */
+const listDatacenterSizes = memoize(({ features, members, moves }: RingRecord) => {
+  const exchanges = hasFeature(features, 'steadyLockVoters')
+    ? moves.filter(({ kind }) => kind === 'exchange')
+    : []
+  const exchanged = new Set(exchanges.flatMap(({ nodes }) => nodes))
+  const counted = members.filter(({ hostId, state }) => state === 'normal' || exchanged.has(hostId))
+  return [...groupBy(counted, ({ dc }) => dc)].flatMap(([dc, inDatacenter]) => {
+    const count = (state: RecordMember['state']): number =>
+      inDatacenter.filter((member) => member.state === state).length
+    const size = count('normal') + Math.min(count('joining'), count('leaving'))
+    return size === 0 ? [] : [{ dc, size }]
+  })
 })
 
 /** Returns the voters, sorted by host ID: the incumbents, unless they must or should change. */
