@@ -20,12 +20,12 @@ export function createLocalNode(
   now: Millis,
 ): LocalNode {
   const { cluster, dc, rack, tokens, gossip, expect, replace, ring } = configuration
-  const { lockTtl, ephemeral, uniqueName } = configuration
+  const { lockTtl, ephemeral, uniqueName, standby } = configuration
   const { hostId } = start
   const name = getNodeName(configuration) || hostId.slice(0, 8)
   const identity = { cluster, name, dc, rack, tokens }
   const keepsData = configuration.kv || configuration.externalData
-  const role = { expect, replaces: replace, uniqueName, ephemeral, keepsData, lockTtl }
+  const role = { expect, replaces: replace, uniqueName, standby, ephemeral, keepsData, lockTtl }
   const options = { ...start, ...identity, ...role, settings: gossip, ringSettings: ring }
   return { node: new Node(options, now), hostId, name }
 }

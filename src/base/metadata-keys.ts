@@ -82,6 +82,8 @@ export const STORE_EPOCH_METADATA_KEY = reserveKey('served', 'ring', 'deciding')
 export const STORE_KIND_METADATA_KEY = reserveKey('keeps', 'ring', 'deciding')
 /** Marks a node that never returns once stopped. An application may use the key `ephemeral`. */
 export const EPHEMERAL_METADATA_KEY = reserveKey('ring.ephemeral', 'ring', 'deciding')
+/** Marks a standby agent; see `cluster/changes/wire/standby-metadata.ts`. */
+export const STANDBY_METADATA_KEY = reserveKey('ring.standby', 'ring', 'deciding')
 /** The address at which members of its own datacenter reach the node, if it has a separate one. */
 export const INTERNAL_ADDRESS_METADATA_KEY = reserveKey(
   'murmur.internalAddress',

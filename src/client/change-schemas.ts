@@ -314,7 +314,10 @@ const move = v.looseObject({
     v.optional(v.array(v.string())),
     'For a replacement, the names of the nodes that are replaced.',
   ),
-  by: described(v.optional(v.string()), 'The name of their replacement.'),
+  by: described(
+    v.optional(v.string()),
+    'The name of their replacement, or of the successor in a decommission.',
+  ),
   stage: moveStage,
   since: described(v.number(), 'The epoch in which the stage began.'),
   stageSince: described(

@@ -50,6 +50,10 @@ const change = v.variant('kind', [
       v.optional(v.pipe(v.array(v.string()), v.minLength(1), v.maxLength(64))),
       'Instead of `node`: up to 64 nodes, which leave in one movement.',
     ),
+    to: described(
+      v.optional(v.string()),
+      'A standby agent in the same datacenter, which takes over from `node`.',
+    ),
     force: described(flag, 'Proceed even if fewer nodes or racks than replicas remain.'),
     dry,
   }),

@@ -92,6 +92,10 @@ const node = v.looseObject({
     'Set if this agent has just started, and has not heard from the node. `liveness` is then `down`.',
   ),
   state,
+  standby: described(
+    v.optional(v.literal(true)),
+    'Set for a standby agent. `state` is then `joining`.',
+  ),
   ...incarnationFields,
   phi,
   load,

@@ -127,6 +127,8 @@ const EncodedChange = union({
     loseData: flag,
     datacenters: DatacenterNames,
   },
+  /** The encoding of a `leave` with `to`. */
+  leaveTo: { hostId, force: flag, to: JoiningNode },
 })
 type EncodedChange = Infer<typeof EncodedChange>
 
@@ -138,21 +140,38 @@ export type NodeRemoval = Extract<EncodedChange, { kind: 'remove' }> & {
   readonly datacenters?: readonly string[]
 }
 
+export type Decommission = Extract<EncodedChange, { kind: 'leave' }> & {
+  /** The successor, which joins in the same movement. Needs feature level 11. */
+  readonly to?: JoiningNode
+}
+
 export type RingChange =
-  Exclude<EncodedChange, { kind: 'remove' | 'removeDatacenters' }> | NodeRemoval
+  | Exclude<EncodedChange, { kind: 'remove' | 'removeDatacenters' | 'leave' | 'leaveTo' }>
+  | NodeRemoval
+  | Decommission
 
 export const RingChange: Codec<RingChange> = mapCodec(
   EncodedChange,
-  (change: RingChange): EncodedChange =>
-    change.kind === 'remove' && change.datacenters !== undefined
+  (change: RingChange): EncodedChange => {
+    if (hasSuccessor(change)) return { ...change, kind: 'leaveTo' }
+    return change.kind === 'remove' && change.datacenters !== undefined
       ? { ...change, kind: 'removeDatacenters', datacenters: change.datacenters }
-      : change,
-  (change): RingChange =>
-    change.kind === 'removeDatacenters' ? { ...change, kind: 'remove' } : change,
+      : change
+  },
+  (change): RingChange => {
+    if (change.kind === 'leaveTo') return { ...change, kind: 'leave' }
+    return change.kind === 'removeDatacenters' ? { ...change, kind: 'remove' } : change
+  },
 )
+
+/** Whether a change is a decommission that names its successor. */
+export function hasSuccessor(change: RingChange): change is Required<Decommission> {
+  return change.kind === 'leave' && change.to !== undefined
+}
 
 export function getJoiningNode(change: RingChange): JoiningNode | undefined {
   if (change.kind === 'join') return change.who
+  if (change.kind === 'leave') return change.to
   return change.kind === 'replace' ? change.by : undefined
 }
 
@@ -231,8 +250,7 @@ export function getRemovedHosts(change: RingChange): readonly HostId[] {
 /** A change as a noun phrase for messages, such as `the decommission of n4`. */
 export function describeChange(change: RingChange, record: RingRecord | undefined): string {
   const subjects = listChangeSubjects(change, record).join(', ')
-  const by = change.kind === 'replace' ? ` by ${change.by.name}` : ''
-  return `the ${CHANGE_NOUNS[change.kind]} ${subjects}`.trim() + by
+  return `the ${CHANGE_NOUNS[change.kind]} ${subjects}`.trim() + formatNewNode(change)
 }
 
 const CHANGE_NOUNS: Record<RingChange['kind'], string> = {
@@ -257,8 +275,15 @@ const CHANGE_NOUNS: Record<RingChange['kind'], string> = {
  * `what` of a movement, and level 5 records store it, so its form must not change.
  */
 export function formatChangeLabel(change: RingChange, record: RingRecord | undefined): string {
-  const by = change.kind === 'replace' ? ` by ${change.by.name}` : ''
-  return [change.kind, listChangeSubjects(change, record).join(', ')].join(' ').trim() + by
+  return (
+    [change.kind, listChangeSubjects(change, record).join(', ')].join(' ').trim() +
+    formatNewNode(change)
+  )
+}
+
+function formatNewNode(change: RingChange): string {
+  if (hasSuccessor(change)) return ` to ${change.to.name}`
+  return change.kind === 'replace' ? ` by ${change.by.name}` : ''
 }
 
 /** The nodes, the keyspace, the setting or the movement that a change is about. */

@@ -34,6 +34,8 @@ export interface NodeOptions extends Omit<
   readonly replaces?: string
   /** Whether a member with this node's name, in its rack, can only be its former instance. */
   readonly uniqueName?: boolean
+  /** Whether this node neither bootstraps a ring nor asks to join one as an additional member. */
+  readonly standby?: boolean
   /**
    * Whether the node persists nothing. After a restart it is a new node, so a stopped one never
    * returns.
@@ -96,10 +98,11 @@ export function createComponents(
     pastInstanceRetention: gossip.pastInstances.retention,
     settings: toRingSettings(options.ringSettings),
     gossipPeriod: settings.gossipPeriod,
-    bootstrapExpect: tokens === 0 ? 0 : (options.expect ?? 0),
+    bootstrapExpect: tokens === 0 || options.standby === true ? 0 : (options.expect ?? 0),
     hasNoStore: options.keepsData !== true,
     replaces: options.replaces ?? '',
     uniqueName: options.uniqueName === true,
+    standby: options.standby === true,
     features: options.features ?? MAX_FEATURE_LEVEL,
     restored,
     storedMembers,

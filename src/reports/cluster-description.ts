@@ -25,6 +25,7 @@ import type { RingView } from './ring-view.js'
 import { listMemberServices, type ServiceInstance } from './service-metadata.js'
 import { findMemberStore } from './store-metadata.js'
 import { findUnknownMembers, isYetToJoin } from './unknown-members.js'
+import { isStandby } from '../cluster/changes/wire/standby-metadata.js'
 
 /** One agent or ring member. The API returns these fields as JSON. */
 export interface NodeDescription {
@@ -37,6 +38,8 @@ export interface NodeDescription {
   /** Set if this agent has just started, and has not heard from the node. `liveness` is then `down`. */
   readonly unknown?: true | undefined
   readonly state: NodeState
+  /** Set for a standby agent. `state` is then `joining`. */
+  readonly standby?: true | undefined
   readonly generation: number
   readonly incarnation: number
   /** The node's phi, or null if this agent neither suspects nor monitors it. */
@@ -157,6 +160,7 @@ function createNodeStatus(member: StatusMember, record: RingRecord | undefined):
     rack: ringMember?.rack ?? member.rack,
     liveness: member.liveness,
     state: computeNodeState(member, record, ringMember),
+    ...(record && isStandby(member, record) && { standby: true }),
     generation: member.generation,
     incarnation: member.incarnation,
     phi: member.phi,

@@ -19,6 +19,7 @@ import {
 import type { RingView } from './ring-view.js'
 import { listBlockedChanges } from './blocked-changes.js'
 import { findUnknownMembers, isYetToJoin } from './unknown-members.js'
+import { isStandby } from '../cluster/changes/wire/standby-metadata.js'
 
 /** A node that a change waits for. */
 export interface Waiting {
@@ -103,6 +104,7 @@ export function listJoiningNodes(view: GossipView, ring: RingView): Waiting[] {
   }
   return members
     .filter(({ hostId, liveness }) => liveness !== 'down' && isJoining(hostId))
+    .filter((member) => record === undefined || !isStandby(member, record))
     .map(({ name, hostId }) => ({ name, hostId, for: 'to join the ring' }))
 }
 

@@ -10,10 +10,15 @@ import {
   getStoreKinds,
 } from '../../cluster/changes/wire/streaming-metadata.js'
 import { createReplaceStep } from '../../cluster/recovery-advice.js'
-import type { JoiningNode, RingChange } from '../../cluster/change-request.js'
+import {
+  describeChange,
+  getJoiningNode,
+  type JoiningNode,
+  type RingChange,
+} from '../../cluster/change-request.js'
 import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'
 import { addClusterFlags } from '../../reports/start-flags.js'
-import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
+import { findNamedNode, findRingMember, type RingRecord } from '../../cluster/record/record.js'
 import { withoutGossipOnly } from '../../gossip/gossip-only.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
@@ -27,6 +32,10 @@ import {
 import { errorResponse } from './error-response.js'
 import type { ApiSources } from './sources.js'
 import { HttpResponse } from './http-response.js'
+import { isStandby } from '../../cluster/changes/wire/standby-metadata.js'
+import { findBuild } from '../../reports/build-info.js'
+import { msg, setting } from '../../base/message.js'
+import { createCommandStep } from '../../cluster/plan/step.js'
 
 export type ParsedChangeBody = v.InferOutput<typeof requestSchemas.change>
 
@@ -43,7 +52,10 @@ export function toRingChange(
     case 'leave': {
       const hostId = resolveRingMember(change.node ?? sources.view().self, sources)
       if (hostId instanceof HttpResponse) return hostId
-      return { kind: 'leave', hostId, force: change.force }
+      const leave = { kind: 'leave', hostId, force: change.force } as const
+      if (change.to === undefined) return leave
+      const to = resolveSuccessor(change.to, hostId, sources, record)
+      return to instanceof HttpResponse ? to : { ...leave, to }
     }
     case 'remove': {
       const hostIds = resolveRingMembers(change.nodes, sources)
@@ -110,13 +122,11 @@ function hasTransient(replication: Replication): boolean {
   return factors.some(({ transient }) => transient > 0)
 }
 
-/** Finds the node that is to replace a dead member. It must be live and not yet in the ring. */
-function resolveReplacementNode(
+function findLiveNode(
   reference: string,
-  replacedHostId: HostId,
   sources: ApiSources,
   record: RingRecord,
-): JoiningNode | HttpResponse {
+): MemberView | HttpResponse | undefined {
   const liveMatches = findMatchingNodes(
     withoutGossipOnly(sources.view()).members,
     reference,
@@ -127,7 +137,59 @@ function resolveReplacementNode(
     ({ hostId }) => findRingMember(record, hostId) === undefined,
   )
   const candidates = nonMembers.length > 0 ? nonMembers : liveMatches
-  const replacement = selectOnlyMatch(candidates, reference, AMBIGUOUS_CHANGE_STATUS)
+  return selectOnlyMatch(candidates, reference, AMBIGUOUS_CHANGE_STATUS)
+}
+
+/** Finds the standby agent that is to take over from a member. Each may be in only one request. */
+function resolveSuccessor(
+  reference: string,
+  leaver: HostId,
+  sources: ApiSources,
+  record: RingRecord,
+): JoiningNode | HttpResponse {
+  const node = findLiveNode(reference, sources, record)
+  if (node instanceof HttpResponse) return node
+  const start = [
+    manualStep(msg`Start a new agent with ${setting('standby')}, and wait until it is healthy`),
+  ]
+  if (node === undefined)
+    return errorResponse(404, 'node.unknown', `No live node matches ${reference}.`, start)
+  for (const { id, change } of sources.ring().pendingRequests) {
+    const joiner = change.kind === 'join' ? undefined : getJoiningNode(change)
+    const hasLeaver = change.kind === 'leave' && change.hostId === leaver
+    if (hasLeaver && joiner?.hostId === node.hostId) return joiner
+    if (hasLeaver || joiner?.hostId === node.hostId)
+      return rejectChange(
+        `This conflicts with ${describeChange(change, record)}, which is pending.`,
+        [createCommandStep('to withdraw that request', 'cancel', id)],
+      )
+  }
+  const { hostId, name, address, dc, rack, tokenCount: tokens } = node
+  // The planner has the more precise reason for a member or a banned node.
+  if (findNamedNode(record, hostId) === undefined && !isStandby(node, record))
+    return rejectChange(`${name} is not a standby agent.`, start)
+  const features = findBuild(node)?.featureLevel ?? record.features
+  return (
+    rejectStorageMismatch(node, sources.view(), record) ?? {
+      hostId,
+      name,
+      address,
+      dc,
+      rack,
+      tokens,
+      features,
+    }
+  )
+}
+
+/** Finds the node that is to replace a dead member. It must be live and not yet in the ring. */
+function resolveReplacementNode(
+  reference: string,
+  replacedHostId: HostId,
+  sources: ApiSources,
+  record: RingRecord,
+): JoiningNode | HttpResponse {
+  const replacement = findLiveNode(reference, sources, record)
   if (replacement instanceof HttpResponse) return replacement
   if (replacement === undefined) {
     const message = `No live node matches ${reference}.`

@@ -22,7 +22,13 @@ import { collectVotes } from '../../reports/vote-metadata.js'
 import { formatMoveLabel } from '../../cluster/plan/stages.js'
 import type { BlockedChange } from '../../cluster/plan/planner-result.js'
 import { getAffectedReplicas } from '../../cluster/plan/affected-ranges.js'
-import { listMoveParts, toMoveId, type MovePart } from '../../cluster/record/batch.js'
+import {
+  findMoveParts,
+  listPartNodes,
+  listMoveParts,
+  toMoveId,
+  type MovePart,
+} from '../../cluster/record/batch.js'
 import { getNodeName, type RingRecord } from '../../cluster/record/record.js'
 import { formatChangeLabel } from '../../cluster/change-request.js'
 import { computeInformingPeriod } from '../../gossip/dissemination/informing-budget.js'
@@ -47,10 +53,13 @@ const NO_PROGRESS = {
 }
 
 /** A joining node's stream is listed under its own part of a batch, any other under the first. */
-function isListedUnder({ move, hostId }: NodeStreamProgress, { whole, nodes }: MovePart): boolean {
+function isListedUnder({ move, hostId }: NodeStreamProgress, part: MovePart): boolean {
+  const { whole } = part
   if (toMoveId(move) !== whole.id) return false
   if (whole.batch === undefined) return true
-  return nodes[0] === (whole.nodes.includes(hostId) ? hostId : whole.nodes[0])
+  return listPartNodes(part).includes(
+    whole.nodes.includes(hostId) ? hostId : (whole.nodes[0] ?? ''),
+  )
 }
 
 /**
@@ -126,14 +135,13 @@ function toMoveEntry(move: MovePart, record: RingRecord, input: ReportInput) {
     kind,
     what: formatMoveLabel(record, move),
     ...(whole.batch !== undefined && { batch: whole.id }),
-    ...(by !== '' && {
-      replaces: nodes.map((hostId) => getNodeName(record, hostId)),
-      by: getNodeName(record, by),
-    }),
+    ...(kind === 'replace' && { replaces: nodes.map((hostId) => getNodeName(record, hostId)) }),
+    ...(by !== '' && { by: getNodeName(record, by) }),
     stage,
     since,
     stageSince: getRequestState(input.ring, id).stateSince,
-    share: getAffectedReplicas(record, whole).streamedFraction / (whole.batch?.parts.length ?? 1),
+    share:
+      getAffectedReplicas(record, whole).streamedFraction / findMoveParts(record, whole.id).length,
     waitsFor: blocked?.why ?? null,
     ...toAdviceFields(blocked, input),
     copies: input.streams

@@ -188,6 +188,13 @@ export const coreAgentSettings = {
     problem: (value) => (value === '' ? undefined : validateName(value)),
     why: 'Name, host ID or address of a dead node whose tokens this new node takes over.',
   },
+  standby: {
+    kind: 'flag',
+    default: false,
+    why:
+      `Keeps a new node out of the ring until ${command('decommission').text} names it with --to. It ` +
+      'can still replace a dead node, but never bootstraps a ring. A member ignores this setting.',
+  },
   uniqueName: {
     kind: 'flag',
     default: false,

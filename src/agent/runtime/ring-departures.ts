@@ -73,6 +73,9 @@ function checkChange(change: Departure, deps: DepartureDeps): void {
   const { preview, advisedSteps } = forecastChange([change], record, sources, false)
   if (preview.kind === 'refused' || preview.kind === 'cycle')
     throw createRefusal(preview.why, advisedSteps)
+  // The application would hand over its work now, and stay a member for as long as the join takes.
+  if (preview.reason?.code === 'wait.running-join')
+    throw createRefusal(preview.why, 'Try again when that join has completed.')
   if (preview.kind === 'waits' && advisedSteps.length > 0)
     deps.warn(msg`A change of the ring has to wait: ${preview.why}. ${describeSteps(advisedSteps)}`)
 }

@@ -102,14 +102,18 @@ export function addReportCommands(program: Command, context: CommandContext): vo
 function addMemberCommands(program: Command, context: CommandContext): void {
   addRemovalCommand(program, 'decommission', "stream a node's data away, then remove and stop it")
     .argument('[nodes...]', 'names, host IDs or addresses (default: the contacted agent)')
+    .option('--to <NODE>', 'a standby agent that takes over the data')
     .option('--force', 'proceed even if fewer nodes or racks than replicas remain')
     .addHelpText('after', DECOMMISSION_NOTES)
-    .action((nodes: string[], options: ChangeOptions & { force?: true }) => {
+    .action((nodes: string[], options: ChangeOptions & { force?: true; to?: string }) => {
       // An empty variable otherwise counts as unset. Here it would choose the node to remove for good.
       if (nodes.length === 0 && options.api === undefined && context.env['MURMUR_API'] === '')
         throw usageError('MURMUR_API is empty, so nothing was done. Name the node to decommission.')
+      const { to } = options
+      if (to !== undefined && nodes.length > 1)
+        throw usageError('--to names the successor of one node. Run one command for each node.')
       // Agents of released versions know only `node`.
-      const who = nodes.length > 1 ? { nodes } : { node: nodes[0] }
+      const who = nodes.length > 1 ? { nodes } : { node: nodes[0], to }
       const force = options.force === true
       return changeRing({ kind: 'leave', ...who, force }, options, context)
     })
@@ -427,6 +431,7 @@ Examples:
   murmur decommission n4 --dry-run
   murmur decommission n4 --wait
   murmur decommission n4 n5 n6 --wait
+  murmur decommission n4 --to n7 --wait
 `
 
 const WATCH_NOTES = `

@@ -167,6 +167,11 @@ export function formatNodeTable(nodes: readonly NodeStatus[], options: StatusOpt
       cell: formatWeight,
       isShown: nodes.some(({ weight }) => weight !== undefined),
     },
+    {
+      heading: 'Standby',
+      cell: ({ standby }) => (standby ? 'yes' : ''),
+      isShown: nodes.some(({ standby }) => standby),
+    },
     { heading: 'Store', cell: ({ store }) => store?.state ?? '?', isShown: hasStores },
     { heading: 'Services', cell: formatServices, isShown: hasServices },
   ]
@@ -243,6 +248,7 @@ export function formatStatusSummary(
     `${countNodes(status.nodes, getReplicaLiveness).up} up`,
     ...formatNodeGroup(status, 'suspect', (node) => getReplicaLiveness(node) === 'suspect'),
     ...formatNodeGroup(status, 'with the store down', hasStoreDown),
+    ...formatNodeGroup(status, 'on standby', ({ standby }) => standby === true),
     ...formatNodeGroup(status, 'down', isDown),
     ...formatNodeGroup(status, 'left', (node) => node.state === 'left' && node.liveness !== 'down'),
   ]

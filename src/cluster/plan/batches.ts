@@ -2,6 +2,7 @@
  * Plans the joins and leaves that wait together as one range movement, so that each range is
  * streamed once, straight to its final replicas. `stages.ts` advances a batch like any other
  * movement. Joins and leaves form separate batches unless they are an exchange (`isExchange`).
+ * Decommissions that name their successors form a batch of their own (`successors.ts`).
  *
  * A batch runs alone. It would overlap with most other movements anyway, and the planner can then
  * tell that a change must wait without allocating tokens or comparing ranges.
@@ -11,7 +12,12 @@ import { getOrCompute } from '../../base/cache.js'
 import { encodeUtf8 } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
 import { BatchAllocation } from '../../ring/allocate-batch.js'
-import type { ChangeRequest, JoiningNode, RingChange } from '../change-request.js'
+import {
+  hasSuccessor,
+  type ChangeRequest,
+  type JoiningNode,
+  type RingChange,
+} from '../change-request.js'
 import { getBatchKind } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import { digestHex } from '../record/digest.js'
@@ -38,7 +44,7 @@ import {
 } from './membership.js'
 import { checkListLimits, checkTokensFit } from './record-size.js'
 import { withMembers, withMemberState } from './move-effects.js'
-import { beginMove, checkLastReplica, deferBatch } from './stages.js'
+import { type MoveStart, beginMove, checkLastReplica, deferBatch } from './stages.js'
 import { acceptChange, type RequestDecision } from './step.js'
 
 /**
@@ -53,6 +59,8 @@ interface NodeRequest {
   readonly hostId: HostId
   /** Absent if the node leaves. */
   readonly joiner?: JoiningNode
+  /** The member that has named the joining node as its successor. */
+  readonly predecessor?: HostId
 }
 
 const NO_DECISIONS: BatchDecisions = new Map()
@@ -69,7 +77,7 @@ const allocationCache = new WeakMap<RingRecord, BoundedMap<string, BatchAllocati
 export function isBatchable({ change }: ChangeRequest, record: RingRecord): boolean {
   // A tie-breaker joins without a movement. Without keyspaces, leaves never wait for each other.
   if (change.kind === 'join') return change.who.tokens > 0
-  return change.kind === 'leave' && record.keyspaces.length > 0
+  return hasSuccessor(change) || (change.kind === 'leave' && record.keyspaces.length > 0)
 }
 
 /**
@@ -83,7 +91,8 @@ export function isExchange(changes: readonly RingChange[], record: RingRecord): 
     changes.flatMap((it) => (it.kind === 'join' && it.who.tokens > 0 ? [it.who.dc] : [])),
   )
   return changes.some((change) => {
-    const leaver = change.kind === 'leave' ? findRingMember(record, change.hostId) : undefined
+    if (change.kind !== 'leave' || change.to !== undefined) return false
+    const leaver = findRingMember(record, change.hostId)
     return leaver !== undefined && leaver.tokens.length > 0 && growing.has(leaver.dc)
   })
 }
@@ -92,10 +101,13 @@ export function isExchange(changes: readonly RingChange[], record: RingRecord): 
 export function createBatchGrouping(
   requests: readonly ChangeRequest[],
   record: RingRecord,
-): (request: ChangeRequest) => RingChange['kind'] {
+): (request: ChangeRequest) => RingChange['kind'] | 'successors' {
   const changes = requests.map(({ change }) => change)
   const groupOfLeaves = isExchange(changes, record) ? 'join' : 'leave'
-  return ({ change }) => (change.kind === 'leave' ? groupOfLeaves : change.kind)
+  return ({ change }) => {
+    if (change.kind !== 'leave') return change.kind
+    return change.to === undefined ? groupOfLeaves : 'successors'
+  }
 }
 
 /**
@@ -110,7 +122,14 @@ export function planBatch(
   const { admitted, rejections } = admit(record, requests)
   const decisions = startLargestBatch(record, admitted, seed)
   // While another movement is in progress, it is not known yet which nodes will stay.
-  return record.moves.length > 0 ? decisions : new Map([...decisions, ...rejections])
+  if (record.moves.length > 0) return decisions
+  // The last member may be able to leave once the others have joined, so it is decided by itself.
+  const mayFollow =
+    hasFeature(record.features, 'leaveAfterJoin') && listJoiners(admitted).length > 0
+  const final = [...rejections].filter(
+    ([, { reason }]) => !mayFollow || reason.code !== 'leave.last-node',
+  )
+  return new Map([...decisions, ...final])
 }
 
 /** Returns the leaves among the requests that would share a movement with joins. */
@@ -161,6 +180,9 @@ function getAllocation(
   )
   return getOrCompute(byRequests, requests.map(({ id }) => id).join(), () => {
     const joiners = listJoiners(requests)
+    const predecessors = new Map(
+      requests.flatMap(({ hostId, predecessor }) => (predecessor ? [[hostId, predecessor]] : [])),
+    )
     return new BatchAllocation(
       getRingWithJoiners(record),
       getAllocationReplication(withMembers(record, joiners.map(createJoiningMember)), []),
@@ -170,7 +192,7 @@ function getAllocation(
       seed,
       getAllocationRules(record.features),
       listLeavers(requests),
-      { isByWeight: hasFeature(record.features, 'inheritanceByWeight') },
+      { isByWeight: hasFeature(record.features, 'inheritanceByWeight'), predecessors },
     )
   })
 }
@@ -246,19 +268,8 @@ function startBatch(
   requests: readonly NodeRequest[],
   seed: string,
 ): BatchDecisions | undefined {
-  const joiners = listJoiners(requests)
-  const moving = withMembers(
-    withMemberState(record, listLeavers(requests), 'leaving'),
-    joiners.map(createJoiningMember),
-  )
-  const tokenCount = joiners.reduce((sum, { tokens }) => sum + tokens, 0)
-  if (tokenCount > 0 && checkTokensFit(moving, tokenCount) !== undefined) return undefined
-  const assignments = tokenCount > 0 ? getAllocation(record, requests, seed).finish() : []
-  const tokens = assignments.map(({ id, tokens }) => ({ hostId: id, tokens }))
-  const allocated = tokens.reduce((sum, each) => sum + each.tokens.length, 0)
-  if (allocated > tokenCount && checkTokensFit(moving, allocated) !== undefined) return undefined
-  const started = beginMove(moving, createBatch(record, requests, tokens))
-  if ('kind' in started || checkListLimits(started.record) !== undefined) return undefined
+  const started = beginBatch(record, requests, seed)
+  if ('kind' in started) return undefined
   const { start } = started
   return new Map(
     requests.map(({ id, hostId, joiner }) => [
@@ -271,6 +282,29 @@ function startBatch(
       ),
     ]),
   )
+}
+
+/** Returns the record in which a batch has begun, or why the batch is impossible. */
+export function beginBatch(
+  record: RingRecord,
+  requests: readonly NodeRequest[],
+  seed: string,
+): { readonly record: RingRecord; readonly start: MoveStart } | RequestDecision {
+  const joiners = listJoiners(requests)
+  const moving = withMembers(
+    withMemberState(record, listLeavers(requests), 'leaving'),
+    joiners.map(createJoiningMember),
+  )
+  const tokenCount = joiners.reduce((sum, { tokens }) => sum + tokens, 0)
+  const tooLarge = tokenCount > 0 ? checkTokensFit(moving, tokenCount) : undefined
+  if (tooLarge !== undefined) return tooLarge
+  const assignments = tokenCount > 0 ? getAllocation(record, requests, seed).finish() : []
+  const tokens = assignments.map(({ id, tokens }) => ({ hostId: id, tokens }))
+  const allocated = tokens.reduce((sum, each) => sum + each.tokens.length, 0)
+  // An heir may get more tokens than it has asked for.
+  const excess = allocated > tokenCount ? checkTokensFit(moving, allocated) : undefined
+  const started = excess ?? beginMove(moving, createBatch(record, requests, tokens))
+  return 'kind' in started ? started : (checkListLimits(started.record) ?? started)
 }
 
 /** A batch has an ID of its own, because it outlives any part that is cancelled. */

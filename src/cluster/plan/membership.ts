@@ -24,7 +24,7 @@ import { tokenCountToWeight } from '../../ring/weight.js'
 import { getCommandLineName, listRejoinAsNewNodeSteps } from '../recovery-advice.js'
 import { sortUnique } from '../../base/sort-unique.js'
 import { isIrrevocable } from './barriers.js'
-import { withMember, withoutMove, withMemberState } from './move-effects.js'
+import { completeMove, withMember, withoutMove, withMemberState } from './move-effects.js'
 import { startMove, deferWhateverRanges, checkLastReplica } from './stages.js'
 import {
   getAllocationReplication,
@@ -89,12 +89,55 @@ export function planDecommission(
   hostId: HostId,
   force: boolean,
 ): RequestDecision {
-  const problem = checkDecommission(record, id, hostId, force)
-  if (problem !== undefined) return problem
+  const check = (ring: RingRecord) => checkDecommission(ring, id, hostId, force)
+  const problem = check(record)
+  // An ephemeral member forces its leave as it shuts down, and cannot wait.
+  if (problem !== undefined)
+    return force ? problem : (deferForRunningJoins(record, hostId, check) ?? problem)
   const node = getNodeName(record, hostId)
   const leaving = withMemberState(record, [hostId], 'leaving')
   const move = createMove(record, id, 'leave', [hostId])
   return startMove(leaving, move, (start) => ({ code: 'leave.started', node, start }))
+}
+
+/**
+ * Lets a refused decommission wait if the running joins will make it possible. It is judged again
+ * once they have ended.
+ *
+ * @param check returns why the decommission is impossible under a record
+ */
+export function deferForRunningJoins(
+  record: RingRecord,
+  hostId: HostId,
+  check: (record: RingRecord) => RequestDecision | undefined,
+): RequestDecision | undefined {
+  if (!hasFeature(record.features, 'leaveAfterJoin')) return undefined
+  if (findRingMember(record, hostId)?.state !== 'normal') return undefined
+  const wanted = listMoveParts(record).filter(({ stage }) => stage !== 'back')
+  const joins = wanted.filter((part) => getJoiningHosts(part).length > 0)
+  const [first] = joins
+  if (first === undefined) return undefined
+  const moves = new Set(wanted.map(({ whole }) => whole))
+  if (check([...moves].reduce(completeMove, record)) !== undefined) return undefined
+  const nodes = listNodeNames(record, joins.flatMap(getJoiningHosts))
+  const node = getNodeName(record, hostId)
+  return deferChange({ code: 'wait.running-join', node, nodes }, first.whole.id)
+}
+
+/** Returns the member, or why its state rules out a decommission. */
+export function findLeaver(record: RingRecord, hostId: HostId): RecordMember | RequestDecision {
+  const member = findRingMember(record, hostId)
+  const node = getNodeName(record, hostId)
+  if (member === undefined) return noEffect({ code: 'node.not-member', node })
+  if (member.state === 'lost') return noEffect({ code: 'node.already-lost', node })
+  if (member.state === 'leaving')
+    return noEffect({ code: 'node.already-leaving', node }, SHOW_PROGRESS_STEP)
+  if (member.state === 'joining')
+    return rejectWithReason(
+      { code: 'node.still-joining', node },
+      createCancelJoinStep(record, hostId),
+    )
+  return member
 }
 
 /**
@@ -108,17 +151,9 @@ export function checkDecommission(
   force: boolean,
   joiners: readonly RecordMember[] = [],
 ): RequestDecision | undefined {
-  const member = findRingMember(record, hostId)
-  const node = getNodeName(record, hostId)
-  if (member === undefined) return noEffect({ code: 'node.not-member', node })
-  if (member.state === 'lost') return noEffect({ code: 'node.already-lost', node })
-  if (member.state === 'leaving')
-    return noEffect({ code: 'node.already-leaving', node }, SHOW_PROGRESS_STEP)
-  if (member.state === 'joining')
-    return rejectWithReason(
-      { code: 'node.still-joining', node },
-      createCancelJoinStep(record, hostId),
-    )
+  const member = findLeaver(record, hostId)
+  if ('kind' in member) return member
+  const node = member.name
   // Any eligible member can succeed a committee's only voter.
   const possibleVoters = record.members.filter(isEligibleVoter)
   if (possibleVoters.length === 1 || countRemainingOwners(record, [hostId]) === 0)

@@ -62,6 +62,7 @@ import { describeWait } from './wait-reasons.js'
 import { appendDecision, computeEffect, findSupersedingEpoch } from './supersession.js'
 import { planReweight } from './reweighting.js'
 import type { BlockedChange, DecidedRequest, PlannerResult } from './planner-result.js'
+import { planPair, planPairs } from './successors.js'
 
 /**
  * Keyed by record, then by request ID. A record has only one parent, so the digest that seeds token
@@ -145,7 +146,8 @@ export class RecordDraft {
       if (!batchedGroups.has(group) && isBatchable(request, this.record)) {
         batchedGroups.add(group)
         const ofGroup = requests.slice(i).filter((it) => getGroup(it) === group)
-        for (const id of this.decideBatch(ofGroup).keys()) batchedIds.add(id)
+        const plan = group === 'successors' ? planPairs : planBatch
+        for (const id of this.decideBatch(ofGroup, plan).keys()) batchedIds.add(id)
       }
       if (batchedIds.has(request.id) || isDecided(this.record, request)) return
       const decision = this.evaluateCached(request)
@@ -154,7 +156,7 @@ export class RecordDraft {
   }
 
   /** @returns the decisions made; the other requests must be decided one by one */
-  private decideBatch(ofGroup: readonly ChangeRequest[]): BatchDecisions {
+  private decideBatch(ofGroup: readonly ChangeRequest[], plan: typeof planBatch): BatchDecisions {
     const { record } = this
     const requests = ofGroup.filter(
       (request) =>
@@ -167,7 +169,7 @@ export class RecordDraft {
     const ids = requests.map(({ id }) => id).join()
     const cached = batchCache.get(record)
     const decisions =
-      cached?.ids === ids ? cached.decisions : planBatch(record, requests, this.parent.digest)
+      cached?.ids === ids ? cached.decisions : plan(record, requests, this.parent.digest)
     batchCache.set(record, { ids, decisions })
     this.record = [...decisions.values()].find((each) => each.kind === 'done')?.record ?? record
     for (const request of requests) {
@@ -290,7 +292,9 @@ export class RecordDraft {
       case 'join':
         return planJoin(record, id, change.who, parent.digest)
       case 'leave':
-        return planDecommission(record, id, change.hostId, change.force)
+        return change.to === undefined
+          ? planDecommission(record, id, change.hostId, change.force)
+          : planPair(record, { ...change, id, to: change.to }, parent.digest)
       case 'remove':
         return planRemoval(record, id, change)
       case 'replace':

@@ -8,7 +8,13 @@
  *
  * Each step from one stage to the next waits at a barrier (`barriers.ts`).
  */
-import { getJoiningHosts, getLeavingHosts, narrowMove, splitMove } from '../record/batch.js'
+import {
+  listPartNodes,
+  getJoiningHosts,
+  getLeavingHosts,
+  narrowMove,
+  splitMove,
+} from '../record/batch.js'
 import {
   listNodeNames,
   majority,
@@ -95,7 +101,7 @@ export function deferBatch(record: RingRecord): RequestDecision | undefined {
   return deferUntilEnd(record, first)
 }
 
-function deferUntilEnd(record: RingRecord, move: Move): RequestDecision {
+export function deferUntilEnd(record: RingRecord, move: Move): RequestDecision {
   return deferChange({ code: 'wait.move-in-progress', move: getMoveValues(record, move) }, move.id)
 }
 
@@ -194,7 +200,7 @@ export function formatMoveLabel(record: RingRecord, move: Move): string {
   if (move.alters !== null) return `alter ${move.alters.name}`
   return move.by === ''
     ? `${move.kind} ${names}`
-    : `replace ${names} by ${getNodeName(record, move.by)}`
+    : `${move.kind} ${names} ${move.kind === 'leave' ? 'to' : 'by'} ${getNodeName(record, move.by)}`
 }
 
 /**
@@ -264,7 +270,7 @@ export function rollBackMove(record: RingRecord, move: Move, id = move.id): Plan
     (part) => (id === move.id || id === part.id) && part.stage !== 'back',
   )
   if (parts.length === 0) return undefined
-  const nodes = parts.flatMap((part) => part.nodes)
+  const nodes = parts.flatMap(listPartNodes)
   const cancelled = withCancelledParts(move, nodes)
   if (move.stage === 'prepare') return revertCancelled(record, cancelled)
   return {

@@ -14,6 +14,7 @@ export type WaitReason = Readonly<
   | { code: 'wait.keyspace-without-quorum'; move: MoveValues }
   | { code: 'wait.keyspace-without-replica'; move: MoveValues }
   | { code: 'wait.join-rollback'; node: string }
+  | { code: 'wait.running-join'; node: string; nodes: readonly string[] }
   | { code: 'wait.already-replacing'; node: string; id: string }
   | { code: 'wait.no-voter-candidates' }
   | { code: 'wait.epoch'; nodes: readonly string[]; epoch: number }
@@ -45,6 +46,8 @@ export function describeWait(reason: WaitReason): string {
       return `the new keyspace would have no replica after the ${describeMovement(reason.move)}`
     case 'wait.join-rollback':
       return `${reason.node} is still joining, and its join must be rolled back first`
+    case 'wait.running-join':
+      return `${reason.node} can leave only after the join of ${formatList(reason.nodes)}, and must keep running`
     case 'wait.already-replacing':
       return `${reason.node} is already replacing a node (${reason.id})`
     case 'wait.no-voter-candidates':

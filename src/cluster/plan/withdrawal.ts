@@ -6,7 +6,7 @@
 import type { HostId } from '../../gossip/identity.js'
 import { BatchAllocation } from '../../ring/allocate-batch.js'
 import { tokenMapKey } from '../../ring/token.js'
-import { getJoiningHosts, getLeavingHosts, narrowMove } from '../record/batch.js'
+import { splitMove, getJoiningHosts, getLeavingHosts, narrowMove } from '../record/batch.js'
 import type { MemberTokens, Move, RecordMember, RingRecord } from '../record/record.js'
 import {
   getAllocationReplication,
@@ -22,6 +22,8 @@ import { listShortages } from './shortages.js'
  */
 export function listRemainingNodes(record: RingRecord, move: Move): HostId[] {
   const wanted = (move.batch?.parts ?? []).flatMap((it) => (it.isCancelled ? [] : [it.hostId]))
+  // Members with named successors rely on no other part.
+  if (splitMove(move).some(({ by }) => by !== '')) return wanted
   const rest = narrowMove(move, wanted)
   const joining = getJoiningHosts(rest)
   if (joining.length === getJoiningHosts(move).length) return wanted

@@ -2,12 +2,13 @@
  * Reads the batches in a ring record. A batch is one range movement in which several nodes join or
  * leave, and an exchange is a batch with both. Replicas, barriers and streaming see only the whole
  * movement. Requests and operators see one part per node, which has the ID of its request and can be
- * cancelled alone.
+ * cancelled alone. A member and its named successor are one part: a `leave` with the successor in `by`.
  */
 import { assert } from '../../base/assert.js'
 import { memoize } from '../../base/cache.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Move, RingRecord } from './record.js'
+import { groupBy } from '../../base/group-by.js'
 
 /**
  * What one request asked for: a node's part of a batch, or any other movement in full. Ranges and
@@ -67,12 +68,23 @@ export function splitMove(whole: Move): MovePart[] {
     assert(kind !== 'exchange', 'an exchange is a batch')
     return [{ ...move, kind, whole }]
   }
-  return batch.parts.map(({ id, hostId, isCancelled }) => {
-    const tokens = move.tokens.filter((each) => each.hostId === hostId)
+  return [...groupBy(batch.parts, ({ id }) => id)].map(([id, parts]): MovePart => {
+    const hostIds = parts.map(({ hostId }) => hostId)
+    const tokens = move.tokens.filter(({ hostId }) => hostIds.includes(hostId))
+    const isCancelled = parts.some((part) => part.isCancelled)
     const stage = move.stage === 'back' && !isCancelled ? 'prepare' : move.stage
-    const partKind = tokens.length > 0 ? 'join' : 'leave'
-    return { ...move, id, kind: partKind, nodes: [hostId], tokens, stage, whole }
+    const part = { ...move, id, tokens, stage, whole }
+    const joiner = tokens[0]?.hostId ?? ''
+    const leavers = hostIds.filter((hostId) => hostId !== joiner)
+    return leavers.length === 0
+      ? { ...part, kind: 'join', nodes: hostIds }
+      : { ...part, kind: 'leave', nodes: leavers, by: joiner }
   })
+}
+
+/** Returns the nodes that a part stands for among the `nodes` of its whole movement. */
+export function listPartNodes({ kind, nodes, by }: MovePart): readonly HostId[] {
+  return kind === 'leave' && by !== '' ? [...nodes, by] : nodes
 }
 
 /**
@@ -81,7 +93,7 @@ export function splitMove(whole: Move): MovePart[] {
  */
 export function selectPartsOf(move: Move, hostIds: readonly HostId[]): MovePart[] {
   const parts = splitMove(move)
-  const own = parts.filter(({ nodes }) => nodes.some((hostId) => hostIds.includes(hostId)))
+  const own = parts.filter((part) => listPartNodes(part).some((hostId) => hostIds.includes(hostId)))
   return own.length > 0 ? own : parts
 }
 

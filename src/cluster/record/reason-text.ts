@@ -53,6 +53,7 @@ const TEXTS: ReasonTexts = {
   'join.started': (it) =>
     describeStart(it, `join of ${it.node} with ${formatCount(it.tokens, 'token')}`),
   'leave.started': (it) => describeStart(it, `decommission of ${it.node}`),
+  'exchange.started': (it) => describeStart(it, `exchange of ${it.node} for ${it.by}`),
   'remove.started': (it) => describeStart(it, `removal of ${it.nodes.join(', ')}`),
   'replace.started': (it) => describeStart(it, `replacement of ${it.node} by ${it.by}`),
   'alter.started': (it) =>
@@ -89,6 +90,11 @@ const TEXTS: ReasonTexts = {
     `${describeReplicationFactor(it)}, but only ${formatCount(it.left, 'node')} would remain`,
   'leave.too-few-racks': (it) =>
     `${describeReplicationFactor(it)}, but only ${formatCount(it.left, 'rack')} would remain, so one rack would hold several replicas of a range`,
+  'exchange.needs-level': ({ required, level }) =>
+    `a decommission with a successor needs feature level ${required}, but the ring uses level ${level}`,
+  'exchange.wrong-datacenter': ({ node, dc, by, byDc }) =>
+    `${by} is in datacenter ${byDc}, but ${node} is in ${dc}`,
+  'exchange.tie-breaker': ({ node }) => `${node} is a tie-breaker, which has no data to exchange`,
   'remove.datacenters-omitted': ({ datacenters }) =>
     `datacenter ${datacenters.join(', ')} removed from the keyspaces`,
   'remove.no-members': () => 'none of these nodes is a ring member',

@@ -52,6 +52,7 @@ export const REASON_VALUES = {
 
   'join.started': { node: 'string', tokens: 'number', ...START_VALUES },
   'leave.started': { node: 'string', ...START_VALUES },
+  'exchange.started': { node: 'string', by: 'string', ...START_VALUES },
   'remove.started': { nodes: 'names', ...START_VALUES },
   'replace.started': { node: 'string', by: 'string', ...START_VALUES },
   'alter.started': { keyspace: 'string', from: 'string', to: 'string', ...START_VALUES },
@@ -76,6 +77,9 @@ export const REASON_VALUES = {
   'leave.last-node': { node: 'string' },
   'leave.too-few-nodes': SHORTAGE_VALUES,
   'leave.too-few-racks': SHORTAGE_VALUES,
+  'exchange.needs-level': { required: 'number', level: 'number' },
+  'exchange.wrong-datacenter': { node: 'string', dc: 'string', by: 'string', byDc: 'string' },
+  'exchange.tie-breaker': { node: 'string' },
   'remove.datacenters-omitted': { datacenters: 'names' },
   'remove.no-members': {},
   'remove.all-members': {},

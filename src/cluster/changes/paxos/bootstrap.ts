@@ -127,6 +127,8 @@ export class RingBootstrap {
   force(): OperationRejection | undefined {
     if (this.peers.identity(this.self)?.tokenCount === 0)
       return rejectOperation('a tie-breaker cannot bootstrap a ring', 'Use a node with tokens.')
+    if (this.peers.hasStandbySetting(this.self))
+      return rejectOperation('a standby agent cannot bootstrap a ring', 'Use another node.')
     const initialMembers = this.listPresentNodes().filter(
       (id) => this.peers.get(id)?.ring === undefined,
     )
@@ -374,10 +376,10 @@ export class RingBootstrap {
     )
   }
 
-  /** Omits gossip-only members and tie-breakers, because only nodes with tokens bootstrap. */
+  /** Omits gossip-only members, tie-breakers and standby agents, which never bootstrap. */
   private listPresentNodes(): HostId[] {
     const agents = [...this.peers.present()].filter(({ tokenCount }) => tokenCount > 0)
-    return agents.map(({ hostId }) => hostId)
+    return agents.map(({ hostId }) => hostId).filter((id) => !this.peers.hasStandbySetting(id))
   }
 
   private isReadyToBootstrap(hostId: HostId): boolean {

@@ -14,6 +14,8 @@ export class Departure {
   private readonly deps: RingDeps
   /** The epoch at which this node left the ring, until `ring.decommissioned` has been emitted. */
   private unreportedLeaveEpoch: number | undefined
+  /** Whether this node was the only voter, and so chose that record alone. */
+  private wasSoleVoter = false
 
   constructor(self: HostId, deps: RingDeps) {
     this.self = self
@@ -23,27 +25,35 @@ export class Departure {
   /**
    * Notes if this node has just been decommissioned.
    * @param newRecords the records that were just applied, of which `latest` is the last
+   * @param previous the record before them
    */
-  applyRecords(newRecords: readonly EncodedRecord[], latest: RingRecord): void {
+  applyRecords(
+    newRecords: readonly EncodedRecord[],
+    latest: RingRecord,
+    previous?: RingRecord,
+  ): void {
     const left = findBannedNode(latest, this.self)
-    if (left?.as === 'left' && newRecords.some(({ record }) => record.epoch === left.epoch))
+    if (left?.as === 'left' && newRecords.some(({ record }) => record.epoch === left.epoch)) {
       this.unreportedLeaveEpoch = left.epoch
+      this.wasSoleVoter = previous !== undefined && getRingVoters(previous).length === 1
+    }
     this.reportIfSafe(latest)
   }
 
   /** Emits the event on which the agent of a decommissioned node stops, once that is safe. */
   reportIfSafe(record: RingRecord): void {
     const epoch = this.unreportedLeaveEpoch
-    if (epoch === undefined || !mayStopAfterLeaving(record, epoch, this.deps.peers)) return
+    if (epoch === undefined) return
+    const departed = record.banned.filter((node) => node.epoch === epoch && node.as === 'left')
+    const mayBeNeeded = this.wasSoleVoter || departed.length > 1
+    if (mayBeNeeded && !isKnownToMajority(record, epoch, this.deps.peers)) return
     this.unreportedLeaveEpoch = undefined
     this.deps.outbox.emit({ kind: 'ring.decommissioned', epoch })
   }
 }
 
-/** Whether the ring no longer needs the nodes that left it at this epoch. */
-function mayStopAfterLeaving(record: RingRecord, epoch: number, peers: Peers): boolean {
-  const departed = record.banned.filter((node) => node.epoch === epoch && node.as === 'left')
-  if (departed.length < 2) return true
+/** Whether a majority of a record's voters has applied this epoch. */
+function isKnownToMajority(record: RingRecord, epoch: number, peers: Peers): boolean {
   const voters = getRingVoters(record)
   const informed = voters.filter(({ hostId }) => (peers.get(hostId)?.ring?.epoch ?? 0) >= epoch)
   return informed.length >= majority(voters.length)

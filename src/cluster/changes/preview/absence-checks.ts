@@ -1,12 +1,12 @@
 /** Finds the changes that must not start while some nodes are absent, and advises on them. */
 import { createAdvice, type Advice, type AdvisedStep } from '../../../base/advice.js'
 import type { HostId } from '../../../gossip/identity.js'
-import type { RingChange } from '../../change-request.js'
+import { hasSuccessor, type RingChange } from '../../change-request.js'
 import { indexAcks, EMPTY_PLANNER_INPUTS } from '../../plan/plan.js'
 import type { BlockedChange, PlannerResult } from '../../plan/planner-result.js'
 import { findRequiredAbsentNodes, isIrrevocable } from '../../plan/barriers.js'
 import { createCommandStep } from '../../plan/step.js'
-import { getLeavingHosts, selectPartsOf } from '../../record/batch.js'
+import { getJoiningHosts, getLeavingHosts, selectPartsOf } from '../../record/batch.js'
 import {
   isEligibleVoter,
   majority,
@@ -18,6 +18,7 @@ import {
 } from '../../record/record.js'
 import { listRecoverySteps, listStepsForBlockedDatacenterRemoval } from '../../recovery-advice.js'
 import { describeWait } from '../../plan/wait-reasons.js'
+import { hasFeature } from '../../record/features.js'
 
 export type HostPredicate = (hostId: HostId) => boolean
 
@@ -36,10 +37,33 @@ export function findChangesBlockedByAbsence(
   isNonVoting: HostPredicate = () => false,
 ): BlockedChange[] {
   if (plan.kind === 'nothing') return []
+  const withoutSuccessor = findAbsentSuccessors(record, plan, isAbsent, isNonVoting)
+  if (withoutSuccessor.length > 0) return withoutSuccessor
   const unfinishable = findUnfinishableMoves(record, plan, isAbsent, isNonVoting)
   return unfinishable.length > 0
     ? unfinishable
     : findChangesLosingQuorum(record, plan, isAbsent, isNonVoting)
+}
+
+/** Returns the decommissions whose successors cannot take over, even if no data would move. */
+function findAbsentSuccessors(
+  record: RingRecord,
+  plan: NextRecord,
+  isAbsent: HostPredicate,
+  isNonVoting: HostPredicate,
+): BlockedChange[] {
+  return plan.decided.flatMap(({ request: { id, change }, decision }): BlockedChange[] => {
+    if (decision.kind !== 'done' || !hasSuccessor(change)) return []
+    const { hostId, name } = change.to
+    const isDown = isAbsent(hostId)
+    if (!isDown && !isNonVoting(hostId)) return []
+    const reason = {
+      code: isDown ? 'wait.nodes-down' : 'wait.unusable-disks',
+      nodes: [name],
+    } as const
+    const advice = isDown ? adviseOnAbsentNodes(record, [hostId], plan.record) : DISK_ADVICE
+    return [{ id, why: describeWait(reason), reason, missing: [hostId], ...advice }]
+  })
 }
 
 /**
@@ -97,9 +121,13 @@ function predictVoters(
   const departing = new Set(
     after.moves.flatMap((move) => (move.kind === 'remove' ? move.nodes : getLeavingHosts(move))),
   )
+  // Voters of older versions do not count the nodes that join in an exchange, and would object.
+  const arriving = after.moves
+    .filter((move) => move.kind === 'exchange' && hasFeature(after.features, 'successors'))
+    .flatMap(getJoiningHosts)
   // A leave may complete before the removal of dead members does.
   return after.members
-    .filter(isEligibleVoter)
+    .filter((member) => isEligibleVoter(member) || arriving.includes(member.hostId))
     .filter(({ hostId }) => !departing.has(hostId) || (kind === 'leave' && isAbsent(hostId)))
 }
 

@@ -198,7 +198,7 @@ export function expandChange(change: RingChange, record: RingRecord): readonly R
     case 'replace': {
       const move = findJoinMove(record, change.hostId)
       if (move === undefined) return [change]
-      const [old = ''] = move.by === '' ? [] : move.nodes
+      const [old = ''] = move.kind === 'replace' ? move.nodes : []
       const successorChange: RingChange =
         old === '' ? { kind: 'join', who: change.by } : { ...change, hostId: old }
       return [{ kind: 'cancel', move: move.id }, successorChange]

@@ -8,7 +8,7 @@
 import { groupBy } from '../../../base/group-by.js'
 import type { Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
-import type { ChangeRequest } from '../../change-request.js'
+import { getJoiningNode, type ChangeRequest } from '../../change-request.js'
 import { parseClusterSettings } from '../../cluster-settings.js'
 import { createBatchGrouping, isBatchable } from '../../plan/batches.js'
 import type { BlockedChange } from '../../plan/planner-result.js'
@@ -93,8 +93,7 @@ function findGathering(
 function countPlannable(requests: readonly ChangeRequest[]): number {
   let tokens = 0
   const firstExcess = requests.findIndex(({ change }, i) => {
-    if (change.kind !== 'join') return i >= MAX_BATCH_NODES
-    tokens += change.who.tokens
+    tokens += getJoiningNode(change)?.tokens ?? 0
     return i >= MAX_BATCH_NODES || tokens > MAX_PLANNED_TOKENS
   })
   return firstExcess < 0 ? requests.length : firstExcess

@@ -3,6 +3,7 @@
  * own: it runs the planner, lets the new movements complete, and repeats that for what still waits.
  */
 import {
+  getJoiningNode,
   createChangeRequest,
   NO_AUTHOR,
   type ChangeRequest,
@@ -56,9 +57,11 @@ export function predictAfterPending(
   pending: readonly ChangeRequest[],
   isAbsent: HostPredicate,
 ): PredictedStep[] | PlannerRejection {
-  const earlier = pending.filter(({ change }) =>
-    change.kind === 'join' ? !isAbsent(change.who.hostId) : change.kind === 'leave',
-  )
+  const earlier = pending.filter(({ change }) => {
+    const joiner = getJoiningNode(change)
+    if (joiner !== undefined && isAbsent(joiner.hostId)) return false
+    return change.kind === 'join' || change.kind === 'leave'
+  })
   const stamp = nextCount(Math.max(0, ...earlier.map((request) => request.stamp)))
   const added = changes.map((change) =>
     createChangeRequest(NO_AUTHOR, current.record.epoch, stamp, change),

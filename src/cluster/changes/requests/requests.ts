@@ -26,6 +26,7 @@ import type { RingDeps } from '../state/ring-deps.js'
 import type { Millis, MonotonicMillis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
 import {
+  hasSuccessor,
   createChangeRequest,
   getRemovedHosts,
   NO_AUTHOR,
@@ -156,8 +157,22 @@ export class ChangeRequests implements RequestContext {
         reportCancelled(this, request, record, now)
       } else this.removalTargets.withdrawIfTargetIsUp(request, now)
     }
+    this.adoptAsSuccessor(record, now)
     this.removalTargets.noteAbsentTargets(local.undecided)
     mergeDeadlockedRemovals(this, record, blocked, now)
+  }
+
+  /**
+   * Stores and gossips the decommissions that name this node as the successor. If all hosts are
+   * exchanged, the agent that accepted them may leave before they start.
+   */
+  private adoptAsSuccessor(record: RingRecord, now: Millis): void {
+    const { self, peers, local, history } = this
+    if (!peers.hasStandbySetting(self)) return
+    for (const request of this.refreshPending(record, now)) {
+      const isNamed = hasSuccessor(request.change) && request.change.to.hostId === self
+      if (isNamed && !history.wasCancelled(request)) local.add(request, now)
+    }
   }
 
   /** Resumes the requests restored from disk, except those that a restart invalidates. */

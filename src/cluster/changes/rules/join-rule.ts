@@ -1,6 +1,7 @@
 /**
  * How a node outside the ring requests to enter it: by a join, by replacing the member that
- * `--replace` names, or by replacing the member that it was before it lost its disk.
+ * `--replace` names, or by replacing the member that it was before it lost its disk. A standby
+ * agent omits the first.
  */
 import { isIpReference } from '../../../base/address.js'
 import { findMatchingNodes } from '../../../gossip/member-status.js'
@@ -38,6 +39,8 @@ import { adviseStoreChange, describeStoreKind } from '../wire/streaming-metadata
 import { findJoinMove, previewChange } from '../preview/preview.js'
 
 import type { RuleDeps, RuleContext } from './rule-inputs.js'
+import { encodeStandby } from '../wire/standby-metadata.js'
+import { STANDBY_METADATA_KEY } from '../../../base/metadata-keys.js'
 
 /**
  * Delay before a node repeats its join request. The cause of the last failure may be gone by then.
@@ -58,6 +61,8 @@ interface JoinSettings {
   readonly replaces: string
   /** Whether a member with this node's name, in its rack, can only be its former instance. */
   readonly uniqueName?: boolean
+  /** Whether this node neither bootstraps a ring nor asks to join one as an additional member. */
+  readonly standby?: boolean
   readonly features: number
 }
 
@@ -82,6 +87,10 @@ export class JoinRule {
   private predecessor: HostId | undefined
   /** Whether this node found a member with its unique name up when it last chose how to join. */
   private waitsForNamesake = false
+  /** Whether this standby agent found no member to replace when it last chose how to join. */
+  private isIdle = false
+  /** The value of `isIdle` that this node gossips; undefined if it gossips none. */
+  private publishedIdle: boolean | undefined
   private searchedAtRevision = -1
   private joinAt: Millis = 0
   private wasMember = false
@@ -109,7 +118,20 @@ export class JoinRule {
     // If the voters postpone this node's join, it asks again without delay.
     if (isMember) this.joinAt = 0
     this.desiredRequests = isMember ? [] : this.buildJoinRequests(context)
+    this.publishStandby(context.record)
     return this.desiredRequests
+  }
+
+  /** Gossips whether this node is a standby agent, if that has changed. */
+  publishStandby(record: RingRecord | undefined): void {
+    if (this.settings.standby !== true) return
+    const isIdle = record && findRingMember(record, this.self) ? undefined : this.isIdle
+    if (isIdle === this.publishedIdle) return
+    this.publishedIdle = isIdle
+    this.deps.outbox.publish(
+      STANDBY_METADATA_KEY,
+      isIdle === undefined ? null : encodeStandby(isIdle),
+    )
   }
 
   /** Whether this node, which is not a member, intends to replace a member. */
@@ -148,10 +170,22 @@ export class JoinRule {
     const node = createJoiningNode(identity, this.settings.features)
     const change = this.chooseJoinChange(node, context)
     this.wakeAt = this.joinAt
+    const { standby = false, replaces } = this.settings
+    const staysOutside = standby && replaces === '' && change?.kind === 'join'
+    this.isIdle = staysOutside && !this.isAddressTaken(node, record)
+    if (staysOutside) return []
     const shouldRequest = change !== undefined && this.checkAdmissible(change, context)
     const cancellation = this.buildTakeoverCancellation(context)
     if (!shouldRequest) return cancellation
     return [...cancellation, requests.findOrCreate(change, context, this.self, identity.generation)]
+  }
+
+  /** Whether a member with this node's address still counts as up. It may be its former instance. */
+  private isAddressTaken({ address }: NodeAttributes, { members }: RingRecord): boolean {
+    const { peers } = this.deps
+    return members.some(
+      ({ hostId }) => peers.isPresent(hostId) && peers.address(hostId) === address,
+    )
   }
 
   /** Returns whether the ring is expected to accept the change. If not, reports the reason. */
@@ -239,7 +273,7 @@ export class JoinRule {
     if (move === undefined || otherMatches.length > 0 || peers.isPresent(replaced.hostId)) return
     if (peers.identity(replaced.hostId) === undefined && this.deferForDiscovery(now)) return
     this.takeover = { move: move.id, joiner: replaced.hostId, replaces: this.replaces }
-    this.replaces = move.by === '' ? '' : (move.nodes[0] ?? '')
+    this.replaces = move.kind === 'replace' ? (move.nodes[0] ?? '') : ''
   }
 
   private buildTakeoverCancellation(context: RuleContext): readonly ChangeRequest[] {

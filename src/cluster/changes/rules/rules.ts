@@ -97,6 +97,8 @@ interface RuleSettings extends Pick<RingSettings, 'minDowntime' | 'joiningNodeTi
   readonly replaces: string
   /** Whether a member with this node's name, in its rack, can only be its former instance. */
   readonly uniqueName?: boolean
+  /** Whether this node neither bootstraps a ring nor asks to join one as an additional member. */
+  readonly standby?: boolean
   /** How many nodes bootstrap a ring together; 0 for a node that only joins. */
   readonly expect: number
   readonly features: number

@@ -6,6 +6,7 @@
  */
 import type { MemberLifetime } from '../../../base/member-lifetime.js'
 import {
+  STANDBY_METADATA_KEY,
   BOOTSTRAP_METADATA_KEY,
   CAUGHT_UP_METADATA_KEY,
   CLEANED_METADATA_KEY,
@@ -397,6 +398,11 @@ export class Peers {
   isEphemeral(hostId: HostId): boolean {
     const entry = findMetadataEntry(this.members.getMetadata(hostId), EPHEMERAL_METADATA_KEY)
     return entry !== undefined || this.ephemeral.has(hostId)
+  }
+
+  /** Whether a node outside the ring has the setting `standby`. */
+  hasStandbySetting(hostId: HostId): boolean {
+    return findMetadataEntry(this.members.getMetadata(hostId), STANDBY_METADATA_KEY) !== undefined
   }
 
   /** False as long as `isEphemeral` holds for no ring member, so that a search can be skipped. */

@@ -11,6 +11,7 @@ import { createFinding, type Finding } from '../../../reports/finding.js'
 import { decodeMemberFindings } from '../../../reports/findings-metadata.js'
 import { findHostsInOtherRings, JOINS_AUTOMATICALLY } from '../../../reports/no-ring.js'
 import type { RingAssessment } from './ring-assessment.js'
+import { isStandby } from '../../../cluster/changes/wire/standby-metadata.js'
 
 /** A new agent needs a few seconds to learn the ring and to request its join. */
 const JOIN_REQUEST_GRACE_MS = 30_000
@@ -32,7 +33,9 @@ export function checkNonMembers(assessment: RingAssessment): Finding[] {
   return view.members
     .filter(({ gone, hostId }) => gone === null && findRingMember(record, hostId) === undefined)
     .filter((member) =>
-      member.liveness === 'down' ? !isEphemeral(member) : !reportsNonMembership(member),
+      member.liveness === 'down'
+        ? !isEphemeral(member)
+        : !reportsNonMembership(member) && !isStandby(member, record),
     )
     .filter((member) => !isJoiningNormally(member) && !isAboutToStop(member))
     .map((member) => createNonMemberFinding(member, record, adviseOnNonMember(member, context)))

@@ -8,7 +8,7 @@ import {
 } from '../../../cluster/change-request.js'
 import { listStreamProgress } from '../../../cluster/changes/wire/streaming-metadata.js'
 import { formatMoveLabel } from '../../../cluster/plan/stages.js'
-import { selectPartsOf, toMoveId } from '../../../cluster/record/batch.js'
+import { splitMove, selectPartsOf, toMoveId } from '../../../cluster/record/batch.js'
 import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
 import type { Move, RingRecord } from '../../../cluster/record/record.js'
 import { createFinding, type Finding } from '../../../reports/finding.js'
@@ -158,7 +158,7 @@ function mayCancel(
 function listIdsToCancel({ blocked, move }: StuckChange, down: readonly HostId[]): string[] {
   if (move?.batch === undefined) return [blocked.id]
   const parts = selectPartsOf(move, down)
-  return parts.length < move.batch.parts.length ? parts.map(({ id }) => id) : [blocked.id]
+  return parts.length < splitMove(move).length ? parts.map(({ id }) => id) : [blocked.id]
 }
 
 function createCancelStep(id: string): AdvisedStep {

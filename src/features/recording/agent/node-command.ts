@@ -22,7 +22,12 @@ const replicationSchema = v.variant('kind', [
 
 const ringChangeSchema = v.variant('kind', [
   v.object({ kind: v.literal('join'), who: joiningNodeSchema }),
-  v.object({ kind: v.literal('leave'), hostId: v.string(), force: v.boolean() }),
+  v.object({
+    kind: v.literal('leave'),
+    hostId: v.string(),
+    force: v.boolean(),
+    to: v.exactOptional(joiningNodeSchema),
+  }),
   v.object({
     kind: v.literal('remove'),
     hostIds: v.array(v.string()),

@@ -1,0 +1,20 @@
+/**
+ * What an agent with the setting `standby` gossips until it is a member. The key keeps the agent out
+ * of a bootstrap. Its value says whether the agent is idle, or may yet replace its former instance.
+ */
+import { findMetadataValue, STANDBY_METADATA_KEY } from '../../../base/metadata-keys.js'
+import type { MemberView } from '../../../gossip/view.js'
+import { findNamedNode, type RingRecord } from '../../record/record.js'
+
+export function encodeStandby(isIdle: boolean): Uint8Array {
+  return Uint8Array.of(Number(isIdle))
+}
+
+/** Whether a node stays outside the ring until an operator names it. */
+export function isStandby(
+  { hostId, gone, facts }: Pick<MemberView, 'hostId' | 'gone' | 'facts'>,
+  record: RingRecord,
+): boolean {
+  if (gone !== null || findNamedNode(record, hostId) !== undefined) return false
+  return findMetadataValue(facts, STANDBY_METADATA_KEY)?.[0] === 1
+}
