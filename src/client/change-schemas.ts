@@ -406,6 +406,24 @@ const moves = v.looseObject({
     ),
     "This agent's requests that were withdrawn in the last hour.",
   ),
+  refused: described(
+    v.optional(
+      v.array(
+        v.looseObject({
+          id: requestId,
+          what: described(v.string(), 'The change, such as `leave n4`.'),
+          code: described(
+            v.string(),
+            'The reason, for programs. `not-completed` after a rollback.',
+          ),
+          why: described(v.string(), 'The reason as text.'),
+          at: described(v.string(), 'When the request ended.'),
+        }),
+      ),
+    ),
+    'Up to 64 decommissions that this agent accepted, and that were refused or rolled back in the ' +
+      'last 24 hours. A restart clears the list.',
+  ),
   votes: described(
     v.optional(v.array(epochVotes)),
     '[Who agreed to](ring.md#who-decided) the last four epochs, oldest first. Empty in a ' +

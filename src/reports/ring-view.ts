@@ -10,7 +10,7 @@ import type { HostId } from '../gossip/identity.js'
 import type { WallTime } from '../gossip/table/wall-time.js'
 import type { RingConsensus } from '../cluster/changes/ring-consensus.js'
 import type { ForeignRing } from '../cluster/changes/paxos/foreign-rings.js'
-import type { EndedRequest } from '../cluster/changes/requests/request-history.js'
+import type { EndedRequest, RefusedRequest } from '../cluster/changes/requests/request-history.js'
 import type { RequestStatus } from '../cluster/changes/requests/requests.js'
 import type { ChangeRequest } from '../cluster/change-request.js'
 import type { Peers } from '../cluster/changes/state/peers.js'
@@ -55,6 +55,8 @@ export interface RingView {
   readonly requestStatuses: readonly RequestStatus[]
   /** This agent's most recent requests that ended without a decision. */
   readonly ended: readonly EndedRequest[]
+  /** This agent's most recent decommissions that were refused or rolled back. */
+  readonly refused?: readonly RefusedRequest[]
   readonly peers: readonly PeerView[]
   /** When the countdown of autoReplace began, for each member whose countdown runs. */
   readonly autoReplaceFrom?: ReadonlyMap<HostId, WallMillis>
@@ -147,6 +149,7 @@ export function createRingView(
     pendingRequests: requests.pending.all,
     requestStatuses: current === null ? [] : requests.listStatuses(current.record),
     ended: requests.history.ended,
+    refused: requests.history.refused,
     peers: views,
     autoReplaceFrom: findCountdownStarts(current?.record, peers, wallTime),
     foreignRings: learner.foreignRings.all,

@@ -24,11 +24,13 @@ import { describeChange, type RingChange } from '../../cluster/change-request.js
 import { adviseOnBlockedChange, assessOutage } from '../../reports/outage.js'
 import { findNonVotingMembers } from '../../reports/quorum-loss.js'
 import { addClusterFlags } from '../../reports/start-flags.js'
-import type { EncodedRecord } from '../../cluster/record/record-codec.js'
+import { encodeRecord, type EncodedRecord } from '../../cluster/record/record-codec.js'
 import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
 import { getCommandLineName } from '../../cluster/recovery-advice.js'
 import type { GossipView } from '../../gossip/view.js'
 import type { ApiSources } from './sources.js'
+import { endMoves } from '../../cluster/changes/preview/removal-prediction.js'
+import { createCommandStep } from '../../cluster/plan/step.js'
 
 export interface ChangeForecast {
   /** A `cycle` is rejected by this agent alone: the planner would let it wait forever. */
@@ -72,11 +74,25 @@ export function forecastChange(
       ? findChangeRisks(record.record, preview.record, loads)
       : predictChangeRisks(record.record, together, loads)
   const warnings = [...warnOfDownLeavers(changes, record.record, view), ...risks]
-  const isPredicted =
-    isDryRun && preview.kind === 'done' && changes.every(({ kind }) => kind === 'leave')
-  const result = isPredicted ? predictAfterPending(record, changes, pendingRequests, isAbsent) : []
+  // A real request needs the costly prediction only if other decommissions may rule it out.
+  const hasRivals = pendingRequests.some(({ change }) => change.kind === 'leave')
+  const isPredicted = (isDryRun || hasRivals) && changes.every(({ kind }) => kind === 'leave')
+  const start = isPredicted ? findStartingRecord(record, preview) : undefined
+  const result = start ? predictAfterPending(start, changes, pendingRequests, isAbsent) : []
   if (Array.isArray(result)) return { ...outcome, warnings, predictedSteps: result }
-  return { preview: result, advisedSteps: addClusterFlags(result.steps, view), warnings: [] }
+  const steps = [...result.steps, ...(hasRivals ? [SHOW_RIVALS_STEP] : [])]
+  return { preview: result, advisedSteps: addClusterFlags(steps, view), warnings: [] }
+}
+
+const SHOW_RIVALS_STEP = createCommandStep('to see the decommissions that come first', 'moves')
+
+/** Returns the record under which a change is expected to be decided, if that is known. */
+function findStartingRecord(
+  current: EncodedRecord,
+  { kind, reason }: PreviewResult,
+): EncodedRecord | undefined {
+  if (reason?.code === 'wait.running-join') return encodeRecord(endMoves(current.record, []))
+  return kind === 'done' ? current : undefined
 }
 
 /** A node that is down can be decommissioned, but the operator may not know that it is down. */

@@ -41,6 +41,8 @@ import { listBlockedChanges } from '../../reports/blocked-changes.js'
 
 /** How long a change request that ended without a decision stays in the report. */
 const ENDED_REQUEST_RETENTION_MS: Millis = 3_600_000
+/** A refusal can come at the end of a long movement, when nobody is watching. */
+const REFUSED_REQUEST_RETENTION_MS: Millis = 24 * 3_600_000
 
 const NO_PROGRESS = {
   ranges: 0,
@@ -123,6 +125,9 @@ export function createMovesReport(sources: ApiSources) {
     ended: ring.ended
       .filter(({ at }) => monotonic() - at < ENDED_REQUEST_RETENTION_MS)
       .map(({ id, code, why, at }) => ({ id, code, why, at: formatMonotonicTime(at) })),
+    refused: (ring.refused ?? [])
+      .filter(({ at }) => monotonic() - at < REFUSED_REQUEST_RETENTION_MS)
+      .map((request) => ({ ...request, at: formatMonotonicTime(request.at) })),
     votes: collectVotes(ring.history, view.members),
   }
 }

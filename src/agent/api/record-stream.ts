@@ -18,7 +18,7 @@ import type { Journal } from '../events/journal.js'
 import { StreamSet } from './stream-set.js'
 import {
   describeReasons,
-  readReasons,
+  readDecisions,
   toReasonFields,
   toReasonsJson,
 } from '../../cluster/record/record-reasons.js'
@@ -144,13 +144,9 @@ function formatRecordEvent(encoded: EncodedRecord): string {
  * in the same order.
  */
 function listDecisions(record: RingRecord) {
-  const rejectionReasons = readReasons(record).filter(({ outcome }) => outcome !== 'done')
-  return record.settled
-    .filter(({ epoch }) => epoch === record.epoch)
-    .map(({ id, outcome }) => {
-      const rejection = outcome === 'done' ? undefined : rejectionReasons.shift()
-      return { id, outcome, why: rejection?.text ?? null, ...toReasonFields(rejection?.reason) }
-    })
+  return readDecisions(record).map(({ id, outcome, rejection }) => {
+    return { id, outcome, why: rejection?.text ?? null, ...toReasonFields(rejection?.reason) }
+  })
 }
 
 /** Tokens are only counted. `/v1/ring` lists them. */

@@ -181,7 +181,8 @@ export const EVENT_DESCRIPTIONS: {
     fields: { intent: 'its ID', wish: 'its kind' },
   },
   'ring.withdrawn': {
-    meaning: 'A request of the agent was withdrawn, superseded or rolled back',
+    meaning:
+      'A request of the agent was withdrawn, superseded or rolled back, or its decommission request was refused',
     fields: { wish: '', code: '', reason: '', steps: '' },
   },
   'ring.refused': {

@@ -29,6 +29,18 @@ export function readReasons({ why }: RingRecord): DisplayReason[] {
   })
 }
 
+/** Returns the requests that this very record decides, with the reason for each that had no effect. */
+export function readDecisions(record: RingRecord) {
+  const rejections = readReasons(record).filter(({ outcome }) => outcome !== 'done')
+  return record.settled
+    .filter(({ epoch }) => epoch === record.epoch)
+    .map(({ id, outcome }) => ({
+      id,
+      outcome,
+      rejection: outcome === 'done' ? undefined : rejections.shift(),
+    }))
+}
+
 /** One clause per reason. That of a request without effect starts with `refused: ` or `void: `. */
 export function describeReasons(record: RingRecord): string[] {
   return readReasons(record).map(({ outcome, text }) =>

@@ -1,7 +1,13 @@
 /** Remembers cancelled change requests, and reports requests that end without a decision. */
 import type { Millis, MonotonicMillis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
-import { describeChange, type ChangeRequest } from '../../change-request.js'
+import {
+  MAX_REQUESTS_PER_NODE,
+  formatChangeLabel,
+  type Decommission,
+  describeChange,
+  type ChangeRequest,
+} from '../../change-request.js'
 import type { Peers } from '../state/peers.js'
 import { copyWithCurrentNames } from '../../record/current-names.js'
 import { getNodeName, type RingRecord } from '../../record/record.js'
@@ -9,6 +15,7 @@ import type { RingOutbox } from '../state/ring-outbox.js'
 import { createRequestCancellation, isCancelled } from './cancel-requests.js'
 import { containsRequest, isFinished } from './request-predicates.js'
 import { REQUEST_END_TEXTS, type RequestEndCode } from './request-texts.js'
+import { type DisplayReason } from '../../record/record-reasons.js'
 
 const MAX_CANCELLED_HISTORY = 64
 /** How many of the latest requests that ended without a decision are kept for status reports. */
@@ -22,6 +29,14 @@ export interface EndedRequest {
   readonly at: MonotonicMillis
 }
 
+/** A decommission that was accepted, and later refused or rolled back. */
+export interface RefusedRequest extends Omit<EndedRequest, 'code'> {
+  /** As `formatChangeLabel` gives it. */
+  readonly what: string
+  /** The code of the planner's reason, if this agent has seen it. Otherwise a `RequestEndCode`. */
+  readonly code: string
+}
+
 export class RequestHistory {
   private readonly outbox: RingOutbox
   private readonly peers: Peers
@@ -31,6 +46,8 @@ export class RequestHistory {
   private cancelledRequests: readonly ChangeRequest[] = []
   /** Bounded by `MAX_ENDED_HISTORY`. */
   private endedRequests: readonly EndedRequest[] = []
+  /** Bounded by `MAX_REQUESTS_PER_NODE`, since that many can be refused at once. */
+  refused: readonly RefusedRequest[] = []
   /** Cancelled requests that are not reported yet. Bounded by `MAX_REQUESTS_PER_NODE`. */
   private awaitingConfirmation: readonly ChangeRequest[] = []
 
@@ -71,6 +88,26 @@ export class RequestHistory {
     this.awaitingConfirmation = this.awaitingConfirmation.filter(
       (request) => !isFinished(createRequestCancellation(request), record),
     )
+  }
+
+  /** @param rejection the planner's reason */
+  reportRefused(
+    id: string,
+    change: Decommission,
+    code: 'refused' | 'not-completed',
+    at: Millis,
+    rejection?: DisplayReason,
+  ): void {
+    const record = this.latestRecord && copyWithCurrentNames(this.latestRecord, this.peers)
+    const summary = REQUEST_END_TEXTS[code](
+      describeChange(change, record),
+      getNodeName(record, change.hostId),
+    )
+    const why = rejection === undefined ? summary : `${summary}: ${rejection.text}`
+    const what = formatChangeLabel(change, record)
+    const entry = { id, what, code: rejection?.reason?.code ?? code, why, at }
+    this.refused = [...this.refused, entry].slice(-MAX_REQUESTS_PER_NODE)
+    this.outbox.emit({ kind: 'ring.withdrawn', wish: change.kind, code, reason: why })
   }
 
   /** @param upNode the node whose being up ended the request, if any */

@@ -6,9 +6,10 @@
  * range movement is running) and 'turned' (the voters are rolling that back). The API reports these
  * names, so they are frozen.
  */
-import { findSupersedingEpoch } from '../../plan/supersession.js'
+import { wasCancelledSince, findSupersedingEpoch } from '../../plan/supersession.js'
 import type { Millis } from '../../../base/machine.js'
 import {
+  hasSuccessor,
   createChangeRequest,
   getRemovedHosts,
   NO_AUTHOR,
@@ -16,10 +17,10 @@ import {
   type RingChange,
 } from '../../change-request.js'
 import { findMoveParts, listMoveParts } from '../../record/batch.js'
-import { isVoter, type RingRecord } from '../../record/record.js'
+import { findRingMember, findBannedNode, isVoter, type RingRecord } from '../../record/record.js'
 import {
+  isVoterRollback,
   createRequestCancellation,
-  createVoterRollback,
   isCancelled,
   isMoveAbort,
   isRolledBackByVoters,
@@ -34,6 +35,8 @@ import {
   isOverwrittenBy,
   wasApplied,
 } from './request-predicates.js'
+import { readDecisions } from '../../record/record-reasons.js'
+import { createMove } from '../../plan/membership.js'
 
 /**
  * The kinds of request that an agent resubmits after the voters rolled them back. Joins and
@@ -142,16 +145,44 @@ function handleEnded(
 ): void {
   const { record, previous, now } = transition
   if (request.author === NO_AUTHOR) return
-  if (state === 'turned') return handleRollback(context, request, transition)
-  if (state === 'moves') return
+  const { change } = request
+  const hasLostSuccessor =
+    hasSuccessor(change) && findBannedNode(record, change.to.hostId) !== undefined
+  if (state === 'turned' && !hasLostSuccessor) return handleRollback(context, request, transition)
+  if (state === 'moves' || state === 'turned')
+    return reportFailedLeave(context, request, transition)
   if (isCancelled(request, record)) return reportCancelled(context, request, record, now)
-  if (isDecided(request, record) || !shouldReportExpiry(request, record)) return
+  if (isDecided(request, record)) return reportFailedLeave(context, request, transition)
+  if (!shouldReportExpiry(request, record)) return
   // The record lists every decision after its `horizon`. It therefore shows the outcome of a
   // request that was still pending at or after that epoch, but not if this agent missed more
   // records than that.
   const isKnown =
     previous !== undefined && previous.epoch >= record.horizon && !isFinished(request, previous)
   context.history.reportEnded(request, isKnown ? 'expired' : 'outcome-unknown', now)
+}
+
+/**
+ * Reports a decided decommission that was refused, or rolled back without being cancelled. A
+ * successor reports it too, because the agent that accepted it may have left.
+ */
+function reportFailedLeave(
+  { self, peers, history }: RequestContext,
+  request: ChangeRequest,
+  { record, now }: RecordTransition,
+): void {
+  const { id, author, base, change } = request
+  if (change.kind !== 'leave' || (author !== self && change.to?.hostId !== self)) return
+  // An ephemeral member asks to leave as it shuts down, and stops whatever the outcome.
+  if (change.hostId === self && peers.isEphemeral(self)) return
+  if (record.settled.some((each) => each.id === id && each.outcome === 'refused')) {
+    const rejection = readDecisions(record).find((each) => each.id === id)?.rejection
+    return history.reportRefused(id, change, 'refused', now, rejection)
+  }
+  const move = createMove(record, id, 'leave', [change.hostId])
+  if (isCancelled(request, record) || wasCancelledSince(record, move, base + 1)) return
+  if (findRingMember(record, change.hostId)?.state === 'normal')
+    history.reportRefused(id, change, 'not-completed', now)
 }
 
 /** Resubmits a request whose movement the voters have rolled back, if it is still wanted. */
@@ -174,7 +205,7 @@ function handleRollback(
   if (isRevised || isSuperseded(request, record))
     return history.reportEnded(request, 'rolled-back-superseded', now)
   // With the epoch of the rollback as its base, every agent forms the same request.
-  const rollback = record.settled.find((each) => each.id === createVoterRollback(id).id)
+  const rollback = record.settled.find((each) => isVoterRollback(each.id, id))
   const base = rollback?.epoch ?? record.epoch
   const resubmitted = createChangeRequest(author, base, timestamp, change)
   if (!isDecided(resubmitted, record) && !isCancelled(resubmitted, record))

@@ -33,6 +33,8 @@ export const REQUEST_END_TEXTS = {
     `${change} expired while more than ${MAX_RECORDED_DECISIONS} other requests were decided. Submit it again if you still need it`,
   'outcome-unknown': (change) =>
     `the outcome of ${change} is unknown: it is older than the history of decided requests. Submit it again if it was not applied`,
+  refused: (change) => `${change} was refused`,
+  'not-completed': (change, node) => `${change} was rolled back, so ${node} stays in the ring`,
   'rolled-back': (change) => `${change} ${ROLLED_BACK}`,
   'rolled-back-resubmitted': (change) => `${change} ${ROLLED_BACK}; it has been resubmitted`,
   'rolled-back-node-up': (change, node) =>
@@ -41,5 +43,5 @@ export const REQUEST_END_TEXTS = {
     `${change} ${ROLLED_BACK}; it is not resubmitted because a later request supersedes it`,
 } satisfies Record<string, (change: string, node: string) => string>
 
-/** Why a request ended without a decision. */
+/** Why a request ended without its effect. */
 export type RequestEndCode = keyof typeof REQUEST_END_TEXTS
