@@ -1,0 +1,229 @@
+/** Tests standby agents and decommissions with a successor, and how a failed one is reported. */
+import { describe, expect, test } from '@jest/globals'
+import { assertDefined, at } from '../../../src/base/assert.js'
+import { withDefaults } from '../../../src/base/settings.js'
+import { createJoiningNode } from '../../../src/cluster/change-request.js'
+import { listMoveParts } from '../../../src/cluster/record/batch.js'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import type { RingRecord } from '../../../src/cluster/record/record.js'
+import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
+import { Node, type NodeOptions } from '../../../src/node/node.js'
+import { listNodeStatuses } from '../../../src/reports/cluster-description.js'
+import { listJoiningNodes } from '../../../src/reports/waiting.js'
+import { World } from '../../../simulations/engine/world.js'
+import { findEvents } from '../../gossip/simulated/cluster-helpers.js'
+import { diagnoseAt } from './doctor-helpers.js'
+import {
+  bootstrapCluster,
+  createShopKeyspace,
+  getRingEpoch,
+  getRingRecord,
+  getRingView,
+  listRingMembers,
+  startJoiningHost,
+  submitChange,
+} from './ring-helpers.js'
+
+const ringSettings = withDefaults(releasedRingSettings, { joiningNodeTimeout: 30_000 })
+
+/** The names of standby agents begin with `s`. Once a ring exists, its members have the setting too. */
+function createNode(options: NodeOptions, now: number, hasRing = false): Node {
+  const standby = options.name.startsWith('s') || (hasRing && options.name.startsWith('n'))
+  return new Node({ ...options, ringSettings, standby }, now)
+}
+
+/** Starts the members n1, n2, … and the standby agents s1, s2, … */
+function createRing(size: number, { standbys = 1, hasKeyspace = true } = {}) {
+  let hasRing = false
+  const make = (options: NodeOptions, now: number) => createNode(options, now, hasRing)
+  const { world, hosts } = bootstrapCluster(size, { seed: 1, keepsData: true, make })
+  hasRing = true
+  if (hasKeyspace) createShopKeyspace(world, hosts, Math.min(3, size))
+  for (let i = 1; i <= standbys; i++) startJoiningHost(world, `s${i}`)
+  world.run(5000)
+  const n1 = world.host('n1')
+  const getNode = (name: string) => assertDefined(world.host(name).node, name)
+  const getRecord = () =>
+    world.live.map(getRingRecord).reduce((a, b) => (a.epoch < b.epoch ? b : a))
+  const isIdle = ({ moves }: RingRecord): boolean =>
+    moves.length === 0 && world.live.every((host) => getRingView(host).pendingRequests.length === 0)
+  /** Finishes streams at once, and stops each node as soon as it has left. */
+  const runUntil = (isReached = isIdle): void => {
+    const step = (): boolean => {
+      for (const { by } of findEvents(world, 'ring.decommissioned'))
+        if (world.host(by).node) world.crash(world.host(by))
+      for (const host of world.live)
+        for (const { move } of getRingView(host).copies)
+          world.sendCommand(host, { kind: 'copied', move })
+      return isReached(getRecord())
+    }
+    expect(world.until(step, 90_000, isReached === isIdle ? 200 : 2)).toBeDefined()
+  }
+  return {
+    world,
+    n1,
+    getNode,
+    getRecord,
+    runUntil,
+    decommission(name: string, successor?: string): void {
+      const to =
+        successor && createJoiningNode(getNode(successor).table.identity(0), MAX_FEATURE_LEVEL)
+      const { hostId } = world.host(name)
+      submitChange(world, n1, { kind: 'leave', hostId, force: false, ...(to && { to }) })
+      world.run(1)
+    },
+    cancel(kind: 'join' | 'leave'): void {
+      const part = listMoveParts(getRecord()).find((each) => each.kind === kind)
+      submitChange(world, n1, { kind: 'cancel', move: assertDefined(part, kind).id })
+    },
+    restart: (name: string) =>
+      world.start(
+        world.host(name),
+        world.live.map(({ address }) => address),
+      ),
+    finish(): string[] {
+      runUntil()
+      world.run(1000)
+      return listRingMembers(getRecord())
+    },
+    listRefusals: () => getRingView(n1).refused?.map(({ what, code }) => [what, code]),
+  }
+}
+
+describe('a standby agent', () => {
+  test('stays outside the ring, and neither the status nor the doctor waits for it', () => {
+    const { world, n1, getNode, getRecord, finish } = createRing(3)
+    world.run(40_000)
+    expect(finish()).toEqual(['n1', 'n2', 'n3'])
+    const view = getNode('n1').view(world.now)
+    const standbys = listNodeStatuses(view, getRecord()).filter(({ standby }) => standby)
+    expect(standbys).toMatchObject([{ name: 's1', state: 'joining' }])
+    expect(listJoiningNodes(view, getRingView(n1))).toEqual([])
+    expect(diagnoseAt(world, n1).map(({ code }) => code)).not.toContain('node.outside')
+  })
+
+  test('takes no part in a bootstrap', () => {
+    const world = new World({
+      seed: 1,
+      expect: 3,
+      make: (options, now) => createNode(options, now),
+    })
+    const n1 = at(world.boot(2), 0)
+    const standby = startJoiningHost(world, 's1')
+    world.run(5000)
+    world.sendCommand(standby, { kind: 'found' })
+    world.run(5000)
+    expect(world.live.map(getRingEpoch)).toEqual([0, 0, 0])
+    world.sendCommand(n1, { kind: 'found' })
+    world.run(10_000)
+    expect(listRingMembers(getRingRecord(standby))).toEqual(['n1', 'n2'])
+  })
+})
+
+describe.each([true, false])('a decommission with a successor (keyspace: %s)', (hasKeyspace) => {
+  test.each([1, 2, 3])('exchanges all %i hosts, and a lock stays held', (size) => {
+    const { world, getRecord, decommission, finish } = createRing(size, {
+      standbys: size,
+      hasKeyspace,
+    })
+    const numbers = [1, 2, 3].slice(0, size)
+    const claims = [{ claim: 1, name: 'leader', note: '' }]
+    world.sendCommand(world.host('s1'), { kind: 'lock.acquire', claims })
+    for (const i of numbers) decommission(`n${i}`, `s${i}`)
+    expect(finish()).toEqual(numbers.map((i) => `s${i}`))
+    world.run(20_000)
+    expect(findEvents(world, 'ring.decommissioned')).toHaveLength(size)
+    expect(findEvents(world, 'ring.copy')).toHaveLength(hasKeyspace ? size : 0)
+    expect(findEvents(world, 'lock.granted')).toHaveLength(1)
+    expect([...findEvents(world, 'lock.lost'), ...findEvents(world, 'ring.withdrawn')]).toEqual([])
+    expect(getRecord().locks?.resets).toBe(0)
+  })
+
+  test('waits while the successor is down', () => {
+    const { world, n1, getRecord, decommission, restart, finish } = createRing(3, { hasKeyspace })
+    submitChange(world, n1, { kind: 'configure', name: 'batchWindow', value: '15' })
+    world.run(3000)
+    const { epoch } = getRecord()
+    decommission('n3', 's1')
+    world.crash(world.host('s1'))
+    world.run(25_000)
+    expect(getRecord().epoch).toBe(epoch)
+    expect(getRingView(n1).blockedChanges).toMatchObject([{ reason: { code: 'wait.nodes-down' } }])
+    restart('s1')
+    expect(finish()).toEqual(['n1', 'n2', 's1'])
+  })
+
+  test.each(['n2', 'n3'])('completes while %s is down', (name) => {
+    const { world, getRecord, decommission, finish } = createRing(3, { hasKeyspace })
+    world.crash(world.host(name))
+    world.run(15_000)
+    decommission('n3', 's1')
+    expect(finish()).toEqual(['n1', 'n2', 's1'])
+    expect(getRecord().locks?.voters).toHaveLength(3)
+  })
+})
+
+test('a pending exchange outlives the agent that accepted it, and a restart of all others', () => {
+  const { world, decommission, runUntil, restart, finish } = createRing(3, { standbys: 3 })
+  for (const i of [1, 2, 3]) decommission(`n${i}`, `s${i}`)
+  runUntil(() => world.live.length === 5)
+  const hosts = [...world.live]
+  for (const host of hosts) world.crash(host)
+  for (const { name } of hosts) restart(name)
+  world.run(5000)
+  expect(finish()).toEqual(['s1', 's2', 's3'])
+})
+
+test.each([0, 5000])(
+  'an exchange that is cancelled after %i ms leaves the old node in the ring',
+  (delay) => {
+    const { world, n1, decommission, finish, listRefusals } = createRing(4)
+    decommission('n4', 's1')
+    const { id } = at(getRingView(n1).pendingRequests, 0)
+    world.run(300 + delay)
+    submitChange(world, n1, { kind: 'cancel', move: id })
+    world.run(5000)
+    expect(finish()).toEqual(['n1', 'n2', 'n3', 'n4'])
+    expect(listRefusals()).toEqual([])
+  },
+)
+
+describe('the accepting agent reports a decommission', () => {
+  test('whose successor is lost', () => {
+    const { world, decommission, finish, listRefusals } = createRing(4)
+    decommission('n4', 's1')
+    world.run(5000)
+    world.crash(world.host('s1'))
+    expect(finish()).toEqual(['n1', 'n2', 'n3', 'n4'])
+    expect(listRefusals()).toEqual([['leave n4 to s1', 'not-completed']])
+    expect(findEvents(world, 'ring.withdrawn').map(({ by }) => by)).toEqual(['n1'])
+  })
+
+  test('that is rolled back with the join in its batch', () => {
+    const { world, n1, decommission, cancel, finish, listRefusals } = createRing(4, { standbys: 0 })
+    submitChange(world, n1, { kind: 'configure', name: 'batchWindow', value: '8' })
+    world.run(3000)
+    startJoiningHost(world, 'joiner')
+    decommission('n4')
+    world.run(20_000)
+    cancel('join')
+    world.run(5000)
+    world.crash(world.host('joiner'))
+    expect(finish()).toEqual(['n1', 'n2', 'n3', 'n4'])
+    expect(listRefusals()).toEqual([['leave n4', 'not-completed']])
+  })
+
+  test.each([true, false])('that waited for a running join, only if that fails (%s)', (fails) => {
+    const { world, n1, decommission, finish, listRefusals } = createRing(3, { standbys: 0 })
+    const joiner = startJoiningHost(world, 'joiner')
+    world.run(8000)
+    decommission('n3')
+    world.run(3000)
+    expect(getRingView(n1).blockedChanges.map(({ reason }) => reason?.code)).toContain(
+      'wait.running-join',
+    )
+    if (fails) world.crash(joiner)
+    expect(finish()).toEqual(fails ? ['n1', 'n2', 'n3'] : ['joiner', 'n1', 'n2'])
+    expect(listRefusals()).toEqual(fails ? [['leave n3', 'leave.too-few-nodes']] : [])
+  })
+})
