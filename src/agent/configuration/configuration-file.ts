@@ -4,6 +4,7 @@
  * as the same number.
  */
 import { errorCodes, errorMessage } from '../../base/error-details.js'
+import { tryParseJson } from '../../base/json.js'
 import { agentSettings } from './settings.js'
 import {
   readFilePrefix,
@@ -34,8 +35,6 @@ export async function readConfigurationFile(
   path: string,
   readFile: ReadFile,
 ): Promise<FileContent> {
-  if (!/\.(json|ya?ml)$/i.test(path))
-    return { problem: `${path}: the file name must end in .yaml, .yml or .json` }
   const content = await readFile(path).catch((error: unknown) => ({
     problem: describeReadError(path, error),
   }))
@@ -57,7 +56,8 @@ export async function readConfigurationFile(
 
 async function parseContent(path: string, text: string): Promise<FileContent> {
   const { parseYamlDocument, toPlainValue } = await import('./bounded-yaml.js')
-  const isJson = /\.json$/i.test(path)
+  // Tools such as Ansible validate a file under a temporary name, so the content decides too.
+  const isJson = /\.json$/i.test(path) || tryParseJson(text) !== undefined
   // JSON is valid YAML except for some uses of tabs. Such files fall back to `JSON.parse`, which
   // does not keep the spelling of numbers.
   const document = parseYamlDocument(text)

@@ -139,7 +139,7 @@ test('an empty environment variable counts as unset', async () => {
 })
 
 test.each([
-  ['conf.toml', 'x', 'conf.toml: the file name must end in .yaml, .yml or .json'],
+  ['conf.toml', 'x', 'conf.toml: expected a mapping of setting names to values'],
   ['conf.json', '{', /^conf\.json: /],
   ['conf.yaml', 'a: [', /^conf\.yaml: /],
   ['conf.yaml', '- a', 'conf.yaml: expected a mapping of setting names to values'],
@@ -149,6 +149,13 @@ test.each([
   expect(reported).toHaveLength(1)
   if (typeof expected === 'string') expect(reported[0]).toBe(expected)
   else expect(reported[0]).toMatch(expected)
+})
+
+test.each([
+  ['source', 'rack: r1'],
+  ['agent.json20270102-41-x7', '\t{\n\t"rack":\t"r1"\n}'],
+])('a valid file is accepted under the temporary name %s', async (config, file) => {
+  expect(await loadProblems({ file, flags: { config } })).toEqual([])
 })
 
 test('a missing configuration file is reported', async () => {
