@@ -35,6 +35,11 @@ import type { ReservedKey } from '../base/metadata-keys.js'
 
 /** What a feature's `index.ts` exports as `feature`. Every member is optional. */
 export interface Feature<State extends FeatureState = FeatureState> {
+  /**
+   * Makes those checks of the feature's start that open and change nothing, for `agent --check`.
+   * @throws {OperatorError} as the start would
+   */
+  check?(configuration: Configuration): void | Promise<void>
   /** Binds ports. It runs before the data directory is opened, so that a conflict fails early. */
   listen?(startup: ListenContext): Promise<State>
   /** Returns a machine that the agent drives in place of its node. */

@@ -9,9 +9,10 @@ import { splitAddress } from '../base/address.js'
 import { describeSteps } from '../base/advice.js'
 import { errorMessage } from '../base/error-details.js'
 import type { Address } from '../base/machine.js'
-import { command, msg, setting, type MessageText } from '../base/message.js'
+import { msg, setting, type MessageText } from '../base/message.js'
 import { warnOnce } from '../base/warn-once.js'
 import { setSha256Implementation } from '../cluster/record/digest.js'
+import { lookUpInStoredTable } from '../cluster/record/member-address.js'
 import { getClusterId } from '../cluster/record/record.js'
 import type { Finding } from '../reports/finding.js'
 import type { AgentCore, AgentOptions } from './agent-interface.js'
@@ -23,6 +24,7 @@ import {
   renderErrorForOrigins,
   renderForOrigins,
 } from './configuration/origins.js'
+import { getPreviousMembership } from './configuration/rejoin-advice.js'
 import { checkReplaceSetting } from './configuration/replace-setting.js'
 import { checkPlacementUnchanged } from './configuration/ring-placement.js'
 import { openEphemeralState, type OpenedDataDirectory } from './disk/data-directory.js'
@@ -50,6 +52,7 @@ import {
 } from './joining/bootstrap-guard.js'
 import {
   checkBootstrapHasTokens,
+  checkKeyringIsSet,
   checkKeyringNotLost,
   ensureKeyring,
   hasBootstrapOptions,
@@ -96,9 +99,8 @@ export async function startAgent(
   options: AgentOptions,
 ): Promise<AgentCore> {
   try {
-    const isDiscovered = usesLocalDiscovery(requested) && !hasBootstrapOptions(requested)
-    if (requested.application && !isDiscovered) throw createUnusedApplicationError()
-    const isDiscoveredApplication = isDiscovered && requested.origins.usual === 'program'
+    checkApplicationIsUsed(requested)
+    const isDiscoveredApplication = isDiscovered(requested) && requested.origins.usual === 'program'
     const warn = (text: MessageText): void =>
       warnApplication(getBaseLog(options), String(text), renderForOrigins(requested.origins, text))
     return await withFreeDataDirectory(
@@ -134,8 +136,14 @@ async function runStartupSteps(
   }
 }
 
-function createUnusedApplicationError(): OperatorError {
-  return new OperatorError(
+function isDiscovered(requested: Configuration): boolean {
+  return usesLocalDiscovery(requested) && !hasBootstrapOptions(requested)
+}
+
+/** @throws {OperatorError} application.unused */
+export function checkApplicationIsUsed(requested: Configuration): void {
+  if (!requested.application || isDiscovered(requested)) return
+  throw new OperatorError(
     'application.unused',
     msg`${setting('application')} has no effect: an agent with ${setting('bind')}, ${setting('seeds')},
       ${setting('new')} or ${setting('join')} does not look for others on this machine.`,
@@ -187,7 +195,7 @@ class AgentStartup {
 
     const { opened, configuration, localPeers } = await this.openState(initial, bootstrap, address)
     this.checkSettingsAgainstState(configuration, address, opened)
-    checkApiExposure(api?.address ?? '', configuration, opened)
+    checkApiExposure(api?.address ?? '', configuration, opened.manifest, opened.restored !== null)
 
     const context = { configuration, log, scope: scopes.storage }
     const encryption = await openEncryption(security, context)
@@ -203,7 +211,12 @@ class AgentStartup {
     let machine: NodeMachine = self.node
     for (const feature of features.enabled)
       machine = (await feature.wrapNode?.(self, context)) ?? machine
-    checkStorageSettings(configuration, opened, self.hostId, options.storage !== undefined)
+    const membership = getPreviousMembership(
+      opened.restoredRing.record?.record,
+      self.hostId,
+      lookUpInStoredTable(opened.restored),
+    )
+    checkStorageSettings(configuration, opened.manifest, membership, options.storage !== undefined)
     if (api !== undefined && !configuration.ephemeral)
       await access?.publishLocalToken(configuration.dataDir, api.address)
 
@@ -285,8 +298,11 @@ class AgentStartup {
     const withSeeds = localPeers
       ? withLocalPeersAsSeeds(localPeers, withStoredNames)
       : withStoredNames
+    const { record } = opened.restoredRing
+    const ringId = record && getClusterId(record.record, record.digest)
+    const stored = { ringId, manifest: opened.manifest }
     const configuration = bootstrap
-      ? await ensureKeyring({ ...bootstrap, configuration: withSeeds }, opened, {
+      ? await ensureKeyring({ ...bootstrap, configuration: withSeeds }, stored, {
           warn,
           onKeyringCreated: removeOnFailure,
         })
@@ -461,12 +477,7 @@ async function openEncryption(
   startup: StartupContext,
 ): Promise<TransportEncryption | undefined> {
   const { keyring, encryption } = startup.configuration
-  if (keyring === '' && encryption !== 'auto' && encryption !== 'off')
-    throw new OperatorError(
-      'keyring.none',
-      msg`${setting('encryption', encryption)} requires a keyring.`,
-      msg`Create one with ${command('key new')}, and set ${setting('keyring', 'FILE')}.`,
-    )
+  checkKeyringIsSet(startup.configuration)
   if (keyring === '' || encryption === 'off') return undefined
   return security?.openEncryption(startup)
 }

@@ -4,7 +4,8 @@ import { hostname } from 'node:os'
 import type { Configuration } from '../agent/configuration/configuration.js'
 import { renderForOrigins } from '../agent/configuration/origins.js'
 import { openKeyring } from '../agent/disk/keyring-file.js'
-import { hasLeftMarker, readNodeManifest } from '../agent/disk/node-manifest.js'
+import type { LegacyNameValues } from '../agent/disk/legacy-names.js'
+import { readNodeManifest } from '../agent/disk/node-manifest.js'
 import { escapeText } from '../base/escape-text.js'
 import { errorMessage } from '../base/error-details.js'
 import { OperatorError } from '../agent/failure.js'
@@ -16,6 +17,8 @@ import { resolveHost } from '../agent/net/sockets.js'
 import { usesDefaultBind } from '../agent/joining/local-discovery.js'
 import { hasBootstrapOptions, resolveBootstrapOptions } from '../agent/joining/bootstrap-options.js'
 import { checkSecurityFiles } from '../compose/security-files.js'
+import { findStartProblems } from '../compose/start-problems.js'
+import { msg } from '../base/message.js'
 import { joinAddress } from '../base/address.js'
 
 /**
@@ -26,10 +29,6 @@ const AUTO_PORTS_NOTE =
   'If another agent is running on this host, this one uses the next free ports and, ' +
   'unless --data-dir is set, another data directory.'
 
-const LEFT_RING_NOTE =
-  'The node in this data directory has permanently left the ring. To join as a new node, ' +
-  'use an empty directory.'
-
 /** The output of `--check --json`. The keys are a public interface. */
 interface AgentSummary extends Pick<Configuration, 'name' | 'cluster' | 'dc' | 'rack' | 'tokens'> {
   /** The numeric address at which the agent listens for other agents. */
@@ -38,6 +37,8 @@ interface AgentSummary extends Pick<Configuration, 'name' | 'cluster' | 'dc' | '
   /** The API's address as the `--api` flag of other commands accepts it, or null if it is off. */
   readonly api: string | null
   readonly notes: readonly string[]
+  /** The error codes of the notes that would keep the agent from starting on this host. */
+  readonly problems: readonly string[]
 }
 
 /**
@@ -48,12 +49,12 @@ export async function checkAgent(
   initial: Configuration,
   warnings: readonly string[],
   resolver: Resolver = systemResolver,
+  legacyNames: LegacyNameValues = {},
 ): Promise<{ summary: AgentSummary; lines: string[] }> {
   const notes = [...warnings, ...(usesDefaultBind(initial) ? [AUTO_PORTS_NOTE] : [])]
-  const configuration = await withJoinToken(initial, notes)
+  const configuration = await withJoinToken(initial)
   await checkSecurityFiles(initial)
   const { name, cluster, dc, rack, tokens, bind, seeds, config, dataDir } = configuration
-  if (hasLeftMarker(dataDir)) notes.push(LEFT_RING_NOTE)
   const [host, port] = splitValidAddress(bind)
   const numeric = await resolveHost(host, 'bind')
   const bound = { host: numeric, port, version: getIpVersion(numeric) }
@@ -62,6 +63,9 @@ export async function checkAgent(
   )
   const internal = await resolveInternalAddress(configuration, bound, address)
   const found = await Promise.all(seeds.map((seed) => describeSeed(seed, resolver)))
+  const problems = await findStartProblems(initial, address, legacyNames)
+  for (const { unrendered } of problems)
+    notes.push(renderForOrigins(initial.origins, msg`${unrendered.message} ${unrendered.next}`))
   const summary: AgentSummary = {
     name: name || hostname(),
     cluster,
@@ -72,6 +76,7 @@ export async function checkAgent(
     advertise: address,
     api: formatApiAddress(configuration),
     notes,
+    problems: problems.map(({ code }) => code),
   }
   const rows: (readonly [string, string])[] = [
     ['name', summary.name],
@@ -91,7 +96,7 @@ export async function checkAgent(
     ['data', `${resolve(dataDir)}, ${await describeDataDirOwner(dataDir)}`],
   ]
   const lines = [
-    'The agent would start with:',
+    formatVerdict(configuration, problems),
     ...rows.map(([what, value]) => `  ${what.padEnd(16)}${value}`),
     ...notes.map((note) => `Note: ${note}`),
     'Nothing was started.',
@@ -99,21 +104,28 @@ export async function checkAgent(
   return { summary, lines }
 }
 
+function formatVerdict(
+  { program, storage }: Configuration,
+  problems: readonly OperatorError[],
+): string {
+  if (problems.length > 0) return 'On this host, the agent cannot start with:'
+  // Loading a module would run its code.
+  if (program !== '' || storage !== '')
+    return 'If its program and storage engine work, the agent starts with:'
+  return 'The agent would start with:'
+}
+
 /**
  * Merges the settings from the join token into the configuration. The token file may exist only on
- * the agent's host, so an unreadable file adds a note instead of failing.
+ * the agent's host, so an unreadable file is left to `findStartProblems`.
  */
-async function withJoinToken(initial: Configuration, notes: string[]): Promise<Configuration> {
+async function withJoinToken(initial: Configuration): Promise<Configuration> {
   try {
     return hasBootstrapOptions(initial)
       ? (await resolveBootstrapOptions(initial)).configuration
       : initial
   } catch (error) {
     if (!(error instanceof OperatorError) || error.code !== 'join.unreadable') throw error
-    notes.push(
-      `${renderForOrigins(initial.origins, error.unrendered.message)} The seeds and the cluster name from the ` +
-        'join token are not shown.',
-    )
     return initial
   }
 }

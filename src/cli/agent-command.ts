@@ -18,6 +18,9 @@ Signals: on SIGTERM the agent announces that it is going down, and other nodes m
 On SIGINT it leaves gossip, and other nodes stop listing it until it restarts. In both cases it keeps
 its identity and its ring tokens. A second signal exits immediately.
 
+--check notes what would stop the agent on this host, for the user who runs it. It opens no port,
+database or module, and asks no peer, so a port in use or a corrupt disk shows only at the start.
+
 Examples:
   murmur agent                                          one node on loopback, data in ./murmur-data
   murmur agent --name db1 --bind 10.0.0.1:7946 --seeds db2.lan:7946,db3.lan:7946
@@ -48,6 +51,7 @@ export function addAgentCommand(
     command.addOption(createSettingOption(documentedName(key, setting), setting))
   command
     .addOption(new Option('--check', 'validate and print the settings without starting the agent'))
+    .addOption(new Option('--strict', 'with --check: fail if the agent cannot start on this host'))
     .addOption(new Option('--json', 'with --check: print the name, location and addresses as JSON'))
     .addOption(new Option('--help-all', 'also show advanced settings'))
     .on('option:help-all', () => printFullHelp(command))

@@ -18,12 +18,13 @@ import type { CommandContext } from './command-context.js'
  * @throws {CommandFailure} if a setting is invalid or the agent failed
  */
 export async function startAgent(
-  { check, json, ...flags }: Record<string, unknown>,
+  { check, json, strict, ...flags }: Record<string, unknown>,
   context: CommandContext,
   onStarted?: () => void,
 ): Promise<boolean> {
   if (json === true && check !== true)
     throw usageError('--json needs --check. For a log in JSON, use --log-format json.')
+  if (strict === true && check !== true) throw usageError('--strict needs --check.')
   const loaded = await loadConfiguration({
     flags,
     env: context.env,
@@ -32,9 +33,10 @@ export async function startAgent(
   if (loaded.kind === 'refused') throw usageError(formatSettingProblems(loaded.problems))
   if (check === true) {
     const { checkAgent } = await import('./agent-check.js')
-    const { summary, lines } = await checkAgent(loaded.configuration, loaded.warnings).catch(
+    const { configuration, warnings, misread } = loaded
+    const { summary, lines } = await checkAgent(configuration, warnings, undefined, misread).catch(
       (error: unknown) => {
-        throw renderErrorForOrigins(loaded.configuration.origins, error)
+        throw renderErrorForOrigins(configuration.origins, error)
       },
     )
     const redact = (_: string, value: unknown): unknown =>
@@ -42,6 +44,10 @@ export async function startAgent(
     const output =
       json === true ? JSON.stringify(summary, redact, 2) : redactSecrets(lines.join('\n'))
     context.out.write(`${output}\n`)
+    if (strict === true && summary.problems.length > 0)
+      throw new CommandFailure(
+        `The agent cannot start on this host (${summary.problems.join(', ')}). The notes say why.`,
+      )
     return false
   }
   // LevelDB sets no mode for its files: with this umask only this user can read them.

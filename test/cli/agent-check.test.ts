@@ -63,11 +63,12 @@ test.each([
     advertise: '127.0.0.1:7000',
     api,
     notes: [],
+    problems: [],
   })
 })
 
-test('agent --json is a usage error without --check', async () => {
-  expect(await runCli(['agent', '--json'], new FakeContext())).toBe(2)
+test.each(['--json', '--strict'])('agent %s is a usage error without --check', async (flag) => {
+  expect(await runCli(['agent', flag], new FakeContext())).toBe(2)
 })
 
 test('agent --check notes that the address may differ if --bind is not set', async () => {

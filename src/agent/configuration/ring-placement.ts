@@ -32,6 +32,20 @@ export const NodePlacementSchema = v.object({
 
 export type NodePlacement = Readonly<v.InferOutput<typeof NodePlacementSchema>>
 
+/** What the ring record says about a member's placement. The node manifest keeps a copy. */
+export const RecordedPlacementSchema = v.object({
+  ...NodePlacementSchema.entries,
+  name: v.string(),
+  weight: v.number(),
+})
+
+type RecordedPlacement = Readonly<v.InferOutput<typeof RecordedPlacementSchema>>
+
+export function getRecordedPlacement(member: RecordMember): RecordedPlacement {
+  const { name, dc, rack, weight, tokens } = member
+  return { name, dc, rack, weight, tokens: tokens.length }
+}
+
 interface RestoredState {
   /** Null for a new node. */
   readonly restored: ({ readonly hostId: HostId } & StoredMemberTable) | null
@@ -58,19 +72,45 @@ export function checkPlacementUnchanged(
   const previous = manifest?.place
   const member = restored && record && findRingMember(record.record, restored.hostId)
   if (!member || previous === undefined) return
-  const changed = listMismatches(configured, member).filter(
-    (key) => configured[key] !== previous[key],
-  )
+  const recorded = getRecordedPlacement(member)
+  const changed = listChanges(configured, previous, recorded)
   if (changed.length === 0) return
   const lookUp = lookUpInStoredTable(restored)
   const owner = record.record.members.find(
     (other) =>
       getLastKnownAddress(other, lookUp) === address &&
-      listMismatches(configured, other).length === 0,
+      listMismatches(configured, getRecordedPlacement(other)).length === 0,
   )
   throw owner === undefined
-    ? placementChangedError(configured, member, changed)
+    ? placementChangedError(configured, recorded, changed)
     : swappedDirectoriesError(member, owner, address)
+}
+
+/**
+ * Like `checkPlacementUnchanged`, without the state database.
+ *
+ * @param recorded undefined in the manifest of an older agent, whose last settings stand in for it
+ * @throws {OperatorError} place.changed
+ */
+export function checkPlacementAgainstManifest(
+  configured: NodePlacement & { readonly name: string },
+  previous: NodePlacement,
+  recorded: RecordedPlacement = {
+    ...previous,
+    name: getNodeName(configured),
+    weight: tokenCountToWeight(previous.tokens),
+  },
+): void {
+  const changed = listChanges(configured, previous, recorded)
+  if (changed.length > 0) throw placementChangedError(configured, recorded, changed)
+}
+
+function listChanges(
+  configured: NodePlacement,
+  previous: NodePlacement,
+  recorded: RecordedPlacement,
+): (keyof NodePlacement)[] {
+  return listMismatches(configured, recorded).filter((key) => configured[key] !== previous[key])
 }
 
 /** Running with swapped directories could put replicas that belong in two racks into one. */
@@ -88,20 +128,26 @@ function swappedDirectoriesError(
   )
 }
 
-function listMismatches(configured: NodePlacement, member: RecordMember): (keyof NodePlacement)[] {
+function listMismatches(
+  configured: NodePlacement,
+  member: RecordedPlacement,
+): (keyof NodePlacement)[] {
   return PLACEMENT_SETTINGS.filter((key) =>
     key === 'tokens'
-      ? !matchesTokenSetting(member, configured.tokens)
+      ? !matchesTokenSetting(
+          { weight: member.weight, tokens: { length: member.tokens } },
+          configured.tokens,
+        )
       : configured[key] !== member[key],
   )
 }
 
 function placementChangedError(
   configured: NodePlacement,
-  member: RecordMember,
+  member: RecordedPlacement,
   changed: readonly (keyof NodePlacement)[],
 ): OperatorError {
-  const recorded = { ...member, tokens: member.tokens.length || weightToTokenCount(member.weight) }
+  const recorded = { ...member, tokens: member.tokens || weightToTokenCount(member.weight) }
   const flags = (placement: NodePlacement): MessageText =>
     joinMessages(changed.map((key) => setting(key, placement[key])))
   const weight = tokenCountToWeight(configured.tokens) / 1000

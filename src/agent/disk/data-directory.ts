@@ -246,7 +246,11 @@ async function openState(directory: string, warn: (text: string) => void): Promi
 }
 
 /** Checks the manifest's format and cluster before the database is touched. */
-function checkOwner(manifest: NodeManifest | undefined, directory: string, cluster: string): void {
+export function checkOwner(
+  manifest: NodeManifest | undefined,
+  directory: string,
+  cluster: string,
+): void {
   if (manifest === undefined) return
   if (manifest.format > NODE_MANIFEST_FORMAT)
     throw createNewerVersionError(directory, `format version ${manifest.format}`)

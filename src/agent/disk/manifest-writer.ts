@@ -1,9 +1,11 @@
 /** Keeps the node manifest (witness.json) up to date while the agent runs. */
 import { errorMessage } from '../../base/error-details.js'
 import type { Millis } from '../../base/machine.js'
+import { findRingMember, getClusterId } from '../../cluster/record/record.js'
 import type { Node } from '../../node/node.js'
 import type { Identity } from '../../gossip/identity.js'
 import type { Configuration } from '../configuration/configuration.js'
+import { getRecordedPlacement } from '../configuration/ring-placement.js'
 import type { Log } from '../events/log.js'
 import type { Scope, Timer } from '../system/scope.js'
 import { writeLeftMarker, writeNodeManifest } from './node-manifest.js'
@@ -55,6 +57,7 @@ export class ManifestWriter {
       .filter((member) => member.hostId !== hostId)
       .slice(0, MANIFEST_PEER_COUNT)
       .map((member) => node.getLastKnownAddress(member))
+    const self = record && findRingMember(record, hostId)
     const manifest = {
       cluster,
       hostId,
@@ -65,6 +68,8 @@ export class ManifestWriter {
       ...this.deps.flags,
       others,
       hasRing: record !== undefined,
+      ringId: node.record && getClusterId(node.record.record, node.record.digest),
+      member: self ? getRecordedPlacement(self) : null,
     }
     const featureLevel = record?.features ?? 0
     const json = JSON.stringify([featureLevel, manifest])

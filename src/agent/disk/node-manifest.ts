@@ -9,7 +9,11 @@ import { join } from 'node:path'
 import * as v from 'valibot'
 import { hasFeature } from '../../cluster/record/features.js'
 import type { Configuration } from '../configuration/configuration.js'
-import { getNodeName, NodePlacementSchema } from '../configuration/ring-placement.js'
+import {
+  getNodeName,
+  NodePlacementSchema,
+  RecordedPlacementSchema,
+} from '../configuration/ring-placement.js'
 import type { LogIdentity } from '../events/log.js'
 import { readJsonFile, replaceFile } from './atomic-file.js'
 
@@ -47,6 +51,10 @@ const NodeManifestSchema = v.object({
   ownKeys: v.optional(v.boolean()),
   /** Whether the node has a ring record. Absent in manifests of older agents. */
   hasRing: v.optional(v.boolean()),
+  /** The ID of that ring. Absent in manifests of older agents. */
+  ringId: v.optional(v.string()),
+  /** The node's placement in that ring; null for a non-member. Absent in manifests of older agents. */
+  member: v.optional(v.nullable(RecordedPlacementSchema)),
   /** The addresses of a few other ring members. Absent in manifests of older agents. */
   others: v.optional(v.pipe(v.array(v.string()), v.readonly())),
 })
@@ -56,6 +64,11 @@ export type NodeManifest = Readonly<v.InferOutput<typeof NodeManifestSchema>>
 /** Returns undefined if the manifest is missing or unreadable. An agent can start without it. */
 export function readNodeManifest(directory: string): Promise<NodeManifest | undefined> {
   return readJsonFile(join(directory, MANIFEST_FILE), NodeManifestSchema)
+}
+
+/** Whether the node has a ring record. In older manifests, only a ring upgraded the format. */
+export function hasStoredRing(manifest: NodeManifest | undefined): boolean {
+  return manifest?.hasRing ?? manifest?.format === NODE_MANIFEST_FORMAT
 }
 
 /**

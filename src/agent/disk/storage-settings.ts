@@ -1,12 +1,10 @@
 /** Checks that the settings for storing rows agree with each other and with the data directory. */
 import { msg, setting } from '../../base/message.js'
-import type { HostId } from '../../gossip/identity.js'
 import type { Configuration } from '../configuration/configuration.js'
-import { adviseFreshStart, getPreviousMembership } from '../configuration/rejoin-advice.js'
+import { adviseFreshStart, type PreviousMembership } from '../configuration/rejoin-advice.js'
 import { OperatorError } from '../failure.js'
-import type { OpenedDataDirectory } from './data-directory.js'
+import type { NodeManifest } from './node-manifest.js'
 import { checkRowsDirectory } from './rows-directory.js'
-import { lookUpInStoredTable } from '../../cluster/record/member-address.js'
 
 /**
  * These checks also apply to an agent that stores no rows, because it may have stored some before.
@@ -16,8 +14,8 @@ import { lookUpInStoredTable } from '../../cluster/record/member-address.js'
  */
 export function checkStorageSettings(
   configuration: Configuration,
-  { manifest, restored, restoredRing }: OpenedDataDirectory,
-  hostId: HostId,
+  manifest: NodeManifest | undefined,
+  membership: PreviousMembership,
   hasCustomEngine: boolean,
 ): void {
   const { kv, externalData, dataDir, ephemeral } = configuration
@@ -34,10 +32,7 @@ export function checkStorageSettings(
       msg`${setting('storage')} is set, but the key-value store is not enabled.`,
       msg`Add ${setting('kv')}, or remove ${setting('storage')}.`,
     )
-  const rebuildSteps = adviseFreshStart(
-    configuration,
-    getPreviousMembership(restoredRing.record?.record, hostId, lookUpInStoredTable(restored)),
-  )
+  const rebuildSteps = adviseFreshStart(configuration, membership)
   checkRowsDirectory(dataDir, { kv, hadRows: manifest?.keepsRows === true, rebuildSteps })
   if (kv && externalData)
     throw new OperatorError(

@@ -7,7 +7,7 @@ import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
 import { SECURE_API_ADVICE } from '../../reports/findings/security-findings.js'
 import type { Configuration } from '../configuration/configuration.js'
-import type { OpenedDataDirectory } from '../disk/data-directory.js'
+import type { NodeManifest } from '../disk/node-manifest.js'
 import { OperatorError } from '../failure.js'
 
 /**
@@ -31,10 +31,11 @@ export function isBeyondLoopback(api: Address): boolean {
 export function checkApiExposure(
   api: Address,
   configuration: Pick<Configuration, 'apiOpen' | 'dataDir' | 'tokensFile'>,
-  { restored, manifest }: Pick<OpenedDataDirectory, 'restored' | 'manifest'>,
+  manifest: NodeManifest | undefined,
+  hasRunBefore: boolean,
 ): void {
   const { apiOpen, dataDir } = configuration
-  const wasOpenBefore = restored !== null && manifest?.openApi !== false
+  const wasOpenBefore = hasRunBefore && manifest?.openApi !== false
   if (!isUnauthenticatedApi(api, configuration) || apiOpen || wasOpenBefore) return
   throw new OperatorError(
     'api.open',

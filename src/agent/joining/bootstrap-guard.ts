@@ -53,15 +53,9 @@ export async function checkBootstrapIsSafe(
   cipher: TransportCipher | undefined,
   warn: (text: MessageText, steps: readonly AdvisedStep[]) => void,
 ): Promise<void> {
-  const { cluster, bind, replace } = configuration
+  const { cluster, bind } = configuration
   const rejoinStep = adviseRejoin(configuration)
-  if (replace !== '')
-    throw new OperatorError(
-      'new.replace',
-      msg`${setting('new')} bootstraps an empty ring, so there is no member for
-        ${setting('replace', replace)} to replace.`,
-      [rejoinStep],
-    )
+  checkNothingToReplace(configuration)
   // No peer can know a randomly assigned port.
   const hasFixedPort = splitValidAddress(bind)[1] !== 0
   const oldDirectories = (await findOldDataDirectories(configuration)).filter(
@@ -74,23 +68,12 @@ export async function checkBootstrapIsSafe(
   // The lock release that is sent for a killed member comes from a port with no listener.
   const isSenderAlive = sender !== undefined && (await probeTcpPort(sender)) === 'open'
   const liveAddress = member?.address ?? (isSenderAlive ? sender : undefined)
-  // Ignore directories of nodes that left, whose data was handed over, and of sole members, which
-  // leave no ring behind.
-  const [oldDirectory] = oldDirectories
-    .filter(({ path, manifest }) => manifest.others?.length !== 0 && !hasLeftMarker(path))
-    .toSorted((a, b) => b.manifest.generation - a.manifest.generation)
-  const alreadyInClusterError = (evidence: string, steps: readonly AdvisedStep[]): OperatorError =>
-    new OperatorError(
-      'new.again',
-      msg`This host, ${address}, already belongs to a cluster, as ${evidence}: ${setting('new')} would
-        bootstrap a second ring.`,
-      steps,
-    )
   if (liveAddress !== undefined) {
     const paths = oldDirectories.map(({ path }) => shellQuote(path)).join(', ')
     const moveAdvice = paths && `, and move ${paths} out of its parent directory`
     const separateClusterAdvice = `To create a separate cluster, first remove this host's node from the existing one${moveAdvice}`
     throw alreadyInClusterError(
+      address,
       `the agent at ${liveAddress} shows`,
       createAdvice(
         rejoinStep,
@@ -99,23 +82,75 @@ export async function checkBootstrapIsSafe(
       ).steps,
     )
   }
-  if (oldDirectory !== undefined) {
-    const steps = adviseReturnToCluster(oldDirectory, configuration)
-    if (oldDirectory.manifest.others !== undefined)
-      throw alreadyInClusterError(`its old data directory ${oldDirectory.path} shows`, steps)
-    // Only warn: older versions recorded no peers and allowed bootstrapping beside such a
-    // directory.
-    warn(
-      msg`${oldDirectory.path} is an old data directory of this host: ${setting('new')} bootstraps a
-        separate ring`,
-      steps,
-    )
-  }
+  checkOldDirectories(configuration, address, oldDirectories, warn)
   if (sender !== undefined)
-    throw alreadyInClusterError('a message from a member that has just stopped shows', [
+    throw alreadyInClusterError(address, 'a message from a member that has just stopped shows', [
       { do: 'mend', how: 'Start another agent of that cluster first' },
       rejoinStep,
     ])
+}
+
+/**
+ * The part of `checkBootstrapIsSafe` that needs no network.
+ * @throws {OperatorError} new.replace, new.again
+ */
+export async function checkBootstrapOffline(
+  configuration: Configuration,
+  address: Address,
+): Promise<void> {
+  checkNothingToReplace(configuration)
+  const oldDirectories = (await findOldDataDirectories(configuration)).filter(
+    matchesClusterAndAddress(configuration.cluster, address),
+  )
+  checkOldDirectories(configuration, address, oldDirectories, () => undefined)
+}
+
+function checkNothingToReplace(configuration: Configuration): void {
+  const { replace } = configuration
+  if (replace !== '')
+    throw new OperatorError(
+      'new.replace',
+      msg`${setting('new')} bootstraps an empty ring, so there is no member for
+        ${setting('replace', replace)} to replace.`,
+      [adviseRejoin(configuration)],
+    )
+}
+
+function checkOldDirectories(
+  configuration: Configuration,
+  address: Address,
+  oldDirectories: readonly OldDataDirectory[],
+  warn: (text: MessageText, steps: readonly AdvisedStep[]) => void,
+): void {
+  // Ignore directories of nodes that left, whose data was handed over, and of sole members, which
+  // leave no ring behind.
+  const [oldDirectory] = oldDirectories
+    .filter(({ path, manifest }) => manifest.others?.length !== 0 && !hasLeftMarker(path))
+    .toSorted((a, b) => b.manifest.generation - a.manifest.generation)
+  if (oldDirectory === undefined) return
+  const steps = adviseReturnToCluster(oldDirectory, configuration)
+  if (oldDirectory.manifest.others !== undefined)
+    throw alreadyInClusterError(address, `its old data directory ${oldDirectory.path} shows`, steps)
+  // Only warn: older versions recorded no peers and allowed bootstrapping beside such a
+  // directory.
+  warn(
+    msg`${oldDirectory.path} is an old data directory of this host: ${setting('new')} bootstraps a
+        separate ring`,
+    steps,
+  )
+}
+
+function alreadyInClusterError(
+  address: Address,
+  evidence: string,
+  steps: readonly AdvisedStep[],
+): OperatorError {
+  return new OperatorError(
+    'new.again',
+    msg`This host, ${address}, already belongs to a cluster, as ${evidence}: ${setting('new')} would
+        bootstrap a second ring.`,
+    steps,
+  )
 }
 
 /**

@@ -5,13 +5,12 @@
  */
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
-import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
+import { command, msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
 import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
 import type { Configuration } from '../configuration/configuration.js'
 import type { OpenedDataDirectory } from '../disk/data-directory.js'
 import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
-import { readNodeManifest, NODE_MANIFEST_FORMAT } from '../disk/node-manifest.js'
-import { getClusterId } from '../../cluster/record/record.js'
+import { hasStoredRing, readNodeManifest, type NodeManifest } from '../disk/node-manifest.js'
 import { isJoinToken, decodeJoinToken, type JoinToken } from '../keys/join-token.js'
 import { openKeyring, writeKeyring } from '../disk/keyring-file.js'
 import { MAX_KEYS, generateKey, type Keyring } from '../keys/keyring.js'
@@ -45,6 +44,14 @@ interface StartupCallbacks {
    * with a key that no peer has.
    */
   readonly onKeyringCreated: (file: string) => void
+  /** Makes every check, but writes nothing. */
+  readonly isDryRun?: boolean
+}
+
+interface StoredNode {
+  /** The ID of the node's ring: null if it has none, and undefined if its ID is unknown. */
+  readonly ringId: string | null | undefined
+  readonly manifest: NodeManifest | undefined
 }
 
 /** @throws {OperatorError} tokens.bootstrap, if a tie-breaker is told to bootstrap a ring */
@@ -103,7 +110,7 @@ export async function resolveBootstrapOptions(requested: Configuration): Promise
   const keyring = requested.keyring === '' ? getManagedKeyringPath(dataDir) : requested.keyring
   // `new` gives an existing keyless member no key (see `ensureKeyring`), so it must not expose that
   // member beyond loopback.
-  const hasRing = manifest?.hasRing ?? manifest?.format === NODE_MANIFEST_FORMAT // Only joining a ring upgrades the format.
+  const hasRing = hasStoredRing(manifest)
   const isKeyless = joinToken === undefined && hasRing && !existsSync(keyring)
   const staysOnLoopback = isKeyless && !isBeyondLoopback(manifest?.address ?? '')
   const configuration = Object.freeze({
@@ -138,22 +145,17 @@ function mayInheritStore({ origins, kv, externalData, ephemeral }: Configuration
  */
 export async function ensureKeyring(
   { configuration, joinToken }: BootstrapOptions,
-  { restoredRing, manifest }: Pick<OpenedDataDirectory, 'restoredRing' | 'manifest'>,
-  { warn, onKeyringCreated }: StartupCallbacks,
+  { ringId, manifest }: StoredNode,
+  { warn, onKeyringCreated, isDryRun = false }: StartupCallbacks,
 ): Promise<Configuration> {
   const { keyring: file, new: isNewCluster } = configuration
-  const { record } = restoredRing
-  const isMember = record !== null
+  const isMember = ringId !== null
+  const write = isDryRun ? () => Promise.resolve() : writeKeyring
   // An ephemeral agent has no data directory yet, but needs one for its key.
-  if (configuration.ephemeral && file === getManagedKeyringPath(configuration.dataDir))
+  if (!isDryRun && configuration.ephemeral && file === getManagedKeyringPath(configuration.dataDir))
     await mkdir(configuration.dataDir, { recursive: true, mode: PRIVATE_DIRECTORY_MODE })
   if (joinToken !== undefined) {
-    await storeJoinTokenKey(
-      joinToken,
-      configuration,
-      record && getClusterId(record.record, record.digest),
-      warn,
-    )
+    await storeJoinTokenKey(joinToken, configuration, ringId, warn, write)
     return configuration
   }
   if (!isNewCluster || (await openKeyringIfExists(file)) !== undefined) return configuration
@@ -169,7 +171,7 @@ export async function ensureKeyring(
     return Object.freeze({ ...configuration, keyring: '' })
   }
   await checkDirectoryNotOwned(configuration)
-  await writeKeyring(file, { keys: [generateKey([])], mode: undefined })
+  await write(file, { keys: [generateKey([])], mode: undefined })
   onKeyringCreated(file)
   if (isSoleMemberWithLostKey)
     warn(
@@ -195,6 +197,16 @@ async function checkDirectoryNotOwned({
     `The data directory ${dataDir} belongs to another node, which would mistake this agent's key for its own.`,
     msg`Give this agent its own ${setting('dataDir')}: it stores only its key there.`,
   )
+}
+
+/** @throws {OperatorError} keyring.none */
+export function checkKeyringIsSet({ keyring, encryption }: Configuration): void {
+  if (keyring === '' && requiresKeyring(encryption))
+    throw new OperatorError(
+      'keyring.none',
+      msg`${setting('encryption', encryption)} requires a keyring.`,
+      msg`Create one with ${command('key new')}, and set ${setting('keyring', 'FILE')}.`,
+    )
 }
 
 function requiresKeyring(encryption: Configuration['encryption']): boolean {
@@ -234,15 +246,13 @@ export function checkKeyringNotLost(
   )
 }
 
-/**
- * @param localRingId the ID of this node's ring, or null if it has none
- * @throws {OperatorError} join.other, join.early
- */
+/** @throws {OperatorError} join.other, join.early */
 async function storeJoinTokenKey(
   { key, ring }: JoinToken,
   configuration: Configuration,
-  localRingId: string | null,
+  localRingId: StoredNode['ringId'],
   warn: StartupCallbacks['warn'],
+  write: typeof writeKeyring,
 ): Promise<void> {
   const { keyring: file, dataDir } = configuration
   const existing = await openKeyringIfExists(file)
@@ -283,7 +293,7 @@ async function storeJoinTokenKey(
     file !== getManagedKeyringPath(dataDir)
   ) {
     const backupPath = `${file}.${sameIdKey.mark}`
-    await writeKeyring(backupPath, existing)
+    await write(backupPath, existing)
     warn(
       `The keyring ${file} belonged to a different cluster than the join token. It now holds the key from the token; its previous keys are in ${backupPath}.`,
     )
@@ -296,7 +306,7 @@ async function storeJoinTokenKey(
       `The keyring ${file} has ${MAX_KEYS} keys, the maximum, so the key from the join token cannot be added.`,
       'Delete the line of a key that no agent uses any more.',
     )
-  await writeKeyring(file, { keys: [key, ...others], mode: existing?.mode })
+  await write(file, { keys: [key, ...others], mode: existing?.mode })
 }
 
 /**

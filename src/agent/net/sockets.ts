@@ -130,19 +130,26 @@ function createBindError(
       error,
     )
   }
-  if (code === 'EADDRNOTAVAIL') {
-    return new OperatorError(
-      'address.absent',
-      msg`Cannot listen on ${address} (${flag}): this host does not have that address.`,
-      msg`Set ${flag} to an address of this host, or to 0.0.0.0 together with
-        ${setting('advertise')}.`,
-      error,
-    )
-  }
+  if (code === 'EADDRNOTAVAIL') return createAbsentAddressError(address, settingKey, error)
   return new OperatorError(
     'address.refused',
     msg`Cannot listen on ${kind} ${address} (${flag}): ${errorMessage(error)}.`,
     msg`Choose another address with ${setting(settingKey, 'HOST:PORT')}.`,
+    error,
+  )
+}
+
+export function createAbsentAddressError(
+  address: string,
+  settingKey: string,
+  error?: unknown,
+): OperatorError {
+  const flag = setting(settingKey)
+  return new OperatorError(
+    'address.absent',
+    msg`Cannot listen on ${address} (${flag}): this host does not have that address.`,
+    msg`Set ${flag} to an address of this host, or to 0.0.0.0 together with
+        ${setting('advertise')}.`,
     error,
   )
 }

@@ -1,9 +1,12 @@
 /** The Consul-compatible API, and the history of the databases that Patroni manages with it. */
 import { OperatorError } from '../../agent/failure.js'
 import type { Handlers } from '../../agent/api/route-handler.js'
+import type { Configuration } from '../../agent/configuration/configuration.js'
 import type { Feature, Host } from '../../agent/feature.js'
 import { isBeyondLoopback, isUnauthenticatedApi } from '../../agent/health/unauthenticated-api.js'
 import { splitValidAddress } from '../../agent/net/advertised-address.js'
+import { resolveHost } from '../../agent/net/sockets.js'
+import { joinAddress } from '../../base/address.js'
 import { msg, setting } from '../../base/message.js'
 import { feature as locksFeature } from '../locks/index.js'
 import { feature as servicesFeature } from '../services/index.js'
@@ -18,6 +21,11 @@ const PLAIN_HTTP_WARNING =
   'Bind it to 127.0.0.1 and point each Patroni at its local agent.'
 
 export const feature: Feature<ConsulListener> = {
+  async check(configuration) {
+    const [host, port] = splitValidAddress(configuration.consul)
+    checkExposure(joinAddress(await resolveHost(host, 'consul'), port), configuration)
+  },
+
   async listen({ configuration, log, scope, access, host: started }) {
     const [host, port] = splitValidAddress(configuration.consul)
     const { openConsul } = await import('./agent/listener.js')
@@ -26,14 +34,7 @@ export const feature: Feature<ConsulListener> = {
     const { address } = listener
     if (access !== undefined && isBeyondLoopback(address))
       log.say('warn', `The Consul-compatible API at ${address} ${PLAIN_HTTP_WARNING}`)
-    if (isUnauthenticatedApi(address, configuration) && !configuration.apiOpen)
-      throw new OperatorError(
-        'consul.open',
-        `The Consul-compatible API at ${address} has no authentication: ` +
-          'anyone who can reach it could change the PostgreSQL primary.',
-        msg`Bind it to 127.0.0.1 and point each Patroni at its local agent, or set
-          ${setting('tokensFile')}.`,
-      )
+    checkExposure(address, configuration)
     return listener
   },
 
@@ -52,6 +53,17 @@ export const feature: Feature<ConsulListener> = {
     const outage = found.find(({ code }) => code === 'locks.frozen' || code === 'locks.resting')
     return features.get(feature).findUnwritableDatabases(outage)
   },
+}
+
+function checkExposure(address: string, configuration: Configuration): void {
+  if (isUnauthenticatedApi(address, configuration) && !configuration.apiOpen)
+    throw new OperatorError(
+      'consul.open',
+      `The Consul-compatible API at ${address} has no authentication: ` +
+        'anyone who can reach it could change the PostgreSQL primary.',
+      msg`Bind it to 127.0.0.1 and point each Patroni at its local agent, or set
+          ${setting('tokensFile')}.`,
+    )
 }
 
 function createConsulSources(host: Host): ConsulSources {

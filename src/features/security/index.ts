@@ -4,6 +4,18 @@ import type { Feature } from '../../agent/feature.js'
 import { detectOneSidedEncryption } from './encryption/one-sided-encryption.js'
 
 export const feature: Feature = {
+  async check(configuration) {
+    const { api, apiCert, apiKey, keyring, encryption } = configuration
+    if (api !== 'off' && (apiCert !== '' || apiKey !== '')) {
+      const { readPemPair } = await import('./api/certificate.js')
+      await readPemPair(configuration)
+    }
+    if (keyring !== '' && encryption !== 'off') {
+      const { checkCipherAvailable } = await import('./encryption/cipher.js')
+      checkCipherAvailable()
+    }
+  },
+
   security: {
     async checkTokensFile(path) {
       const { readValidTokensFile } = await import('./api/access.js')

@@ -10,12 +10,14 @@ import { wallTime } from '../../agent/system/clock.js'
 import { escapeText } from '../../base/escape-text.js'
 import { groupBy } from '../../base/group-by.js'
 import { requestSchemas, type ServiceDefinition } from '../../client/request-schemas.js'
-import type { ServiceInstance } from '../../reports/service-metadata.js'
+import type { PublishedService, ServiceInstance } from '../../reports/service-metadata.js'
 import { Catalogue } from './agent/catalogue.js'
 import { CheckTargets } from './agent/check-targets.js'
 import { PersistedServices } from './agent/persisted-services.js'
+import { toPublishedService } from './agent/registration.js'
 import type { ServedService } from './agent/served-service.js'
 import { createServiceHandlers } from './agent/service-handlers.js'
+import { checkServiceLimits } from './agent/service-limits.js'
 import { LocalServices, type ServiceSources } from './agent/services.js'
 import type { ReportedStatus } from './agent/watched-service.js'
 import { toProtocolSettings } from '../../gossip/settings.js'
@@ -43,6 +45,17 @@ interface ServicesState extends FeatureState {
 }
 
 export const feature: Feature<ServicesState> = {
+  check({ service, gossip }) {
+    const quota = toProtocolSettings(gossip).maxMetadataBytes
+    const accepted = new Map<string, PublishedService>()
+    for (const setting of service.map((text) => parseServiceSetting(text))) {
+      if (typeof setting === 'string') throw new RangeError(setting)
+      const added = toPublishedService(getDefaultServiceId(setting), setting)
+      checkServiceLimits(added, [...accepted.values()], quota)
+      accepted.set(added.id, added)
+    }
+  },
+
   open: openServices,
 
   routes: ({ features }) => [{ handlers: createServiceHandlers(features.get(feature).services) }],

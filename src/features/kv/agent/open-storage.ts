@@ -50,18 +50,9 @@ export async function openStorage(
   engine?: NamedEngine,
 ): Promise<AgentStorage> {
   const { directory, rebuildSteps } = options
-  const idFile = await readEngineIdFile(directory)
-  if (engine === undefined) {
-    if (idFile !== undefined)
-      throw createWrongEngineError(
-        options,
-        `the storage engine ${idFile.name}`,
-        msg`with ${setting('storage')} set to that engine`,
-      )
+  await checkEngineKind(options, engine !== undefined)
+  if (engine === undefined)
     return LevelStorage.open(directory, { ...options, allowsZeroedRecords: true })
-  }
-  if (existsSync(join(directory, 'CURRENT')))
-    throw createWrongEngineError(options, 'LevelDB', msg`without ${setting('storage')}`)
   const storage = await openEngineStorage(options, engine)
   try {
     const id = await verifyEngineId(directory, storage, engine.name, rebuildSteps)
@@ -71,6 +62,24 @@ export async function openStorage(
     await storage.close()
     throw error instanceof OperatorError ? error : toStorageError(directory, error)
   }
+}
+
+type StoredRows = Pick<StorageOptions, 'directory' | 'rebuildSteps'>
+
+/**
+ * Checks that the settings have not switched between LevelDB and a custom engine.
+ * @throws {OperatorError} rows.other-engine
+ */
+export async function checkEngineKind(rows: StoredRows, isCustom: boolean): Promise<void> {
+  const idFile = await readEngineIdFile(rows.directory)
+  if (!isCustom && idFile !== undefined)
+    throw createWrongEngineError(
+      rows,
+      `the storage engine ${idFile.name}`,
+      msg`with ${setting('storage')} set to that engine`,
+    )
+  if (isCustom && existsSync(join(rows.directory, 'CURRENT')))
+    throw createWrongEngineError(rows, 'LevelDB', msg`without ${setting('storage')}`)
 }
 
 async function openEngineStorage(
@@ -120,7 +129,7 @@ function validateEngine(engine: Engine): Engine {
 }
 
 function createWrongEngineError(
-  { directory, rebuildSteps: [first, ...others] }: StorageOptions,
+  { directory, rebuildSteps: [first, ...others] }: StoredRows,
   name: string,
   how: MessageText,
 ): OperatorError {

@@ -313,7 +313,7 @@ async function isAllZeros(file: FileHandle): Promise<boolean> {
 }
 
 /** Whether an earlier run left a recording at the path. Throws if another kind of file is there. */
-async function hasPreviousRecording(path: string): Promise<boolean> {
+export async function hasPreviousRecording(path: string): Promise<boolean> {
   const content = await classifyFile(path)
   if (content !== 'other') return content === 'recording'
   throw new OperatorError(

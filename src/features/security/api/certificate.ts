@@ -171,7 +171,8 @@ async function readPemFile(path: string): Promise<Buffer> {
   }
 }
 
-async function readPemPair({ apiCert, apiKey }: CertificateFiles): Promise<PemPair> {
+/** @throws {OperatorError} certificate.refused */
+export async function readPemPair({ apiCert, apiKey }: CertificateFiles): Promise<PemPair> {
   if (apiCert === '' || apiKey === '')
     throw new OperatorError(
       'certificate.refused',

@@ -12,17 +12,13 @@ import { createFinding } from '../../../reports/finding.js'
 import { splitAddress } from '../../../base/address.js'
 import type { Address, Millis } from '../../../base/machine.js'
 import { errorMessage } from '../../../base/error-details.js'
-import { utf8Length } from '../../../base/utf8.js'
 import {
-  canPublishServices,
   SERVICE_DRAIN_DELAY_MS,
   MAX_SERVICES,
   encodeServices,
-  MAX_SERVICE_TEXT_BYTES,
   type PublishedService,
   type UnhealthyService,
 } from '../../../reports/service-metadata.js'
-import { MAX_METADATA_VALUE_BYTES } from '../../../gossip/wire/member-update.js'
 import { OperatorError } from '../../../agent/failure.js'
 import type { FindingReporter } from '../../../agent/health/local-findings.js'
 import { isLocalAddress } from '../../../agent/net/advertised-address.js'
@@ -34,6 +30,7 @@ import { HealthPublisher } from './health-publisher.js'
 import { listChecks, toPublishedService, type ServiceRegistration } from './registration.js'
 import type { PersistedServices } from './persisted-services.js'
 import { ListeningPorts, type PortTable } from './listening-ports.js'
+import { checkServiceLimits, getMetadataBudget } from './service-limits.js'
 import { WatchedService, type ReportedStatus } from './watched-service.js'
 import type { Scope } from '../../../agent/system/scope.js'
 
@@ -140,7 +137,11 @@ export class LocalServices {
    */
   add(id: string, registration: ServiceRegistration, isTrusted = false): void {
     if (this.scope.isClosed) return
-    this.checkLimits(id, registration)
+    checkServiceLimits(
+      toPublishedService(id, registration),
+      this.listPublishedServices(),
+      this.deps.quota(),
+    )
     for (const check of registration.checks ?? [])
       if (this.findServiceOfCheck(check.id) !== id) this.removeCheck(check.id)
     const host = this.getServiceHost(registration)
@@ -290,31 +291,6 @@ export class LocalServices {
     return host || (splitAddress(this.deps.address())?.host ?? '127.0.0.1')
   }
 
-  private checkLimits(id: string, registration: ServiceRegistration): void {
-    if (utf8Length(id) > MAX_SERVICE_TEXT_BYTES)
-      throw new OperatorError(
-        'services.id',
-        `The ID of service ${registration.name} has ${utf8Length(id)} bytes; the limit is ${MAX_SERVICE_TEXT_BYTES}.`,
-        'Use a shorter ID.',
-      )
-    const others = this.listPublishedServices().filter((service) => service.id !== id)
-    if (!canPublishServices([...others, toPublishedService(id, registration)], this.metadataBudget))
-      throw new OperatorError(
-        'services.full',
-        `Cannot register service ${id}: the limit per agent is ` +
-          `${MAX_SERVICES} services and ${this.metadataBudget / 1024} KiB.`,
-        'Shorten the tags and metadata of services, or deregister unused ones.',
-      )
-  }
-
-  /**
-   * Half of the metadata quota is for definitions and half for health, so that a failure can always
-   * be published.
-   */
-  private get metadataBudget(): number {
-    return Math.min(MAX_METADATA_VALUE_BYTES, Math.floor(this.deps.quota() / 1024) * 512)
-  }
-
   /**
    * Rereads the port table, so that a status applies to the current process. If that process were
    * noticed later, it would count as a restart and clear the status.
@@ -380,7 +356,7 @@ export class LocalServices {
       checks: services.flatMap((watched) => watched.listCheckReports()),
       nodeMaintenance: this.nodeMaintenance,
     }
-    this.health.update(health, this.metadataBudget, now)
+    this.health.update(health, getMetadataBudget(this.deps.quota()), now)
     this.updateFinding(now)
   }
 

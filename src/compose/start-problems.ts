@@ -1,0 +1,141 @@
+/**
+ * Predicts why an agent would not start, with the read-only checks of `agent/start.ts`. The node
+ * manifest stands in for the state database, which a running agent has locked.
+ */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Configuration } from '../agent/configuration/configuration.js'
+import {
+  checkPlacementAgainstManifest,
+  getNodeName,
+} from '../agent/configuration/ring-placement.js'
+import { checkOwner } from '../agent/disk/data-directory.js'
+import type { LegacyNameValues } from '../agent/disk/legacy-names.js'
+import {
+  hasLeftMarker,
+  hasStoredRing,
+  readNodeManifest,
+  type NodeManifest,
+} from '../agent/disk/node-manifest.js'
+import { openKeyring } from '../agent/disk/keyring-file.js'
+import { checkStorageSettings } from '../agent/disk/storage-settings.js'
+import { OperatorError } from '../agent/failure.js'
+import { checkApiExposure } from '../agent/health/unauthenticated-api.js'
+import { checkBootstrapOffline } from '../agent/joining/bootstrap-guard.js'
+import {
+  checkBootstrapHasTokens,
+  checkKeyringIsSet,
+  checkKeyringNotLost,
+  ensureKeyring,
+  hasBootstrapOptions,
+  resolveBootstrapOptions,
+  type BootstrapOptions,
+} from '../agent/joining/bootstrap-options.js'
+import { LoadedFeatures } from '../agent/loaded-features.js'
+import { checkApplicationIsUsed } from '../agent/start.js'
+import { errorMessage } from '../base/error-details.js'
+import type { Address } from '../base/machine.js'
+import { FEATURES } from '../features/list.js'
+import { checkListenAddresses, checkPaths } from './host-resources.js'
+
+const ignore = (): void => undefined
+
+/**
+ * @param address the address that the agent would advertise
+ * @returns the errors, of which a start would report only the first that it meets
+ */
+export async function findStartProblems(
+  requested: Configuration,
+  address: Address,
+  legacyNames: LegacyNameValues,
+): Promise<OperatorError[]> {
+  const problems: OperatorError[] = []
+  async function attempt<T>(check: () => T | Promise<T>): Promise<T | undefined> {
+    try {
+      return await check()
+    } catch (error) {
+      problems.push(error instanceof OperatorError ? error : createIncompleteCheckError(error))
+      return undefined
+    }
+  }
+
+  await attempt(() => checkApplicationIsUsed(requested))
+  await attempt(() => checkBootstrapHasTokens(requested))
+  await attempt(() => checkPaths(requested))
+  await attempt(() => checkHasNotLeft(requested))
+  const { ephemeral, dataDir } = requested
+  const manifest = ephemeral ? undefined : await readNodeManifest(dataDir)
+  const configuration = hasBootstrapOptions(requested)
+    ? await attempt(async () => predictKeyring(await resolveBootstrapOptions(requested), manifest))
+    : requested
+  // The remaining checks depend on the settings in the join token.
+  if (configuration === undefined) return problems
+
+  const api = await attempt(() => checkListenAddresses(configuration))
+  const hasRunBefore = !ephemeral && existsSync(join(dataDir, 'state', 'CURRENT'))
+  await attempt(() => checkApiExposure(api ?? '', configuration, manifest, hasRunBefore))
+  if (manifest) await attempt(() => checkSameNode(configuration, manifest, legacyNames))
+  await attempt(() => checkKeyringNotLost(configuration, { manifest }, ignore))
+  await attempt(() => checkKeyringIsSet(configuration))
+  if (configuration.new && !hasStoredRing(manifest))
+    await attempt(() => checkBootstrapOffline(configuration, address))
+  const membership = {
+    replaces: getNodeName(configuration),
+    ...(manifest?.others && { peerAddresses: manifest.others }),
+  }
+  await attempt(() => checkStorageSettings(configuration, manifest, membership, false))
+  const features = await attempt(() => LoadedFeatures.load(FEATURES, configuration))
+  for (const feature of features?.enabled ?? []) await attempt(() => feature.check?.(configuration))
+  return problems
+}
+
+/** Returns the configuration as it would be once the start has written its keyring. */
+async function predictKeyring(
+  bootstrap: BootstrapOptions,
+  manifest: NodeManifest | undefined,
+): Promise<Configuration> {
+  const stored = { manifest, ringId: hasStoredRing(manifest) ? manifest?.ringId : null }
+  let isProvided = bootstrap.joinToken !== undefined
+  const configuration = await ensureKeyring(bootstrap, stored, {
+    warn: ignore,
+    onKeyringCreated: () => (isProvided = true),
+    isDryRun: true,
+  })
+  const { keyring, encryption } = configuration
+  if (!isProvided && keyring !== '' && encryption !== 'off') await openKeyring(keyring)
+  return configuration
+}
+
+/** Checks the settings that a node cannot change. It keeps a name that an older version misread. */
+function checkSameNode(
+  configuration: Configuration,
+  manifest: NodeManifest,
+  legacyNames: LegacyNameValues,
+): void {
+  const getName = (key: 'cluster' | 'dc' | 'rack', stored: string): string =>
+    legacyNames[key] === stored ? stored : configuration[key]
+  checkOwner(manifest, configuration.dataDir, getName('cluster', manifest.cluster))
+  const { place, member } = manifest
+  if (place === undefined || member === null || !hasStoredRing(manifest)) return
+  const { dc, rack } = member ?? place
+  const configured = { ...configuration, dc: getName('dc', dc), rack: getName('rack', rack) }
+  checkPlacementAgainstManifest(configured, place, member)
+}
+
+function checkHasNotLeft({ dataDir, ephemeral }: Configuration): void {
+  if (ephemeral || !hasLeftMarker(dataDir)) return
+  throw new OperatorError(
+    'self.banned',
+    'The node in this data directory has permanently left the ring.',
+    'To join as a new node, use an empty directory.',
+  )
+}
+
+function createIncompleteCheckError(error: unknown): OperatorError {
+  return new OperatorError(
+    'check.incomplete',
+    `A check could not be made: ${errorMessage(error)}.`,
+    "Run it as the agent's user, on the agent's host.",
+    error,
+  )
+}
