@@ -3,7 +3,6 @@
  * command, so it must neither undo that change nor supersede its request.
  */
 import type { Random } from '../../../../src/base/random.js'
-import { isSameChange } from '../../../../src/cluster/changes/requests/request-predicates.js'
 import type { NodeEvent } from '../../../../src/node/node.js'
 import type { RingRecord } from '../../../../src/cluster/record/record.js'
 import {
@@ -15,7 +14,7 @@ import type { VirtualHost } from '../../../engine/host.js'
 import type { World } from '../../../engine/world.js'
 
 export class LaterAlter {
-  /** Undefined until an agent has accepted the request. */
+  /** Undefined until the operator has sent the request. */
   private requested: { keyspace: string; replication: string; agent: string } | undefined
   private wasApplied = false
 
@@ -29,9 +28,8 @@ export class LaterAlter {
     if (factors.length === 0) return
     const replication = networkTopologyStrategy(Object.fromEntries(factors))
     const change = { kind: 'alter', name: keyspace.name, replication } as const
+    // An agent that is starting or paused takes the request later.
     world.sendCommand(host, { kind: 'intend', change })
-    if (!host.node?.lazyRingView().localRequests.some((each) => isSameChange(each.change, change)))
-      return
     this.requested = {
       keyspace: keyspace.name,
       replication: formatReplicationOption(replication),
