@@ -922,3 +922,28 @@ test('routine repair need not purge a tombstone whose timestamp follows its firs
   }
   expect((await runRing(scenario, 1_581_065)).violations).toEqual([])
 })
+
+test('repair is judged with a majority of correct clocks, also if a decommission has ended that majority', async () => {
+  const request = { kind: 'decommission', node: 'n3', force: false } as const
+  const scenario: RingScenario = {
+    name: 'one of two clocks is slow',
+    initialSize: 3,
+    nodes: listNodeNames(3).map(createNodeSpec),
+    links: [],
+    tokens: 2,
+    replicationFactor: 2,
+    load: { clients: 0, keys: 1, pause: 1000 },
+    maxRowLatency: 4,
+    maxWriteLatency: 0,
+    steps: [
+      { at: 100, action: { kind: 'request', by: 'n1', request } },
+      { at: 10_000, action: { kind: 'clock offset', nodes: ['n2'], offset: -600_000 } },
+      { at: 10_000, action: { kind: 'restart', nodes: ['n1', 'n2'], disk: 'kept' } },
+    ],
+    faultPhase: 12_000,
+    usesDefaults: true,
+  }
+  const { violations, counts } = await runRing(scenario, 1)
+  expect(violations).toEqual([])
+  expect(counts['repair deadlines']).toBe(1)
+})

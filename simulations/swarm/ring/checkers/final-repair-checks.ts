@@ -12,6 +12,7 @@ import {
   writePast,
 } from './repair-schedule-checks.js'
 import type { RingCluster } from '../ring-cluster.js'
+import { correctClocks } from '../simulated-parts/operator-cleanup.js'
 import type { RingOperator } from '../simulated-parts/ring-operator.js'
 import { applyRowFault, type RowFault } from '../simulated-parts/row-faults.js'
 
@@ -59,6 +60,8 @@ export async function checkRepairSchedule(
   const { checks, scenario, seed } = cluster
   if (checks.violations.length > 0 || checks.isEphemeral || !cluster.isSound()) return
   cluster.endDelays()
+  // The hosts with correct clocks may have left since the recovery phase began.
+  correctClocks(cluster.world, cluster.members)
   const random = Random.from(seed).fork('repair schedule')
   const replica = random.pick(cluster.tokenOwners)
   const occasion = scenario.finalRowFaults === undefined ? random.pick(OCCASIONS) : 'routine'

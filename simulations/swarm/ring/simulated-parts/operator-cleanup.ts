@@ -28,11 +28,11 @@ type SurvivorPredicate = (hostId: HostId) => boolean
 const MAX_CLOCK_ERROR_MS: Millis = 60_000
 
 /**
- * Corrects wrong clocks only if at least half of all clocks are wrong, because the cluster then
+ * Corrects wrong clocks only if at least half of these hosts have one, because they then
  * cannot determine the right time. It must tolerate a minority.
  */
-export function correctClocks(world: World): void {
-  const started = world.hosts.filter(({ startCount }) => startCount > 0)
+export function correctClocks(world: World, hosts: readonly VirtualHost[] = world.hosts): void {
+  const started = hosts.filter(({ startCount }) => startCount > 0)
   const wrong = started.filter(
     ({ wallClockOffset }) => Math.abs(wallClockOffset) > MAX_CLOCK_ERROR_MS,
   )
