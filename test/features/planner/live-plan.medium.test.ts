@@ -10,7 +10,7 @@ import { predictAfterPending } from '../../../src/cluster/changes/proposals/pred
 import { previewChange } from '../../../src/cluster/changes/preview/preview.js'
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
 import { getTokenRing } from '../../../src/cluster/plan/layout.js'
-import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
+import { FEATURE_LEVELS, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { findKeyspace } from '../../../src/cluster/keyspace.js'
 import { createRingStatus } from '../../../src/reports/ring-status.js'
@@ -27,6 +27,8 @@ import { createGossipView, createMember, createRingView } from '../../cluster/vi
 import { sample } from '../../harness/soak.js'
 
 interface PlanJson {
+  readonly moved: number
+  readonly seconds: number
   readonly nodes: readonly { name: string; after: NodeOwnership | null; receives: number }[]
   readonly warnings: readonly PlacementWarning[]
   readonly assumptions: readonly { code: string }[]
@@ -198,6 +200,23 @@ test.each([FEATURE_LEVELS.exchanges - 1, FEATURE_LEVELS.exchanges])(
       const flows = at(dryRun.copies, 0).flows.filter(({ to }) => to === name)
       expect(flows.reduce((sum, { share }) => sum + share, 0)).toBeCloseTo(expected, 9)
       expect(plan.nodes.find((node) => node.name === name)?.receives).toBeCloseTo(expected, 9)
+    }
+  },
+)
+
+test.each([FEATURE_LEVELS.exchanges, MAX_FEATURE_LEVEL])(
+  'at level %i, a plan for new hosts in place of all three streams each replica once, in two movements',
+  async (level) => {
+    const nodes = [1, 2, 3].map((i) => createJoiningNode(`n${i}@dc1/r1`, 16, level))
+    const keyspace = { name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) }
+    const ring = completeChange(createFirstRecord(nodes, 0), { kind: 'create', ...keyspace })
+    const adds = [4, 5, 6].flatMap((i) => ['--add', `n${i}:dc1:r1`])
+    const removes = nodes.flatMap(({ name }) => ['--remove', name])
+    const predict = (...flags: string[]) => runPlan(ring, ['change', ...flags, '--data', '1TiB'])
+    const one = await predict('--add', 'n4:dc1:r1', '--remove', 'n1')
+    for (const all of [await predict(...adds, ...removes), await predict(...removes, ...adds)]) {
+      expect(all.moved).toBeCloseTo(3, 6)
+      expect(all.seconds).toBeLessThanOrEqual(2 * one.seconds)
     }
   },
 )

@@ -64,13 +64,14 @@ export function createAgentPlanner(cluster: ClusterContext): TokenPlanner {
 
 /**
  * Returns the ring after each movement that agents would run for joins and decommissions that wait
- * together. Undefined if they could not run them all: a plan may exceed their limits.
+ * together, or else the first change that they would refuse: a plan may exceed their limits.
+ * Undefined if their planner cannot tell.
  */
 export function predictJoinsAndLeaves(
   state: TopologyState,
   changes: readonly JoinOrLeave[],
   cluster = NEW_CLUSTER,
-): Ring[] | undefined {
+): Ring[] | JoinOrLeave | undefined {
   const joins = changes.filter((change) => change.kind === 'add')
   // An agent's weight follows from its token count, so the record counts weights in that unit.
   const units = joins.map(
@@ -85,7 +86,8 @@ export function predictJoinsAndLeaves(
   )
   const current = encodeRecord(translation.record)
   const steps = current && predictSteps(current, requests)
-  if (!Array.isArray(steps)) return undefined
+  if (!Array.isArray(steps))
+    return changes[requests.findIndex(({ id }) => id === steps?.request.id)]
   return steps.map(({ after }) => translation.toNamedRing(getTokenRing(endMoves(after, []))))
 }
 

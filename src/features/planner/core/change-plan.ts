@@ -32,7 +32,7 @@ export function getPlanner(cluster: ClusterContext | undefined): TokenPlanner {
 
 /**
  * Consecutive joins and decommissions are requested together. Any other change is a movement of its
- * own, and so is each of those that agents could not run together.
+ * own, and so is each of those that agents would refuse to run with the others.
  *
  * @returns the reason if a change is impossible
  */
@@ -48,13 +48,13 @@ export function planMovements(
   for (let group = groups.shift(); group !== undefined; group = groups.shift()) {
     const { ring, replication } = at(placements, placements.length - 1)
     const state: TopologyState = { ring, replication }
-    const rings = group.every(isJoinOrLeave)
+    const predicted = group.every(isJoinOrLeave)
       ? predictJoinsAndLeaves(state, group, cluster)
       : undefined
-    if (rings !== undefined) {
-      placements.push(...rings.map((each) => new Placement(each, replication)))
+    if (Array.isArray(predicted)) {
+      placements.push(...predicted.map((each) => new Placement(each, replication)))
       isBatched ||= group.length > 1
-    } else if (group.length > 1) groups.unshift(...group.map((change) => [change]))
+    } else if (group.length > 1) groups.unshift(...splitGroup(group, predicted))
     else {
       const result = applyChange(state, at(group, 0), '', planner)
       if (result.kind === 'refused') return result
@@ -62,6 +62,20 @@ export function planMovements(
     }
   }
   return { ...sumMovements(placements, planner, changes.at(-1)?.kind === 'rebalance'), isBatched }
+}
+
+/**
+ * Plans a refused join before the other changes, and a refused decommission after them. All changes
+ * run one by one if none is refused, or if their order matters because they name a node twice.
+ */
+function splitGroup(group: readonly WhatIf[], refused: JoinOrLeave | undefined): WhatIf[][] {
+  const names = group
+    .filter(isJoinOrLeave)
+    .map((change) => (change.kind === 'add' ? change.member.id : change.name))
+  if (refused === undefined || new Set(names).size < group.length)
+    return group.map((change) => [change])
+  const others = group.filter((change) => change !== refused)
+  return refused.kind === 'add' ? [[refused], others] : [others, [refused]]
 }
 
 function groupJoinsAndLeaves(changes: readonly WhatIf[]): WhatIf[][] {
