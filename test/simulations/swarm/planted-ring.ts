@@ -101,7 +101,6 @@ export const ringBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a decommission goes on although the join that it relies on is cancelled',
-    seed: 513,
     scenarioFilter: exchangesHosts,
     file: 'cluster/plan/withdrawal.ts',
     right: `joining.includes(hostId) || departing.includes(hostId)`,
