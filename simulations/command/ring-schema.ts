@@ -41,7 +41,7 @@ const trapEffect = v.picklist(
   ['crash', 'stall', 'cut off', 'late', 'slow disk', 'lost disk'],
   'must be crash, stall, cut off, late, slow disk or lost disk',
 )
-/** Further nodes that a `trap` or `late return` affects; usually empty. */
+/** Unlike `names`, this list may be empty. */
 const others = v.array(name, 'must be a list of names')
 const request = v.variant('kind', requests, `must have a kind: ${REQUEST_KINDS.join(', ')}`)
 
@@ -75,7 +75,7 @@ const ringActions = [
   v.strictObject({ kind: v.literal('request'), by: name, request }),
   v.strictObject({
     kind: v.literal('mid-move crash'),
-    nodes: names,
+    nodes: others,
     by: name,
     cancels: v.exactOptional(name),
   }),
@@ -179,6 +179,7 @@ export const ringScenarioSchema = v.strictObject({
   /** What happens to the ring before clients and faults start. */
   prelude: v.exactOptional(
     v.strictObject({
+      rows: v.exactOptional(integerInRange(0, 10_000)),
       settings: v.exactOptional(integerInRange(0, 4096)),
       death: v.exactOptional(v.strictObject({ node: name, ago: span })),
       moved: v.exactOptional(names),

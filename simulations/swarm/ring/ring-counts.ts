@@ -67,6 +67,8 @@ export const INITIAL_RING_COUNTS = {
   'single-source streams': 0,
   /** Movements in which some range was merged from several sources. */
   'multi-source streams': 0,
+  /** Rows that a new replica had to have when it was first read. */
+  'streamed rows checked': 0,
   'ranges dropped': 0,
   reads: 0,
   writes: 0,
@@ -201,6 +203,8 @@ export type RingCheckName =
   | 'snapshot'
   /** Something stops working after a stop that was reported as safe. */
   | 'stop'
+  /** A new replica is read without a row that all old ones had. */
+  | 'streamed'
   | 'tokens'
   /** A wait outlasts its bound: for a dead member's replacement, a change, a safe stop or the status. */
   | 'waits'

@@ -108,6 +108,8 @@ export interface RingStep {
 
 /** What happens to the ring before clients and faults start. */
 export interface RingPrelude {
+  /** The number of rows that are written once, so that only streaming takes them to a new replica. */
+  readonly rows?: number
   /** The number of custom settings already in the ring record. */
   readonly settings?: number
   /** A node that died `ago` milliseconds earlier, with `autoReplace` enabled. */

@@ -27,6 +27,18 @@ export async function setUpRing(cluster: RingCluster): Promise<void> {
   if (policies !== undefined) await configure(cluster, policies.settings)
   await runPrelude(cluster, prelude)
   if (cluster.checks.usesExternalStores) await awaitStores(cluster)
+  if (prelude.rows !== undefined) await writeRows(cluster, prelude.rows)
+}
+
+/** Writes rows under keys that the clients' workload does not use. */
+async function writeRows(cluster: RingCluster, count: number): Promise<void> {
+  const { clients } = cluster
+  await cluster.waitFor(() => cluster.isServing, SETUP_TIMEOUT_MS, SETUP_POLL_MS)
+  const [coordinator] = cluster.members
+  if (coordinator === undefined) return
+  for (let i = 0; i < count; i++)
+    clients.sendOnce(coordinator, 'write', { key: `once${i}`, level: 'ALL' }, () => undefined)
+  await cluster.waitFor(() => clients.isIdle, SETUP_TIMEOUT_MS, SETUP_POLL_MS)
 }
 
 /** @returns the hosts that bootstrap the ring */

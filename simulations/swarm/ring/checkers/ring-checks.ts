@@ -46,6 +46,7 @@ import type { RingCheckContext } from './ring-check-context.js'
 import { ServingChecks } from './serving-checks.js'
 import { RowStore } from '../simulated-parts/row-store.js'
 import { StoreClaimChecks } from './store-claims.js'
+import { StreamedRowCheck } from './streamed-rows.js'
 import { WorkBudget } from './work-budget.js'
 import { RequestOutcomeChecks, type RequestViolation } from './request-outcome-checks.js'
 import { RequestOrder } from './request-order.js'
@@ -87,6 +88,7 @@ export class RingChecks implements ClientObserver, RingCheckContext {
   private readonly requestOrder = new RequestOrder(this.exemptions)
   private readonly commandEffects = new CommandEffectChecks(this.exemptions)
   private readonly impact = new ChangeImpactChecks(this.exemptions)
+  private readonly streamedRows = new StreamedRowCheck(this)
   private readonly work = new WorkBudget()
   /** Empty unless the scenario is an outage. */
   readonly outages = new OutageLog()
@@ -412,6 +414,7 @@ export class RingChecks implements ClientObserver, RingCheckContext {
       'serving',
       this.impact.findServingViolations(parent.record, encoded.record, this.isEphemeral),
     )
+    this.reportClusterViolations('streamed', this.streamedRows.findViolations(encoded.record))
     return this.removals.findViolations(parent, encoded, (id) =>
       this.chainChecks.requestCheck.wasCancelled(id, parent.record),
     )

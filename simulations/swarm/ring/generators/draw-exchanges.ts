@@ -65,7 +65,8 @@ export function drawExchanges(seed: number): RingScenario {
     ...(random.int(4) === 0 ? [lateCancel] : []),
   ]
   const name = `exchanges-${seed}`
-  return drawBatchScenario(random, { name, initialSize, nodes, steps, faultPhase: FAULT_PHASE_MS })
+  const plot = { name, initialSize, nodes, steps, faultPhase: FAULT_PHASE_MS }
+  return { ...drawBatchScenario(random, plot), prelude: { rows: 16 } }
 }
 
 function setBatchWindow(at: Millis, value: string): RingStep {
