@@ -10,7 +10,7 @@ import {
 } from '../../change-request.js'
 import { parseClusterSettings } from '../../cluster-settings.js'
 import { repeatsMove } from '../../plan/supersession.js'
-import { findMoveParts } from '../../record/batch.js'
+import { findMoveParts, listMoveParts } from '../../record/batch.js'
 import { withCurrentNames } from '../../record/current-names.js'
 import { nextCount } from '../../record/fields.js'
 import type { EncodedRecord } from '../../record/record-codec.js'
@@ -30,6 +30,17 @@ import { hasSameSubject, isAutomatic, isOverwrittenBy, isSameChange } from './re
 export type SubmitResult =
   | { readonly requests: readonly ChangeRequest[] }
   | { readonly why: string; readonly steps?: readonly AdvisedStep[] }
+
+/** Returns this agent's pending request for the same decommission, unless that is being cancelled. */
+export function findIdenticalDecommission(
+  { self, local, history }: RequestContext,
+  change: RingChange,
+): ChangeRequest | undefined {
+  if (change.kind !== 'leave') return undefined
+  return local.undecided.find(
+    (own) => own.author === self && isSameChange(own.change, change) && !history.wasCancelled(own),
+  )
+}
 
 /**
  * Submits an operator's change. A change that the current record rules out is rejected without
@@ -92,6 +103,7 @@ export function handleCancelCommand(
   const request = context.pending.all.find((each) => each.id === id)
   if (request !== undefined) {
     cancelRequest(context, request, record, now)
+    cancelDuplicateDecommissions(context, request, record, time, now)
     return true
   }
   const parts = findMoveParts(record, id)
@@ -126,6 +138,26 @@ function cancelRequest(
   if (isWithdrawn && !isKnownElsewhere) return history.reportEnded(request, 'cancelled', now)
   local.add(createRequestCancellation(request), now)
   if (isWithdrawn) history.reportOnceConfirmed(request)
+}
+
+/**
+ * Cancels the other decommissions of the same node, forced or not, and a movement that one of them
+ * has just started. The node would otherwise leave although the operator has cancelled that.
+ */
+function cancelDuplicateDecommissions(
+  context: RequestContext,
+  { id, change }: ChangeRequest,
+  record: RingRecord,
+  time: number,
+  now: Millis,
+): void {
+  if (change.kind !== 'leave') return
+  for (const other of context.pending.all)
+    if (other.id !== id && other.change.kind === 'leave' && other.change.hostId === change.hostId)
+      cancelRequest(context, other, record, now)
+  for (const part of listMoveParts(record))
+    if (part.stage !== 'back' && repeatsMove(change, part, record))
+      context.local.add(createMoveAbort(context.self, record.epoch, time, part.id), now)
 }
 
 /** Keeps autoReplace and duplicate pending requests from starting an aborted movement again. */

@@ -42,7 +42,12 @@ import { createRequestCancellation } from './cancel-requests.js'
 import { hasStartedMoving, LocalRequests } from './local-requests.js'
 import { isGossipedByPeer, PendingRequests } from './pending-requests.js'
 import { mergeDeadlockedRemovals, RemovalTargets } from './removal-requests.js'
-import { handleCancelCommand, submitChange, type SubmitResult } from './request-commands.js'
+import {
+  findIdenticalDecommission,
+  handleCancelCommand,
+  submitChange,
+  type SubmitResult,
+} from './request-commands.js'
 import type { RequestContext } from './request-context.js'
 import { RequestHistory } from './request-history.js'
 import { applyOutcomes, reportCancelled } from './request-outcomes.js'
@@ -93,6 +98,8 @@ export class ChangeRequests implements RequestContext {
    *   for a rejection
    */
   submit(change: RingChange, current: EncodedRecord, time: number, now: Millis): SubmitResult {
+    const identical = findIdenticalDecommission(this, change)
+    if (identical !== undefined) return { requests: [identical] }
     if (!this.local.hasCapacityFor(change))
       return { why: 'this agent has too many pending change requests' }
     if (change.kind === 'cancel' && this.cancel(change.move, current.record, now, time))
