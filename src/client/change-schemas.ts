@@ -64,7 +64,8 @@ const warnings = described(
           v.string(),
           '`too-few-nodes` or `too-few-racks`, with the fields `keyspace` and `dc`. ' +
             '`too-little-space`, with the `node`, the `bytes` that it would receive, and the bytes ' +
-            'that are `available`. `node-down` for the decommission of a node that is down.',
+            'that are `available`. `node-down` for the decommission of a node that is down. ' +
+            '`seeds-silent` for a bootstrap by an agent that has met none of its other seeds.',
         ),
         what: described(v.string(), 'The risk as text.'),
       }),
@@ -76,9 +77,24 @@ const warnings = described(
 export const acceptedSchema = v.looseObject({
   accepted: described(
     v.literal(true),
-    'The change was submitted. It may not have been applied yet.',
+    'The change was submitted, unless `changed` is false. It may not have been applied yet.',
   ),
-  ids: described(v.optional(v.array(v.string())), 'The IDs of the resulting requests.'),
+  ids: described(
+    v.optional(v.array(v.string())),
+    'The IDs of the resulting requests. With `ifNeeded`, also those of the same change if it is ' +
+      'waiting or running, and none if the ring is already as requested.',
+  ),
+  changed: described(
+    v.optional(v.boolean()),
+    'With `ifNeeded`: whether this request submitted anything.',
+  ),
+  why: described(v.optional(v.array(v.string())), 'Why `changed` is false, as text.'),
+  code: described(
+    v.optional(v.string()),
+    'That reason for programs, if it has a code. With `rebalance.no-improvement` and ' +
+      '`rebalance.no-moves`, the ring stays above the requested imbalance.',
+  ),
+  epoch: described(v.optional(count), 'The epoch at which nothing had to be submitted.'),
   nodes: described(
     v.optional(v.array(v.looseObject({ name: nodeName, hostId, address: nodeAddress }))),
     'The nodes that the change removes or reweights, if any.',
@@ -436,6 +452,16 @@ const moves = v.looseObject({
   drop: described(v.optional(v.nullable(drop)), "This node's cleanup task."),
 })
 
+const changeState = v.looseObject({
+  id: described(v.string(), 'The ID of the change, or of the identical one that carries it out.'),
+  state: described(
+    v.picklist(['waiting', 'running', 'done', 'cancelled', 'refused']),
+    'The last three are final.',
+  ),
+  epoch: described(count, 'The epoch that ended the change, or else the current one.'),
+  why: described(v.pipe(v.array(v.string()), v.readonly()), 'How it ended, as text.'),
+})
+
 /** A node that has permanently left the ring. */
 const banned = v.looseObject({
   name: nodeName,
@@ -761,6 +787,7 @@ const storeProbe = described(
 /** The keys from `copy` on are the event names in the task stream of an external data plane. */
 export const changeSchemas = {
   preview,
+  changeState,
   moves,
   cluster,
   config,
@@ -775,6 +802,7 @@ export const changeSchemas = {
   raise: repairedRange,
 } as const
 
+export type AcceptedResponse = v.InferOutput<typeof acceptedSchema>
 export type PreviewResponse = v.InferOutput<typeof preview>
 export type MovesResponse = v.InferOutput<typeof moves>
 export type ClusterResponse = v.InferOutput<typeof cluster>

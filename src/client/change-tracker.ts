@@ -128,6 +128,12 @@ export class ChangeTracker {
     )
   }
 
+  /** The requests that had no effect. They count as successful, whatever the reason. */
+  get voidIds(): readonly string[] {
+    const ids = this.changes.flatMap((change) => change.ids ?? [])
+    return ids.filter((id) => this.results.get(id)?.outcome === 'void')
+  }
+
   private getResult(change: TrackedChange): ChangeResult | undefined {
     const { lastRecord, isHistoryTrimmed } = this
     const found = change.findResult(this.results)
@@ -163,7 +169,7 @@ class TrackedChange {
    * The IDs to track; bounded by the requests that one change expands to. For a cancel this is the
    * ID of its target, whose outcome shows whether the cancel came in time.
    */
-  private ids: readonly string[] | undefined
+  ids: readonly string[] | undefined
   /**
    * The timestamps of this change's requests; bounded by those. If the agent reissues a request
    * under a new ID, it keeps the timestamp.

@@ -15,6 +15,10 @@ const replicationFactors = described(
 )
 const flag = v.optional(v.boolean(), false)
 const dry = described(flag, 'Change nothing, and return a preview.')
+const ifNeeded = described(
+  v.optional(v.boolean()),
+  'Also succeed if this is already done or under way.',
+)
 const acceptDataLoss = described(flag, 'Proceed even if rows may be lost.')
 const node = described(v.string(), "A node's name, host ID or address.")
 
@@ -34,7 +38,7 @@ const datacenterRemoval = v.strictObject({
 
 /** A ring change. With `dry`, it is only previewed. */
 const change = v.variant('kind', [
-  v.strictObject({ kind: described(v.literal('found'), 'Bootstraps the ring.') }),
+  v.strictObject({ kind: described(v.literal('found'), 'Bootstraps the ring.'), ifNeeded }),
   v.strictObject({
     kind: described(
       v.literal('forget'),
@@ -55,12 +59,14 @@ const change = v.variant('kind', [
       'A standby agent in the same datacenter, which takes over from `node`.',
     ),
     force: described(flag, 'Proceed even if fewer nodes or racks than replicas remain.'),
+    ifNeeded,
     dry,
   }),
   v.strictObject({
     kind: described(v.literal('remove'), 'Removes dead nodes.'),
     nodes: described(v.pipe(v.array(v.string()), v.minLength(1)), 'The nodes to remove.'),
     acceptDataLoss,
+    ifNeeded,
     dry,
   }),
   v.strictObject({
@@ -68,6 +74,7 @@ const change = v.variant('kind', [
     node,
     by: described(v.string(), 'The node that takes its place.'),
     acceptDataLoss,
+    ifNeeded,
     dry,
   }),
   v.strictObject({
@@ -76,6 +83,7 @@ const change = v.variant('kind', [
       v.optional(v.pipe(v.number(), v.minValue(1.001), v.maxValue(10)), 1.05),
       "The highest acceptable ratio of a node's ownership to its fair share.",
     ),
+    ifNeeded,
     dry,
   }),
   v.strictObject({
@@ -90,17 +98,20 @@ const change = v.variant('kind', [
       'Its name: up to 48 letters, digits and underscores.',
     ),
     replication: replicationFactors,
+    ifNeeded,
     dry,
   }),
   v.strictObject({
     kind: described(v.literal('alter'), 'Changes the replication of a keyspace.'),
     keyspace: keyspaceName,
     replication: replicationFactors,
+    ifNeeded,
     dry,
   }),
   v.strictObject({
     kind: described(v.literal('drop'), 'Drops a keyspace, with all its rows.'),
     keyspace: keyspaceName,
+    ifNeeded,
     dry,
   }),
   v.strictObject({
@@ -113,6 +124,7 @@ const change = v.variant('kind', [
       ),
       v.transform(String),
     ),
+    ifNeeded,
     dry,
   }),
   v.strictObject({
@@ -121,6 +133,7 @@ const change = v.variant('kind', [
       v.optional(v.pipe(v.number(), v.integer(), v.minValue(1))),
       'The new level. The default is the highest that the receiving agent supports.',
     ),
+    ifNeeded,
     dry,
   }),
   v.strictObject({
@@ -130,6 +143,7 @@ const change = v.variant('kind', [
       v.pipe(v.number(), v.minValue(MIN_NODE_WEIGHT), v.maxValue(MAX_NODE_WEIGHT)),
       "The node's share of the data, relative to a node with the default number of tokens.",
     ),
+    ifNeeded,
     dry,
   }),
 ])

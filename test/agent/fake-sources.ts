@@ -21,7 +21,10 @@ import { createTestScope } from './test-scope.js'
 /** The kernel's state, and the components of the features. */
 export interface FakeSources
   extends
-    Omit<ApiSources, 'scope' | 'dataPlane' | 'heldLocks' | 'notInRingFinding' | 'safeStop'>,
+    Omit<
+      ApiSources,
+      'scope' | 'dataPlane' | 'heldLocks' | 'notInRingFinding' | 'safeStop' | 'listSeeds'
+    >,
     RowStores {
   readonly cleanedEpoch?: number
   /** By default, no other node responds. */
@@ -56,6 +59,10 @@ export function withFeatures(fake: FakeSources): AgentSources {
         call: () => Promise.reject(new Error('there is no other agent')),
       }),
     notInRingFinding: () => checkNotJoined(fake.view(), fake.ring()),
+    listSeeds: () =>
+      fake
+        .view()
+        .seeds.map(({ address }) => ({ seed: address, addresses: [address], problem: undefined })),
     heldLocks: () => ({ count: fake.locks.size, names: fake.locks.listHeldNames(10) }),
     dataPlane: () =>
       (fake.kv ?? fake.externalStore ?? fake.triggerRepair) && {

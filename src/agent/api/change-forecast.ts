@@ -28,6 +28,7 @@ import { encodeRecord, type EncodedRecord } from '../../cluster/record/record-co
 import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
 import { getCommandLineName } from '../../cluster/recovery-advice.js'
 import type { GossipView } from '../../gossip/view.js'
+import type { SilentSeedsWarning } from './silent-seeds.js'
 import type { ApiSources } from './sources.js'
 import { endMoves } from '../../cluster/changes/preview/removal-prediction.js'
 import { createCommandStep } from '../../cluster/plan/step.js'
@@ -37,7 +38,7 @@ export interface ChangeForecast {
   readonly preview:
     PreviewResult | { readonly kind: 'cycle'; readonly why: string; readonly reason?: undefined }
   readonly advisedSteps: readonly AdvisedStep[]
-  readonly warnings: readonly (ChangeRisk | DownNodeWarning)[]
+  readonly warnings: readonly (ChangeRisk | DownNodeWarning | SilentSeedsWarning)[]
   /** For the dry run of a decommission, which may take or follow several movements. */
   readonly predictedSteps?: readonly PredictedStep[]
 }

@@ -5,7 +5,7 @@
 import { containsToken } from '../../base/secrets.js'
 import { misplacedTokenResponse } from './audit.js'
 import { checkApplicationKey } from '../../base/metadata-keys.js'
-import { msg, setting } from '../../base/message.js'
+import { command, msg, setting } from '../../base/message.js'
 import { toSentence } from '../../base/sentence.js'
 import { ROLES } from '../../client/route-declaration.js'
 import { coreAgentSettings } from '../configuration/settings.js'
@@ -15,7 +15,8 @@ import { HttpResponse, ALREADY_SENT } from './http-response.js'
 import type { RouteRequest, Handlers } from './route-handler.js'
 import { readBody } from './body.js'
 import { MAX_BODY_BYTES } from './upload-memory.js'
-import { serveChange } from './changes.js'
+import { serveRepeatableChange } from './if-needed.js'
+import { findChangeState } from '../../reports/change-state.js'
 import { EventStream } from './event-stream.js'
 import { serveExplanation } from './explain.js'
 import type { IncomingMessage } from 'node:http'
@@ -102,7 +103,9 @@ export function createKernelRoutes(
       sources.addSeeds(seeds)
       return new HttpResponse(202, { meeting: seeds })
     },
-    'POST /v1/changes': ({ body }) => serveChange(body, sources),
+    'POST /v1/changes': ({ body }) => serveRepeatableChange(body, sources),
+    'GET /v1/changes/:id': ({ params: { id } }) =>
+      findChangeState(id, sources.ring()) ?? rejectUnknownChange(id),
     'POST /v1/datacenters/remove': async ({ body }) => {
       const { serveDatacenterRemoval } = await import('./datacenter-removal.js')
       return serveDatacenterRemoval(body, sources)
@@ -192,6 +195,12 @@ function watchRing(
 
 function parseEpoch(text: string | undefined): number | undefined {
   return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : undefined
+}
+
+function rejectUnknownChange(id: string): HttpResponse {
+  const message = `This agent does not know the change ${id}, or no longer knows its outcome.`
+  const next = msg`It may or may not have been applied. Check ${command('moves')} and ${command('status')}.`
+  return errorResponse(404, 'change.unknown', message, next)
 }
 
 function rejectTooManyStreams({ streams }: ApiSources): HttpResponse {

@@ -2,7 +2,7 @@
 import type { WallMillis } from '../../base/machine.js'
 import { command, msg } from '../../base/message.js'
 import { getLastKnownAddress, lookUpInView } from '../../cluster/record/member-address.js'
-import { findMatchingNodes } from '../../gossip/member-status.js'
+import { findMatchingNodes, type NodeIdentifiers } from '../../gossip/member-status.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { MemberView } from '../../gossip/view.js'
 import { HttpResponse } from './http-response.js'
@@ -81,13 +81,16 @@ export function resolveRingMembers(
 }
 
 /** Returns the only match, an error response if there are several, or undefined if there is none. */
-export function selectOnlyMatch<N extends Pick<KnownNode, 'hostId' | 'name' | 'address'>>(
+export function selectOnlyMatch<N extends NodeIdentifiers>(
   matches: readonly N[],
   reference: string,
   status = 409,
 ): N | HttpResponse | undefined {
   if (matches.length <= 1) return matches[0]
-  const nodes = matches.map(({ hostId, name, address }) => `${hostId} (${name} at ${address})`)
+  const nodes = matches.map(
+    ({ hostId, name, address }) =>
+      `${hostId} (${name}${address === undefined ? ', departed' : ` at ${address}`})`,
+  )
   const message = `${matches.length} nodes match ${reference}: ${nodes.join(', ')}.`
   return errorResponse(status, 'node.ambiguous', message, 'Use a host ID instead.')
 }

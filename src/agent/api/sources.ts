@@ -17,6 +17,7 @@ import type { Log } from '../events/log.js'
 import type { Counter } from '../system/counter.js'
 import type { LiveSettings } from '../configuration/live-settings.js'
 import type { Readiness } from '../health/readiness.js'
+import type { SeedState } from '../net/seeds.js'
 import type { Scope } from '../system/scope.js'
 
 /** How an agent can be stopped. */
@@ -78,6 +79,8 @@ export interface ApiSources {
    * @returns the reason if it was rejected, otherwise undefined
    */
   command(command: NodeCommand): AdvisedRejection | undefined
+  /** The configured and added seeds, without this agent's own addresses. */
+  listSeeds(): readonly Pick<SeedState, 'seed' | 'addresses' | 'problem'>[]
   addSeeds(seeds: readonly string[]): void
   /** Records an authenticated operator request. */
   auditOperatorAction(action: OperatorAction): void

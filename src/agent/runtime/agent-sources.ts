@@ -51,6 +51,14 @@ export function createAgentSources(
     streams: configuration.apiStreams,
     dataPlane: () => findHook('dataPlane'),
     traffic: () => getSurroundings().traffic(),
+    listSeeds: () => {
+      const known = getSurroundings().listSeeds()
+      const untried = configuration.seeds.filter((seed) => known.every((it) => it.seed !== seed))
+      return [
+        ...known,
+        ...untried.map((seed) => ({ seed, addresses: [], problem: 'not resolved yet' })),
+      ]
+    },
     addSeeds: (seeds) => getSurroundings().addSeeds(seeds),
     auditOperatorAction: ({ by, request, requestId, body, status }) =>
       emit('operator.acted', { by, request, requestId, wish: body, status }),

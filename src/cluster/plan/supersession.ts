@@ -91,6 +91,11 @@ export function repeatsMove(change: RingChange, move: Move, record: RingRecord):
   return hashRequestedChange(change, record) === hashMoveChange(move)
 }
 
+/** Whether two movements do the same, regardless of which requests started them. */
+export function isSameMovement(a: Move, b: Move): boolean {
+  return a.by === b.by && hashMoveChange(a) === hashMoveChange(b)
+}
+
 /** Whether the record has decided an operator's cancellation of a movement, since this epoch. */
 export function wasCancelledSince({ settled }: RingRecord, move: Move, since: number): boolean {
   const subject = hashMoveChange(move)

@@ -141,8 +141,8 @@ function cancelRequest(
 }
 
 /**
- * Cancels the other decommissions of the same node, forced or not, and a movement that one of them
- * has just started. The node would otherwise leave although the operator has cancelled that.
+ * Cancels the other decommissions with the same node and successor, forced or not, and a movement
+ * that one of them has just started. The node would otherwise leave despite the cancellation.
  */
 function cancelDuplicateDecommissions(
   context: RequestContext,
@@ -152,11 +152,15 @@ function cancelDuplicateDecommissions(
   now: Millis,
 ): void {
   if (change.kind !== 'leave') return
+  const isDuplicate = (other: RingChange): boolean =>
+    other.kind === 'leave' &&
+    other.hostId === change.hostId &&
+    other.to?.hostId === change.to?.hostId
   for (const other of context.pending.all)
-    if (other.id !== id && other.change.kind === 'leave' && other.change.hostId === change.hostId)
-      cancelRequest(context, other, record, now)
+    if (other.id !== id && isDuplicate(other.change)) cancelRequest(context, other, record, now)
+  const successor = change.to?.hostId ?? ''
   for (const part of listMoveParts(record))
-    if (part.stage !== 'back' && repeatsMove(change, part, record))
+    if (part.stage !== 'back' && part.by === successor && repeatsMove(change, part, record))
       context.local.add(createMoveAbort(context.self, record.epoch, time, part.id), now)
 }
 

@@ -1,0 +1,152 @@
+/**
+ * The field `ifNeeded` of `POST /v1/changes`, which makes a change safe to repeat. Whatever is still
+ * needed takes the ordinary path of `changes.ts`.
+ */
+import * as v from 'valibot'
+import type { Millis } from '../../base/machine.js'
+import { command, msg, setting } from '../../base/message.js'
+import { toSentence } from '../../base/sentence.js'
+import { acceptedSchema } from '../../client/change-schemas.js'
+import {
+  findBannedNode,
+  getRingVoters,
+  isQuorum,
+  type RingRecord,
+} from '../../cluster/record/record.js'
+import { rejectChange, type ParsedChangeBody } from './change-input.js'
+import { assessNeed, type ChangeNeed, type RepeatableBody } from './change-need.js'
+import { serveChange } from './changes.js'
+import { errorResponse } from './error-response.js'
+import { HttpResponse } from './http-response.js'
+import { rejectIfSeedIsSilent } from './silent-seeds.js'
+import type { ApiSources } from './sources.js'
+
+/** An agent is briefly behind after each epoch. It waits for less than a client's timeout. */
+const CATCH_UP_TIMEOUT_MS: Millis = 3000
+const CATCH_UP_POLL_MS: Millis = 100
+
+/** This agent's record may be outdated, so it cannot confirm a state. */
+const STALE = Symbol('stale')
+
+type BootstrapBody = Extract<ParsedChangeBody, { kind: 'found' }>
+
+export async function serveRepeatableChange(
+  body: ParsedChangeBody,
+  sources: ApiSources,
+): Promise<HttpResponse> {
+  if (body.kind === 'forget' || body.kind === 'cancel') return serveChange(body, sources)
+  if (body.ifNeeded !== true) return withHint(serveChange(body, sources), body, sources)
+  for (let waited = 0; waited < CATCH_UP_TIMEOUT_MS; waited += CATCH_UP_POLL_MS) {
+    const response =
+      body.kind === 'found' ? bootstrapIfNeeded(body, sources) : changeIfNeeded(body, sources)
+    if (response !== STALE) return response
+    if (!(await sources.scope.sleep(CATCH_UP_POLL_MS))) break
+  }
+  return errorResponse(
+    409,
+    'ring.stale',
+    'This agent cannot confirm the state of the ring: it is behind, or sees no quorum of the ring voters.',
+    msg`Retry, or use another agent. If this persists, run ${command('doctor')}.`,
+  )
+}
+
+function bootstrapIfNeeded(body: BootstrapBody, sources: ApiSources): HttpResponse | typeof STALE {
+  const { current, votedDigest, awaitsRecord } = sources.ring()
+  if (current !== null)
+    return confirm([{ kind: 'holds', why: 'the ring already exists' }], current.record)
+  if (awaitsRecord === true) return STALE
+  if (sources.notInRingFinding() !== undefined) return serveChange(body, sources)
+  if (votedDigest !== '')
+    return confirm([{ kind: 'holds', why: 'the ring is already being bootstrapped' }])
+  return rejectIfSeedIsSilent(sources) ?? markChanged(serveChange(body, sources), [])
+}
+
+function changeIfNeeded(body: RepeatableBody, sources: ApiSources): HttpResponse | typeof STALE {
+  const current = sources.record()
+  if (current === undefined) return serveChange(body, sources)
+  const need = assessNeed(body, current, sources)
+  if (need instanceof HttpResponse) return need
+  const { repeated, needed } = need
+  const conflict = repeated.find(({ kind }) => kind === 'conflict')
+  if (conflict !== undefined) {
+    if (body.dry) return createPreview('refused', conflict.why)
+    const next = msg`See ${command('moves')} and ${command('describecluster')}.`
+    return rejectChange(toSentence(conflict.why), next.text)
+  }
+  if (needed !== undefined) return markChanged(serveChange(needed, sources), listIds(repeated))
+  if (listIds(repeated).length === 0 && mayBeOutdated(current.record, sources)) return STALE
+  if (body.dry) return createPreview('void', repeated.map(({ why }) => why).join('; '))
+  return confirm(repeated, current.record)
+}
+
+/** Whether a later record exists, or could exist without this agent's knowledge. */
+function mayBeOutdated(record: RingRecord, sources: ApiSources): boolean {
+  const ring = sources.ring()
+  const peers = ring.peers.filter(
+    ({ present, clusterId }) => present && clusterId === ring.clusterId,
+  )
+  if (peers.some(({ epoch }) => epoch > record.epoch)) return true
+  // A node that has left is needed until the remaining voters know that; see `paxos/departure.ts`.
+  const minEpoch = findBannedNode(record, sources.view().self)?.epoch ?? 0
+  const informed = peers.filter(({ epoch }) => epoch >= minEpoch).map(({ hostId }) => hostId)
+  const voters = getRingVoters(record).map(({ hostId }) => hostId)
+  return !isQuorum(new Set(informed), voters)
+}
+
+function listIds(repeated: ChangeNeed['repeated']): string[] {
+  return [...new Set(repeated.flatMap((each) => ('id' in each ? each.id : [])))]
+}
+
+/** The response if nothing had to be requested. */
+function confirm(repeated: ChangeNeed['repeated'], record?: RingRecord): HttpResponse {
+  const [code] = repeated.flatMap((each) => (each.kind === 'holds' ? (each.code ?? []) : []))
+  return new HttpResponse(202, {
+    accepted: true,
+    changed: false,
+    ids: listIds(repeated),
+    why: repeated.map(({ why }) => why),
+    ...(code && { code }),
+    ...(record && { epoch: record.epoch }),
+  })
+}
+
+function createPreview(verdict: 'void' | 'refused', why: string): HttpResponse {
+  return new HttpResponse(200, { verdict, why, next: null, steps: [], plan: null })
+}
+
+/** @param earlierIds the requests and movements that already carry out the rest of the change */
+function markChanged(response: HttpResponse, earlierIds: readonly string[]): HttpResponse {
+  const { status, body } = response
+  if (!v.is(acceptedSchema, body)) return response
+  return new HttpResponse(status, {
+    ...body,
+    changed: true,
+    ids: [...earlierIds, ...(body.ids ?? [])],
+  })
+}
+
+const Rejection = v.object({ error: v.looseObject({ message: v.string() }) })
+
+/** Names `ifNeeded` in the rejection of a change that was requested before, in whole or in part. */
+function withHint(
+  response: HttpResponse,
+  change: RepeatableBody | BootstrapBody,
+  sources: ApiSources,
+): HttpResponse {
+  const { status, body } = response
+  if (!v.is(Rejection, body) || !isRepeated(change, sources)) return response
+  const message = msg`${body.error.message} To accept what is already done or under way, add
+    ${setting('ifNeeded')} (ifNeeded in the API).`.text
+  return new HttpResponse(status, { error: { ...body.error, message } })
+}
+
+function isRepeated(body: RepeatableBody | BootstrapBody, sources: ApiSources): boolean {
+  const current = sources.record()
+  if (current === undefined) return false
+  if (body.kind === 'found') return true
+  const need = assessNeed(body, current, sources)
+  if (need instanceof HttpResponse || need.repeated.some(({ kind }) => kind === 'conflict'))
+    return false
+  // Beside other nodes, one that only waits is not the reason for the rejection.
+  return need.needed === undefined || need.repeated.some(({ kind }) => kind !== 'waiting')
+}

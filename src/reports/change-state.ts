@@ -1,0 +1,153 @@
+/**
+ * Derives the state of one change from what an agent retains anyway: pending requests, and the
+ * history of ring records.
+ *
+ * A record's decision `done` only means that a movement has started. Success therefore needs the
+ * records around its end, and is unknown once those are trimmed.
+ */
+import { toNounPhrase } from '../base/change-labels.js'
+import { isRolledBackByVoters } from '../cluster/changes/requests/cancel-requests.js'
+import { FULFILLED_REASONS } from '../cluster/changes/requests/repeated-change.js'
+import { formatMoveLabel } from '../cluster/plan/stages.js'
+import { isSameMovement, repeatsMove } from '../cluster/plan/supersession.js'
+import { findMoveParts, listMoveParts, type MovePart } from '../cluster/record/batch.js'
+import { describeReasons, readDecisions, readReasons } from '../cluster/record/record-reasons.js'
+import { listNodeNames, type RingRecord } from '../cluster/record/record.js'
+import type { RingView } from './ring-view.js'
+
+/** The API returns this as JSON, so the field names and the states are frozen. */
+export interface ChangeState {
+  /** Differs from the ID that was looked up if another request carries out the change. */
+  readonly id: string
+  readonly state: 'waiting' | 'running' | 'done' | 'cancelled' | 'refused'
+  /** The epoch at which the change ended, if a record ended it. Otherwise the current one. */
+  readonly epoch: number
+  readonly why: readonly string[]
+}
+
+type RetainedState = Pick<RingView, 'history' | 'pendingRequests' | 'ended' | 'refused'>
+
+/** Returns undefined if the ID, or the outcome of its change, is unknown. */
+export function findChangeState(id: string, ring: RetainedState): ChangeState | undefined {
+  const records = ring.history.map(({ record }) => record)
+  const current = records.at(-1)
+  if (current === undefined) return undefined
+  const { epoch } = current
+  if (findMoveParts(current, id).length > 0) return { id, state: 'running', epoch, why: [] }
+  const lastMoving = records.findLast((record) => findMoveParts(record, id).length > 0)
+  if (lastMoving !== undefined) return findMovementOutcome(id, lastMoving, ring)
+  const deciding = records.find((record) =>
+    record.settled.some((each) => each.id === id && each.epoch === record.epoch),
+  )
+  if (deciding !== undefined) return findDecisionOutcome(id, deciding, ring)
+  if (ring.pendingRequests.some((request) => request.id === id))
+    return { id, state: 'waiting', epoch, why: [] }
+  // The agent that accepted a decommission remembers its failure beyond the history.
+  const failed = ring.refused?.find((each) => each.id === id)
+  if (failed !== undefined)
+    return {
+      id,
+      state: failed.code === 'not-completed' ? 'cancelled' : 'refused',
+      epoch,
+      why: [failed.why],
+    }
+  if (current.settled.some((each) => each.id === id)) return undefined
+  return findWithdrawal(id, epoch, ring)
+}
+
+/** @param last the last record that lists the movement */
+function findMovementOutcome(
+  id: string,
+  last: RingRecord,
+  ring: RetainedState,
+): ChangeState | undefined {
+  const next = ring.history.find(({ record }) => record.epoch === last.epoch + 1)?.record
+  const [part] = findMoveParts(last, id)
+  // A recovery ends movements in any stage.
+  if (part === undefined || next?.generation !== last.generation) return undefined
+  const { epoch } = next
+  const isBatch = part.id !== id
+  if (part.stage === 'read-new')
+    return isBatch && (part.whole.batch?.withdrawn.length ?? 0) > 0
+      ? { id, state: 'cancelled', epoch, why: ['a part of the movement was cancelled'] }
+      : { id, state: 'done', epoch, why: describeReasons(next) }
+  if (isRolledBackByVoters(next, part.id) && !hasBannedNode(part, next))
+    return isBatch ? undefined : findResubmission(part, next, ring)
+  const what = toNounPhrase(formatMoveLabel(last, isBatch ? part.whole : part))
+  return { id, state: 'cancelled', epoch, why: [`the ${what} was rolled back`] }
+}
+
+function hasBannedNode({ nodes, by }: MovePart, { banned }: RingRecord): boolean {
+  return banned.some(({ hostId }) => hostId === by || nodes.includes(hostId))
+}
+
+/** A movement that the voters roll back to allow a removal is requested again, under a new ID. */
+function findResubmission(
+  move: MovePart,
+  rolledBack: RingRecord,
+  ring: RetainedState,
+): ChangeState | undefined {
+  const successor =
+    ring.history
+      .flatMap(({ record }) => (record.epoch >= rolledBack.epoch ? listMoveParts(record) : []))
+      .find((other) => isSameMovement(other, move)) ??
+    ring.pendingRequests.find(
+      ({ id, change }) =>
+        id !== move.id &&
+        (change.kind === 'join'
+          ? move.nodes.includes(change.who.hostId)
+          : repeatsMove(change, move, rolledBack)),
+    )
+  return successor && findChangeState(successor.id, ring)
+}
+
+/** The outcome of a request that `record` decided without starting a movement. */
+function findDecisionOutcome(
+  id: string,
+  record: RingRecord,
+  ring: RetainedState,
+): ChangeState | undefined {
+  const { epoch } = record
+  const { outcome, rejection } = readDecisions(record).find((each) => each.id === id) ?? {}
+  if (outcome === 'done') return { id, state: 'done', epoch, why: describeReasons(record) }
+  const why = [rejection?.text ?? 'the ring voters rejected it']
+  if (outcome === 'refused') return { id, state: 'refused', epoch, why }
+  const reason = rejection?.reason
+  if (reason === undefined) return undefined
+  if (reason.code === 'node.already-leaving') {
+    // Two agents were asked for the same decommission. A reason names its node only by name.
+    const [twin, ...namesakes] = listMoveParts(record).filter(
+      ({ kind, nodes }) => kind === 'leave' && listNodeNames(record, nodes).includes(reason.node),
+    )
+    return twin && namesakes.length === 0 ? findChangeState(twin.id, ring) : undefined
+  }
+  const bans =
+    reason.code === 'node.not-member'
+      ? record.banned.filter(({ name }) => name === reason.node)
+      : []
+  const hasLeft = bans.length > 0 && bans.every(({ as }) => as === 'left')
+  const isFulfilled = hasLeft || FULFILLED_REASONS.has(reason.code)
+  return { id, state: isFulfilled ? 'done' : 'refused', epoch, why }
+}
+
+/** The outcome of a request that ended before any record decided it. */
+function findWithdrawal(id: string, epoch: number, ring: RetainedState): ChangeState | undefined {
+  // The planner records the cancellation of a request as that of a movement which it cannot find.
+  const cancelling = ring.history.find(({ record }) =>
+    readReasons(record).some(({ reason }) => reason?.code === 'move.not-found' && reason.id === id),
+  )
+  if (cancelling !== undefined) {
+    const why = ['it was cancelled before it started']
+    return { id, state: 'cancelled', epoch: cancelling.record.epoch, why }
+  }
+  const ended = ring.ended.findLast((each) => each.id === id)
+  if (ended === undefined || INCONCLUSIVE_ENDS.has(ended.code)) return undefined
+  return { id, state: 'cancelled', epoch, why: [ended.why] }
+}
+
+/** After these, the change may have been applied. */
+const INCONCLUSIVE_ENDS: ReadonlySet<RingView['ended'][number]['code']> = new Set([
+  'outcome-unknown',
+  'cancel-too-late',
+  'rolled-back-resubmitted',
+])
