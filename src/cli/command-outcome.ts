@@ -1,28 +1,38 @@
 /** Converts the outcome of a command to an exit code and, on failure, a message on stderr. */
 import { CommanderError } from 'commander'
-import { command, joinMessages, msg, renderMessage, type MessageText } from '../base/message.js'
+import { command, joinMessages, msg, renderMessage } from '../base/message.js'
 import { redactSecrets } from '../base/secrets.js'
 import { OperatorError } from '../agent/failure.js'
-import { AgentUnreachable, CommandFailure, EXIT_FAILURE, EXIT_USAGE } from './failure.js'
+import { AgentUnreachable, CommandFailure, EXIT_USAGE, usageError } from './failure.js'
 import { printLine, type CommandContext } from './command-context.js'
 
 /**
  * Runs a command, prints any expected failure, and returns the exit code. Unexpected errors are
  * rethrown.
+ *
+ * @param wantsJson whether a failure is also printed as an error object, on the last line
  */
 export async function runToExitCode(
   call: () => Promise<unknown>,
   context: CommandContext,
+  wantsJson = (): boolean => false,
 ): Promise<number> {
   try {
     await call()
     return 0
   } catch (error) {
-    const { message, exitCode } = classifyError(await addRestartAdvice(error, context))
+    const failure = classifyError(await addRestartAdvice(error, context))
+    const { unrendered: message, exitCode } = failure
     const text = redactSecrets(renderMessage(message, context.err.style))
     if (message !== '') printLine(context.err, `murmur: ${text}`)
+    if (exitCode !== 0 && wantsJson())
+      context.err.write(`${JSON.stringify({ error: failure.toErrorObject() }, redactStrings)}\n`)
     return exitCode
   }
+}
+
+function redactStrings(_: string, value: unknown): unknown {
+  return typeof value === 'string' ? redactSecrets(value) : value
 }
 
 /**
@@ -42,18 +52,12 @@ async function addRestartAdvice(error: unknown, context: CommandContext): Promis
   }
 }
 
-interface Failure {
-  readonly message: MessageText
-  readonly exitCode: number
-}
-
 /** @throws the error itself if it is not an expected kind, which indicates a bug */
-function classifyError(error: unknown): Failure {
-  if (error instanceof CommandFailure)
-    return { message: error.unrendered, exitCode: error.exitCode }
+function classifyError(error: unknown): CommandFailure {
+  if (error instanceof CommandFailure) return error
   if (error instanceof OperatorError) {
     const { message, next } = error.unrendered
-    return { message: joinMessages([message, next]), exitCode: EXIT_FAILURE }
+    return new CommandFailure(joinMessages([message, next]))
   }
   if (error instanceof CommanderError) return convertCommanderError(error)
   throw error
@@ -63,12 +67,12 @@ function classifyError(error: unknown): Failure {
 const HELP_OR_VERSION_CODES = new Set(['commander.helpDisplayed', 'commander.version'])
 
 /** Rewrites a Commander error as one sentence with a next step. */
-function convertCommanderError(error: CommanderError): Failure {
-  if (HELP_OR_VERSION_CODES.has(error.code)) return { message: '', exitCode: 0 }
+function convertCommanderError(error: CommanderError): CommandFailure {
+  if (HELP_OR_VERSION_CODES.has(error.code)) return new CommandFailure('', 0)
   // Help was either requested (`help status`, code 0) or shown because a subcommand is missing
   // (`murmur local`, code 1).
   if (error.code === 'commander.help')
-    return { message: '', exitCode: error.exitCode === 0 ? 0 : EXIT_USAGE }
+    return new CommandFailure('', error.exitCode === 0 ? 0 : EXIT_USAGE)
   const message = error.message.replace(/^error: (command-argument )?/, '').replaceAll('\n', ' ')
   const suggestion = /\(Did you mean (.*)\?\)/.exec(message)
   const problem = message.replace(/ *\(Did you mean .*\?\)/, '').replace(/\.$/, '')
@@ -76,8 +80,5 @@ function convertCommanderError(error: CommanderError): Failure {
     suggestion === null
       ? msg`See ${command('--help')}, or add --help after the command.`
       : `did you mean ${suggestion[1] ?? ''}?`
-  return {
-    message: msg`${problem}${suggestion === null ? '. ' : ', '}${next}`,
-    exitCode: EXIT_USAGE,
-  }
+  return usageError(msg`${problem}${suggestion === null ? '. ' : ', '}${next}`)
 }

@@ -2,11 +2,19 @@
  * Expected command failures. Each has a message (what failed, why, and what to do next) and an exit
  * code: 1 for a failure, 2 for a usage error.
  */
-import { command, msg, type MessageText } from '../base/message.js'
+import { command, joinMessages, msg, type MessageText } from '../base/message.js'
 import { redactSecrets } from '../base/secrets.js'
 
 export const EXIT_FAILURE = 1
 export const EXIT_USAGE = 2
+
+/** A failure for programs, in the format of the API's errors. */
+export interface ErrorObject {
+  readonly code: string
+  readonly message: string
+  readonly next: string
+  readonly steps?: readonly object[]
+}
 
 export class CommandFailure extends Error {
   override readonly name = 'CommandFailure'
@@ -19,13 +27,36 @@ export class CommandFailure extends Error {
 
   /** `message` before rendering. Use it to include this failure in another message. */
   readonly unrendered: MessageText
+  private readonly details: Partial<ErrorObject>
 
-  constructor(message: MessageText, exitCode = EXIT_FAILURE, code = '') {
+  /** @param details replaces fields of `toErrorObject` */
+  constructor(
+    message: MessageText,
+    exitCode = EXIT_FAILURE,
+    code = '',
+    details: Partial<ErrorObject> = {},
+  ) {
     super(String(message))
     this.unrendered = message
     this.exitCode = exitCode
     this.code = code
+    this.details = details
   }
+
+  toErrorObject(): ErrorObject {
+    const code = this.code || (this.exitCode === EXIT_USAGE ? 'command.usage' : 'command.failed')
+    return { code, message: this.message, next: '', ...this.details }
+  }
+}
+
+/** Creates a failure that the command has detected itself, with a code for its error object. */
+export function codedFailure(
+  code: string,
+  message: MessageText,
+  next: MessageText,
+): CommandFailure {
+  const details = { code, message: String(message), next: String(next) }
+  return new CommandFailure(joinMessages([message, next]), EXIT_FAILURE, '', details)
 }
 
 /** The agent may well be running: at another address, or with TLS. */
@@ -39,7 +70,8 @@ export class AgentUnreachable extends CommandFailure {
 
   /** @param problem which agent is unreachable and why, as a sentence without its full stop */
   constructor(url: string, problem: string, advice: MessageText = UNREACHABLE_ADVICE) {
-    super(msg`${problem}. ${advice}`)
+    const details = { code: 'agent.absent', message: `${problem}.`, next: String(advice) }
+    super(msg`${problem}. ${advice}`, EXIT_FAILURE, '', details)
     this.url = url
     this.problem = problem
   }

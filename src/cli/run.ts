@@ -2,6 +2,7 @@
 import { runToExitCode } from './command-outcome.js'
 import { withCommandStyle } from './client/command-style.js'
 import { MurmurProgram } from './foreign-commands.js'
+import { wantsJsonError } from './json-errors.js'
 import { hasSubcommand } from './missing-group.js'
 import { buildProgram } from './program.js'
 import { createProcessContext } from './command-context.js'
@@ -16,7 +17,7 @@ export function runCli(
 ): Promise<number> {
   const root = new MurmurProgram('murmur')
   const context = withCommandStyle(baseContext, root, args)
-  return runToExitCode(async () => {
+  const run = async (): Promise<void> => {
     const program = buildProgram(context, root)
     const completing = args[0] === 'complete' || args[0] === 'completion'
     // An unknown word may be the name of a simulation, typed without `simulate`.
@@ -31,5 +32,6 @@ export function runCli(
       await addCompletion(program, context, args.slice(args.indexOf('--') + 1))
     }
     await program.parseAsync(args, { from: 'user' })
-  }, context)
+  }
+  return runToExitCode(run, context, () => wantsJsonError(root, args))
 }

@@ -20,6 +20,8 @@ export interface SettingOptions extends QueryOptions {
    * settings.
    */
   readonly node?: string
+  /** Adds to the JSON output whether the value has changed. */
+  readonly ifNeeded?: true
 }
 
 /** Prints one setting of an agent, or all. */
@@ -50,12 +52,14 @@ export async function setAgentSetting(
     [value === undefined ? 'reset' : 'set', toDisplayName(name), value],
     context,
   )
+  const [before] = options.ifNeeded ? await fetchSettings(url, name) : []
   if (value === undefined) await callAgent(url, 'DELETE /v1/settings/:name', { name })
   else await callAgent(url, 'PUT /v1/settings/:name', { name, body: value })
   const [current] = await fetchSettings(url, name)
   const duration = value === undefined ? 'again, its value at startup' : 'until the agent restarts'
   const text = `${toDisplayName(name)} on ${escapeText(options.node ?? '')} is ${String(current?.value)} ${duration}.`
-  printResult(current, [text], options, context)
+  const result = before ? { ...current, changed: before.value !== current?.value } : current
+  printResult(result, [text], options, context)
 }
 
 /**

@@ -13,7 +13,9 @@ import type { ChangeOptions } from './changes.js'
 import type { DatacenterRemovalOptions } from './datacenter-removal.js'
 import type { RecoverOptions } from './recover.js'
 import { MAX_NODE_WEIGHT, MIN_NODE_WEIGHT } from '../../base/node-weight.js'
-import { numberParser } from '../numbers.js'
+import type { WaitOptions } from './wait.js'
+import { withJsonErrors } from '../json-errors.js'
+import { numberParser, secondsParser } from '../numbers.js'
 
 type RemovalOptions = ChangeOptions & { readonly acceptDataLoss?: true }
 
@@ -25,8 +27,7 @@ async function changeRing(change: ChangeBody, options: ChangeOptions, context: C
 
 /** Adds a command that calls an agent, with the --api and --json flags. */
 function addApiCommand(parent: Command, name: string, description: string): Command {
-  return parent
-    .command(name)
+  return withJsonErrors(parent.command(name))
     .description(description)
     .addOption(apiOption())
     .addOption(jsonOption())
@@ -34,9 +35,9 @@ function addApiCommand(parent: Command, name: string, description: string): Comm
 
 /** Adds a command that changes the ring, with the --dry-run and --wait flags. */
 function addChangeCommand(parent: Command, name: string, description: string): Command {
-  const wait = new Option('--wait', 'wait until the change is complete, showing progress')
+  const wait = new Option('--wait', 'wait until this and all other changes are complete')
   return addApiCommand(parent, name, description)
-    .option('--dry-run', 'show the effect without changing anything')
+    .option('--dry-run', 'only show the effect; with --json, even a refusal exits with 0')
     .addOption(wait.conflicts('dryRun'))
 }
 
@@ -45,11 +46,16 @@ function addRemovalCommand(parent: Command, name: string, description: string): 
   return rejectEmptyApi(addChangeCommand(parent, name, description))
 }
 
+function ifNeededOption(): Option {
+  return new Option('--if-needed', 'also succeed if this is already done or under way')
+}
+
 /** Adds the commands that change the ring, its keyspaces and its settings. */
 export function addChangeCommands(program: Command, context: CommandContext): void {
   const cluster = program.command('cluster').description('bootstrap, extend or recover the cluster')
   addApiCommand(cluster, 'bootstrap', 'create the ring from the agents that are up')
     .option('--wait', 'wait until the ring exists; succeeds if it already does')
+    .addOption(ifNeededOption())
     .addHelpText('after', BOOTSTRAP_NOTES)
     .action(async (options: ChangeOptions) => (await loadChanges()).bootstrapRing(options, context))
   cluster
@@ -78,6 +84,20 @@ export function addChangeCommands(program: Command, context: CommandContext): vo
   addMovementCommands(program, context)
   addKeyspaceCommands(program, context)
   addConfigCommands(program, context)
+  addWaitCommand(program, context)
+}
+
+function addWaitCommand(program: Command, context: CommandContext): void {
+  addApiCommand(program, 'wait', 'wait for one change, or for a node to be normal or gone')
+    .argument('[id]', 'ID of a movement or request, as listed by murmur moves')
+    .option('--normal <NODE>', 'wait until this node is up and has joined the ring')
+    .option('--gone <NODE>', 'wait until this node is out of the ring for good')
+    .option('--timeout <SECONDS>', 'fail after this time; 0 checks once', secondsParser(), 3600)
+    .addHelpText('after', WAIT_NOTES)
+    .action(async (id: string | undefined, options: WaitOptions) => {
+      const { runWait } = await import('./wait.js')
+      await runWait(id, options, context)
+    })
 }
 
 /** Adds the commands that report changes in progress and the agreed ring metadata. */
@@ -104,6 +124,7 @@ function addMemberCommands(program: Command, context: CommandContext): void {
     .argument('[nodes...]', 'names, host IDs or addresses (default: the contacted agent)')
     .option('--to <NODE>', 'a standby agent that takes over the data')
     .option('--force', 'proceed even if fewer nodes or racks than replicas remain')
+    .addOption(ifNeededOption())
     .addHelpText('after', DECOMMISSION_NOTES)
     .action((nodes: string[], options: ChangeOptions & { force?: true; to?: string }) => {
       // An empty variable otherwise counts as unset. Here it would choose the node to remove for good.
@@ -112,6 +133,10 @@ function addMemberCommands(program: Command, context: CommandContext): void {
       const { to } = options
       if (to !== undefined && nodes.length > 1)
         throw usageError('--to names the successor of one node. Run one command for each node.')
+      if (nodes.length === 0 && options.ifNeeded)
+        throw usageError(
+          '--if-needed needs the name of the node, so that a repeat cannot retire another.',
+        )
       // Agents of released versions know only `node`.
       const who = nodes.length > 1 ? { nodes } : { node: nodes[0], to }
       const force = options.force === true
@@ -120,6 +145,7 @@ function addMemberCommands(program: Command, context: CommandContext): void {
   addRemovalCommand(program, 'remove', 'remove dead nodes and re-replicate their data')
     .argument('<nodes...>', 'names, host IDs or addresses of the dead nodes')
     .option('--accept-data-loss', 'proceed even if a range has lost a quorum of its replicas')
+    .addOption(ifNeededOption())
     .addHelpText('after', REMOVE_NOTES)
     .action((nodes: string[], options: RemovalOptions) => {
       const acceptDataLoss = options.acceptDataLoss === true
@@ -129,6 +155,7 @@ function addMemberCommands(program: Command, context: CommandContext): void {
     .argument('<node>', 'name, host ID or address of the dead node')
     .requiredOption('--by <NODE>', 'a running node that has not joined the ring')
     .option('--accept-data-loss', 'proceed even if a range has lost a quorum of its replicas')
+    .addOption(ifNeededOption())
     .addHelpText('after', REPLACE_NOTES)
     .action((node: string, options: RemovalOptions & { by: string }) => {
       const acceptDataLoss = options.acceptDataLoss === true
@@ -171,13 +198,11 @@ function addDatacenterCommands(program: Command, context: CommandContext): void 
 }
 
 function addMovementCommands(program: Command, context: CommandContext): void {
-  const rebalance = addChangeCommand(
-    program,
-    'rebalance',
-    'balance the ring by moving tokens',
-  ).action(({ maxImbalance = 1.05, ...options }: ChangeOptions & { maxImbalance?: number }) =>
-    changeRing({ kind: 'rebalance', bar: maxImbalance }, options, context),
-  )
+  const rebalance = addChangeCommand(program, 'rebalance', 'balance the ring by moving tokens')
+    .addOption(ifNeededOption())
+    .action(({ maxImbalance = 1.05, ...options }: ChangeOptions & { maxImbalance?: number }) =>
+      changeRing({ kind: 'rebalance', bar: maxImbalance }, options, context),
+    )
   addRenamedOption(
     rebalance,
     new Option(
@@ -192,6 +217,7 @@ function addMovementCommands(program: Command, context: CommandContext): void {
       'its new weight; a node with 16 tokens starts with 1',
       numberParser(MIN_NODE_WEIGHT, MAX_NODE_WEIGHT),
     )
+    .addOption(ifNeededOption())
     .action((node: string, weight: number, options: ChangeOptions) =>
       changeRing({ kind: 'reweight', node, weight }, options, context),
     )
@@ -216,6 +242,7 @@ function addKeyspaceCommands(program: Command, context: CommandContext): void {
         '--replication <FACTORS>',
         'replication factor: 3 (in every datacenter), dc1=3,dc2=2 or simple:3',
       )
+      .addOption(ifNeededOption())
       .action(async (name: string, options: ChangeOptions & { replication: string }) => {
         const { parseReplicationFlag } = await loadChanges()
         const replication = await parseReplicationFlag(options.replication, options, context)
@@ -231,6 +258,7 @@ function addKeyspaceCommands(program: Command, context: CommandContext): void {
   ).argument('<name>', 'keyspace name')
   addRemovalCommand(keyspace, 'drop', 'drop a keyspace and delete its data')
     .argument('<name>', 'keyspace name')
+    .addOption(ifNeededOption())
     .action((name: string, options: ChangeOptions) =>
       changeRing({ kind: 'drop', keyspace: name }, options, context),
     )
@@ -260,6 +288,7 @@ function addConfigCommands(program: Command, context: CommandContext): void {
     .argument('<name>', 'setting name')
     .argument('<value>', "new value; an app. setting takes any text, and '' unsets it")
     .addOption(nodeOption())
+    .addOption(ifNeededOption())
     .addHelpText('after', CONFIG_NOTES)
     .action((name: string, value: string, options: SettingOptions) =>
       changeSetting(name, value, options, context),
@@ -267,6 +296,7 @@ function addConfigCommands(program: Command, context: CommandContext): void {
   addRemovalCommand(config, 'reset', 'reset a setting to its default')
     .argument('<name>', 'setting name')
     .addOption(nodeOption())
+    .addOption(ifNeededOption())
     .action((name: string, options: SettingOptions) =>
       changeSetting(name, undefined, options, context),
     )
@@ -275,6 +305,7 @@ function addConfigCommands(program: Command, context: CommandContext): void {
     'upgrade',
     'raise the feature level to the highest that all members support',
   )
+    .addOption(ifNeededOption())
     .addHelpText('after', UPGRADE_NOTES)
     .action((options: ChangeOptions) => changeRing({ kind: 'upgrade' }, options, context))
 }
@@ -340,6 +371,10 @@ Every agent that is up and has no ring becomes a member; later ones join
 automatically. Each first persists its vote, so the two sides of a partition
 cannot bootstrap two rings that share a node. Agents started with --expect N
 bootstrap automatically once all N are up.
+
+A ring may already exist behind seeds that do not respond. The command warns if
+the agent has met none of its other seeds. With --if-needed, it fails with the
+code seed.silent until the agent has a ring or has met them all.
 
 Example:
   murmur cluster bootstrap --wait
@@ -432,6 +467,21 @@ Examples:
   murmur decommission n4 --wait
   murmur decommission n4 n5 n6 --wait
   murmur decommission n4 --to n7 --wait
+`
+
+const WAIT_NOTES = `
+Unlike --wait, this ignores other changes. Contact any member that stays in the
+ring, before or after the event; its agent may restart meanwhile. A change that
+was cancelled or refused is a failure, and so is an ID that the agent has
+forgotten.
+
+--gone succeeds however the node departed. With --json, "as" is left, removed,
+replaced or cancelled. Only a node that has left has handed over its data.
+
+Examples:
+  murmur wait 3f9c2a7be01d4c58
+  murmur wait --normal n4 --timeout 600
+  murmur wait --gone n1 --json
 `
 
 const WATCH_NOTES = `

@@ -18,7 +18,11 @@ import { formatClusterSettings, formatClusterDescription, formatMoves } from '..
 import { formatDryRun, formatWatchLine } from '../layout/changes.js'
 import { formatWarnings } from '../layout/warnings.js'
 import { ChangeTracker } from '../../client/change-tracker.js'
-import { acceptedSchema, type ConfigResponse } from '../../client/change-schemas.js'
+import {
+  acceptedSchema,
+  type AcceptedResponse,
+  type ConfigResponse,
+} from '../../client/change-schemas.js'
 import {
   isBareFactor,
   listDataDatacenters,
@@ -29,16 +33,37 @@ import { getStreamItemSchema, buildHttpRequest } from '../../client/route-types.
 import type { ChangeBody } from '../../client/request-schemas.js'
 import { noteOwnership } from './ownership-change.js'
 import { waitForRing, type StableRing } from './ring-wait.js'
+import { awaitChange } from './wait-goals.js'
+import { waitForGoal } from './wait.js'
 import { printLine, type CommandContext } from '../command-context.js'
 import { resolveTargetUrl } from '../client/target.js'
 import { fetchAndPrint, printResult } from '../queries/print-response.js'
-import { command, joinMessages, msg, renderMessage } from '../../base/message.js'
+import { command, joinMessages, msg, renderMessage, type MessageText } from '../../base/message.js'
 
 export interface ChangeOptions extends QueryOptions {
   /** Print what would happen, and change nothing. */
   readonly dryRun?: true
   /** Wait until the change is complete and the ring is stable. */
   readonly wait?: true
+  /** Also succeed if the change is already done or under way. */
+  readonly ifNeeded?: true
+}
+
+/** Sends `ifNeeded` only if it is set, because agents of released versions reject the field. */
+function postChange(url: string, change: ChangeBody, { dryRun, ifNeeded }: ChangeOptions) {
+  const body = { ...change, ...(dryRun && { dry: true }), ...(ifNeeded && { ifNeeded }) }
+  return callAgentWithBody(url, 'POST /v1/changes', { body })
+}
+
+/** Validates and escapes the response to a submitted change, and prints its warnings. */
+function readAcceptance(body: unknown, url: string, context: CommandContext): AcceptedResponse {
+  const response = escapeDeep(validateResponse(body, acceptedSchema, url, '/v1/changes'))
+  for (const line of formatWarnings(response.warnings)) printLine(context.err, line)
+  return response
+}
+
+function formatUnchanged({ why = [], ids = [] }: AcceptedResponse): string {
+  return `Nothing to do: ${why.join('; ')}${ids.length === 0 ? '' : ` (${ids.join(', ')})`}.`
 }
 
 /**
@@ -49,29 +74,32 @@ export async function bootstrapRing(
   options: ChangeOptions,
   context: CommandContext,
 ): Promise<void> {
-  const input = { body: { kind: 'found' } } as const
-  if (options.wait !== true) {
-    await fetchAndPrint('POST /v1/changes', input, options, context, ({ next }) => [
-      renderMessage(
-        msg`Bootstrapping the ring with all agents that are up. Check ${command('describecluster')} in a few seconds.`,
-        context.out.style,
-      ),
-      ...(typeof next === 'string' ? [renderReceivedAdvice(next, context.out.style)] : []),
-    ])
-    return
-  }
   const url = resolveTargetUrl(options.api, context)
+  let body: unknown
   try {
-    const { next } = escapeDeep(await callAgent(url, 'POST /v1/changes', input))
-    if (typeof next === 'string') printLine(context.err, getAdviceMessage({ next }))
+    body = (await postChange(url, { kind: 'found' }, options)).body
   } catch (error) {
-    if (!(error instanceof CommandFailure) || error.code !== 'change.refused') throw error
+    const isRefused = error instanceof CommandFailure && error.code === 'change.refused'
+    if (!isRefused || !options.wait || options.ifNeeded) throw error
     const { epoch, why } = await callAgent(url, 'GET /v1/cluster', {})
     if (epoch === null) throw error
     printResult({ epoch, why }, [`The ring already exists, at epoch ${epoch}.`], options, context)
     return
   }
-  printCompletion(await waitForRing(url, undefined, context), options, context)
+  const response = readAcceptance(body, url, context)
+  const { changed, next, epoch } = response
+  if (options.wait && epoch === undefined) {
+    if (next !== undefined) printLine(context.err, getAdviceMessage({ next }))
+    printCompletion(await waitForRing(url, undefined, context), response, options, context)
+    return
+  }
+  const { style } = context.out
+  const started = msg`Bootstrapping the ring with all agents that are up. Check ${command('describecluster')} in a few seconds.`
+  const lines = [
+    changed === false ? formatUnchanged(response) : renderMessage(started, style),
+    ...(next === undefined ? [] : [renderReceivedAdvice(next, style)]),
+  ]
+  printResult(body, lines, options, context)
 }
 
 /** Removes a dead node that is not a ring member from gossip on all agents. */
@@ -101,39 +129,62 @@ export async function changeRing(
   context: CommandContext,
 ): Promise<void> {
   const url = resolveTargetUrl(options.api, context)
-  const dry = options.dryRun === true
-  const shouldWait = options.wait === true
-  const changes = shouldWait
-    ? new ChangeTracker(await callAgent(url, 'GET /v1/moves', {}))
-    : undefined
-  const printOwnership = shouldWait ? await noteOwnership(url, options, context) : undefined
-  const request = dry ? { ...change, dry } : change
-  const { body, data } = await callAgentWithBody(url, 'POST /v1/changes', { body: request })
-  const { next, steps, ids, nodes, waitsFor, warnings } = dry
-    ? {}
-    : escapeDeep(validateResponse(body, acceptedSchema, url, '/v1/changes'))
-  const advice = getAdviceMessage({ next, steps })
-  for (const line of formatWarnings(warnings)) printLine(context.err, line)
-  if (changes !== undefined) {
-    changes.add(change, ids)
-    // Advice for unblocking the change is printed before waiting, since it is useless afterwards.
-    const isBlocked = waitsFor !== undefined && next !== undefined
-    if (isBlocked) printLine(context.err, msg`The change is blocked: ${waitsFor}. ${advice}`)
-    const ring = await waitForRing(url, changes, context)
-    await printOwnership?.()
-    printCompletion(ring, options, context)
-    if (!options.json && !isBlocked && next !== undefined) printLine(context.out, advice)
+  if (options.wait) return changeAndWait(url, change, options, context)
+  if (options.dryRun) return printDryRun(url, change, options, context)
+  const { body } = await postChange(url, change, options)
+  const response = readAcceptance(body, url, context)
+  printLine(context.out, options.json ? JSON.stringify(body, null, 2) : formatAcceptance(response))
+}
+
+function formatAcceptance(response: AcceptedResponse): MessageText {
+  const { changed, nodes, waitsFor } = response
+  if (changed === false) return formatUnchanged(response)
+  const accepted = nodes === undefined ? 'Accepted' : `Accepted for ${formatNodes(nodes)}`
+  const status = waitsFor === undefined ? accepted : `${accepted}, but blocked: ${waitsFor}`
+  const line = msg`${status}. Follow its progress with ${command('moves')}.`
+  return joinMessages([line, getAdviceMessage(response)], '\n')
+}
+
+async function changeAndWait(
+  url: string,
+  change: ChangeBody,
+  options: ChangeOptions,
+  context: CommandContext,
+): Promise<void> {
+  const changes = new ChangeTracker(await callAgent(url, 'GET /v1/moves', {}))
+  const printOwnership = await noteOwnership(url, options, context)
+  const response = readAcceptance((await postChange(url, change, options)).body, url, context)
+  const { changed, ids, why, code, next, waitsFor } = response
+  if (changed === false && ids?.length === 0) {
+    // An interrupted command may have been waiting for a stable ring, so its repeat does too.
+    const { epoch } = await waitForRing(url, undefined, context)
+    const result = { epoch, why, changed, ids, code }
+    printResult(result, [formatUnchanged(response)], options, context)
     return
   }
+  changes.add(change, ids)
+  const advice = getAdviceMessage(response)
+  // Advice for unblocking the change is printed before waiting, since it is useless afterwards.
+  const isBlocked = waitsFor !== undefined && next !== undefined
+  if (isBlocked) printLine(context.err, msg`The change is blocked: ${waitsFor}. ${advice}`)
+  const ring = await waitForRing(url, changes, context)
+  // A decommission also ends without effect if a removal overtakes it, which must not confirm it.
+  if (options.ifNeeded)
+    for (const id of changes.voidIds) await waitForGoal(url, awaitChange(id), 0, context)
+  await printOwnership()
+  printCompletion(ring, response, options, context)
+  if (!options.json && !isBlocked && next !== undefined) printLine(context.out, advice)
+}
+
+async function printDryRun(
+  url: string,
+  change: ChangeBody,
+  options: ChangeOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { body, data } = await postChange(url, change, options)
   if (options.json) {
     printLine(context.out, JSON.stringify(body, null, 2))
-    return
-  }
-  if (!dry) {
-    const accepted = nodes === undefined ? 'Accepted' : `Accepted for ${formatNodes(nodes)}`
-    const status = waitsFor === undefined ? accepted : `${accepted}, but blocked: ${waitsFor}`
-    const line = msg`${status}. Follow its progress with ${command('moves')}.`
-    printLine(context.out, joinMessages([line, advice], '\n'))
     return
   }
   const preview = escapeDeep(data)
@@ -152,11 +203,12 @@ export async function changeRing(
 /** Prints the final output of `--wait`. */
 function printCompletion(
   { epoch, why }: StableRing,
-  options: QueryOptions,
+  { changed, ids }: AcceptedResponse,
+  options: ChangeOptions,
   context: CommandContext,
 ) {
   const text = `Done at epoch ${epoch}: ${escapeText(why.join('; '))}.`
-  printResult({ epoch, why }, [text], options, context)
+  printResult({ epoch, why, ...(options.ifNeeded && { changed, ids }) }, [text], options, context)
 }
 
 /** Makes the agent contact the given seeds. */

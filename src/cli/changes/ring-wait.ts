@@ -14,7 +14,7 @@ import { abortableSleep } from '../../client/when-aborted.js'
 import { callAgent, isAgentUnavailable, MAX_FAILED_POLLS } from '../client/api.js'
 import { followAgent } from '../client/follow.js'
 import type { CommandContext } from '../command-context.js'
-import { CommandFailure } from '../failure.js'
+import { codedFailure, CommandFailure } from '../failure.js'
 import { command, msg } from '../../base/message.js'
 import { createWaitDisplay } from './wait-display.js'
 
@@ -59,7 +59,7 @@ type RingState =
 /**
  * Waits for changes to complete, and shows their progress on stderr.
  *
- * @param changes undefined to wait for the ring to be bootstrapped
+ * @param changes undefined to wait only until a ring exists and is stable
  * @throws {CommandFailure} if a change has an unexpected outcome, if the agent stops responding
  *   first, or on Ctrl-C
  */
@@ -90,9 +90,7 @@ export async function waitForRing(
       }
       await abortableSleep(pollIntervalMs, stop.signal)
     }
-    throw new CommandFailure(
-      msg`Stopped waiting. The change continues; follow it with ${command('moves')}.`,
-    )
+    throw interruptedError()
   } finally {
     display.end()
     removeStopHandler()
@@ -169,7 +167,7 @@ type PendingWork = Pick<MovesResponse, 'moves' | 'intents' | 'frozen'>
 const NO_PENDING_WORK: PendingWork = { moves: [], intents: [], frozen: false }
 
 /** Describes what the ring is waiting for. Returns undefined if the ring is stable. */
-function describePendingWork(
+export function describePendingWork(
   { moves, intents, frozen }: PendingWork,
   agreed: boolean,
 ): string | undefined {
@@ -193,10 +191,24 @@ const STAGE_DESCRIPTIONS = new Map([
   ['back', 'rolling back'],
 ])
 
+export function interruptedError(): CommandFailure {
+  const next = msg`The change continues; follow it with ${command('moves')}.`
+  return codedFailure('wait.interrupted', 'Stopped waiting.', next)
+}
+
 function notBootstrappedError(): CommandFailure {
-  return new CommandFailure(
-    msg`The ring has not been bootstrapped yet. Run ${command('doctor')} to see why.`,
-  )
+  const next = msg`Run ${command('doctor')} to see why.`
+  return codedFailure('wait.timeout', 'The ring has not been bootstrapped yet.', next)
+}
+
+/** The outcomes `done` and `void` are failures only for a cancellation that came too late. */
+const FAILURE_CODES: Readonly<Record<ChangeResult['outcome'], string>> = {
+  done: 'change.refused',
+  void: 'change.refused',
+  refused: 'change.refused',
+  cancelled: 'change.cancelled',
+  withdrawn: 'change.cancelled',
+  unknown: 'change.unknown',
 }
 
 /** @param initialEpoch the epoch at which the change was requested */
@@ -205,13 +217,17 @@ function changeFailedError(
   initialEpoch: number,
 ): CommandFailure {
   if (outcome === 'withdrawn' && epoch === initialEpoch)
-    return new CommandFailure(
-      msg`Nothing changed: the ring is still at epoch ${epoch}. It may already be in the requested
+    return codedFailure(
+      FAILURE_CODES[outcome],
+      `Nothing changed: the ring is still at epoch ${epoch}.`,
+      msg`It may already be in the requested
  state; otherwise ${command('doctor')} and --dry-run show what prevents the change.`,
     )
   const summary = summarizeFailure(outcome)
-  return new CommandFailure(
-    msg`${summary}: ${escapeText(why.join('; '))} (epoch ${epoch}). Run ${command('status')} to see the current ring.`,
+  return codedFailure(
+    FAILURE_CODES[outcome],
+    `${summary}: ${escapeText(why.join('; '))} (epoch ${epoch}).`,
+    msg`Run ${command('status')} to see the current ring.`,
   )
 }
 

@@ -20,6 +20,8 @@ export interface WaitProgress {
 export interface WaitDisplay {
   /** Called after each poll that finds the ring still changing. */
   show(progress: WaitProgress): void
+  /** Explains a wait that has no progress to show. A repeated text is printed once. */
+  note(text: string): void
   end(): void
 }
 
@@ -35,14 +37,12 @@ export function createWaitDisplay({ err }: CommandContext): WaitDisplay {
 /** Prints each description of the pending work, unless it repeats the previous one. */
 function createLog(err: CommandContext['err']): WaitDisplay {
   let last: string | undefined
-  return {
-    show({ pending }) {
-      if (pending === undefined || pending === last) return
-      err.write(`${escapeText(pending)}\n`)
-      last = pending
-    },
-    end: () => undefined,
+  const note = (text: string | undefined): void => {
+    if (text === undefined || text === last) return
+    err.write(`${escapeText(text)}\n`)
+    last = text
   }
+  return { show: ({ pending }) => note(pending), note, end: () => undefined }
 }
 
 /** Prints each epoch of a range movement, and redraws one line while rows are streamed. */
@@ -78,6 +78,13 @@ class TerminalDisplay implements WaitDisplay {
     if (bar === undefined || bar === this.bar) return
     this.err.write(`${CLEAR_LINE}${bar}`)
     this.bar = bar
+  }
+
+  note(text: string): void {
+    if (text === this.idle.state) return
+    this.idle = { state: text, polls: 0 }
+    this.end()
+    this.printSentence(text)
   }
 
   /** Finishes the line of the progress bar. */

@@ -95,6 +95,6 @@ export function findApiFlag(args: readonly string[]): string | undefined {
 }
 
 /** Drops the arguments from `--` on, which belong to another program. */
-function argsBeforeSeparator(args: readonly string[]): readonly string[] {
+export function argsBeforeSeparator(args: readonly string[]): readonly string[] {
   return args.slice(0, args.includes('--') ? args.indexOf('--') : undefined)
 }

@@ -1,0 +1,145 @@
+/**
+ * Implements `murmur wait`: polls an agent until one change has ended, or one node has reached a
+ * state. Each poll stands alone, so the agent may restart in between.
+ */
+import { escapeText } from '../../base/escape-text.js'
+import { command, msg } from '../../base/message.js'
+import { toSentence } from '../../base/sentence.js'
+import type { ClusterResponse } from '../../client/change-schemas.js'
+import { abortableSleep } from '../../client/when-aborted.js'
+import { callAgent } from '../client/api.js'
+import { resolveTargetUrl } from '../client/target.js'
+import { runAbortable, type CommandContext } from '../command-context.js'
+import { codedFailure, CommandFailure, ReservedPortFailure, usageError } from '../failure.js'
+import { printResult } from '../queries/print-response.js'
+import type { QueryOptions } from '../query-options.js'
+import { describePendingWork, interruptedError } from './ring-wait.js'
+import { createWaitDisplay, type WaitDisplay } from './wait-display.js'
+import {
+  awaitChange,
+  awaitGone,
+  awaitNormal,
+  type Goal,
+  type Pending,
+  type Reached,
+} from './wait-goals.js'
+
+export interface WaitOptions extends QueryOptions {
+  readonly normal?: string
+  readonly gone?: string
+  /** In seconds. */
+  readonly timeout: number
+}
+
+/** Polls slow down, because a movement may take hours. */
+const FIRST_POLL_INTERVAL_MS = 50
+const MAX_POLL_INTERVAL_MS = 1000
+
+/** The errors of an agent that restarts or is overloaded, or of a proxy in front of it. */
+const TRANSIENT_CODES: ReadonlySet<string> = new Set([
+  'agent.absent',
+  'agent.silent',
+  'answer.strange',
+  'api.closed',
+  'api.full',
+])
+
+export async function runWait(
+  id: string | undefined,
+  options: WaitOptions,
+  context: CommandContext,
+): Promise<void> {
+  const goal = selectGoal(id, options)
+  const url = resolveTargetUrl(options.api, context)
+  const { result, text } = await waitForGoal(url, goal, options.timeout, context)
+  printResult(result, [escapeText(text)], options, context)
+}
+
+function selectGoal(id: string | undefined, { normal, gone }: WaitOptions): Goal {
+  const [subject = '', ...others] = [id, normal, gone].filter((each) => each !== undefined)
+  if (subject === '' || others.length > 0)
+    throw usageError('Give exactly one of: the ID of a change, --normal NODE, or --gone NODE.')
+  if (id !== undefined) return awaitChange(id)
+  return normal === undefined ? awaitGone(subject) : awaitNormal(subject)
+}
+
+/** @throws {CommandFailure} if the goal cannot be reached, after the timeout, or on Ctrl-C */
+export function waitForGoal(
+  url: string,
+  goal: Goal,
+  timeoutSeconds: number,
+  context: CommandContext,
+): Promise<Reached> {
+  const deadline = performance.now() + timeoutSeconds * 1000
+  const display = createWaitDisplay(context)
+  let clusterId: string | null = null
+  const poll = async (signal: AbortSignal): Promise<Reached | Pending> => {
+    const cluster = await callAgent(url, 'GET /v1/cluster', {}, { signal })
+    clusterId ??= cluster.clusterId
+    if (cluster.clusterId !== null && cluster.clusterId !== clusterId) throw otherRingError()
+    const state = cluster.epoch === null ? NO_RING : await goal(url, cluster)
+    if ('waitsFor' in state) await showProgress(url, cluster, state, display)
+    return state
+  }
+  return runAbortable(context, async (stop) => {
+    for (
+      let ms = FIRST_POLL_INTERVAL_MS;
+      !stop.aborted;
+      ms = Math.min(2 * ms, MAX_POLL_INTERVAL_MS)
+    ) {
+      const state = await poll(stop).catch((error: unknown) => {
+        if (!isTransient(error)) throw error
+        if (!stop.aborted) display.note(`Retrying. ${error.message}`)
+        return { waitsFor: error.message, failure: error }
+      })
+      if ('result' in state) return state
+      const remainingMs = deadline - performance.now()
+      if (remainingMs <= 0) throw state.failure ?? timeoutError(timeoutSeconds, state)
+      await abortableSleep(Math.min(ms, remainingMs), stop)
+    }
+    throw interruptedError()
+  }).finally(() => display.end())
+}
+
+const NO_RING: Pending = { waitsFor: 'the agent has no ring yet' }
+
+function isTransient(error: unknown): error is CommandFailure {
+  if (!(error instanceof CommandFailure) || error instanceof ReservedPortFailure) return false
+  return TRANSIENT_CODES.has(error.toErrorObject().code)
+}
+
+/** Shows only the movements and requests that concern the goal. */
+async function showProgress(
+  url: string,
+  cluster: ClusterResponse,
+  { waitsFor, concerns }: Pending,
+  display: WaitDisplay,
+): Promise<void> {
+  if (concerns === undefined) {
+    display.note(`Waiting: ${waitsFor}.`)
+    return
+  }
+  const all = await callAgent(url, 'GET /v1/moves', {})
+  const moves = { ...all, moves: all.moves.filter(concerns), intents: all.intents.filter(concerns) }
+  display.show({
+    moves,
+    cluster,
+    pending: describePendingWork(moves, true) ?? `Waiting: ${waitsFor}.`,
+  })
+}
+
+function timeoutError(seconds: number, { waitsFor }: Pending): CommandFailure {
+  return codedFailure(
+    'wait.timeout',
+    toSentence(`Timed out after ${seconds} s: ${escapeText(waitsFor)}`),
+    msg`Nothing was cancelled. Wait again, or see ${command('moves')}.`,
+  )
+}
+
+function otherRingError(): CommandFailure {
+  return codedFailure(
+    'cluster.other',
+    'The agent now belongs to another ring, or its ring was recovered.',
+    msg`Check that with ${command('describecluster')} before you wait again.`,
+  )
+}
