@@ -56,6 +56,8 @@ const USES: Readonly<Record<string, readonly [string, keyof typeof ROLES]>> = {
     'dead member',
   ],
   'forget node': ['forget NODE', 'dead non-member'],
+  'wait --normal': ['wait --normal NODE --timeout 0', 'live non-member'],
+  'wait --gone': ['wait --gone NODE --timeout 0', 'live member'],
 }
 
 function listCommands(parent: Command = buildProgram(new FakeContext())): Command[] {
@@ -72,7 +74,17 @@ function createCluster(changes: Readonly<Record<string, Partial<MemberView>>>) {
   const getCurrentName = (id: string) => view.members.find(({ hostId }) => hostId === id)?.name
   const record = withCurrentNames(ring, { getCurrentName })
   const submitted: (NodeCommand | 'stop')[] = []
-  return { view, record, ringView: createRingView(record, { history: [ring] }), submitted }
+  const { digest } = ring
+  const peers = view.members.map(({ hostId, liveness }) => ({
+    hostId,
+    present: liveness === 'up',
+    clusterId: digest,
+    epoch: 1,
+    digest,
+    votes: true,
+    served: null,
+  }))
+  return { view, record, ringView: createRingView(record, { history: [ring], peers }), submitted }
 }
 
 let cluster = createCluster({})
