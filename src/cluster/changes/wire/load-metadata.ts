@@ -1,7 +1,7 @@
 /**
  * Gossip metadata with the size of a node's data, shown in the Load column, and of its largest
  * keyspaces, from which dry runs estimate bytes, and with the disk space that streaming may use.
- * Republished only after a change of more than 10 %.
+ * Republished only after a change of more than 10 %, or after a cleanup.
  */
 import { LOAD_METADATA_KEY, findMetadataValue } from '../../../base/metadata-keys.js'
 import { decodePrefix, encodeToBytes, list, pair, u32, roundedVarint } from '../../../base/codec.js'

@@ -90,6 +90,7 @@ export class LoadReporter {
   private publishedKeyspaces: KeyspaceSizes = new Map()
   private publishedSpace: number | undefined
   private lastPollDuration: Millis = 0
+  private mustPublishNext = false
   private readonly sources: LoadSources
   private readonly publish: Publish
   private readonly scope: Scope
@@ -101,7 +102,14 @@ export class LoadReporter {
     scope.spawn(() => this.pollSize())
   }
 
+  /** A cleanup often frees too little to count as a change, but operators look for its effect. */
+  publishNextMeasurement(): void {
+    this.mustPublishNext = true
+  }
+
   private async pollSize(): Promise<void> {
+    const mustPublish = this.mustPublishNext
+    this.mustPublishNext = false
     const startedAt = this.scope.now()
     const bytes = await this.sources.measureSize()
     const measured = await this.measureKeyspaces()
@@ -113,7 +121,9 @@ export class LoadReporter {
     this.lastPollDuration = duration
     const wait = Math.max(MIN_SIZE_POLL_INTERVAL_MS, cost / MAX_POLL_TIME_FRACTION)
     this.scope.after(wait, () => this.pollSize())
-    if (bytes !== undefined) this.publishIfChanged(bytes, divideLoad(bytes, measured), space)
+    if (bytes === undefined) return
+    if (mustPublish) this.publishedBytes = undefined
+    this.publishIfChanged(bytes, divideLoad(bytes, measured), space)
   }
 
   /** Returns no sizes if there is only one keyspace, or if a measurement fails. */

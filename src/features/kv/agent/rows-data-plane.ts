@@ -218,6 +218,7 @@ export class EmbeddedDataPlane implements DataPlaneHooks {
       hash: () => new BufferedHash(),
       sessionId: host.clock.wall(),
       getStoredBytes: () => this.loadReporter?.publishedBytes ?? 0,
+      onSpaceReclaimed: () => this.loadReporter?.publishNextMeasurement(),
       getWriteError: () => health.writeError,
       checkStreamingSpace: createStreamingSpaceCheck(
         getRowsDirectory(dataDir),

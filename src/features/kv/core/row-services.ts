@@ -80,6 +80,7 @@ export interface RowServicesDeps extends DiskMonitorDeps {
   readonly repairTimes?: RepairTimes | undefined
   /** Returns the total size of the rows in bytes. */
   readonly getStoredBytes: () => number
+  readonly onSpaceReclaimed?: RangeCleanerDeps['onSpaceReclaimed']
   /** Pauses streaming before the disk is full. */
   readonly checkStreamingSpace?: SpaceCheck
   readonly onMoveStreamed?: RangeStreamerDeps['onMoveStreamed']
@@ -262,6 +263,8 @@ export class RowServices {
     return new RangeCleaner({
       ...common,
       store: cleanupStore ?? store,
+      getStoredBytes: this.deps.getStoredBytes,
+      onSpaceReclaimed: this.deps.onSpaceReclaimed,
       isSnapshotActive: () => this.snapshots.isBeingRead,
       onUnlistedKeyspaces: this.deps.onUnlistedKeyspaces,
       onCleaned: (epoch) =>

@@ -3,7 +3,9 @@
  * repair and lost rows.
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
+import { KEYSPACE } from '../../../../simulations/swarm/ring/keyspace.js'
 import { discardingLog } from '../../../../simulations/swarm/ring/simulated-parts/virtual-agent.js'
+import { SimulatedAgentStorage } from '../../../../simulations/swarm/ring/simulated-parts/virtual-engine.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import {
   LOAD_METADATA_KEY,
@@ -17,7 +19,10 @@ import { EmbeddedDataPlane } from '../../../../src/features/kv/agent/rows-data-p
 import { decodeMissedWrites } from '../../../../src/reports/missed-writes-metadata.js'
 import { AssembledRing } from './assembled-ring.js'
 
-afterEach(() => void jest.restoreAllMocks())
+afterEach(() => {
+  jest.restoreAllMocks()
+  Reflect.deleteProperty(SimulatedAgentStorage.prototype, 'compact')
+})
 
 function getPlane(ring: AssembledRing, name: string) {
   return assertDefined(ring.agent(name).embedded, 'an open data plane')
@@ -58,6 +63,22 @@ test('an agent publishes the size of its rows and its space for streaming', asyn
   const load = assertDefined(decodeLoad(ring.metadata('n1', LOAD_METADATA_KEY)), 'a load')
   expect(load.bytes).toBe(ring.disk('n1').measure())
   expect(load.streamingSpace).toBeGreaterThan(ring.disk('n1').freeBytes / 2)
+})
+
+test('an agent publishes its size after a cleanup, however little that has freed', async () => {
+  // This applies to a store that compacts, as LevelDB does.
+  Object.assign(SimulatedAgentStorage.prototype, { compact: () => Promise.resolve() })
+  const ring = await AssembledRing.start({ initialSize: 1 })
+  const getBytes = () => decodeLoad(ring.metadata('n1', LOAD_METADATA_KEY))?.bytes
+  await ring.request('write', 'cart', 'ONE')
+  ring.restart('n1')
+  await ring.advance(1000)
+  const before = getBytes()
+  ring.call('n1', (agent) =>
+    agent.command({ kind: 'intend', change: { kind: 'drop', name: KEYSPACE } }),
+  )
+  await ring.until(() => getBytes() !== before)
+  expect(getBytes()).toBeLessThan(before ?? 0)
 })
 
 test('a missed write is reported, also after a restart, until its hint is delivered', async () => {

@@ -28,3 +28,15 @@ test.each([
     expect(reporter.publishedBytes).toBe(2 ** (20 + measurements))
   },
 )
+
+test('a small change of the size is published only once after a cleanup', async () => {
+  let bytes = 2 ** 20
+  const sources = { measureSize: () => Promise.resolve(bytes--), listKeyspaces: () => [] }
+  const publish = jest.fn()
+  const reporter = new LoadReporter(createTestScope(), sources, publish)
+  await jest.advanceTimersByTimeAsync(60_000)
+  expect(publish).toHaveBeenCalledTimes(1)
+  reporter.publishNextMeasurement()
+  await jest.advanceTimersByTimeAsync(60_000)
+  expect(publish).toHaveBeenCalledTimes(2)
+})

@@ -310,3 +310,46 @@ test.each([1, 500])(
     expect(writtenKeys).not.toContain(toHex(key))
   },
 )
+
+test.each([
+  { store: 'a small store', storedMib: 1, compactions: 1 },
+  { store: 'a large store', storedMib: 65, compactions: 0 },
+  { store: 'a store of unknown size', storedMib: 0, compactions: 0 },
+])(
+  'deleting a few rows from two ranges of $store causes $compactions compactions',
+  async ({ storedMib, compactions }) => {
+    const compacted: { from: Uint8Array; to: Uint8Array }[] = []
+    const compact = (from: Uint8Array, to: Uint8Array): Promise<void> =>
+      Promise.resolve(void compacted.push({ from, to }))
+    const node = await cluster.add('c', Object.assign(new MemoryStorage(), { compact }))
+    await cluster.add('a')
+    const rows = createRows(20)
+    await node.writeRows(rows)
+    const calls = { cleaned: 0, reclaimed: 0 }
+    const cleaner = new RangeCleaner({
+      storage: node.storage,
+      store: node.store,
+      rpc: node.rpc,
+      cluster: node,
+      rateLimiter: new AdaptiveRateLimiter(0, machineClock),
+      time: machineClock,
+      getStoredBytes: () => storedMib * 2 ** 20,
+      onCleaned: () => calls.cleaned++,
+      onSpaceReclaimed: () => calls.reclaimed++,
+    })
+    const ranges = [HALF_RING, { left: HALF_RING.right, right: HALF_RING.left }]
+    const drop = createDropEffect(
+      ranges.map((range) => ({ ...obsoleteRange, range, owners: ['a'] })),
+    )
+    // The second cleanup finds nothing to delete.
+    cleaner.enqueue(drop)
+    cleaner.enqueue(drop)
+    await until(() => calls.cleaned === 2, 'two cleanups')
+    await cleaner.close()
+    expect(calls.reclaimed).toBe(1)
+    expect(compacted).toHaveLength(compactions)
+    for (const { from, to } of compacted)
+      for (const { key } of rows)
+        expect(Buffer.compare(from, key) <= 0 && Buffer.compare(key, to) < 0).toBe(true)
+  },
+)

@@ -54,11 +54,20 @@ const COMPACTION_CHUNK_BYTES = 32 * 1024 * 1024
  * background compaction, because compacting also rewrites the surrounding files.
  */
 const MIN_COMPACTION_BYTES = 4 * 1024 * 1024
+/**
+ * A store of up to this size is compacted after any deletion. It may hold all rows in its log, where
+ * deletions add to the load, and rewriting all of it costs no more than a chunk of a large store.
+ */
+const MAX_SMALL_STORE_BYTES = 64 * 1024 * 1024
 
 export interface RangeCleanerDeps extends Omit<StreamingSourceDeps, 'store'> {
   readonly store: Pick<VersionedStore, 'updateWatermarks' | 'readWatermarks' | 'flush' | 'remove'>
   readonly rpc: Rpc
   readonly time: WorkerClock
+  /** Returns the size of the store in bytes, or 0 if it has not been measured. */
+  readonly getStoredBytes?: () => number
+  /** Called at the end of a cleanup that has deleted rows from a store that compacts. */
+  readonly onSpaceReclaimed?: (() => void) | undefined
   /**
    * Whether a snapshot is reading this node. Cleanup must then wait: the scan may not be
    * point-in-time, and may already have passed these rows on their new owners.
@@ -87,6 +96,8 @@ export class RangeCleaner {
   private readonly uncompacted: { readonly from: Uint8Array; readonly to: Uint8Array }[] = []
   /** Stays below `MIN_COMPACTION_BYTES` between chunks. */
   private uncompactedBytes = 0
+  /** Whether rows have been deleted since the last cleanup that ran to its end. */
+  private hasDeleted = false
 
   constructor(deps: RangeCleanerDeps) {
     this.deps = deps
@@ -121,6 +132,27 @@ export class RangeCleaner {
     if (!this.mayContinue()) return
     this.cleanedEpoch = epoch
     this.deps.onCleaned?.(epoch)
+    if (this.hasDeleted) await this.reclaimRemainder()
+  }
+
+  private async reclaimRemainder(): Promise<void> {
+    const { storage, getStoredBytes, onSpaceReclaimed } = this.deps
+    this.hasDeleted = false
+    if (storage.compact === undefined) return
+    const storedBytes = getStoredBytes?.() ?? 0
+    if (storedBytes > 0 && storedBytes <= MAX_SMALL_STORE_BYTES) {
+      const bounds: Uint8Array[] = []
+      for (const { from, to } of this.uncompacted.splice(0)) bounds.push(from, to)
+      this.uncompactedBytes = 0
+      bounds.sort(compareBytes)
+      const [from, to] = [bounds.at(0), bounds.at(-1)]
+      try {
+        if (from !== undefined && to !== undefined) await storage.compact(from, to)
+      } catch {
+        // Background compaction makes up for it.
+      }
+    }
+    onSpaceReclaimed?.()
   }
 
   /**
@@ -203,6 +235,7 @@ export class RangeCleaner {
     } finally {
       if (bytes > 0) this.uncompacted.push({ from: span.from, to: from })
       this.uncompactedBytes += bytes
+      this.hasDeleted ||= bytes > 0
       if (mustCompact || this.uncompactedBytes >= MIN_COMPACTION_BYTES) await this.compact()
     }
     return bytes >= COMPACTION_CHUNK_BYTES ? { from, to: span.to } : undefined
