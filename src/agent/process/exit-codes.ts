@@ -27,6 +27,7 @@ export const AGENT_EXIT_CODES: readonly ExitCode[] = [
       'data.twice',
       'ephemeral.directory',
       'ephemeral.rows',
+      'standby.conflict',
       'keyring.none',
       'storage.unused',
       'cipher.unavailable',

@@ -96,7 +96,7 @@ test.each([
   expect(request(false).body).toMatchObject({ accepted: true, warnings })
 })
 
-test('a dry run refuses a decommission that a waiting one makes impossible', () => {
+test('a decommission that a waiting one makes impossible is refused, as is its dry run', () => {
   const { world, first, sources } = createCluster(FOUR_NODES, { dc1: 3 })
   const request = (node: string, dry: boolean, force = false) =>
     serveChange({ kind: 'leave', node, force, dry }, sources).body
@@ -108,10 +108,14 @@ test('a dry run refuses a decommission that a waiting one makes impossible', () 
   expect(request('n3', true)).toMatchObject({
     verdict: 'refused',
     plan: null,
-    steps: [{ do: 'mend' }, { argv: ['murmur', 'decommission', 'n3', '--force'] }],
+    steps: [
+      { do: 'mend' },
+      { argv: ['murmur', 'decommission', 'n3', '--force'] },
+      { argv: ['murmur', 'moves'] },
+    ],
   })
 
-  request('n3', false)
+  expect(request('n3', false)).toMatchObject({ error: { code: 'change.refused' } })
   world.run(60_000)
   expect(getRingRecord(first).members.map(({ name }) => name)).toContain('n3')
   expect(getRingView(first).pendingRequests).toEqual([])

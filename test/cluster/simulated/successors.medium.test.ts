@@ -23,6 +23,9 @@ import {
   startJoiningHost,
   submitChange,
 } from './ring-helpers.js'
+import { serveChange } from '../../../src/agent/api/changes.js'
+import { createMovesReport } from '../../../src/agent/api/moves-report.js'
+import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
 
 const ringSettings = withDefaults(releasedRingSettings, { joiningNodeTimeout: 30_000 })
 
@@ -102,6 +105,37 @@ describe('a standby agent', () => {
     expect(diagnoseAt(world, n1).map(({ code }) => code)).not.toContain('node.outside')
   })
 
+  test('replaces its former instance, and is not shown as a standby meanwhile', () => {
+    const { world, getNode, getRecord, restart, runUntil } = createRing(3, { standbys: 0 })
+    const host = world.host('n3')
+    const { hostId } = host
+    world.crash(host)
+    world.loseDisk(host)
+    restart('n3')
+    const isShown = () =>
+      listNodeStatuses(getNode('n1').view(world.now), getRingRecord(world.host('n1'))).some(
+        ({ standby }) => standby,
+      )
+    expect(world.until(isShown, 30_000, 200)).toBeUndefined()
+    runUntil()
+    expect(getRecord().banned).toMatchObject([{ hostId, as: 'replaced' }])
+  })
+
+  test('replaces the dead node that an operator names', () => {
+    const { world, n1, finish } = createRing(3)
+    world.crash(world.host('n3'))
+    world.run(20_000)
+    const body = {
+      kind: 'replace',
+      node: 'n3',
+      by: 's1',
+      acceptDataLoss: false,
+      dry: false,
+    } as const
+    expect(serveChange(body, createVirtualAgentSources(world, n1)).status).toBe(202)
+    expect(finish()).toEqual(['n1', 'n2', 's1'])
+  })
+
   test('takes no part in a bootstrap', () => {
     const world = new World({
       seed: 1,
@@ -161,6 +195,41 @@ describe.each([true, false])('a decommission with a successor (keyspace: %s)', (
     expect(finish()).toEqual(['n1', 'n2', 's1'])
     expect(getRecord().locks?.voters).toHaveLength(3)
   })
+})
+
+test('the API previews an exchange, accepts one for each node, and lists it as one change', () => {
+  const { world, n1 } = createRing(3, { standbys: 2 })
+  const sources = createVirtualAgentSources(world, n1)
+  const leave = { kind: 'leave', force: false, dry: false } as const
+  const request = (node: string, to: string) => serveChange({ ...leave, node, to }, sources).status
+  expect(serveChange({ ...leave, node: 'n3', to: 's1', dry: true }, sources).body).toMatchObject({
+    verdict: 'done',
+    plan: { copies: [{ flows: [{ from: 'n3', to: 's1' }] }] },
+  })
+  expect(serveChange({ ...leave, nodes: ['n2', 'n3'], to: 's1' }, sources).status).toBe(400)
+  expect([request('n3', 's9'), request('n3', 'n2'), request('n3', 's1')]).toEqual([404, 409, 202])
+  expect([request('n2', 's1'), request('n3', 's2')]).toEqual([409, 409])
+  world.run(5000)
+  expect(createMovesReport(sources)).toMatchObject({
+    moves: [{ kind: 'leave', what: 'leave n3 to s1', by: 's1', share: expect.closeTo(1) }],
+    intents: [],
+    refused: [],
+  })
+  startJoiningHost(world, 'joiner')
+  world.run(5000)
+  expect([request('n2', 's1'), request('n3', 's2'), request('n2', 'joiner')]).toEqual([
+    409, 409, 409,
+  ])
+})
+
+test('a running join lets only as many decommissions wait as it makes possible', () => {
+  const { world, n1 } = createRing(3, { standbys: 0 })
+  startJoiningHost(world, 'joiner')
+  world.run(8000)
+  const sources = createVirtualAgentSources(world, n1)
+  const request = (node: string) =>
+    serveChange({ kind: 'leave', node, force: false, dry: false }, sources).status
+  expect(['n2', 'n3'].map(request)).toEqual([202, 409])
 })
 
 test('a pending exchange outlives the agent that accepted it, and a restart of all others', () => {
