@@ -51,6 +51,7 @@ import {
   findMemberOfPreviousRing,
 } from './joining/bootstrap-guard.js'
 import {
+  checkStandby,
   checkBootstrapHasTokens,
   checkKeyringIsSet,
   checkKeyringNotLost,
@@ -179,6 +180,7 @@ class AgentStartup {
   async run(entries: readonly FeatureEntry[], requested: Configuration): Promise<AgentCore> {
     const { options, resolver, log, scopes } = this
     checkBootstrapHasTokens(requested)
+    await checkStandby(requested)
     const bootstrap = hasBootstrapOptions(requested)
       ? await resolveBootstrapOptions(requested)
       : undefined

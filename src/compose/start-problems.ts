@@ -23,6 +23,7 @@ import { OperatorError } from '../agent/failure.js'
 import { checkApiExposure } from '../agent/health/unauthenticated-api.js'
 import { checkBootstrapOffline } from '../agent/joining/bootstrap-guard.js'
 import {
+  checkStandby,
   checkBootstrapHasTokens,
   checkKeyringIsSet,
   checkKeyringNotLost,
@@ -61,6 +62,7 @@ export async function findStartProblems(
 
   await attempt(() => checkApplicationIsUsed(requested))
   await attempt(() => checkBootstrapHasTokens(requested))
+  await attempt(() => checkStandby(requested))
   await attempt(() => checkPaths(requested))
   await attempt(() => checkHasNotLeft(requested))
   const { ephemeral, dataDir } = requested

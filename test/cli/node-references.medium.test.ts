@@ -15,16 +15,28 @@ import { withCurrentNames } from '../../src/cluster/record/current-names.js'
 import type { MemberView } from '../../src/gossip/view.js'
 import { withFeatures } from '../agent/fake-sources.js'
 import { createApiSources } from '../agent/large-ring.js'
-import { bootstrapRing, hostIdFor } from '../cluster/fixture.js'
+import { createJoiningNode, hostIdFor } from '../cluster/fixture.js'
 import { createGossipView, createMember, createRingView } from '../cluster/views.js'
 import { FakeContext } from './fake-context.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { STANDBY_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import { encodeStandby } from '../../src/cluster/changes/wire/standby-metadata.js'
 
 const UP = { liveness: 'up' } as const
 const DOWN = { liveness: 'down' } as const
 /** After Ctrl-C or `murmur leave`. */
 const STOPPED = { liveness: 'down', gone: 'left' } as const
+const STANDBY = {
+  ...UP,
+  facts: [{ key: STANDBY_METADATA_KEY, value: encodeStandby(true), version: 1 }],
+}
 
-const ring = bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7@dc2/rack1')
+const MEMBERS = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7@dc2/rack1']
+const ring = createFirstRecord(
+  MEMBERS.map((spec) => createJoiningNode(spec, 8, MAX_FEATURE_LEVEL)),
+  0,
+)
 /** n8 and n9 are not in the ring. */
 const OTHERS = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7', 'n8', 'n9'].map((name) =>
   createMember(name, ['n6', 'n7'].includes(name) ? DOWN : UP),
@@ -34,6 +46,7 @@ const ROLES = {
   'live member': { target: 'n4', twin: 'n5', state: UP, twinStates: [UP, DOWN, STOPPED] },
   'dead member': { target: 'n4', twin: 'n5', state: DOWN, twinStates: [UP, DOWN, STOPPED] },
   'live non-member': { target: 'n8', twin: 'n9', state: UP, twinStates: [UP] },
+  standby: { target: 'n8', twin: 'n9', state: STANDBY, twinStates: [UP] },
   'dead non-member': { target: 'n8', twin: 'n9', state: DOWN, twinStates: [UP, DOWN] },
 } as const
 
@@ -43,6 +56,7 @@ const USES: Readonly<Record<string, readonly [string, keyof typeof ROLES]>> = {
   'leave node': ['leave NODE', 'live member'],
   'drain node': ['drain NODE', 'live member'],
   'decommission nodes': ['decommission NODE', 'live member'],
+  'decommission --to': ['decommission n4 --to NODE --dry-run', 'standby'],
   'reweight node': ['reweight NODE 2', 'live member'],
   'config get --node': ['config get --node NODE', 'live member'],
   'config set --node': ['config set logLevel debug --node NODE', 'live member'],
@@ -228,6 +242,16 @@ test.each(['decommission', 'drain', 'leave'])(
     expect([code, submitted.length, text]).toEqual([0, 1, expect.stringMatching(/\bn1\b/)])
   },
 )
+
+test('`decommission --to` submits one request, and takes only one node', async () => {
+  expect((await run('decommission n4 --to n8', { n8: STANDBY })).submitted).toMatchObject([
+    { change: { hostId: hostIdFor('n4'), to: { hostId: hostIdFor('n8') } } },
+  ])
+  expect(await run('decommission n4 n5 --to n8', { n8: STANDBY })).toMatchObject({
+    code: 2,
+    submitted: [],
+  })
+})
 
 const DESTRUCTIVE_VERBS =
   /^(decommission|remove|replace|forget|leave|drain|drop|delete|cancel|reset)$/

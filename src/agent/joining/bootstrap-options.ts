@@ -65,6 +65,20 @@ export function checkBootstrapHasTokens(configuration: Configuration): void {
   )
 }
 
+/** @throws {OperatorError} standby.conflict, if another setting needs the agent to enter a ring */
+export async function checkStandby(configuration: Configuration): Promise<void> {
+  const { standby, ephemeral, dataDir } = configuration
+  if (!standby) return
+  const bootstraps = configuration.new && !hasStoredRing(await readNodeManifest(dataDir))
+  if (!ephemeral && !bootstraps) return
+  throw new OperatorError(
+    'standby.conflict',
+    msg`${setting('standby')} keeps this agent out of the ring, but with
+      ${setting(ephemeral ? 'ephemeral' : 'new')} it must enter one by itself.`,
+    'Remove one of the two settings.',
+  )
+}
+
 /** Whether `new` or `join` is set, or an earlier start left a managed keyring. */
 export function hasBootstrapOptions({
   new: isNewCluster,

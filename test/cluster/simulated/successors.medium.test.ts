@@ -7,7 +7,7 @@ import { listMoveParts } from '../../../src/cluster/record/batch.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import type { RingRecord } from '../../../src/cluster/record/record.js'
 import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
-import { Node, type NodeOptions } from '../../../src/node/node.js'
+import { Node } from '../../../src/node/node.js'
 import { listNodeStatuses } from '../../../src/reports/cluster-description.js'
 import { listJoiningNodes } from '../../../src/reports/waiting.js'
 import { World } from '../../../simulations/engine/world.js'
@@ -26,6 +26,7 @@ import {
 import { serveChange } from '../../../src/agent/api/changes.js'
 import { createMovesReport } from '../../../src/agent/api/moves-report.js'
 import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
+import type { NodeOptions } from '../../../src/node/node-components.js'
 
 const ringSettings = withDefaults(releasedRingSettings, { joiningNodeTimeout: 30_000 })
 
@@ -68,14 +69,14 @@ function createRing(size: number, { standbys = 1, hasKeyspace = true } = {}) {
     getNode,
     getRecord,
     runUntil,
-    decommission(name: string, successor?: string): void {
+    decommission: (name: string, successor?: string): void => {
       const to =
         successor && createJoiningNode(getNode(successor).table.identity(0), MAX_FEATURE_LEVEL)
       const { hostId } = world.host(name)
       submitChange(world, n1, { kind: 'leave', hostId, force: false, ...(to && { to }) })
       world.run(1)
     },
-    cancel(kind: 'join' | 'leave'): void {
+    cancel: (kind: 'join' | 'leave'): void => {
       const part = listMoveParts(getRecord()).find((each) => each.kind === kind)
       submitChange(world, n1, { kind: 'cancel', move: assertDefined(part, kind).id })
     },
@@ -84,7 +85,7 @@ function createRing(size: number, { standbys = 1, hasKeyspace = true } = {}) {
         world.host(name),
         world.live.map(({ address }) => address),
       ),
-    finish(): string[] {
+    finish: (): string[] => {
       runUntil()
       world.run(1000)
       return listRingMembers(getRecord())

@@ -68,5 +68,7 @@ export function predictAfterPending(
   )
   const result = predictSteps(current, [...earlier, ...added]) ?? []
   if (Array.isArray(result)) return result
-  return result.decision.kind === 'refused' && added.includes(result.request) ? result.decision : []
+  // A cached plan holds the request objects of an earlier call.
+  const isNew = added.some(({ id }) => id === result.request.id)
+  return result.decision.kind === 'refused' && isNew ? result.decision : []
 }
