@@ -8,7 +8,7 @@ import { parseDisplayEvent, type DisplayEvent } from '../../../../cli/layout/eve
 import type { ClientError } from '../../../../client/client-error.js'
 import { buildHttpRequest } from '../../../../client/route-types.js'
 import { appendEvents } from '../past/history.js'
-import { DISPLAYED_EVENT_KINDS } from '../past/phrases.js'
+import { DISPLAYED_EVENT_KINDS } from '../../../../cli/layout/event-phrases.js'
 import { isErrorResponse, sendAuthorized } from './api.js'
 import { fetchView, type DashboardView } from './view.js'
 

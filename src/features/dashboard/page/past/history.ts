@@ -1,9 +1,9 @@
 /**
  * Turns an agent's events into a history: what happened, and the liveness of each node afterwards.
  */
-import { formatEventDetails, type DisplayEvent } from '../../../../cli/layout/event-text.js'
+import { describeEvent, describeEventDetails } from '../../../../cli/layout/event-phrases.js'
+import type { DisplayEvent } from '../../../../cli/layout/event-text.js'
 import type { DrawnNode } from '../ring/node-layout.js'
-import { describeEvent } from './phrases.js'
 
 /**
  * A node's liveness as the agent saw it: `gone` after it left or was removed, `unknown` before the
@@ -51,13 +51,6 @@ const LIVENESS_BEFORE: Readonly<Record<string, PastLiveness>> = {
   'member.removed': 'down',
 }
 
-/** Event fields that are useful only to programs. */
-const HIDDEN_FIELDS = new Set([
-  ...['digest', 'clusterId', 'generation', 'cut', 'pid', 'millis', 'members', 'moves'],
-  // Already part of the entry's phrase.
-  ...['service', 'serviceId', 'state'],
-])
-
 /**
  * Appends newly received events, up to the limit. If another agent now serves this address, for
  * example through a new tunnel, it sends its full history, so the previous agent's events are
@@ -92,7 +85,7 @@ export function buildHistory(events: readonly DisplayEvent[]): HistoryEntry[] {
     if (i < firstKeptIndex) continue
     const last = entries.at(-1)
     const phrase = describeEvent(event)
-    const details = formatDetails(event)
+    const details = describeEventDetails(event)
     const isSame = last?.event === event.event && last.phrase === phrase && last.details === details
     const id = isSame ? last.id : String(event['id'])
     const entry = {
@@ -127,23 +120,6 @@ function inferInitialLiveness(events: readonly DisplayEvent[]): Map<string, Past
 
 function getRingEpoch({ event, epoch }: DisplayEvent): number | undefined {
   return event === 'ring.changed' && typeof epoch === 'number' ? epoch : undefined
-}
-
-/** Formats an event's details for display, followed by its reason. */
-function formatDetails({ why, words, ...event }: DisplayEvent): string {
-  const visibleFields = Object.entries(event).filter(([key]) => !HIDDEN_FIELDS.has(key))
-  const fieldText = formatEventDetails({
-    ...Object.fromEntries(visibleFields),
-    time: event.time,
-    event: event.event,
-  })
-  const reasons = Array.isArray(why) ? why.join(', ') : typeof why === 'string' ? why : ''
-  const summary = event.event.startsWith('service.')
-    ? fieldText.replace('address', 'at')
-    : fieldText
-  return [summary, reasons, typeof words === 'string' ? words : '']
-    .filter((part) => part !== '')
-    .join(': ')
 }
 
 /**

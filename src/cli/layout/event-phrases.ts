@@ -1,5 +1,5 @@
 /** Readable descriptions of events. Their codes are meant for logs and programs. */
-import type { DisplayEvent } from '../../../../cli/layout/event-text.js'
+import { formatEventDetails, type DisplayEvent } from './event-text.js'
 
 /**
  * The kinds of events that the dashboard shows, with a description of each. Metadata updates, which
@@ -38,4 +38,28 @@ export const DISPLAYED_EVENT_KINDS: readonly string[] = Object.keys(PHRASES)
 
 export function describeEvent(event: DisplayEvent): string {
   return PHRASES[event.event]?.(event.node ?? '', event) ?? event.event
+}
+
+/** Event fields that are useful only to programs. */
+const HIDDEN_FIELDS = new Set([
+  ...['digest', 'clusterId', 'generation', 'cut', 'pid', 'millis', 'members', 'moves'],
+  // Already part of the entry's phrase.
+  ...['service', 'serviceId', 'state'],
+])
+
+/** Formats an event's details for display, followed by its reason. */
+export function describeEventDetails({ why, words, ...event }: DisplayEvent): string {
+  const visibleFields = Object.entries(event).filter(([key]) => !HIDDEN_FIELDS.has(key))
+  const fieldText = formatEventDetails({
+    ...Object.fromEntries(visibleFields),
+    time: event.time,
+    event: event.event,
+  })
+  const reasons = Array.isArray(why) ? why.join(', ') : typeof why === 'string' ? why : ''
+  const summary = event.event.startsWith('service.')
+    ? fieldText.replace('address', 'at')
+    : fieldText
+  return [summary, reasons, typeof words === 'string' ? words : '']
+    .filter((part) => part !== '')
+    .join(': ')
 }
