@@ -4,6 +4,11 @@ import { spawn } from 'node:child_process'
 import { ensureBuilt, freeBasePort, LiveCluster, waitForExit } from '../harness/live-cluster.js'
 import { callAgent } from '../../src/cli/client/api.js'
 import { followJoin } from '../../src/features/local-cluster/cli/join-events.js'
+import {
+  fetchJoinReport,
+  updateJoinSteps,
+  type JoinSteps,
+} from '../../src/features/local-cluster/cli/join-steps.js'
 import { requireLocalAgent } from '../../src/features/local-cluster/cli/cluster.js'
 import { readLocalState } from '../../src/cli/client/local-cluster-state.js'
 import { until } from '../harness/until.js'
@@ -52,10 +57,26 @@ test('npm start agrees on a ring with sample rows, and a second run resumes the 
   expect(await readSampleRow()).toBe(row)
 })
 
-test('a join after npm start reports the bytes that each node gave, and the votes for each epoch', async () => {
+test('a join after npm start reports its steps, the bytes that each node gave, and the votes for each epoch', async () => {
   await npmStart()
-  expect(await cluster.murmur('local', 'add')).toMatchObject({ code: 0 })
   const stop = new AbortController()
+  let steps: JoinSteps | undefined
+  const observe = async (): Promise<JoinSteps | undefined> => {
+    const report = await fetchJoinReport(cluster.url('n1'), await cluster.status('n1'), stop.signal)
+    steps = updateJoinSteps(steps, report, [], 0)
+    return steps
+  }
+  // The window holds the request, so that the test cannot miss it.
+  expect(
+    await cluster.runInProcess('config', 'set', 'batchWindow', '3600', '--wait'),
+  ).toMatchObject({ code: 0 })
+  const adding = cluster.murmur('local', 'add')
+  await until(async () => (await observe())?.views?.agreeing === 3, 'the views agree')
+  expect(await cluster.runInProcess('config', 'reset', 'batchWindow')).toMatchObject({ code: 0 })
+  expect(await adding).toMatchObject({ code: 0 })
+  await until(async () => (await observe())?.result !== undefined, 'the join has a result')
+  expect(steps?.result?.handedOver).toBeCloseTo(Number(steps?.result?.owns) / 3)
+
   const received = new Map<string, number>()
   for await (const event of followJoin(requireLocalAgent(cluster.dir, 'n4'), stop.signal)) {
     if (event.event !== 'ring.streamed') continue

@@ -48,6 +48,8 @@ export interface WatchOptions {
   readonly stop: AbortSignal
   /** Whether to also show the events from just before the watch began. */
   readonly includeRecent?: true
+  /** Whether the status is also fetched after debug events, such as a member's new metadata. */
+  readonly refreshOnDebug?: true
   readonly onChange: (cluster: WatchedCluster) => void
   /** Fetches further data from the same agent after each status response. */
   readonly fetchDetails?: (url: string, status: ClusterStatus) => Promise<void>
@@ -96,6 +98,7 @@ class ClusterWatcher {
       const lastEventId = await this.findStartEventId(url)
       for await (const streamed of this.followEvents(url, { lastEventId, stop })) {
         const parsed = parseDisplayEvent(streamed.data)
+        if (this.options.refreshOnDebug) this.pollWakeup.abort()
         if (parsed === undefined || parsed.level === 'debug') continue
         const event = this.names.resolve(parsed)
         onEvent?.(event)

@@ -19,16 +19,16 @@ const PHRASES: Readonly<Record<string, (node: string, event: DisplayEvent) => st
   'ring.withdrawn': () => 'Ring change withdrawn',
   'ring.frozen': () => 'Ring voters lost quorum',
   'ring.thawed': () => 'Ring voters regained quorum',
-  'ring.muted': () => 'This agent stopped voting on ring changes',
-  'agent.ready': () => 'This agent started',
-  'agent.stopping': () => 'This agent is stopping',
-  'agent.stopped': () => 'This agent stopped',
-  'self.reborn': () => 'This agent rejoined with a new generation',
-  'self.left': () => 'This agent left',
-  'self.banned': () => 'This agent was removed or replaced',
+  'ring.muted': (_, { agent }) => `${agent} stopped voting on ring changes`,
+  'agent.ready': (_, { agent }) => `${agent} started`,
+  'agent.stopping': (_, { agent }) => `${agent} is stopping`,
+  'agent.stopped': (_, { agent }) => `${agent} stopped`,
+  'self.reborn': (_, { agent }) => `${agent} rejoined with a new generation`,
+  'self.left': (_, { agent }) => `${agent} left`,
+  'self.banned': (_, { agent }) => `${agent} was removed or replaced`,
   'lock.lost': () => 'Lock lost',
   'operator.acted': () => 'Operator request',
-  'node.stalled': () => 'This agent paused',
+  'node.stalled': (_, { agent }) => `${agent} paused`,
   'store.failed': () => 'Disk write failed',
   'service.up': (node, { service }) => `${String(service)} on ${node} is up`,
   'service.down': (node, { service, state }) => `${String(service)} on ${node} is ${String(state)}`,
@@ -36,8 +36,9 @@ const PHRASES: Readonly<Record<string, (node: string, event: DisplayEvent) => st
 
 export const DISPLAYED_EVENT_KINDS: readonly string[] = Object.keys(PHRASES)
 
-export function describeEvent(event: DisplayEvent): string {
-  return PHRASES[event.event]?.(event.node ?? '', event) ?? event.event
+/** @param agent what to call the agent that reported the event */
+export function describeEvent(event: DisplayEvent, agent = 'This agent'): string {
+  return PHRASES[event.event]?.(event.node ?? '', { ...event, agent }) ?? event.event
 }
 
 /** Event fields that are useful only to programs. */

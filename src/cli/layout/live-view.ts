@@ -5,9 +5,17 @@
 import type { WatchedCluster } from './cluster-watcher.js'
 import { renderEventAdvice } from '../client/command-style.js'
 import type { Colours } from '../command-context.js'
-import { formatEventLine } from './event.js'
+import { wrap } from '../terminal/clip.js'
+import { formatEventLine, formatEventSentence } from './event.js'
 import { formatFittedStatus } from './fitted-status.js'
 import type { StatusOptions } from './status.js'
+
+/** Lines that are shown in full or not at all. They never displace a node. */
+export interface LivePanel {
+  readonly lines: readonly string[]
+  /** Whether it may displace the footer and the last event. */
+  readonly hasPriority: boolean
+}
 
 export interface LiveView {
   readonly title: string
@@ -20,6 +28,9 @@ export interface LiveView {
   readonly placeholder?: string
   /** Lines below the table. */
   readonly notes?: readonly string[]
+  readonly panel?: LivePanel | undefined
+  /** Whether events are described as in the dashboard, instead of by their codes. */
+  readonly useSentences?: true
   readonly footer: readonly string[]
 }
 
@@ -39,18 +50,31 @@ export function renderLiveView(
 ): string[] {
   const head = [colours.bold(view.title), '']
   const notes = [...(view.notes ?? []), ...renderStaleWarning(view, colours)]
-  const space = rows - head.length - notes.length
+  const panel = renderPanel(view, columns, rows - head.length - notes.length)
+  const space = rows - head.length - notes.length - panel.length
   const table = renderStatusTable(view, { columns, rows: getTableHeight(view, space) }, colours)
   const foot = renderFooter(view, space - table.length)
   const left = space - table.length - foot.length - 2
   const events = left < 1 ? [] : renderRecentEvents(view, left, colours)
-  return [...head, ...table, ...notes, ...events, ...foot]
+  return [...head, ...table, ...notes, ...panel, ...events, ...foot]
+}
+
+function renderPanel(view: LiveView, columns: number, space: number): string[] {
+  const { panel, footer } = view
+  if (panel === undefined) return []
+  const lines = ['', ...panel.lines.flatMap((line) => wrap(line, columns))]
+  const reserved = 1 + (panel.hasPriority ? 0 : footer.length + MIN_EVENTS_HEIGHT)
+  return getCompactHeight(view) + lines.length + reserved <= space ? lines : []
+}
+
+function getCompactHeight({ cluster }: LiveView): number {
+  return (cluster.status?.nodes.length ?? 0) + COMPACT_TABLE_LINES
 }
 
 /** The table drops its legend to make space for the footer and an event, but never a node. */
-function getTableHeight({ cluster, footer }: LiveView, space: number): number {
-  const compact = (cluster.status?.nodes.length ?? 0) + COMPACT_TABLE_LINES
-  return Math.min(space - 1, Math.max(compact, space - footer.length - 1 - MIN_EVENTS_HEIGHT))
+function getTableHeight(view: LiveView, space: number): number {
+  const spare = space - view.footer.length - 1 - MIN_EVENTS_HEIGHT
+  return Math.min(space - 1, Math.max(getCompactHeight(view), spare))
 }
 
 function renderStatusTable(
@@ -78,13 +102,13 @@ function renderFooter(view: LiveView, space: number): readonly string[] {
 }
 
 function renderRecentEvents(
-  { cluster, style }: LiveView,
+  { cluster, style, useSentences }: LiveView,
   space: number,
   colours: Colours,
 ): string[] {
-  if (cluster.events.length === 0) return []
+  const format = useSentences ? formatEventSentence : formatEventLine
   const lines = cluster.events
+    .flatMap((event) => format({ ...renderEventAdvice(event, style), ...NO_HASHES }, colours) ?? [])
     .slice(-space)
-    .map((event) => formatEventLine({ ...renderEventAdvice(event, style), ...NO_HASHES }, colours))
-  return ['', colours.bold('Recent events'), ...lines]
+  return lines.length === 0 ? [] : ['', colours.bold('Recent events'), ...lines]
 }

@@ -30,6 +30,8 @@ import {
 import { findRequiredApi, listActiveAgents, listRunningAgents, startCluster } from './cluster.js'
 import { formatHints, formatProvisionalNote } from './hints.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
+import { createJoinPanel } from './join-panel.js'
+import { fetchJoinReport, updateJoinSteps, type JoinSteps } from './join-steps.js'
 import { terminateAgent } from './process.js'
 import {
   readLocalState,
@@ -77,6 +79,8 @@ export class LocalUp {
   /** Aborts at the second Ctrl-C. */
   private readonly force = new AbortController()
   private shouldBootstrap = false
+  /** The latest join that the live view has seen. */
+  private join: JoinSteps | undefined
   /** Resolves to a line that reports the outcome. Only --detach waits for it before it goes on. */
   private writingSample: Promise<string | undefined> = Promise.resolve(undefined)
 
@@ -228,6 +232,12 @@ export class LocalUp {
       const view = this.buildLiveView(isStarting ? UNKNOWN_CLUSTER : cluster, agents)
       screen.show((columns, rows) => renderLiveView(view, columns, rows, this.colours))
     }
+    const fetchDetails = async (url: string, status: ClusterStatus): Promise<void> => {
+      if (isStarting) return
+      const report = await fetchJoinReport(url, status, this.stop.signal)
+      this.join = updateJoinSteps(this.join, report, last.events, this.context.wallTime())
+      show(last)
+    }
     show(UNKNOWN_CLUSTER)
     try {
       await Promise.all([
@@ -235,7 +245,12 @@ export class LocalUp {
           isStarting = false
           show(last)
         }),
-        watchCluster({ ...this.createWatchOptions(show), includeRecent: true }),
+        watchCluster({
+          ...this.createWatchOptions(show),
+          includeRecent: true,
+          refreshOnDebug: true,
+          fetchDetails,
+        }),
       ])
     } finally {
       screen.close()
@@ -259,6 +274,11 @@ export class LocalUp {
         ...formatProvisionalNote(status),
         ...(status && this.sample === 'pending' ? ['The sample rows are not written yet.'] : []),
       ],
+      panel:
+        status &&
+        this.join &&
+        createJoinPanel(this.join, status, this.context.wallTime(), this.colours),
+      useSentences: true,
       footer: [...(status ? this.formatHints(status) : []), 'Press Ctrl-C to stop all agents.'],
     }
   }
