@@ -47,7 +47,7 @@ const options = {
     default: 3,
     min: 1,
     max: 100,
-    why: 'Racks, to which the nodes are assigned in turn.',
+    why: 'Racks, to which the nodes are assigned in turn. If joins equal leaves, without deaths, the new nodes take the racks of those that leave.',
   },
   replicas: {
     kind: 'number',
@@ -167,16 +167,22 @@ function findConflicts(values: RebalanceOptions, given: readonly string[]): Sett
 
 function make(values: RebalanceOptions, random: Random): Scenario {
   const { nodes: count, joins, leaves, deaths, tokens, racks, replicas, size, loss } = values
-  const nodes = createNodes(count + joins, { racks }).map((node, index) =>
-    index < count ? node : { ...node, startAt: null, isExtra: true },
-  )
-  const members = listNodeNames(nodes.slice(0, count))
-  const joining = listNodeNames(nodes.slice(count))
+  const planned = createNodes(count + joins, { racks })
+  const members = listNodeNames(planned.slice(0, count))
+  const joining = listNodeNames(planned.slice(count))
   // The first node is a seed node and the operator's agent, so it leaves only if all others go too.
   const first = leaves + deaths === count ? members.slice(0, 1) : []
   const others = random.fork('departures').sample(members.slice(1), leaves + deaths - first.length)
   const departing = [...first, ...others]
   const dead = departing.slice(leaves)
+  // An operator exchanges a host within its rack. Otherwise the racks would become unequal.
+  const isExchange = joins === leaves && deaths === 0
+  const exchanged = isExchange ? planned.filter(({ name }) => departing.includes(name)) : []
+  const nodes = planned.map((node, index) => {
+    if (index < count) return node
+    const { rack } = exchanged[index - count] ?? node
+    return { ...node, rack, startAt: null, isExtra: true }
+  })
   const side = members.slice(-Math.max(1, Math.floor((count * values.minority) / 100)))
   const partition = { kind: 'partition', sides: [side], span: values.partition } as const
   const steps: (FaultStep | false)[] = [
