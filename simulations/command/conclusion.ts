@@ -1,4 +1,7 @@
 /** Interprets the measurements of a simulation: its main result, and murmur's trade-offs. */
+import { formatBytes } from '../../src/base/quantity.js'
+import { streamThroughput } from '../../src/cluster/stream-throughput.js'
+import type { Scenario } from '../engine/scenario.js'
 import type { RunMeasurements } from '../scenarios/measures/measured.js'
 import type { Summary } from '../scenarios/measures/summary.js'
 import { getMeasure } from '../scenarios/measures/declarations.js'
@@ -8,6 +11,8 @@ import {
   isUnfinished,
   UNFINISHED,
 } from '../scenarios/measures/labels.js'
+import type { SimulationPlan } from './plan.js'
+import type { VariantResult } from './run-plan.js'
 
 /** The results of murmur, and of the protocol that it is compared with, if any. */
 export interface Results {
@@ -17,6 +22,29 @@ export interface Results {
 
 /** One run does not show a difference below this ratio. */
 const MIN_CLEAR_RATIO = 1.25
+
+/**
+ * Answers the scenario's question, the main sentence first. Compares murmur with the first other
+ * protocol, which is plain SWIM by default.
+ */
+export function describeAnswer(
+  { measures, scenario }: SimulationPlan,
+  [ours, other]: readonly VariantResult[],
+): string[] {
+  if (ours === undefined) return []
+  const baseline = other && { name: other.variant.name, summary: other.measured.summary }
+  const results: Results = { ours: ours.measured.summary, baseline }
+  return [
+    describeWinner(measures, results) ?? [],
+    describeConclusion(measures, results).split('\n'),
+    describeDataLoss(ours.measured.summary) ?? [],
+    describeMovedBytes(scenario, ours.measured) ?? [],
+    describeStreamingTime([scenario]),
+    describeRingWaits(ours.measured),
+    // The trade-offs are those against SWIM's timeouts; other protocols differ for other reasons.
+    other?.variant.isSwim === true ? describeTradeOffs(results) : [],
+  ].flat()
+}
 
 /**
  * Returns a sentence that says which protocol did better in the scenario's first measure, or
@@ -73,15 +101,39 @@ export function describeConclusion(measures: readonly string[], results: Results
   return phrases.map((phrase) => `${capitalize(phrase)}.`).join('\n')
 }
 
-/** Says what data a ring change lost, and why it outlasted a partition or did not finish. */
-export function describeRingProblems({ recorded: { ring }, summary }: RunMeasurements): string[] {
-  if (ring === undefined) return []
+/** Says what data a ring change lost, if any. */
+export function describeDataLoss(summary: Summary): string | undefined {
+  if ((summary['ringLostQuorumPercent'] ?? 0) === 0) return undefined
   const [lost, lostQuorum] = ['ringLostPercent', 'ringLostQuorumPercent'].map((name) =>
     formatMeasure(summary, name),
   )
-  const loss = `Data was lost: ${lostQuorum} has lost its quorum and may lack acknowledged writes, and ${lost} has lost all its replicas.`
+  return `Data was lost: ${lostQuorum} has lost its quorum and may lack acknowledged writes, and ${lost} has lost all its replicas.`
+}
+
+function describeMovedBytes({ ring }: Scenario, { recorded }: RunMeasurements): string | undefined {
+  const bytes = (ring?.dataBytes ?? 0) * (recorded.ring?.comparison?.movedReplicas ?? 0)
+  // Rounded, or a sum just below 1 TiB would read as 1024 GiB.
+  return bytes > 0 ? `${formatBytes(Math.round(bytes))} moved between the nodes.` : undefined
+}
+
+/** Says what the times of these scenarios assume about streaming, if their nodes hold data. */
+export function describeStreamingTime(scenarios: readonly Scenario[]): string[] {
+  const limits = scenarios.flatMap(({ ring }) =>
+    ring?.dataBytes ? (ring.settings.streamThroughput ?? streamThroughput.default) : [],
+  )
+  const rates = [...new Set(limits)].filter((limit) => limit > 0)
+  const limited =
+    'The time is a lower bound: it assumes that nodes stream at their rate limit of ' +
+    `${rates.join(' or ')} ${streamThroughput.unit} (streamThroughput). Real nodes may be slower.`
+  const unlimited =
+    'Without a rate limit (streamThroughput 0), streaming was instant, so the time leaves it out.'
+  return [...(rates.length > 0 ? [limited] : []), ...(limits.includes(0) ? [unlimited] : [])]
+}
+
+/** Says why a ring change outlasted a partition or did not finish. */
+function describeRingWaits({ recorded: { ring } }: RunMeasurements): string[] {
+  if (ring === undefined) return []
   return [
-    ...((summary['ringLostQuorumPercent'] ?? 0) > 0 ? [loss] : []),
     ...ring.partitionWaits.map((why) => `A change was blocked when the partition ended: ${why}.`),
     ...ring.waits.map((why) => `A change is blocked: ${why}.`),
   ]

@@ -9,13 +9,7 @@ import type { RunScope } from '../scenarios/measures/scope.js'
 import type { Summary } from '../scenarios/measures/summary.js'
 import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import type { Colours } from '../../src/cli/command-context.js'
-import {
-  describeConclusion,
-  describeRingProblems,
-  describeTradeOffs,
-  describeWinner,
-  type Results,
-} from './conclusion.js'
+import { describeAnswer } from './conclusion.js'
 import { describeRunConditions } from './conditions.js'
 import type { SimulateJson } from './outcome.js'
 import type { SimulationPlan } from './plan.js'
@@ -46,7 +40,7 @@ export function formatSummary(
     allMeasures ? Object.keys(measureDeclarations) : addCoverage(plan.measures, summaries)
   ).filter((key) => summaries.some((summary) => summary[key] !== undefined))
   const lines = [
-    ...(isComplete ? [...formatConclusion(plan, variants, colours), ''] : []),
+    ...(isComplete ? [...formatAnswer(describeAnswer(plan, variants), colours), ''] : []),
     ...formatHeading(plan, `${describeRunConditions(plan)}, ${seconds} simulated seconds`, colours),
     '',
     ...(variants.length > 1 && !allMeasures
@@ -145,37 +139,13 @@ export function formatMeasuresHint({ colours, allMeasures, scope }: TextStyle): 
 
 /** Formats the answer to the scenario's question, followed by a paragraph for each detail. */
 export function formatAnswer(
-  sentence: string,
-  details: readonly string[],
+  [sentence = '', ...details]: readonly string[],
   colours: Colours,
 ): string[] {
   return [
     ...formatParagraph(sentence).map((line) => colours.bold(line)),
     ...details.flatMap((text) => formatParagraph(text)),
   ]
-}
-
-/** Compares murmur with the first other protocol, which is plain SWIM by default. */
-function formatConclusion(
-  { measures }: SimulationPlan,
-  [ours, other]: readonly VariantResult[],
-  colours: Colours,
-): string[] {
-  if (ours === undefined) return []
-  const baseline = other && { name: other.variant.name, summary: other.measured.summary }
-  const results: Results = { ours: ours.measured.summary, baseline }
-  // The trade-offs are those against SWIM's timeouts; other protocols differ for other reasons.
-  const tradeOffs = other?.variant.isSwim === true ? describeTradeOffs(results) : []
-  const sentences = [
-    describeWinner(measures, results) ?? [],
-    describeConclusion(measures, results).split('\n'),
-  ]
-  const [answer = '', ...details] = sentences.flat()
-  return formatAnswer(
-    answer,
-    [...details, ...describeRingProblems(ours.measured), ...tradeOffs],
-    colours,
-  )
 }
 
 function formatVerdict(

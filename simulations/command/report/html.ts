@@ -6,12 +6,12 @@ import { NARROW_PLOT_PX, renderChart, WIDE_PLOT_PX } from './chart.js'
 import type { Drawing } from './drawing.js'
 import { createPageScript } from './page-script.js'
 
-export type Tone = 'ok' | 'warn' | 'bad'
+type Tone = 'ok' | 'warn' | 'bad'
 
 export interface ReportHead {
   readonly title: string
-  /** The outcome in a few words. */
-  readonly heading: string
+  /** The answer, the most important sentence first. That one is the heading. */
+  readonly answer: readonly string[]
   /** The question that the simulation answers. */
   readonly question: string
   readonly tone: Tone
@@ -19,7 +19,7 @@ export interface ReportHead {
 
 /** Returns a self-contained page. */
 export function renderReportHtml(
-  { title, heading, question, tone }: ReportHead,
+  { title, answer: [heading = '', ...details], question, tone }: ReportHead,
   sections: readonly string[],
 ): string {
   const style = `
@@ -41,9 +41,9 @@ export function renderReportHtml(
     border: 1px solid var(--line); border-radius: 8px; padding: 4px 12px; max-width: 100% }
 `
   const body = `<header class="card headline ${tone}">
-<p class="soft">A simulation by Murmuration</p>
+<p class="soft">A simulation by Murmuration: ${escapeXml(question)}</p>
 <h1>${escapeXml(heading)}</h1>
-<p>${escapeXml(question.charAt(0).toUpperCase() + question.slice(1))}</p>
+${details.map((text) => `<p>${escapeXml(text)}</p>`).join('')}
 </header>
 ${sections.filter((each) => each !== '').join('\n')}
 <script>${createPageScript()}</script>`

@@ -1,13 +1,18 @@
 /**
- * `--report`: a self-contained HTML page with the scenario's question, the verdict, measurements,
+ * `--report`: a self-contained HTML page with the scenario's question, its answer, measurements,
  * plots, settings, and the command that reproduces it.
  */
 import { at } from '../../../src/base/assert.js'
+import { formatCount } from '../../../src/base/quantity.js'
 import { renderCard } from '../../../src/features/common/core/markup/html.js'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import { getMeasure, measureDeclarations } from '../../scenarios/measures/declarations.js'
-import { selectComparisonColumns, formatMeasure } from '../../scenarios/measures/labels.js'
-import { describeRingProblems } from '../conclusion.js'
+import {
+  selectComparisonColumns,
+  formatMeasure,
+  isUnfinished,
+} from '../../scenarios/measures/labels.js'
+import { describeAnswer, describeDataLoss } from '../conclusion.js'
 import { listChangedSettings } from '../../engine/scenario.js'
 import { describeRunConditions } from '../conditions.js'
 import type { SimulateJson } from '../outcome.js'
@@ -22,7 +27,7 @@ import {
   renderFactList,
   renderReportHtml,
   renderTableRow,
-  type Tone,
+  type ReportHead,
 } from './html.js'
 import { renderRingReplay } from './ring-replay.js'
 
@@ -39,15 +44,17 @@ export function renderReport(
   )
   const head = {
     title: `${name}, ${outcome.nodes} nodes, seed ${plan.seed}`,
-    heading: `${name}: ${formatVerdict(outcome)}`,
     question: plan.question,
-    tone: chooseTone(outcome),
+    ...judgeRun(plan, results, outcome),
   }
   return renderReportHtml(head, [
     renderViolations(outcome),
     ...(ring === undefined
       ? [renderAnimationSection(outcome.nodes, results)]
-      : [renderRingReplay(ring, plan.scenario), renderRingResults(plan, results)]),
+      : [
+          renderRingReplay(ring, plan.scenario),
+          renderCard('Results', renderMeasureTable(results, plan.measures)),
+        ]),
     renderRunDetails(plan, results, outcome),
     ...createPlots(plan, results).map((each) => renderPlotCard(each, conditions)),
     renderCard('Figures', renderMeasureTable(results, otherMeasures)),
@@ -56,19 +63,31 @@ export function renderReport(
   ])
 }
 
-function formatVerdict({ passed, violations, measures }: SimulateJson): string {
-  if (measures['complete'] !== true) return 'interrupted'
-  return passed ? 'passed' : `failed, ${violations.length} violations`
-}
-
-function chooseTone({ passed, measures }: SimulateJson): Tone {
-  return measures['complete'] !== true ? 'warn' : passed ? 'ok' : 'bad'
+/** Violations and lost data come before the answer. Only a run without any problem is green. */
+function judgeRun(
+  plan: SimulationPlan,
+  results: readonly VariantResult[],
+  { passed, violations, measures }: SimulateJson,
+): Pick<ReportHead, 'answer' | 'tone'> {
+  const { name } = plan.scenario
+  if (measures['complete'] !== true) return { answer: [`${name}: interrupted`], tone: 'warn' }
+  const { summary, warnings = [] } = at(results, 0).measured
+  const loss = describeDataLoss(summary)
+  const answer = [
+    ...(passed ? [] : [`${name}: failed, ${formatCount(violations.length, 'violation')}`]),
+    ...(loss === undefined ? [] : [loss]),
+    ...describeAnswer(plan, results).filter((sentence) => sentence !== loss),
+    ...warnings.map(({ message }) => message),
+  ]
+  if (!passed || loss !== undefined) return { answer, tone: 'bad' }
+  const hasProblem = warnings.length > 0 || plan.measures.some((key) => isUnfinished(summary, key))
+  return { answer, tone: hasProblem ? 'warn' : 'ok' }
 }
 
 function renderRunDetails(
   plan: SimulationPlan,
   results: readonly VariantResult[],
-  { traceHash }: SimulateJson,
+  { traceHash, violations }: SimulateJson,
 ): string {
   const seconds = ((results[0]?.measured.until ?? 0) / 1000).toFixed(0)
   const facts: (readonly [string, string])[] = [
@@ -78,6 +97,7 @@ function renderRunDetails(
     ['seed', String(plan.seed)],
     ['profile', plan.profile],
     ['simulated time', `${seconds} s`],
+    ['invariant violations', String(violations.length)],
     ['trace hash', traceHash],
   ]
   return renderCard('This run', renderFactList(facts, plan.command))
@@ -90,18 +110,6 @@ function renderViolations({ violations }: SimulateJson): string {
       `<li>${(at / 1000).toFixed(3)} s, ${escapeXml(host)}, ${escapeXml(check)}: ${escapeXml(what)}</li>`,
   )
   return renderCard('Violations', `<ul>${items.join('')}</ul>`)
-}
-
-function renderRingResults(
-  { measures }: SimulationPlan,
-  results: readonly VariantResult[],
-): string {
-  const { measured } = at(results, 0)
-  const overrides = (measured.warnings ?? []).map(({ message }) => message)
-  const notes = [...describeRingProblems(measured), ...overrides]
-    .map((text) => `<p>${escapeXml(text)}</p>`)
-    .join('')
-  return renderCard('Results', notes + renderMeasureTable(results, measures))
 }
 
 function renderMeasureTable(results: readonly VariantResult[], keys: readonly string[]): string {

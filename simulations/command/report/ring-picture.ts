@@ -4,7 +4,7 @@
  */
 import { at } from '../../../src/base/assert.js'
 import { formatList } from '../../../src/base/format-list.js'
-import { formatCount } from '../../../src/base/quantity.js'
+import { formatCount, formatSeconds } from '../../../src/base/quantity.js'
 import {
   svgElement,
   svgRect,
@@ -40,6 +40,9 @@ const ROW_HEIGHT_PX = 66
 const LETTERS_PER_LINE = 58
 const BAR = { x: 160, width: 160 }
 
+/** From here on, the clock shows minutes or hours. */
+const MAX_PRECISE_TIME_MS = 600_000
+
 /** The next colour of a plot is grey. */
 const EPOCH_COLOURS = 7
 
@@ -49,7 +52,7 @@ function getEpochColour(epoch: number): string {
 }
 
 export function formatFrameTime({ at: ms }: RingFrame): string {
-  return `${(ms / 1000).toFixed(3)} s`
+  return ms < MAX_PRECISE_TIME_MS ? `${(ms / 1000).toFixed(3)} s` : formatSeconds(ms / 1000)
 }
 
 /** The epochs that running nodes hold, oldest first. */
@@ -58,12 +61,16 @@ function listHeldEpochs({ nodes }: RingFrame): number[] {
 }
 
 /** Says in a few words whether the nodes agree. */
-export function describeFrame(frame: RingFrame, { finalEpoch }: RingRecording): string {
+export function describeFrame(frame: RingFrame, { finalEpoch, steps }: RingRecording): string {
   const members = frame.nodes.filter(isFinalMember)
   if (members.every(({ epoch }) => epoch === finalEpoch)) return 'All nodes have the final ring'
   const held = listHeldEpochs(frame)
   if (held.length > 1) return `The nodes hold ${held.length} different rings`
   if (frame.nodes.some(({ isProposing }) => isProposing)) return 'The voters ratify a proposal'
+  const current = steps.findLast(({ from, to }) => from <= frame.at && frame.at < to)
+  if (current?.step === 'streaming' && !frame.nodes.some(({ isCutOff }) => isCutOff))
+    return 'Data moves'
+  if (current?.step === 'views') return 'The views agree'
   if (at(held, 0) > 1) return `The nodes agree on epoch ${at(held, 0)}`
   return members.every(({ role, isInformed }) => isInformed || role === 'joining')
     ? 'All members know the requests'

@@ -1,5 +1,8 @@
 /** Plots the course of a ring change, and how even the ring is before and after it. */
 import * as Plot from '@observablehq/plot'
+import { compareNatural } from '../../../src/base/natural-order.js'
+import { REBALANCE_STEPS } from '../../../src/reports/rebalance-steps.js'
+import { chooseTimeUnit } from '../../scenarios/measures/labels.js'
 import { isFinalMember, type RingRecording } from '../../scenarios/measures/ring-recorder.js'
 import { findAppliedAt } from '../../scenarios/measures/ring-summary.js'
 import type { VariantResult } from '../run-plan.js'
@@ -23,22 +26,46 @@ const PROPOSAL: LegendEntry = {
 }
 const RECEIPT: LegendEntry = { label: 'a node learns of it', colour: palette.ours, shape: 'circle' }
 
-/** One row for the requests and one for each epoch, with a dot for each node. */
+const STEP: LegendEntry = {
+  label: 'a step, from start to end',
+  colour: palette.text,
+  shape: 'square',
+}
+
+/** One row for each step that happened. Those of the requests and epochs have a dot per node. */
 export function plotEpochs(results: readonly VariantResult[]): Drawing | undefined {
-  const moments = results.flatMap(({ variant, measured: { recorded } }) =>
-    recorded.ring === undefined ? [] : listMoments(variant.name, recorded.ring),
+  const runs = results.flatMap(({ variant, measured: { recorded } }) =>
+    recorded.ring === undefined ? [] : { protocol: variant.name, ring: recorded.ring },
   )
+  const moments = runs.flatMap(({ protocol, ring }) => listMoments(protocol, ring))
   if (moments.length === 0) return undefined
-  const getRow = ({ protocol, step }: Moment): string =>
+  const spans = runs.flatMap(({ protocol, ring }) =>
+    ring.steps.map((span) => ({ ...span, protocol, step: REBALANCE_STEPS[span.step] })),
+  )
+  const getRow = ({ protocol, step }: Pick<Moment, 'protocol' | 'step'>): string =>
     results.length > 1 ? `${protocol}: ${step}` : step
+  const rows = runs.flatMap(({ protocol }) => {
+    const ofRun = [...spans, ...moments].filter((each) => each.protocol === protocol)
+    return [...new Set(ofRun.map(getRow))].sort(compareNatural)
+  })
   const receipts = moments.filter(({ event }) => event === 'learns')
-  const channels = { x: 'seconds', y: getRow }
+  const unit = chooseTimeUnit(1000 * findEnd(moments))
+  const channels = { x: ({ seconds }: Moment) => (1000 * seconds) / unit.ms, y: getRow }
   const chart: Chart = {
-    label: 'When each node learns of the requests and of each epoch',
-    area: [...new Set(moments.map(getRow))],
-    x: { label: 'seconds since the change began', zero: true, nice: true, grid: true },
+    label: 'The steps of the change, and when each node learns of the requests and of each epoch',
+    area: rows,
+    x: { label: `${unit.name} since the change began`, zero: true, nice: true, grid: true },
     y: { grid: true },
     marks: [
+      Plot.ruleY(spans, {
+        x1: spans.map(({ from }) => from / unit.ms),
+        x2: spans.map(({ to }) => to / unit.ms),
+        y: getRow,
+        stroke: STEP.colour,
+        strokeWidth: 7,
+        // Keeps an instant visible.
+        inset: -2,
+      }),
       Plot.dot(thinOut(receipts, getRow), {
         ...channels,
         r: 3,
@@ -51,13 +78,15 @@ export function plotEpochs(results: readonly VariantResult[]): Drawing | undefin
         PROPOSAL,
       ),
     ],
-    legend: [RECEIPT, PROPOSAL],
+    legend: [STEP, RECEIPT, PROPOSAL],
   }
   return {
     title: 'From the requests to the final ring',
     caption:
       'The requests spread by gossip. The voters wait until they have all known the same requests ' +
-      'for a while, and then take turns to propose. Each range movement takes three epochs.',
+      'for a while, and then take turns to propose. Each range movement takes three epochs, and repeats ' +
+      'the steps. Step 2 is missing if the voters proceeded at their deadline, and step 6 unless the ring grew. ' +
+      'Step 5 includes any wait for replicas that are cut off.',
     chart,
     data: moments.map((moment) => ({ ...moment })),
   }
@@ -90,12 +119,16 @@ function listMoments(protocol: string, { nodes, epochs, proposals }: RingRecordi
   ]
 }
 
+function findEnd(moments: readonly Moment[]): number {
+  return moments.reduce((latest, { seconds }) => Math.max(latest, seconds), 0)
+}
+
 /** Finer than the pixels of a plot. */
 const POSITIONS_PER_ROW = 2000
 
 /** Keeps one of the dots that would be drawn on top of each other. */
 function thinOut(moments: readonly Moment[], getRow: (moment: Moment) => string): Moment[] {
-  const end = moments.reduce((latest, { seconds }) => Math.max(latest, seconds), 0)
+  const end = findEnd(moments)
   const getKey = (moment: Moment): string =>
     `${getRow(moment)} ${Math.round((POSITIONS_PER_ROW * moment.seconds) / end)}`
   return [...new Map(moments.map((moment) => [getKey(moment), moment])).values()]

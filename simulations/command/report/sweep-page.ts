@@ -13,6 +13,9 @@ import type { Sweep, SweepOutcome } from '../sweep/plan.js'
 import {
   describeUnfinished,
   describeGroup,
+  describeSweepAnswer,
+  isEverPositive,
+  selectMeasures,
   MEAN_HEADERS,
   formatMeanCells,
 } from '../sweep/sweep-text.js'
@@ -23,6 +26,7 @@ import {
   renderFactList,
   renderReportHtml,
   renderTableRow,
+  type ReportHead,
 } from './html.js'
 import { createSweepPlots } from './sweep-drawings.js'
 
@@ -32,15 +36,14 @@ export function renderSweepReport(
   outcome: SweepOutcome,
 ): string {
   const { command, seeds } = sweep
-  const { groups, runs, planned, failures } = outcome
+  const { groups, runs, failures } = outcome
   const { name } = plan.scenario
   const conditions = describeSweepConditions(sweep)
   const head = {
     title: `${name}, seeds ${seeds.text}`,
-    heading: `${name}: ${formatOutcome(outcome)}`,
     question: plan.question,
-    tone: failures.length > 0 ? 'bad' : runs < planned ? 'warn' : 'ok',
-  } as const
+    ...judgeSweep(plan, sweep, outcome),
+  }
   const options = plan.options.map(([key, value]): [string, string] => {
     const values = new Set(groups.flatMap(({ varied }) => varied[key] ?? []))
     const texts = (values.size === 0 ? [value] : [...values]).map((each) =>
@@ -61,6 +64,39 @@ export function renderSweepReport(
       renderConditions(conditions) + groups.map(renderGroupTable).join(''),
     ),
   ])
+}
+
+/** Failed runs and lost data come before the answer. Only a sweep without any problem is green. */
+function judgeSweep(
+  plan: SimulationPlan,
+  sweep: Sweep,
+  outcome: SweepOutcome,
+): Pick<ReportHead, 'answer' | 'tone'> {
+  const { groups, runs, planned, failures } = outcome
+  const verdict = `${plan.scenario.name}: ${formatOutcome(outcome)}`
+  const hasLoss = isEverPositive('ringLostQuorumPercent', groups)
+  const answer = [
+    ...(hasLoss ? [describeWorstLoss(groups)] : []),
+    ...describeSweepAnswer(plan, sweep, outcome),
+  ]
+  if (failures.length > 0 || runs < planned)
+    return { answer: [verdict, ...answer], tone: failures.length > 0 || hasLoss ? 'bad' : 'warn' }
+  if (hasLoss) return { answer, tone: 'bad' }
+  const isUnfinished = selectMeasures(plan, sweep, groups).some((name) =>
+    groups.some(({ unfinished }) => name in unfinished),
+  )
+  return {
+    answer:
+      answer.length === 0 ? [verdict] : [...answer, `Invariant checks: ${formatOutcome(outcome)}.`],
+    tone: isUnfinished ? 'warn' : 'ok',
+  }
+}
+
+function describeWorstLoss(groups: readonly RunGroup[]): string {
+  const [lost, lostQuorum] = ['ringLostPercent', 'ringLostQuorumPercent'].map((name) =>
+    Math.max(...groups.map(({ spreads }) => spreads[name]?.most ?? 0)),
+  )
+  return `Data was lost: in a run, up to ${lostQuorum} % lost its quorum, and up to ${lost} % all its replicas.`
 }
 
 function formatOutcome({ runs, planned, failures }: SweepOutcome): string {

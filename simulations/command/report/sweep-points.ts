@@ -1,7 +1,8 @@
 /** What the plots of a sweep have in common: their points, the styles of curves, and labels. */
-import { at } from '../../../src/base/assert.js'
+import { assertDefined, at } from '../../../src/base/assert.js'
 import { DEFAULT_VARIANT } from '../../protocols/configurations.js'
 import { getMeasure, type MeasureUnit } from '../../scenarios/measures/declarations.js'
+import { chooseTimeUnit } from '../../scenarios/measures/labels.js'
 import { capitalize } from '../conclusion.js'
 import { formatParameter, getParameterLabel } from '../parameters.js'
 import { describeUnfinishedGroups } from '../sweep/sweep-text.js'
@@ -41,45 +42,55 @@ const UNIT_LABELS: Readonly<Record<MeasureUnit, string>> = {
 
 export function createPlotInput(measure: string, groups: readonly RunGroup[]): MeasurePlotInput {
   const { description, unit } = getMeasure(measure)
+  const time = chooseTimeUnit(Math.max(...groups.map(({ spreads }) => spreads[measure]?.most ?? 0)))
   const points = groups.flatMap((group) => {
     const distribution = group.spreads[measure]
-    return distribution === undefined ? [] : [{ ...toDisplayUnit(distribution, unit), group }]
+    return distribution === undefined
+      ? []
+      : [{ ...toDisplayUnit(distribution, unit, time.ms), group }]
   })
   const unfinished = describeUnfinishedGroups(measure, groups)
   return {
     measure,
     title: capitalize(description),
-    unit: UNIT_LABELS[unit],
+    unit: unit === 'ms' ? time.name : UNIT_LABELS[unit],
     groups,
     points,
     warning: unfinished && `No point: ${unfinished}`,
   }
 }
 
-function toDisplayUnit(distribution: Distribution, unit: MeasureUnit): Distribution {
+/** @param unitMs the length of the unit in which times are shown */
+function toDisplayUnit(
+  distribution: Distribution,
+  unit: MeasureUnit,
+  unitMs: number,
+): Distribution {
   if (unit !== 'ms') return distribution
-  const seconds = (value: number | null): number | null => (value === null ? null : value / 1000)
+  const convert = (value: number | null): number | null => (value === null ? null : value / unitMs)
   return {
-    least: distribution.least / 1000,
-    median: distribution.median / 1000,
-    p95: distribution.p95 / 1000,
-    worst: distribution.worst / 1000,
-    most: distribution.most / 1000,
+    least: distribution.least / unitMs,
+    median: distribution.median / unitMs,
+    p95: distribution.p95 / unitMs,
+    worst: distribution.worst / unitMs,
+    most: distribution.most / unitMs,
     runs: distribution.runs,
-    mean: distribution.mean / 1000,
-    deviation: seconds(distribution.deviation),
-    meanLow: seconds(distribution.meanLow),
-    meanHigh: seconds(distribution.meanHigh),
-    percentiles: distribution.percentiles.map((value) => value / 1000),
+    mean: distribution.mean / unitMs,
+    deviation: convert(distribution.deviation),
+    meanLow: convert(distribution.meanLow),
+    meanHigh: convert(distribution.meanHigh),
+    percentiles: distribution.percentiles.map((value) => value / unitMs),
   }
 }
 
-export function toDataRows({ unit, points }: MeasurePlotInput): Datum[] {
-  return points.map((point) => ({
-    ...point.group.varied,
-    protocol: point.group.protocol,
-    unit,
-    ...toStatisticsColumns(point),
+/** Times are in seconds, whatever the unit of the plot. */
+export function toDataRows({ measure, points }: MeasurePlotInput): Datum[] {
+  const { unit } = getMeasure(measure)
+  return points.map(({ group: { varied, protocol, spreads } }) => ({
+    ...varied,
+    protocol,
+    unit: UNIT_LABELS[unit],
+    ...toStatisticsColumns(toDisplayUnit(assertDefined(spreads[measure], 'a point'), unit, 1000)),
   }))
 }
 

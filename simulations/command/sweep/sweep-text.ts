@@ -12,7 +12,7 @@ import { at } from '../../../src/base/assert.js'
 import { formatCount } from '../../../src/base/quantity.js'
 import type { Colours } from '../../../src/cli/command-context.js'
 import { DEFAULT_VARIANT } from '../../protocols/configurations.js'
-import { capitalize, describeTradeOffs } from '../conclusion.js'
+import { capitalize, describeStreamingTime, describeTradeOffs } from '../conclusion.js'
 import { describeSweepConditions } from '../conditions.js'
 import { INFORMED_CURVE } from '../measure-option.js'
 import { formatParameter, formatParameterValue, getParameterLabel } from '../parameters.js'
@@ -101,14 +101,9 @@ export function formatSweepResult(
   const names = allMeasures
     ? Object.keys(measureDeclarations).filter((name) => isMeasured(name, groups))
     : main
-  const [answer] = main
+  const answer = describeSweepAnswer(plan, sweep, outcome)
   const lines = [
-    ...(answer === undefined || runs < planned
-      ? []
-      : [
-          ...formatAnswer(describeRange(answer, groups), listTradeOffs(sweep, groups), colours),
-          '',
-        ]),
+    ...(answer.length === 0 ? [] : [...formatAnswer(answer, colours), '']),
     ...formatHeading(
       plan,
       `${describeSweepConditions(sweep)}, ${formatCount(runs, 'run')}`,
@@ -124,6 +119,22 @@ export function formatSweepResult(
     `repeat with: ${sweep.command}`,
   ]
   return lines.map((line) => `${line.trimEnd()}\n`).join('')
+}
+
+/** Answers the scenario's question, the main sentence first. An interrupted sweep has no answer. */
+export function describeSweepAnswer(
+  plan: SimulationPlan,
+  sweep: Sweep,
+  { groups, runs, planned }: SweepOutcome,
+): string[] {
+  const [measure] = selectMeasures(plan, sweep, groups)
+  if (measure === undefined || runs < planned) return []
+  const withRing = plan.scenario.ring === undefined ? [] : sweep.combinations
+  return [
+    describeRange(measure, groups),
+    ...describeStreamingTime(withRing.map((each) => sweep.buildPlan(each, plan.seed).scenario)),
+    ...listTradeOffs(sweep, groups),
+  ]
 }
 
 /** Names the measures that were asked for, but that no run has. */

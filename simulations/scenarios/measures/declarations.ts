@@ -196,7 +196,7 @@ const RING_MEASURES = {
   ringMovedPercent: declareRingMeasure('percent of data', 'data that moved', 'moved'),
   ringMinimumPercent: declareRingMeasure(
     'percent of data',
-    'least data to move for fair shares',
+    'data to move for exactly fair shares',
     'minimum',
   ),
   ringLostQuorumPercent: declareRingMeasure(

@@ -50,6 +50,11 @@ export function selectComparisonColumns(summaries: readonly Summary[]): string[]
 
 const HOUR_MS = 3_600_000
 
+/** The unit of a time axis that reaches this far. */
+export function chooseTimeUnit(longestMs: number): { readonly name: string; readonly ms: number } {
+  return longestMs >= HOUR_MS ? { name: 'hours', ms: HOUR_MS } : { name: 'seconds', ms: 1000 }
+}
+
 /** Formats a value with its unit, as in `3.67 s`, `203 ms` or `17`; a dash if there is no value. */
 export function formatMeasureValue(value: number | null | undefined, unit: MeasureUnit): string {
   if (value === null || value === undefined) return '-'

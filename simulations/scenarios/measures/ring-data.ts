@@ -35,6 +35,8 @@ export interface RecordArcs {
 export interface RingComparison {
   /** The data that nodes have gained from each ring to the next. What moves twice counts twice. */
   readonly moved: number
+  /** The same, as a multiple of one replica of all data. */
+  readonly movedReplicas: number
   /** The data that must move to get from fair shares to fair shares. No token affects it. */
   readonly minimum: number
   /** The fractions of the keys that have lost so many replicas that no majority is left, and all. */
@@ -94,6 +96,7 @@ export function compareRings(
   const [, factor] = at(listReplicationFactors(before.replication), 0)
   return {
     moved: totalTransferFraction(transfers) / after.width,
+    movedReplicas: totalTransferFraction(transfers),
     minimum: computeMinimum(before.ring.members, after.ring.members, factor.all) / after.width,
     lostQuorum: sumRangesWithFewerThan(majority(before.width)),
     lost: sumRangesWithFewerThan(1),

@@ -23,6 +23,7 @@ import type { PlannedRing } from '../../engine/scenario.js'
 import type { World } from '../../engine/world.js'
 import type { GossipRun } from '../run.js'
 import { compareRings, findChangedArcs, type RecordArcs, type RingComparison } from './ring-data.js'
+import { findSteps, type RecordedStep, type TimedRecord } from './ring-steps.js'
 
 export type NodeRole = 'staying' | 'joining' | 'leaving' | 'dead'
 
@@ -32,6 +33,8 @@ export interface RingNodeHistory {
   readonly role: NodeRole
   /** When it knew of all requests, from gossip or from a record. */
   readonly informedAt: Millis | null
+  /** The longest that a request took to reach it, without the time that the operator held it back. */
+  readonly gossipDelay: Millis | null
   /** The epochs that it has applied, in order. It may skip some. */
   readonly applied: readonly { readonly at: Millis; readonly epoch: number }[]
   readonly stoppedAt: Millis | null
@@ -57,6 +60,7 @@ export interface RingRecording {
   readonly epochs: readonly RecordedEpoch[]
   /** The proposals for those epochs and, if there is no final one, for the next. */
   readonly proposals: readonly RecordedProposal[]
+  readonly steps: readonly RecordedStep[]
   /** The epoch from which on every requested change has begun or is complete. */
   readonly plannedEpoch: number | null
   /** The first epoch in which all are complete. */
@@ -76,7 +80,11 @@ export interface RingRecording {
 interface RequestedChange {
   readonly subject: HostId
   readonly author: HostId
-  readonly isJoin: boolean
+  readonly kind: 'join' | 'leave' | 'remove'
+  /** When each node learned of it, by name; bounded by the hosts. */
+  readonly receipts: Map<string, Millis>
+  /** When the author accepted it from the operator, who repeats a refused one; bounded by the run. */
+  readonly submissions: Millis[]
 }
 
 interface NodeState {
@@ -102,8 +110,10 @@ export class RingRecorder implements Check {
   /** By host index; bounded by the hosts. */
   private states: readonly NodeState[] = []
   /** Up to the final one, oldest first; bounded by the run. */
-  private readonly records: { readonly at: Millis; readonly record: RingRecord }[] = []
+  private readonly records: TimedRecord[] = []
   private readonly proposals: RecordedProposal[] = [] // bounded by the run
+  private readonly verifications: Omit<TimedRecord, 'record'>[] = [] // bounded by the run
+  private readonly laggardEpochs = new Set<number>() // bounded by the run
   private finalEpoch: number | null = null
   /** The final members that lack the final ring; bounded by the hosts. */
   private readonly behind = new Set<NodeState>()
@@ -138,26 +148,36 @@ export class RingRecorder implements Check {
     const at = this.toElapsed(now)
     const record = node.record?.record
     if (state.informedAt === null) {
-      state.unknown = state.unknown.filter((change) => !knowsOf(node, change))
+      for (const change of state.unknown)
+        if (knowsOf(node, change)) change.receipts.set(host.name, at)
+      state.unknown = state.unknown.filter(({ receipts }) => !receipts.has(host.name))
       if (state.unknown.length === 0) state.informedAt = at
     }
     if (record !== undefined && record.epoch !== state.applied.at(-1)?.epoch)
       this.recordEpoch(state, node, record, at)
   }
 
-  onEvent(event: NodeEvent, { name }: VirtualHost, now: Millis): void {
-    if (event.kind === 'ring.proposed' && this.world !== undefined)
+  onEvent(event: NodeEvent, { name, hostId }: VirtualHost, now: Millis): void {
+    if (this.world === undefined) return
+    if (event.kind === 'ring.proposed')
       this.proposals.push({ at: this.toElapsed(now), by: name, epoch: event.epoch })
+    if (event.kind === 'ring.voted' && event.vote === 'verified')
+      this.verifications.push({ at: this.toElapsed(now), digest: event.digest })
+    if (event.kind === 'ring.laggards') this.laggardEpochs.add(event.epoch)
+    if (event.kind !== 'ring.intended' || event.wish === 'join') return
+    for (const { author, kind, submissions } of this.changes)
+      if (author === hostId && kind === event.wish) submissions.push(this.toElapsed(now))
   }
 
   /** Undefined before the requests. */
   get recorded(): RingRecording | undefined {
-    const { world, records, finalEpoch } = this
+    const { world, records, proposals, verifications, laggardEpochs, finalEpoch } = this
     const first = records[0]?.record
     if (world === undefined || first === undefined) return undefined
     const lastUnplanned = records.findLastIndex(({ record }) =>
       this.changes.some((change) => !hasBegun(change, record)),
     )
+    const receipts = this.changes.map((change) => change.receipts)
     return {
       nodes: world.hosts.flatMap((host) => this.toHistory(host) ?? []),
       epochs: records.map(({ at, record }) => ({
@@ -166,7 +186,8 @@ export class RingRecorder implements Check {
         reasons: describeReasons(record),
         ...findChangedArcs(first, record),
       })),
-      proposals: this.proposals.filter(({ epoch }) => epoch <= (finalEpoch ?? Infinity)),
+      proposals: proposals.filter(({ epoch }) => epoch <= (finalEpoch ?? Infinity)),
+      steps: findSteps({ records, proposals, verifications, laggardEpochs, receipts }),
       plannedEpoch: records[lastUnplanned + 1]?.record.epoch ?? null,
       finalEpoch,
       bytes: this.bytes,
@@ -204,9 +225,9 @@ export class RingRecorder implements Check {
     state.applied.push({ at, epoch: record.epoch })
     const latest = this.records.at(-1)?.record.epoch ?? record.epoch - 1
     // A node may apply several records in one step.
-    for (const { record: next } of node.records) {
+    for (const { record: next, digest } of node.records) {
       if (next.epoch <= latest || this.finalEpoch !== null) continue
-      this.records.push({ at, record: next })
+      this.records.push({ at, record: next, digest })
       if (this.changes.every((change) => isComplete(change, next))) this.finalEpoch = next.epoch
     }
     const hasFinalRing = record.epoch >= (this.finalEpoch ?? Infinity)
@@ -219,7 +240,12 @@ export class RingRecorder implements Check {
     if (state === undefined) return undefined
     const { role, informedAt, applied } = state
     const stoppedAt = node === undefined ? this.toElapsed(diedAt) : null
-    return { name, role, informedAt, applied, stoppedAt }
+    const delays = this.changes.map(({ receipts, submissions }) => {
+      const learnedAt = receipts.get(name) ?? Infinity
+      return learnedAt - (submissions.findLast((time) => time <= learnedAt) ?? 0)
+    })
+    const gossipDelay = informedAt === null ? null : Math.max(0, ...delays)
+    return { name, role, informedAt, gossipDelay, applied, stoppedAt }
   }
 
   private listWaits(world: World): string[] {
@@ -239,13 +265,19 @@ function getRole(name: string, ring: PlannedRing): NodeRole {
 }
 
 function listRequestedChanges(world: World, ring: PlannedRing): RequestedChange[] {
-  const create = (name: string, by: string, isJoin: boolean): RequestedChange => {
-    return { subject: world.host(name).hostId, author: world.host(by).hostId, isJoin }
+  const create = (name: string, by: string, kind: RequestedChange['kind']): RequestedChange => {
+    return {
+      subject: world.host(name).hostId,
+      author: world.host(by).hostId,
+      kind,
+      receipts: new Map(),
+      submissions: [],
+    }
   }
   return [
-    ...ring.joining.map((name) => create(name, name, true)),
-    ...ring.leaving.map((name) => create(name, name, false)),
-    ...ring.dead.map((name) => create(name, ring.operator, false)),
+    ...ring.joining.map((name) => create(name, name, 'join')),
+    ...ring.leaving.map((name) => create(name, name, 'leave')),
+    ...ring.dead.map((name) => create(name, ring.operator, 'remove')),
   ]
 }
 
@@ -272,7 +304,7 @@ function isMoving({ subject }: RequestedChange, { moves }: RingRecord): boolean 
   return moves.some(({ nodes }) => nodes.includes(subject))
 }
 
-function isComplete({ subject, isJoin }: RequestedChange, record: RingRecord): boolean {
+function isComplete({ subject, kind }: RequestedChange, record: RingRecord): boolean {
   const member = findRingMember(record, subject)
-  return isJoin ? member?.state === 'normal' : member === undefined
+  return kind === 'join' ? member?.state === 'normal' : member === undefined
 }

@@ -21,7 +21,7 @@ export function summarizeRing(recorded: RingRecording): Summary {
     ringFinalMs: findLatest(finalTimes),
     // Rounded down, so that only complete coverage is 100.
     ringCoverage: Math.floor((1000 * reached) / finalTimes.length) / 10,
-    ringRequestsMs: findLatest(informed.map(({ informedAt }) => informedAt)),
+    ringRequestsMs: findLatest(informed.map(({ gossipDelay }) => gossipDelay)),
     ringRatifiedMs: findLatest([epochs.find(({ epoch }) => epoch === plannedEpoch)?.at ?? null]),
     ringEpochs: ifFinal(epochs.length - 1),
     ringProposers: ifFinal(countProposers(proposals)),

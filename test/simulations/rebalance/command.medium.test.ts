@@ -129,3 +129,30 @@ test('the replay of a rebalance shows the nodes disagree, and ends when they agr
     expect(shown).toHaveLength(elements.join('').length)
   }
 })
+
+async function readReport(flags: string) {
+  const { code, out } = await run(
+    `rebalance --nodes 3 --racks 1 --tokens 2 ${flags} --report head.html`,
+  )
+  expect(code).toBe(0)
+  const page = readFileSync(join(folder, 'head.html'), 'utf8')
+  const [head, tone, heading] =
+    /<header class="card headline (\w+)"[^]*<h1>(.*)<\/h1>[^]*<\/header>/.exec(page) ?? []
+  return { out, page, head, tone, heading }
+}
+
+test.each(['--seed 1', '--seeds 1'])(
+  'with %s, the report of lost data is red, although the run passes',
+  async (seeds) => {
+    expect(await readReport(`--joins 0 --deaths 1 --replicas 1 ${seeds}`)).toMatchObject({
+      tone: 'bad',
+    })
+  },
+)
+
+test("the report of a long exchange opens with the terminal's answer, its bytes and its rate limit", async () => {
+  const { out, page, head, tone, heading } = await readReport('--joins 1 --leaves 1 --size 2TiB')
+  expect([tone, heading]).toEqual(['ok', out.split('\n')[0]])
+  expect(head).toMatch(/2\.0 TiB[^]*32 MiB\/s/)
+  expect(page).not.toMatch(/\d{4}\.\d{3} s/)
+})

@@ -53,9 +53,12 @@ class Trace implements Check {
   readonly seenAt = new Map<string, number>()
   /** The author and kind of all joins, decommissions and removals, by ID. A refused one is repeated. */
   readonly requests = new Map<string, string>()
+  /** When an agent accepted each request of the operator, by ID. */
+  readonly submittedAt = new Map<string, number>()
   private readonly bytesSent = new Map<string, number>()
 
   onEvent(event: NodeEvent, { name }: VirtualHost, now: number): void {
+    if (event.kind === 'ring.intended' && event.wish !== 'join') this.submittedAt.set(event.id, now)
     if (event.kind !== 'ring.changed') return
     const codes = event.reasons.map(({ code }) => code)
     this.changes.push({ at: now, by: name, epoch: event.epoch, codes })
@@ -122,6 +125,8 @@ function drawOptions(seed: number): Options {
 const CASES: readonly (readonly [Options, number])[] = [
   [{ nodes: 6, joins: 0, leaves: 2, tokens: 4 }, 1],
   [{ nodes: 7, joins: 1, leaves: 1, deaths: 2, tokens: 4, racks: 1 }, 1],
+  // The decommission would empty a rack, so the operator holds it back until the joins have ended.
+  [{ nodes: 3, joins: 2, leaves: 1, tokens: 2 }, 1],
   // A ballot takes longer than a voter waits for its turn, so proposals compete.
   [{ nodes: 5, joins: 1, tokens: 4, delay: 200 }, 1],
   ...Array.from({ length: sample(60, 3) }, (_, i) => [drawOptions(i + 1), i + 1] as const),
@@ -160,12 +165,17 @@ describe.each(CASES)('rebalance with %j and seed %d', (options, seed) => {
     )
     const lastStart = Math.max(...starts.map(({ epoch }) => epoch))
     const attempts = [...groupBy([...trace.requests], ([, change]) => change).values()]
-    const informedAt = members
+    const delays = members
       .filter((name) => !joining.includes(name))
       .flatMap((name) =>
-        attempts.map((all) =>
-          Math.min(...all.map(([id]) => trace.seenAt.get(`${name} ${id}`) ?? Infinity)),
-        ),
+        attempts.map((all) => {
+          const getSeenAt = (id: string) => trace.seenAt.get(`${name} ${id}`) ?? Infinity
+          const [first] = at(
+            all.toSorted(([a], [b]) => getSeenAt(a) - getSeenAt(b)),
+            0,
+          )
+          return getSeenAt(first) - (trace.submittedAt.get(first) ?? requestedAt)
+        }),
       )
     const ballots = [...trace.ballots.values()].filter(({ epoch }) => epoch <= finalEpoch)
     const competing = ballots.filter((one) =>
@@ -174,7 +184,7 @@ describe.each(CASES)('rebalance with %j and seed %d', (options, seed) => {
     expect(summary).toMatchObject({
       ringFinalMs: Math.round(finalAt - requestedAt),
       ringRatifiedMs: Math.round(findFirst(({ epoch }) => epoch >= lastStart) - requestedAt),
-      ringRequestsMs: Math.round(Math.max(...informedAt) - requestedAt),
+      ringRequestsMs: Math.round(Math.max(...delays)),
       ringCoverage: 100,
       ringEpochs: finalEpoch - 1,
       ringProposers: new Set(ballots.map(({ by }) => by)).size,
@@ -251,6 +261,7 @@ test.each([
   { nodes: 3, joins: 1, deaths: 1 },
   { nodes: 3, joins: 3, leaves: 3 },
   { nodes: 3, joins: 1, leaves: 1, racks: 1 },
+  { nodes: 3, joins: 1, leaves: 1 },
   { nodes: 1, joins: 2 },
 ])('%j completes without an override, as with agents', async (options) => {
   const { summary, outcome, warnings } = await execute(buildScenario({ ...options, tokens: 2 }, 1))
@@ -310,7 +321,10 @@ test('no ring is ratified while a partition leaves neither side a majority', asy
 })
 
 test('a majority ratifies a change during a partition, and the others get it afterwards', async () => {
-  const { summary } = await execute(buildScenario({ ...SMALL, nodes: 5, partition: '30s' }, 1))
+  const { summary, recorded } = await execute(
+    buildScenario({ ...SMALL, nodes: 5, partition: '30s' }, 1),
+  )
+  expect(recorded.ring?.steps.map(({ step }) => step)).toContain('ratification')
   expect(summary['ringRatifiedMs']).toBeLessThan(30_000)
   expect(summary['ringFinalMs']).toBeGreaterThan(30_000)
 })
@@ -331,6 +345,29 @@ test('a change that is never ratified has no times, counts or data, instead of z
   const outage = { at: 1000, fault: { kind: 'outage', nodes } } as const
   const { summary, recorded } = await execute({ ...scenario, steps: [outage, ...scenario.steps] })
   expect(recorded.ring?.waits.length).toBeGreaterThan(0)
+  expect(recorded.ring?.steps.filter(({ step }) => step !== 'request')).toEqual([])
   expect(summary['ringCoverage']).toBe(0)
   for (const name of rebalanceScenario.measures) expect([name, summary[name]]).toEqual([name, null])
+})
+
+test('as many joins as leaves keep the size of every rack', () => {
+  for (let seed = 1; seed <= 60; seed++) {
+    const count = 1 + (seed % 3)
+    const options = { nodes: 4 + (seed % 5), racks: 1 + (seed % 4), joins: count, leaves: count }
+    const { nodes, ring } = buildScenario(options, seed)
+    const listRacks = (names: readonly string[] = []) =>
+      nodes.flatMap(({ name, rack }) => (names.includes(name) ? rack : [])).sort()
+    expect(listRacks(ring?.joining)).toEqual(listRacks(ring?.leaving))
+  }
+})
+
+test.each([
+  [{ joins: 1 }, ['request', 'views', 'plan', 'ratification', 'streaming', 'load']],
+  [{ joins: 0, leaves: 1 }, ['request', 'views', 'plan', 'ratification', 'streaming']],
+])('a rebalance with %j records the steps %j in this order', async (options, expected) => {
+  const { recorded } = await execute(buildScenario({ ...SMALL, racks: 1, ...options }, 1))
+  const steps = assertDefined(recorded.ring, 'a recording').steps
+  expect(steps.toSorted((a, b) => a.from - b.from).map(({ step }) => step)).toEqual(expected)
+  // The window of four voters is 2 * log2(4) gossip rounds of 200 ms.
+  expect(Math.round(at(steps, 1).to - at(steps, 1).from)).toBeGreaterThanOrEqual(800)
 })
