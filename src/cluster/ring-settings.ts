@@ -13,7 +13,7 @@ export const ringSettings = {
     max: 100,
     why:
       'A change is proposed once all ring voters have had the same view for one window: this ' +
-      'many gossip rounds times log2 N, for N members.',
+      'many gossip rounds times log2 N, for N ring voters.',
   },
   stragglerWindows: {
     kind: 'number',
