@@ -155,7 +155,8 @@ function measureFall(
   const total = { before: 0, after: 0 }
   for (const node of before) {
     const later = after.find(({ hostId }) => hostId === node.hostId)
-    const [old, value] = [getValue(node), later && getValue(later)]
+    const old = getValue(node)
+    const value = later && getValue(later)
     if (!old || !value || node.state !== 'normal') continue
     total.before += old
     total.after += value
