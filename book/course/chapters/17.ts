@@ -46,7 +46,7 @@ const spreads: Check = {
 
 /** Every link works in one direction only, so no reply arrives. */
 const forwardsRumors: Check = {
-  promise: 'with all replies lost, an update still reaches 15 of 20 nodes',
+  promise: 'with one-way links, an update still reaches 15 of 20 nodes',
   question: 'A node has learned a new fact. Does it push that fact to others?',
   shipped: false,
   run: ({ cluster }, seed) => {
@@ -252,7 +252,7 @@ export const chapter = chapterOf<typeof solution>({
   omission: {
     ...ownerSendsToAll,
     idea: 'every node forwards what it learns',
-    breaks: 'with all replies lost',
+    breaks: 'with one-way links',
   },
   drafts,
   planted: [
@@ -292,7 +292,7 @@ export const chapter = chapterOf<typeof solution>({
     },
     {
       bug: 'rumors are not forwarded',
-      breaks: 'with all replies lost',
+      breaks: 'with one-way links',
       plant: ({ Facts }) => ({
         Facts: class extends Facts {
           override receive(from: string, words: readonly string[]): void {
