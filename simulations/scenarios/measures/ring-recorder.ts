@@ -23,7 +23,7 @@ import type { PlannedRing } from '../../engine/scenario.js'
 import type { World } from '../../engine/world.js'
 import type { GossipRun } from '../run.js'
 import { compareRings, findChangedArcs, type RecordArcs, type RingComparison } from './ring-data.js'
-import { findSteps, type RecordedStep, type TimedRecord } from './ring-steps.js'
+import { findSteps, type StepSpan, type TimedRecord } from './ring-steps.js'
 
 export type NodeRole = 'staying' | 'joining' | 'leaving' | 'dead'
 
@@ -60,7 +60,7 @@ export interface RingRecording {
   readonly epochs: readonly RecordedEpoch[]
   /** The proposals for those epochs and, if there is no final one, for the next. */
   readonly proposals: readonly RecordedProposal[]
-  readonly steps: readonly RecordedStep[]
+  readonly steps: readonly StepSpan[]
   /** The epoch from which on every requested change has begun or is complete. */
   readonly plannedEpoch: number | null
   /** The first epoch in which all are complete. */

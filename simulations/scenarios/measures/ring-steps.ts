@@ -5,7 +5,7 @@ import { getRingVoters, type Move, type RingRecord } from '../../../src/cluster/
 import type { RebalanceStep } from '../../../src/reports/rebalance-steps.js'
 
 /** One occurrence of a step. A change that takes several movements repeats them. */
-export interface RecordedStep {
+export interface StepSpan {
   readonly step: RebalanceStep
   readonly from: Millis
   readonly to: Millis
@@ -27,14 +27,14 @@ interface StepEvidence {
   readonly receipts: readonly ReadonlyMap<string, Millis>[]
 }
 
-export function findSteps(evidence: StepEvidence): RecordedStep[] {
+export function findSteps(evidence: StepEvidence): StepSpan[] {
   const spreads = evidence.receipts
     .filter(({ size }) => size > 0)
     .map((times) => createStep('request', [...times.values()]))
   return [...spreads, ...findMovementSteps(evidence)]
 }
 
-function findMovementSteps(evidence: StepEvidence): RecordedStep[] {
+function findMovementSteps(evidence: StepEvidence): StepSpan[] {
   const { records, verifications } = evidence
   return records.flatMap((current, index) => {
     const previous = records[index - 1]
@@ -64,7 +64,7 @@ function findMovementSteps(evidence: StepEvidence): RecordedStep[] {
 function findAgreement(
   { at, record }: TimedRecord,
   { proposals, laggardEpochs, receipts }: StepEvidence,
-): RecordedStep[] {
+): StepSpan[] {
   const proposal = proposals.find(({ epoch }) => epoch === record.epoch + 1)
   if (proposal === undefined || laggardEpochs.has(record.epoch)) return []
   const news = getRingVoters(record)
@@ -74,7 +74,7 @@ function findAgreement(
   return [createStep('views', [since, proposal.at])]
 }
 
-function createStep(step: RebalanceStep, times: readonly Millis[]): RecordedStep {
+function createStep(step: RebalanceStep, times: readonly Millis[]): StepSpan {
   return { step, from: Math.min(...times), to: Math.max(...times) }
 }
 
