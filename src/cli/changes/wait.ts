@@ -89,7 +89,7 @@ export function waitForGoal(
     ) {
       const state = await poll(stop).catch((error: unknown) => {
         if (!isTransient(error)) throw error
-        if (!stop.aborted) display.note(`Retrying. ${error.message}`)
+        if (!stop.aborted) display.note(`${error.toErrorObject().message} Retrying.`)
         return { waitsFor: error.message, failure: error }
       })
       if ('result' in state) return state
