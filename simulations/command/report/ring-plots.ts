@@ -1,7 +1,7 @@
 /** Plots the course of a ring change, and how even the ring is before and after it. */
 import * as Plot from '@observablehq/plot'
 import { compareNatural } from '../../../src/base/natural-order.js'
-import { REBALANCE_STEPS } from '../../../src/reports/rebalance-steps.js'
+import { REBALANCE_STEPS } from '../../../src/features/common/core/rebalance-steps.js'
 import { chooseTimeUnit } from '../../scenarios/measures/labels.js'
 import { isFinalMember, type RingRecording } from '../../scenarios/measures/ring-recorder.js'
 import { findAppliedAt } from '../../scenarios/measures/ring-summary.js'

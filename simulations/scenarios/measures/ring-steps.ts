@@ -2,7 +2,7 @@
 import type { Millis } from '../../../src/base/machine.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { getRingVoters, type Move, type RingRecord } from '../../../src/cluster/record/record.js'
-import type { RebalanceStep } from '../../../src/reports/rebalance-steps.js'
+import type { RebalanceStep } from '../../../src/features/common/core/rebalance-steps.js'
 
 /** One occurrence of a step. A change that takes several movements repeats them. */
 export interface StepSpan {

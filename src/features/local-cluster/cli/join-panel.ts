@@ -3,7 +3,7 @@ import { formatList } from '../../../base/format-list.js'
 import type { Colours } from '../../../cli/command-context.js'
 import type { LivePanel } from '../../../cli/layout/live-view.js'
 import { formatShare } from '../../../cli/layout/ownership.js'
-import { REBALANCE_STEPS } from '../../../reports/rebalance-steps.js'
+import { REBALANCE_STEPS } from '../../common/core/rebalance-steps.js'
 import type { ClusterStatus } from '../../../reports/status.js'
 import type { JoinSteps } from './join-steps.js'
 
