@@ -31,6 +31,7 @@ const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fr
   deployments an application's instances start, reload and leave in a drawn order, --rounds times
   judge       fault injection with real agents in network namespaces: test/linearizability/README.md
   datacenters docs/datacenters.md is followed under load, with delay between real agents
+  ansible     the example playbook builds and changes a ring, and is repeated and killed
   deploy      the release on bare hosts and Kubernetes; installs packages: test/deploy/README.md
   upgrade     a rolling upgrade from a released build under load, --rounds times
   deaths      ring changes and crashes in a cluster of two versions, --rounds times
@@ -105,6 +106,13 @@ const parts = {
   datacenters: {
     ...singleRunPart('bench/datacenters/procedures.ts'),
     needs: ['root', 'ip', 'vde_switch', 'wirefilter'],
+  },
+  ansible: {
+    rounds: 1,
+    what: () => 'test/deploy/ansible.sh',
+    args: () => ['test/deploy/ansible.sh'],
+    needs: ['root', 'ip', 'ansible-playbook'],
+    program: 'bash',
   },
   deploy: deployPart(),
   upgrade: seededScriptPart('test/end-to-end/rolling-upgrade.ts'),

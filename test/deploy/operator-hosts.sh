@@ -2,7 +2,7 @@
 # namespaces with its own /etc and /var. After each step, every replica has every row and the doctor finds
 # nothing. The first failure ends the script.
 # shellcheck shell=bash
-[ -n "${APART:-}" ] || APART=1 exec unshare --mount --net --pid --fork --kill-child --mount-proc bash "$0"
+[ -n "${APART:-}" ] || APART=1 exec unshare --mount --net --pid --fork --kill-child --mount-proc bash "$0" "$@"
 node=$(readlink -f "$(command -v node)")
 mount -t tmpfs -o mode=755 run /run
 umask 022

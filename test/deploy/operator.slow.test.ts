@@ -1,4 +1,7 @@
-/** Runs `operator.sh`, which follows the manual from the installation to a restore. */
+/**
+ * Runs `operator.sh`, which follows the manual from the installation to a restore, and the example
+ * playbook on the same kind of hosts.
+ */
 import { expect, test } from '@jest/globals'
 import { spawn, spawnSync } from 'node:child_process'
 import { dirname } from 'node:path'
@@ -14,14 +17,26 @@ const canRun =
   spawnSync('unshare', ['--net', '--pid', '--fork', 'true']).status === 0 &&
   TOOLS.every((tool) => findOnPath(tool, PATH) !== null)
 const testWithHosts = canRun ? test : test.skip
+const testWithAnsible = findOnPath('ansible-playbook', PATH) === null ? test.skip : testWithHosts
+
+async function runScript(...args: string[]): Promise<string> {
+  await ensureBuilt()
+  const { out, err } = await waitForExit(spawn('bash', args, { env: { ...process.env, PATH } }))
+  return out + err
+}
 
 testWithHosts(
   `the operator pages work in order on one cluster (needs root, ${TOOLS.join(', ')})`,
   async () => {
-    await ensureBuilt()
-    const script = spawn('bash', ['test/deploy/operator.sh'], { env: { ...process.env, PATH } })
-    const { out, err } = await waitForExit(script)
-    expect(out + err).toMatch(/^13 passed, 0 failed$/m)
+    expect(await runScript('test/deploy/operator.sh')).toMatch(/^13 passed, 0 failed$/m)
+  },
+  3 * TEST_TIMEOUT_MS,
+)
+
+testWithAnsible(
+  'the example playbook builds a ring, restarts and exchanges hosts, and then changes nothing (needs root, ansible-core)',
+  async () => {
+    expect(await runScript('test/deploy/ansible.sh', '--short')).toMatch(/^3 passed, 0 failed$/m)
   },
   3 * TEST_TIMEOUT_MS,
 )
