@@ -166,6 +166,19 @@ retire_a_host_only_while_it_is_up() {
   members=(2 3 5)
 }
 
+# The commands go to a standby agent, because no member stays. Afterwards, the old hosts are unreachable.
+exchange_all_hosts() {
+  local host
+  for host in "${members[@]}"; do
+    list_new_host "1$host" "$(read_info "$host" rack)"
+    list_as_retired "$host" "1$host"
+  done
+  play
+  for host in "${members[@]}"; do check_retired "$host"; mv "$WORK/db$host"/{pid,unreachable}; done
+  copy rows.csv $operator 1$operator
+  operator=1$operator members=("${members[@]/#/1}")
+}
+
 restart_one_host_and_exchange_another() {
   local before
   before=$(list_pids)
@@ -182,7 +195,8 @@ case ${1:-} in
   --short) steps=(build_a_ring restart_one_host_and_exchange_another change_nothing) ;;
   '')
     steps=(bootstrap_only_with_all_hosts_and_after_a_kill change_nothing refuse_another_rack add_a_host
-      restart_after_a_kill exchange_after_a_kill keep_an_unlisted_host retire_a_host_only_while_it_is_up change_nothing)
+      restart_after_a_kill exchange_after_a_kill keep_an_unlisted_host retire_a_host_only_while_it_is_up
+      exchange_all_hosts change_nothing)
     ;;
   *) echo "Usage: $0 [--short]" >&2; exit 2 ;;
 esac

@@ -127,6 +127,7 @@ add_a_node() {
   command=$(doc_command docs/nodes.md 'sudo murmur cluster join-token')
   on 2 "$(doc_command docs/nodes.md 'sudo -i') ${command#sudo }"
   start_by_hand 4 "$(doc_command docs/nodes.md 'murmur agent --name db4')"
+  on 1 "$(doc_command docs/nodes.md 'murmur wait --normal')"
   members+=(4)
 }
 
@@ -148,6 +149,7 @@ replace_a_node() {
   kill -KILL "$(cat "$WORK/db4/pid")"
   within $LIMIT on 1 'murmur status | grep ^DN'
   start_by_hand 8 "$(doc_command docs/replace.md 'murmur agent --name db8')"
+  on 1 "$(doc_command docs/replace.md 'murmur wait --normal')"
   members=(1 2 3 5 6 7 8)
 }
 
