@@ -14,7 +14,8 @@ import { getOrCompute } from '../../src/base/cache.js'
 import { Random } from '../../src/base/random.js'
 import { parseReplicationFlag } from '../../src/cli/changes/changes.js'
 import { formatOwnershipNote } from '../../src/cli/layout/ownership.js'
-import { runCli } from '../../src/cli/run.js'
+import { runToExitCode } from '../../src/cli/command-outcome.js'
+import { buildProgram } from '../../src/cli/program.js'
 import { changeSchemas } from '../../src/client/change-schemas.js'
 import { responseSchemas, type NodeResponse } from '../../src/client/response-schemas.js'
 import { getRingVoters } from '../../src/cluster/record/record.js'
@@ -72,12 +73,17 @@ beforeAll(async () => {
 
 afterAll(() => api.close())
 
+const context = new FakeContext()
+/** Built once, because that costs more than most commands do. */
+const program = buildProgram(context)
+
 /** Runs a command against the agent or, if there is `input`, on that as its topology. */
 async function run(args: readonly string[], input?: string): Promise<string> {
-  const context = new FakeContext()
+  for (const { chunks } of [context.out, context.err]) chunks.length = 0
   context.input = Readable.from([Buffer.from(input ?? '')])
   const source = input === undefined ? ['--api', api.address] : ['--topology', '-']
-  expect([await runCli([...args, ...source], context), context.err.text]).toEqual([0, ''])
+  const parse = () => program.parseAsync([...args, ...source], { from: 'user' })
+  expect([await runToExitCode(parse, context), context.err.text]).toEqual([0, ''])
   return context.out.text
 }
 
