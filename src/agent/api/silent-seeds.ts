@@ -1,5 +1,6 @@
 /** Guards a bootstrap against seeds that have not responded, behind which a ring may exist. */
 import { formatList } from '../../base/format-list.js'
+import { groupBy } from '../../base/group-by.js'
 import { command, msg } from '../../base/message.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import { errorResponse } from './error-response.js'
@@ -22,35 +23,43 @@ export function warnOfSilentSeeds(sources: ApiSources): SilentSeedsWarning[] {
 
 /** One seed that responds is not enough: two rebuilt hosts may be cut off together. */
 export function rejectIfSeedIsSilent(sources: ApiSources): HttpResponse | undefined {
-  const silent = listOtherSeeds(sources).filter(({ isMet }) => !isMet)
-  if (silent.length === 0) return undefined
+  const seeds = listOtherSeeds(sources)
+  if (seeds.every(({ silent }) => silent.length === 0)) return undefined
   return errorResponse(
     409,
     'seed.silent',
-    `A ring may already exist: ${describeSilence(silent)}.`,
+    `A ring may already exist: ${describeSilence(seeds)}.`,
     msg`Retry once all seeds respond. Only if this cluster never had a ring, you may run
       ${command('cluster bootstrap')} instead.`,
   )
 }
 
 interface OtherSeed {
-  readonly seed: string
+  /** Whether any of its addresses has responded. */
   readonly isMet: boolean
+  /** The addresses that have yet to respond, or the name if it has not resolved. */
+  readonly silent: readonly string[]
 }
 
 function describeSilence(seeds: readonly OtherSeed[]): string {
-  const names = formatList(seeds.map(({ seed }) => seed))
-  return `this agent has not met its ${seeds.length === 1 ? 'seed' : 'seeds'} ${names}`
+  const names = seeds.flatMap(({ silent }) => silent)
+  return `this agent has not met its ${names.length === 1 ? 'seed' : 'seeds'} ${formatList(names)}`
 }
 
-/** Leaves out the seeds that lead to this agent. A name is met if any of its addresses is. */
+/** Leaves out the addresses that lead to this agent. */
 function listOtherSeeds(sources: ApiSources): OtherSeed[] {
   const { seeds, members } = sources.view()
   const own = seeds.filter(({ leadsTo }) => leadsTo === 'self')
   const met = [...seeds.filter(({ state }) => state === 'joined'), ...members.filter(isLiveMember)]
-  return sources.listSeeds().flatMap(({ seed, addresses, problem }) => {
+  const isMet = (address: string): boolean => met.some((each) => each.address === address)
+  return sources.listSeeds().flatMap(({ seed, addresses, problem }): OtherSeed[] => {
     const others = addresses.filter((each) => own.every(({ address }) => address !== each))
-    if (others.length === 0 && problem === undefined) return []
-    return { seed, isMet: met.some(({ address }) => others.includes(address)) }
+    if (others.length === 0) return problem === undefined ? [] : [{ isMet: false, silent: [seed] }]
+    // A name may list each host under IPv4 and IPv6, of which the agents use only one.
+    const families = [...groupBy(others, (address) => address.startsWith('[')).values()]
+    const isComplete = families.some((family) => family.every(isMet))
+    return [
+      { isMet: others.some(isMet), silent: isComplete ? [] : others.filter((it) => !isMet(it)) },
+    ]
   })
 }
