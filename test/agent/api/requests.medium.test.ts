@@ -56,6 +56,7 @@ beforeEach(async () => {
       obstacle: null,
       bootstrap: null,
       foreignRings: [],
+      localRequests: [],
       pendingRequests: [],
     }),
     record: () => currentRecord,
