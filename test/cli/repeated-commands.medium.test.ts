@@ -2,6 +2,7 @@
 import { afterEach, describe, expect, test } from '@jest/globals'
 import type { Command } from 'commander'
 import { World, type WorldOptions } from '../../simulations/engine/world.js'
+import { serveRepeatableChange } from '../../src/agent/api/if-needed.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { runCli } from '../../src/cli/run.js'
 import { getCommandPath } from '../../src/cli/token-guard.js'
@@ -9,6 +10,7 @@ import { Client } from '../../src/client/client.js'
 import { MAX_REQUESTS_PER_NODE } from '../../src/cluster/change-request.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { Node } from '../../src/node/node.js'
+import { createVirtualAgentSources } from '../agent/virtual-agent.js'
 import {
   getRingEpoch,
   getRingRecord,
@@ -221,6 +223,22 @@ describe('--if-needed', () => {
       ).toMatchObject({ exit: 0, changed })
   })
 
+  test('can repeat the replacement of a node that died while it joined', async () => {
+    cluster = ScriptedCluster.create()
+    cluster.startHosts('n6', 's1')
+    cluster.advanceUntilMoving()
+    cluster.crash('n6')
+    const line = 'replace n6 --by s1 --if-needed'
+    const [, join] = (await cluster.run('n1', line)).ids
+    for (const agent of AGENTS) {
+      expect(await cluster.run(agent, line)).toMatchObject({ changed: false, ids: [join] })
+      cluster.advance(5000)
+    }
+    cluster.settle()
+    expect(await cluster.run('n2', line)).toMatchObject(UNCHANGED)
+    expect(await cluster.run('n2', 'replace n6 --by n4 --if-needed')).toMatchObject(REFUSED)
+  })
+
   test('overrides a waiting request that would undo the requested state', async () => {
     cluster = ScriptedCluster.create()
     const [id = ''] = (await cluster.run('n1', 'config set app.schema 7')).ids
@@ -306,6 +324,7 @@ describe('--if-needed', () => {
     expect(await client.changeIfNeeded(drop)).toEqual({ ...first, changed: false })
     cluster.settle()
     expect(await client.changeIfNeeded(drop)).toEqual({ changed: false, ids: [] })
+    expect(await client.changeState(first.ids.join())).toMatchObject({ state: 'done' })
   })
 })
 
@@ -376,6 +395,25 @@ describe('cluster bootstrap', () => {
         ...REFUSED,
         ...NAMES_THE_FLAG,
       })
+    },
+  )
+
+  test.each([
+    { hosts: ['n2', 'n3'], status: 409 },
+    { hosts: [], problem: 'no such host', status: 409 },
+    { hosts: ['n2'], more: ['[::2]:7946'], status: 202 },
+    { hosts: [], status: 202 },
+  ])(
+    'with ifNeeded, while n3 is silent, judges one seed name by %j',
+    async ({ hosts, more = [], problem, status }) => {
+      startSeeds(2)
+      const { world } = cluster
+      const addresses = [...hosts.map((name) => world.host(name).address), ...more]
+      const listSeeds = () => [{ seed: 'seeds.test:7946', addresses, problem }]
+      const sources = { ...createVirtualAgentSources(world, world.host('n1')), listSeeds }
+      expect(await serveRepeatableChange({ kind: 'found', ifNeeded: true }, sources)).toMatchObject(
+        { status },
+      )
     },
   )
 

@@ -1,9 +1,13 @@
 /** Splits the body of `POST /v1/changes` into what was requested before, and what is still needed. */
 import type { RingChange } from '../../cluster/change-request.js'
-import { findRepetition, type Repetition } from '../../cluster/changes/requests/repeated-change.js'
+import {
+  findJoinerReplacement,
+  findRepetition,
+  type Repetition,
+} from '../../cluster/changes/requests/repeated-change.js'
 import { listMoveParts } from '../../cluster/record/batch.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
-import { findRingMember, type BannedNode } from '../../cluster/record/record.js'
+import { findRingMember, type BannedNode, type RecordMember } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'
 import { findMatchingNodes } from '../../gossip/member-status.js'
 import { findPresentOrDeparted } from '../../reports/departed-nodes.js'
@@ -74,7 +78,7 @@ function assessDepartures(
       reference,
       typeof target === 'string'
         ? findRepetition(toChange(target), current, pendingRequests)
-        : assessBan(target, body.kind === 'leave' ? 'left' : target.as),
+        : assessBan(target, body.kind),
     )
   }
   const repeated = [...byReference.values()].filter((each) => each.kind !== 'new')
@@ -111,19 +115,27 @@ function assessSuccession(
   const target = resolveMemberOrBan(body.node, current, sources)
   if (target instanceof HttpResponse) return target
   const reference = body.kind === 'replace' ? body.by : (body.to ?? '')
-  const [successor] = findMatchingNodes(listKnownNodes(sources), reference).flatMap(
-    ({ hostId, address }) => {
-      const member = hostId === target ? undefined : findRingMember(current.record, hostId)
-      return member === undefined ? [] : { ...member, address, tokens: member.tokens.length }
-    },
+  const { pendingRequests } = sources.ring()
+  const old = typeof target === 'string' ? target : target.hostId
+  const named = findMatchingNodes(listKnownNodes(sources), reference).filter(
+    ({ hostId }) => hostId !== old,
   )
+  if (body.kind === 'replace') {
+    const isNamed = (hostId: HostId): boolean => named.some((node) => node.hostId === hostId)
+    const repetition = findJoinerReplacement(old, isNamed, current.record, pendingRequests)
+    if (repetition !== undefined) return repetition
+  }
+  const [successor] = named.flatMap(({ hostId, address }) => {
+    const member = findRingMember(current.record, hostId)
+    return member === undefined ? [] : { ...member, address, tokens: member.tokens.length }
+  })
   if (typeof target !== 'string') {
-    const departure = assessBan(target, body.kind === 'replace' ? 'replaced' : 'left')
-    const hasTakenOver =
-      successor !== undefined &&
-      successor.state !== 'joining' &&
-      mayHaveSucceeded(successor.hostId, target, sources)
-    if (departure.kind === 'conflict' || hasTakenOver) return departure
+    const departure = assessBan(target, body.kind)
+    if (
+      departure.kind === 'conflict' ||
+      (successor && mayHaveSucceeded(successor, target, sources))
+    )
+      return departure
     return { kind: 'conflict', why: `${target.name} is gone, but ${reference} is not in its place` }
   }
   // The successor becomes a member when the movement starts, and `toRingChange` then rejects it.
@@ -132,18 +144,24 @@ function assessSuccession(
     body.kind === 'replace'
       ? { kind: 'replace', hostId: target, by: successor, loseData: body.acceptDataLoss }
       : { kind: 'leave', hostId: target, to: successor, force: body.force }
-  return findRepetition(change, current, sources.ring().pendingRequests)
+  return findRepetition(change, current, pendingRequests)
 }
 
 /**
  * A ban does not name the successor. The records around it do, so once the history has lost those,
  * any member may have been the one.
  */
-function mayHaveSucceeded(successor: HostId, ban: BannedNode, sources: ApiSources): boolean {
+function mayHaveSucceeded(
+  { hostId: successor, state }: Pick<RecordMember, 'hostId' | 'state'>,
+  ban: BannedNode,
+  sources: ApiSources,
+): boolean {
+  if (state === 'joining') return false
   const [before, after] = [ban.epoch - 1, ban.epoch].map(
     (epoch) => sources.ring().history.findLast(({ record }) => record.epoch === epoch)?.record,
   )
   if (before === undefined || after === undefined) return true
+  if (ban.as === 'cancelled') return findRingMember(before, successor)?.state !== 'normal'
   const move = listMoveParts(before).find(({ nodes }) => nodes.includes(ban.hostId))
   if (move !== undefined) return move.by === successor
   // Without data to move, one record exchanges the two.
@@ -157,10 +175,18 @@ const DEPARTURE_TEXTS: Readonly<Record<BannedNode['as'], string>> = {
   cancelled: 'banned when its join was cancelled',
 }
 
-function assessBan({ name, as }: BannedNode, wanted: BannedNode['as']): Repetition {
+/** The bans that confirm each change. A node that is replaced while it joins is `cancelled`. */
+const CONFIRMING_BANS = {
+  leave: ['left'],
+  replace: ['replaced', 'cancelled'],
+  remove: ['removed', 'replaced', 'cancelled', 'left'],
+} as const
+
+function assessBan({ name, as }: BannedNode, kind: keyof typeof CONFIRMING_BANS): Repetition {
+  const wanted = CONFIRMING_BANS[kind]
   const why = `${name} was ${DEPARTURE_TEXTS[as]}`
-  if (as === wanted) return { kind: 'holds', why }
-  return { kind: 'conflict', why: `${why}, not ${DEPARTURE_TEXTS[wanted]}` }
+  if (wanted.some((each) => each === as)) return { kind: 'holds', why }
+  return { kind: 'conflict', why: `${why}, not ${DEPARTURE_TEXTS[wanted[0]]}` }
 }
 
 /** Returns the host ID of a member, or the ban of a node that has departed. */

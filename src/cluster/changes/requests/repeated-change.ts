@@ -2,19 +2,27 @@
  * Tells whether a change repeats an earlier one: whether the ring already is as requested, or the
  * same change is waiting or running.
  */
+import type { HostId } from '../../../gossip/identity.js'
 import { tokenMapKey } from '../../../ring/token.js'
 import {
   describeChange,
+  getJoiningNode,
   NO_AUTHOR,
   type ChangeRequest,
   type RingChange,
 } from '../../change-request.js'
 import { computeRebalancePass, listChangedMemberTokens } from '../../plan/rebalancing.js'
 import { repeatsMove } from '../../plan/supersession.js'
-import { listMoveParts, type MovePart } from '../../record/batch.js'
+import { getJoiningHosts, listMoveParts, type MovePart } from '../../record/batch.js'
 import type { ReasonCode } from '../../record/reason.js'
 import type { EncodedRecord } from '../../record/record-codec.js'
-import type { MemberTokens, Move, RingRecord } from '../../record/record.js'
+import {
+  findBannedNode,
+  getNodeName,
+  type MemberTokens,
+  type Move,
+  type RingRecord,
+} from '../../record/record.js'
 import { previewChange } from '../preview/preview.js'
 import { hasSameSubject, isSameChange } from './request-predicates.js'
 
@@ -84,6 +92,31 @@ export function findRepetition(
   return preview.kind === 'void' && FULFILLED_REASONS.has(preview.reason.code)
     ? { kind: 'holds', why: preview.why, code: preview.reason.code }
     : { kind: 'new' }
+}
+
+/**
+ * Finds the replacement of a node that died while it joined. That is requested as two changes: the
+ * cancellation of its join, and the successor's own entry into the ring (see `expandChange`).
+ */
+export function findJoinerReplacement(
+  joiner: HostId,
+  isSuccessor: (hostId: HostId) => boolean,
+  record: RingRecord,
+  pending: readonly ChangeRequest[],
+): Repetition | undefined {
+  const parts = listMoveParts(record)
+  const join = parts.find((part) => getJoiningHosts(part).includes(joiner))
+  const isCancelled = join
+    ? isRollingBack(join, pending)
+    : findBannedNode(record, joiner)?.as === 'cancelled'
+  if (!isCancelled) return undefined
+  const why = `the successor of ${getNodeName(record, joiner)} is already joining`
+  const move = parts.find(
+    (part) => getJoiningHosts(part).some(isSuccessor) && !isRollingBack(part, pending),
+  )
+  if (move !== undefined) return { kind: 'running', why, id: move.id }
+  const request = pending.find(({ change }) => isSuccessor(getJoiningNode(change)?.hostId ?? ''))
+  return request && { kind: 'waiting', why, id: request.id }
 }
 
 /** The planner reports neither of these conflicts before the movement has ended. */
