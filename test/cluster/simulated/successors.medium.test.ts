@@ -1,5 +1,5 @@
 /** Tests standby agents and decommissions with a successor, and how a failed one is reported. */
-import { describe, expect, test } from '@jest/globals'
+import { describe, expect, jest, test } from '@jest/globals'
 import { assertDefined, at } from '../../../src/base/assert.js'
 import { withDefaults } from '../../../src/base/settings.js'
 import { createJoiningNode } from '../../../src/cluster/change-request.js'
@@ -27,6 +27,7 @@ import { serveChange } from '../../../src/agent/api/changes.js'
 import { createMovesReport } from '../../../src/agent/api/moves-report.js'
 import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
 import type { NodeOptions } from '../../../src/node/node-components.js'
+import { leaveRing } from '../../../src/agent/runtime/ring-departures.js'
 
 const ringSettings = withDefaults(releasedRingSettings, { joiningNodeTimeout: 30_000 })
 
@@ -231,6 +232,16 @@ test('a running join lets only as many decommissions wait as it makes possible',
   const request = (node: string) =>
     serveChange({ kind: 'leave', node, force: false, dry: false }, sources).status
   expect(['n2', 'n3'].map(request)).toEqual([202, 409])
+})
+
+test('an application keeps its work instead of waiting for a running join', async () => {
+  const { world, n1 } = createRing(3, { standbys: 0 })
+  startJoiningHost(world, 'joiner')
+  world.run(8000)
+  const deps = { sources: createVirtualAgentSources(world, n1), warn: () => undefined }
+  const handOver = jest.fn(() => Promise.resolve())
+  await expect(leaveRing(deps, false, handOver)).rejects.toMatchObject({ code: 'change.refused' })
+  expect(handOver).not.toHaveBeenCalled()
 })
 
 test('a pending exchange outlives the agent that accepted it, and a restart of all others', () => {

@@ -627,6 +627,22 @@ test('the advice for a rejected new agent includes the API address of its cluste
     },
   ))
 
+test('the wait for a new agent ends once it is on standby', () =>
+  withServer(
+    (_, response) => {
+      const node = { ...nodeStatus(1), state: 'joining', standby: true } as const
+      sendJson(response, { ...clusterStatus([node]), epoch: 1 })
+    },
+    async (api) => {
+      const added = { ...agent(1, spawnFakeAgent()), api }
+      writeLocalState(dir, stateWith(added))
+      const program = buildProgram(new FakeContext())
+      const print = (): void => undefined
+      const options = { stop: new AbortController().signal, print, printSentence: print, program }
+      await expect(waitForOwnership(dir, added, undefined, options)).resolves.toBeUndefined()
+    },
+  ))
+
 test('advice includes --api if a command without it could reach another cluster', () => {
   const defaultDir = join(dir, '.murmur')
   writeLocalState(defaultDir, stateWith(agent(1, spawnFakeAgent(defaultDir))))

@@ -48,7 +48,7 @@ interface JoinState {
 }
 
 /**
- * Waits until an agent owns tokens. Returns at once if there is no ring.
+ * Waits until an agent owns tokens or is on standby. Returns at once if there is no ring.
  *
  * @param before the status before the agent was started; only later epochs are printed
  * @throws {CommandFailure} if the join was rejected or the agent exited
@@ -74,6 +74,8 @@ export async function waitForOwnership(
       const status = await tryFetchStatus(queried)
       if (status?.epoch === null) return
       if (!isRunning(agent, dir)) throw agentExitedError(dir, agent)
+      if (status?.nodes.some(({ name, standby }) => name === agent.name && standby))
+        return printSentence(`${agent.name} is on standby.`)
       const owned = status && formatOwnership(status, agent.name)
       if (status !== undefined && owned !== undefined && join.epoch >= status.epoch) {
         print(
