@@ -55,6 +55,10 @@ function listLockVoters({ record }: EncodedRecord): string[] {
   return listNodeNames(record, record.locks?.voters ?? [])
 }
 
+function countJoiningVoters(ring: EncodedRecord): number {
+  return listLockVoters(ring).filter((name) => findMember(ring, name)?.state === 'joining').length
+}
+
 /** What no step of an exchange may change. */
 function describeLocks({ record }: EncodedRecord) {
   const { voters, before, resets } = assertDefined(record.locks ?? undefined, 'lock voters')
@@ -115,10 +119,7 @@ describe('an exchange keeps the number of lock voters and the datacenter of thei
         const current = ring
         waiting = waiting.filter(({ next }) => !findMember(current, next))
         expect({ seed, ...describeLocks(ring) }).toEqual({ seed, ...describeLocks(before) })
-        const joining = listLockVoters(ring).filter(
-          (it) => findMember(current, it)?.state === 'joining',
-        )
-        expect(2 * joining.length).toBeLessThan(describeLocks(ring).count)
+        expect(2 * countJoiningVoters(ring)).toBeLessThan(describeLocks(ring).count)
         expect(ring.record.epoch).toBeLessThan(200)
       }
       for (const { old, next } of exchanged) {
@@ -129,7 +130,7 @@ describe('an exchange keeps the number of lock voters and the datacenter of thei
     }
   })
 
-  test('with joins and decommissions that wait together', () => {
+  test('with joins and decommissions that wait together, if most lock voters stay', () => {
     for (let seed = 0; seed < 100; seed++) {
       const random = Random.from(seed)
       const { specs, exchanged } = drawExchange(random)
@@ -139,8 +140,13 @@ describe('an exchange keeps the number of lock voters and the datacenter of thei
         .flatMap((it) => [leave(it.old), join(`${it.next}@${it.location}`)])
       let ring = applyChanges(before, changes)
       const cancel = { kind: 'cancel', move: ring.record.moves[0]?.id ?? '' } as const
+      const voters = listLockVoters(before)
+      const mostStay =
+        2 * exchanged.filter(({ old }) => voters.includes(old)).length < voters.length
+      const expected = mostStay ? describeLocks(before) : { resets: 0, departed: [] }
       for (let step = 0; step < 9; step++) {
-        expect({ seed, ...describeLocks(ring) }).toEqual({ seed, ...describeLocks(before) })
+        expect({ seed, ...describeLocks(ring) }).toMatchObject({ seed, ...expected })
+        expect(2 * countJoiningVoters(ring)).toBeLessThan(describeLocks(ring).count)
         if (ring.record.moves.length > 0)
           ring = step === seed % 4 ? applyChanges(ring, [cancel]) : advance(ring)
       }
@@ -160,8 +166,8 @@ describe('if joining nodes are down at the end of an exchange', () => {
     return withDownMembers(acks, ring.record, (hostId) => down.map(hostIdFor).includes(hostId))
   }
 
-  function cancelInHandover(changes: readonly RingChange[]): EncodedRecord {
-    const reading = advance(applyChanges(createRing(THREE), changes))
+  function cancelInHandover(changes: readonly RingChange[], members = THREE): EncodedRecord {
+    const reading = advance(applyChanges(createRing(members), changes))
     return applyChanges(reading, [{ kind: 'cancel', move: at(reading.record.moves, 0).id }])
   }
 
@@ -186,9 +192,9 @@ describe('if joining nodes are down at the end of an exchange', () => {
     expect(record).toMatchObject({ moves: [], locks: { resets: 0 } })
   })
 
-  test('a rollback resets the locks only once the dead majority is to be removed', () => {
-    const back = cancelInHandover([leave('n2'), leave('n3'), join('n4'), join('n5')])
-    const acks = createAcks(back, ['n4', 'n5'])
+  test('a rollback resets the locks only once their dead sole voter is to be removed', () => {
+    const back = cancelInHandover([pair('n1', 'n4')], ['n1'])
+    const acks = createAcks(back, ['n4'])
     expect(planChanges(back, [], acks).kind).toBe('nothing')
     const removal = { kind: 'remove', hostIds: [hostIdFor('n4')], loseData: false } as const
     expect(applyChanges(back, [removal], acks).record).toMatchObject({

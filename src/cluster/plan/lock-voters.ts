@@ -9,7 +9,7 @@
  */
 import { assert } from '../../base/assert.js'
 import type { HostId } from '../../gossip/identity.js'
-import { getJoiningHosts, getLeavingHosts } from '../record/batch.js'
+import { listMoveParts, getJoiningHosts, getLeavingHosts } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import type { PlanReason } from '../record/reason.js'
 import {
@@ -72,7 +72,10 @@ export function planLockVoters(
   const further = substitutes.filter((id) => !candidates.includes(id) && !staleVoters.includes(id))
   const usual = select(candidates)
   const needsSubstitutes = further.length > 0 && isWeakening(record, locks.voters, usual)
-  const voters = needsSubstitutes ? select([...candidates, ...further]) : usual
+  const choices = needsSubstitutes
+    ? further.map((_, i) => select([...candidates, ...further.slice(0, i + 1)]))
+    : []
+  const voters = choices.findLast((choice) => mayRelyOnJoiners(record, choice)) ?? usual
   if (voters.join() === locks.voters.join()) return undefined
   return startLockHandover(record, locks, voters, epoch)
 }
@@ -239,6 +242,16 @@ function listSubstitutes(record: RingRecord, { isDown }: VoterContext): HostId[]
       if (joiner === undefined) return []
       return isUp(joiner) ? joiner : leaver
     })
+}
+
+/**
+ * Joining nodes must be a minority of the voters, so that the locks survive a failed exchange. Only
+ * the named successor of a single voter cannot be.
+ */
+function mayRelyOnJoiners(record: RingRecord, voters: readonly HostId[]): boolean {
+  const joiners = voters.filter((hostId) => findRingMember(record, hostId)?.state === 'joining')
+  if (joiners.length < majority(voters.length)) return true
+  return record.locks?.voters.length === 1 && listMoveParts(record).some(({ by }) => by !== '')
 }
 
 /** Whether the next voters would be fewer, or would have their majority elsewhere. */
