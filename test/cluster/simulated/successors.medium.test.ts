@@ -269,6 +269,38 @@ test.each([0, 5000])(
   },
 )
 
+test('the cancellation of a whole batch is not reported as a failure', () => {
+  const { world, n1, getRecord, decommission, finish, listRefusals } = createRing(3)
+  decommission('n3', 's1')
+  world.run(5000)
+  submitChange(world, n1, { kind: 'cancel', move: at(getRecord().moves, 0).id })
+  world.run(5000)
+  expect(finish()).toEqual(['n1', 'n2', 'n3'])
+  expect(listRefusals()).toEqual([])
+})
+
+test('an exchange does not start with a rack that its successor no longer has', () => {
+  const { world, n1, getNode, getRecord } = createRing(3)
+  const to = {
+    ...createJoiningNode(getNode('s1').table.identity(0), MAX_FEATURE_LEVEL),
+    rack: 'former',
+  }
+  submitChange(world, n1, { kind: 'leave', hostId: n1.hostId, force: false, to })
+  world.run(5000)
+  expect(getRecord().moves).toEqual([])
+  expect(getRingView(n1).blockedChanges).toHaveLength(1)
+})
+
+test('the old node reports the loss of its successor if the accepting agent has left', () => {
+  const { world, decommission, runUntil, finish } = createRing(3, { standbys: 2 })
+  for (const i of [1, 2]) decommission(`n${i}`, `s${i}`)
+  runUntil(() => world.live.length === 4)
+  world.run(10_000)
+  world.crash(world.host('s2'))
+  expect(finish()).toEqual(['n2', 'n3', 's1'])
+  expect(getRingView(world.host('n2')).refused).toMatchObject([{ code: 'not-completed' }])
+})
+
 describe('the accepting agent reports a decommission', () => {
   test('whose successor is lost', () => {
     const { world, decommission, finish, listRefusals } = createRing(4)

@@ -124,6 +124,15 @@ export class ProposalValidator {
     if (joiner === undefined) return undefined
     if (peers.getEphemeralDeadline(joiner.hostId) !== undefined)
       return `${joiner.name} was ephemeral and has stopped`
+    // A node repeats its own join with its new settings, but an operator's request keeps the old ones.
+    const actual = change.kind === 'leave' ? peers.identity(joiner.hostId) : undefined
+    if (
+      actual &&
+      (actual.dc !== joiner.dc ||
+        actual.rack !== joiner.rack ||
+        actual.tokenCount !== joiner.tokens)
+    )
+      return `${joiner.name} has changed its datacenter, rack or tokens; cancel this request, and submit it again`
     const holder = findHolders(joiner.address).find(({ hostId }) => hostId !== joiner.hostId)
     return (
       holder &&

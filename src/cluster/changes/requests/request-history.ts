@@ -98,6 +98,7 @@ export class RequestHistory {
     at: Millis,
     rejection?: DisplayReason,
   ): void {
+    if (this.refused.some((each) => each.id === id)) return
     const record = this.latestRecord && copyWithCurrentNames(this.latestRecord, this.peers)
     const summary = REQUEST_END_TEXTS[code](
       describeChange(change, record),

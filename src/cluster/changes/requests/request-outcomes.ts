@@ -118,23 +118,38 @@ function advanceTracked(
 
 /**
  * Returns other agents' requests whose movements have just started. A voter stores these too, to
- * resubmit them if their agent is down, since that agent may be the node being removed.
+ * resubmit them if their agent is down, since that agent may be the node being removed. A member
+ * follows its own decommission if that agent has left, to report a failure.
  */
 function findRequestsToMirror(
   { self, local, pending }: RequestContext,
   record: RingRecord,
   now: Millis,
 ): TrackedRequest[] {
-  if (record.moves.length === 0 || !isVoter(record, self)) return []
+  const moves = record.moves.length > 0 && isVoter(record, self) ? listMoveParts(record) : []
   return pending.all
     .filter(
       (request) =>
-        containsRequest(listMoveParts(record), request) &&
+        (containsRequest(moves, request) ||
+          (isOrphanedLeave(request, self, record) && isDecided(request, record))) &&
         RESUBMITTABLE_KINDS.has(request.change.kind) &&
         !isAutomatic(request) &&
         local.tracked.every((entry) => entry.request.id !== request.id),
     )
     .map((request) => ({ request, state: 'moves', since: now }))
+}
+
+/** Whether a request decommissions this node, and the agent that accepted it has left the ring. */
+function isOrphanedLeave(
+  { author, change }: ChangeRequest,
+  self: HostId,
+  record: RingRecord,
+): boolean {
+  return (
+    change.kind === 'leave' &&
+    change.hostId === self &&
+    findBannedNode(record, author) !== undefined
+  )
 }
 
 /** Reports or resubmits a tracked request that has ended. */
@@ -163,16 +178,18 @@ function handleEnded(
 }
 
 /**
- * Reports a decided decommission that was refused, or rolled back without being cancelled. A
- * successor reports it too, because the agent that accepted it may have left.
+ * Reports a decided decommission that was refused, or rolled back without being cancelled. The
+ * nodes that it names stand in for the accepting agent, which may have left.
  */
 function reportFailedLeave(
   { self, peers, history }: RequestContext,
   request: ChangeRequest,
-  { record, now }: RecordTransition,
+  { record, previous, pendingBefore, now }: RecordTransition,
 ): void {
   const { id, author, base, change } = request
-  if (change.kind !== 'leave' || (author !== self && change.to?.hostId !== self)) return
+  if (change.kind !== 'leave') return
+  if (author !== self && change.to?.hostId !== self && !isOrphanedLeave(request, self, record))
+    return
   // An ephemeral member asks to leave as it shuts down, and stops whatever the outcome.
   if (change.hostId === self && peers.isEphemeral(self)) return
   if (record.settled.some((each) => each.id === id && each.outcome === 'refused')) {
@@ -181,6 +198,10 @@ function reportFailedLeave(
   }
   const move = createMove(record, id, 'leave', [change.hostId])
   if (isCancelled(request, record) || wasCancelledSince(record, move, base + 1)) return
+  // The record does not say which nodes the cancellation of a whole batch concerned.
+  const [part] = previous === undefined ? [] : findMoveParts(previous, id)
+  if (part?.stage === 'back' && !isRolledBackByVoters(record, id)) return
+  if (part && pendingBefore.some((other) => isMoveAbort(other, part.whole.id))) return
   if (findRingMember(record, change.hostId)?.state === 'normal')
     history.reportRefused(id, change, 'not-completed', now)
 }
