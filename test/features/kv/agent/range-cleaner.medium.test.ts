@@ -312,7 +312,7 @@ test.each([1, 500])(
 )
 
 test.each([
-  { store: 'a small store', storedMib: 1, compactions: 1 },
+  { store: 'a small store', storedMib: 1, compactions: 2 },
   { store: 'a large store', storedMib: 65, compactions: 0 },
   { store: 'a store of unknown size', storedMib: 0, compactions: 0 },
 ])(
@@ -348,7 +348,9 @@ test.each([
     await cleaner.close()
     expect(calls.reclaimed).toBe(1)
     expect(compacted).toHaveLength(compactions)
-    for (const { from, to } of compacted)
+    // The second compaction rewrites no rows. It deletes the files that readers had kept.
+    for (const { from, to } of compacted.slice(1)) expect(from).toEqual(to)
+    for (const { from, to } of compacted.slice(0, 1))
       for (const { key } of rows)
         expect(Buffer.compare(from, key) <= 0 && Buffer.compare(key, to) < 0).toBe(true)
   },

@@ -59,6 +59,9 @@ const MIN_COMPACTION_BYTES = 4 * 1024 * 1024
  * deletions add to the load, and rewriting all of it costs no more than a chunk of a large store.
  */
 const MAX_SMALL_STORE_BYTES = 64 * 1024 * 1024
+/** Longer than a read or a scan keeps the files that a compaction has replaced. */
+const READERS_END_MS = 2000
+const KEY_AFTER_ALL_ROWS = Uint8Array.of(0xff)
 
 export interface RangeCleanerDeps extends Omit<StreamingSourceDeps, 'store'> {
   readonly store: Pick<VersionedStore, 'updateWatermarks' | 'readWatermarks' | 'flush' | 'remove'>
@@ -140,19 +143,22 @@ export class RangeCleaner {
     this.hasDeleted = false
     if (storage.compact === undefined) return
     const storedBytes = getStoredBytes?.() ?? 0
-    if (storedBytes > 0 && storedBytes <= MAX_SMALL_STORE_BYTES) {
-      const bounds: Uint8Array[] = []
-      for (const { from, to } of this.uncompacted.splice(0)) bounds.push(from, to)
-      this.uncompactedBytes = 0
-      bounds.sort(compareBytes)
-      const [from, to] = [bounds.at(0), bounds.at(-1)]
-      try {
-        if (from !== undefined && to !== undefined) await storage.compact(from, to)
-      } catch {
-        // Background compaction makes up for it.
-      }
-    }
+    const isSmall = storedBytes > 0 && storedBytes <= MAX_SMALL_STORE_BYTES
+    // Background compaction makes up for a failure.
+    if (isSmall) await this.compactSmallStore().catch(() => undefined)
     onSpaceReclaimed?.()
+  }
+
+  private async compactSmallStore(): Promise<void> {
+    const { storage, time } = this.deps
+    const bounds = this.uncompacted.splice(0).flatMap(({ from, to }) => [from, to])
+    this.uncompactedBytes = 0
+    bounds.sort(compareBytes)
+    const [from, to] = [bounds.at(0), bounds.at(-1)]
+    if (from !== undefined && to !== undefined) await storage.compact?.(from, to)
+    // A replaced file that was being read stays until the next compaction, which may be days away.
+    await time.sleep(READERS_END_MS, this.shutdown)
+    if (!this.shutdown.isStopped) await storage.compact?.(KEY_AFTER_ALL_ROWS, KEY_AFTER_ALL_ROWS)
   }
 
   /**
