@@ -129,7 +129,10 @@ test('a wait follows a movement that is resubmitted after a removal', async () =
 test('an exchange that has lost its successor fails, at its own agent even beyond the history', async () => {
   cluster = ScriptedCluster.create({ ringSettings: { historyEpochs: 2 } })
   cluster.startHosts('s1')
-  expect(await check('--normal s1')).toMatchObject(TIMEOUT)
+  expect(await check('--normal s1')).toMatchObject({
+    ...TIMEOUT,
+    message: expect.stringContaining('standby'),
+  })
   const id = await submit('decommission n5 --to s1')
   cluster.advanceUntilMoving()
   cluster.crash('s1')
@@ -163,6 +166,13 @@ test('--normal shows a join on a terminal, and fails if that is cancelled', asyn
   cluster.advance(5000)
   expect(await result).toMatchObject({ exit: 1, code: 'node.banned' })
   expect(await check('--gone n6')).toMatchObject({ exit: 0, as: 'cancelled' })
+})
+
+test('an agent that sees no quorum confirms no node', async () => {
+  cluster = ScriptedCluster.create()
+  cluster.crash('n1', 'n2', 'n4')
+  cluster.advance(45_000)
+  expect(await check('--normal n3')).toMatchObject(TIMEOUT)
 })
 
 test('a dead member is neither normal nor gone until it is removed', async () => {

@@ -90,6 +90,8 @@ export function awaitNormal(reference: string): Goal {
     }
     const { name, hostId, state, liveness } = node
     if (state === 'joining') lastHostId = hostId
+    if (node.standby)
+      return describeNodeWait(name, 'on standby, and joins only as the successor of a member')
     // A `moving` node is a full member, some of whose tokens a rebalance changes.
     if (state !== 'normal' && state !== 'moving') return describeNodeWait(name, state)
     if (liveness !== 'up') return describeNodeWait(name, liveness)
