@@ -105,6 +105,20 @@ export class SafeStop implements Pick<Service, 'answer'> {
     }
   }
 
+  /**
+   * Asks a member for its epoch, with a confirmation that reserves nothing and tests no peers.
+   * @returns undefined if the member is down or stopping, or does not respond
+   */
+  async fetchEpoch(to: HostId, timeout: Millis): Promise<number | undefined> {
+    const member = this.deps.view().members.find(({ hostId }) => hostId === to)
+    if (member === undefined || !isLiveMember(member)) return undefined
+    const request = { to, from: this.deps.self(), intendsToStop: false, peers: [] }
+    const body = encodeOrThrow(ConfirmRequest, request)
+    const bytes = await this.tryCall(member.address, CONFIRM_METHOD, body, timeout)
+    const reply = bytes && decodePrefix(ConfirmReply, bytes)
+    return reply?.kind === 'confirmed' ? reply.epoch : undefined
+  }
+
   /** A stop that gossip already speaks against costs no messages, and gets in no other's way. */
   private predict(): readonly StopObjection[] {
     const { deps } = this

@@ -300,15 +300,14 @@ describe('--if-needed', () => {
   test('confirms nothing at an agent that is cut off, until it has caught up', async () => {
     cluster = ScriptedCluster.create()
     partitionHosts(cluster.world, [cluster.world.host('n2')])
+    const drop = () => cluster.run('n2', 'keyspace drop logs --if-needed')
+    // In its gossip, all members are still up.
+    expect(await drop()).toMatchObject({ code: 'ring.stale' })
     await cluster.run('n1', 'keyspace create logs --replication 2')
-    cluster.advance(60_000)
-    expect(await cluster.run('n2', 'keyspace drop logs --if-needed')).toMatchObject({
-      code: 'ring.stale',
-    })
-    expect(await cluster.run('n2', 'wait --normal n2 --timeout 0')).toMatchObject({
-      code: 'wait.timeout',
-    })
+    cluster.advanceUntil(() => getRingRecord(cluster.world.host('n1')).keyspaces.length === 2)
+    cluster.advance(500)
     partitionHosts(cluster.world, [])
+    expect(await drop()).toMatchObject({ code: 'ring.stale' })
     cluster.settle()
     expect(await cluster.run('n2', 'keyspace drop logs --if-needed')).toMatchObject({
       changed: true,

@@ -6,12 +6,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
 import type { VirtualHost } from '../../simulations/engine/host.js'
 import type { World, WorldOptions } from '../../simulations/engine/world.js'
+import { getRecentActivity } from '../../src/agent/api/ring-reports.js'
 import { openApi, type Api } from '../../src/agent/api/server.js'
 import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
 import type { AgentSources } from '../../src/agent/feature.js'
-import { assert } from '../../src/base/assert.js'
+import { assert, assertDefined } from '../../src/base/assert.js'
 import { runCli } from '../../src/cli/run.js'
 import { Node } from '../../src/node/node.js'
+import { SafeStop } from '../../src/stops/safe-stop.js'
 import { createVirtualAgentSources } from '../agent/virtual-agent.js'
 import {
   bootstrapCluster,
@@ -80,7 +82,12 @@ export class ScriptedCluster {
       { logLevel: 'info', streamThroughput: 32 },
       { logLevel: () => undefined, streamThroughput: undefined },
     )
-    const sources = { ...virtual, command, settings }
+    const sources = {
+      ...virtual,
+      command,
+      settings,
+      safeStop: this.createSafeStop(this.world.host(name)),
+    }
     const api = await openApi({ host: '127.0.0.1', port }, Promise.resolve(sources))
     this.agents.set(name, { api, sources })
     return api.address
@@ -156,6 +163,26 @@ export class ScriptedCluster {
   crash(...names: string[]): void {
     for (const name of names) this.world.crash(this.world.host(name))
     this.advance(DETECTION_MS)
+  }
+
+  /** Its calls take no time, but respect crashes and partitions. */
+  private createSafeStop(host: VirtualHost): SafeStop {
+    const { world } = this
+    return new SafeStop({
+      self: () => host.hostId,
+      view: () => assertDefined(host.node, 'a running node').view(world.now),
+      ring: () => getRingView(host),
+      recent: () => getRecentActivity(createVirtualAgentSources(world, host)),
+      isStopping: () => false,
+      servesCoordinator: () => true,
+      probeStore: () => Promise.resolve(true),
+      call: (address, method, body) => {
+        const peer = world.live.find((each) => each.address === address)
+        return peer !== undefined && world.network.passes(host, peer)
+          ? this.createSafeStop(peer).answer(method, body)
+          : Promise.reject(new Error('unreachable'))
+      },
+    })
   }
 
   private get members(): VirtualHost[] {

@@ -7,15 +7,12 @@ import type { Millis } from '../../base/machine.js'
 import { command, msg, setting } from '../../base/message.js'
 import { toSentence } from '../../base/sentence.js'
 import { acceptedSchema } from '../../client/change-schemas.js'
-import {
-  findBannedNode,
-  getRingVoters,
-  isQuorum,
-  type RingRecord,
-} from '../../cluster/record/record.js'
+import type { RingRecord } from '../../cluster/record/record.js'
+import { monotonic } from '../system/clock.js'
 import { rejectChange, type ParsedChangeBody } from './change-input.js'
 import { assessNeed, type ChangeNeed, type RepeatableBody } from './change-need.js'
 import { serveChange } from './changes.js'
+import { isCurrentRecord } from './current-record.js'
 import { errorResponse } from './error-response.js'
 import { HttpResponse } from './http-response.js'
 import { rejectIfSeedIsSilent } from './silent-seeds.js'
@@ -23,7 +20,7 @@ import type { ApiSources } from './sources.js'
 
 /** An agent is briefly behind after each epoch. It waits for less than a client's timeout. */
 const CATCH_UP_TIMEOUT_MS: Millis = 3000
-const CATCH_UP_POLL_MS: Millis = 100
+const CATCH_UP_POLL_MS: Millis = 500
 
 /** This agent's record may be outdated, so it cannot confirm a state. */
 const STALE = Symbol('stale')
@@ -36,16 +33,24 @@ export async function serveRepeatableChange(
 ): Promise<HttpResponse> {
   if (body.kind === 'forget' || body.kind === 'cancel') return serveChange(body, sources)
   if (body.ifNeeded !== true) return withHint(serveChange(body, sources), body, sources)
-  for (let waited = 0; waited < CATCH_UP_TIMEOUT_MS; waited += CATCH_UP_POLL_MS) {
+  const deadline = monotonic() + CATCH_UP_TIMEOUT_MS
+  let confirmedEpoch: number | undefined
+  for (;;) {
     const response =
-      body.kind === 'found' ? bootstrapIfNeeded(body, sources) : changeIfNeeded(body, sources)
+      body.kind === 'found'
+        ? bootstrapIfNeeded(body, sources)
+        : changeIfNeeded(body, sources, confirmedEpoch)
     if (response !== STALE) return response
-    if (!(await sources.scope.sleep(CATCH_UP_POLL_MS))) break
+    const record = sources.record()?.record
+    const remainingMs = Math.max(deadline - monotonic(), CATCH_UP_POLL_MS)
+    if (record && (await isCurrentRecord(record, sources, remainingMs)))
+      confirmedEpoch = record.epoch
+    else if (monotonic() >= deadline || !(await sources.scope.sleep(CATCH_UP_POLL_MS))) break
   }
   return errorResponse(
     409,
     'ring.stale',
-    'This agent cannot confirm the state of the ring: it is behind, or sees no quorum of the ring voters.',
+    'This agent cannot confirm the state of the ring: it is behind, or reaches no quorum of the ring voters.',
     msg`Retry, or use another agent. If this persists, run ${command('doctor')}.`,
   )
 }
@@ -61,7 +66,12 @@ function bootstrapIfNeeded(body: BootstrapBody, sources: ApiSources): HttpRespon
   return rejectIfSeedIsSilent(sources) ?? markChanged(serveChange(body, sources), [])
 }
 
-function changeIfNeeded(body: RepeatableBody, sources: ApiSources): HttpResponse | typeof STALE {
+/** @param confirmedEpoch the epoch that the voters have confirmed as the latest during this request */
+function changeIfNeeded(
+  body: RepeatableBody,
+  sources: ApiSources,
+  confirmedEpoch: number | undefined,
+): HttpResponse | typeof STALE {
   const current = sources.record()
   if (current === undefined) return serveChange(body, sources)
   const need = assessNeed(body, current, sources)
@@ -74,23 +84,9 @@ function changeIfNeeded(body: RepeatableBody, sources: ApiSources): HttpResponse
     return rejectChange(toSentence(conflict.why), next.text)
   }
   if (needed !== undefined) return markChanged(serveChange(needed, sources), listIds(repeated))
-  if (listIds(repeated).length === 0 && mayBeOutdated(current.record, sources)) return STALE
+  if (listIds(repeated).length === 0 && current.record.epoch !== confirmedEpoch) return STALE
   if (body.dry) return createPreview('void', repeated.map(({ why }) => why).join('; '))
   return confirm(repeated, current.record)
-}
-
-/** Whether a later record exists, or could exist without this agent's knowledge. */
-function mayBeOutdated(record: RingRecord, sources: ApiSources): boolean {
-  const ring = sources.ring()
-  const peers = ring.peers.filter(
-    ({ present, clusterId }) => present && clusterId === ring.clusterId,
-  )
-  if (peers.some(({ epoch }) => epoch > record.epoch)) return true
-  // A node that has left is needed until the remaining voters know that; see `paxos/departure.ts`.
-  const minEpoch = findBannedNode(record, sources.view().self)?.epoch ?? 0
-  const informed = peers.filter(({ epoch }) => epoch >= minEpoch).map(({ hostId }) => hostId)
-  const voters = getRingVoters(record).map(({ hostId }) => hostId)
-  return !isQuorum(new Set(informed), voters)
 }
 
 function listIds(repeated: ChangeNeed['repeated']): string[] {

@@ -84,7 +84,7 @@ export interface ApiSources {
   addSeeds(seeds: readonly string[]): void
   /** Records an authenticated operator request. */
   auditOperatorAction(action: OperatorAction): void
-  readonly safeStop: Pick<SafeStop, 'check' | 'stopIfSafe'>
+  readonly safeStop: Pick<SafeStop, 'check' | 'stopIfSafe' | 'fetchEpoch'>
   /** Starts stopping the agent, without waiting for it. */
   stop(how: StopMode): void
   /** The API certificate's expiry in epoch milliseconds, or undefined for plain HTTP. */
