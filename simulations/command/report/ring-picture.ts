@@ -74,7 +74,7 @@ export function describeFrame(frame: RingFrame, { finalEpoch, steps }: RingRecor
   if (at(held, 0) > 1) return `The nodes agree on epoch ${at(held, 0)}`
   return members.every(({ role, isInformed }) => isInformed || role === 'joining')
     ? 'All members know the requests'
-    : 'Gossip spreads the requests'
+    : 'A request spreads'
 }
 
 /** The nodes in a circle, around one band for each ring that any of them holds. */
