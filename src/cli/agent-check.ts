@@ -29,6 +29,8 @@ const AUTO_PORTS_NOTE =
   'If another agent is running on this host, this one uses the next free ports and, ' +
   'unless --data-dir is set, another data directory.'
 
+const UNREAD_TOKEN_NOTE = 'The seeds and the cluster name from the join token are not shown.'
+
 /** The output of `--check --json`. The keys are a public interface. */
 interface AgentSummary extends Pick<Configuration, 'name' | 'cluster' | 'dc' | 'rack' | 'tokens'> {
   /** The numeric address at which the agent listens for other agents. */
@@ -64,8 +66,10 @@ export async function checkAgent(
   const internal = await resolveInternalAddress(configuration, bound, address)
   const found = await Promise.all(seeds.map((seed) => describeSeed(seed, resolver)))
   const problems = await findStartProblems(initial, address, legacyNames)
-  for (const { unrendered } of problems)
-    notes.push(renderForOrigins(initial.origins, msg`${unrendered.message} ${unrendered.next}`))
+  for (const { code, unrendered } of problems) {
+    const next = code === 'join.unreadable' ? UNREAD_TOKEN_NOTE : unrendered.next
+    notes.push(renderForOrigins(initial.origins, msg`${unrendered.message} ${next}`))
+  }
   const summary: AgentSummary = {
     name: name || hostname(),
     cluster,

@@ -2,14 +2,14 @@
  * Predicts why an agent would not start, with the read-only checks of `agent/start.ts`. The node
  * manifest stands in for the state database, which a running agent has locked.
  */
-import { existsSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Configuration } from '../agent/configuration/configuration.js'
 import {
   checkPlacementAgainstManifest,
   getNodeName,
 } from '../agent/configuration/ring-placement.js'
-import { checkOwner } from '../agent/disk/data-directory.js'
+import { checkOwner, createCorruptDirectoryError } from '../agent/disk/data-directory.js'
 import type { LegacyNameValues } from '../agent/disk/legacy-names.js'
 import {
   hasLeftMarker,
@@ -74,8 +74,12 @@ export async function findStartProblems(
   if (configuration === undefined) return problems
 
   const api = await attempt(() => checkListenAddresses(configuration))
-  const hasRunBefore = !ephemeral && existsSync(join(dataDir, 'state', 'CURRENT'))
-  await attempt(() => checkApiExposure(api ?? '', configuration, manifest, hasRunBefore))
+  const hasRunBefore = await attempt(() => !ephemeral && hasStateDatabase(dataDir))
+  if (manifest && hasRunBefore === false) {
+    const cause = new Error('its state database is missing')
+    problems.push(createCorruptDirectoryError(cause, dataDir, manifest, configuration))
+  }
+  await attempt(() => checkApiExposure(api ?? '', configuration, manifest, hasRunBefore === true))
   if (manifest) await attempt(() => checkSameNode(configuration, manifest, legacyNames))
   await attempt(() => checkKeyringNotLost(configuration, { manifest }, ignore))
   await attempt(() => checkKeyringIsSet(configuration))
@@ -122,6 +126,11 @@ function checkSameNode(
   const { dc, rack } = member ?? place
   const configured = { ...configuration, dc: getName('dc', dc), rack: getName('rack', rack) }
   checkPlacementAgainstManifest(configured, place, member)
+}
+
+/** Throws if this user cannot tell, because a missing database means that the node must be rebuilt. */
+function hasStateDatabase(dataDir: string): boolean {
+  return statSync(join(dataDir, 'state', 'CURRENT'), { throwIfNoEntry: false }) !== undefined
 }
 
 function checkHasNotLeft({ dataDir, ephemeral }: Configuration): void {

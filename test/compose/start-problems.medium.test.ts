@@ -135,6 +135,7 @@ describe.each(['new node', 'non-member', 'member'])('on a %s', (saved) => {
 const remove = (name: string) => () => rmSync(join(dataDir, name), { recursive: true })
 
 test.each<[string, string | undefined, () => void, Settings]>([
+  ['a lost state database', 'data.damaged', remove('state'), {}],
   ['lost rows', 'rows.missing', remove('rows'), {}],
   ['a lost keyring', 'keyring.missing', remove('keyring'), { encryption: 'require' }],
   ['a lost keyring and a foreign token', 'join.other', remove('keyring'), { join: foreignToken }],

@@ -190,7 +190,7 @@ async function isKnownStale(
   return isMarked || ring.hasStaleDisk || ring.locks.status.hasStaleDisk
 }
 
-function createCorruptDirectoryError(
+export function createCorruptDirectoryError(
   error: unknown,
   directory: string,
   manifest: NodeManifest | undefined,
