@@ -84,7 +84,6 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a request that is not repeatable is retried after a broken connection',
-    seed: 11,
     file: 'features/sharding/agent/forwarding.ts',
     right: `if (!isOutcomeUnknown || repeatable) return undefined`,
     wrong: `return undefined`,
@@ -105,7 +104,6 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a shard is served while its stop runs',
-    seed: 83,
     file: SHARD,
     right: `    this.servingLock = undefined
 `,
