@@ -49,6 +49,7 @@ function perform({ world, checks }: RingCluster, action: RingAction): void {
   if (
     action.kind === 'mid-move crash' ||
     action.kind === 'trap' ||
+    action.kind === 'await stage' ||
     action.kind === 'late return' ||
     action.kind === 'packet limit' ||
     action.kind === 'dead connections' ||

@@ -101,6 +101,8 @@ function validateNodeReferences({
 function validateInitialSize({ initialSize, nodes }: RingScenarioFile): FileProblem[] {
   if (nodes.slice(0, initialSize).some(({ tieBreaker }) => tieBreaker === true))
     return [{ path: 'initialSize', message: 'a tie-breaker cannot bootstrap the ring' }]
+  if (nodes.slice(0, initialSize).some(({ standby }) => standby === true))
+    return [{ path: 'initialSize', message: 'a standby agent cannot bootstrap the ring' }]
   if (initialSize <= nodes.length) return []
   return [
     { path: 'initialSize', message: `there are only ${nodes.length} nodes (got ${initialSize})` },
@@ -163,8 +165,15 @@ function listActionNodes(action: RingAction): NodeReference[] {
   switch (action.kind) {
     case 'request': {
       const node = 'node' in action.request ? action.request.node : undefined
-      return [['by', action.by], ...toOptionalReference('request.node', node)]
+      const to = 'to' in action.request ? action.request.to : undefined
+      return [
+        ['by', action.by],
+        ...toOptionalReference('request.node', node),
+        ...toOptionalReference('request.to', to),
+      ]
     }
+    case 'await stage':
+      return []
     case 'mid-move crash':
       return [
         ...action.nodes.map((name, i): NodeReference => [`nodes.${i}`, name]),

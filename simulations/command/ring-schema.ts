@@ -24,7 +24,12 @@ const requests = [
     replicationFactor,
     dc,
   }),
-  v.strictObject({ kind: v.literal('decommission'), node: name, force: v.optional(flag, false) }),
+  v.strictObject({
+    kind: v.literal('decommission'),
+    node: name,
+    force: v.optional(flag, false),
+    to: v.exactOptional(name),
+  }),
   v.strictObject({ kind: v.literal('remove'), node: name, loseData: v.optional(flag, false) }),
   v.strictObject({ kind: v.literal('rebalance') }),
   v.strictObject({ kind: v.literal('reweight'), node: name, weight: v.number('must be a number') }),
@@ -73,6 +78,10 @@ const ringActions = [
   v.strictObject({ kind: v.literal('stalled connections'), nodes: names, span }),
   v.strictObject({ kind: v.literal('graceful restart'), nodes: names, span }),
   v.strictObject({ kind: v.literal('request'), by: name, request }),
+  v.strictObject({
+    kind: v.literal('await stage'),
+    stage: v.picklist(['prepare', 'read-new'], 'must be prepare or read-new'),
+  }),
   v.strictObject({
     kind: v.literal('mid-move crash'),
     nodes: others,
@@ -129,6 +138,7 @@ export const ringScenarioSchema = v.strictObject({
       v.strictObject({
         ...plannedNode.entries,
         tieBreaker: v.exactOptional(flag),
+        standby: v.exactOptional(flag),
         gossipOnly: v.exactOptional(flag),
       }),
     ),

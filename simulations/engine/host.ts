@@ -30,6 +30,8 @@ export interface HostLocation {
   readonly rack: string
   /** Whether the host's node runs without tokens. */
   readonly tieBreaker?: boolean
+  /** Whether the host's agent runs with `--standby`. */
+  readonly standby?: boolean
   /** Whether the host runs the membership library instead of an agent. */
   readonly gossipOnly?: boolean
   /** The names of the host's seeds, if they are not the first hosts. */
@@ -55,6 +57,7 @@ export class VirtualHost<M = Node> {
   /** Comes from the settings, so it may change with a restart. */
   rack: string
   readonly isTieBreaker: boolean
+  readonly isStandby: boolean
   readonly isGossipOnly: boolean
   readonly seedNames: readonly string[] | undefined
   readonly clock = new HostClock()
@@ -135,6 +138,7 @@ export class VirtualHost<M = Node> {
     this.dc = location.dc
     this.rack = location.rack
     this.isTieBreaker = location.tieBreaker ?? false
+    this.isStandby = location.standby ?? false
     this.isGossipOnly = location.gossipOnly ?? false
     this.seedNames = location.seeds
     this.hostId = hostId

@@ -27,6 +27,8 @@ export interface PlannedNode {
   readonly isExtra?: boolean
   /** Whether the node has no tokens. Only ring-change scenarios have such nodes. */
   readonly tieBreaker?: boolean
+  /** Whether the host's agent runs with `--standby`. Only ring-change scenarios have such nodes. */
+  readonly standby?: boolean
   /** Whether the host runs the membership library instead of an agent. */
   readonly gossipOnly?: boolean
   /** The names of its seeds. Nodes with the same list form a cluster. By default, the first nodes. */

@@ -176,11 +176,16 @@ export class RingCluster {
     return this.isConverged() && members?.every(({ hostId }) => running.has(hostId)) === true
   }
 
-  /** Whether the running agents are exactly the members, each with a complete disk, and no change is pending. */
+  /**
+   * Whether the running agents are exactly the members and unused standby agents, each member has a
+   * complete disk, and no change is pending.
+   */
   isSound(): boolean {
     const { world, checks, members } = this
+    const isUnused = ({ isStandby, hostId }: VirtualHost): boolean =>
+      isStandby && checks.newest?.banned.every((banned) => banned.hostId !== hostId) === true
     return (
-      members.length === world.live.filter(({ isGossipOnly }) => !isGossipOnly).length &&
+      world.live.every((host) => host.isGossipOnly || members.includes(host) || isUnused(host)) &&
       members.length === checks.newest?.members.length &&
       checks.newest.moves.length === 0 &&
       members.every(
@@ -266,6 +271,7 @@ export class RingCluster {
     const options = { ...this.createDataPlaneOptions(host), ...this.getOverrides(host) }
     const configuration = {
       expect: this.initialMembers.has(host.hostId) ? initialSize : 0,
+      standby: host.isStandby,
       ephemeral: this.checks.isEphemeral,
       ring: withDefaults(releasedRingSettings, {
         ...(usesDefaults !== true && { cleanupDelay: CLEANUP_DELAY_MS }),

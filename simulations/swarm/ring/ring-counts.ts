@@ -50,6 +50,10 @@ export const INITIAL_RING_COUNTS = {
   'aborts from prepare': 0,
   'aborts from read-new': 0,
   'movements done': 0,
+  'successors joined': 0,
+  /** Completed one-for-one exchanges, whose lock voters or shares were judged. */
+  'exchanges among live members': 0,
+  'exchanges for another weight': 0,
   'nodes moved in batches': 0,
   /** Cancelled joins and leaves whose batch went on, by the stage from which they ended. */
   'withdrawals in prepare': 0,
@@ -154,6 +158,8 @@ export type RingCheckName =
   | 'downtime'
   /** A command does not do what its dry run said, or a refused one has an effect. */
   | 'dry run'
+  /** An exchange splits, or weakens the lock voters or the balance. */
+  | 'exchange'
   /** The ring does not survive the loss of one of three datacenters, or heal after its return. */
   | 'failover'
   /** A purge watermark is above a row that its replica lacks. */

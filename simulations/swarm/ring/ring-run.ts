@@ -57,6 +57,9 @@ export interface RingOutcome extends Omit<RunOutcome, 'counts' | 'measures'> {
 
 /** The interval of the periodic checks of watermarks and overdue requests. */
 const CHECK_INTERVAL_MS: Millis = 500
+const STAGE_TIMEOUT_MS: Millis = 15_000
+/** A stage can end after a few round trips. */
+const STAGE_POLL_MS: Millis = 1
 const LOST_RANGE_EXEMPTION = 'the final checks of rows need a majority in every range'
 
 /**
@@ -76,6 +79,7 @@ export class RingRun {
   readonly cluster: RingCluster
   private readonly operator: RingOperator
   private application: SimulatedApplication | undefined
+  /** The time from which the steps count. Each wait for a stage moves it. */
   private faultsStartedAt: Millis = 0
 
   constructor(scenario: RingScenario, seed: number) {
@@ -116,8 +120,7 @@ export class RingRun {
   private async runFaultPhase(): Promise<void> {
     const { cluster } = this
     const { world, scenario, checks, clients } = cluster
-    const start = world.now
-    this.faultsStartedAt = start
+    this.faultsStartedAt = world.now
     for (const { name, until } of scenario.olderBuilds ?? [])
       world.after(until, () => cluster.upgradeBuild(world.host(name)))
     if (scenario.policies?.outage !== undefined) {
@@ -130,13 +133,23 @@ export class RingRun {
     if (hasRepair(scenario)) this.repeatCheck(() => checks.replicas.checkWatermarks('current'))
     if (scenario.steps.some(isConfigureStep)) this.repeatCheck(() => checks.checkOverdueRequests())
     for (const { at, action } of scenario.steps) {
-      await cluster.advance(start + at - world.now)
-      this.perform(action)
+      await cluster.advance(this.faultsStartedAt + at - world.now)
+      if (action.kind === 'await stage') await this.awaitStage(action.stage)
+      else this.perform(action)
     }
-    await cluster.advance(start + scenario.faultPhase - world.now)
+    await cluster.advance(this.faultsStartedAt + scenario.faultPhase - world.now)
     cluster.traps.disarm()
     clients.stop()
     await this.application?.endFaults()
+  }
+
+  private async awaitStage(wanted: string): Promise<void> {
+    const { world, checks } = this.cluster
+    const since = world.now
+    const isReached = (): boolean =>
+      checks.newest?.moves.some(({ stage }) => stage === wanted) === true
+    await this.cluster.waitFor(isReached, STAGE_TIMEOUT_MS, STAGE_POLL_MS)
+    this.faultsStartedAt += world.now - since
   }
 
   /** Runs a check now, and then periodically until the run ends. */
@@ -145,7 +158,7 @@ export class RingRun {
     this.cluster.world.after(CHECK_INTERVAL_MS, () => this.repeatCheck(check))
   }
 
-  private perform(action: RingAction): void {
+  private perform(action: Exclude<RingAction, { kind: 'await stage' }>): void {
     const { world, checks, traps, paths } = this.cluster
     if (action.kind === 'restart' && action.disk !== 'kept')
       for (const name of action.nodes) checks.beforeDiskLoss(world.host(name), action.disk)

@@ -3,8 +3,9 @@
  * This is also the format of scenario files.
  */
 import type { Millis } from '../../../src/base/machine.js'
-import { listMoveParts } from '../../../src/cluster/record/batch.js'
-import type { RingChange } from '../../../src/cluster/change-request.js'
+import { listMoveParts, listPartNodes } from '../../../src/cluster/record/batch.js'
+import { createJoiningNode, type RingChange } from '../../../src/cluster/change-request.js'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { isTieBreaker } from '../../../src/cluster/record/record.js'
 import type { SizeThresholds } from '../../../src/cluster/record/size-thresholds.js'
 import { networkTopologyStrategy, type Replication } from '../../../src/ring/replication.js'
@@ -32,7 +33,13 @@ export type OperatorRequest =
   | { readonly kind: 'drop keyspace'; readonly keyspace: string }
   /** Changes the replication of a keyspace, by default of the one that clients use. */
   | ({ readonly kind: 'alter'; readonly keyspace?: string } & ReplicationFactor)
-  | { readonly kind: 'decommission'; readonly node: string; readonly force: boolean }
+  | {
+      readonly kind: 'decommission'
+      readonly node: string
+      readonly force: boolean
+      /** The standby agent that succeeds the node. */
+      readonly to?: string
+    }
   | { readonly kind: 'remove'; readonly node: string; readonly loseData: boolean }
   | { readonly kind: 'rebalance' }
   | { readonly kind: 'reweight'; readonly node: string; readonly weight: number }
@@ -64,6 +71,8 @@ export type RingAction =
       readonly by: string
       readonly cancels?: string
     }
+  /** Delays all later steps until a movement is in this stage, for at most 15 s. */
+  | { readonly kind: 'await stage'; readonly stage: 'prepare' | 'read-new' }
   /** Injects a fault into the next node that performs `on`, after a delay of `wait`. */
   | {
       readonly kind: 'trap'
@@ -256,7 +265,7 @@ export function performAction(
     RingAction,
     | RowFault
     | TimedPathFault
-    | { kind: 'mid-move crash' | 'trap' | 'late return' | 'graceful restart' }
+    | { kind: 'mid-move crash' | 'trap' | 'late return' | 'graceful restart' | 'await stage' }
   >,
 ): void {
   switch (action.kind) {
@@ -300,7 +309,7 @@ function toRingChange(world: World, request: OperatorRequest, by: string): RingC
     case 'drop keyspace':
       return { kind: 'drop', name: request.keyspace }
     case 'decommission':
-      return { kind: 'leave', hostId: world.host(request.node).hostId, force: request.force }
+      return toDecommission(world, request)
     case 'remove': {
       const hostIds = [world.host(request.node).hostId]
       return { kind: 'remove', hostIds, loseData: request.loseData }
@@ -317,7 +326,7 @@ function toRingChange(world: World, request: OperatorRequest, by: string): RingC
       const move =
         hostId === undefined
           ? moves[0]
-          : listMoveParts({ moves }).find(({ nodes }) => nodes.includes(hostId))
+          : listMoveParts({ moves }).find((part) => listPartNodes(part).includes(hostId))
       return move && { kind: 'cancel', move: move.id }
     }
     case 'cancel intent': {
@@ -336,6 +345,17 @@ function toRingChange(world: World, request: OperatorRequest, by: string): RingC
     case 'configure':
       return request
   }
+}
+
+/** @returns undefined if the successor is not running, which the API refuses */
+function toDecommission(
+  world: World,
+  { node, force, to }: Extract<OperatorRequest, { kind: 'decommission' }>,
+): RingChange | undefined {
+  const leave = { kind: 'leave', hostId: world.host(node).hostId, force } as const
+  if (to === undefined) return leave
+  const identity = world.host(to).node?.table.identity(0)
+  return identity && { ...leave, to: createJoiningNode(identity, MAX_FEATURE_LEVEL) }
 }
 
 /**

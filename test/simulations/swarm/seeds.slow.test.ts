@@ -24,6 +24,10 @@ import type {
 } from '../../../simulations/command/swarm/task.js'
 import { surveySeeds, type SwarmSurvey } from '../../../simulations/command/swarm/survey.js'
 import { findCombinationGaps } from '../../../simulations/swarm/ring/drills/combinations.js'
+import {
+  FIRST_EXCHANGE_ROUND,
+  getExchangeOfSeed,
+} from '../../../simulations/swarm/ring/generators/draw-exchanges.js'
 import { soaking } from '../../harness/soak.js'
 import { bundleCoveredWorker } from './bundle.js'
 import { formatCoverage, mapCoverageToFiles, requestCoverage } from './coverage.js'
@@ -33,6 +37,7 @@ import { SEEDS_PER_SWARM } from './seed-counts.js'
 /** With one thread, this file would outlast all others. */
 const THREADS = 2
 const SWARMS = ['gossip', 'ring', 'locks'] as const
+const EXCHANGE_PROCEDURES = ['successor', 'window']
 const TIMEOUT_MS = 7_200_000
 
 let folder = ''
@@ -55,6 +60,32 @@ function getSurvey(swarm: SwarmKind): Promise<SwarmSurvey> {
   const options = { swarm, firstSeed: 1, runs: SEEDS_PER_SWARM[swarm], threads: THREADS }
   return getOrCompute(surveys, swarm, () => surveySeeds(pool, options))
 }
+
+const exchangeSurveys = new Map<string, Promise<SwarmSurvey[]>>()
+
+/** Runs the first round of exchanges by one procedure, unless another test has done so. */
+function getExchangeSurveys(procedure: string): Promise<SwarmSurvey[]> {
+  const seeds = FIRST_EXCHANGE_ROUND.filter((it) => getExchangeOfSeed(it).procedure === procedure)
+  const run = (firstSeed: number) =>
+    surveySeeds(pool, { swarm: 'ring', firstSeed, runs: 1, threads: 1 })
+  return getOrCompute(exchangeSurveys, procedure, () => Promise.all(seeds.map(run)))
+}
+
+test.each(EXCHANGE_PROCEDURES)(
+  'exchanges by the %s procedure pass in every layout, with faults and cancellations at every step',
+  async (procedure) => {
+    const runs = await getExchangeSurveys(procedure)
+    expect(runs.flatMap(({ failures }) => failures)).toEqual([])
+    const situations = [
+      ...['streamed rows checked', 'exchanges among live members', 'exchanges for another weight'],
+      ...['aborts from prepare', 'aborts from read-new'],
+    ]
+    const isReached = (name: string): boolean => runs.some(({ counts }) => (counts[name] ?? 0) > 0)
+    expect(situations.filter((name) => !isReached(name))).toEqual([])
+    expect(isReached('successors joined')).toBe(procedure === 'successor')
+  },
+  TIMEOUT_MS,
+)
 
 test.each(SWARMS)(
   'all seeds of the %s swarm pass, and the soak covers every kind of event',
@@ -101,6 +132,7 @@ test(
   'the seeds reach every protocol file, and every function that decides a vote, a quorum, a timestamp or a deletion',
   async () => {
     for (const swarm of SWARMS) await getSurvey(swarm)
+    for (const procedure of EXCHANGE_PROCEDURES) await getExchangeSurveys(procedure)
     const reports = await requestCoverage(bundles.thread, THREADS)
     const files = mapCoverageToFiles(
       reports,

@@ -4,7 +4,7 @@ import type { Millis } from '../../../../src/base/machine.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import { findDataAgent } from '../simulated-parts/data-agent.js'
 import type { SnapshotBounds } from './history.js'
-import { decodeClientValue } from '../keyspace.js'
+import { decodeClientValue, KEYSPACE } from '../keyspace.js'
 import { hasReplicaQuorum } from '../simulated-parts/operator-cleanup.js'
 import type { RingCluster } from '../ring-cluster.js'
 import type { SnapshotRows } from '../simulated-parts/snapshot-rows.js'
@@ -50,7 +50,8 @@ export async function checkSnapshot(cluster: RingCluster): Promise<void> {
   const { checks } = cluster
   const { storeFailureInterval, engine } = cluster.scenario
   const usesExternalStores = storeFailureInterval !== undefined
-  if (usesExternalStores) return
+  const hasKeyspace = checks.newest?.keyspaces.some(({ name }) => name === KEYSPACE)
+  if (usesExternalStores || hasKeyspace === false) return
   const isTooSlow = engine?.perRow !== undefined
   if (isTooSlow && checks.exemptions.allow('a snapshot would take hours on a slow engine')) return
   const reads = [...checks.history.keys].map((key) =>

@@ -50,6 +50,11 @@ export class RequestOutcomeChecks {
    * the scenario.
    */
   private readonly rejected = new Map<VirtualHost, number>()
+  private readonly isExpectedToJoin: (host: VirtualHost) => boolean
+
+  constructor(isExpectedToJoin: (host: VirtualHost) => boolean) {
+    this.isExpectedToJoin = isExpectedToJoin
+  }
 
   recordRequest(by: VirtualHost, { id, change }: ChangeRequest): void {
     if (change.kind === 'configure')
@@ -122,6 +127,7 @@ export class RequestOutcomeChecks {
       (host) =>
         host.node !== undefined &&
         !known.has(host.hostId) &&
+        this.isExpectedToJoin(host) &&
         this.rejected.get(host) !== host.startCount,
     )
   }

@@ -27,6 +27,8 @@ import type { ClientObserver } from './client-checks.js'
 import { decodeClientValue, KEYSPACE } from '../keyspace.js'
 import { CommandEffectChecks } from './command-effect-checks.js'
 import { CombinationTracker } from '../drills/combinations.js'
+import { ExchangeImpactChecks } from './exchange-impact.js'
+import { ExchangePairChecks } from './exchange-pairs.js'
 import { LostLogChecks } from './lost-log-checks.js'
 import { RemovalChecks } from './removal-checks.js'
 import { ClientHistory } from './history.js'
@@ -84,7 +86,11 @@ export class RingChecks implements ClientObserver, RingCheckContext {
   private readonly chainChecks: RecordChainChecks
   private readonly replanning = new PlanDeterminismCheck()
   private readonly removals = new RemovalChecks(this.exemptions)
-  private readonly requestChecks = new RequestOutcomeChecks()
+  private readonly exchangePairs = new ExchangePairChecks(this)
+  private readonly exchangeImpact = new ExchangeImpactChecks(this)
+  private readonly requestChecks = new RequestOutcomeChecks((host) =>
+    this.exchangePairs.isExpectedToJoin(host),
+  )
   private readonly requestOrder = new RequestOrder(this.exemptions)
   private readonly commandEffects = new CommandEffectChecks(this.exemptions)
   private readonly impact = new ChangeImpactChecks(this.exemptions)
@@ -202,7 +208,10 @@ export class RingChecks implements ClientObserver, RingCheckContext {
         return this.combinations.recordMovements()
       case 'ring.intended':
         return this.onRequestSubmitted(host, event.id)
+      case 'member.down':
+        return this.exchangeImpact.recordAbsence()
       case 'ring.withdrawn':
+        if (event.wish === 'leave') this.exchangePairs.recordReport(host)
         return this.requestChecks.recordWithdrawal(host, event.wish, event.code)
       case 'ring.refused':
         this.requestChecks.recordRejection(host)
@@ -268,6 +277,7 @@ export class RingChecks implements ClientObserver, RingCheckContext {
     if (intent === undefined) return
     this.requestChecks.recordRequest(host, intent)
     this.commandEffects.recordRequest(host, intent)
+    this.exchangePairs.recordRequest(intent)
     this.impact.recordOperatorChange(intent.change)
     this.requestOrder.recordSubmission(intent, this.now())
     // Cancelling a request creates another request, which is expected as well.
@@ -415,6 +425,8 @@ export class RingChecks implements ClientObserver, RingCheckContext {
       this.impact.findServingViolations(parent.record, encoded.record, this.isEphemeral),
     )
     this.reportClusterViolations('streamed', this.streamedRows.findViolations(encoded.record))
+    for (const check of [this.exchangePairs, this.exchangeImpact])
+      this.reportClusterViolations('exchange', check.findViolations(parent.record, encoded.record))
     return this.removals.findViolations(parent, encoded, (id) =>
       this.chainChecks.requestCheck.wasCancelled(id, parent.record),
     )

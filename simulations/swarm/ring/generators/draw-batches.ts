@@ -45,16 +45,17 @@ export function drawBatches(seed: number): RingScenario {
   })
   const name = `batches-${seed}`
   const faultPhase = 1000 + phases.length * PHASE_MS
-  return drawBatchScenario(random, { name, initialSize, nodes, steps, faultPhase })
+  const scenario = drawBatchScenario(random, { name, initialSize, nodes, steps, faultPhase })
+  return withExternalStores(withRepair(scenario, random.fork('repair')), random.fork('stores'))
 }
 
-/** Draws the links, the load and the stores for the steps of a batch. */
+/** Draws the links, the load and the disks for the steps of a batch. */
 export function drawBatchScenario(
   random: Random,
   plot: Pick<RingScenario, 'name' | 'initialSize' | 'nodes' | 'steps' | 'faultPhase'>,
 ): RingScenario {
   const { name, initialSize, nodes, steps, faultPhase } = plot
-  const scenario: RingScenario = {
+  return {
     ...{ name, initialSize, nodes },
     links: [
       { link: { delay: { kind: 'uniform', from: 0.2, to: random.pick([0.8, 40]) }, loss: 0 } },
@@ -74,7 +75,6 @@ export function drawBatchScenario(
       .sort((a, b) => a.at - b.at),
     faultPhase,
   }
-  return withExternalStores(withRepair(scenario, random.fork('repair')), random.fork('stores'))
 }
 
 function drawRequests(

@@ -25,6 +25,11 @@ export function withRepair(scenario: RingScenario, random: Random): RingScenario
   if (random.int(ONE_IN_SCENARIOS) > 0) return scenario
   const rounds = random.fork('busy rounds')
   if (rounds.int(CONTINUOUS_REPAIR_ONE_IN) === 0) return withContinuousRepair(scenario, rounds)
+  return withRepairFaults(scenario, random)
+}
+
+/** Adds repair and its faults, and keeps the scenario's own steps. */
+export function withRepairFaults(scenario: RingScenario, random: Random): RingScenario {
   const initialMembers = scenario.nodes.slice(0, scenario.initialSize).map(({ name }) => name)
   const added = REPAIR_FAULTS.flatMap(([kind, draw]) => {
     const forked = random.fork(kind)

@@ -14,7 +14,7 @@ import type { PlannedNode } from '../../../engine/scenario.js'
 import { withAbsence } from './draw-absence.js'
 import { withInterruptedStreaming } from './draw-interrupted-streaming.js'
 import { withEngineFault } from './draw-engine.js'
-import { drawExchanges, isExchangeSeed } from './draw-exchanges.js'
+import { drawExchanges, FIRST_EXCHANGE_ROUND, isExchangeSeed } from './draw-exchanges.js'
 import { withLongDeadNode } from './draw-long-dead-node.js'
 import { drawOutageScenario, findOutageOfSeed } from './draw-outage.js'
 import { withPartialPartition } from './draw-partial-partition.js'
@@ -53,6 +53,7 @@ export function drawRingScenario(seed: number): RingScenario {
 }
 
 function drawWithDefaultThresholds(seed: number): RingScenario {
+  if (FIRST_EXCHANGE_ROUND.includes(seed)) return drawExchanges(seed)
   if (isDrillSeed(seed)) return drawDrill(seed)
   const outage = findOutageOfSeed(seed)
   if (outage !== undefined) return drawOutageScenario(seed, outage)
