@@ -8,7 +8,7 @@ import { openApi } from '../../src/agent/api/server.js'
 import { Journal } from '../../src/agent/events/journal.js'
 import { acceptsApiFlag } from '../../src/cli/client/command-lookup.js'
 import { buildProgram } from '../../src/cli/program.js'
-import { runCli } from '../../src/cli/run.js'
+import { runToExitCode } from '../../src/cli/command-outcome.js'
 import { getCommandPath } from '../../src/cli/token-guard.js'
 import type { NodeCommand } from '../../src/node/node.js'
 import { withCurrentNames } from '../../src/cluster/record/current-names.js'
@@ -74,7 +74,11 @@ const USES: Readonly<Record<string, readonly [string, keyof typeof ROLES]>> = {
   'wait --gone': ['wait --gone NODE --timeout 0', 'live member'],
 }
 
-function listCommands(parent: Command = buildProgram(new FakeContext())): Command[] {
+const context = new FakeContext()
+/** Built once, because that costs more than most commands do. */
+const program = buildProgram(context)
+
+function listCommands(parent: Command = program): Command[] {
   return parent.commands.flatMap((each) => [each, ...listCommands(each)])
 }
 
@@ -130,9 +134,10 @@ async function run(
   apiVariable = api.address,
 ) {
   cluster = createCluster(changes)
-  const context = new FakeContext()
+  for (const { chunks } of [context.out, context.err]) chunks.length = 0
   context.env['MURMUR_API'] = apiVariable
-  const code = await runCli(line.split(' '), context)
+  const parse = () => program.parseAsync(line.split(' '), { from: 'user' })
+  const code = await runToExitCode(parse, context)
   return { code, text: context.out.text + context.err.text, submitted: cluster.submitted }
 }
 
