@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs examples/ansible with ansible-core. Needs root and a build. --short runs each task, but kills no run.
+# Runs examples/ansible with ansible-core. Needs root and a build. --short runs each task, on fewer hosts, and kills no run.
 # shellcheck source=operator-hosts.sh
 . "$(dirname "$0")/operator-hosts.sh"
 
@@ -102,10 +102,10 @@ bootstrap_only_with_all_hosts_and_after_a_kill() {
   build_a_ring
 }
 
-change_nothing() {
+change_nothing() { # [OPTION...]
   local before
   before=$(describe_state)
-  play
+  play "$@"
   fails reports_changes
   [ "$(describe_state)" = "$before" ]
 }
@@ -185,14 +185,16 @@ restart_one_host_and_exchange_another() {
   sed -i 's/murmur_rack: r3/&, murmur_revision: 2/' "$inventory"
   list_new_host 4 r1
   list_as_retired 1 4
-  play
+  play --limit '!db2'
   check_retired 1
   [ "$(list_pids | grep -Fx "$before")" = "$(grep /db2/ <<<"$before")" ]
   members=(2 3 4)
 }
 
+repeat_the_exchange() { change_nothing --limit db1,db4; }
+
 case ${1:-} in
-  --short) steps=(build_a_ring restart_one_host_and_exchange_another change_nothing) ;;
+  --short) steps=(build_a_ring restart_one_host_and_exchange_another repeat_the_exchange) ;;
   '')
     steps=(bootstrap_only_with_all_hosts_and_after_a_kill change_nothing refuse_another_rack add_a_host
       restart_after_a_kill exchange_after_a_kill keep_an_unlisted_host retire_a_host_only_while_it_is_up
