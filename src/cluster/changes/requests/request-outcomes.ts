@@ -8,6 +8,7 @@
  */
 import { wasCancelledSince, findSupersedingEpoch } from '../../plan/supersession.js'
 import type { Millis } from '../../../base/machine.js'
+import type { HostId } from '../../../gossip/identity.js'
 import {
   hasSuccessor,
   createChangeRequest,
