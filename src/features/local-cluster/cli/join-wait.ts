@@ -74,8 +74,10 @@ export async function waitForOwnership(
       const status = await tryFetchStatus(queried)
       if (status?.epoch === null) return
       if (!isRunning(agent, dir)) throw agentExitedError(dir, agent)
-      if (status?.nodes.some(({ name, standby }) => name === agent.name && standby))
-        return printSentence(`${agent.name} is on standby.`)
+      if (status?.nodes.some(({ name, standby }) => name === agent.name && standby)) {
+        printSentence(`${agent.name} is on standby.`)
+        return
+      }
       const owned = status && formatOwnership(status, agent.name)
       if (status !== undefined && owned !== undefined && join.epoch >= status.epoch) {
         print(

@@ -158,7 +158,7 @@ test('with several pending changes, cancelling is advised only for the blocking 
   const { world, hosts } = createClusterWithKeyspace(6)
   const first = assertDefined(hosts[0], 'n1')
   await runCliAt(world, first, ['murmur', 'decommission', 'n2'])
-  world.run(1500)
+  expect(world.until(() => first.node?.record?.record.moves.length === 1, 10_000, 1)).toBeDefined()
   world.crash(assertDefined(hosts[5], 'n6'))
   world.run(20_000)
   await runCliAt(world, first, ['murmur', 'decommission', 'n3'])
