@@ -223,6 +223,7 @@ function addMovementCommands(program: Command, context: CommandContext): void {
     )
   addRemovalCommand(program, 'cancel', 'roll back a range movement, or cancel a pending change')
     .argument('<id>', 'ID of the movement or request, as listed by murmur moves')
+    .addHelpText('after', CANCEL_NOTES)
     .action((id: string, options: ChangeOptions) =>
       changeRing({ kind: 'cancel', id }, options, context),
     )
@@ -469,6 +470,11 @@ Examples:
   murmur decommission n4 --to n7 --wait
 `
 
+const CANCEL_NOTES = `
+Cancelling a decommission also cancels the identical ones that this agent knows
+of. One that gossip has not brought to it yet still runs.
+`
+
 const WAIT_NOTES = `
 Unlike --wait, this ignores other changes. Contact any member that stays in the
 ring, before or after the event; its agent may restart meanwhile. A change that
@@ -477,6 +483,18 @@ forgotten.
 
 --gone succeeds however the node departed. With --json, "as" is left, removed,
 replaced or cancelled. Only a node that has left has handed over its data.
+
+With --json, this and the other ring commands end a failure with an error object
+on standard error. Its code is one of the API's, or one of these:
+
+  command.usage     the arguments are wrong
+  agent.absent      the agent is unreachable, or the connection was lost
+  agent.silent      a request timed out
+  answer.strange    the response is not that of an agent
+  wait.timeout      the time ran out; wait.interrupted after a signal
+  change.cancelled  the change was withdrawn or rolled back
+  node.banned       the node is gone, and cannot become normal
+  command.failed    any other failure
 
 Examples:
   murmur wait 3f9c2a7be01d4c58
