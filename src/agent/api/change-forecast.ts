@@ -21,6 +21,7 @@ import {
   type PreviewResult,
 } from '../../cluster/changes/preview/preview.js'
 import { describeChange, type RingChange } from '../../cluster/change-request.js'
+import { parseClusterSettings } from '../../cluster/cluster-settings.js'
 import { adviseOnBlockedChange, assessOutage } from '../../reports/outage.js'
 import { findNonVotingMembers } from '../../reports/quorum-loss.js'
 import { addClusterFlags } from '../../reports/start-flags.js'
@@ -77,7 +78,13 @@ export function forecastChange(
   const warnings = [...warnOfDownLeavers(changes, record.record, view), ...risks]
   // A real request needs the costly prediction only if other decommissions may rule it out.
   const hasRivals = pendingRequests.some(({ change }) => change.kind === 'leave')
-  const isPredicted = (isDryRun || hasRivals) && changes.every(({ kind }) => kind === 'leave')
+  // A script may fill an open batch with its decommissions first, and start the new agents afterwards.
+  const mayAwaitJoins =
+    preview.kind === 'done' &&
+    parseClusterSettings(record.record.config).batchWindow > 0 &&
+    !pendingRequests.some(({ change }) => change.kind === 'join')
+  const isPredicted =
+    (isDryRun || (hasRivals && !mayAwaitJoins)) && changes.every(({ kind }) => kind === 'leave')
   const start = isPredicted ? findStartingRecord(record, preview) : undefined
   const result = start ? predictAfterPending(start, changes, pendingRequests, isAbsent) : []
   if (Array.isArray(result)) return { ...outcome, warnings, predictedSteps: result }

@@ -234,6 +234,20 @@ test('a running join lets only as many decommissions wait as it makes possible',
   expect(['n2', 'n3'].map(request)).toEqual([202, 409])
 })
 
+test('an open batch accepts too many decommissions only before its first join', () => {
+  const { world, n1, finish } = createRing(4, { standbys: 0 })
+  submitChange(world, n1, { kind: 'configure', name: 'batchWindow', value: '15' })
+  world.run(3000)
+  const sources = createVirtualAgentSources(world, n1)
+  const request = (node: string) =>
+    serveChange({ kind: 'leave', node, force: false, dry: false }, sources).status
+  expect(['n3', 'n4'].map(request)).toEqual([202, 202])
+  startJoiningHost(world, 'joiner')
+  world.run(5000)
+  expect(request('n2')).toBe(409)
+  expect(finish().sort()).toEqual(['joiner', 'n1', 'n2'])
+})
+
 test('an application keeps its work instead of waiting for a running join', async () => {
   const { world, n1 } = createRing(3, { standbys: 0 })
   startJoiningHost(world, 'joiner')
