@@ -91,8 +91,9 @@ export function drawExchanges(seed: number): RingScenario {
     initialSize: hosts.members.length,
     nodes: [...hosts.members, ...hosts.joiners],
     steps: [
-      ...drawPreparation(random.fork('preparation'), exchange, hosts),
+      // The window is set first. Behind a change of weight, it could miss the joins.
       ...drawProcedure(random.fork('procedure'), exchange, hosts),
+      ...drawPreparation(random.fork('preparation'), exchange, hosts),
       ...drawIncident(random.fork('incident'), exchange, hosts),
       ...drawFurtherFaults(random.fork('faults'), exchange, hosts),
     ],
