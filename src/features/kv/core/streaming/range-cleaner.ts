@@ -154,7 +154,8 @@ export class RangeCleaner {
     const bounds = this.uncompacted.splice(0).flatMap(({ from, to }) => [from, to])
     this.uncompactedBytes = 0
     bounds.sort(compareBytes)
-    const [from, to] = [bounds.at(0), bounds.at(-1)]
+    const from = bounds.at(0)
+    const to = bounds.at(-1)
     if (from !== undefined && to !== undefined) await storage.compact?.(from, to)
     // A replaced file that was being read stays until the next compaction, which may be days away.
     await time.sleep(READERS_END_MS, this.shutdown)
