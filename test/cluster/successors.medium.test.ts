@@ -186,6 +186,27 @@ describe('if joining nodes are down at the end of an exchange', () => {
     expect(listLockVoters(finishMoves(reading))).toEqual(['n1', 'n2', 'n4'])
   })
 
+  test('they stay a minority of the lock voters, in whichever order they return', () => {
+    for (let seed = 0; seed < 60; seed++) {
+      const random = Random.from(seed)
+      const members = EIGHT.slice(0, 3 + (seed % 3))
+      const leavers = random.sample(members, 2 + random.int(members.length - 2))
+      const joiners = leavers.map((_, i) => `n${10 + seed + i}`)
+      let ring = applyChanges(createRing(members), [
+        ...leavers.map(leave),
+        ...joiners.map((name) => join(name)),
+      ])
+      for (let step = 0; step < 12 && ring.record.moves.length > 0; step++) {
+        const down = joiners.filter(() => random.int(3) === 0)
+        const acks = createAcks(ring, down, createAllAcks(ring).streamed)
+        if (planChanges(ring, [], acks).kind !== 'nothing') ring = applyChanges(ring, [], acks)
+        const areMinority = 2 * countJoiningVoters(ring) < listLockVoters(ring).length
+        expect({ seed, areMinority }).toEqual({ seed, areMinority: true })
+      }
+      expect(describeLocks(finishMoves(ring))).toMatchObject({ resets: 0, departed: [] })
+    }
+  })
+
   test('a rollback does not wait for a handover that has no quorum', () => {
     const back = cancelInHandover([pair('n3', 'n4')])
     const { record } = applyChanges(back, [], createAcks(back, ['n2', 'n4']))

@@ -75,7 +75,12 @@ export function planLockVoters(
   const choices = needsSubstitutes
     ? further.map((_, i) => select([...candidates, ...further.slice(0, i + 1)]))
     : []
-  const voters = choices.findLast((choice) => mayRelyOnJoiners(record, choice)) ?? usual
+  const established = candidates.filter(
+    (hostId) => findRingMember(record, hostId)?.state !== 'joining',
+  )
+  const voters =
+    [usual, ...choices].findLast((choice) => mayRelyOnJoiners(record, choice)) ??
+    (established.length > 0 ? select(established) : usual)
   if (voters.join() === locks.voters.join()) return undefined
   return startLockHandover(record, locks, voters, epoch)
 }
