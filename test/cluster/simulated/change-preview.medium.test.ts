@@ -96,7 +96,7 @@ test.each([
   expect(request(false).body).toMatchObject({ accepted: true, warnings })
 })
 
-test('a decommission that a waiting one makes impossible is refused, as is its dry run', () => {
+test('an open batch reports a decommission that its dry run refuses, if no join follows', () => {
   const { world, first, sources } = createCluster(FOUR_NODES, { dc1: 3 })
   const request = (node: string, dry: boolean, force = false) =>
     serveChange({ kind: 'leave', node, force, dry }, sources).body
@@ -115,8 +115,9 @@ test('a decommission that a waiting one makes impossible is refused, as is its d
     ],
   })
 
-  expect(request('n3', false)).toMatchObject({ error: { code: 'change.refused' } })
+  expect(request('n3', false)).toMatchObject({ accepted: true })
   world.run(60_000)
+  expect(getRingView(first).refused).toMatchObject([{ what: 'leave n3' }])
   expect(getRingRecord(first).members.map(({ name }) => name)).toContain('n3')
   expect(getRingView(first).pendingRequests).toEqual([])
 })

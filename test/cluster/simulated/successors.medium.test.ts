@@ -244,6 +244,9 @@ test('an open batch accepts too many decommissions only before its first join', 
   expect(['n3', 'n4'].map(request)).toEqual([202, 202])
   startJoiningHost(world, 'joiner')
   world.run(5000)
+  expect(
+    serveChange({ kind: 'leave', node: 'n2', force: false, dry: true }, sources).body,
+  ).toMatchObject({ verdict: 'refused' })
   expect(request('n2')).toBe(409)
   expect(finish().sort()).toEqual(['joiner', 'n1', 'n2'])
 })
