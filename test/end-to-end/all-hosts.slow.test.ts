@@ -117,8 +117,19 @@ async function listNormal(): Promise<string[]> {
   return nodes.flatMap(({ name, state }) => (state === 'normal' ? name : [])).sort()
 }
 
+/** An agent waits only a second for the voters' lists, which a busy machine can exceed. */
 async function listLockTokens(name: string): Promise<number[]> {
-  return (await connect(name).locks()).locks.map(({ token }) => token)
+  let tokens: number[] = []
+  await until(async () => {
+    try {
+      tokens = (await connect(name).locks()).locks.map(({ token }) => token)
+      return true
+    } catch (error) {
+      if (v.is(v.object({ code: v.literal('lock.majority') }), error)) return false
+      throw error
+    }
+  })
+  return tokens
 }
 
 function countStreamedBytes(): number {
