@@ -615,6 +615,7 @@
     /** Comes from the settings, so it may change with a restart. */
     rack;
     isTieBreaker;
+    isStandby;
     isGossipOnly;
     seedNames;
     clock = new HostClock();
@@ -688,6 +689,7 @@
       this.dc = location.dc;
       this.rack = location.rack;
       this.isTieBreaker = location.tieBreaker ?? false;
+      this.isStandby = location.standby ?? false;
       this.isGossipOnly = location.gossipOnly ?? false;
       this.seedNames = location.seeds;
       this.hostId = hostId;
