@@ -38,7 +38,9 @@ export async function checkBesideMembers(cluster: RingCluster, count: number): P
   const conditions = { settings: createProtocolSettings('lan'), size: nodes.length, loss: 0 }
 
   const expectOfAll = async (what: string, bound: Millis, holds: (node: LiveNode) => boolean) => {
-    const findLate = () => nodes.find((node) => node.host.node !== undefined && !holds(node))
+    // A late fault may start the victim again, which leaves the table of its old process as it was.
+    const findLate = () =>
+      nodes.find((node) => node.host.node?.table === node.table && !holds(node))
     await cluster.waitFor(() => findLate() === undefined, bound)
     const late = findLate()
     if (late !== undefined)

@@ -39,6 +39,8 @@ export async function checkRepairAfterRestart(
   cluster: RingCluster,
   replica: VirtualHost,
 ): Promise<void> {
+  // Otherwise a backward jump would take effect at the restart, and put the rows in this node's future.
+  cluster.world.setClock(replica, replica.wallClockOffset)
   await cluster.advance(SLOW_DISK_MS)
   const isRepaired = writePast(cluster, replica)
   cluster.world.crash(replica)
