@@ -62,9 +62,14 @@ export class ExchangePairChecks {
       if (requests.length === 0 || !hasLeft(hostId)) return false
       return requests.every(({ successor }) => successor !== undefined && !hasJoined(successor))
     })
-    const joinedAlone = this.context.hosts().filter(({ hostId, isStandby }) => {
+    const joinedAlone = this.context.hosts().filter(({ hostId, name, isStandby }) => {
       if (!isStandby || !hasJoined(hostId)) return false
       if (parent.moves.some(({ kind, by }) => kind === 'replace' && by === hostId)) return false
+      // Without a keyspace, a wiped member replaces itself within one record.
+      const replaced = record.banned.filter(
+        ({ as, epoch }) => as === 'replaced' && epoch === record.epoch,
+      )
+      if (replaced.some((each) => each.name === name)) return false
       this.context.counts['successors joined']++
       return !this.decommissions.some(
         ({ leaver, successor }) =>
