@@ -37,12 +37,12 @@ export async function runCliAt(
   world: World,
   host: VirtualHost,
   argv: readonly string[],
-): Promise<FakeContext> {
+): Promise<FakeContext & { readonly exitCode: number }> {
   const api = await openApiAt(world, host)
   const context = new FakeContext()
-  await runCli([...argv.slice(1), '--api', api.address], context)
+  const exitCode = await runCli([...argv.slice(1), '--api', api.address], context)
   await api.close()
-  return context
+  return Object.assign(context, { exitCode })
 }
 
 /** Runs the runbook's check for each finding against the host's agent. */

@@ -49,7 +49,10 @@ async function followAdviceUntilHealthy(
       world.hosts.find((h) => h.name === hostName),
       hostName,
     ),
-    async (at, argv) => (await runCliAt(world, at, argv)).err.text,
+    async (at, argv) => {
+      const { exitCode, err } = await runCliAt(world, at, argv)
+      return exitCode === 0 ? '' : err.text
+    },
   )
   const rows = new RowModel(world)
   const locks = new LockWorkload(world)
