@@ -74,6 +74,7 @@ export class RingCluster {
   /** The highest epoch that a node has applied. */
   private appliedEpoch = 0
   private maxRowLatency: Millis
+  private hasDelays = true
   private readonly random: Random
   /** Names of the nodes that still run an older build; bounded by the scenario. */
   private readonly olderBuilds: Set<string>
@@ -242,6 +243,7 @@ export class RingCluster {
 
   /** Makes all disks and links fast. With slow ones, something is always in flight, so time cannot jump. */
   endDelays(): void {
+    this.hasDelays = false
     this.maxRowLatency = Math.min(this.maxRowLatency, FAST_DISK_MS)
     for (const host of this.world.hosts) host.maxExtraWriteLatency = 0
     this.world.network.links.addOverride({ link: FAULT_FREE_LINK })
@@ -312,6 +314,7 @@ export class RingCluster {
           ? undefined
           : {
               failureInterval: () => (this.isRecoveryPhase ? undefined : storeFailureInterval),
+              hasLateReports: () => this.hasDelays,
               claimChecks: checks.claimChecks,
               versions: this.storeVersions,
             },

@@ -42,7 +42,8 @@ export interface DataAgentOptions
   readonly repairInterval: (() => Millis) | undefined
   /** Set if an external store holds the rows. */
   readonly externalStore:
-    Pick<StoreRoutesDeps, 'failureInterval' | 'claimChecks' | 'versions'> | undefined
+    | Pick<StoreRoutesDeps, 'failureInterval' | 'hasLateReports' | 'claimChecks' | 'versions'>
+    | undefined
   /** Called when an RPC to another node is abandoned too early. */
   readonly onPrematureFailure: (what: string) => void
 }

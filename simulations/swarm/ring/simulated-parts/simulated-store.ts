@@ -30,6 +30,7 @@ export interface StoreHost {
   readonly api: StoreApi
   readonly clock: StoreClock
   readonly hasFaults: boolean
+  readonly hasLateReports: () => boolean
   /** The maximum latency of the disk. */
   readonly latency: Millis
   readonly isDiskHanging: boolean
@@ -62,7 +63,11 @@ export class SimulatedStore {
     this.rows = rows
     this.random = random
     this.runtime = new SimulatedRuntime(host.clock, random)
-    this.link = new SimulatedAgentLink(this.runtime, random)
+    this.link = new SimulatedAgentLink(
+      this.runtime,
+      random,
+      () => this.host?.hasLateReports() ?? true,
+    )
     const storage = new SimulatedStorage({
       rows,
       waitForDisk: (limit) => this.waitForDisk(limit),

@@ -58,11 +58,13 @@ export class SimulatedAgentLink implements AgentLink {
   }
   private readonly runtime: SimulatedRuntime
   private readonly random: Random
+  private readonly hasLateReports: () => boolean
   private connection: Connection | undefined
 
-  constructor(runtime: SimulatedRuntime, random: Random) {
+  constructor(runtime: SimulatedRuntime, random: Random, hasLateReports: () => boolean) {
     this.runtime = runtime
     this.random = random
+    this.hasLateReports = hasLateReports
   }
 
   connect(api: StoreApi): void {
@@ -116,7 +118,7 @@ export class SimulatedAgentLink implements AgentLink {
     const drawDelay = (): Millis => random.between(0, MAX_REPORT_DELAY_MS)
     if (random.int(FAULTY_REPORT_ONE_IN) === 0)
       this.request(handle, drawDelay()).catch(() => undefined)
-    const isLate = random.int(FAULTY_REPORT_ONE_IN) === 0
+    const isLate = random.int(FAULTY_REPORT_ONE_IN) === 0 && this.hasLateReports()
     return this.request(handle, isLate ? drawDelay() : REQUEST_DELAY_MS)
   }
 

@@ -30,6 +30,8 @@ export interface StoreSupervisorDeps {
   readonly versions: VersionsByValue
   /** Returns the mean time between failures of the store; undefined once faults have ended. */
   readonly failureInterval: () => Millis | undefined
+  /** Returns whether some reports of the store reach its agent late. */
+  readonly hasLateReports: () => boolean
   /** Returns the maximum latency of the disk. */
   readonly latency: () => Millis
   readonly count: (what: RingCount) => void
@@ -121,6 +123,7 @@ export class StoreSupervisor implements Pick<Service, 'answer'> {
     const { process, cluster, rows, versions, failureInterval, latency, count } = this.deps
     return {
       api: agent,
+      hasLateReports: this.deps.hasLateReports,
       clock: { ...process.time, wallTime: () => Math.floor(cluster.time(process.now)) },
       get hasFaults() {
         return failureInterval() !== undefined
