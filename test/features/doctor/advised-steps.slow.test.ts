@@ -598,6 +598,7 @@ test.each([
 
 /** Harmless commands that advice and errors also suggest. Each must succeed exactly as written. */
 const HARMLESS_COMMANDS = [
+  'murmur describecluster',
   'murmur doctor',
   'murmur status',
   'murmur moves',
