@@ -201,12 +201,15 @@ export class RowObserver implements RowInstruments, FeatureState {
   ): Promise<boolean> {
     const { rows, onRangeCleaned } = this.deps
     let record: RingRecord | undefined
+    let ranges: readonly ObsoleteRange[] = []
+    // Both may change before a slow disk completes the deletion.
     const isAllowed = await store.remove(entries, () => {
       record = this.agent.node.record?.record
+      ranges = this.obsoleteRanges
       return mayRemove()
     })
     const deleted = isAllowed ? rows.recordHandover(entries) : []
-    for (const range of this.obsoleteRanges) {
+    for (const range of ranges) {
       const inRange = deleted.filter(({ key }) => isKeyInRange(range, key))
       if (inRange.length > 0 && record !== undefined) onRangeCleaned(range, inRange, record)
     }
