@@ -1,7 +1,12 @@
 /** A child process and its descendants, which are signalled together. */
 import { spawn } from 'node:child_process'
-import { closeSync, openSync } from 'node:fs'
+import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { errorCodes } from '../../../../base/error-details.js'
+
+const PAUSE_POLL_MS = 10
+/** Some processes never stop, such as one of another user, or one whose child stopped in `vfork`. */
+const PAUSE_TIMEOUT_MS = 10_000
 
 interface ProcessOptions {
   readonly cwd: string
@@ -43,11 +48,51 @@ export class ProcessGroup {
     }
   }
 
+  /**
+   * Sends SIGSTOP, and waits until it has taken effect. Linux gives the signal to one thread of each
+   * process. While that thread waits for a core or the disk, the others still serve requests.
+   */
+  async pause(): Promise<void> {
+    this.signal('SIGSTOP')
+    if (this.pid === undefined) return
+    const deadline = performance.now() + PAUSE_TIMEOUT_MS
+    while (hasRunningThread(this.pid) && performance.now() < deadline) await sleep(PAUSE_POLL_MS)
+  }
+
   async kill(): Promise<void> {
     this.signal('SIGKILL')
     runningGroups.delete(this)
     if (runningGroups.size === 0) process.off('exit', killRunningGroups)
     await this.exited
+  }
+}
+
+/** Always false on a system without Linux's /proc. */
+function hasRunningThread(groupId: number): boolean {
+  return listNumberedFolders('/proc')
+    .filter((folder) => readStat(folder)?.groupId === groupId)
+    .flatMap((folder) => listNumberedFolders(`${folder}/task`))
+    .some((folder) => readStat(folder)?.isRunning === true)
+}
+
+function listNumberedFolders(parent: string): string[] {
+  try {
+    return readdirSync(parent)
+      .filter((name) => /^\d+$/.test(name))
+      .map((name) => `${parent}/${name}`)
+  } catch {
+    return []
+  }
+}
+
+/** Returns undefined if the process or thread has ended. One that sleeps counts as running. */
+function readStat(folder: string): { isRunning: boolean; groupId: number } | undefined {
+  try {
+    const stat = readFileSync(`${folder}/stat`, 'latin1')
+    const [state = '', , groupId] = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+    return { isRunning: ['R', 'S', 'D'].includes(state), groupId: Number(groupId) }
+  } catch {
+    return undefined
   }
 }
 

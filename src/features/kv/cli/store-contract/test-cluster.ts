@@ -160,9 +160,9 @@ export class TestCluster {
 
   /** Runs `work` while some stores are suspended, so that they cannot be part of a quorum. */
   async whilePaused<T>(nodes: readonly TestNode[], work: () => Promise<T>): Promise<T> {
-    for (const node of nodes) node.signalStore('SIGSTOP')
+    await Promise.all(nodes.map((node) => node.pauseStore()))
     const result = await work()
-    for (const node of nodes) node.signalStore('SIGCONT')
+    for (const node of nodes) node.resumeStore()
     return result
   }
 

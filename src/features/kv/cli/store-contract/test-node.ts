@@ -120,8 +120,12 @@ export class TestNode {
     this.processes.set('store', new ProcessGroup('/bin/sh', ['-c', command], options))
   }
 
-  signalStore(name: 'SIGSTOP' | 'SIGCONT'): void {
-    this.processes.get('store')?.signal(name)
+  async pauseStore(): Promise<void> {
+    await this.processes.get('store')?.pause()
+  }
+
+  resumeStore(): void {
+    this.processes.get('store')?.signal('SIGCONT')
   }
 
   async kill(kind: 'agent' | 'store'): Promise<void> {
