@@ -17,7 +17,7 @@ const flag = v.optional(v.boolean(), false)
 const dry = described(flag, 'Change nothing, and return a preview.')
 const ifNeeded = described(
   v.optional(v.boolean()),
-  'Also succeed if this is already done or under way.',
+  'Also succeed if this is already done or in progress.',
 )
 const acceptDataLoss = described(flag, 'Proceed even if rows may be lost.')
 const node = described(v.string(), "A node's name, host ID or address.")

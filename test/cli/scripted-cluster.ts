@@ -1,5 +1,5 @@
 /**
- * Runs the real commands against the real API of a simulated cluster. Time stands still unless the
+ * Runs the real commands against the real API of a simulated cluster. Time is frozen unless the
  * test advances it, and a movement streams until the test lets it finish.
  */
 import { setTimeout as sleep } from 'node:timers/promises'

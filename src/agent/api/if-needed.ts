@@ -131,7 +131,7 @@ function withHint(
 ): HttpResponse {
   const { status, body } = response
   if (!v.is(Rejection, body) || !isRepeated(change, sources)) return response
-  const message = msg`${body.error.message} To accept what is already done or under way, add
+  const message = msg`${body.error.message} To accept what is already done or in progress, add
     ${setting('ifNeeded')} (ifNeeded in the API).`.text
   return new HttpResponse(status, { error: { ...body.error, message } })
 }

@@ -41,7 +41,7 @@ import { listBlockedChanges } from '../../reports/blocked-changes.js'
 
 /** How long a change request that ended without a decision stays in the report. */
 const ENDED_REQUEST_RETENTION_MS: Millis = 3_600_000
-/** A refusal can come at the end of a long movement, when nobody is watching. */
+/** A refusal can come at the end of a long movement, when no command waits for it. */
 const REFUSED_REQUEST_RETENTION_MS: Millis = 24 * 3_600_000
 
 const NO_PROGRESS = {

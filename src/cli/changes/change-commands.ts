@@ -47,7 +47,7 @@ function addRemovalCommand(parent: Command, name: string, description: string): 
 }
 
 function ifNeededOption(): Option {
-  return new Option('--if-needed', 'also succeed if this is already done or under way')
+  return new Option('--if-needed', 'also succeed if this is already done or in progress')
 }
 
 /** Adds the commands that change the ring, its keyspaces and its settings. */

@@ -45,7 +45,7 @@ export interface ChangeOptions extends QueryOptions {
   readonly dryRun?: true
   /** Wait until the change is complete and the ring is stable. */
   readonly wait?: true
-  /** Also succeed if the change is already done or under way. */
+  /** Also succeed if the change is already done or in progress. */
   readonly ifNeeded?: true
 }
 

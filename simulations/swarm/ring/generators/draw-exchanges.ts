@@ -105,7 +105,7 @@ export function drawExchanges(seed: number): RingScenario {
     exchange.incident.kind === 'cancel' && exchange.incident.step === 'read-new'
   const replicationFactor = Math.min(drawn.replicationFactor, isCancelledLate ? 2 : Infinity)
   const scenario = { ...drawn, replicationFactor, prelude: { rows: ROWS_WRITTEN_ONCE } }
-  // With so many ranges, slow disks or frequent repair would take long to simulate.
+  // With this many ranges, slow disks or frequent repair would take long to simulate.
   if (exchange.layout === 'weights')
     return { ...scenario, tokens: WEIGHTED_TOKENS, maxRowLatency: 4 }
   return withExternalStores(withSomeRepair(scenario, random, exchange), random.fork('stores'))
