@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ProcessGroup } from '../../src/features/kv/cli/store-contract/process-group.js'
-import { until } from '../harness/until.js'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
 
 const testOnLinux = process.platform === 'linux' ? test : test.skip
 
@@ -29,7 +29,7 @@ testOnLinux('no thread of a paused process group continues to work (needs Linux)
     const hasPrinted = (): boolean => statSync(log).size > printedBytes
     for (let round = 0; round < 10; round++) {
       await until(hasPrinted)
-      await group.pause()
+      await group.pause(TEST_TIMEOUT_MS)
       printedBytes = statSync(log).size
       await sleep(30)
       expect(statSync(log).size).toBe(printedBytes)

@@ -52,10 +52,10 @@ export class ProcessGroup {
    * Sends SIGSTOP, and waits until it has taken effect. Linux gives the signal to one thread of each
    * process. While that thread waits for a core or the disk, the others still serve requests.
    */
-  async pause(): Promise<void> {
+  async pause(timeoutMs = PAUSE_TIMEOUT_MS): Promise<void> {
     this.signal('SIGSTOP')
     if (this.pid === undefined) return
-    const deadline = performance.now() + PAUSE_TIMEOUT_MS
+    const deadline = performance.now() + timeoutMs
     while (hasRunningThread(this.pid) && performance.now() < deadline) await sleep(PAUSE_POLL_MS)
   }
 
