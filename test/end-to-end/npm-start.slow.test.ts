@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { spawn } from 'node:child_process'
 import { ensureBuilt, freeBasePort, LiveCluster, waitForExit } from '../harness/live-cluster.js'
-import { callAgent } from '../../src/cli/client/api.js'
+import { callAgent, isAgentUnavailable } from '../../src/cli/client/api.js'
 import { followJoin } from '../../src/features/local-cluster/cli/join-events.js'
 import {
   fetchJoinReport,
@@ -11,7 +11,7 @@ import {
 } from '../../src/features/local-cluster/cli/join-steps.js'
 import { requireLocalAgent } from '../../src/features/local-cluster/cli/cluster.js'
 import { readLocalState } from '../../src/cli/client/local-cluster-state.js'
-import { until } from '../harness/until.js'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
 
 let cluster: LiveCluster
 beforeEach(async () => {
@@ -58,12 +58,18 @@ test('npm start agrees on a ring with sample rows, and a second run resumes the 
 })
 
 test('a join after npm start reports its steps, the bytes that each node gave, and the votes for each epoch', async () => {
-  await npmStart()
+  // If a stall marked a source down, another replica would give its rows.
+  await npmStart('--', '--suspicion-factor', '60')
   const stop = new AbortController()
   let steps: JoinSteps | undefined
   const observe = async (): Promise<JoinSteps | undefined> => {
-    const report = await fetchJoinReport(cluster.url('n1'), await cluster.status('n1'), stop.signal)
-    steps = updateJoinSteps(steps, report, [], 0)
+    try {
+      const status = await cluster.status('n1')
+      const report = await fetchJoinReport(cluster.url('n1'), status, stop.signal)
+      steps = updateJoinSteps(steps, report, [], 0)
+    } catch (error) {
+      if (!isAgentUnavailable(error)) throw error
+    }
     return steps
   }
   // The window holds the request, so that the test cannot miss it.
@@ -86,10 +92,11 @@ test('a join after npm start reports its steps, the bytes that each node gave, a
   stop.abort()
 
   // With three replicas on four nodes, a row came from the one node that is no longer its replica.
+  const options = { timeoutMs: TEST_TIMEOUT_MS }
   const givenRows = new Map<string, number>()
   for (let row = 1; row <= 1000; row++) {
     const input = { keyspace: 'sample', key: `row${row}` }
-    const { endpoints } = await callAgent(cluster.url('n4'), 'GET /v1/endpoints', input)
+    const { endpoints } = await callAgent(cluster.url('n4'), 'GET /v1/endpoints', input, options)
     const giver = ['n1', 'n2', 'n3'].find((name) => endpoints.every((each) => each.name !== name))
     if (giver !== undefined) givenRows.set(giver, (givenRows.get(giver) ?? 0) + 1)
   }
@@ -101,7 +108,7 @@ test('a join after npm start reports its steps, the bytes that each node gave, a
   }
 
   await until(async () => {
-    const { votes = [] } = await callAgent(cluster.url('n4'), 'GET /v1/moves', {})
+    const { votes = [] } = await callAgent(cluster.url('n4'), 'GET /v1/moves', {}, options)
     const isReported = ({ proposedBy, verifiedBy, acceptedBy, voters }: (typeof votes)[number]) =>
       proposedBy.every((name) => voters.includes(name)) &&
       Math.min(verifiedBy.length, acceptedBy.length) > voters.length / 2
