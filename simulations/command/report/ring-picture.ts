@@ -66,7 +66,7 @@ export function describeFrame(frame: RingFrame, { finalEpoch, steps }: RingRecor
   if (members.every(({ epoch }) => epoch === finalEpoch)) return 'All nodes have the final ring'
   const held = listHeldEpochs(frame)
   if (held.length > 1) return `The nodes hold ${held.length} different rings`
-  if (frame.nodes.some(({ isProposing }) => isProposing)) return 'The voters ratify a proposal'
+  if (frame.nodes.some(({ isProposing }) => isProposing)) return 'A majority ratifies the plan'
   const current = steps.findLast(({ from, to }) => from <= frame.at && frame.at < to)
   if (current?.step === 'streaming' && !frame.nodes.some(({ isCutOff }) => isCutOff))
     return 'Data moves'
