@@ -24,7 +24,7 @@ const VALUE = '90 % of disk /var'
 
 const spreads: Check = {
   promise: 'an update reaches all 20 nodes within 10 rounds',
-  question: 'Does a node forward what it has learned? Does it reply with its own rumors?',
+  question: 'Does a node forward what it has learned, and for long enough?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(20, seed)
@@ -70,7 +70,7 @@ const KEYS = ['zone', 'load']
 
 const repairs: Check = {
   promise: 'a node that was partitioned for a minute has all 40 facts 20 s later',
-  question: 'The rumors expired during the partition. How can two nodes find what one lacks?',
+  question: 'A node has missed updates that nobody sends again. How can it find what it lacks?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(20, seed)
@@ -95,7 +95,7 @@ const repairs: Check = {
 
 const keepsOrder: Check = {
   promise: 'with lost, duplicated and late messages, no value replaces a newer one',
-  question: 'Messages can be reordered. Which field shows which value is newer?',
+  question: 'If a message is late, what shows that it is old? If it is lost, who sends another?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const link = { loss: 0.1, repeated: 0.5, late: 0.1, lateMax: 8 * ROUND }
@@ -182,6 +182,19 @@ const ownerSendsToAll: Draft<typeof solution> = {
   }),
 }
 
+/** The drafts only push, because the text adds replies and counts duplicates after the last one. */
+function pushOnly(Facts: typeof solution.Facts): typeof solution.Facts {
+  return class extends Facts {
+    override receive(from: string, [word = '', ...items]: readonly string[]): void {
+      super.receive(from, [word === 'news' ? 'answer' : word, ...items])
+    }
+
+    protected override applyUpdate(name: string, fact: { version: number; value: string }): void {
+      if (fact.version !== this.known.get(name)?.version) super.applyUpdate(name, fact)
+    }
+  }
+}
+
 const drafts: readonly Draft<typeof solution>[] = [
   {
     bug: 'facts have no versions',
@@ -230,7 +243,7 @@ const drafts: readonly Draft<typeof solution>[] = [
     breaks: 'at rest',
     sees: /\d+ and \d+ bytes per second/,
     plant: ({ Facts }) => ({
-      Facts: class extends Facts {
+      Facts: class extends pushOnly(Facts) {
         protected override digest(): string {
           return this.versions().sort().join(',')
         }
