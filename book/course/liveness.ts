@@ -44,7 +44,7 @@ function findRepeatedDown(
 
 export const findsDeath: Check = {
   promise: 'every node detects a crash within 15 s',
-  question: 'What does a node do when a peer stops responding?',
+  question: 'A peer stops responding. How does one node find out, and how do all the others?',
   shipped: true,
   run: ({ cluster }, seed) => {
     const nodes = cluster(20, seed)
@@ -63,7 +63,7 @@ export const findsDeath: Check = {
 
 export const falseAlarms: Check = {
   promise: 'with 10 % message loss, no live node is declared down for a minute',
-  question: 'A lost message is not a crash. Which other nodes could probe the peer?',
+  question: 'A probe is lost. Who else could reach the peer, and what gives it time to object?',
   shipped: true,
   run: ({ cluster }, seed): Verdict => {
     const nodes = cluster(20, seed, { link: { loss: 0.1 } })
