@@ -1,6 +1,9 @@
 /**
  * Reads a span of LevelDB through a series of short-lived iterators. An iterator keeps every table
  * of the database on the disk, so a single one would let compaction double the store during a backup.
+ *
+ * All iterators share one LevelDB snapshot, which keeps only the rows that change during the scan.
+ * Without it, a backup could miss a value that a client moves from one key to another.
  */
 import { MAX_SCAN_BATCH_BYTES, spanAfter, type Entry, type Span } from '../../../base/storage.js'
 import type { LevelDatabase } from '../../../agent/disk/level-binding.js'
@@ -17,7 +20,7 @@ const READ_AHEAD_BYTES = MAX_SCAN_BATCH_BYTES - 16 * 1024
  */
 const MAX_SCAN_ENTRIES = 1024
 
-/** A scan costs as much extra disk space as compaction writes in this time. */
+/** An iterator costs as much extra disk space as compaction writes in this time. */
 const ITERATOR_LIFETIME_MS = 1000
 /**
  * Ending an iterator passes over all deleted rows around the end of the span. Where that is slow,
@@ -27,13 +30,13 @@ const MAX_EXPIRY_TIME_FRACTION = 0.05
 const MAX_ITERATOR_LIFETIME_MS = 30_000
 
 interface Cursor {
-  readonly snapshot: ReturnType<LevelDatabase['snapshot']>
   readonly iterator: ReturnType<typeof createScanIterator>
   readonly cancelExpiry: () => void
 }
 
 export class LevelScan {
   private readonly level: LevelDatabase
+  private readonly snapshot: ReturnType<LevelDatabase['snapshot']>
   private readonly setTimer: typeof startTimer
   private readonly now: () => number
   private lifetimeMs = ITERATOR_LIFETIME_MS
@@ -49,6 +52,7 @@ export class LevelScan {
     now: () => number = monotonic,
   ) {
     this.level = level
+    this.snapshot = level.snapshot()
     this.unread = span
     this.setTimer = setTimer
     this.now = now
@@ -68,7 +72,7 @@ export class LevelScan {
   async close(): Promise<void> {
     this.cursor?.cancelExpiry()
     await this.lastStep.catch(() => undefined)
-    await this.closeCursor()
+    await this.closeCursor().finally(() => this.snapshot.close())
   }
 
   private enqueue<T>(step: () => Promise<T>): Promise<T> {
@@ -79,13 +83,13 @@ export class LevelScan {
 
   /** A timer ends the cursor, because the reader may pause for any length of time. */
   private openCursor(): Cursor {
-    const snapshot = this.level.snapshot()
+    const { snapshot } = this
     const iterator = this.level.iterator({ ...toScanOptions(this.unread), snapshot })
     const cancelExpiry = this.setTimer(this.lifetimeMs, () => {
       // The next read reports the error.
       this.enqueue(() => this.expire(cursor)).catch(() => undefined)
     })
-    const cursor: Cursor = { snapshot, iterator, cancelExpiry }
+    const cursor: Cursor = { iterator, cancelExpiry }
     return cursor
   }
 
@@ -101,7 +105,8 @@ export class LevelScan {
    * only there. `seek` runs on the main thread, so its target is a row that a worker thread has just
    * read: any other key could make it wait for the disk, or pass over millions of deleted rows.
    */
-  private async checkForSkippedRows({ iterator, snapshot }: Cursor): Promise<void> {
+  private async checkForSkippedRows({ iterator }: Cursor): Promise<void> {
+    const { snapshot } = this
     const lastRow = { ...toScanOptions(this.unread), snapshot, reverse: true, limit: 1 }
     const [lastKey] = await this.level.keys(lastRow).all()
     if (lastKey !== undefined) iterator.seek(lastKey)
@@ -112,7 +117,6 @@ export class LevelScan {
     const { cursor } = this
     this.cursor = undefined
     await cursor?.iterator.close()
-    await cursor?.snapshot.close()
   }
 }
 

@@ -6,7 +6,7 @@ import { mkdtemp, readdir, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { writeBatch, type LevelDatabase } from '../../../../src/agent/disk/level-binding.js'
-import { ALL_KEYS, type Span } from '../../../../src/base/storage.js'
+import { ALL_KEYS, type Entry, type Span } from '../../../../src/base/storage.js'
 import { LevelScan } from '../../../../src/features/kv/agent/level-scan.js'
 import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'
 import { until } from '../../../harness/until.js'
@@ -36,26 +36,39 @@ async function listTables(): Promise<string[]> {
   return (await readdir(directory)).filter((name) => name.endsWith('.ldb')).sort()
 }
 
-/** @param expiries has a bit set for each read after which the iterator expires */
-async function scanKeys(span: Span, expiries: number): Promise<number[]> {
+/**
+ * @param expiries has a bit set for each read after which the iterator expires
+ * @param afterRead runs after each read, once the iterator's expiry has begun
+ */
+async function scanRows(
+  span: Span,
+  expiries: number,
+  afterRead?: () => Promise<void>,
+): Promise<Entry[]> {
   const timers = new Set<() => void>()
   const scan = new LevelScan(level, span, (_, callback) => {
     timers.add(callback)
     return () => void timers.delete(callback)
   })
-  const keys: number[] = []
+  const rows: Entry[] = []
   try {
     for (let bit = 1; ; bit *= 2) {
       const entries = await scan.read()
-      if (entries.length === 0) return keys
-      keys.push(...entries.flatMap(({ key }) => [...key]))
-      if ((expiries & bit) === 0) continue
-      for (const expire of timers) expire()
-      timers.clear()
+      if (entries.length === 0) return rows
+      rows.push(...entries)
+      if ((expiries & bit) !== 0) {
+        for (const expire of timers) expire()
+        timers.clear()
+      }
+      await afterRead?.()
     }
   } finally {
     await scan.close()
   }
+}
+
+async function scanKeys(span: Span, expiries: number): Promise<number[]> {
+  return (await scanRows(span, expiries)).flatMap(({ key }) => [...key])
 }
 
 test('a scan returns each row of its span once, whenever its iterators expire', async () => {
@@ -65,6 +78,31 @@ test('a scan returns each row of its span once, whenever its iterators expire', 
     expect(await scanKeys(ALL_KEYS, expiries)).toEqual([...ROWS.keys()])
     expect(await scanKeys(span, expiries)).toEqual([1, 2, 3, 4, 5, 6, 7, 8])
   }
+})
+
+test('a scan returns the rows as they were at its start, whenever its iterators expire', async () => {
+  const inserted = Uint8Array.of(10, 0)
+  const changes = [
+    { key: Uint8Array.of(9), value: Uint8Array.of(1) },
+    { key: inserted, value: Uint8Array.of(1) },
+    { key: Uint8Array.of(11), value: null },
+  ]
+  const summarize = ({ key, value }: Entry) => [...key, value.length]
+  for (let expiries = 0; expiries < 8; expiries++) {
+    await writeBatch(level, [...ROWS, { key: inserted, value: null }])
+    const rows = await scanRows(ALL_KEYS, expiries, () => writeBatch(level, changes))
+    expect(rows.map(summarize)).toEqual(ROWS.map(summarize))
+  }
+})
+
+test('a closed scan does not keep deleted rows on the disk', async () => {
+  await writeBatch(level, ROWS)
+  await level.compactRange(END, END)
+  await scanRows(ALL_KEYS, 1)
+  const deletions = ROWS.map(({ key }) => ({ key, value: null }))
+  await writeBatch(level, deletions)
+  await level.compactRange(Uint8Array.of(0), END)
+  expect(await level.approximateSize(Uint8Array.of(0), END)).toBe(0)
 })
 
 test.each([0, 1, 2])(
