@@ -140,9 +140,9 @@ export class LevelEngine implements Engine {
   }
 
   /**
-   * Compacts a key range after the open scans have ended. Otherwise LevelDB would rewrite all data
-   * visible to their snapshots while also keeping the old files. If scans are open, this returns
-   * without waiting, because streaming can take hours.
+   * Compacts a key range after the open scans have ended. Otherwise LevelDB would rewrite the
+   * deleted rows, which their snapshots still see. If scans are open, this returns without waiting,
+   * because streaming can take hours.
    */
   async compact(from: Uint8Array, to: Uint8Array): Promise<void> {
     this.pendingCompactions++

@@ -2,8 +2,8 @@
  * Reads a span of LevelDB through a series of short-lived iterators. An iterator keeps every table
  * of the database on the disk, so a single one would let compaction double the store during a backup.
  *
- * All iterators share one LevelDB snapshot, which keeps only the rows that change during the scan.
- * Without it, a backup could miss a value that a client moves from one key to another.
+ * All iterators share one LevelDB snapshot. It keeps the versions that are written during the scan,
+ * but no tables. Without it, a backup could miss a value that a client moves between two keys.
  */
 import { MAX_SCAN_BATCH_BYTES, spanAfter, type Entry, type Span } from '../../../base/storage.js'
 import type { LevelDatabase } from '../../../agent/disk/level-binding.js'
