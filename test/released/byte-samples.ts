@@ -1,5 +1,5 @@
 /**
- * Encoded samples of what levels 4 to 10 send or store, and `../decoders/formats.ts` does not
+ * Encoded samples of what levels 4 to 11 send or store, and `../decoders/formats.ts` does not
  * draw. The sample names are the keys of `bytes-*.json`, so they are frozen.
  */
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
@@ -19,6 +19,7 @@ import {
   ringKeys,
 } from '../../src/cluster/changes/wire/durable-ring.js'
 import { encodeLoad } from '../../src/cluster/changes/wire/load-metadata.js'
+import { encodeStandby } from '../../src/cluster/changes/wire/standby-metadata.js'
 import { createVoterPostponement } from '../../src/cluster/plan/join-retry.js'
 import { encodeOrThrow, MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
 import { REASON_VALUES } from '../../src/cluster/record/reason.js'
@@ -46,6 +47,7 @@ import { FORGOTTEN_INCARNATION } from '../../src/gossip/table/forgotten.js'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 import * as stops from '../../src/stops/stop-messages.js'
 import { encodeMessage as encodeStoreMessage } from '../../src/store/peer-messages.js'
+import { createJoiningNode } from '../cluster/fixture.js'
 import { encodeMessage as encodeGossipMessage } from '../gossip/arbitrary.js'
 import { toHex } from './fixtures.js'
 
@@ -153,6 +155,16 @@ const messages: Readonly<Record<string, Uint8Array | null | undefined>> = {
   'weight change': encodeChangeRequests([
     createChangeRequest(hostA, 300, time, { kind: 'reweight', hostId: hostB, weight: 750 }),
   ]),
+  'decommission with a successor': encodeChangeRequests([
+    createChangeRequest(hostA, 300, time, {
+      kind: 'leave',
+      hostId: hostB,
+      force: true,
+      to: createJoiningNode('n4@dc2/b', 8, 11),
+    }),
+  ]),
+  'idle standby agent': encodeStandby(true),
+  'standby agent that may replace its former instance': encodeStandby(false),
   'rollback by the voters': encodeChangeRequests([createVoterRollback(move)]),
   'postponement by the voters': encodeChangeRequests([createVoterPostponement(move)]),
   'removed datacenters': encodeDatacenters(['dc2', 'dc3']),

@@ -3,10 +3,16 @@ import { expect, test } from '@jest/globals'
 import { byteSamples } from './byte-samples.js'
 import { readFixture } from './fixtures.js'
 
-test.each(['b1117093', 'ec7a2f0c', 'ed50286d', '691f3849', 'a37075624', 'd02c54564', '23a532577'])(
-  'messages, metadata keys and reason codes are encoded as in %s',
-  (build) => {
-    const released = JSON.parse(readFixture(`bytes-${build}.json`)) as Record<string, string>
-    expect(byteSamples).toMatchObject(released)
-  },
-)
+test.each([
+  'b1117093',
+  'ec7a2f0c',
+  'ed50286d',
+  '691f3849',
+  'a37075624',
+  'd02c54564',
+  '23a532577',
+  'e2ec3faa9',
+])('messages, metadata keys and reason codes are encoded as in %s', (build) => {
+  const released = JSON.parse(readFixture(`bytes-${build}.json`)) as Record<string, string>
+  expect(byteSamples).toMatchObject(released)
+})

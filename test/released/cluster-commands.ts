@@ -77,6 +77,9 @@ export async function runClusterCommands(cluster: LiveCluster, operator: Operato
   for (const command of ['doctor', 'explain n3', 'remove n3 --dry-run']) await view(command)
   await act('keyspace drop shop --wait')
   await act('remove n3 --wait')
+  await act('remove n3 --if-needed --wait')
+  await view('wait --gone n3')
+  await view('wait --normal n2')
   await act('leave n2')
 }
 

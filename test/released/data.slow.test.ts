@@ -25,6 +25,7 @@ const LEVEL_NAMES: Readonly<Record<number, string>> = {
   8: 'eight',
   9: 'nine',
   10: 'ten',
+  11: 'eleven',
 }
 /** The longest wait for replicas that the API accepts. */
 const READ_TIMEOUT_MS = 30_000

@@ -9,6 +9,7 @@ import * as level5 from './exports-b1117093.js'
 import * as level4 from './exports-c9db32be.js'
 import * as version070 from './exports-d02c54564.js'
 import * as level1 from './exports-da68b56.js'
+import * as level11 from './exports-e2ec3faa9.js'
 import * as level6 from './exports-ec7a2f0c.js'
 import * as level7 from './exports-ed50286d.js'
 
@@ -24,6 +25,7 @@ test.each<[build: string, exports: object]>([
   ['a37075624', level9],
   ['d02c54564', version070],
   ['23a532577', level10],
+  ['e2ec3faa9', level11],
 ])('the package defines every value that %s exported', (_, exports) => {
   const entries = Object.entries(exports)
   expect(entries.length).toBeGreaterThan(40)

@@ -28,6 +28,10 @@ const DEPENDENT_SEEDS: Readonly<Partial<Record<string, number>>> = {
   rackMixing: 37,
   balanceKeyspace: 39,
   exchanges: 41,
+  steadyLockVoters: 50,
+  inheritanceByWeight: 48,
+  successors: 47,
+  leaveAfterJoin: 49,
 }
 /** `bytes.test.ts` covers these. */
 const MESSAGE_FEATURES: readonly string[] = [

@@ -23,7 +23,7 @@ import { createAllAcks, hostIdFor, createJoiningNode } from '../cluster/fixture.
 import { toHex, type PlannerCall, type PlannerHistory, type PlannerStep } from './fixtures.js'
 import { replayCall } from './planner-replay.js'
 
-const HISTORIES = 46
+const HISTORIES = 52
 const STEPS_PER_HISTORY = 70
 const MAX_INPUT_BYTES = 65_536
 /** In thousandths. The first is out of range. */
@@ -85,6 +85,12 @@ function requestTogether(
 
 function joinTogether(...names: readonly string[]): OpeningStep[] {
   return [requestTogether(names, [], 8), ...COMPLETION]
+}
+
+/** @param successor has the form `NAME@DC/RACK` */
+function exchange(name: string, successor: string, tokens = 4): RingChange {
+  const to = createJoiningNode(successor, tokens, MAX_FEATURE_LEVEL)
+  return { kind: 'leave', hostId: hostIdFor(name), force: false, to }
 }
 
 /** Starts to exchange two of the three members of dc1, and then cancels the part of one node. */
@@ -232,6 +238,57 @@ const OPENINGS: Readonly<Record<number, readonly OpeningStep[]>> = {
     { kind: 'remove', hostIds: [hostIdFor('n1')], loseData: false },
     ...COMPLETION,
   ],
+  47: [
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3, dc2: 2 }) },
+    exchange('n1', 'n91@dc2/a'),
+    exchange('n1', 'n91@dc1/a', 0),
+    exchange('n1', 'n91@dc1/a'),
+    ...COMPLETION,
+    ...COMPLETION,
+    { kind: 'together', changes: [exchange('n2', 'n92@dc2/a'), exchange('n3', 'n93@dc1/a', 8)] },
+    ...COMPLETION,
+    ...COMPLETION,
+  ],
+  48: [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(1) },
+    exchange('n1', 'n91@dc1/a', 16),
+    ...COMPLETION,
+    ...COMPLETION,
+    { kind: 'reweight', hostId: hostIdFor('n91'), weight: 250 },
+    ...COMPLETION,
+    exchange('n91', 'n93@dc1/a'),
+    ...COMPLETION,
+    ...COMPLETION,
+    exchange('n2', 'n92@dc1/a'),
+    { kind: 'withdraw', name: 'n92' },
+    ...COMPLETION,
+  ],
+  49: [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+    { kind: 'join', who: createJoiningNode('n91@dc1/a', 4, MAX_FEATURE_LEVEL) },
+    { kind: 'leave', hostId: hostIdFor('n1'), force: false },
+    ...COMPLETION,
+  ],
+  50: [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+    exchange('n1', 'n91@dc1/a'),
+    ...COMPLETION,
+    ...COMPLETION,
+  ],
+  51: [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+    requestTogether(['n91@dc1/a', 'n92@dc1/a'], ['n1', 'n2'], 4),
+    ...COMPLETION,
+    ...COMPLETION,
+  ],
+  52: [
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) },
+    exchange('n1', 'n91@dc1/d'),
+    ...COMPLETION,
+    ...COMPLETION,
+    exchange('n2', 'n92@dc1/b'),
+    ...COMPLETION,
+  ],
 }
 
 /** Nodes that acknowledge nothing, by seed: a replaced node and most of the other datacenter. */
@@ -258,6 +315,11 @@ const LAYOUTS: Readonly<Record<number, Readonly<Record<string, number>>>> = {
   40: { 'dc1/a': 2, 'dc1/b': 1, 'dc1/c': 1, 'dc1/d': 1 },
   44: { 'dc1/a': 2, 'dc1/b': 2, 'dc1/c': 2 },
   45: { 'dc1/a': 3 },
+  48: { 'dc1/a': 3 },
+  49: { 'dc1/a': 3 },
+  50: { 'dc1/a': 3 },
+  51: { 'dc1/a': 3 },
+  52: { 'dc1/a': 2, 'dc1/b': 2, 'dc1/c': 2 },
 }
 
 /** Draws valid and invalid requests, so that rejections and their reasons are recorded too. */
@@ -438,6 +500,7 @@ class HistoryRecorder {
       join,
       join,
       () => ({ kind: 'leave', hostId, force: this.chance(0.3) }),
+      () => ({ kind: 'leave', hostId, force: this.chance(0.3), to: this.drawJoiningNode() }),
       () => ({ kind: 'remove', hostIds, loseData: this.chance(0.4) }),
       () => this.drawDatacenterRemoval(record),
       () => ({ kind: 'replace', hostId, by: this.drawNode(), loseData: this.chance(0.4) }),

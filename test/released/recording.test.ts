@@ -88,6 +88,16 @@ const LEVEL_10_RECORDING = {
   bootstrapStep: 41,
   traceHash: 'd933d3eb3c0520f3',
 }
+const LEVEL_11_RECORDING = {
+  file: 'test/released/recording-e2ec3faa9.rec',
+  release: '0.9.0',
+  hostId: '299c743a-f55e-45e5-90d1-9d0e6d793f97',
+  began: '2027-01-03T16:06:05.540Z',
+  steps: 95,
+  receivedMessages: 39,
+  bootstrapStep: 38,
+  traceHash: 'e22bc3017c3c934d',
+}
 const RECORDINGS = [
   LEVEL_4_RECORDING,
   LEVEL_5_RECORDING,
@@ -97,6 +107,7 @@ const RECORDINGS = [
   LEVEL_9_RECORDING,
   VERSION_0_7_RECORDING,
   LEVEL_10_RECORDING,
+  LEVEL_11_RECORDING,
 ]
 
 async function replay(
