@@ -2,7 +2,7 @@
 import { beforeAll, beforeEach, expect, test } from '@jest/globals'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, rm, symlink } from 'node:fs/promises'
+import { copyFile, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -27,16 +27,46 @@ const PROGRAM = `
   console.log('locked')
 `
 
-test.each(['with', 'without'])(
-  'the locks of a killed application are released early, %s bash',
-  async (bashMode) => {
+interface Launch {
+  readonly node?: string
+  readonly env?: NodeJS.ProcessEnv
+}
+
+/** Each prepares a kind of host in a folder, and returns how an application starts there. */
+const HOSTS: Record<string, (folder: string) => Promise<Launch>> = {
+  'with bash': () => Promise.resolve({}),
+  async 'without bash'(folder) {
+    await symlink('/bin/sleep', join(folder, 'sleep'))
+    return { env: { PATH: folder } }
+  },
+  async 'whose Node.js has its version in its name'(folder) {
+    const node = join(folder, `node-${Number.parseInt(process.versions.node)}`)
+    await copyFile(process.execPath, node)
+    return { node }
+  },
+  // Bash reads .bashrc if its input is a socket and no other bash has started it.
+  async 'whose .bashrc replaces the shell'(folder) {
+    await writeFile(join(folder, '.bashrc'), 'exec true\n')
+    return { env: { HOME: folder, SHLVL: '0' } }
+  },
+  async 'whose BASH_ENV replaces the shell'(folder) {
+    await writeFile(join(folder, 'profile'), 'exec true\n')
+    return { env: { BASH_ENV: join(folder, 'profile'), SHLVL: '2' } }
+  },
+}
+
+test.each(Object.entries(HOSTS))(
+  'the locks of a killed application are released early on a host %s',
+  async (_, prepareHost) => {
     const n1 = await startAgent('n1', { expect: 3 })
     const n2 = await startAgent('n2', { expect: 3 })
     const folder = await mkdtemp(join(tmpdir(), 'murmur-killed-'))
     const args = ['--input-type=module', '-e', PROGRAM, folder, n1.address]
-    await symlink('/bin/sleep', join(folder, 'sleep'))
-    const env = bashMode === 'with' ? process.env : { ...process.env, PATH: folder }
-    const program = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], env })
+    const { node = process.execPath, env } = await prepareHost(folder)
+    const program = spawn(node, args, {
+      stdio: ['ignore', 'pipe', 'inherit'],
+      env: { ...process.env, ...env },
+    })
     await once(createInterface(program.stdout), 'line')
     await expect(n2.lock('doc', { wait: 0 })).rejects.toMatchObject({ code: 'lock.held' })
     let isGranted = false

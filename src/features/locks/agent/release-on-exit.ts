@@ -25,8 +25,10 @@ export interface ExitDatagram {
  * slightly before it exits, and can also close while it is alive. Signals are ignored because
  * supervisors send them to every process that a dead agent leaves behind. The datagrams are sent
  * with bash, which starts instantly. Node, which needs half a second on a busy host, is the
- * fallback if bash or `/proc` is missing.
+ * fallback if bash or `/proc` is missing. Bash must read no startup file, which may never return:
+ * it would read `.bashrc` because its input is a socket, and otherwise the file in `BASH_ENV`.
  */
+// oxlint-disable-next-line murmur/settings-as-values -- a flag of bash
 const WAIT_FOR_EXIT_SCRIPT = `
 trap '' HUP INT TERM
 datagrams= tries=0
@@ -38,7 +40,7 @@ while read -r _ _ _ parent _ < /proc/$$/stat && [ "$parent" = $PPID ]; do
 done
 send_script=$1
 shift
-[ "$parent" ] && bash -c "$send_script" murmur $datagrams || exec "$@" $PPID "$datagrams"
+[ "$parent" ] && BASH_ENV= bash --norc -c "$send_script" murmur $datagrams || exec "$@" $PPID "$datagrams"
 `
 
 /** Sends each datagram three times, because some may be lost. */
@@ -122,7 +124,7 @@ function spawnHelper(): ChildProcess | undefined {
   const { execPath, pid, env } = process
   // If PID 1 of a container exits, the helper is killed too. If the executable is an application
   // with a bundled Node, the fallback would start that application again.
-  if (pid === 1 || !/^node(js)?$/.test(basename(execPath))) return undefined
+  if (pid === 1 || !isNodeExecutable(execPath)) return undefined
   try {
     const shell = spawn(
       '/bin/sh',
@@ -144,4 +146,10 @@ function spawnHelper(): ChildProcess | undefined {
     // The application may lack permission to spawn processes.
     return undefined
   }
+}
+
+/** Distributions may append the major version to the name, as in `node-24`. */
+function isNodeExecutable(path: string): boolean {
+  const [major] = process.versions.node.split('.')
+  return new RegExp(`^node(js)?(-?${major})?$`).test(basename(path))
 }
