@@ -1,6 +1,6 @@
 /** Tests `murmur lock` with real child processes against a stub agent. */
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runCli } from '../../../../src/cli/run.js'
@@ -108,6 +108,17 @@ describe('a command run under murmur lock', () => {
       expect(readFileSync(file(name), 'utf8')).toBe('on\ninner\n')
     },
   )
+
+  test('survives a hangup if nohup runs inside the lock', async () => {
+    const context = createContext()
+    const script = 'echo >began; until [ -e proceed ]; do sleep 0.05; done; exit 5'
+    const job = ['nohup', 'sh', '-c', script]
+    const finished = runCli(['lock', 'deploy', '--', ...job], context)
+    await until(() => existsSync(file('began')))
+    context.interrupt('SIGHUP')
+    writeFileSync(file('proceed'), '')
+    expect(await finished).toBe(5)
+  })
 })
 
 describe('murmur lock while another process holds the lock', () => {
