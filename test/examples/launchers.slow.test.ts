@@ -50,6 +50,8 @@ const testWithPm2 = hasPm2 ? test : test.skip
 let home = ''
 let children: ChildProcess[] = []
 let hasDaemon = false
+/** The standard error of all `children`. */
+let warnings = ''
 
 beforeAll(ensureBuilt)
 
@@ -57,6 +59,7 @@ beforeEach(() => {
   home = mkdtempSync(join(tmpdir(), 'launch-'))
   children = []
   hasDaemon = false
+  warnings = ''
   write('journal', '')
   mkdirSync(join(home, 'node_modules'))
   symlinkSync(resolve('.'), join(home, 'node_modules/murmuration-cluster'))
@@ -109,7 +112,8 @@ async function pm2(...args: string[]): Promise<void> {
 
 function startNode(script: string, cwd = home): ChildProcess {
   const env = { ...process.env, HOME: home }
-  const child = spawn(process.execPath, [script], { cwd, env, stdio: 'ignore' })
+  const child = spawn(process.execPath, [script], { cwd, env, stdio: ['ignore', 'ignore', 'pipe'] })
+  child.stderr.on('data', (chunk) => (warnings += String(chunk)))
   children.push(child)
   return child
 }
@@ -217,6 +221,25 @@ test('a server returns to its data directory after a side script has held it', a
   await stop(cron, 'SIGTERM')
   const { pid } = await start(server)
   expect(readFileSync(join(home, 'shop/murmur-data/agent.pid'), 'utf8')).toBe(`${pid}\n`)
+})
+
+test('an instance without a leader names its later directory, and leads after starting over', async () => {
+  const script = writeApplication('shop', 'shop', true)
+  const first = startNode(script)
+  await until(() => hasLed('shop'))
+  const second = startNode(script)
+  await until(() => readJournal('ring').some(({ pid, size }) => pid === second.pid && size === 2))
+  await Promise.all([first, second].map((child) => stop(child, 'SIGTERM')))
+
+  rmSync(join(home, 'murmur-data'), { recursive: true })
+  warnings = ''
+  const stuck = startNode(script)
+  await until(() => warnings.includes('murmur-data-2'))
+  await stop(stuck, 'SIGTERM')
+
+  rmSync(join(home, 'murmur-data-2'), { recursive: true })
+  const fresh = startNode(script)
+  await until(() => readJournal('leads').some(({ pid }) => pid === fresh.pid))
 })
 
 test('a reloaded module replaces its agent, and the new code leads', async () => {

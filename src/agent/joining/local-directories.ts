@@ -62,16 +62,17 @@ export async function withFreeDataDirectory<T>(
   start: (configuration: Configuration) => Promise<T>,
   application?: Application,
 ): Promise<T> {
-  if (!usesDefaultBind(base) || isExplicitlySet(base.origins, 'dataDir')) return start(base)
-  if (base.ephemeral) return start(base)
+  if (!usesSeries(base)) return start(base)
   const locked = new Set<string>()
   for (let hasWaited = false; ; hasWaited = true) {
     const next = application
       ? await chooseForApplication(base, application, locked)
       : withInstanceNumber(base, locked.size + 1)
     try {
+      if (application === undefined) return await start(next)
+      const left = await findPassedOver(base, application, next.dataDir, locked)
       const started = await start(next)
-      if (application === undefined) return started
+      if (left !== undefined) application.warn(describeRejoin(next.dataDir, left))
       if (listPaths(base).includes(next.dataDir))
         await recordScript(next.dataDir, getScriptName(application.identity))
       else application.warn(describeOwnSeries(next.dataDir, base.dataDir))
@@ -85,6 +86,28 @@ export async function withFreeDataDirectory<T>(
 }
 
 /**
+ * Names the data directory of an application that has not opened the first of its series. Whoever
+ * deletes only ./murmur-data to start over gets the old ring from the next one, without its voters.
+ */
+export function describeLaterDirectory(configuration: Configuration): MessageText | undefined {
+  const { dataDir, origins } = configuration
+  const [, first, number] = /^(.*)-(\d+)$/.exec(dataDir) ?? []
+  if (first === undefined || origins.usual !== 'program' || !usesSeries(configuration))
+    return undefined
+  const opened = msg`This instance has its ring from the data directory ${dataDir}.`
+  const earlier = listPaths({ dataDir: first }).slice(0, Number(number) - 1)
+  const missing = earlier.find((path) => !existsSync(path))
+  if (missing === undefined) return opened
+  return msg`${opened} If you deleted ${missing} to start over, stop all instances, and move away
+    all that remain of ${first} and ${first}-[0-9]*. The ring's rows go with them.`
+}
+
+function usesSeries(configuration: Configuration): boolean {
+  const { origins, ephemeral } = configuration
+  return usesDefaultBind(configuration) && !isExplicitlySet(origins, 'dataDir') && !ephemeral
+}
+
+/**
  * A script that first starts beside another program gets a series of its own. That program would
  * otherwise take one of the script's directories later, and with it the script's ring. A script never
  * changes its series, because it would leave its own ring behind.
@@ -95,7 +118,7 @@ async function chooseForApplication(
   locked: ReadonlySet<string>,
 ): Promise<Configuration> {
   const script = getScriptName(identity)
-  const own = Object.freeze({ ...base, dataDir: `${base.dataDir}-for-${script}` })
+  const own = getOwnSeries(base, identity)
   const hasOwnSeries = listPaths(own).some((path) => existsSync(path))
   const existing = listPaths(base).filter((path) => existsSync(path))
   const isListed = await Promise.all(existing.map((path) => listsScript(path, script)))
@@ -141,6 +164,23 @@ async function chooseInSeries(
   }
 }
 
+/**
+ * Returns a directory whose node has left the ring, if the start is about to create a new node in its
+ * series. That is a scale-up, or else a supervisor that undoes a decommission.
+ */
+async function findPassedOver(
+  base: Configuration,
+  { identity }: Application,
+  chosen: string,
+  locked: ReadonlySet<string>,
+): Promise<string | undefined> {
+  if ((await readContents(chosen, base.cluster)) !== 'none') return undefined
+  const series = listPaths(base).includes(chosen) ? base : getOwnSeries(base, identity)
+  for (const path of listPaths(series))
+    if (!locked.has(path) && (await readContents(path, base.cluster)) === 'left') return path
+  return undefined
+}
+
 async function readContents(dataDir: string, cluster: string): Promise<Contents> {
   const manifest = await readNodeManifest(dataDir)
   // An agent can start without a manifest, and older ones do not record whether they have a ring.
@@ -150,12 +190,22 @@ async function readContents(dataDir: string, cluster: string): Promise<Contents>
   return manifest.hasRing === false ? 'node' : 'ring'
 }
 
+function describeRejoin(dataDir: string, left: string): MessageText {
+  return msg`The instance in ${left} has left the ring, but this one joins it again as a new member,
+    with the data directory ${dataDir}. If you meant to scale down, tell your supervisor not to restart
+    this instance, and then decommission it. If you are scaling up, delete ${left}.`
+}
+
 function describeOwnSeries(dataDir: string, usual: string): MessageText {
   return msg`This script uses the data directory ${dataDir}, because another program held ${usual} at
     its first start. It shares no rows or locks with the ring there. If it should, stop both programs,
     move this script's directories elsewhere, and give long-running scripts one
     ${setting('application', 'NAME')}. Otherwise, if this script has a single instance, set its
     ${setting('dataDir')} to this directory.`
+}
+
+function getOwnSeries(base: Configuration, identity: LocalIdentity): Configuration {
+  return Object.freeze({ ...base, dataDir: `${base.dataDir}-for-${getScriptName(identity)}` })
 }
 
 function getScriptName({ scriptId = '' }: LocalIdentity): string {
@@ -180,7 +230,7 @@ function withInstanceNumber(base: Configuration, instance: number): Configuratio
   return Object.freeze({ ...base, name, dataDir: getNumberedPath(base.dataDir, instance) })
 }
 
-function listPaths({ dataDir }: Configuration): string[] {
+function listPaths({ dataDir }: Pick<Configuration, 'dataDir'>): string[] {
   return INSTANCE_NUMBERS.map((instance) => getNumberedPath(dataDir, instance))
 }
 

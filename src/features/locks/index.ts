@@ -129,7 +129,7 @@ function openLocks(host: Host): LocksState {
           )
     if ('claim' in event)
       voterWatch ??= new VoterWatch(scope, node, (shortage) =>
-        host.warn(describeVoterShortage(shortage)),
+        host.warn(describeVoterShortage(shortage, host.configuration)),
       )
     // Prepare the release on exit first, because the process may die as soon as the application has
     // the lock.

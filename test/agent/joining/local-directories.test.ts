@@ -6,7 +6,11 @@ import { join } from 'node:path'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import type { Configuration } from '../../../src/agent/configuration/configuration.js'
 import { OperatorError } from '../../../src/agent/failure.js'
-import { withFreeDataDirectory } from '../../../src/agent/joining/local-directories.js'
+import {
+  describeLaterDirectory,
+  withFreeDataDirectory,
+} from '../../../src/agent/joining/local-directories.js'
+import type { MessageText } from '../../../src/base/message.js'
 
 const STATES = ['missing', 'ring', 'no ring', 'left', 'other cluster'] as const
 const ALL_SERIES = STATES.flatMap((a) => STATES.flatMap((b) => STATES.map((c) => [a, b, c])))
@@ -47,8 +51,8 @@ function createSeries(name: string, states: readonly (typeof STATES)[number][]):
   })
 }
 
-async function choose({ isApplication = true, locked = '', declared = {} } = {}) {
-  const base = { ...configurationOf({ cluster: 'shop', expect: 1 }), dataDir: join(folder, 'data') }
+async function start({ isApplication = true, locked = '', declared = {}, series = 'data' } = {}) {
+  const base = { ...configurationOf({ cluster: 'shop', expect: 1 }), dataDir: join(folder, series) }
   const identity = {
     cluster: 'shop',
     program: 'web',
@@ -56,14 +60,23 @@ async function choose({ isApplication = true, locked = '', declared = {} } = {})
     dataParent: folder,
     ...declared,
   }
-  let warnings = 0
+  const warnings: string[] = []
   const open = (next: Configuration): Promise<Configuration> =>
     next.dataDir === locked
       ? Promise.reject(new OperatorError('data.locked', 'Locked.', 'Wait.'))
       : Promise.resolve(next)
-  const application = isApplication ? { identity, warn: () => warnings++ } : undefined
-  const chosen = await withFreeDataDirectory(base, open, application)
-  return { dataDir: chosen.dataDir, expect: chosen.expect, warnings }
+  const warn = (text: MessageText): void => void warnings.push(String(text))
+  const chosen = await withFreeDataDirectory(
+    base,
+    open,
+    isApplication ? { identity, warn } : undefined,
+  )
+  return { chosen, warnings }
+}
+
+async function choose(options?: Parameters<typeof start>[0]) {
+  const { chosen, warnings } = await start(options)
+  return { dataDir: chosen.dataDir, expect: chosen.expect, warnings: warnings.length }
 }
 
 test.each([
@@ -88,8 +101,9 @@ test('an application without a ring creates a directory only if none has a node 
 })
 
 test.each([
-  { script: 'web', expected: 0, warnings: 1 },
-  { script: 'cron', expected: 1, warnings: 0 },
+  // One of the warnings is about the directory that has left.
+  { script: 'web', expected: 0, warnings: 2 },
+  { script: 'cron', expected: 1, warnings: 1 },
 ])(
   'while an unregistered $script holds the directory with the ring, web starts with expect $expected',
   async ({ script, expected, warnings }) => {
@@ -98,6 +112,42 @@ test.each([
     expect(await choose({ locked })).toEqual({ dataDir, expect: expected, warnings })
   },
 )
+
+test.each(['data', 'data-for-web'])(
+  'a start that passes over a decommissioned directory of the series %s names it, and its new one',
+  async (name) => {
+    const cases = [
+      { states: ['ring', 'left', 'missing'], isNamed: true },
+      { states: ['ring', 'left', 'ring'], isNamed: false },
+      { states: ['ring', 'left', 'no ring'], isNamed: false },
+    ] as const
+    await Promise.all(
+      cases.map(async ({ states, isNamed }, index) => {
+        mkdirSync(join(folder, `${index}`))
+        const [locked = '', left = '', dataDir = ''] = createSeries(`${index}/${name}`, states)
+        const { chosen, warnings } = await start({ locked, series: `${index}/data` })
+        expect(chosen.dataDir).toBe(dataDir)
+        const naming = warnings.filter((text) => text.includes(left))
+        expect(naming).toEqual(isNamed ? [expect.stringContaining(dataDir)] : [])
+      }),
+    )
+  },
+)
+
+test('an application names its later directory, and its series only if an earlier one is missing', () => {
+  const describe = (
+    dataDir: string,
+    origins: Configuration['origins'] = { usual: 'program', of: {} },
+  ) => describeLaterDirectory({ ...configurationOf({}), dataDir, origins })?.toString()
+  for (const states of ALL_SERIES.filter(([, , last]) => last === 'ring')) {
+    const [first = '', , third = ''] = createSeries('data-for-web', states)
+    expect(describe(third)).toContain(third)
+    expect(describe(third)?.includes(`${first}-[0-9]*`)).toBe(states.includes('missing'))
+  }
+  expect(describe('./murmur-data')).toBeUndefined()
+  expect(describe('./node-2', { usual: 'program', of: { dataDir: 'program' } })).toBeUndefined()
+  expect(describe('./murmur-data-2', { usual: 'flag', of: {} })).toBeUndefined()
+})
 
 test('each script of a declared application returns to the directory that it has used', async () => {
   const [first, second = ''] = createSeries('data', ['ring', 'ring'])

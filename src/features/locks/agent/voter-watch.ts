@@ -3,6 +3,8 @@
  * voter, and nothing fails until another one restarts. An application may have no API through which
  * the doctor could report that.
  */
+import type { Configuration } from '../../../agent/configuration/configuration.js'
+import { describeLaterDirectory } from '../../../agent/joining/local-directories.js'
 import type { Scope, Timer } from '../../../agent/system/scope.js'
 import { formatList } from '../../../base/format-list.js'
 import type { Millis } from '../../../base/machine.js'
@@ -44,13 +46,18 @@ export function describeDownVoters({ voters, down }: VoterShortage): string {
   return `${down.length} of ${voters} lock voters ${verb} down (${formatList(down)})`
 }
 
-export function describeVoterShortage(shortage: VoterShortage): MessageText {
+export function describeVoterShortage(
+  shortage: VoterShortage,
+  configuration: Configuration,
+): MessageText {
   const impact = shortage.hasMajority
     ? 'One more restart would stop all locks, leaders and shards. Start those instances, or remove'
     : 'Locks, leaders and shards have stopped. Start a majority of the voters, and then remove'
-  return msg`${describeDownVoters(shortage)}. ${impact} the ones that will not return, with
+  const text = msg`${describeDownVoters(shortage)}. ${impact} the ones that will not return, with
     \`agent.remove(names)\` or ${command('remove', 'NAME')}. To scale down, decommission an instance
     instead of stopping it.`
+  const directory = shortage.hasMajority ? undefined : describeLaterDirectory(configuration)
+  return directory === undefined ? text : msg`${text} ${directory}`
 }
 
 export class VoterWatch {
