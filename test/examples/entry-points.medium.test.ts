@@ -7,7 +7,7 @@ import { ensureBuilt } from '../harness/built.js'
 import { TEST_TIMEOUT_MS } from '../harness/until.js'
 import { getExamplePath, getExpectedOutput, SUBPATHS } from './entry-points.js'
 
-/** These examples start full agents or a simulation. `../deploy/package.slow.test.ts` runs them. */
+/** These examples start full agents or a simulation. `../deploy/package.release.test.ts` runs them. */
 const SLOW_SUBPATHS = ['.', './client', './socket.io', './simulate', './store']
 
 const readExample = (subpath: string): string => readFileSync(getExamplePath(subpath), 'utf8')

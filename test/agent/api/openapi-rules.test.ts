@@ -1,6 +1,6 @@
 /**
  * The rules that code generators need, checked throughout the OpenAPI document.
- * `generated-clients.slow.test.ts` runs the generators themselves.
+ * `generated-clients.release.test.ts` runs the generators themselves.
  */
 import { expect, test } from '@jest/globals'
 import * as v from 'valibot'

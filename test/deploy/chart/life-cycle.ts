@@ -1,6 +1,6 @@
 /**
  * Follows a release of the Helm chart from the previous version to its uninstallation, with real
- * Helm, controllers, scheduler, hooks and agents. `chart.slow.test.ts` runs it through
+ * Helm, controllers, scheduler, hooks and agents. `chart.release.test.ts` runs it through
  * `cluster.sh api`. The first failure ends the script.
  */
 import assert from 'node:assert/strict'

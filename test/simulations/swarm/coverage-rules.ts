@@ -142,7 +142,7 @@ const CAN_SERVE: DirectedTest = [`${KV}/replica.test.ts`, 'a data plane can serv
 
 /**
  * The deciding functions that no seed needs to reach, each with the test that runs it instead.
- * `directed.slow.test.ts` checks that it does.
+ * `directed.release.test.ts` checks that it does.
  */
 export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
   Record<string, Readonly<Record<string, DirectedTest>>>

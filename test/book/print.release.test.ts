@@ -1,5 +1,5 @@
 /**
- * Tests EPUB generation with a three-page book. print-validation.slow.test.ts covers the whole book and the PDF.
+ * Tests EPUB generation with a three-page book. print-validation.release.test.ts covers the whole book and the PDF.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import AdmZip from 'adm-zip'
