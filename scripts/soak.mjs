@@ -64,7 +64,8 @@ const SAMPLED_TESTS = TESTS.filter(
 const SIMULATED_TESTS = TESTS.filter(
   ({ path, text }) =>
     path.includes('/simulated/') ||
-    (!path.includes('.slow.') && /from '.*\/(simulations|simulated|data-cluster)\b/.test(text)),
+    (!/\.(slow|release)\./.test(path) &&
+      /from '.*\/(simulations|simulated|data-cluster)\b/.test(text)),
 ).map(({ path }) => path)
 
 /**

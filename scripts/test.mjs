@@ -1,11 +1,11 @@
 /**
- * `npm test [-- FILTER... JEST_FLAG...]`: installs what is missing, and runs one or both tiers of
+ * `npm test [-- FILTER... JEST_FLAG...]`: installs what is missing, and runs one or all tiers of
  * tests, which test/README.md describes. Prints failures, then their names, each on a line that starts
  * with `FAILED`, and last one line with the totals.
  *
- * By default it runs the quick tier. `--slow` selects the slow tier, and `--all` both. `--platform`
- * selects what CI runs on the oldest Node. A filter is a folder under test/ or a pattern for paths;
- * with a filter, the static checks do not run.
+ * By default it runs the quick tier, and with `--all` every tier. jest/tiers.mjs has the other
+ * selections, such as `--slow` and `--release`. A filter is a folder under test/ or a pattern for
+ * paths; with a filter, the static checks do not run.
  */
 import './node-version.mjs'
 import { readdirSync } from 'node:fs'
@@ -13,13 +13,14 @@ import { availableParallelism } from 'node:os'
 import { join, relative } from 'node:path'
 import { install } from './install.mjs'
 import { listFailures } from './jest/failures.mjs'
+import { SELECTIONS, selectTests } from './jest/tiers.mjs'
 import { captureTool, root } from './run.mjs'
 
 /**
  * @typedef {{ passed: number, failed: number, skipped: number }} Totals
  * @typedef {import('./run.mjs').ToolResult} ToolResult
  * @typedef {{
- *   select: (paths: readonly string[]) => string[] | Promise<string[]>,
+ *   selection: import('./jest/tiers.mjs').Selection,
  *   staticChecks: Record<string, () => Promise<ToolResult>>,
  *   allowsSkips: boolean,
  *   extraWorkers: number
@@ -34,11 +35,10 @@ const LINT_FLAGS = ['--type-aware', '--type-check', '--report-unused-disable-dir
  */
 const EXTRA_WORKERS = 2
 const REPORTERS = ['reporter.mjs', 'cost-reporter.mjs']
-const SLOW_TIER_FILE = /\.(medium|slow)\.test\.ts$/
 
 /** @type {Tier} */
 const QUICK = {
-  select: (paths) => paths.filter((path) => !SLOW_TIER_FILE.test(path)),
+  selection: SELECTIONS.quick,
   staticChecks: { types: () => captureTool('tsc', ['-p', 'tsconfig.json']) },
   allowsSkips: false,
   extraWorkers: 0,
@@ -46,7 +46,7 @@ const QUICK = {
 
 /** @type {Tier} */
 const SLOW = {
-  select: (paths) => paths.filter((path) => SLOW_TIER_FILE.test(path)),
+  selection: SELECTIONS.slow,
   staticChecks: {
     lint: () => captureTool('oxlint', LINT_FLAGS),
     format: checkFormat,
@@ -58,37 +58,36 @@ const SLOW = {
 }
 
 /** @type {Tier} */
-const PLATFORM = {
-  select: async (paths) => {
-    // Imported late, because esbuild may only just have been installed.
-    const { selectPlatformTests } = await import('./jest/platform-tests.mjs')
-    return selectPlatformTests(paths.filter((path) => !path.endsWith('.slow.test.ts')))
-  },
-  staticChecks: {},
-  allowsSkips: false,
-  extraWorkers: EXTRA_WORKERS,
-}
+const RELEASE = { ...SLOW, selection: SELECTIONS.release, staticChecks: {} }
 
+/** @type {Omit<Tier, 'selection'>} */
+const PLATFORM = { staticChecks: {}, allowsSkips: false, extraWorkers: EXTRA_WORKERS }
+
+/** @type {Map<string, Tier[]>} */
 const TIERS_BY_FLAG = new Map([
-  ['--all', [QUICK, SLOW]],
+  ['--all', [QUICK, SLOW, RELEASE]],
+  ['--quick', [QUICK]],
   ['--slow', [SLOW]],
-  ['--platform', [PLATFORM]],
+  ['--release', [RELEASE]],
 ])
+for (const [name, selection] of Object.entries(SELECTIONS))
+  if (selection.isPlatformOnly) TIERS_BY_FLAG.set(`--${name}`, [{ ...PLATFORM, selection }])
 
 const { tiers, filters, jestFlags } = parseArguments(process.argv.slice(2))
+const unmatched = filters.filter((filter) => listTestFiles([filter]).length === 0)
+if (unmatched.length > 0) {
+  console.error(`No test file matches ${unmatched.join(' or ')}.`)
+  process.exit(2)
+}
 install()
 const selections = []
 for (const tier of tiers) {
-  const files = await tier.select(listTestFiles(filters))
+  const files = await selectTests(tier.selection, listTestFiles(filters))
   if (files.length > 0) selections.push({ tier, files })
 }
-if (selections.length === 0) {
-  const hasOtherTier = listTestFiles(filters).length > 0
-  console.error(
-    hasOtherTier
-      ? `Only the other tier has such tests. Run: npm run test:all -- ${filters.join(' ')}`
-      : `No test file matches ${filters.join(' or ')}.`,
-  )
+const mayRunNothing = jestFlags.includes('--passWithNoTests')
+if (selections.length === 0 && !mayRunNothing) {
+  console.error(`Only another tier has such tests. Run: npm run test:all -- ${filters.join(' ')}`)
   process.exit(2)
 }
 
@@ -99,7 +98,7 @@ const failureNames = []
 for (const { tier, files } of selections)
   await Promise.all([runTests(tier, files), filters.length === 0 && runStaticChecks(tier)])
 
-if (totals.passed + totals.failed + totals.skipped === 0) {
+if (totals.passed + totals.failed + totals.skipped === 0 && !mayRunNothing) {
   failureNames.push('no test was run')
   totals.failed++
 }
@@ -130,7 +129,7 @@ function parseArguments(all) {
 
 /**
  * @param {readonly string[]} filters one that names a folder selects only that folder
- * @returns {string[]} the matching test files of both tiers
+ * @returns {string[]} the matching test files of all tiers
  */
 function listTestFiles(filters) {
   const all = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })

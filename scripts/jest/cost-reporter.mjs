@@ -1,15 +1,12 @@
 /**
- * The second reporter of `npm test`. It saves the cost of each test file, and ends the run with the
+ * The second reporter of `npm test`. It saves the elapsed time of each test file, and ends the run with the
  * costliest files. It never fails a run, because times vary.
  */
 import { relative } from 'node:path'
-import { readBudgets } from './budgets.mjs'
 import { MEASURED_COSTS, updateCosts } from './cost-table.mjs'
 import { OrphanSampler } from './cpu-time.mjs'
-import { ReferenceSampler } from './reference-workload.mjs'
 
 const COSTLIEST_FILE_COUNT = process.env['CI'] === 'true' ? 30 : 5
-const REFERENCE_INTERVAL_MS = 5000
 
 /**
  * @typedef {{
@@ -25,8 +22,6 @@ const REFERENCE_INTERVAL_MS = 5000
 export default class CostReporter {
   #root
   #orphans = new OrphanSampler()
-  #reference = new ReferenceSampler()
-  #referenceTimer = setInterval(() => this.#reference.sample(), REFERENCE_INTERVAL_MS).unref()
 
   /** @param {{ rootDir: string }} config */
   constructor({ rootDir }) {
@@ -38,7 +33,6 @@ export default class CostReporter {
    * @param {{ testResults: readonly FileResult[] }} results
    */
   onRunComplete(_contexts, { testResults }) {
-    clearInterval(this.#referenceTimer)
     this.#orphans.stop()
     const times = testResults.map((result) => ({
       file: relative(this.#root, result.testFilePath),
@@ -46,29 +40,10 @@ export default class CostReporter {
       elapsedSeconds: result.perfStats.runtime / 1000,
       isComplete: !result.failureMessage && !result.numPendingTests,
     }))
-    const lines = [...formatCostliestFiles(times), ...this.#save(times)]
-    process.stderr.write(`${lines.join('\n')}\n`)
-  }
-
-  /**
-   * @param {readonly Time[]} times
-   * @returns {string[]} the lines to print
-   */
-  #save(times) {
-    const budgets = readBudgets(this.#root)
-    // Other versions of Node run the tests and the reference workload at other relative speeds.
-    if (parseInt(process.versions.node) !== budgets.node) return []
-    const referenceSeconds = this.#reference.getSeconds()
-    const measured = new Map(
-      times
-        .filter(({ isComplete }) => isComplete)
-        .map(({ file, cpuSeconds, elapsedSeconds }) => [
-          file,
-          { cpu: cpuSeconds / referenceSeconds, elapsedSeconds },
-        ]),
-    )
+    const complete = times.filter(({ isComplete }) => isComplete)
+    const measured = new Map(complete.map(({ file, elapsedSeconds }) => [file, elapsedSeconds]))
     updateCosts(this.#root, MEASURED_COSTS, measured)
-    return [formatRow([referenceSeconds], 'the reference workload')]
+    process.stderr.write(`${formatCostliestFiles(times).join('\n')}\n`)
   }
 }
 

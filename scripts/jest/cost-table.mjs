@@ -1,17 +1,17 @@
-/** Reads and writes the tables of what each test file costs. test/README.md describes their use. */
+/** Reads and writes the tables of how long each test file takes. test/README.md describes their use. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
 /** The committed table, relative to the project. */
 export const COMMITTED_COSTS = 'test/costs.tsv'
 /** The last measurement of each file on this machine, which is not committed. */
-export const MEASURED_COSTS = '.murmur/test-costs.tsv'
+export const MEASURED_COSTS = '.murmur/test-seconds.tsv'
 
-const HEADER = 'file\tCPU time in reference workloads\telapsed seconds'
+const HEADER = 'file\telapsed seconds'
 
 /**
- * @typedef {{ cpu: number, elapsedSeconds: number }} Cost `cpu` is in reference workloads
- * @typedef {ReadonlyMap<string, Cost>} Costs by the path of the test file, relative to the project
+ * @typedef {ReadonlyMap<string, number>} Costs the elapsed seconds, by the path of the test file
+ *   relative to the project
  */
 
 /**
@@ -24,9 +24,8 @@ export function readCosts(root, table) {
   const rows = existsSync(path) ? readFileSync(path, 'utf8').trim().split('\n').slice(1) : []
   return new Map(
     rows.flatMap((row) => {
-      const [file = '', cpu, elapsedSeconds] = row.split('\t')
-      const cost = { cpu: Number(cpu), elapsedSeconds: Number(elapsedSeconds) }
-      return existsSync(join(root, file)) ? [[file, cost]] : []
+      const [file = '', seconds] = row.split('\t')
+      return existsSync(join(root, file)) ? [[file, Number(seconds)]] : []
     }),
   )
 }
@@ -40,7 +39,7 @@ export function readCosts(root, table) {
  */
 export function updateCosts(root, table, costs) {
   const rows = [...new Map([...readCosts(root, table), ...costs])].map(
-    ([file, { cpu, elapsedSeconds }]) => `${file}\t${cpu.toFixed(2)}\t${elapsedSeconds.toFixed(1)}`,
+    ([file, seconds]) => `${file}\t${seconds.toFixed(1)}`,
   )
   const path = join(root, table)
   mkdirSync(dirname(path), { recursive: true })

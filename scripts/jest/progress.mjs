@@ -34,7 +34,7 @@ export class Progress {
 
   #getRemainingSeconds() {
     return [...this.#remaining]
-      .map((file) => this.#costs.get(file)?.elapsedSeconds ?? UNMEASURED_SECONDS)
+      .map((file) => this.#costs.get(file) ?? UNMEASURED_SECONDS)
       .reduce((sum, seconds) => sum + Math.max(seconds, MIN_SECONDS), 0)
   }
 }

@@ -37,7 +37,7 @@ export default class LongestFirstSequencer extends JestSequencer {
  */
 export function sortLongestFirst(tests, costs, folder) {
   const getSeconds = (/** @type {Test} */ { path }) =>
-    costs.get(relative(folder, path))?.elapsedSeconds ?? Number.MAX_SAFE_INTEGER
+    costs.get(relative(folder, path)) ?? Number.MAX_SAFE_INTEGER
   return tests.toSorted((a, b) => getSeconds(b) - getSeconds(a))
 }
 

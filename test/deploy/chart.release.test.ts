@@ -1,6 +1,6 @@
 /**
  * Tests the Helm chart against a real Kubernetes control plane, if the tools are installed. They
- * always are in .ci/run and the soak.
+ * always are in `.ci/run --release` and the soak.
  */
 import { expect, test } from '@jest/globals'
 import { spawn, spawnSync } from 'node:child_process'

@@ -19,11 +19,8 @@ import {
 } from '../examples/entry-points.js'
 import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
 import { waitForExit } from '../harness/live-cluster.js'
-import { commitWorkingTree, installFromGit } from './git-installation.js'
+import { commitWorkingTree, copyRuntimeDependencies, installFromGit } from './installation.js'
 
-const PackageLock = v.object({
-  packages: v.record(v.string(), v.object({ dev: v.optional(v.boolean()) })),
-})
 const Manifest = v.object({
   dependencies: v.record(v.string(), v.string()),
   exports: v.record(v.string(), v.object({ types: v.string() })),
@@ -55,9 +52,7 @@ beforeAll(() => {
   installFromGit(examples, repository, ['@types/node', 'socket.io'])
   cpSync(join(examples, PACKAGE_PATH), installed, { recursive: true })
   files = listFiles(installed).map((path) => relative(installed, path))
-  const { packages } = v.parse(PackageLock, JSON.parse(read('package-lock.json')))
-  for (const [path, { dev }] of Object.entries(packages))
-    if (path !== '' && dev !== true) cpSync(path, join(project, path), { recursive: true })
+  copyRuntimeDependencies(project)
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
 }, 2 * TEST_TIMEOUT_MS)
 

@@ -2,13 +2,51 @@
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { selectPlatformTests } from '../../scripts/jest/platform-tests.mjs'
+import { SELECTIONS } from '../../scripts/jest/tiers.mjs'
 import { readSources } from '../harness/sources.js'
 
 const MAX_FILES_OUTSIDE_CI = 8
 
 const sources = readSources('test')
-const portable = sources.filter(({ path }) => /(?<!\.slow)\.test\.ts$/.test(path))
+const portable = sources.filter(({ path }) => /(?<!\.slow|\.release)\.test\.ts$/.test(path))
+const testFiles = sources.map(({ path }) => path).filter((path) => path.endsWith('.test.ts'))
 const readme = readFileSync('test/README.md', 'utf8')
+
+/** Returns the files of the stages on a version of Node, before platform files are selected. */
+function listFilesOn(node: string, runs = ['landing', 'release']): string[] {
+  const stages = readFileSync('.ci/stages.tsv', 'utf8').trim().split('\n')
+  return stages
+    .map((line) => line.split('\t'))
+    .filter(([run = '', version]) => version === node && runs.includes(run))
+    .map(([, , name]) => SELECTIONS[name as keyof typeof SELECTIONS])
+    .filter(({ isPlatformOnly }) => node !== 'recommended' || !isPlatformOnly)
+    .flatMap(({ includes }) => testFiles.filter(includes))
+    .sort()
+}
+
+test('every test file runs once on the recommended Node, at a landing or for a release', () => {
+  expect(listFilesOn('recommended')).toEqual(testFiles.toSorted())
+})
+
+test('every portable file that can depend on Node runs once on the oldest, and those of some folders on the newest', () => {
+  const paths = portable.map(({ path }) => path).sort()
+  expect(listFilesOn('oldest')).toEqual(paths)
+  const folders =
+    /^test\/(end-to-end|golden|compose|membership|agent\/(net|process)|features\/security)\//
+  expect(listFilesOn('newest', ['landing'])).toEqual(paths.filter((path) => folders.test(path)))
+})
+
+test('a landing runs the swarms, the judge, real clusters, the released builds, the package and the course', () => {
+  const required = [
+    ...testFiles.filter((path) => /^test\/(released|end-to-end|linearizability)\//.test(path)),
+    ...['seeds', 'outages', 'recorded-runs'].map(
+      (name) => `test/simulations/swarm/${name}.slow.test.ts`,
+    ),
+    'test/deploy/packed.slow.test.ts',
+    'test/book/course.slow.test.ts',
+  ]
+  expect(listFilesOn('recommended', ['landing'])).toEqual(expect.arrayContaining(required))
+})
 
 test(`at most ${MAX_FILES_OUTSIDE_CI} test files stay outside CI, and test/README.md lists them`, () => {
   const outside = sources.map(({ path }) => path).filter((path) => path.endsWith('.soak.ts'))

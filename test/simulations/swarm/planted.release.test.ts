@@ -1,28 +1,46 @@
 /**
- * Mutation tests of the simulator's checks: each bug planted in a copy of the code must be detected
- * by the swarm's general checks, not by a test written for it.
+ * Mutation tests for the randomized simulation (the swarm). Each bug is planted in a copy of the
+ * code and must be detected by the swarm's general checks, not by a test written for it.
+ *
+ * A bug has either a seed whose scenario shows it, or a saved scenario (in `saved/`).
+ * If that run no longer detects the bug, the test warns and searches for another, and the soak saves it.
  */
-import { defineMutationTests } from './mutation-tests.js'
-import { applicationBugs } from './planted-application.js'
-import { replicaRepairBugs } from './planted-repair.js'
-import { lockBugs } from './planted-locks.js'
-import { ringBugs } from './planted-ring.js'
-import { rowRequestBugs } from './planted-rows.js'
-import { externalStoreBugs } from './planted-stores.js'
-import { verdictBugs } from './planted-verdicts.js'
-import { storageWorkerBugs } from './planted-workers.js'
-import { gossipBugs } from './planted.js'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import { assertDefined } from '../../../src/base/assert.js'
+import { sample, soaking } from '../../harness/soak.js'
+import { NO_BUG } from './planted-task.js'
+import { saveRun, SAVED_SCENARIOS_DIR } from './saved-scenarios.js'
+import { findFirstFailure, generateCandidateRuns, shrinkRun, type RunExecutor } from './search.js'
+import { loadRecordedRun, swarmBugs } from './swarm-bugs.js'
+import { openSwarmPool, type SwarmPool } from './swarm-pool.js'
 
-const dataPlaneBugs = [
-  ...rowRequestBugs,
-  ...replicaRepairBugs,
-  ...externalStoreBugs,
-  ...storageWorkerBugs,
-  ...verdictBugs,
-]
+/** One thread is enough if the recorded seed still detects the bug. */
+const THREADS = sample(2, 1)
 
-defineMutationTests(
-  { swarm: 'gossip', bugs: gossipBugs, seeds: 400 },
-  { swarm: 'ring', bugs: [...ringBugs, ...dataPlaneBugs, ...applicationBugs], seeds: 4000 },
-  { swarm: 'locks', bugs: lockBugs, seeds: 20_000 },
+let pool: SwarmPool
+beforeAll(async () => {
+  pool = await openSwarmPool(swarmBugs, THREADS)
+})
+afterAll(() => pool.close())
+
+test.each(swarmBugs)(
+  'the swarm detects the planted bug: $bug',
+  async (bug) => {
+    const runWithBug: RunExecutor = (run) => pool.run({ ...run, bug: swarmBugs.indexOf(bug) })
+    const runWithoutBug: RunExecutor = (run) => pool.run({ ...run, bug: NO_BUG })
+    const recordedRun = await loadRecordedRun(bug)
+    // `recorded-runs.slow.test.ts` checks that this run passes without the bug.
+    if ((await runWithBug(recordedRun)) !== null) return
+
+    console.warn(
+      `The recorded run no longer detects this bug, so up to ${bug.seeds} seeds are searched: ${bug.bug}\n` +
+        `To save a new run in ${SAVED_SCENARIOS_DIR}, use: npm run regenerate -- planted`,
+    )
+    const candidates = generateCandidateRuns(bug, recordedRun, bug.seeds)
+    const found = await findFirstFailure(candidates, runWithBug, THREADS)
+    const run = assertDefined(found, 'a run that finds the bug')
+    expect(await runWithoutBug(run)).toBeNull()
+    if (soaking) saveRun(bug, await shrinkRun(run, runWithBug, runWithoutBug))
+  },
+  900_000,
 )

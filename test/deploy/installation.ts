@@ -1,11 +1,15 @@
-/** Installs the working tree from a git URL, for which npm builds and packs it. Needs an npm registry. */
+/** Installs the package into a project. From a git URL, npm builds and packs it, which needs an npm registry. */
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import * as v from 'valibot'
 import { withResolvedUrls, type Entries } from '../../scripts/install.mjs'
 import { getRegistryUrl } from '../../scripts/run.mjs'
+
+const PackageLock = v.object({
+  packages: v.record(v.string(), v.object({ dev: v.optional(v.boolean()) })),
+})
 
 /**
  * Creates a repository whose only commit has the working tree, with its uncommitted changes. Its lock
@@ -42,6 +46,13 @@ export function installFromGit(
   // The user's npm configuration must not stop `prepare` from running.
   const flags = ['--ignore-scripts=false', '--no-audit', '--no-fund', '--prefer-offline']
   execFileSync('npm', ['install', ...flags, ...packages], { cwd: project, stdio: 'pipe' })
+}
+
+/** Gives a project the packages that users get with ours, and no development dependency. */
+export function copyRuntimeDependencies(project: string): void {
+  const { packages } = v.parse(PackageLock, JSON.parse(readFileSync('package-lock.json', 'utf8')))
+  for (const [path, { dev }] of Object.entries(packages))
+    if (path !== '' && dev !== true) cpSync(path, join(project, path), { recursive: true })
 }
 
 function withInstalledVersion(name: string): string {

@@ -1,0 +1,4 @@
+/** Bounds the ring messages per member in a large cluster. */
+import { defineRingTrafficTests } from './ring-traffic.js'
+
+defineRingTrafficTests(300)

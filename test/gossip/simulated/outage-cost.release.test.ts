@@ -1,0 +1,4 @@
+/** Bounds what outages cost each node in a large cluster. */
+import { defineOutageCostTests } from './outage-cost.js'
+
+defineOutageCostTests(270)
