@@ -38,6 +38,8 @@ const lockActions = [
     by: v.pipe(v.number(), v.finite()),
   }),
   v.strictObject({ kind: v.literal('lose ring'), survivor: name, span }),
+  v.strictObject({ kind: v.literal('lose cluster'), span }),
+  v.strictObject({ kind: v.literal('raise floor') }),
   v.strictObject({
     kind: v.picklist(['new generation', 'reconfigure', 'force voters']),
     nodes: names,
@@ -136,6 +138,9 @@ function listActionNodes(action: LockFault): NodeReference[] {
       return action.nodes.map((agent, i): NodeReference => [`nodes.${i}`, agent])
     case 'lose ring':
       return [['survivor', action.survivor]]
+    case 'lose cluster':
+    case 'raise floor':
+      return []
     default:
       return listFaultNodes(action)
   }

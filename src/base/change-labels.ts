@@ -25,6 +25,7 @@ const WORDING_BY_KIND = new Map<string, Wording>([
   ['upgrade', { command: 'config upgrade', noun: 'upgrade of the feature level' }],
   ['understand', { command: 'report feature level', noun: 'report of a feature level' }],
   ['replaceVoters', { command: 'replace ring voters', noun: 'replacement of ring voters' }],
+  ['raiseFloor', { command: 'raise fencing floor', noun: 'rise of the fencing floor' }],
 ])
 
 /** For tables and progress lines: `decommission n4`. */

@@ -705,6 +705,10 @@ const lockVoters = v.looseObject({
   ),
   began: described(count, 'The epoch at which the lock state last started empty.'),
   resets: described(count, 'How often the lock state was reset after the loss of a majority.'),
+  floor: described(
+    v.optional(count),
+    'When a restore last raised the fencing tokens, in milliseconds since 1970.',
+  ),
 })
 
 const recordMove = v.looseObject({

@@ -144,6 +144,10 @@ const lockReport = v.looseObject({
   voters: described(v.array(voterState), 'The state of the lock at each lock voter.'),
 })
 
+const floor = v.looseObject({
+  floor: described(count, 'Every fencing token that is granted from now on is above this one.'),
+})
+
 export const lockSchemas = {
   heartbeat,
   timedHeartbeat,
@@ -153,6 +157,7 @@ export const lockSchemas = {
   list,
   change,
   report: lockReport,
+  floor,
 } as const
 
 export type HeldLockEntry = v.InferOutput<typeof held>

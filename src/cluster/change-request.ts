@@ -129,6 +129,8 @@ const EncodedChange = union({
   },
   /** The encoding of a `leave` with `to`. */
   leaveTo: { hostId, force: flag, to: JoiningNode },
+  /** Raises the fencing floor to `time`, in epoch milliseconds. Needs feature level 12. */
+  raiseFloor: { time: count },
 })
 type EncodedChange = Infer<typeof EncodedChange>
 
@@ -268,6 +270,7 @@ const CHANGE_NOUNS: Record<RingChange['kind'], string> = {
   replaceVoters: 'replacement of voters',
   upgrade: 'feature level upgrade',
   understand: 'feature level report',
+  raiseFloor: 'rise of the fencing floor',
 }
 
 /**

@@ -21,6 +21,7 @@ import type { HostId } from '../gossip/identity.js'
 import type { LockVoters } from '../cluster/record/record.js'
 import { listHeldLocks, inspectLock } from './acceptor-reports.js'
 import { AcceptorStorage } from './acceptor-storage.js'
+import { toClockBallot } from './clock-ballot.js'
 import {
   SENT_BALLOT_LIMIT,
   type LockReply,
@@ -55,13 +56,6 @@ import { WriterQueues } from './writer-queues.js'
  * before.
  */
 const BALLOTS_PER_RESET = 2 ** 40
-/**
- * Ballots reserved for each millisecond of wall time since 2020. If all registers start empty,
- * ballots start above the current time's share. That is above the ballots of any earlier, forgotten
- * ring, because no cluster uses ballots this fast. Tokens stay below 2 ** 48 until 2089.
- */
-const BALLOTS_PER_MS = 128
-const YEAR_2020_EPOCH_MS = 1_577_836_800_000
 /** Delay before a failed write of the voting status is retried. */
 const PERSIST_RETRY_MS: Millis = 1000
 
@@ -546,6 +540,8 @@ export class LockAcceptor {
    * configuration. If there is none, they start empty, once no earlier lease can be valid.
    */
   private acquireInitialState(configuration: LockVoters, now: Millis): void {
+    // Promising more is always safe. The ceiling makes it durable before this acceptor votes.
+    this.registers.raiseFloor(toClockBallot(configuration.floor ?? 0))
     if (inheritsRegisters(configuration)) {
       this.phase = 'transferring'
       this.clearRevokedSessions()
@@ -592,7 +588,7 @@ export class LockAcceptor {
    * Returns a ballot above all those of earlier rings, provided that wall clocks are not set back.
    */
   private computeClockBallot(now: Millis): number {
-    return Math.max(0, Math.floor(this.members.time(now) - YEAR_2020_EPOCH_MS)) * BALLOTS_PER_MS
+    return toClockBallot(this.members.time(now))
   }
 
   /** Empties all registers after a recovery from the loss of a majority. */

@@ -93,8 +93,10 @@ export class StateTransfer {
   start({ before: previousVoters, voters }: LockVoters, requestAt: Millis): void {
     this.previousVoters = previousVoters
     this.sources.clear()
-    for (const host of [...previousVoters, ...voters])
-      if (host !== this.self) this.sources.set(host, createSource(requestAt))
+    const others = [...previousVoters, ...voters].filter((host) => host !== this.self)
+    // A single voter that hands over to itself is its own source, so its grace periods still apply.
+    for (const host of others.length > 0 ? others : previousVoters)
+      this.sources.set(host, createSource(requestAt))
     this.nextRequestAt = requestAt
   }
 

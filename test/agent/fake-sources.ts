@@ -39,7 +39,7 @@ export function withFeatures(fake: FakeSources): AgentSources {
     FEATURES.filter(({ name }) => name === 'consul'),
   )
   features.setState(kv, { stores: fake })
-  features.setState(locks, { locks: fake.locks, api: '127.0.0.1:0' })
+  features.setState(locks, { locks: fake.locks, readClusterTime: () => 0, api: '127.0.0.1:0' })
   features.setState(services, { services: fake.services })
   features.setState(sharding, { getGroups: () => [] })
   return {

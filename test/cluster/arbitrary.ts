@@ -100,13 +100,10 @@ const move: fc.Arbitrary<Move> = fc.record({
   since: count,
 })
 
-const locks: fc.Arbitrary<LockVoters> = fc.record({
-  since: count,
-  voters: hostIds,
-  before: hostIds,
-  began: count,
-  resets: fc.nat(9),
-})
+const locks: fc.Arbitrary<LockVoters> = fc.record(
+  { since: count, voters: hostIds, before: hostIds, began: count, resets: fc.nat(9), floor: count },
+  { requiredKeys: ['since', 'voters', 'before', 'began', 'resets'] },
+)
 
 export const record: fc.Arbitrary<RingRecord> = fc
   .record({
@@ -164,6 +161,7 @@ const ringChange: fc.Arbitrary<RingChange> = fc.oneof(
   fc.record({ kind: fc.constant('alter'), name, replication }),
   fc.record({ kind: fc.constant('configure'), name, value: fc.string({ maxLength: 8 }) }),
   fc.record({ kind: fc.constant('upgrade'), features: count }),
+  fc.record({ kind: fc.constant('raiseFloor'), time: count }),
   fc.record({ kind: fc.constant('understand'), hostId, features: count }),
   fc.record({
     kind: fc.constant('replaceVoters'),

@@ -193,7 +193,9 @@ export function recordTrace(seed: number): Trace | undefined {
   // A ballot that comes from the clock would exceed Promela's 32 bits after two hours.
   const scenario = { ...generateLockScenario(seed), longSpans: [] }
   const isSafe = hasAccurateClocks(scenario) && hasNoStaleDisks(scenario)
-  if (!isSafe || scenario.register.writers > 0) return undefined
+  // The specification has no ring whose tokens start again at 1.
+  const losesCluster = scenario.steps.some(({ action }) => action.kind === 'lose cluster')
+  if (!isSafe || losesCluster || scenario.register.writers > 0) return undefined
   recording = new Recording()
   const { violations } = runLockScenario(scenario, seed)
   return { steps: recording.finish(), violations }

@@ -43,6 +43,9 @@ export const ZERO_LOCK_COUNTS = {
   'lock state resets': 0,
   /** Ephemeral rings that were lost. */
   'ephemeral rings lost': 0,
+  'fencing floors raised': 0,
+  /** Grants that were compared with the tokens of a lost cluster. */
+  'grants after a restore': 0,
   'register reads': 0,
   /** Writes of the value register that succeeded. */
   'register writes': 0,

@@ -55,6 +55,13 @@ export type LockFault =
    * new ring, which the survivor joins after `span`.
    */
   | { readonly kind: 'lose ring'; readonly survivor: string; readonly span: Millis }
+  /**
+   * Every host is lost with its disk, and new ones bootstrap another ring. After `span`, a restore
+   * raises its fencing floor.
+   */
+  | { readonly kind: 'lose cluster'; readonly span: Millis }
+  /** A restore raises the fencing floor of a ring that is in use. */
+  | { readonly kind: 'raise floor' }
 
 export interface LockStep {
   readonly at: Millis

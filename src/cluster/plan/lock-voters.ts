@@ -160,7 +160,7 @@ export function resetLockVoters(
   const { locks } = record
   const voters = selectLockVoters(record, candidates, locks?.voters ?? [], context)
   const resets = locks === null ? 0 : locks.resets + 1
-  const next = { since: epoch, voters, before: [], began: epoch, resets }
+  const next = { ...locks, since: epoch, voters, before: [], began: epoch, resets }
   const names = listNodeNames(record, voters)
   const reason: PlanReason =
     locks === null

@@ -28,6 +28,7 @@ import {
   completeLockHandover,
   planLockVoters,
 } from './lock-voters.js'
+import { planFencingFloor } from './fencing-floor.js'
 import { planVoterReplacement, updateCommittee } from './committee.js'
 import type { VoterContext } from './voter-placement.js'
 import { createBatchGrouping, isBatchable, planBatch, type BatchDecisions } from './batches.js'
@@ -319,6 +320,8 @@ export class RecordDraft {
         return stamp === LOCK_VOTERS_STAMP && hasFeature(record.features, 'lockVoterReplacement')
           ? planLockVoterReplacement(record, change.hostIds, this.voterContext)
           : planVoterReplacement(record, change.hostIds, this.voterContext)
+      case 'raiseFloor':
+        return planFencingFloor(record, change.time)
       case 'cancel':
         return this.planCancellation(change.move)
     }

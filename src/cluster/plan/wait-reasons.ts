@@ -17,6 +17,7 @@ export type WaitReason = Readonly<
   | { code: 'wait.running-join'; node: string; nodes: readonly string[] }
   | { code: 'wait.already-replacing'; node: string; id: string }
   | { code: 'wait.no-voter-candidates' }
+  | { code: 'wait.lock-handover' }
   | { code: 'wait.epoch'; nodes: readonly string[]; epoch: number }
   | { code: 'wait.streaming'; nodes: readonly string[] }
   | { code: 'wait.lock-state'; nodes: readonly string[] }
@@ -52,6 +53,8 @@ export function describeWait(reason: WaitReason): string {
       return `${reason.node} is already replacing a node (${reason.id})`
     case 'wait.no-voter-candidates':
       return 'no other member can become a ring voter'
+    case 'wait.lock-handover':
+      return 'the lock voters are changing'
     // Released CLIs group these three texts by their first two words.
     case 'wait.epoch':
       return `waits for ${reason.nodes.join(', ')} to apply epoch ${reason.epoch}`

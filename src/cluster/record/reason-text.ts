@@ -180,6 +180,10 @@ const TEXTS: ReasonTexts = {
   'lock-voters.changed': ({ voters }) => `lock voters are now ${voters.join(', ')}`,
   'lock-voters.reset': ({ voters, cause }) =>
     `lock state reset, because a majority of the lock voters ${cause === 'removed' ? 'were removed' : 'have stale disks'}; lock voters are now ${voters.join(', ')}`,
+  'fencing-floor.raised': () => 'fencing floor raised, so new tokens exceed those of earlier rings',
+  'fencing-floor.unchanged': () => 'the fencing floor is already that high',
+  'fencing-floor.needs-level': ({ required, level }) =>
+    describeRequiredLevel({ setting: 'the fencing floor', required, level }),
 
   'request.superseded': ({ change, epoch }) =>
     `the delayed request "${change}" was superseded by a later one, decided at epoch ${epoch}`,

@@ -148,6 +148,9 @@ export const REASON_VALUES = {
   'lock-voters.changed': { voters: 'names' },
   /** `cause` is `removed` or `stale-disks`. */
   'lock-voters.reset': { voters: 'names', cause: 'string' },
+  'fencing-floor.raised': {},
+  'fencing-floor.unchanged': {},
+  'fencing-floor.needs-level': { required: 'number', level: 'number' },
 
   'request.too-large': {},
   /** `change` is as `formatChangeLabel` gives it; `epoch` is that of the later decision. */

@@ -6,6 +6,7 @@ import { describeValue } from '../../base/describe-value.js'
 import { isLockEvent, type LockEvent } from '../../locks/lock-event.js'
 import { createFinding } from '../../reports/finding.js'
 import { collectSelfReportedFindings } from '../../reports/findings-metadata.js'
+import { createFencingFloorHandlers } from './agent/fencing-floor.js'
 import { lead, type LeadOptions, type LeaderRun } from './agent/lead.js'
 import { createLeaseWatch } from './agent/lease-watch.js'
 import { createLostLockError } from './agent/lock-error.js'
@@ -56,6 +57,8 @@ interface LocksState extends FeatureState {
   readonly locks: AgentLocks
   /** The address on which the API listens. */
   readonly api: string
+  /** Returns the time by the clocks of most members, in epoch milliseconds. */
+  readonly readClusterTime: () => number
 }
 
 /** The note is shown to others who wait for the lock. */
@@ -67,8 +70,12 @@ export const feature: Feature<LocksState> = {
   open: openLocks,
 
   routes(sources) {
-    const { locks, api } = sources.features.get(feature)
-    return [createLockHandlers(locks, sources, api), createLockReportHandlers(locks, sources)]
+    const { locks, api, readClusterTime } = sources.features.get(feature)
+    return [
+      createLockHandlers(locks, sources, api),
+      createLockReportHandlers(locks, sources),
+      createFencingFloorHandlers(locks.host, sources, readClusterTime),
+    ]
   },
 
   metrics({ features }, report) {
@@ -150,6 +157,7 @@ function openLocks(host: Host): LocksState {
   return {
     locks,
     api: host.configuration.api,
+    readClusterTime: () => node.time(clock.now()),
     facade: createFacade(host, locks),
     onEvent(event) {
       if (isLockEvent(event)) onLockEvent(event)

@@ -292,6 +292,7 @@ describe('responses match the OpenAPI document', () => {
     },
     { route: 'POST /v1/join', path: '/v1/join', body: { seeds: [SILENT_SEED] }, status: 202 },
     { route: 'POST /v1/repair', path: '/v1/repair', body: {}, status: 202 },
+    { route: 'POST /v1/fencing-floor', path: '/v1/fencing-floor', body: undefined, status: 200 },
     { route: 'PUT /v1/facts/:key', path: '/v1/facts/a', body: 'one', status: 204 },
     { route: 'DELETE /v1/facts/:key', path: '/v1/facts/a', body: undefined, status: 204 },
     { route: 'PUT /v1/kv/:keyspace/:key', path: '/v1/kv/shop/a', body: 'one', status: 200 },

@@ -13,6 +13,21 @@ export const lockBugs: readonly PlantedBug[] = [
     wrong: `    this.outbox.sendMessage(from, { kind: 'leaseStatus', session, revoke, remainingMs: 0 })`,
   },
   {
+    bug: 'a voter ignores the fencing floor',
+    seed: 126,
+    file: 'locks/acceptor.ts',
+    right: `    this.registers.raiseFloor(toClockBallot(configuration.floor ?? 0))`,
+    wrong: ``,
+  },
+  {
+    bug: 'a rise of the fencing floor drops the registers',
+    seed: 14,
+    file: 'locks/acceptor.ts',
+    right: `    this.leaveConfiguration()`,
+    wrong: `    this.leaveConfiguration()
+    if (configuration.floor !== previous?.floor) this.dropAllRegisters()`,
+  },
+  {
     bug: 'a new voter responds before its state transfer',
     seed: 32,
     file: 'locks/acceptor.ts',

@@ -1,6 +1,6 @@
 /**
  * Checks lock safety from the events that clients receive: no lock has two holders at once, fencing
- * tokens increase, and a counter that checks tokens loses no update.
+ * tokens increase, also across a restore, and a counter that checks tokens loses no update.
  */
 import type { Millis } from '../../../../src/base/machine.js'
 import { MAX_CLOCK_DRIFT } from '../../../../src/locks/timing.js'
@@ -63,6 +63,10 @@ export class LockChecks {
    * the names of the scenario.
    */
   private readonly multiplyHeld = new Set<string>()
+  /** The highest token that a lost cluster has granted, for any lock. */
+  private lostToken = 0
+  /** Set from the end of a restore until the next loss: whether a grant may predate that end. */
+  private mayPredateRestore: ((heldLock: ObservedHeldLock) => boolean) | undefined
   private readonly now: () => Millis
   private readonly assumptions: LockAssumptions
   /**
@@ -83,6 +87,7 @@ export class LockChecks {
     this.count('grants')
     if (token <= grants.token)
       this.reportUnlessStale('tokens', host, `token ${token} of ${name} after ${grants.token}`)
+    this.checkAboveLostCluster(heldLock)
     grants.token = Math.max(grants.token, token)
     grants.holders.add(heldLock)
     if (grants.holders.size > 1) {
@@ -100,6 +105,32 @@ export class LockChecks {
       const what = `${name} is granted ${since} ms after ${expired.host} lost it`
       this.reportIfGuaranteed('margin', host, what)
     }
+  }
+
+  /** Records the loss of every host. The next ring owes nothing to this one until a restore. */
+  recordClusterLoss(): void {
+    for (const { token } of this.grants.values()) this.lostToken = Math.max(this.lostToken, token)
+    this.grants.clear()
+    this.mayPredateRestore = undefined
+  }
+
+  /**
+   * Records that a restore has raised the fencing floor.
+   * @param mayPredateRestore whether a grant may have been chosen earlier, and only reported later
+   */
+  recordRestore(mayPredateRestore: (heldLock: ObservedHeldLock) => boolean): void {
+    this.mayPredateRestore = mayPredateRestore
+  }
+
+  private checkAboveLostCluster(heldLock: ObservedHeldLock): void {
+    const { host, name, token } = heldLock
+    if (this.mayPredateRestore === undefined) return
+    this.count('grants after a restore')
+    if (token > this.lostToken) return
+    const what = `token ${token} of ${name} after ${this.lostToken} in the lost cluster`
+    if (this.mayPredateRestore(heldLock))
+      this.exemptions.allow('a grant from before a restore reaches its holder afterwards')
+    else this.reportUnlessStale('tokens', host, what)
   }
 
   /**

@@ -15,6 +15,7 @@ import {
   withDelayedReplies,
   withManyWriters,
   withMidBallotRestart,
+  withRestores,
   withRingLoss,
   withRotatingPartition,
   withSuspends,
@@ -88,6 +89,7 @@ const SEED_CLASSES = {
   /** The release-on-exit helper releases the locks of most crashed agents. */
   releaseOnExit: { modulus: 8, remainder: 5 },
   ringLoss: { modulus: 16, remainder: 7 },
+  restores: { modulus: 16, remainder: 14 },
   suspends: { modulus: 16, remainder: 2 },
   midBallotRestart: { modulus: 32, remainder: 27 },
   delayedReplies: { modulus: 64, remainder: 43 },
@@ -142,6 +144,7 @@ function generateFaultPhase(seed: number): LockScenario {
   }
   if (isInClass(seed, 'manyWriters')) return withManyWriters(scenario)
   if (isInClass(seed, 'ringLoss')) return withRingLoss(random.fork('end'), scenario)
+  if (isInClass(seed, 'restores')) return withRestores(random.fork('restores'), scenario)
   if (isInClass(seed, 'suspends')) return withSuspends(random.fork('suspends'), scenario)
   if (isInClass(seed, 'midBallotRestart'))
     return withMidBallotRestart(random.fork('cut short'), scenario)

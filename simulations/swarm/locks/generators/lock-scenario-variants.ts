@@ -58,6 +58,28 @@ export function withRingLoss(random: Random, scenario: LockScenario): LockScenar
 }
 
 /**
+ * Loses every host once, and restores the cluster into a ring whose locks are already in use.
+ * Further restores raise the fencing floor amid the other faults.
+ */
+export function withRestores(random: Random, scenario: LockScenario): LockScenario {
+  const { faultPhase } = scenario
+  const lostAt = random.between(0.2, 0.6) * faultPhase
+  const span = random.between(0.25, 1.5) * LOCK_TTL_MS
+  const loss: LockStep = { at: lostAt, action: { kind: 'lose cluster', span } }
+  // The first one gives the lost cluster tokens that the new ring cannot reach by counting.
+  const latestTimes = [lostAt / 2, ...Array<Millis>(random.int(3)).fill(faultPhase)]
+  const raises = latestTimes.map((latest): LockStep => {
+    return { at: random.between(0, latest), action: { kind: 'raise floor' } }
+  })
+  // A new host has no backup of its disk to return to.
+  const others = scenario.steps.filter(
+    ({ at, action }) => at < lostAt || action.kind !== 'restart' || action.disk !== 'old',
+  )
+  const steps = [...others, loss, ...raises].sort((a, b) => a.at - b.at)
+  return { ...scenario, steps, faultPhase: Math.max(faultPhase, lostAt + span) }
+}
+
+/**
  * Suspends one host after another, mostly for longer than a lease, and steps their wall clocks. One
  * lock is held for long, so that its holder is among them.
  */

@@ -16,6 +16,7 @@ import {
 import { WORK_STOP_MS } from '../../../../src/cluster/lock-durations.js'
 import type { AcquireRequest, LockEvent } from '../../../../src/locks/lock-event.js'
 import type { LockCount } from '../lock-counts.js'
+import type { FencedCounter } from '../checkers/fenced-counter.js'
 import type { ObservedHeldLock, LockChecks } from '../checkers/lock-checks.js'
 import type { LockLoad } from '../lock-scenario.js'
 import type { VirtualLockHost, LockWorld } from './lock-world.js'
@@ -55,7 +56,8 @@ export class SimulatedLockClients {
   private readonly load: LockLoad
   /** Keyed by request ID; bounded by the clients of the load. */
   private readonly clients = new Map<number, SimulatedLockClient>()
-  private lastRequestId = 0
+  /** Request IDs rise with time. */
+  lastRequestId = 0
   private uniqueNameCount = 0
   private readonly pauses: RequestScheduler
   private readonly commandRandom: Random
@@ -169,7 +171,7 @@ export class SimulatedLockClients {
     const durationMs = client.holdMs ?? this.random.between(0, this.load.hold)
     // The write arrives even if the lock was lost or the process has exited in the meantime.
     this.world.after(this.random.between(0, durationMs), () =>
-      this.incrementCounter(heldLock, value),
+      this.incrementCounter(counter, heldLock, value),
     )
     this.world.whenAwake(host, client.startCount, durationMs, () => this.release(client))
     if (client.isCommand) this.watchHeartbeats(client, this.world.now)
@@ -196,10 +198,13 @@ export class SimulatedLockClients {
     })
   }
 
-  private incrementCounter(heldLock: ObservedHeldLock, value: number | undefined): void {
+  private incrementCounter(
+    counter: FencedCounter,
+    heldLock: ObservedHeldLock,
+    value: number | undefined,
+  ): void {
     const { host, name, token } = heldLock
-    const outcome =
-      value === undefined ? 'refused' : this.checks.getCounter(name).write(token, value)
+    const outcome = value === undefined ? 'refused' : counter.write(token, value)
     if (outcome === 'lost')
       return this.checks.reportViolation(
         'counter',

@@ -7,6 +7,7 @@ import { toMicros } from '../../../engine/clock.js'
 import { injectDisturbance, type Disturbance } from '../../../engine/disturbance.js'
 import type { LockHarness } from '../lock-harness.js'
 import type { LockFault } from '../lock-scenario.js'
+import { loseCluster, raiseFloor } from './lock-restores.js'
 import type { VirtualLockHost } from './lock-world.js'
 
 /** The time that a draining agent has to release its locks before it exits. */
@@ -42,6 +43,10 @@ export function injectLockFault(harness: LockHarness, fault: LockFault): void {
       return harness.resetLockState(fault.nodes)
     case 'lose ring':
       return loseRing(harness, world.host(fault.survivor), fault.span)
+    case 'lose cluster':
+      return loseCluster(harness, fault.span)
+    case 'raise floor':
+      return raiseFloor(harness)
     default:
       return disturb(harness, fault)
   }

@@ -56,6 +56,8 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
   configurations: VoterConfigurations
   /** Number of rings that were lost before the newest one. */
   private lostRingCount = 0
+  /** Whether the members of the newest ring have no disks. */
+  private isEphemeral = false
   /**
    * The agents that are still in a lost ring, with that ring's configurations; bounded by the
    * agents.
@@ -90,13 +92,14 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
   }
 
   /**
-   * Makes these ephemeral agents, which have lost their state, bootstrap a new ring. The other
+   * Makes these agents, which have lost their state, bootstrap a new ring. The other
    * agents stay in the old ring.
    *
    * @param voters maximum number of initial voters
    */
-  bootstrapNewRing(hosts: readonly VirtualLockHost[], voters: number): void {
+  bootstrapNewRing(hosts: readonly VirtualLockHost[], voters: number, isEphemeral = true): void {
     const { configurations } = this
+    this.isEphemeral = isEphemeral
     for (const host of this.hosts)
       if (!this.hostsInLostRings.has(host)) this.hostsInLostRings.set(host, configurations)
     this.lostRingCount++
@@ -226,7 +229,8 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
     )
   }
 
-  private getConfiguration(host: VirtualLockHost): LockVoters {
+  /** Returns the lock voters in the newest ring record that an agent has. */
+  getConfiguration(host: VirtualLockHost): LockVoters {
     const { history } = this.hostsInLostRings.get(host) ?? this.configurations
     return assertDefined(history[this.recordIndex(host)], 'a voter configuration exists')
   }
@@ -288,7 +292,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
         members: {
           addressOf: (hostId) => this.addresses.get(hostId),
           isPresent: () => true,
-          isForgetful: () => this.lostRingCount > 0,
+          isForgetful: () => this.isEphemeral,
           time: () => this.wallTime,
         },
         generation: host.startCount * GENERATIONS_PER_START,

@@ -39,11 +39,23 @@ export class VoterConfigurations {
     return true
   }
 
+  /**
+   * Starts a reconfiguration to the same voters, with a new fencing floor.
+   * @returns false if the previous reconfiguration is still in progress
+   */
+  raiseFloor(time: number): boolean {
+    const { newest } = this
+    if (newest.before.length > 0) return false
+    const floor = Math.max(time, newest.floor ?? 0)
+    this.append({ ...newest, since: ++this.epoch, before: newest.voters, floor })
+    return true
+  }
+
   /** Installs new voters without state transfer, discarding all locks and value registers. */
   reset(voters: readonly HostId[]): void {
     const epoch = ++this.epoch
     const resets = this.newest.resets + 1
-    this.append({ since: epoch, voters, before: [], began: epoch, resets })
+    this.append({ ...this.newest, since: epoch, voters, before: [], began: epoch, resets })
   }
 
   /**

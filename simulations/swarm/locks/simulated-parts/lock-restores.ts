@@ -1,0 +1,46 @@
+/** Injects the loss of a whole cluster, and the rise of the fencing floor that a restore requests. */
+import type { Millis } from '../../../../src/base/machine.js'
+import type { LockHarness } from '../lock-harness.js'
+
+const POLL_INTERVAL_MS: Millis = 10
+
+/** Replaces every host with a new one that has a disk, and restores after `restoreDelay`. */
+export function loseCluster(harness: LockHarness, restoreDelay: Millis): void {
+  const { world, checks, valueChecks, clients, scenario, removedHosts } = harness
+  for (const host of world.hosts) harness.kill(host)
+  removedHosts.clear()
+  checks.recordClusterLoss()
+  valueChecks.recordReset()
+  world.bootstrapNewRing(world.hosts, scenario.voters, false)
+  for (const host of world.hosts) harness.start(host)
+  world.after(restoreDelay, () =>
+    raiseFloor(harness, () => {
+      const { lastRequestId } = clients
+      checks.recordRestore(
+        ({ host, claim }) =>
+          claim <= lastRequestId && world.getConfiguration(world.host(host)).floor === undefined,
+      )
+    }),
+  )
+}
+
+/**
+ * Raises the floor as the planner does, after any reconfiguration that is in progress.
+ * @param onDurable called when a restore would continue
+ */
+export function raiseFloor({ world, checks }: LockHarness, onDurable?: () => void): void {
+  const { configurations } = world
+  const time = Math.floor(world.wallTime)
+  let isRaised = false
+  const poll = (): void => {
+    if (configurations !== world.configurations) return
+    if (isRaised && configurations.newest.before.length === 0) return onDurable?.()
+    if (!isRaised && configurations.raiseFloor(time)) {
+      isRaised = true
+      checks.count('fencing floors raised')
+      world.broadcastRecord()
+    }
+    world.after(POLL_INTERVAL_MS, poll)
+  }
+  poll()
+}
