@@ -7,7 +7,8 @@
  * current stage. At most two stages can then complete a request at any moment (as in F1's schema
  * change, VLDB 2013; a model in the test suite shows what breaks without this barrier).
  */
-import { getJoiningHosts, getLastStreamId, getLeavingHosts } from '../record/batch.js'
+import { getJoiningHosts, getLastStreamId, getLeavingHosts, splitMove } from '../record/batch.js'
+import { hasFeature } from '../record/features.js'
 import {
   listNodeNames,
   majority,
@@ -17,7 +18,7 @@ import {
 } from '../record/record.js'
 import { getAffectedReplicas, type ReplicaGroup } from './affected-ranges.js'
 import { getLockHandoverId } from './lock-voter-reports.js'
-import { hasLostLockQuorum, isNeededForLocks } from './lock-voters.js'
+import { findAwaitedLockCandidates, hasLostLockQuorum, isNeededForLocks } from './lock-voters.js'
 import { excuseRemoteReplicas } from './local-replacement.js'
 import { NO_ABANDONED_NODES, type AckLookup, type AbandonedNodes } from './step.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -113,6 +114,29 @@ function excludeAbandoned(
   })
 }
 
+/**
+ * An exchange does not advance while a named successor is down, whatever that has acknowledged. The
+ * old node would leave its ranges with one replica less, and its disk may then be deleted.
+ */
+export function checkSuccessorBarrier(
+  record: RingRecord,
+  move: Move,
+  isDown: (hostId: HostId) => boolean,
+): BarrierWait | undefined {
+  return createDownWait(record, listRequiredSuccessors(record, move).filter(isDown))
+}
+
+function listRequiredSuccessors({ features }: RingRecord, move: Move): HostId[] {
+  if (move.kind !== 'exchange' || move.stage === 'back') return []
+  if (!hasFeature(features, 'liveSuccessors')) return []
+  return splitMove(move).flatMap(({ by }) => (by === '' ? [] : by))
+}
+
+function createDownWait(record: RingRecord, missing: readonly HostId[]): BarrierWait | undefined {
+  if (missing.length === 0) return undefined
+  return { reason: { code: 'wait.nodes-down', nodes: listNodeNames(record, missing) }, missing }
+}
+
 /** A leaving lock voter stays until a majority of the new lock voters has copied the registers. */
 export function checkLockBarrier(
   record: RingRecord,
@@ -120,12 +144,18 @@ export function checkLockBarrier(
   acks: AckLookup,
   isDown: (hostId: HostId) => boolean,
 ): BarrierWait | undefined {
-  if (!getLeavingHosts(move).some((hostId) => isNeededForLocks(record, hostId))) return undefined
+  if (!retiresLockVoter(record, move)) return undefined
+  const wait = createDownWait(record, findAwaitedLockCandidates(record, isDown))
+  if (wait !== undefined) return wait
   // The handover does not begin while the node that is to get the vote is down.
   const missing = getJoiningHosts(move).filter(isDown)
   return missing.length > 0 && getLockHandoverId(record) === undefined
     ? { reason: { code: 'wait.lock-state', nodes: listNodeNames(record, missing) }, missing }
     : createLockWait(record, acks)
+}
+
+function retiresLockVoter(record: RingRecord, move: Move): boolean {
+  return getLeavingHosts(move).some((hostId) => isNeededForLocks(record, hostId))
 }
 
 /**
@@ -211,13 +241,17 @@ export function findRequiredAbsentNodes(
   const next = { ...move, stage: 'read-new', since: record.epoch + 1 } as const
   const stages = move.stage === 'prepare' ? [move, next] : [move]
   const missing = stages.flatMap((stage) => checkBarrier(record, stage, assumedAcks)?.missing ?? [])
-  return sortUnique([...missing, ...findRequiredAbsentLockVoters(record, move, isAbsent, acks)])
+  return sortUnique([
+    ...missing,
+    ...listRequiredSuccessors(record, move).filter(isAbsent),
+    ...findRequiredAbsentLockVoters(record, move, isAbsent, acks),
+  ])
 }
 
 /**
  * Whether a movement can never complete without the nodes in `gone`: one of them would have to
- * stream, or the new replicas of a range have lost their majority. Such a movement is rolled back,
- * since the old replicas still serve.
+ * stream, is a named successor or is needed for the lock handover, or the new replicas of a range
+ * have lost their majority. Such a movement is rolled back, since the old replicas still serve.
  */
 export function cannotCompleteWithout(
   record: RingRecord,
@@ -235,8 +269,24 @@ export function cannotCompleteWithout(
   const { newGroups } = getAffectedReplicas(record, move)
   return (
     findBlockingReplicas(newGroups, laggingReplicas).length > 0 ||
+    listRequiredSuccessors(record, move).some(isGone) ||
     findRequiredAbsentLockVoters(record, move, isGone, acks).length > 0
   )
+}
+
+/**
+ * Whether a movement waits to hand the locks to one of the nodes in `gone`. Unlike in
+ * `cannotCompleteWithout`, the other candidates need not be gone too: while they are down, the
+ * movement would hold up the removal that has been requested.
+ */
+export function awaitsLockCandidate(
+  record: RingRecord,
+  move: Move,
+  gone: ReadonlySet<HostId>,
+  isDown: (hostId: HostId) => boolean,
+): boolean {
+  if (gone.size === 0 || !retiresLockVoter(record, move)) return false
+  return findAwaitedLockCandidates(record, isDown).some((hostId) => gone.has(hostId))
 }
 
 /**
@@ -249,9 +299,10 @@ function findRequiredAbsentLockVoters(
   isAbsent: (hostId: HostId) => boolean,
   acks: AckLookup,
 ): HostId[] {
+  if (!retiresLockVoter(record, move)) return []
   const handover = getLockHandoverId(record)
-  if (handover === undefined || record.locks === null) return []
-  if (!getLeavingHosts(move).some((hostId) => isNeededForLocks(record, hostId))) return []
+  if (handover === undefined || record.locks === null)
+    return findAwaitedLockCandidates(record, isAbsent)
   const { voters, before: previousVoters } = record.locks
   const pending = voters.filter((hostId) => !acks.hasStreamed(handover, hostId))
   if (voters.length - pending.length >= majority(voters.length)) return []

@@ -6,20 +6,24 @@
  *   the registers. The voters do not change meanwhile.
  * - A reset names new voters that start with empty registers. It is needed if a majority of the
  *   voters that had the registers is gone, or reports stale disks.
+ *
+ * `lock-voter-invariants.ts` states what every such change must satisfy.
  */
 import { assert } from '../../base/assert.js'
 import type { HostId } from '../../gossip/identity.js'
-import { listMoveParts, getJoiningHosts, getLeavingHosts } from '../record/batch.js'
+import { getJoiningHosts, getLeavingHosts } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import type { PlanReason } from '../record/reason.js'
 import {
   type Move,
   majority,
+  MAX_LOCK_VOTERS,
   findRingMember,
   listNodeNames,
   type RingRecord,
   type LockVoters,
 } from '../record/record.js'
+import { keepsLiveMajority, mayRelyOnJoiners } from './lock-voter-invariants.js'
 import { hasReported } from './lock-voter-reports.js'
 import {
   acceptChange,
@@ -31,8 +35,6 @@ import {
 } from './step.js'
 import { chooseVoters, type VoterContext } from './voter-placement.js'
 import { groupBy } from '../../base/group-by.js'
-
-const MAX_LOCK_VOTERS = 5
 
 /** The timestamp of a `replaceVoters` request that concerns the lock voters, not the committee. */
 export const LOCK_VOTERS_STAMP = 1
@@ -52,24 +54,72 @@ export function planLockVoters(
   acks?: LockVoterAcks,
 ): PlanStep | undefined {
   const { locks } = record
-  const substitutes = listSubstitutes(record, context)
-  const members = listEligibleLockVoters(record)
-  const eligible = members.length > 0 ? members : substitutes
-  if (!hasFeature(record.features, 'locks') || eligible.length === 0) return undefined
+  if (!hasFeature(record.features, 'locks')) return undefined
+  const staleVoters = locks === null || acks === undefined ? [] : listStaleVoters(locks, acks)
+  const pool = listCandidates(record, context, staleVoters)
+  const { candidates } = pool
+  if (candidates.length === 0) return undefined
   if (locks === null) return resetLockVoters(record, epoch, context)
 
-  const staleVoters = acks === undefined ? [] : listStaleVoters(locks, acks)
-  const healthy = eligible.filter((hostId) => !staleVoters.includes(hostId))
-  const candidates = healthy.length > 0 ? healthy : eligible
   const isGone = (hostId: HostId): boolean => isPermanentlyGone(record, hostId)
   if (hasLostLockQuorum(locks, isGone)) return resetLockVoters(record, epoch, context, candidates)
   if (hasLostLockQuorum(locks, (hostId) => isGone(hostId) || staleVoters.includes(hostId)))
     return resetLockVoters(record, epoch, context, candidates, 'stale-disks')
 
   if (isHandoverInProgress(locks)) return undefined
+  const voters = chooseNextVoters(record, locks, pool, context)
+  if (voters.join() === locks.voters.join() || !keepsLiveMajority(record, voters, context))
+    return undefined
+  return startLockHandover(record, locks, voters, epoch)
+}
+
+/**
+ * Returns the members that are down and keep the next handover from starting, because the new
+ * voters would have no live majority.
+ */
+export function findAwaitedLockCandidates(
+  record: RingRecord,
+  isDown: (hostId: HostId) => boolean,
+): HostId[] {
+  const { locks } = record
+  if (locks === null || isHandoverInProgress(locks)) return []
+  const context = { seed: '', isDown }
+  const pool = listCandidates(record, context, [])
+  const down = pool.candidates.filter(isDown)
+  if (down.length === 0) return []
+  const voters = chooseNextVoters(record, locks, pool, context)
+  return keepsLiveMajority(record, voters, context) ? [] : down
+}
+
+interface CandidatePool {
+  readonly candidates: readonly HostId[]
+  /** Further members, which vote only if the candidates alone would weaken the voters. */
+  readonly further: readonly HostId[]
+}
+
+function listCandidates(
+  record: RingRecord,
+  context: VoterContext,
+  staleVoters: readonly HostId[],
+): CandidatePool {
+  const substitutes = listSubstitutes(record, context)
+  const members = listEligibleLockVoters(record)
+  const eligible = members.length > 0 ? members : substitutes
+  const healthy = eligible.filter((hostId) => !staleVoters.includes(hostId))
+  const candidates = healthy.length > 0 ? healthy : eligible
+  const further = substitutes.filter((id) => !candidates.includes(id) && !staleVoters.includes(id))
+  return { candidates, further }
+}
+
+/** Uses as many substitutes as are needed and leave the joining nodes a minority. */
+function chooseNextVoters(
+  record: RingRecord,
+  locks: LockVoters,
+  { candidates, further }: CandidatePool,
+  context: VoterContext,
+): readonly HostId[] {
   const select = (hostIds: readonly HostId[]): readonly HostId[] =>
     selectLockVoters(record, hostIds, locks.voters, context)
-  const further = substitutes.filter((id) => !candidates.includes(id) && !staleVoters.includes(id))
   const usual = select(candidates)
   const needsSubstitutes = further.length > 0 && isWeakening(record, locks.voters, usual)
   const choices = needsSubstitutes
@@ -78,11 +128,10 @@ export function planLockVoters(
   const established = candidates.filter(
     (hostId) => findRingMember(record, hostId)?.state !== 'joining',
   )
-  const voters =
+  return (
     [usual, ...choices].findLast((choice) => mayRelyOnJoiners(record, choice)) ??
     (established.length > 0 ? select(established) : usual)
-  if (voters.join() === locks.voters.join()) return undefined
-  return startLockHandover(record, locks, voters, epoch)
+  )
 }
 
 /** Returns the current and previous voters that have reported a stale disk. */
@@ -109,7 +158,8 @@ export function planLockVoterReplacement(
     return noEffect({ code: 'ring-voters.not-voters' })
   const candidates = listEligibleLockVoters(record).filter((hostId) => !hostIds.includes(hostId))
   const voters = selectLockVoters(record, candidates, locks.voters, context)
-  if (voters.length === 0) return deferChange({ code: 'wait.no-voter-candidates' })
+  if (voters.length === 0 || !keepsLiveMajority(record, voters, context))
+    return deferChange({ code: 'wait.no-voter-candidates' })
   const step = startLockHandover(record, locks, voters, record.epoch + 1)
   return acceptChange(step.record, step.reason)
 }
@@ -247,16 +297,6 @@ function listSubstitutes(record: RingRecord, { isDown }: VoterContext): HostId[]
       if (joiner === undefined) return []
       return isUp(joiner) ? joiner : leaver
     })
-}
-
-/**
- * Joining nodes must be a minority of the voters, so that the locks survive a failed exchange. Only
- * the named successor of a single voter cannot be.
- */
-function mayRelyOnJoiners(record: RingRecord, voters: readonly HostId[]): boolean {
-  const joiners = voters.filter((hostId) => findRingMember(record, hostId)?.state === 'joining')
-  if (joiners.length < majority(voters.length)) return true
-  return record.locks?.voters.length === 1 && listMoveParts(record).some(({ by }) => by !== '')
 }
 
 /** Whether the next voters would be fewer, or would have their majority elsewhere. */

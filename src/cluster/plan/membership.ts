@@ -25,7 +25,7 @@ import { getCommandLineName, listRejoinAsNewNodeSteps } from '../recovery-advice
 import { sortUnique } from '../../base/sort-unique.js'
 import { isIrrevocable } from './barriers.js'
 import { completeMove, withMember, withoutMove, withMemberState } from './move-effects.js'
-import { startMove, deferWhateverRanges, checkLastReplica } from './stages.js'
+import { startMove, deferUntilEnd, deferWhateverRanges, checkLastReplica } from './stages.js'
 import {
   getAllocationReplication,
   getAllocationRules,
@@ -209,6 +209,10 @@ export function planRemoval(
     const node = getNodeName(record, joining)
     return deferChange({ code: 'wait.join-rollback', node })
   }
+  // A batch may be waiting for these nodes. Which owners remain is known only once it has ended.
+  const [running] = record.moves
+  if (running?.batch !== undefined && hasFeature(record.features, 'liveLockMajority'))
+    return deferUntilEnd(record, running)
   if (countRemainingOwners(record, memberIds) === 0)
     return rejectWithReason({ code: 'remove.all-members' }, 'Keep at least one node.')
   // A recovery may be stuck waiting for these nodes. Until its new replicas serve reads, it can

@@ -52,6 +52,7 @@ import {
   type BarrierWait,
   checkBarrier,
   checkLockBarrier,
+  checkSuccessorBarrier,
 } from './barriers.js'
 import { completeMove, revertMove } from './move-effects.js'
 import { continueBatch, listRemainingNodes } from './withdrawal.js'
@@ -236,7 +237,7 @@ export function advanceMove(
   acks: AckLookup,
   isDown: (hostId: HostId) => boolean,
 ): PlanStep | BarrierWait {
-  const waiting = checkBarrier(record, move, acks)
+  const waiting = checkBarrier(record, move, acks) ?? checkSuccessorBarrier(record, move, isDown)
   if (waiting !== undefined) return waiting
   const values = getMoveValues(record, move)
   switch (move.stage) {

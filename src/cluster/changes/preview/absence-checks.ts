@@ -174,6 +174,12 @@ export function addRecoveryAdvice(
   isAbsent: HostPredicate,
 ): BlockedChange {
   const missing = blocked.missing.filter(isAbsent)
+  const { reason } = blocked
+  // To the planner, a member with an unusable disk is down too.
+  if (missing.length === 0 && reason?.code === 'wait.nodes-down') {
+    const disks = { ...reason, code: 'wait.unusable-disks' } as const
+    return { ...blocked, reason: disks, why: describeWait(disks), ...DISK_ADVICE }
+  }
   if (missing.length === 0 || blocked.steps !== undefined) return blocked
   const isFinal = record.moves.some((move) => move.id === blocked.id && isIrrevocable(record, move))
   return {

@@ -26,7 +26,7 @@ import { createVoterPostponement } from '../../plan/join-retry.js'
 import { findLostLockQuorum, LOCK_VOTERS_STAMP } from '../../plan/lock-voters.js'
 import { sortByRank } from '../../plan/member-rank.js'
 import { indexAcks, EMPTY_PLANNER_INPUTS } from '../../plan/plan.js'
-import { cannotCompleteWithout } from '../../plan/barriers.js'
+import { awaitsLockCandidate, cannotCompleteWithout } from '../../plan/barriers.js'
 import { getJoiningHosts, listMoveParts, selectPartsOf } from '../../record/batch.js'
 import { hasFeature } from '../../record/features.js'
 import {
@@ -523,8 +523,13 @@ export class AutomaticRules {
     const acks = indexAcks(
       gone.size === 0 ? EMPTY_PLANNER_INPUTS : collectAcks(record, peers, localAcks),
     )
+    const isDown = (hostId: HostId): boolean =>
+      hostId !== this.self && (!peers.isPresent(hostId) || peers.hasUnusableDisk(hostId))
+    const needsGoneNode = (move: Move): boolean =>
+      cannotCompleteWithout(record, move, gone, acks) ||
+      awaitsLockCandidate(record, move, gone, isDown)
     const doomed = record.moves
-      .filter((move) => move.stage !== 'back' && cannotCompleteWithout(record, move, gone, acks))
+      .filter((move) => move.stage !== 'back' && needsGoneNode(move))
       .flatMap((move) => selectPartsOf(move, [...gone]).map(({ id }) => id))
     return listMoveParts(record).flatMap((move): readonly ChangeRequest[] => {
       if (move.stage === 'back') return this.planJoinerRemoval(move, context)
