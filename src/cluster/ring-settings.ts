@@ -73,7 +73,8 @@ export const ringSettings = {
     max: 604_800_000,
     why:
       'If a joining node is down this long during streaming, its join is cancelled as soon as ' +
-      'another change needs its ranges. No data is lost.',
+      'another change needs its ranges. A decommission that only waits for that join is ' +
+      'refused instead. No data is lost.',
   },
   cleanupDelay: {
     kind: 'number',

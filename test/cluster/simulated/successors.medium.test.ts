@@ -5,9 +5,10 @@ import { withDefaults } from '../../../src/base/settings.js'
 import { createJoiningNode } from '../../../src/cluster/change-request.js'
 import { listMoveParts } from '../../../src/cluster/record/batch.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import type { RingRecord } from '../../../src/cluster/record/record.js'
+import { findRingMember, type RingRecord } from '../../../src/cluster/record/record.js'
 import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
 import { Node } from '../../../src/node/node.js'
+import { findChangeState } from '../../../src/reports/change-state.js'
 import { listNodeStatuses } from '../../../src/reports/cluster-description.js'
 import { listJoiningNodes } from '../../../src/reports/waiting.js'
 import { World } from '../../../simulations/engine/world.js'
@@ -38,10 +39,13 @@ function createNode(options: NodeOptions, now: number, hasRing = false): Node {
 }
 
 /** Starts the members n1, n2, … and the standby agents s1, s2, … */
-function createRing(size: number, { standbys = 1, hasKeyspace = true } = {}) {
+function createRing(
+  size: number,
+  { standbys = 1, hasKeyspace = true, features = MAX_FEATURE_LEVEL } = {},
+) {
   let hasRing = false
   const make = (options: NodeOptions, now: number) => createNode(options, now, hasRing)
-  const { world, hosts } = bootstrapCluster(size, { seed: 1, keepsData: true, make })
+  const { world, hosts } = bootstrapCluster(size, { seed: 1, keepsData: true, features, make })
   hasRing = true
   if (hasKeyspace) createShopKeyspace(world, hosts, Math.min(3, size))
   for (let i = 1; i <= standbys; i++) startJoiningHost(world, `s${i}`)
@@ -344,7 +348,7 @@ describe('the accepting agent reports a decommission', () => {
   })
 
   test.each([true, false])('that waited for a running join, only if that fails (%s)', (fails) => {
-    const { world, n1, decommission, finish, listRefusals } = createRing(3, { standbys: 0 })
+    const { world, n1, decommission, cancel, finish, listRefusals } = createRing(3, { standbys: 0 })
     const joiner = startJoiningHost(world, 'joiner')
     world.run(8000)
     decommission('n3')
@@ -352,8 +356,173 @@ describe('the accepting agent reports a decommission', () => {
     expect(getRingView(n1).blockedChanges.map(({ reason }) => reason?.code)).toContain(
       'wait.running-join',
     )
-    if (fails) world.crash(joiner)
+    if (fails) {
+      world.crash(joiner)
+      cancel('join')
+    }
     expect(finish()).toEqual(fails ? ['n1', 'n2', 'n3'] : ['joiner', 'n1', 'n2'])
     expect(listRefusals()).toEqual(fails ? [['leave n3', 'leave.too-few-nodes']] : [])
   })
+})
+
+describe.each([11, 12])(
+  'a decommission that waits for a dead joining node, at level %i',
+  (features) => {
+    function createWait() {
+      const ring = createRing(3, { standbys: 0, features })
+      const { world } = ring
+      const joiner = startJoiningHost(world, 'joiner')
+      world.run(8000)
+      world.crash(joiner)
+      ring.decommission('n3')
+      world.run(20_000)
+      expect(getRingView(ring.n1).pendingRequests).toHaveLength(1)
+      return ring
+    }
+
+    test('starts if that node returns in time', () => {
+      const { restart, finish, listRefusals } = createWait()
+      restart('joiner')
+      expect(finish()).toEqual(['joiner', 'n1', 'n2'])
+      expect(listRefusals()).toEqual([])
+    })
+
+    test.each(['n1', 'n2'])(
+      'is refused by %s after the timeout, and the join resumes',
+      (reporter) => {
+        const { world, n1, getRecord, restart, finish } = createWait()
+        const { id } = at(getRingView(n1).pendingRequests, 0)
+        if (reporter !== 'n1') world.crash(n1)
+        world.run(40_000)
+        const view = getRingView(world.host(reporter))
+        expect(view.refused).toMatchObject([{ id, code: 'leave.too-few-nodes' }])
+        expect(findChangeState(id, view)?.state).toBe('refused')
+        expect(getRecord()).toMatchObject({ banned: [], moves: [{ kind: 'join' }] })
+        for (const name of reporter === 'n1' ? ['joiner'] : ['joiner', 'n1']) restart(name)
+        expect(finish()).toEqual(['joiner', 'n1', 'n2', 'n3'])
+      },
+    )
+
+    test('is not refused if another node waits to join, which cancels the dead one', () => {
+      const { world, finish, listRefusals } = createWait()
+      startJoiningHost(world, 'other')
+      world.run(5000)
+      expect(finish()).toEqual(['n1', 'n2', 'other'])
+      expect(listRefusals()).toEqual([])
+    })
+  },
+)
+
+describe('if a successor dies after it has streamed', () => {
+  function createDeadSuccessor() {
+    const ring = createRing(6, { standbys: 2 })
+    const { world, getRecord, decommission } = ring
+    const voters = getRecord().locks?.voters ?? []
+    const old = assertDefined(world.hosts.find(({ hostId }) => !voters.includes(hostId))).name
+    const other = old === 'n6' ? 'n5' : 'n6'
+    decommission(old, 's1')
+    decommission(other, 's2')
+    world.run(5000)
+    const finishStream = (name: string): void => {
+      for (const { move } of getRingView(world.host(name)).copies)
+        world.sendCommand(world.host(name), { kind: 'copied', move })
+      world.run(3000)
+    }
+    finishStream('s1')
+    world.crash(world.host('s1'))
+    world.run(10_000)
+    finishStream('s2')
+    expect(getRingView(world.host('n2')).blockedChanges).toMatchObject([
+      { reason: { code: 'wait.nodes-down', nodes: ['s1'] } },
+    ])
+    return { ...ring, old, other }
+  }
+
+  test('the old node stays, and the other exchange of the movement completes', () => {
+    const { old, other, finish } = createDeadSuccessor()
+    expect(finish().filter((name) => [old, other, 's1', 's2'].includes(name))).toEqual([old, 's2'])
+  })
+
+  test('its exchange completes once it is back', () => {
+    const { old, other, restart, finish } = createDeadSuccessor()
+    restart('s1')
+    expect(finish().filter((name) => [old, other, 's1', 's2'].includes(name))).toEqual(['s1', 's2'])
+  })
+})
+
+describe('a batch that would give the only lock vote to a node that is down', () => {
+  function createWait() {
+    const ring = createRing(3, { standbys: 0 })
+    const { world, n1, decommission, runUntil } = ring
+    submitChange(world, n1, { kind: 'configure', name: 'batchWindow', value: '5' })
+    world.run(3000)
+    for (const name of ['j2', 'j3']) startJoiningHost(world, name)
+    world.run(2000)
+    for (const name of ['n2', 'n3']) decommission(name)
+    world.run(10_000)
+    const claims = [{ claim: 1, name: 'leader', note: '' }]
+    world.sendCommand(world.host('j2'), { kind: 'lock.acquire', claims })
+    world.crash(n1)
+    world.run(15_000)
+    runUntil(({ moves }) => moves[0]?.stage === 'read-new')
+    world.run(20_000)
+    expect(getRingView(world.host('n2')).blockedChanges).toMatchObject([
+      { reason: { code: 'wait.nodes-down', nodes: ['n1'] } },
+    ])
+    return ring
+  }
+
+  function expectLockHeld(world: World): void {
+    expect(findEvents(world, 'lock.granted')).toHaveLength(1)
+    expect(findEvents(world, 'lock.lost')).toEqual([])
+  }
+
+  test('keeps the locks, and completes once that node is back', () => {
+    const { world, restart, finish } = createWait()
+    restart('n1')
+    expect(finish()).toEqual(['j2', 'j3', 'n1'])
+    expectLockHeld(world)
+  })
+
+  test('is rolled back for the removal of that node, and bans no joining node', () => {
+    const { world, n1, getRecord, finish } = createWait()
+    const removal = { kind: 'remove', hostIds: [n1.hostId], loseData: false } as const
+    submitChange(world, world.host('n2'), removal)
+    world.run(5000)
+    expect(finish()).toEqual(expect.arrayContaining(['j2', 'j3']))
+    expect(getRecord().banned).toContainEqual(
+      expect.objectContaining({ name: 'n1', as: 'removed' }),
+    )
+    expectLockHeld(world)
+  })
+
+  test('is rolled back for the replacement of that node', () => {
+    const { world, n1, getRecord, runUntil } = createWait()
+    const host = world.add('r1')
+    host.replaces = n1.hostId
+    world.start(host, [world.host('n2').address])
+    world.run(5000)
+    runUntil(({ banned }) => banned.length > 0)
+    expect(getRecord().banned).toMatchObject([{ name: 'n1', as: 'replaced' }])
+    expectLockHeld(world)
+  })
+})
+
+test('the doctor accepts the settings of a reweighted successor of a reweighted node', () => {
+  const { world, n1, getRecord, decommission, finish } = createRing(5)
+  const reweight = (name: string, factor: number): void => {
+    const { hostId, weight } = assertDefined(findRingMember(getRecord(), world.host(name).hostId))
+    submitChange(world, n1, { kind: 'reweight', hostId, weight: Math.round(weight * factor) })
+    world.run(3000)
+    finish()
+  }
+  reweight('n5', 0.5)
+  decommission('n5', 's1')
+  finish()
+  reweight('s1', 0.75)
+  const successor = assertDefined(findRingMember(getRecord(), world.host('s1').hostId))
+  expect(successor.tokens.length).toBeGreaterThan(
+    world.host('s1').node?.table.identity(0).tokenCount ?? 0,
+  )
+  expect(diagnoseAt(world, n1).map(({ code }) => code)).not.toContain('settings.differ')
 })

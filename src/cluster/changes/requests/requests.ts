@@ -35,6 +35,7 @@ import {
 } from '../../change-request.js'
 import type { Peers } from '../state/peers.js'
 import type { BlockedChange } from '../../plan/planner-result.js'
+import type { PlannerRejection } from '../../plan/step.js'
 import { listMoveParts } from '../../record/batch.js'
 import type { EncodedRecord } from '../../record/record-codec.js'
 import { type Move, type RingRecord } from '../../record/record.js'
@@ -110,6 +111,23 @@ export class ChangeRequests implements RequestContext {
   /** See `handleCancelCommand`. */
   cancel(id: string, record: RingRecord, now: Millis, time = 0): boolean {
     return handleCancelCommand(this, id, record, time, now)
+  }
+
+  /**
+   * Ends a pending decommission that the planner would keep waiting. To the other agents, which may
+   * hold the request too, this is a cancellation.
+   */
+  refuse(request: ChangeRequest, { why, reason }: PlannerRejection, now: Millis): void {
+    const { id, change } = request
+    if (change.kind !== 'leave') return
+    this.history.rememberCancelled([request])
+    this.local.withdraw(id)
+    this.local.add(createRequestCancellation(request), now)
+    this.history.reportRefused(id, change, 'refused', now, {
+      outcome: 'refused',
+      text: why,
+      reason,
+    })
   }
 
   /** Brings `pending` up to date with the record and with gossip, and returns it. */

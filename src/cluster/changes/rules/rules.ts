@@ -3,10 +3,10 @@
  * the requests that should be pending. `AutomaticRules` submits the new ones and withdraws those
  * that are no longer needed.
  *
- * Some rules run on every node: joining, and reporting the supported feature level. The rest run on
- * voters, and depend on the record and on which members are down. Most of their requests have no
- * author, so all voters derive the same request. A voter that does not see the rule's condition met
- * objects to it.
+ * Some rules run on every node: joining, reporting the supported feature level, and refusing a
+ * decommission that waits for a dead joining node. The rest run on voters, and depend on the record
+ * and on which members are down. Most of their requests have no author, so all voters derive the
+ * same request. A voter that does not see the rule's condition met objects to it.
  */
 import { groupBy } from '../../../base/group-by.js'
 import { NEVER, type Millis } from '../../../base/machine.js'
@@ -51,6 +51,7 @@ import { chooseAutoRemoval, createAutoRemovalRequest, isAutoRemoval } from './au
 import { isSameChange } from '../requests/request-predicates.js'
 import { createVoterRollback, isExemptFromAutoReplace } from '../requests/cancel-requests.js'
 import { findMembersPendingRemoval, isPostponable } from './join-cancellation.js'
+import { awaitsJoin, findRefusalWithout } from './overdue-joins.js'
 import { JoinRule } from './join-rule.js'
 import { shouldAbandonRing } from './lost-ring.js'
 import { isNonVoterInLargeRing } from '../state/member-groups.js'
@@ -201,6 +202,7 @@ export class AutomaticRules {
     this.reconcileRequests('join', this.joinRule.evaluate(context), context)
     this.scheduleEvaluation(this.joinRule.wakeAt, context.now)
     this.reconcileRequests('report feature level', this.planLevelReportRequest(context), context)
+    this.refuseStrandedDecommissions(context)
     const runVoterRule = (rule: RuleName, plan: () => readonly ChangeRequest[]): void =>
       this.reconcileRequests(rule, isVoting ? plan() : [], context)
     runVoterRule('replace voters', () => this.planCommitteeRepair(context))
@@ -274,6 +276,30 @@ export class AutomaticRules {
     return [
       this.deps.requests.findOrCreate({ kind: 'understand', hostId, features }, context, hostId),
     ]
+  }
+
+  /**
+   * Refuses the decommissions that wait for the join of a node that stays down. That is up to the
+   * agent that accepted them, for which the voters stand in while it is absent.
+   */
+  private refuseStrandedDecommissions({ current, record, now }: RuleContext): void {
+    if (record.moves.length === 0) return
+    const { peers, requests } = this.deps
+    const pending = requests.refreshPending(record, now)
+    const isResponsible = ({ author }: ChangeRequest): boolean =>
+      author === this.self || (!peers.isPresent(author) && isVoter(record, this.self))
+    const leaves = pending.filter((each) => each.change.kind === 'leave' && isResponsible(each))
+    if (leaves.length === 0) return
+    // The voters cancel a dead node's part of a batch, and the planner then decides.
+    const overdue = record.moves.filter(
+      (move) => move.batch === undefined && this.pollJoinerTimeout(move, now),
+    )
+    if (overdue.length === 0) return
+    const isAbsent = (hostId: HostId): boolean => !peers.isPresent(hostId)
+    for (const request of leaves) {
+      const rejection = findRefusalWithout(overdue, request, current, pending, isAbsent)
+      if (rejection !== undefined) requests.refuse(request, rejection, now)
+    }
   }
 
   // ---- Rules on voters ----
@@ -538,7 +564,7 @@ export class AutomaticRules {
       // Once the rollback is pending, no change is reported as blocked by the movement, so count
       // the rollback itself.
       const blocksOtherChanges =
-        blocked.some(({ behind }) => behind === move.whole.id) ||
+        blocked.some((each) => each.behind === move.whole.id && !awaitsJoin(each)) ||
         move.whole.nodes.length > move.nodes.length ||
         requests.local.undecided.some(
           ({ id, change }) => change.kind === 'cancel' && id === createRollback().id,

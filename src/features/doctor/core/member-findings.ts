@@ -16,6 +16,7 @@ import {
   getNodeName,
   type RingRecord,
   matchesTokenSetting,
+  type RecordMember,
   weightToTokenCount,
 } from '../../../cluster/record/record.js'
 import { createFinding, type Finding, type HostFinding } from '../../../reports/finding.js'
@@ -147,7 +148,9 @@ export function checkSettingMismatches({ view, record, outage }: RingAssessment)
       { setting: 'tokens', configured: tokenCount, inRing: weightToTokenCount(recorded.weight) },
     ]
     const mismatches = settings.filter(({ setting, configured, inRing }) =>
-      setting === 'tokens' ? !matchesTokenSetting(recorded, tokenCount) : configured !== inRing,
+      setting === 'tokens'
+        ? !mayHaveJoinedWith(record, recorded, tokenCount)
+        : configured !== inRing,
     )
     if (mismatches.length === 0) return []
     const flags = mismatches.flatMap(({ setting, inRing }) => [`--${setting}`, String(inRing)])
@@ -159,6 +162,21 @@ export function checkSettingMismatches({ view, record, outage }: RingAssessment)
     const evidence = { node: name, mismatches, ...(other && { swappedWith: other.name }) }
     return createFinding('settings.differ', evidence, steps)
   })
+}
+
+/**
+ * A node that succeeds another can inherit more tokens than it is configured with. Once its weight
+ * has changed too, the record no longer shows that setting.
+ */
+function mayHaveJoinedWith(
+  { banned }: RingRecord,
+  member: RecordMember,
+  tokenCount: number,
+): boolean {
+  if (matchesTokenSetting(member, tokenCount)) return true
+  return (
+    tokenCount > 0 && tokenCount < member.tokens.length && banned.some(({ as }) => as === 'left')
+  )
 }
 
 /**

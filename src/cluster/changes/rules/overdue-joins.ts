@@ -1,0 +1,37 @@
+/**
+ * A decommission that only a running join makes possible waits for that join. If the joining node
+ * stays down, the decommission gives way: cancelling the join would ban the node, and the planner
+ * would then refuse the decommission anyway.
+ */
+import { NO_AUTHOR, type ChangeRequest } from '../../change-request.js'
+import { revertMove } from '../../plan/move-effects.js'
+import type { BlockedChange } from '../../plan/planner-result.js'
+import type { PlannerRejection } from '../../plan/step.js'
+import { encodeRecord, type EncodedRecord } from '../../record/record-codec.js'
+import type { Move } from '../../record/record.js'
+import type { HostPredicate } from '../preview/absence-checks.js'
+import { previewChange, withPendingJoins } from '../preview/preview.js'
+
+/** Whether a change waits for a join to complete, and not merely for it to end. */
+export function awaitsJoin({ reason }: Pick<BlockedChange, 'reason'>): boolean {
+  return reason?.code === 'wait.running-join'
+}
+
+/**
+ * Returns why the planner would refuse a waiting decommission without these joins. Undefined if
+ * another join, running or pending, makes it possible too.
+ */
+export function findRefusalWithout(
+  joins: readonly Move[],
+  { change }: ChangeRequest,
+  current: EncodedRecord,
+  pending: readonly ChangeRequest[],
+  isAbsent: HostPredicate,
+): PlannerRejection | undefined {
+  if (!awaitsJoin(previewChange(current, change, NO_AUTHOR))) return undefined
+  const without = encodeRecord(joins.reduce(revertMove, current.record))
+  if (without === undefined) return undefined
+  const together = withPendingJoins([change], without.record, pending, isAbsent)
+  const result = previewChange(without, together, NO_AUTHOR)
+  return result.kind === 'refused' ? result : undefined
+}
