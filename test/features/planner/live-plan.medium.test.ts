@@ -292,3 +292,18 @@ test('a plan names a keyspace whose replication is changing, for as long as it r
   expect(await findNamed(altering, 'ownership', '--replication', '3')).toEqual([])
   expect(await findNamed(finishMoves(altering), 'ownership')).toEqual([])
 })
+
+test('a plan of several exchanges names the batch as an assumption', async () => {
+  const nodes = [1, 2, 3, 4].map((i) =>
+    createJoiningNode(`n${i}@dc1/r1`, 4, FEATURE_LEVELS.successors),
+  )
+  const replication = networkTopologyStrategy({ dc1: 3 })
+  const ring = completeChange(createFirstRecord(nodes, 0), {
+    kind: 'create',
+    name: 'shop',
+    replication,
+  })
+  const changes = [1, 2].flatMap((i) => ['--add', `s${i}:dc1:r1`, '--remove', `n${i}`])
+  const { assumptions } = await runPlan(ring, ['change', ...changes])
+  expect(assumptions).toMatchObject([{ code: 'changes.together' }, { code: 'exchanges.together' }])
+})

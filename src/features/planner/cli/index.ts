@@ -29,6 +29,11 @@ Examples:
   murmur plan change --topology ring.json --remove n3 --rebalance --data 2TiB --rate 50MiB/s
 `
 
+const CHANGE_NOTES = `
+Consecutive --add and --remove are planned as one batch. Exchanges that name their successors with
+murmur decommission --to can need more movements; docs/nodes.md says when.
+`
+
 export const commands: FeatureCommands = { groups: { Plan: [addPlanCommands] } }
 
 function addPlanCommands(program: Command, context: CommandContext): void {
@@ -99,6 +104,7 @@ function defineChangeCommand(plan: Command, context: CommandContext): void {
       parseRate,
     )
     .option('--write <FILE>', 'write the resulting topology')
+    .addHelpText('after', CHANGE_NOTES)
     .action(async (options: PlanChangeOptions & { rebalance?: true }) => {
       const { planChanges } = await import('./plan-actions.js')
       const all: WhatIf[] = options.rebalance ? [...changes, { kind: 'rebalance' }] : changes

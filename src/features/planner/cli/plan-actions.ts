@@ -171,7 +171,7 @@ function sumBusiestShares({ members }: PlanInput, { movements }: ChangePlan): nu
 /** @param rate undefined if the plan has no duration */
 function listChangeAssumptions(
   input: PlanInput,
-  { plan, isBatched }: ChangePlan,
+  { plan, isBatched, hasSeveralExchanges }: ChangePlan,
   rate?: number,
 ): Assumption[] {
   const streaming = new Set(
@@ -184,6 +184,7 @@ function listChangeAssumptions(
     ...input.assumptions,
     ...assumeOfNodes('nodes.down', down),
     ...assumeIf(isBatched, 'changes.together'),
+    ...assumeIf(hasSeveralExchanges, 'exchanges.together'),
     ...(rate === undefined ? [] : [{ code: 'streaming.rate', bytesPerSecond: rate } as const]),
   ]
 }

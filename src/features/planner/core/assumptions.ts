@@ -12,6 +12,7 @@ type PlainCode =
   | 'nodes.healthy'
   | 'voters.predicted'
   | 'changes.together'
+  | 'exchanges.together'
 type NodesCode =
   'nodes.joining' | 'nodes.changing' | 'nodes.down' | 'nodes.suspected' | 'owns.differs'
 
@@ -80,6 +81,11 @@ export function describeAssumption(assumption: Assumption): string {
       return 'Ring changes and locks have the voters that a new cluster of these nodes would choose.'
     case 'changes.together':
       return 'The joins and decommissions wait together, as with batchWindow. One after another, they may move more data.'
+    case 'exchanges.together':
+      return (
+        'The hosts are exchanged in one batch. With decommission --to, that takes more movements, and so longer, ' +
+        'if a successor is in another rack than its old node, or if most lock voters or all nodes are exchanged.'
+      )
     case 'streaming.rate':
       return `Data is spread evenly over the ring, and each node sends and receives up to ${formatBytes(assumption.bytesPerSecond)}/s.`
   }

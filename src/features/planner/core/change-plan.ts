@@ -23,6 +23,8 @@ export interface ChangePlan {
   readonly movements: readonly (readonly Flow[])[]
   /** Whether the agents' planner got several changes at once. */
   readonly isBatched: boolean
+  /** Whether several nodes join and several leave among such changes. */
+  readonly hasSeveralExchanges: boolean
 }
 
 /** @param cluster undefined unless the topology comes from running agents */
@@ -45,6 +47,7 @@ export function planMovements(
   const placements = [createPlacement(topology)]
   const groups = groupJoinsAndLeaves(changes)
   let isBatched = false
+  let hasSeveralExchanges = false
   for (let group = groups.shift(); group !== undefined; group = groups.shift()) {
     const { ring, replication } = at(placements, placements.length - 1)
     const state: TopologyState = { ring, replication }
@@ -54,6 +57,7 @@ export function planMovements(
     if (Array.isArray(predicted)) {
       placements.push(...predicted.map((each) => new Placement(each, replication)))
       isBatched ||= group.length > 1
+      hasSeveralExchanges ||= countExchanges(group) > 1
     } else if (group.length > 1) groups.unshift(...splitGroup(group, predicted))
     else {
       const result = applyChange(state, at(group, 0), '', planner)
@@ -61,7 +65,13 @@ export function planMovements(
       placements.push(new Placement(result.state.ring, result.state.replication))
     }
   }
-  return { ...sumMovements(placements, planner, changes.at(-1)?.kind === 'rebalance'), isBatched }
+  const sum = sumMovements(placements, planner, changes.at(-1)?.kind === 'rebalance')
+  return { ...sum, isBatched, hasSeveralExchanges }
+}
+
+function countExchanges(joinsAndLeaves: readonly WhatIf[]): number {
+  const joins = joinsAndLeaves.filter(({ kind }) => kind === 'add').length
+  return Math.min(joins, joinsAndLeaves.length - joins)
 }
 
 /**
