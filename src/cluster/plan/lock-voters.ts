@@ -204,7 +204,7 @@ export function resetLockVoters(
   record: RingRecord,
   epoch: number,
   context: VoterContext,
-  candidates = listEligibleLockVoters(record),
+  candidates: readonly HostId[] = listEligibleLockVoters(record),
   cause: 'removed' | 'stale-disks' = 'removed',
 ): PlanStep {
   const { locks } = record

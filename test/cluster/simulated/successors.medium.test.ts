@@ -44,8 +44,9 @@ function createRing(
   { standbys = 1, hasKeyspace = true, features = MAX_FEATURE_LEVEL } = {},
 ) {
   let hasRing = false
-  const make = (options: NodeOptions, now: number) => createNode(options, now, hasRing)
-  const { world, hosts } = bootstrapCluster(size, { seed: 1, keepsData: true, features, make })
+  const make = (options: NodeOptions, now: number) =>
+    createNode({ ...options, features }, now, hasRing)
+  const { world, hosts } = bootstrapCluster(size, { seed: 1, keepsData: true, make })
   hasRing = true
   if (hasKeyspace) createShopKeyspace(world, hosts, Math.min(3, size))
   for (let i = 1; i <= standbys; i++) startJoiningHost(world, `s${i}`)
@@ -376,6 +377,7 @@ describe.each([11, 12])(
       world.crash(joiner)
       ring.decommission('n3')
       world.run(20_000)
+      expect(ring.getRecord().features).toBe(features)
       expect(getRingView(ring.n1).pendingRequests).toHaveLength(1)
       return ring
     }
@@ -418,7 +420,10 @@ describe('if a successor dies after it has streamed', () => {
     const ring = createRing(6, { standbys: 2 })
     const { world, getRecord, decommission } = ring
     const voters = getRecord().locks?.voters ?? []
-    const old = assertDefined(world.hosts.find(({ hostId }) => !voters.includes(hostId))).name
+    const old = assertDefined(
+      world.hosts.find(({ hostId }) => !voters.includes(hostId)),
+      'a host',
+    ).name
     const other = old === 'n6' ? 'n5' : 'n6'
     decommission(old, 's1')
     decommission(other, 's2')
@@ -511,7 +516,10 @@ describe('a batch that would give the only lock vote to a node that is down', ()
 test('the doctor accepts the settings of a reweighted successor of a reweighted node', () => {
   const { world, n1, getRecord, decommission, finish } = createRing(5)
   const reweight = (name: string, factor: number): void => {
-    const { hostId, weight } = assertDefined(findRingMember(getRecord(), world.host(name).hostId))
+    const { hostId, weight } = assertDefined(
+      findRingMember(getRecord(), world.host(name).hostId),
+      name,
+    )
     submitChange(world, n1, { kind: 'reweight', hostId, weight: Math.round(weight * factor) })
     world.run(3000)
     finish()
@@ -520,7 +528,7 @@ test('the doctor accepts the settings of a reweighted successor of a reweighted 
   decommission('n5', 's1')
   finish()
   reweight('s1', 0.75)
-  const successor = assertDefined(findRingMember(getRecord(), world.host('s1').hostId))
+  const successor = assertDefined(findRingMember(getRecord(), world.host('s1').hostId), 's1')
   expect(successor.tokens.length).toBeGreaterThan(
     world.host('s1').node?.table.identity(0).tokenCount ?? 0,
   )

@@ -13,7 +13,7 @@ import type { HostPredicate } from '../preview/absence-checks.js'
 import { previewChange, withPendingJoins } from '../preview/preview.js'
 
 /** Whether a change waits for a join to complete, and not merely for it to end. */
-export function awaitsJoin({ reason }: Pick<BlockedChange, 'reason'>): boolean {
+export function awaitsJoin({ reason }: { readonly reason?: BlockedChange['reason'] }): boolean {
   return reason?.code === 'wait.running-join'
 }
 
