@@ -113,8 +113,8 @@ export interface Storage extends Engine {
   /** Computes the digest of a span's entries, in key order. */
   digest(span: Span): Promise<Digest>
   /**
-   * Reclaims the disk space of deleted entries between two keys, deferring that while a scan still
-   * sees them. Absent if the store needs no such call.
+   * Reclaims the disk space of deleted entries between two keys. Absent if the store needs no such
+   * call.
    */
   compact?(from: Uint8Array, to: Uint8Array): Promise<void>
   /**

@@ -1,5 +1,5 @@
 /**
- * A LevelDB database, protected against three problems.
+ * A LevelDB database, protected against four problems.
  *
  * First, a failed write may leave a partial record in LevelDB's log, and recovery then drops all
  * later records even though they were acknowledged. Writes are therefore serialized, and the
@@ -10,16 +10,20 @@
  *
  * Third, LevelDB needs free space to compact, so writes are rejected before the disk is full.
  * Reads keep working.
+ *
+ * Fourth, LevelDB can hide a key's newest version after a flush under a snapshot. All access
+ * therefore passes through `GuardedLevel`.
  */
 import { mkdir, open } from 'node:fs/promises'
 import { StorageError, type Change } from '../../base/storage.js'
 import { CommitCounter } from './commit-counter.js'
 import { isOpenFileLimitError } from './disk-fault.js'
 import { DiskReserve } from './free-space.js'
-import { loadLevel, writeBatch, type LevelDatabase, type LevelTuning } from './level-binding.js'
+import { GuardedLevel, type LevelReader } from './guarded-level.js'
+import { loadLevel, type LevelTuning } from './level-binding.js'
 import { createDiskTimeoutError, createFaultError, toStorageError } from './level-errors.js'
 import { lockDatabase, type DatabaseLock } from './level-lock.js'
-import { openVerified, type VerifiedOpen, type ZeroTolerance } from './level-recovery.js'
+import { openVerified, type ZeroTolerance } from './level-recovery.js'
 import { PRIVATE_DIRECTORY_MODE } from './private-files.js'
 import { DISK_STALL_TIMEOUT_MS } from './state-store.js'
 
@@ -61,6 +65,8 @@ const DEFAULT_TUNING: LevelTuning = {
   maxOpenFiles: 64,
 }
 
+const ignore = (): void => undefined
+
 export function countChangeBytes(changes: readonly Change[]): number {
   return changes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0)
 }
@@ -75,15 +81,20 @@ export type Commit = (changes: readonly Change[]) => Promise<void>
  */
 type WriteOperation = (
   commit: Commit,
-  level: LevelDatabase,
+  level: LevelReader,
   lastWriteFailed: boolean,
 ) => Promise<void>
+
+interface OpenedLevel {
+  readonly level: GuardedLevel
+  readonly hadZerosInLog: boolean
+}
 
 /** What a database holds from its first open until it is closed. */
 interface Resources {
   readonly lock: DatabaseLock
   readonly counter: CommitCounter
-  readonly openLevel: () => Promise<VerifiedOpen>
+  readonly openLevel: () => Promise<OpenedLevel>
 }
 
 export class LevelFile {
@@ -93,7 +104,7 @@ export class LevelFile {
   private readonly options: LevelOptions
   private readonly diskReserve: DiskReserve
   private readonly resources: Resources
-  private current: Promise<LevelDatabase>
+  private current: Promise<GuardedLevel>
   /** Tail of the write queue. The next write waits for it. */
   private lastWrite: Promise<void> = Promise.resolve()
   /** Whether the database must be reopened before the next write, because a write failed. */
@@ -108,7 +119,7 @@ export class LevelFile {
     directory: string,
     options: LevelOptions,
     resources: Resources,
-    { level, hadZerosInLog }: VerifiedOpen,
+    { level, hadZerosInLog }: OpenedLevel,
   ) {
     this.directory = directory
     this.options = options
@@ -140,8 +151,11 @@ export class LevelFile {
     await mkdir(directory, { recursive: true, mode: PRIVATE_DIRECTORY_MODE }).catch(fail)
     const lock = await lockDatabase(Level, directory).catch(fail)
     const counter = new CommitCounter(directory)
-    const openLevel = (): Promise<VerifiedOpen> =>
-      openVerified({ ...options, Level, directory, tuning: tuned, counter, onLoss }).catch(fail)
+    const openLevel = async (): Promise<OpenedLevel> => {
+      const request = { ...options, Level, directory, tuning: tuned, counter, onLoss }
+      const { level, hadZerosInLog } = await openVerified(request).catch(fail)
+      return { level: new GuardedLevel(level, writeBuffer), hadZerosInLog }
+    }
     try {
       return new LevelFile(directory, options, { lock, counter, openLevel }, await openLevel())
     } catch (error) {
@@ -150,17 +164,8 @@ export class LevelFile {
     }
   }
 
-  async read<T>(operation: (level: LevelDatabase) => Promise<T>): Promise<T> {
-    this.assertOpen()
-    if (this.reopenFailed) this.reopen()
-    const level = await this.current
-    try {
-      return await operation(level)
-    } catch (error) {
-      const failure = this.translateError(error)
-      if (isOpenFileLimitError(error)) this.options.heard?.(failure)
-      throw failure
-    }
+  read<T>(operation: (level: LevelReader) => Promise<T>): Promise<T> {
+    return this.use(operation)
   }
 
   /**
@@ -172,6 +177,22 @@ export class LevelFile {
     return this.runExclusive(async () =>
       this.writeNow(await this.prepareForWrite(bytes, isFreeing), operation),
     )
+  }
+
+  /** Compacts a key range. Writes wait only until its flush has begun, as they do within LevelDB. */
+  async compact(from: Uint8Array, to: Uint8Array): Promise<void> {
+    const started = this.lastWrite.then(() => this.use((level) => level.startCompaction(from, to)))
+    this.lastWrite = started.then(ignore, ignore)
+    const { end } = await started
+    await end
+  }
+
+  /**
+   * Accounts for temporary files in the directory.
+   * @throws {StorageError} full, if even a write that frees space would be rejected
+   */
+  claimSpace(bytes: number): Promise<void> {
+    return this.checkSpace(bytes, true)
   }
 
   /** Checks whether a write would succeed now, and reports that through `heard`. */
@@ -210,6 +231,19 @@ export class LevelFile {
     }
   }
 
+  private async use<T>(operation: (level: GuardedLevel) => Promise<T>): Promise<T> {
+    this.assertOpen()
+    if (this.reopenFailed) this.reopen()
+    const level = await this.current
+    try {
+      return await operation(level)
+    } catch (error) {
+      const failure = this.translateError(error)
+      if (isOpenFileLimitError(error)) this.options.heard?.(failure)
+      throw failure
+    }
+  }
+
   /** Runs writes one at a time, and reports each outcome through `heard`. */
   private async runExclusive(operation: () => Promise<void>): Promise<void> {
     this.assertOpen()
@@ -234,16 +268,20 @@ export class LevelFile {
   }
 
   /** Checks the free space and returns the database, reopening it first if necessary. */
-  private async prepareForWrite(bytes: number, isFreeing = false): Promise<LevelDatabase> {
-    const reason = await this.diskReserve.checkSpace(bytes, isFreeing)
-    if (reason !== undefined) throw createFaultError(this.directory, 'no-space', reason)
+  private async prepareForWrite(bytes: number, isFreeing = false): Promise<GuardedLevel> {
+    await this.checkSpace(bytes, isFreeing)
     if (this.needsReopen || this.reopenFailed) this.reopen()
     return this.current
   }
 
-  private async writeNow(level: LevelDatabase, operation: WriteOperation): Promise<void> {
+  private async checkSpace(bytes: number, isFreeing: boolean): Promise<void> {
+    const reason = await this.diskReserve.checkSpace(bytes, isFreeing)
+    if (reason !== undefined) throw createFaultError(this.directory, 'no-space', reason)
+  }
+
+  private async writeNow(level: GuardedLevel, operation: WriteOperation): Promise<void> {
     const commit: Commit = async (changes) => {
-      await writeBatch(level, changes)
+      await level.write(changes)
       await this.resources.counter.advance(changes.length)
     }
     try {

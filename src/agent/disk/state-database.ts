@@ -4,12 +4,14 @@
  */
 import { crc32 } from 'node:zlib'
 import { hasLostNumberedBatches, LEGACY_COUNTER_FILE } from './legacy-counter.js'
-import type { LevelDatabase, LevelTuning } from './level-binding.js'
+import type { LevelReader } from './guarded-level.js'
+import type { LevelTuning } from './level-binding.js'
 import { createCorruptStoreError } from './level-errors.js'
 import { LevelFile, type LevelOptions } from './level-file.js'
+import { readSpan } from './span-reader.js'
 import type { Database, StateEntry } from './state-store.js'
 import { Reader, Writer } from '../../base/bytes.js'
-import { StorageError } from '../../base/storage.js'
+import { ALL_KEYS, StorageError } from '../../base/storage.js'
 
 /** Small buffers suffice, because the whole state is a few kilobytes. */
 const TUNING: LevelTuning = {
@@ -111,10 +113,11 @@ interface StoredState {
  * Reads all entries and verifies their checksum.
  * @throws {StorageError} damaged
  */
-async function readState(level: LevelDatabase, directory: string): Promise<StoredState> {
+async function readState(level: LevelReader, directory: string): Promise<StoredState> {
   // Bounded by what this agent wrote: one entry per remembered member, plus a few.
   const entries = new Map<string, Uint8Array>()
-  for await (const [key, bytes] of level.iterator()) entries.set(Buffer.from(key).toString(), bytes)
+  for (const { key, value } of await readSpan(level, ALL_KEYS))
+    entries.set(Buffer.from(key).toString(), value)
   const summary = entries.get(STATE_CHECKSUM_KEY)
   entries.delete(STATE_CHECKSUM_KEY)
   if (entries.size === 0 && summary === undefined) return { stored: entries, summary }

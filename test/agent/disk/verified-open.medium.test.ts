@@ -9,6 +9,8 @@ import { crc32 } from 'node:zlib'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
 import { writeBatch, type LevelDatabase } from '../../../src/agent/disk/level-binding.js'
 import { LevelFile } from '../../../src/agent/disk/level-file.js'
+import { readSpan } from '../../../src/agent/disk/span-reader.js'
+import { ALL_KEYS } from '../../../src/base/storage.js'
 import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
 import { StateLostError } from '../../../src/agent/disk/state-database.js'
 import { at } from '../../../src/base/assert.js'
@@ -51,10 +53,9 @@ async function store(...keys: readonly string[]): Promise<void> {
 }
 
 async function readAll(file: LevelFile): Promise<Record<string, string>> {
-  const options = { keyEncoding: 'utf8', valueEncoding: 'utf8' }
-  return Object.fromEntries(
-    await file.read((level) => level.iterator<string, string>(options).all()),
-  )
+  const entries = await file.read((level) => readSpan(level, ALL_KEYS))
+  const decode = (bytes: Uint8Array): string => Buffer.from(bytes).toString()
+  return Object.fromEntries(entries.map(({ key, value }) => [decode(key), decode(value)]))
 }
 
 async function openAndRead(): Promise<Record<string, string>> {
@@ -219,7 +220,7 @@ describe('a log that LevelDB skips', () => {
 test('neither a compaction nor the runs of an older version cause a report', async () => {
   const file = await open()
   await put(file, 'a')
-  await file.read((level) => level.compactRange(Uint8Array.of(0), Uint8Array.of(255)))
+  await file.compact(Uint8Array.of(0), Uint8Array.of(255))
   await file.close()
   await store('b')
   await writeAsOlderVersion({})

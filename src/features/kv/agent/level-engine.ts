@@ -1,5 +1,6 @@
 /** Implements `Engine` on LevelDB. Writes are synced to disk. */
 import {
+  spanAfter,
   splitIntoScanBatches,
   type Change,
   type Engine,
@@ -8,16 +9,16 @@ import {
 } from '../../../base/storage.js'
 import { isSpaceFreeing } from '../core/space-freeing-writes.js'
 import { startTimer } from '../../../agent/system/clock.js'
-import { deferred } from '../../../agent/system/deferred.js'
-import type { LevelDatabase } from '../../../agent/disk/level-binding.js'
+import { UNUSED_KEY, type LevelReader } from '../../../agent/disk/guarded-level.js'
 import { countChangeBytes, type Commit, type LevelFile } from '../../../agent/disk/level-file.js'
 import { toStorageError } from '../../../agent/disk/level-errors.js'
 import { createCorruptRowError } from './checksummed-storage.js'
-import { LevelScan, toScanOptions } from './level-scan.js'
+import { FormerRows } from './former-rows.js'
+import { LevelScan } from './level-scan.js'
 import type { LargeWriteBuffer } from './level-write-buffer.js'
 import { LogPreallocator } from './log-preallocator.js'
 
-/** Limits the entries that one commit deletes or rewrites. */
+/** Limits the entries that one commit deletes. */
 export const MAX_READ_AHEAD_ENTRIES = 4096
 
 /**
@@ -25,9 +26,6 @@ export const MAX_READ_AHEAD_ENTRIES = 4096
  * read from the disk in parallel.
  */
 const KEYS_PER_MULTI_GET = 16
-
-/** Compacting the range that consists of this key only flushes the write buffer. No row has it. */
-const UNUSED_KEY = Uint8Array.of(0xff)
 
 type Value = Uint8Array | undefined
 
@@ -42,8 +40,9 @@ export class LevelEngine implements Engine {
   private readonly preallocator: LogPreallocator
   private readonly largeBuffer: LargeWriteBuffer | undefined
   private pendingReads: PendingRead[] = [] // bounded by the waiting callers
-  /** One promise per open scan, resolved when the scan ends; bounded by the open scans. */
-  private readonly scans = new Set<Promise<undefined>>()
+  private readonly scans = new Set<LevelScan>() // bounded by their callers
+  /** The changes of the write that LevelDB is applying. */
+  private pendingChanges: readonly Change[] = []
   /** Compactions run one at a time, because each occupies one of the few threads in Node's pool. */
   private lastCompaction: Promise<void> = Promise.resolve()
   private pendingCompactions = 0
@@ -75,7 +74,7 @@ export class LevelEngine implements Engine {
   }
 
   getEach(keys: readonly Uint8Array[]): Promise<Value[]> {
-    return this.file.read((level) => level.getMany([...keys]))
+    return this.file.read((level) => level.getMany(keys))
   }
 
   private flushPendingReads(): void {
@@ -109,49 +108,60 @@ export class LevelEngine implements Engine {
     const bytes = countChangeBytes(changes)
     return this.file.write(
       bytes,
-      async (commit, level) => {
+      async (commit) => {
         // An empty batch adds no record, and an extended log without one would look emptied.
         if (changes.length > 0) await this.preallocator.prepareWrite()
-        await commit(changes)
-        await this.largeBuffer?.recordWrite(bytes, () => level.compactRange(UNUSED_KEY, UNUSED_KEY))
+        this.pendingChanges = changes
+        try {
+          await this.commitBehindScans(commit, changes)
+        } finally {
+          this.pendingChanges = []
+        }
+        await this.largeBuffer?.recordWrite(bytes, () => this.flush())
       },
       isSpaceFreeing(changes),
     )
   }
 
   async *scan(span: Span): AsyncIterable<readonly Entry[]> {
-    const end = deferred<undefined>()
-    this.scans.add(end.promise)
+    const scan = await this.file.read((level) => Promise.resolve(this.openScan(level, span)))
     try {
-      const scan = await this.file.read((level) => Promise.resolve(new LevelScan(level, span)))
-      try {
-        for (;;) {
-          const entries = await this.file.read(() => scan.read())
-          if (entries.length === 0) return
-          yield* splitIntoScanBatches(entries)
-        }
-      } finally {
-        await scan.close()
+      for (;;) {
+        const entries = await this.file.read(() => scan.read())
+        if (entries.length === 0) return
+        yield* splitIntoScanBatches(entries)
       }
     } finally {
-      this.scans.delete(end.promise)
-      end.resolve(undefined)
+      await scan.close()
+      this.scans.delete(scan)
     }
   }
 
-  /**
-   * Compacts a key range after the open scans have ended. Otherwise LevelDB would rewrite the
-   * deleted rows, which their snapshots still see. If scans are open, this returns without waiting,
-   * because streaming can take hours.
-   */
-  async compact(from: Uint8Array, to: Uint8Array): Promise<void> {
+  private openScan(level: LevelReader, span: Span): LevelScan {
+    const { file } = this
+    const formerRows = new FormerRows(file.directory, (bytes) => file.claimSpace(bytes))
+    const scan = new LevelScan(level, span, formerRows)
+    // The scan must see all of this write or none of it, and does not wait for it.
+    scan.preserve(this.pendingChanges)
+    this.scans.add(scan)
+    return scan
+  }
+
+  /** Commits changes that the open scans must not see. */
+  private commitBehindScans(commit: Commit, changes: readonly Change[]): Promise<void> {
+    for (const scan of this.scans) scan.preserve(changes)
+    return commit(changes)
+  }
+
+  /** Compacts a key range, after the ranges of earlier calls. */
+  compact(from: Uint8Array, to: Uint8Array): Promise<void> {
     this.pendingCompactions++
-    this.lastCompaction = Promise.all([this.lastCompaction, ...this.scans])
+    this.lastCompaction = this.lastCompaction
       .then(() => this.compactNow(from, to))
       // The store has been closed or cannot be opened. Writes report that error.
       .catch(() => undefined)
       .finally(() => this.pendingCompactions--)
-    if (this.scans.size === 0) await this.lastCompaction
+    return this.lastCompaction
   }
 
   /**
@@ -161,20 +171,28 @@ export class LevelEngine implements Engine {
    * first, and the bounds of the range are written again to create a table above it.
    */
   private async compactNow(from: Uint8Array, to: Uint8Array): Promise<void> {
-    await this.file.read((level) => level.compactRange(UNUSED_KEY, UNUSED_KEY))
+    await this.flush()
     // A disk that is too full for this write needs the compaction all the more.
     await this.file
       .write(0, (commit, level) => rewriteKeys(commit, level, [from, to]), true)
       .catch(() => undefined)
-    await this.file.read((level) => level.compactRange(from, to))
+    await this.file.compact(from, to)
+  }
+
+  private flush(): Promise<void> {
+    return this.file.compact(UNUSED_KEY, UNUSED_KEY)
   }
 
   drop(span: Span): Promise<void> {
-    return this.file.write(0, (commit, level) => deleteSpan(commit, level, span), true)
+    const deleteRows = (commit: Commit, level: LevelReader): Promise<void> =>
+      deleteSpan((deletions) => this.commitBehindScans(commit, deletions), level, span)
+    return this.file.write(0, deleteRows, true)
   }
 
-  close(): Promise<void> {
-    return this.file.close()
+  /** Open scans fail. */
+  async close(): Promise<void> {
+    const scansClosed = [...this.scans].map((scan) => scan.close())
+    await this.file.close().finally(() => Promise.all(scansClosed))
   }
 }
 
@@ -183,26 +201,20 @@ export class LevelEngine implements Engine {
  * not sync between its batches: a power loss could tear one and keep a later one, which looks like a
  * lost write.
  */
-export async function deleteSpan(commit: Commit, level: LevelDatabase, span: Span): Promise<void> {
-  const iterator = level.keys(toScanOptions(span))
-  try {
-    for (;;) {
-      const keys = await iterator.nextv(MAX_READ_AHEAD_ENTRIES)
-      if (keys.length === 0) return
-      const deletions = keys.map((key) => ({ key, value: null }))
-      await commit(deletions)
-    }
-  } finally {
-    await iterator.close()
+export async function deleteSpan(commit: Commit, level: LevelReader, span: Span): Promise<void> {
+  for (let rest = span; ;) {
+    const request = { ...rest, limit: MAX_READ_AHEAD_ENTRIES, values: false }
+    const { entries, isLast } = await level.readRange(request)
+    const last = entries.at(-1)
+    if (last === undefined) return
+    await commit(entries.map(({ key }) => ({ key, value: null })))
+    if (isLast) return
+    rest = spanAfter(span, last.key)
   }
 }
 
 /** Writes the keys without changing them. Does nothing if they cannot be read. */
-async function rewriteKeys(
-  commit: Commit,
-  level: LevelDatabase,
-  keys: Uint8Array[],
-): Promise<void> {
+async function rewriteKeys(commit: Commit, level: LevelReader, keys: Uint8Array[]): Promise<void> {
   const values = await level.getMany(keys).catch(() => undefined)
   if (values !== undefined) await commit(keys.map((key, i) => ({ key, value: values[i] ?? null })))
 }

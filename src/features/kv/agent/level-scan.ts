@@ -1,134 +1,110 @@
 /**
- * Reads a span of LevelDB through a series of short-lived iterators. An iterator keeps every table
- * of the database on the disk, so a single one would let compaction double the store during a backup.
+ * Reads a span of LevelDB as it was when the scan began. Otherwise a backup could miss a value that a
+ * client moves between two keys.
  *
- * All iterators share one LevelDB snapshot. It keeps the versions that are written during the scan,
- * but no tables. Without it, a backup could miss a value that a client moves between two keys.
+ * A scan may pause for any length of time, so it cannot hold a snapshot: see `GuardedLevel`. It reads
+ * the current rows instead, and replaces those that have been written meanwhile by their former values.
  */
-import { MAX_SCAN_BATCH_BYTES, spanAfter, type Entry, type Span } from '../../../base/storage.js'
-import type { LevelDatabase } from '../../../agent/disk/level-binding.js'
-import { monotonic, startTimer } from '../../../agent/system/clock.js'
+import type { LevelReader } from '../../../agent/disk/guarded-level.js'
+import { SpanReader } from '../../../agent/disk/span-reader.js'
+import { compareBytes } from '../../../base/byte-order.js'
+import type { Change, Entry, Span } from '../../../base/storage.js'
+import { toSortableText, type FormerRows } from './former-rows.js'
 
-/**
- * Nearly a full scan batch, because streaming pays for each batch with a message, a write and a
- * digest. The margin is for the entry that crosses this limit, so that results rarely need splitting.
- */
-const READ_AHEAD_BYTES = MAX_SCAN_BATCH_BYTES - 16 * 1024
-/**
- * Limits how long a batch of small entries keeps clients waiting. Each iterator also reserves
- * native memory for this many entries, which only garbage collection releases.
- */
-const MAX_SCAN_ENTRIES = 1024
+/** Limits the former values that are read at once, each of which may be large. */
+const KEYS_PER_LOOKUP = 32
 
-/** An iterator costs as much extra disk space as compaction writes in this time. */
-const ITERATOR_LIFETIME_MS = 1000
-/**
- * Ending an iterator passes over all deleted rows around the end of the span. Where that is slow,
- * the next one lives longer, so that it takes at most this share of the scan's time.
- */
-const MAX_EXPIRY_TIME_FRACTION = 0.05
-const MAX_ITERATOR_LIFETIME_MS = 30_000
-
-interface Cursor {
-  readonly iterator: ReturnType<typeof createScanIterator>
-  readonly cancelExpiry: () => void
+/** All current rows of a span. */
+interface CurrentRows {
+  readonly span: Span
+  readonly entries: Entry[]
 }
 
 export class LevelScan {
-  private readonly level: LevelDatabase
-  private readonly snapshot: ReturnType<LevelDatabase['snapshot']>
-  private readonly setTimer: typeof startTimer
-  private readonly now: () => number
-  private lifetimeMs = ITERATOR_LIFETIME_MS
-  private unread: Span
-  private cursor: Cursor | undefined
-  /** Reads and expiries run one at a time. After one has failed, all later reads fail. */
+  private readonly level: LevelReader
+  private readonly reader: SpanReader
+  private readonly formerRows: FormerRows
+  /** Rows that have been read, but not returned yet. */
+  private pending: CurrentRows | undefined
+  /** The tail of the queue of calls to `formerRows`. After one has failed, all later reads fail. */
   private lastStep: Promise<unknown> = Promise.resolve()
+  private closing: Promise<void> | undefined
 
-  constructor(
-    level: LevelDatabase,
-    span: Span,
-    setTimer = startTimer,
-    now: () => number = monotonic,
-  ) {
+  constructor(level: LevelReader, span: Span, formerRows: FormerRows) {
     this.level = level
-    this.snapshot = level.snapshot()
-    this.unread = span
-    this.setTimer = setTimer
-    this.now = now
-  }
-
-  /** Returns the next entries, or none at the end of the span. */
-  read(): Promise<Entry[]> {
-    return this.enqueue(async () => {
-      this.cursor ??= this.openCursor()
-      const entries = await this.cursor.iterator.nextv(MAX_SCAN_ENTRIES)
-      const last = entries.at(-1)
-      if (last !== undefined) this.unread = spanAfter(this.unread, last[0])
-      return entries.map(([key, value]) => ({ key, value }))
-    })
-  }
-
-  async close(): Promise<void> {
-    this.cursor?.cancelExpiry()
-    await this.lastStep.catch(() => undefined)
-    await this.closeCursor().finally(() => this.snapshot.close())
-  }
-
-  private enqueue<T>(step: () => Promise<T>): Promise<T> {
-    const result = this.lastStep.then(step)
-    this.lastStep = result
-    return result
-  }
-
-  /** A timer ends the cursor, because the reader may pause for any length of time. */
-  private openCursor(): Cursor {
-    const { snapshot } = this
-    const iterator = this.level.iterator({ ...toScanOptions(this.unread), snapshot })
-    const cancelExpiry = this.setTimer(this.lifetimeMs, () => {
-      // The next read reports the error.
-      this.enqueue(() => this.expire(cursor)).catch(() => undefined)
-    })
-    const cursor: Cursor = { iterator, cancelExpiry }
-    return cursor
-  }
-
-  private async expire(cursor: Cursor): Promise<void> {
-    const startedAt = this.now()
-    await this.checkForSkippedRows(cursor).finally(() => this.closeCursor())
-    const lifetimeMs = (this.now() - startedAt) / MAX_EXPIRY_TIME_FRACTION
-    this.lifetimeMs = Math.min(Math.max(lifetimeMs, ITERATOR_LIFETIME_MS), MAX_ITERATOR_LIFETIME_MS)
+    this.reader = new SpanReader(span)
+    this.formerRows = formerRows
   }
 
   /**
-   * Moves the iterator to its end. It skips any block or table that it cannot read, and reports that
-   * only there. `seek` runs on the main thread, so its target is a row that a worker thread has just
-   * read: any other key could make it wait for the disk, or pass over millions of deleted rows.
+   * Saves the values that a write is about to replace. The write need not wait, because the lookups
+   * see the store as it is at this call. If they fail, the scan fails, and the write does not.
    */
-  private async checkForSkippedRows({ iterator }: Cursor): Promise<void> {
-    const { snapshot } = this
-    const lastRow = { ...toScanOptions(this.unread), snapshot, reverse: true, limit: 1 }
-    const [lastKey] = await this.level.keys(lastRow).all()
-    if (lastKey !== undefined) iterator.seek(lastKey)
-    while ((await iterator.nextv(MAX_SCAN_ENTRIES)).length > 0) continue
+  preserve(changes: readonly Change[]): void {
+    const { unread } = this.reader
+    if (unread === undefined || this.closing !== undefined) return
+    const keys = changes.map(({ key }) => key).filter((key) => isInSpan(key, unread))
+    if (keys.length === 0) return
+    const { lastStep } = this
+    this.lastStep = this.level.withSnapshot(async (getMany) => {
+      await lastStep
+      for (let from = 0; from < keys.length && !this.closing; from += KEYS_PER_LOOKUP) {
+        const some = keys.slice(from, from + KEYS_PER_LOOKUP)
+        const values = await getMany(some)
+        await this.formerRows.add(some.map((key, i) => ({ key, value: values[i] ?? null })))
+      }
+    })
+    // If the database has been closed, `lastStep` was not awaited above.
+    this.lastStep = this.lastStep.finally(() => lastStep)
+    this.lastStep.catch(() => undefined)
   }
 
-  private async closeCursor(): Promise<void> {
-    const { cursor } = this
-    this.cursor = undefined
-    await cursor?.iterator.close()
+  /** Returns the next entries, or none at the end of the span. */
+  async read(): Promise<Entry[]> {
+    for (;;) {
+      const current = this.pending ?? (await this.readCurrentRows())
+      if (current === undefined) return []
+      const entries = await this.restoreFormerRows(current)
+      if (entries.length > 0) return entries
+    }
+  }
+
+  /** Never rejects. The next open deletes any files that remain. */
+  close(): Promise<void> {
+    return (this.closing ??= this.lastStep
+      .catch(() => undefined)
+      .then(() => this.formerRows.delete())
+      .catch(() => undefined))
+  }
+
+  private async readCurrentRows(): Promise<CurrentRows | undefined> {
+    const { unread } = this.reader
+    if (unread === undefined) return undefined
+    const entries = await this.reader.read(this.level)
+    return { span: { from: unread.from, to: this.reader.unread?.from ?? unread.to }, entries }
+  }
+
+  /** Leaves some of the rows pending if their span once held more than a batch. */
+  private async restoreFormerRows({ span, entries }: CurrentRows): Promise<Entry[]> {
+    const taken = this.lastStep.then(() => {
+      // `close` has dropped former rows.
+      if (this.closing !== undefined) throw new Error('the scan is closed')
+      return this.formerRows.take(span)
+    })
+    this.lastStep = taken
+    const { rows, rest } = await taken
+    const firstPending = rest ? entries.findIndex(({ key }) => isInSpan(key, rest)) : -1
+    this.pending = rest && {
+      span: rest,
+      entries: firstPending < 0 ? [] : entries.splice(firstPending),
+    }
+    if (rows.size === 0) return entries
+    const restored = entries.filter(({ key }) => !rows.has(toSortableText(key)))
+    for (const { key, value } of rows.values()) if (value !== null) restored.push({ key, value })
+    return restored.sort((a, b) => compareBytes(a.key, b.key))
   }
 }
 
-export function createScanIterator(level: LevelDatabase, span: Span) {
-  return level.iterator(toScanOptions(span))
-}
-
-/**
- * Returns options that bypass the block cache. A scan reads each row only once, and would evict rows
- * that clients use.
- */
-export function toScanOptions({ from, to }: Span) {
-  const range = to === null ? { gte: from } : { gte: from, lt: to }
-  return { ...range, highWaterMarkBytes: READ_AHEAD_BYTES, fillCache: false }
+function isInSpan(key: Uint8Array, { from, to }: Span): boolean {
+  return compareBytes(key, from) >= 0 && (to === null || compareBytes(key, to) < 0)
 }

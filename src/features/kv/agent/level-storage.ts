@@ -4,15 +4,18 @@ import { readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 // oxlint-disable-next-line murmur/scoped -- public class; its caller awaits the pause
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MAX_SCAN_BATCH_BYTES, successorKey, type Span } from '../../../base/storage.js'
+import { ALL_KEYS, MAX_SCAN_BATCH_BYTES, type Span } from '../../../base/storage.js'
 import { DOWNGRADE_BLOCKER_FILE } from '../../../agent/disk/log-check.js'
 import { PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.js'
 import { replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.js'
-import type { LevelDatabase, LevelTuning } from '../../../agent/disk/level-binding.js'
+import { measureDirectory } from '../../../agent/disk/free-space.js'
+import type { LevelReader } from '../../../agent/disk/guarded-level.js'
+import type { LevelTuning } from '../../../agent/disk/level-binding.js'
 import { LevelFile, warnOfLoss, type LevelOptions } from '../../../agent/disk/level-file.js'
 import { toStorageError } from '../../../agent/disk/level-errors.js'
-import { MAX_READ_AHEAD_ENTRIES, LevelEngine } from './level-engine.js'
-import { createScanIterator } from './level-scan.js'
+import { SpanReader } from '../../../agent/disk/span-reader.js'
+import { FORMER_ROWS_PREFIX, FormerRows } from './former-rows.js'
+import { LevelEngine } from './level-engine.js'
 import { LARGE_BUFFER_BYTES, LargeWriteBuffer, SMALL_BUFFER_BYTES } from './level-write-buffer.js'
 import { hasChecksum, ChecksummedStorage, withChecksum } from './checksummed-storage.js'
 import { measureFileBytes } from './log-preallocator.js'
@@ -49,6 +52,11 @@ export interface LevelStorageOptions extends LevelOptions {
    * After a crash, version 0.1.0 may then refuse to open the store. Defaults to false.
    */
   readonly mayPreallocateLog?: () => boolean
+  /**
+   * The size of a table, which tests reduce so that a small store has many.
+   * @internal
+   */
+  readonly tableBytes?: number
 }
 
 /** A `Storage` backed by a LevelDB directory. */
@@ -80,9 +88,12 @@ export class LevelStorage extends ChecksummedStorage {
     }
     const largeBuffer = await LargeWriteBuffer.choose(directory, options)
     const writeBufferSize = largeBuffer === undefined ? SMALL_BUFFER_BYTES : LARGE_BUFFER_BYTES
-    const tuning = { ...TUNING, writeBufferSize }
+    const maxFileSize = options.tableBytes ?? TUNING.maxFileSize
+    const tuning = { ...TUNING, writeBufferSize, maxFileSize }
     const file = await LevelFile.open(directory, { ...options, onLoss }, tuning)
     try {
+      // They only take space, and the next open tries again.
+      await FormerRows.deleteAll(directory).catch(() => undefined)
       // Builds without checksum support must be locked out before the first checksummed value is
       // written.
       if (!existsSync(join(directory, DOWNGRADE_BLOCKER_FILE))) {
@@ -108,25 +119,13 @@ export class LevelStorage extends ChecksummedStorage {
   async addChecksums(signal?: AbortSignal): Promise<number> {
     if (!this.mayHaveLegacyValues) return 0
     let count = 0
-    let from: Uint8Array | undefined = new Uint8Array()
-    while (from !== undefined) {
-      const start: Uint8Array = from
-      from = undefined
+    for (const reader = new SpanReader(ALL_KEYS); reader.unread !== undefined;) {
       let migrated = 0
       // Runs as an exclusive write, so the value read here cannot overwrite a newer one.
       await this.file.write(MAX_SCAN_BATCH_BYTES, async (commit, level) => {
-        const iterator = createScanIterator(level, { from: start, to: null })
-        try {
-          const read = await iterator.nextv(MAX_READ_AHEAD_ENTRIES)
-          const legacyEntries = read.filter(([, stored]) => !hasChecksum(stored))
-          const puts = legacyEntries.map(([key, value]) => withChecksum({ key, value }))
-          if (puts.length > 0) await commit(puts)
-          migrated = puts.length
-          const last = read[read.length - 1]
-          if (last !== undefined) from = successorKey(last[0])
-        } finally {
-          await iterator.close()
-        }
+        const legacyEntries = (await reader.read(level)).filter(({ value }) => !hasChecksum(value))
+        if (legacyEntries.length > 0) await commit(legacyEntries.map(withChecksum))
+        migrated = legacyEntries.length
       })
       count += migrated
       if (signal?.aborted === true) return count
@@ -157,8 +156,8 @@ export class LevelStorage extends ChecksummedStorage {
   }
 
   /**
-   * Returns the total size of the database files. Files that LevelDB deletes concurrently count as
-   * 0.
+   * Returns the total size of the database files, including the temporary files of scans. Files that
+   * LevelDB deletes concurrently count as 0.
    *
    * @param span limits the result to the table files' share of these keys, without the write buffer
    */
@@ -170,7 +169,10 @@ export class LevelStorage extends ChecksummedStorage {
     const { directory } = this.file
     const names = await readdir(directory).catch(() => undefined)
     if (names === undefined) return undefined
-    const measure = (name: string) => measureFileBytes(directory, name).catch(() => 0)
+    const measure = (name: string): Promise<number> =>
+      name.startsWith(FORMER_ROWS_PREFIX)
+        ? measureDirectory(join(directory, name), Infinity)
+        : measureFileBytes(directory, name).catch(() => 0)
     let total = 0
     for (let from = 0; from < names.length; from += MAX_CONCURRENT_STATS) {
       const sizes = await Promise.all(names.slice(from, from + MAX_CONCURRENT_STATS).map(measure))
@@ -198,7 +200,7 @@ async function markChecksumsComplete(directory: string): Promise<void> {
   await writeFile(join(directory, CHECKSUMS_COMPLETE_FILE), '', { mode: PRIVATE_FILE_MODE })
 }
 
-async function isEmpty(level: LevelDatabase): Promise<boolean> {
-  const [first] = await level.keys({ limit: 1 }).all()
-  return first === undefined
+async function isEmpty(level: LevelReader): Promise<boolean> {
+  const { entries } = await level.readRange({ ...ALL_KEYS, limit: 2, values: false })
+  return entries.length === 0
 }

@@ -7,9 +7,10 @@ import { crc32 } from 'node:zlib'
 import { decodeBytes, encodeToBytes, struct, u48, type Infer } from '../../../base/codec.js'
 import type { Change } from '../../../base/storage.js'
 import type { Logged, Position, Wal } from '../core/wal.js'
-import type { LevelDatabase } from '../../../agent/disk/level-binding.js'
+import type { LevelReader } from '../../../agent/disk/guarded-level.js'
 import { LevelFile, type LevelOptions } from '../../../agent/disk/level-file.js'
 import { createCorruptStoreError } from '../../../agent/disk/level-errors.js'
+import { readSpan } from '../../../agent/disk/span-reader.js'
 import { deleteSpan } from './level-engine.js'
 
 const CHECKSUM_BYTES = 4
@@ -84,8 +85,11 @@ export class LevelWal implements Wal {
     const { first, next } = this.bounds
     let position = Math.max(from, first)
     do {
-      const batch = await this.file.read((level) => readRecordBatch(level, position, next))
-      for (const [key, value] of batch) {
+      const range = { from: encodePosition(position), to: encodePosition(next) }
+      const { entries, isLast } = await this.file.read((level) =>
+        level.readRange({ ...range, limit: READ_BATCH_RECORDS }),
+      )
+      for (const { key, value } of entries) {
         // Records at the start of the log may have been trimmed during the read.
         if (position < this.bounds.first)
           position = Math.min(this.bounds.first, decodePosition(key))
@@ -95,7 +99,7 @@ export class LevelWal implements Wal {
         yield { position, record }
         position++
       }
-      if (batch.length < READ_BATCH_RECORDS) break
+      if (isLast) break
     } while (position < next)
     // Records trimmed during the read do not count as missing.
     if (Math.max(position, this.bounds.first) < next)
@@ -133,46 +137,42 @@ export class LevelWal implements Wal {
  * Returns deletions for the records past the end of the log, left by a write that was reported as
  * failed but reached the disk.
  */
-async function findStrayDeletions(level: LevelDatabase, next: Position): Promise<Change[]> {
-  const keys = await level.keys({ gte: encodePosition(next), lt: BOUNDS_KEY }).all()
-  return keys.map((key) => ({ key, value: null }))
+async function findStrayDeletions(level: LevelReader, next: Position): Promise<Change[]> {
+  const strays = await readSpan(level, { from: encodePosition(next), to: BOUNDS_KEY })
+  return strays.map(({ key }) => ({ key, value: null }))
 }
 
 /**
  * Reads and validates the stored bounds.
  * @throws {StorageError} if the records do not match them
  */
-async function loadBounds(level: LevelDatabase, directory: string): Promise<LogBounds> {
-  const encoded = await level.get(BOUNDS_KEY)
-  const [newest] = await level.iterator({ lt: BOUNDS_KEY, reverse: true, limit: 1 }).all()
+async function loadBounds(level: LevelReader, directory: string): Promise<LogBounds> {
+  const encoded = await level.getByScan(BOUNDS_KEY)
+  const newest = await findPosition(level, 0, 'last')
   const bounds = encoded === undefined ? { first: 0, next: 0 } : decodeBounds(encoded)
   if (bounds === undefined)
     throw createCorruptStoreError(directory, 'the stored end position is unreadable')
-  const next = newest === undefined ? bounds.first : decodePosition(newest[0]) + 1
+  const next = newest === undefined ? bounds.first : newest + 1
   if (Math.max(next, bounds.first) !== bounds.next)
     throw createCorruptStoreError(
       directory,
       `the stored end position is ${bounds.next}, but the records end at ${next}`,
     )
-  const [oldest] = await level
-    .iterator({ gte: encodePosition(bounds.first), lt: BOUNDS_KEY, limit: 1 })
-    .all()
-  if (
-    bounds.first < bounds.next &&
-    (oldest === undefined || decodePosition(oldest[0]) !== bounds.first)
-  )
+  const oldest = await findPosition(level, bounds.first, 'first')
+  if (bounds.first < bounds.next && oldest !== bounds.first)
     throw createCorruptStoreError(directory, `record ${bounds.first} is missing`)
   return bounds
 }
 
-function readRecordBatch(
-  level: LevelDatabase,
+/** Returns the first or last stored position from this one on. */
+async function findPosition(
+  level: LevelReader,
   from: Position,
-  next: Position,
-): Promise<[Uint8Array, Uint8Array][]> {
-  return level
-    .iterator({ gte: encodePosition(from), lt: encodePosition(next), limit: READ_BATCH_RECORDS })
-    .all()
+  which: 'first' | 'last',
+): Promise<Position | undefined> {
+  const range = { from: encodePosition(from), to: BOUNDS_KEY, reverse: which === 'last' }
+  const { entries } = await level.readRange({ ...range, limit: 2, values: false })
+  return entries[0] && decodePosition(entries[0].key)
 }
 
 function encodePosition(position: Position): Uint8Array {

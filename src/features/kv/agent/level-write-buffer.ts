@@ -22,7 +22,7 @@ const MIN_FREE_BYTES = 2048 * MIB
 export class LargeWriteBuffer {
   private readonly hasSpace: () => Promise<boolean>
   private bytesSinceCheck = 0
-  private lastFlush: Promise<void> = Promise.resolve()
+  private isFlushing = false
 
   private constructor(hasSpace: () => Promise<boolean>) {
     this.hasSpace = hasSpace
@@ -42,15 +42,17 @@ export class LargeWriteBuffer {
 
   /**
    * Counts a write. While space is short, it flushes the buffer as often as a small one, so that
-   * compactions still fit into the disk reserve.
+   * compactions still fit into the disk reserve. It does not wait for a flush, which follows the write.
    */
   async recordWrite(bytes: number, flush: () => Promise<void>): Promise<void> {
     this.bytesSinceCheck += bytes
-    if (this.bytesSinceCheck < SMALL_BUFFER_BYTES) return
+    if (this.bytesSinceCheck < SMALL_BUFFER_BYTES || this.isFlushing) return
     this.bytesSinceCheck = 0
     if (await this.hasSpace()) return
-    await this.lastFlush
+    this.isFlushing = true
     // A failed flush fails the next write too.
-    this.lastFlush = flush().catch(() => undefined)
+    void flush()
+      .catch(() => undefined)
+      .finally(() => (this.isFlushing = false))
   }
 }

@@ -1,130 +1,173 @@
-/** Tests scans whose iterators expire, on a real LevelDB. */
-import { afterEach, beforeEach, expect, test } from '@jest/globals'
+/** Tests scans of the row store beside writes, on a real LevelDB. */
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { ClassicLevel } from 'classic-level'
 import { randomBytes } from 'node:crypto'
-import { mkdtemp, readdir, rename, rm } from 'node:fs/promises'
+import { statSync } from 'node:fs'
+import { cp, mkdtemp, readdir, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { writeBatch, type LevelDatabase } from '../../../../src/agent/disk/level-binding.js'
+import type { LevelDatabase } from '../../../../src/agent/disk/level-binding.js'
+import { deferred } from '../../../../src/agent/system/deferred.js'
 import { ALL_KEYS, type Entry, type Span } from '../../../../src/base/storage.js'
-import { LevelScan } from '../../../../src/features/kv/agent/level-scan.js'
+import { FORMER_ROWS_PREFIX } from '../../../../src/features/kv/agent/former-rows.js'
 import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'
 import { until } from '../../../harness/until.js'
+import { mustExist } from './must-exist.js'
 
-/** Three rows fill a batch. */
-const ROWS = Array.from({ length: 12 }, (_, i) => ({
+/** A scan reads these in several parts, and cannot keep the former values of all in memory. */
+const ROWS = Array.from({ length: 60 }, (_, i) => ({
   key: Uint8Array.of(i),
   value: randomBytes(100_000),
 }))
 const END = Uint8Array.of(0xff)
 
+let base = ''
 let directory = ''
-let level: LevelDatabase
+let storage: LevelStorage
 
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'murmur-scan-'))
-  level = new ClassicLevel(directory, { keyEncoding: 'view', valueEncoding: 'view' })
-  await level.open()
+  base = await mkdtemp(join(tmpdir(), 'murmur-scan-'))
+  directory = join(base, 'rows')
+  storage = await LevelStorage.open(directory, { reserve: 0 })
 })
 
 afterEach(async () => {
-  await level.close()
-  await rm(directory, { recursive: true, force: true })
+  jest.restoreAllMocks()
+  await storage.close()
+  await rm(base, { recursive: true, force: true })
 })
 
 async function listTables(): Promise<string[]> {
   return (await readdir(directory)).filter((name) => name.endsWith('.ldb')).sort()
 }
 
-/**
- * @param expiries has a bit set for each read after which the iterator expires
- * @param afterRead runs after each read, once the iterator's expiry has begun
- */
-async function scanRows(
-  span: Span,
-  expiries: number,
-  afterRead?: () => Promise<void>,
-): Promise<Entry[]> {
-  const timers = new Set<() => void>()
-  const scan = new LevelScan(level, span, (_, callback) => {
-    timers.add(callback)
-    return () => void timers.delete(callback)
-  })
+async function listTemporaryFolders(store = directory): Promise<string[]> {
+  return (await readdir(store)).filter((name) => name.startsWith(FORMER_ROWS_PREFIX))
+}
+
+const summarize = ({ key, value }: Entry) => [...key, value.length]
+
+/** @param afterFirstBatch runs while the scan pauses */
+async function scanRows(span: Span, afterFirstBatch?: () => Promise<void>): Promise<number[][]> {
   const rows: Entry[] = []
-  try {
-    for (let bit = 1; ; bit *= 2) {
-      const entries = await scan.read()
-      if (entries.length === 0) return rows
-      rows.push(...entries)
-      if ((expiries & bit) !== 0) {
-        for (const expire of timers) expire()
-        timers.clear()
-      }
-      await afterRead?.()
-    }
-  } finally {
-    await scan.close()
+  for await (const batch of storage.scan(span)) {
+    if (rows.length === 0) await afterFirstBatch?.()
+    rows.push(...batch)
   }
+  return rows.map(summarize)
 }
 
-async function scanKeys(span: Span, expiries: number): Promise<number[]> {
-  return (await scanRows(span, expiries)).flatMap(({ key }) => [...key])
+/** Returns a paused scan whose former rows are on the disk. */
+async function pauseScanAndDropRows(): Promise<AsyncIterator<readonly Entry[]>> {
+  await storage.write(ROWS)
+  const scan = storage.scan(ALL_KEYS)[Symbol.asyncIterator]()
+  await scan.next()
+  await storage.drop(ALL_KEYS)
+  await storage.compact(ALL_KEYS.from, END)
+  return scan
 }
 
-test('a scan returns each row of its span once, whenever its iterators expire', async () => {
-  await writeBatch(level, ROWS)
-  const span = { from: Uint8Array.of(1), to: Uint8Array.of(9) }
-  for (let expiries = 0; expiries < 16; expiries++) {
-    expect(await scanKeys(ALL_KEYS, expiries)).toEqual([...ROWS.keys()])
-    expect(await scanKeys(span, expiries)).toEqual([1, 2, 3, 4, 5, 6, 7, 8])
-  }
+test('a scan returns each row of its span once', async () => {
+  await storage.write(ROWS)
+  const span = { from: Uint8Array.of(1), to: Uint8Array.of(49) }
+  expect(await scanRows(ALL_KEYS)).toEqual(ROWS.map(summarize))
+  expect(await scanRows(span)).toEqual(ROWS.slice(1, 49).map(summarize))
 })
 
-test('a scan returns the rows as they were at its start, whenever its iterators expire', async () => {
-  const inserted = Uint8Array.of(10, 0)
-  const changes = [
-    { key: Uint8Array.of(9), value: Uint8Array.of(1) },
-    { key: inserted, value: Uint8Array.of(1) },
-    { key: Uint8Array.of(11), value: null },
-  ]
-  const summarize = ({ key, value }: Entry) => [...key, value.length]
-  for (let expiries = 0; expiries < 8; expiries++) {
-    await writeBatch(level, [...ROWS, { key: inserted, value: null }])
-    const rows = await scanRows(ALL_KEYS, expiries, () => writeBatch(level, changes))
-    expect(rows.map(summarize)).toEqual(ROWS.map(summarize))
-  }
-})
-
-test('a closed scan does not keep deleted rows on the disk', async () => {
-  await writeBatch(level, ROWS)
-  await level.compactRange(END, END)
-  await scanRows(ALL_KEYS, 1)
-  const deletions = ROWS.map(({ key }) => ({ key, value: null }))
-  await writeBatch(level, deletions)
-  await level.compactRange(Uint8Array.of(0), END)
-  expect(await level.approximateSize(Uint8Array.of(0), END)).toBe(0)
-})
-
-test.each([0, 1, 2])(
-  'a scan fails if table %i is unreadable, whenever its iterators expire',
-  async (index) => {
-    for (const from of [0, 4, 8]) {
-      await writeBatch(level, ROWS.slice(from, from + 4))
-      await level.compactRange(END, END)
-    }
-    // LevelDB keeps the tables that it has written open.
-    await level.close()
-    await level.open()
-    await rename(join(directory, (await listTables())[index] ?? ''), join(directory, 'moved'))
-    for (let expiries = 0; expiries < 8; expiries++)
-      await expect(scanKeys(ALL_KEYS, expiries)).rejects.toMatchObject({ code: 'LEVEL_IO_ERROR' })
+test.each([1, 50])(
+  'a scan returns the rows as they were at its start, if %i of them are overwritten twice',
+  async (count) => {
+    await storage.write(ROWS)
+    const rows = await scanRows(ALL_KEYS, async () => {
+      for (const value of [Uint8Array.of(1), Uint8Array.of(1, 2)])
+        await storage.write([
+          ...ROWS.slice(-count - 2, -2).map(({ key }) => ({ key, value })),
+          { key: Uint8Array.of(58, 0), value },
+          { key: Uint8Array.of(59), value: null },
+        ])
+    })
+    expect(rows).toEqual(ROWS.map(summarize))
   },
 )
 
+test('a scan that starts during a write neither waits for it nor sees a part of it', async () => {
+  await storage.write(ROWS)
+  const isStalled = deferred<undefined>()
+  const mayWrite = deferred<undefined>()
+  const createBatch = Reflect.get(ClassicLevel.prototype, 'batch') as () => unknown
+  jest.spyOn(ClassicLevel.prototype, 'batch').mockImplementationOnce(function (this: unknown) {
+    const batch = createBatch.call(this) as ReturnType<LevelDatabase['batch']>
+    const write = batch.write.bind(batch)
+    batch.write = () => {
+      isStalled.resolve(undefined)
+      return mayWrite.promise.then(() => write({ sync: true }))
+    }
+    return batch as never
+  })
+  const { key, value } = mustExist(ROWS.at(-1))
+  const moved = storage.write([
+    { key: Uint8Array.of(0, 0), value },
+    { key, value: null },
+  ])
+  await isStalled.promise
+  const rows = await scanRows(ALL_KEYS, () => {
+    mayWrite.resolve(undefined)
+    return moved
+  })
+  expect(rows).toEqual(ROWS.map(summarize))
+})
+
+test('the former rows of a scan count as used space until it is closed', async () => {
+  const scan = await pauseScanAndDropRows()
+  expect(await storage.size()).toBeGreaterThan(2_000_000)
+  await scan.return?.()
+  await storage.compact(END, END)
+  expect(await storage.size()).toBeLessThan(100_000)
+})
+
+test('the former rows of a scan are deleted by a close, and by the first open after a crash', async () => {
+  const scan = await pauseScanAndDropRows()
+  const [folder = ''] = await listTemporaryFolders()
+  const crashed = join(base, 'crashed')
+  await cp(join(directory, folder, 'CURRENT'), join(crashed, folder, 'CURRENT'))
+  await (await LevelStorage.open(crashed)).close()
+  await storage.close()
+  expect([await listTemporaryFolders(), await listTemporaryFolders(crashed)]).toEqual([[], []])
+  await scan.return?.()
+})
+
+test('a scan fails if its former rows would fill the disk, and the write succeeds', async () => {
+  await storage.close()
+  let freeBytes = 1e9
+  storage = await LevelStorage.open(directory, { free: () => Promise.resolve(freeBytes) })
+  await storage.write(ROWS)
+  const scanned = scanRows(ALL_KEYS, async () => {
+    freeBytes = 0
+    await storage.drop({ from: Uint8Array.of(1), to: null })
+  })
+  await expect(scanned).rejects.toMatchObject({ kind: 'full' })
+  expect(await scanRows(ALL_KEYS)).toEqual(ROWS.slice(0, 1).map(summarize))
+})
+
+test.each([0, 1, 2])('a scan fails if table %i is unreadable', async (index) => {
+  for (const from of [0, 20, 40]) {
+    await storage.write(ROWS.slice(from, from + 20))
+    await storage.compact(END, END)
+  }
+  const largeTables = (await listTables()).filter(
+    (name) => statSync(join(directory, name)).size > 1e6,
+  )
+  // LevelDB keeps the tables that it has written open.
+  await storage.close()
+  storage = await LevelStorage.open(directory, { reserve: 0 })
+  await rename(join(directory, largeTables[index] ?? ''), join(directory, 'moved'))
+  await expect(scanRows(ALL_KEYS)).rejects.toMatchObject({ cause: { code: 'LEVEL_IO_ERROR' } })
+})
+
 test('a paused scan does not keep the tables that compaction has replaced', async () => {
-  await level.close()
-  const storage = await LevelStorage.open(directory, { reserve: 0, writeBuffer: 65_536 })
-  for (const rows of [ROWS, [...ROWS.slice(0, 1), ...ROWS.slice(-1)]]) {
+  await storage.close()
+  storage = await LevelStorage.open(directory, { reserve: 0, writeBuffer: 65_536 })
+  for (const rows of [ROWS.slice(0, 12), [...ROWS.slice(0, 1), ...ROWS.slice(11, 12)]]) {
     await storage.write(rows)
     await storage.compact(END, END)
   }
@@ -141,24 +184,4 @@ test('a paused scan does not keep the tables that compaction has replaced', asyn
   expect(replaced).not.toEqual([])
   expect(await scan.next()).toMatchObject({ done: false })
   await scan.return?.()
-  await storage.close()
-})
-
-test('an iterator lives longer only if the previous one was slow to end', async () => {
-  await writeBatch(level, ROWS)
-  const timers: { ms: number; expire: () => void }[] = []
-  const setTimer = (ms: number, expire: () => void) => {
-    timers.push({ ms, expire })
-    return () => undefined
-  }
-  let now = 0
-  let expiryMs = 0
-  const scan = new LevelScan(level, ALL_KEYS, setTimer, () => (now += expiryMs))
-  await scan.read()
-  for (expiryMs of [500, 60_000, 1]) {
-    timers.at(-1)?.expire()
-    await scan.read()
-  }
-  await scan.close()
-  expect(timers.map(({ ms }) => ms)).toEqual([1000, 10_000, 30_000, 1000])
 })

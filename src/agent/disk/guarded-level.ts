@@ -1,0 +1,156 @@
+/**
+ * The only access to an open LevelDB database. It enforces one rule: no snapshot is alive when a
+ * newer write is flushed to a table.
+ *
+ * A compaction that starts under such a snapshot keeps several versions of a key, and may end a table
+ * between them. LevelDB 1.20 can later move the newer table below the older one. Lookups then return
+ * the old version, and a deleted key can return for good:
+ * https://github.com/google/leveldb/issues/320.
+ *
+ * classic-level takes a snapshot for every lookup and iterator. So no iterator leaves this class, and
+ * whatever can begin a flush first waits for the reads that are older than the last write. Later reads
+ * see all that will be flushed, and never have to wait.
+ */
+import { readdir } from 'node:fs/promises'
+import { successorKey, type Change } from '../../base/storage.js'
+import { machineClock } from '../system/clock.js'
+import { writeBatch, type LevelDatabase } from './level-binding.js'
+import { listLogs } from './level-logs.js'
+import { readRange, type RangePart, type RangeRequest } from './level-range.js'
+
+/** LevelDB reduces a larger write buffer to this. */
+const MAX_WRITE_BUFFER_BYTES = 2 ** 30
+/** A flush normally begins at once, but it waits for the previous one. */
+const MAX_FLUSH_POLL_MS = 16
+
+/** Compacting the range that consists of this key only flushes the write buffer. No row has it. */
+export const UNUSED_KEY = Uint8Array.of(0xff)
+
+type Value = Uint8Array | undefined
+export type GetMany = (keys: readonly Uint8Array[]) => Promise<Value[]>
+
+export type LevelReader = Omit<GuardedLevel, 'write' | 'startCompaction' | 'close'>
+
+/** Calls of `write` and `startCompaction` must not overlap. */
+export class GuardedLevel {
+  private readonly level: LevelDatabase
+  private readonly writeBufferBytes: number
+  private writeCount = 0
+  /** The reads in progress that began after the last write had ended. */
+  private currentReads = 0
+  /** All other reads in progress. */
+  private outdatedReads = 0
+  private onOutdatedReadsEnded: (() => void) | undefined
+
+  /** @param writeBufferBytes the size with which the database was opened */
+  constructor(level: LevelDatabase, writeBufferBytes: number) {
+    this.level = level
+    this.writeBufferBytes = Math.min(writeBufferBytes, MAX_WRITE_BUFFER_BYTES)
+  }
+
+  get(key: Uint8Array): Promise<Value> {
+    return this.track(() => this.level.get(key))
+  }
+
+  getMany(keys: readonly Uint8Array[]): Promise<Value[]> {
+    return this.track(() => this.level.getMany([...keys]))
+  }
+
+  readRange(request: RangeRequest): Promise<RangePart> {
+    return this.track(() => readRange(this.level, request))
+  }
+
+  /**
+   * Reads a key with an iterator, which finds the newest version even where an earlier build has
+   * hidden it from `get`. It is slower, and passes over all deleted keys that follow.
+   */
+  async getByScan(key: Uint8Array): Promise<Value> {
+    const { entries } = await this.readRange({ from: key, to: successorKey(key), limit: 2 })
+    return entries[0]?.value
+  }
+
+  /**
+   * Runs lookups that see the database as it is at this call. Writes may wait for `use`, so it must
+   * not wait for a write or for a client.
+   */
+  withSnapshot(use: (getMany: GetMany) => Promise<void>): Promise<void> {
+    return this.track(async () => {
+      const snapshot = this.level.snapshot()
+      try {
+        await use((keys) => this.level.getMany([...keys], { snapshot, fillCache: false }))
+      } finally {
+        await snapshot.close()
+      }
+    })
+  }
+
+  /** Returns the bytes that the tables use for a key range. */
+  approximateSize(from: Uint8Array, to: Uint8Array): Promise<number> {
+    return this.level.approximateSize(from, to)
+  }
+
+  /** Applies the changes atomically, and resolves when they are durable. */
+  async write(changes: readonly Change[]): Promise<void> {
+    if (this.outdatedReads > 0 && this.mayBufferBeFull()) await this.awaitOutdatedReads()
+    try {
+      await writeBatch(this.level, changes)
+    } finally {
+      this.writeCount++
+      this.outdatedReads += this.currentReads
+      this.currentReads = 0
+    }
+  }
+
+  /**
+   * Starts to compact a key range. LevelDB first flushes its write buffer, at a moment that a worker
+   * thread chooses. This resolves once writes go to the next buffer, which has a new log.
+   */
+  async startCompaction(from: Uint8Array, to: Uint8Array): Promise<{ end: Promise<void> }> {
+    const previousLog = await this.findNewestLog()
+    await this.awaitOutdatedReads()
+    const end = this.level.compactRange(from, to)
+    const ended = end.catch(() => undefined).then(() => true)
+    for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, MAX_FLUSH_POLL_MS)) {
+      // After a disk error, the compaction ends without a flush.
+      if (await Promise.race([ended, machineClock.sleep(pauseMs)])) return { end }
+      // A log that could not be listed proves nothing, and makes this comparison false.
+      if ((await this.findNewestLog()) > previousLog) return { end }
+    }
+  }
+
+  /** Pending calls finish first. */
+  close(): Promise<void> {
+    return this.level.close()
+  }
+
+  private async track<T>(read: () => Promise<T>): Promise<T> {
+    const { writeCount } = this
+    this.currentReads++
+    try {
+      return await read()
+    } finally {
+      if (writeCount === this.writeCount) this.currentReads--
+      else if (--this.outdatedReads === 0) this.onOutdatedReadsEnded?.()
+    }
+  }
+
+  private async awaitOutdatedReads(): Promise<void> {
+    if (this.outdatedReads > 0)
+      await new Promise<void>((resolve) => (this.onOutdatedReadsEnded = resolve))
+  }
+
+  /**
+   * A write begins a flush if the buffer was too large before it. The property is an upper bound,
+   * because it also counts the block cache and a buffer that is being flushed.
+   */
+  private mayBufferBeFull(): boolean {
+    const usedBytes = Number.parseInt(this.level.getProperty('leveldb.approximate-memory-usage'))
+    return Number.isNaN(usedBytes) || usedBytes > this.writeBufferBytes
+  }
+
+  /** Returns the log's number, or NaN if the directory cannot be read. */
+  private async findNewestLog(): Promise<number> {
+    const names = await readdir(this.level.location).catch(() => [])
+    return listLogs(names).at(-1)?.number ?? NaN
+  }
+}
