@@ -27,7 +27,7 @@ const MAX_FLUSH_POLL_MS = 16
 export const UNUSED_KEY = Uint8Array.of(0xff)
 
 type Value = Uint8Array | undefined
-export type GetMany = (keys: readonly Uint8Array[]) => Promise<Value[]>
+type GetMany = (keys: readonly Uint8Array[]) => Promise<Value[]>
 
 export type LevelReader = Omit<GuardedLevel, 'write' | 'startCompaction' | 'close'>
 
@@ -70,14 +70,14 @@ export class GuardedLevel {
   }
 
   /**
-   * Runs lookups that see the database as it is at this call. Writes may wait for `use`, so it must
-   * not wait for a write or for a client.
+   * Runs lookups that see the database as it is at this call, and bypass the block cache. Writes may
+   * wait for `use`, so it must not wait for a write or for a client.
    */
-  withSnapshot(use: (getMany: GetMany) => Promise<void>): Promise<void> {
+  withSnapshot<T>(use: (getMany: GetMany) => Promise<T>): Promise<T> {
     return this.track(async () => {
       const snapshot = this.level.snapshot()
       try {
-        await use((keys) => this.level.getMany([...keys], { snapshot, fillCache: false }))
+        return await use((keys) => this.level.getMany([...keys], { snapshot, fillCache: false }))
       } finally {
         await snapshot.close()
       }

@@ -46,8 +46,19 @@ export interface LevelManifest {
 
 export const EMPTY_MANIFEST: LevelManifest = { logNumber: 0, flushSequence: 0, lastSequence: 0 }
 
+/** A table that an edit of the manifest adds. */
+export interface LevelTable {
+  readonly number: number
+  readonly firstKey: Uint8Array
+  readonly lastKey: Uint8Array
+}
+
+/** In a table, a key is followed by the sequence number and the type of its version. */
+const KEY_SUFFIX_BYTES = 8
+
 const TAG_LOG_NUMBER = 2
 const TAG_LAST_SEQUENCE = 4
+const TAG_NEW_TABLE = 7
 /** The fields that follow each other tag of an edit: n for a number, and b for bytes. */
 const OTHER_FIELDS: Readonly<Record<number, string>> = {
   1: 'b',
@@ -62,6 +73,7 @@ const OTHER_FIELDS: Readonly<Record<number, string>> = {
 export function applyManifestEdits(
   manifest: LevelManifest,
   edits: readonly Buffer[],
+  onTable?: (table: LevelTable) => void,
 ): LevelManifest | undefined {
   let { logNumber, flushSequence, lastSequence } = manifest
   for (const edit of edits) {
@@ -71,12 +83,22 @@ export function applyManifestEdits(
       const tag = reader.varint()
       if (tag === TAG_LOG_NUMBER) logNumber = reader.varint()
       else if (tag === TAG_LAST_SEQUENCE) lastSequence = reader.varint()
+      else if (tag === TAG_NEW_TABLE && onTable !== undefined) onTable(readTable(reader))
       else skipFields(reader, OTHER_FIELDS[tag])
     }
     if (reader.failed) return undefined
     if (logNumber !== previousLogNumber) flushSequence = lastSequence
   }
   return { logNumber, flushSequence, lastSequence }
+}
+
+/** The fields are the level, the number, the size and the two keys. */
+function readTable(reader: Reader): LevelTable {
+  const readKey = (): Uint8Array => reader.view(Infinity).subarray(0, -KEY_SUFFIX_BYTES)
+  reader.varint()
+  const number = reader.varint()
+  reader.varint()
+  return { number, firstKey: readKey(), lastKey: readKey() }
 }
 
 function skipFields(reader: Reader, fields: string | undefined): void {

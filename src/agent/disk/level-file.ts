@@ -217,7 +217,8 @@ export class LevelFile {
     })
   }
 
-  async close(): Promise<void> {
+  /** @param beforeRelease runs when the database is closed, but no other process can open it yet */
+  async close(beforeRelease?: () => Promise<void>): Promise<void> {
     if (this.isClosed) return
     this.isClosed = true
     await this.lastWrite
@@ -227,6 +228,7 @@ export class LevelFile {
       await level?.close()
     } finally {
       await counter.close(!this.lastWriteFailed)
+      await beforeRelease?.()
       await lock.release()
     }
   }

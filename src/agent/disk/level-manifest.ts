@@ -4,7 +4,12 @@
  */
 import { open, readFile, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
-import { applyManifestEdits, EMPTY_MANIFEST, type LevelManifest } from './level-contents.js'
+import {
+  applyManifestEdits,
+  EMPTY_MANIFEST,
+  type LevelManifest,
+  type LevelTable,
+} from './level-contents.js'
 import { createCorruptStoreError } from './level-errors.js'
 import { readLogInParts } from './log-check.js'
 
@@ -16,24 +21,33 @@ export async function readManifestName(directory: string): Promise<string> {
   return name
 }
 
-/** @throws {StorageError} damaged, or the error of a failed read */
-export async function readManifest(directory: string): Promise<LevelManifest> {
+/**
+ * @param onTable called for each table that the manifest adds, even if a later edit deletes it
+ * @throws {StorageError} damaged, or the error of a failed read
+ */
+export async function readManifest(
+  directory: string,
+  onTable?: (table: LevelTable) => void,
+): Promise<LevelManifest> {
   const name = await readManifestName(directory)
   const file = await open(join(directory, name))
-  const manifest = await decodeManifest(file).finally(() => file.close())
+  const manifest = await decodeManifest(file, onTable).finally(() => file.close())
   if (manifest === undefined) throw createCorruptStoreError(directory, `${name} is malformed`)
   return manifest
 }
 
 /** Returns undefined if the manifest is corrupt. */
-async function decodeManifest(file: FileHandle): Promise<LevelManifest | undefined> {
+async function decodeManifest(
+  file: FileHandle,
+  onTable?: (table: LevelTable) => void,
+): Promise<LevelManifest | undefined> {
   let manifest: LevelManifest | undefined = EMPTY_MANIFEST
   let editCount = 0
   const isIntact = await readLogInParts(
     (await file.stat()).size,
     (from, to) => readRange(file, from, to),
     (edits) => {
-      manifest &&= applyManifestEdits(manifest, edits)
+      manifest &&= applyManifestEdits(manifest, edits, onTable)
       editCount += edits.length
     },
   )

@@ -153,11 +153,14 @@ export class LevelEngine implements Engine {
     return commit(changes)
   }
 
-  /** Compacts a key range, after the ranges of earlier calls. */
-  compact(from: Uint8Array, to: Uint8Array): Promise<void> {
+  /**
+   * Compacts a key range, after the ranges of earlier calls.
+   * @param isHealed whether every lookup returns the newest version: see `StoreHealer`
+   */
+  compact(from: Uint8Array, to: Uint8Array, isHealed: boolean): Promise<void> {
     this.pendingCompactions++
     this.lastCompaction = this.lastCompaction
-      .then(() => this.compactNow(from, to))
+      .then(() => this.compactNow(from, to, isHealed))
       // The store has been closed or cannot be opened. Writes report that error.
       .catch(() => undefined)
       .finally(() => this.pendingCompactions--)
@@ -168,14 +171,17 @@ export class LevelEngine implements Engine {
    * LevelDB compacts a range by merging each level into the next, so it rewrites a table of the
    * deepest level only if a higher one overlaps it. A write buffer that holds both rows and their
    * deletions can become such a table, with all versions in it. The buffer is therefore flushed
-   * first, and the bounds of the range are written again to create a table above it.
+   * first, and the bounds of the range are written again to create a table above it. Until the
+   * store is healed, that write could make a stale lookup permanent.
    */
-  private async compactNow(from: Uint8Array, to: Uint8Array): Promise<void> {
-    await this.flush()
-    // A disk that is too full for this write needs the compaction all the more.
-    await this.file
-      .write(0, (commit, level) => rewriteKeys(commit, level, [from, to]), true)
-      .catch(() => undefined)
+  private async compactNow(from: Uint8Array, to: Uint8Array, isHealed: boolean): Promise<void> {
+    if (isHealed) {
+      await this.flush()
+      // A disk that is too full for this write needs the compaction all the more.
+      await this.file
+        .write(0, (commit, level) => rewriteKeys(commit, level, [from, to]), true)
+        .catch(() => undefined)
+    }
     await this.file.compact(from, to)
   }
 
@@ -189,10 +195,10 @@ export class LevelEngine implements Engine {
     return this.file.write(0, deleteRows, true)
   }
 
-  /** Open scans fail. */
-  async close(): Promise<void> {
+  /** Open scans fail. The parameter is that of `LevelFile.close`. */
+  async close(beforeRelease?: () => Promise<void>): Promise<void> {
     const scansClosed = [...this.scans].map((scan) => scan.close())
-    await this.file.close().finally(() => Promise.all(scansClosed))
+    await this.file.close(beforeRelease).finally(() => Promise.all(scansClosed))
   }
 }
 

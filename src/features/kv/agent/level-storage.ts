@@ -4,7 +4,7 @@ import { readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 // oxlint-disable-next-line murmur/scoped -- public class; its caller awaits the pause
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ALL_KEYS, MAX_SCAN_BATCH_BYTES, type Span } from '../../../base/storage.js'
+import { ALL_KEYS, MAX_SCAN_BATCH_BYTES, type Entry, type Span } from '../../../base/storage.js'
 import { DOWNGRADE_BLOCKER_FILE } from '../../../agent/disk/log-check.js'
 import { PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.js'
 import { replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.js'
@@ -15,11 +15,23 @@ import { LevelFile, warnOfLoss, type LevelOptions } from '../../../agent/disk/le
 import { toStorageError } from '../../../agent/disk/level-errors.js'
 import { SpanReader } from '../../../agent/disk/span-reader.js'
 import { FORMER_ROWS_PREFIX, FormerRows } from './former-rows.js'
+import {
+  HEALED,
+  readHealingProgress,
+  writeHealingProgress,
+  type HealingProgress,
+} from './healing-record.js'
 import { LevelEngine } from './level-engine.js'
 import { LARGE_BUFFER_BYTES, LargeWriteBuffer, SMALL_BUFFER_BYTES } from './level-write-buffer.js'
-import { hasChecksum, ChecksummedStorage, withChecksum } from './checksummed-storage.js'
+import {
+  hasChecksum,
+  ChecksummedStorage,
+  stripValueChecksum,
+  withChecksum,
+} from './checksummed-storage.js'
 import { measureFileBytes } from './log-preallocator.js'
 import { ManifestGrowth } from './manifest-growth.js'
+import { StoreHealer } from './store-healer.js'
 
 /** A marker file that exists once every value has a checksum. */
 const CHECKSUMS_COMPLETE_FILE = 'all-summed'
@@ -66,12 +78,21 @@ export class LevelStorage extends ChecksummedStorage {
   private readonly file: LevelFile
   private readonly level: LevelEngine
   private readonly manifestGrowth: ManifestGrowth
+  private readonly healer: StoreHealer
 
-  private constructor(file: LevelFile, level: LevelEngine, hasLegacyValues: boolean) {
+  private constructor(
+    file: LevelFile,
+    level: LevelEngine,
+    hasLegacyValues: boolean,
+    healing: HealingProgress,
+  ) {
     super(level, hasLegacyValues)
     this.file = file
     this.level = level
     this.manifestGrowth = new ManifestGrowth(file.directory)
+    const isIntact = ({ key, value }: Entry): boolean =>
+      stripValueChecksum(key, value, this.mayHaveLegacyValues) !== undefined
+    this.healer = new StoreHealer({ file, isIntact, onRewritten: () => this.clearCache() }, healing)
   }
 
   /**
@@ -90,6 +111,7 @@ export class LevelStorage extends ChecksummedStorage {
     const writeBufferSize = largeBuffer === undefined ? SMALL_BUFFER_BYTES : LARGE_BUFFER_BYTES
     const maxFileSize = options.tableBytes ?? TUNING.maxFileSize
     const tuning = { ...TUNING, writeBufferSize, maxFileSize }
+    let healing = await readHealingProgress(directory)
     const file = await LevelFile.open(directory, { ...options, onLoss }, tuning)
     try {
       // They only take space, and the next open tries again.
@@ -100,15 +122,25 @@ export class LevelStorage extends ChecksummedStorage {
         const isNew = await file.read(isEmpty)
         await writeDowngradeBlocker(directory)
         if (isNew) await markChecksumsComplete(directory)
+        if (isNew) healing = HEALED
       }
+      await writeHealingProgress(directory, healing)
       const hasLegacyValues = !existsSync(join(directory, CHECKSUMS_COMPLETE_FILE))
       const engine = new LevelEngine(file, options.mayPreallocateLog, largeBuffer)
-      storage = new LevelStorage(file, engine, hasLegacyValues)
+      storage = new LevelStorage(file, engine, hasLegacyValues, healing)
       return storage
     } catch (error) {
       await file.close()
       throw toStorageError(directory, error)
     }
+  }
+
+  /**
+   * Whether every lookup returns a row's newest version, which a store of an earlier build may hide.
+   * @internal
+   */
+  get isHealed(): boolean {
+    return this.healer.isHealed
   }
 
   /**
@@ -141,7 +173,12 @@ export class LevelStorage extends ChecksummedStorage {
    * write almost nothing.
    */
   compact(from: Uint8Array, to: Uint8Array): Promise<void> {
-    return this.level.compact(from, to)
+    return this.level.compact(from, to, this.isHealed)
+  }
+
+  override async close(): Promise<void> {
+    // Calls are rejected at once. The record must be written while this process owns the store.
+    await this.level.close(() => this.healer.stop())
   }
 
   /** Checks whether a write would succeed. Also reopens the database if its manifest is long. */
