@@ -42,8 +42,8 @@ export function listLimits({
     [2 ** 21 / 256, 'RowCache.young', 'RowCache.old'],
     [createProtocolSettings('lan').phiWindow, 'SilenceHistory.silences[]'],
     [10_000, 'VirtualWal.records.all'],
-    // It is compacted once its spans have held 4 MiB, and each has held a row.
-    [2 ** 22 / 32, 'RangeCleaner.uncompacted'],
+    // It is compacted after a pass whose spans have held 4 MiB, and each has held a row.
+    [2 ** 22 / 32, 'SpaceReclaimer.uncompacted'],
     // Deleted tags stay until they fill the quota of their member.
     [1024, 'MemberPage.metadata[]'],
     // What the routine has done.

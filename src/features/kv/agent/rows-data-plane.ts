@@ -25,6 +25,7 @@ import { Hints } from '../core/repair/hints.js'
 import { MissedLog } from '../core/requests/missed-log.js'
 import { HINT_FLUSH_DELAY_MS, RowServices } from '../core/row-services.js'
 import { VersionedStore } from '../core/store/versioned-store.js'
+import type { CompactedDisk } from '../core/streaming/space-reclaimer.js'
 import { BufferedHash } from './buffered-hash.js'
 import type { DataPlaneHost, EmbeddedPlatform, RowDisk } from './data-plane-platform.js'
 import type { KvState } from './kv-sources.js'
@@ -41,6 +42,8 @@ import { StorageHealth } from './storage-health.js'
 import { createStreamingSpaceCheck } from './streaming-space-check.js'
 
 const MIB = 1024 * 1024
+/** With this much space for streaming, cleanup may take its time to return more. */
+const AMPLE_SPACE_BYTES = 1024 * MIB
 const NO_TRAFFIC: Traffic = { bytesIn: 0, bytesOut: 0, junk: 0 }
 
 interface EmbeddedDataPlaneDeps {
@@ -219,6 +222,7 @@ export class EmbeddedDataPlane implements DataPlaneHooks {
       sessionId: host.clock.wall(),
       getStoredBytes: () => this.loadReporter?.publishedBytes ?? 0,
       onSpaceReclaimed: () => this.loadReporter?.publishNextMeasurement(),
+      compactedDisk: this.describeCompactedDisk(),
       getWriteError: () => health.writeError,
       checkStreamingSpace: createStreamingSpaceCheck(
         getRowsDirectory(dataDir),
@@ -242,6 +246,16 @@ export class EmbeddedDataPlane implements DataPlaneHooks {
         platform.instruments?.onRowsMissing?.(keyspace, range)
       },
     })
+  }
+
+  private describeCompactedDisk(): CompactedDisk | undefined {
+    const { host, platform, disk } = this.deps
+    if (disk.storage.compact === undefined) return undefined
+    const reserve = getStreamingReserve(host.configuration.minFreeDisk * MIB)
+    return {
+      measureSize: disk.measureSize,
+      hasAmpleSpace: async () => (await platform.getFreeBytes()) >= reserve + AMPLE_SPACE_BYTES,
+    }
   }
 
   private startLoadReports(): LoadReporter {

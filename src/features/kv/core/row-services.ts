@@ -81,6 +81,7 @@ export interface RowServicesDeps extends DiskMonitorDeps {
   /** Returns the total size of the rows in bytes. */
   readonly getStoredBytes: () => number
   readonly onSpaceReclaimed?: RangeCleanerDeps['onSpaceReclaimed']
+  readonly compactedDisk?: RangeCleanerDeps['disk']
   /** Pauses streaming before the disk is full. */
   readonly checkStreamingSpace?: SpaceCheck
   readonly onMoveStreamed?: RangeStreamerDeps['onMoveStreamed']
@@ -265,6 +266,7 @@ export class RowServices {
       store: cleanupStore ?? store,
       getStoredBytes: this.deps.getStoredBytes,
       onSpaceReclaimed: this.deps.onSpaceReclaimed,
+      disk: this.deps.compactedDisk,
       isSnapshotActive: () => this.snapshots.isBeingRead,
       onUnlistedKeyspaces: this.deps.onUnlistedKeyspaces,
       onCleaned: (epoch) =>

@@ -33,7 +33,8 @@ import {
   encodeRowBatch,
   SpanDigest,
 } from './streaming-codec.js'
-import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
+import { SpaceReclaimer, type SpaceReclaimerDeps } from './space-reclaimer.js'
+import { StopSignal } from '../../../../base/timers.js'
 
 /** Delay before a retry after an owner was unreachable or the store failed. */
 const RETRY_DELAY_MS = 5000
@@ -44,33 +45,13 @@ const CALL_OPTIONS = { timeout: 15_000 }
  * in between.
  */
 const MAX_UNCOMPARED_BYTES = 16 * 1024
-/**
- * The store is compacted each time this much has been deleted. The disk may be almost full, and
- * shutdown has to wait for a running compaction.
- */
+/** On a tight disk, the store is compacted each time this much has been deleted. */
 const COMPACTION_CHUNK_BYTES = 32 * 1024 * 1024
-/**
- * Deletions are compacted once they add up to this, over any number of ranges. Less is left to
- * background compaction, because compacting also rewrites the surrounding files.
- */
-const MIN_COMPACTION_BYTES = 4 * 1024 * 1024
-/**
- * A store of up to this size is compacted after any deletion. It may hold all rows in its log, where
- * deletions add to the load, and rewriting all of it costs no more than a chunk of a large store.
- */
-const MAX_SMALL_STORE_BYTES = 64 * 1024 * 1024
-/** Longer than a read or a scan keeps the files that a compaction has replaced. */
-const READERS_END_MS = 2000
-const KEY_AFTER_ALL_ROWS = Uint8Array.of(0xff)
 
-export interface RangeCleanerDeps extends Omit<StreamingSourceDeps, 'store'> {
+export interface RangeCleanerDeps
+  extends Omit<StreamingSourceDeps, 'store'>, Omit<SpaceReclaimerDeps, 'storage'> {
   readonly store: Pick<VersionedStore, 'updateWatermarks' | 'readWatermarks' | 'flush' | 'remove'>
   readonly rpc: Rpc
-  readonly time: WorkerClock
-  /** Returns the size of the store in bytes, or 0 if it has not been measured. */
-  readonly getStoredBytes?: () => number
-  /** Called at the end of a cleanup that has deleted rows from a store that compacts. */
-  readonly onSpaceReclaimed?: (() => void) | undefined
   /**
    * Whether a snapshot is reading this node. Cleanup must then wait: the scan may not be
    * point-in-time, and may already have passed these rows on their new owners.
@@ -95,15 +76,13 @@ export class RangeCleaner {
   private work: Promise<void> = Promise.resolve()
   /** The epoch of the cleanup that is running. */
   private epoch = 0
-  /** The spans whose deleted rows still take space. These add up to `uncompactedBytes`. */
-  private readonly uncompacted: { readonly from: Uint8Array; readonly to: Uint8Array }[] = []
-  /** Stays below `MIN_COMPACTION_BYTES` between chunks. */
-  private uncompactedBytes = 0
-  /** Whether rows have been deleted since the last cleanup that ran to its end. */
-  private hasDeleted = false
+  private readonly reclaimer: SpaceReclaimer
+  /** Until a pass has seen all obsolete ranges, some may hold the deletions of an earlier process. */
+  private mayHaveLeftovers = true
 
   constructor(deps: RangeCleanerDeps) {
     this.deps = deps
+    this.reclaimer = new SpaceReclaimer(deps, this.shutdown)
   }
 
   enqueue(drop: DropEvent): void {
@@ -129,37 +108,16 @@ export class RangeCleaner {
       const failed: (readonly ObsoleteRange[])[] = []
       for (const arc of mergeIntoArcs(remaining)) failed.push(await this.clearArc(arc))
       remaining = failed.flat()
+      if (this.mayContinue()) this.mayHaveLeftovers = false
+      // Also after an incomplete pass, because the rest may have to wait for hours.
+      await this.reclaimer.compactIfWorthwhile().catch(() => undefined)
       isClean = remaining.length === 0 && (await this.clearUnlistedKeyspaces(drop))
       if (!isClean) await this.deps.time.sleep(RETRY_DELAY_MS, this.shutdown)
     }
     if (!this.mayContinue()) return
     this.cleanedEpoch = epoch
     this.deps.onCleaned?.(epoch)
-    if (this.hasDeleted) await this.reclaimRemainder()
-  }
-
-  private async reclaimRemainder(): Promise<void> {
-    const { storage, getStoredBytes, onSpaceReclaimed } = this.deps
-    this.hasDeleted = false
-    if (storage.compact === undefined) return
-    const storedBytes = getStoredBytes?.() ?? 0
-    const isSmall = storedBytes > 0 && storedBytes <= MAX_SMALL_STORE_BYTES
-    // Background compaction makes up for a failure.
-    if (isSmall) await this.compactSmallStore().catch(() => undefined)
-    onSpaceReclaimed?.()
-  }
-
-  private async compactSmallStore(): Promise<void> {
-    const { storage, time } = this.deps
-    const bounds = this.uncompacted.splice(0).flatMap(({ from, to }) => [from, to])
-    this.uncompactedBytes = 0
-    bounds.sort(compareBytes)
-    const from = bounds.at(0)
-    const to = bounds.at(-1)
-    if (from !== undefined && to !== undefined) await storage.compact?.(from, to)
-    // A replaced file that was being read stays until the next compaction, which may be days away.
-    await time.sleep(READERS_END_MS, this.shutdown)
-    if (!this.shutdown.isStopped) await storage.compact?.(KEY_AFTER_ALL_ROWS, KEY_AFTER_ALL_ROWS)
+    await this.reclaimer.finish()
   }
 
   /**
@@ -176,6 +134,7 @@ export class RangeCleaner {
       for (const { from: start, to } of spans)
         for (let from: Uint8Array | null = start; from && this.mayContinue();) {
           const key: Uint8Array | undefined = await findFirstKey(this.deps.storage, { from, to })
+          if (this.mayHaveLeftovers) await this.reclaimer.addLeftover({ from, to: key ?? to })
           if (key === undefined) break
           partSpans ??= listPartSpans(arc)
           const { part, span } = findPartSpan(partSpans, key)
@@ -201,29 +160,33 @@ export class RangeCleaner {
   }
 
   private async clearRows(span: Span, owners: readonly HostId[]): Promise<void> {
-    for (let rest: Span | undefined = span; rest !== undefined && this.mayContinue();)
+    for (let rest: Span | undefined = span; rest !== undefined && this.mayContinue();) {
       rest = await this.clearChunk(rest, owners)
+      await this.reclaimer.compactIfUrgent()
+    }
   }
 
+  /** Compacts each chunk at once, because no later process would find the space of its rows. */
   private async dropKeyspace(keyspace: string): Promise<void> {
     const span = getKeyspaceSpan(keyspace)
     await this.clearWatermarks([span])
-    await this.clearRows(span, [])
+    for (let rest: Span | undefined = span; rest !== undefined && this.mayContinue();) {
+      rest = await this.clearChunk(rest, [])
+      await this.reclaimer.compactIfWorthwhile()
+    }
   }
 
   /**
-   * Hands over and deletes the first chunk of a span. Each chunk uses a new scan, because the store
-   * cannot reclaim data that an open scan sees.
+   * Hands over and deletes the first chunk of a span.
    * @returns the rest of the span, if any
    */
   private async clearChunk(span: Span, owners: readonly HostId[]): Promise<Span | undefined> {
     let { from } = span
     let bytes = 0
-    let mustCompact = false
     try {
       for await (const batch of this.deps.storage.scan(span)) {
         const last = batch[batch.length - 1]
-        if (last === undefined || !this.mayContinue()) return undefined
+        if (last === undefined || !this.mayContinue()) break
         if (this.deps.isSnapshotActive?.() === true)
           throw new Error('a snapshot is still reading these rows')
         await this.deps.rateLimiter.acquire(countEntryBytes(batch))
@@ -236,23 +199,13 @@ export class RangeCleaner {
         if (bytes >= COMPACTION_CHUNK_BYTES) break
       }
     } catch (error) {
+      this.reclaimer.add({ from: span.from, to: from, bytes })
       // Deletions use space until they are compacted, so they may be what filled the disk.
-      mustCompact = bytes > 0
+      if (bytes > 0) await this.reclaimer.compact()
       throw error
-    } finally {
-      if (bytes > 0) this.uncompacted.push({ from: span.from, to: from })
-      this.uncompactedBytes += bytes
-      this.hasDeleted ||= bytes > 0
-      if (mustCompact || this.uncompactedBytes >= MIN_COMPACTION_BYTES) await this.compact()
     }
+    this.reclaimer.add({ from: span.from, to: from, bytes })
     return bytes >= COMPACTION_CHUNK_BYTES ? { from, to: span.to } : undefined
-  }
-
-  /** Compacts each span by itself, because the rows in between may be most of the store. */
-  private async compact(): Promise<void> {
-    this.uncompactedBytes = 0
-    for (const { from, to } of this.uncompacted.splice(0))
-      if (!this.shutdown.isStopped) await this.deps.storage.compact?.(from, to)
   }
 
   /** Sends a batch to an owner. A large batch is skipped if the owner's digest matches. */
