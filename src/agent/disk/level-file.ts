@@ -113,6 +113,8 @@ export class LevelFile {
   private lastWriteFailed = false
   /** Whether reopening the database failed. The next read or write retries. */
   private reopenFailed = false
+  /** Whether a write has outlasted `patience`, and none has ended since. */
+  private isStalled = false
   private isClosed = false
 
   private constructor(
@@ -162,6 +164,11 @@ export class LevelFile {
       await lock.release()
       throw error
     }
+  }
+
+  /** False if the disk is known to be full, failing or stalled. */
+  get isDiskHealthy(): boolean {
+    return !(this.diskReserve.isLow || this.lastWriteFailed || this.isStalled)
   }
 
   read<T>(operation: (level: LevelReader) => Promise<T>): Promise<T> {
@@ -255,7 +262,10 @@ export class LevelFile {
     const timer =
       onWriteResult &&
       // oxlint-disable-next-line murmur/scoped -- hot path: once per write
-      setTimeout(() => onWriteResult(createDiskTimeoutError(this.directory, timeoutMs)), timeoutMs)
+      setTimeout(() => {
+        this.isStalled = true
+        onWriteResult(createDiskTimeoutError(this.directory, timeoutMs))
+      }, timeoutMs)
     timer?.unref()
     try {
       await result
@@ -266,6 +276,7 @@ export class LevelFile {
       throw failure
     } finally {
       clearTimeout(timer)
+      this.isStalled = false
     }
   }
 

@@ -185,6 +185,13 @@ export class LevelEngine implements Engine {
     await this.file.compact(from, to)
   }
 
+  /** Skipped beside a compaction, because a stop waits for only one call that cannot be cancelled. */
+  async flushLargeBuffer(): Promise<void> {
+    const { file, largeBuffer } = this
+    if (largeBuffer === undefined || this.pendingCompactions > 0 || !file.isDiskHealthy) return
+    if (await largeBuffer.isWorthFlushing(file.directory)) await this.flush()
+  }
+
   private flush(): Promise<void> {
     return this.file.compact(UNUSED_KEY, UNUSED_KEY)
   }

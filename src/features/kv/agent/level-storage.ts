@@ -176,6 +176,15 @@ export class LevelStorage extends ChecksummedStorage {
     return this.level.compact(from, to, this.isHealed)
   }
 
+  /**
+   * Flushes a large write buffer before a close, because that costs far less than to verify its log
+   * at the next open. Does nothing on a full or stalled disk, and never rejects.
+   * @internal
+   */
+  flushLargeBuffer(): Promise<void> {
+    return this.level.flushLargeBuffer().catch(() => undefined)
+  }
+
   override async close(): Promise<void> {
     // Calls are rejected at once. The record must be written while this process owns the store.
     await this.level.close(() => this.healer.stop())

@@ -8,6 +8,7 @@
  */
 import { getFreeBytes, measureDirectory } from '../../../agent/disk/free-space.js'
 import type { LevelOptions } from '../../../agent/disk/level-file.js'
+import { measureLogBytes } from './log-preallocator.js'
 
 const MIB = 1024 * 1024
 
@@ -38,6 +39,11 @@ export class LargeWriteBuffer {
     const bytes = await measureDirectory(directory, MIN_LARGE_STORE_BYTES)
     const isSuitable = bytes >= MIN_LARGE_STORE_BYTES && (await hasSpace())
     return isSuitable ? new LargeWriteBuffer(hasSpace) : undefined
+  }
+
+  /** Whether a start would verify more than a small buffer's log, and the disk has room for a table. */
+  async isWorthFlushing(directory: string): Promise<boolean> {
+    return (await measureLogBytes(directory)) > SMALL_BUFFER_BYTES && this.hasSpace()
   }
 
   /**

@@ -7,6 +7,7 @@
  */
 import { access, readdir, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
+import { listLogs } from '../../../agent/disk/level-logs.js'
 import { PREALLOCATED_LOG_BYTES } from '../../../agent/disk/log-check.js'
 
 /** LevelDB does not announce a new log, so the preallocator looks for one after this many writes. */
@@ -64,6 +65,14 @@ export class LogPreallocator {
     if (newest !== undefined) this.logPath = join(this.directory, newest)
     return this.logPath
   }
+}
+
+/** Returns the bytes that the next open would have to verify. */
+export async function measureLogBytes(directory: string): Promise<number> {
+  let bytes = 0
+  for (const log of listLogs(await readdir(directory)))
+    bytes += await measureFileBytes(directory, log.name)
+  return bytes
 }
 
 /** Returns the bytes that a file of the store occupies, without the unused part of a log. */

@@ -3,11 +3,10 @@
  * compaction, and replaces it only when it opens. It then needs about four times the file's size in
  * memory, so that an agent could not start again after months of uptime.
  */
-import { readdir, stat } from 'node:fs/promises'
+import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { listLogs } from '../../../agent/disk/level-logs.js'
 import { readManifestName } from '../../../agent/disk/level-manifest.js'
-import { measureFileBytes } from './log-preallocator.js'
+import { measureLogBytes } from './log-preallocator.js'
 
 /** Compaction writes about 700 GiB for this growth. Requests wait while an open reads it. */
 export const MAX_MANIFEST_GROWTH_BYTES = 16 * 1024 * 1024
@@ -29,9 +28,6 @@ export class ManifestGrowth {
     const { size } = await stat(join(directory, name))
     if (this.initial?.name !== name) this.initial = { name, size }
     if (size - this.initial.size < MAX_MANIFEST_GROWTH_BYTES) return false
-    let logBytes = 0
-    for (const log of listLogs(await readdir(directory)))
-      logBytes += await measureFileBytes(directory, log.name)
-    return logBytes <= MAX_LOG_BYTES
+    return (await measureLogBytes(directory)) <= MAX_LOG_BYTES
   }
 }

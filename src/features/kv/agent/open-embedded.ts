@@ -14,10 +14,12 @@ import {
 import { OperatorError } from '../../../agent/failure.js'
 import type { Host } from '../../../agent/feature.js'
 import type { AdvisedStep } from '../../../base/advice.js'
+import type { Millis } from '../../../base/machine.js'
 import { StorageError } from '../../../base/storage.js'
 import { hasFeature } from '../../../cluster/record/features.js'
 import type { DiskListeners, RowDisk } from './data-plane-platform.js'
 import type { KvState } from './kv-sources.js'
+import { LevelStorage } from './level-storage.js'
 import { loadEngine } from './load-engine.js'
 import { createLossMarkerFile } from './loss-marker-file.js'
 import { readMissedFile, writeMissedFile } from './missed-file.js'
@@ -47,7 +49,9 @@ export async function openEmbeddedDataPlane(host: Host): Promise<KvState> {
       getFreeBytes: () => getFreeBytes(getRowsDirectory(configuration.dataDir)),
     })
     disk?.startChecksumMigration(storageScope.signal)
-    return dataPlane.state
+    // Only a graceful stop hands over.
+    const handOver = (deadline: Millis) => Promise.resolve(disk?.allowFlushUntil(deadline))
+    return { ...dataPlane.state, handOver }
   } catch (error) {
     if (!(error instanceof StorageError)) throw error
     const { kind, message, next } = error
@@ -62,6 +66,8 @@ interface FileDisk extends RowDisk {
    * resumes the migration.
    */
   startChecksumMigration(signal: AbortSignal): void
+  /** Lets a `close` that begins before this time spend a moment to speed up the next start. */
+  allowFlushUntil(deadline: Millis): void
 }
 
 /** Opens the row store and the streaming log, or neither. */
@@ -81,6 +87,7 @@ async function openDisk(
     throw error
   })
   let checksumMigration: Promise<unknown> | undefined
+  let flushDeadline = -Infinity
   return {
     storage,
     journal,
@@ -93,9 +100,18 @@ async function openDisk(
     startChecksumMigration(signal) {
       checksumMigration = storage.addChecksums(signal).catch(() => undefined)
     },
+    allowFlushUntil(deadline) {
+      flushDeadline = deadline
+    },
     async close() {
       await checksumMigration
-      await storage.close().finally(() => wal.close())
+      try {
+        await wal.close()
+        if (storage instanceof LevelStorage && host.clock.now() < flushDeadline)
+          await storage.flushLargeBuffer()
+      } finally {
+        await storage.close()
+      }
     },
   }
 }
