@@ -42,6 +42,7 @@ export interface StoreHealerDeps {
 export class StoreHealer {
   private readonly ended: Promise<void>
   private readonly deps: StoreHealerDeps
+  // oxlint-disable-next-line murmur/scoped -- the store is public, and has no scope
   private readonly stopping = new AbortController()
   private progress: HealingProgress
 

@@ -27,7 +27,8 @@ async function cleanUp(scenario: Scenario) {
   let now = 0
   let deleted = 0
   const compact = (fromKey: Uint8Array, toKey: Uint8Array): Promise<void> => {
-    const [from, to] = [toMib(fromKey), toMib(toKey)]
+    const from = toMib(fromKey)
+    const to = toMib(toKey)
     const seconds = (to - from) / mibPerSecond
     now += 1000 * seconds
     if (calls.push({ from, to, deleted, seconds }) === stopAfterCalls) shutdown.stop()
