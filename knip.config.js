@@ -32,6 +32,7 @@ const config = {
     'test/harness/build-last-release.ts',
     'test/agent/process/http-instance.ts',
     'test/features/channels/socket-instance.ts',
+    'test/features/kv/agent/hidden-rows/record.ts',
     'test/linearizability/{run.ts,share.mjs,burst.mjs}',
     'test/features/consul/clients/lifecycle.mjs',
     'test/store/programs/store.ts',
