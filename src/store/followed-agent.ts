@@ -29,7 +29,6 @@ export class FollowedAgent implements AgentLink {
     this.pool = new AgentPool({
       urls: [this.url],
       token: () => token ?? readUserToken(process.env),
-      fetch: undefined,
     })
     this.requests = new AgentRequests(this.pool, undefined)
   }

@@ -108,6 +108,20 @@ test('the client reads and writes rows, singly and in batches', async () => {
   })
 })
 
+test('with node:http, the client reads, writes, locks and watches', async () => {
+  const client = new Client({ agents: getApiAddress(0), transport: 'node:http' })
+  const value = 'grüße'.repeat(50_000)
+  const lock = await client.lock('over-http')
+  await client.put('shop', 'over-http', value, { fence: lock })
+  expect((await client.get('shop', 'over-http')).value).toBe(value)
+  await expect(client.lock('over-http', { wait: 0 })).rejects.toMatchObject({ code: 'lock.held' })
+  await lock.release()
+  await (await client.lock('over-http')).release()
+  const records = client.watch({ from: 0 })
+  expect((await records.next()).value).toMatchObject({ epoch: 1 })
+  await records.return(undefined)
+})
+
 test('a watch from epoch 0 starts at the first record', async () => {
   const records = new Client({ agents: getApiAddress(0) }).watch({ from: 0 })
   expect((await records.next()).value).toMatchObject({ epoch: 1 })

@@ -69,7 +69,7 @@ export async function acquireAgentLock(request: LockCommandRequest): Promise<Age
   const agents = new AgentPool({
     urls: [url],
     token: () => apiToken(),
-    transport: dedicated.transport,
+    getTransport: () => dedicated.transport,
   })
   const start = performance.now()
   const progress = new WaitProgress(name, request.onWaiting)

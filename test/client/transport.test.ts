@@ -1,0 +1,142 @@
+/** Tests the client's option `transport` against servers on loopback that fail in different ways. */
+import { afterEach, expect, jest, test } from '@jest/globals'
+import dns from 'node:dns'
+import { once } from 'node:events'
+import { createServer, type Server, type ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { deferred } from '../../src/agent/system/deferred.js'
+import { Client, type ClientOptions } from '../../src/client/index.js'
+import { freeAddress } from '../harness/ports.js'
+
+const WRITTEN = { keyspace: 'k', key: 'x', level: 'ONE', stamp: '1.0@a', seen: '1.0', missed: [] }
+const servers: Server[] = []
+
+afterEach(() => {
+  jest.useRealTimers()
+  jest.restoreAllMocks()
+  for (const server of servers.splice(0)) server.close().closeAllConnections()
+})
+
+const acknowledge = (response: ServerResponse): void => void response.end(JSON.stringify(WRITTEN))
+
+/** Starts a server that counts the writes that it receives. */
+async function listen(onWrite = acknowledge) {
+  const stub = { address: '', writes: 0 }
+  const server = createServer((request, response) => {
+    if (request.method !== 'PUT') return void response.writeHead(404).end()
+    stub.writes++
+    request.resume().on('end', () => onWrite(response))
+  })
+  servers.push(server.listen(0, '127.0.0.1'))
+  await once(server, 'listening')
+  stub.address = `127.0.0.1:${(server.address() as AddressInfo).port}`
+  return stub
+}
+
+/** Returns an address whose sockets never connect, because its name is never resolved. */
+function createUnreachableHost() {
+  const isConnecting = deferred<undefined>()
+  const lookUp = (): void => isConnecting.resolve(undefined)
+  jest.spyOn(dns, 'lookup').mockImplementation(lookUp)
+  return { address: 'localhost:1', isConnecting: isConnecting.promise }
+}
+
+function useFakeTimeouts(): void {
+  jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] })
+}
+
+const connect = (agents: readonly string[], timeout?: number): Client =>
+  new Client({ agents, timeout, transport: 'node:http' })
+
+test.each([
+  { transport: undefined, usesFetch: true },
+  { transport: 'fetch', usesFetch: true },
+  { transport: 'node:http', usesFetch: false },
+] as const)(
+  'with the transport $transport, a later mock of the global fetch sees requests: $usesFetch',
+  async ({ transport, usesFetch }) => {
+    const client = new Client({ agents: (await listen()).address, transport })
+    const globalFetch = jest.spyOn(globalThis, 'fetch')
+    expect(await client.put('k', 'x', 'v')).toEqual(WRITTEN)
+    expect(globalFetch.mock.calls.length > 0).toBe(usesFetch)
+  },
+)
+
+test.each([{ transport: 'http' }, { transport: 'node:http', fetch }])(
+  'the options %j are rejected by name',
+  (options) => {
+    expect(() => new Client(options as ClientOptions)).toThrow(/transport/)
+  },
+)
+
+test('a write fails over from an agent that refuses the connection', async () => {
+  const healthy = await listen()
+  expect(await connect([await freeAddress(), healthy.address]).put('k', 'x', 'v')).toEqual(WRITTEN)
+})
+
+test.each([
+  { timeout: 2000, failsOverAt: 2000 },
+  { timeout: undefined, failsOverAt: 10_000 },
+  { timeout: Infinity, failsOverAt: 10_000 },
+])(
+  'with the timeout $timeout, a write fails over from an unreachable host after $failsOverAt ms',
+  async ({ timeout, failsOverAt }) => {
+    const healthy = await listen()
+    const unreachable = createUnreachableHost()
+    useFakeTimeouts()
+    const written = connect([unreachable.address, healthy.address], timeout).put('k', 'x', 'v')
+    await unreachable.isConnecting
+    await new Promise(setImmediate)
+    jest.advanceTimersByTime(failsOverAt)
+    expect(await written).toEqual(WRITTEN)
+    expect(healthy.writes).toBe(1)
+  },
+)
+
+test('an abort while connecting rejects with its reason, and tries no other agent', async () => {
+  const healthy = await listen()
+  const unreachable = createUnreachableHost()
+  const controller = new AbortController()
+  const { signal } = controller
+  const written = connect([unreachable.address, healthy.address]).put('k', 'x', 'v', { signal })
+  await unreachable.isConnecting
+  controller.abort('cancelled')
+  await expect(written).rejects.toBe('cancelled')
+  expect(healthy.writes).toBe(0)
+})
+
+test('the timeout for connecting does not end a request that has been sent', async () => {
+  const received = deferred<ServerResponse>()
+  const slow = await listen((response) => received.resolve(response))
+  useFakeTimeouts()
+  const written = connect([slow.address], 60_000).put('k', 'x', 'v')
+  const response = await received.promise
+  jest.advanceTimersByTime(59_000)
+  acknowledge(response)
+  expect(await written).toEqual(WRITTEN)
+})
+
+const FAULTS: Record<string, (response: ServerResponse) => void> = {
+  'times out': () => jest.advanceTimersByTime(10_000),
+  'is reset': (response) => void response.socket?.resetAndDestroy(),
+  'is cut short': (response) =>
+    void response.writeHead(200, { 'content-length': 99 }).write('{', () => response.destroy()),
+}
+
+test.each(
+  Object.entries(FAULTS).flatMap(([name, fault]) =>
+    [0, 3].map((earlierWrites) => ({ name, fault, earlierWrites })),
+  ),
+)(
+  'a write whose response $name is not repeated, after $earlierWrites earlier writes',
+  async ({ fault, earlierWrites }) => {
+    let remaining = earlierWrites
+    const faulty = await listen((response) => (remaining-- > 0 ? acknowledge : fault)(response))
+    const healthy = await listen()
+    useFakeTimeouts()
+    const client = connect([faulty.address, healthy.address])
+    for (let i = 0; i < earlierWrites; i++) await client.put('k', 'x', 'v')
+    await expect(client.put('k', 'x', 'v')).rejects.toMatchObject({ code: 'agent.silent' })
+    expect([faulty.writes, healthy.writes]).toEqual([earlierWrites + 1, 0])
+  },
+)
