@@ -4,6 +4,7 @@
  *   node --import tsx bench/requests.ts rates|locks [--rounds 3] [--released CHECKOUT]
  *
  * - rates: reads, writes and memory. With --released, also those of that built checkout.
+ *   Then the reads of this build's Node.js client.
  * - locks: uncontended locks.
  */
 import { resolve } from 'node:path'

@@ -62,6 +62,11 @@ export const RECORDS = {
     clients: v.number(),
     perSecond: numbers,
   }),
+  'client-reads': v.object({
+    transport: v.picklist(['fetch', 'node:http']),
+    perSecond: v.number(),
+    cpuMicros: v.number(),
+  }),
   'server-memory': v.object({ ...subject, residentMib: numbers, anonymousMib: numbers }),
   lock: v.object({ ...subject, acquireMs: v.number(), acquireAndReleaseMs: v.number() }),
   'peak-memory': v.object({

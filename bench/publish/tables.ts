@@ -40,6 +40,7 @@ export const TABLES: Readonly<Record<string, (results: Results) => Table>> = {
   operations,
   size,
   etcd,
+  client,
   memory,
   streaming,
   'full-ring': (results) => fullRing(results, 'full-ring'),
@@ -321,6 +322,23 @@ function etcd(results: Results): Table {
     row('The same without mapped files', serverMemory('anonymousMib')),
     row('Time to acquire a new lock', lockTime('acquireMs')),
     row('Time to acquire and release it', lockTime('acquireAndReleaseMs')),
+  ]
+}
+
+function client(results: Results): Table {
+  const row = (transport: RecordOf<'client-reads'>['transport']): string[] => {
+    const rounds = results.list('rates', 'client-reads', { transport })
+    const format = (field: 'perSecond' | 'cpuMicros', unit: string): string =>
+      formatSamples(
+        rounds.map((round) => round[field]),
+        unit,
+      )
+    return [`\`${transport}\``, format('perSecond', '/s'), format('cpuMicros', ' µs')]
+  }
+  return [
+    ['`transport`', 'Reads', "The application's CPU time per read"],
+    row('fetch'),
+    row('node:http'),
   ]
 }
 

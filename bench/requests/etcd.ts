@@ -17,7 +17,10 @@ const MEMBERS = [1, 2, 3]
 const Times = v.object({ lock: v.array(v.number()), release: v.array(v.number()) })
 const ClientOutput = v.object({ alone: Times, together: Times, spent: v.number() })
 
-const Status = v.object({ header: v.object({ member_id: v.string() }), leader: v.string() })
+const Status = v.object({
+  header: v.object({ member_id: v.string(), revision: v.string() }),
+  leader: v.string(),
+})
 
 /** Returns installation advice if etcd or Go is missing, otherwise undefined. */
 export async function checkEtcdPrerequisites(): Promise<string | undefined> {
@@ -94,6 +97,19 @@ export class Etcd {
     return [...this.urls.slice(leader), ...this.urls.slice(0, leader)]
   }
 
+  /**
+   * Discards the old versions of all keys, and waits until the leader has done so. By default etcd keeps
+   * them until it reaches its quota, whereas an agent keeps only the latest.
+   */
+  async compactHistory(): Promise<void> {
+    const leader = await this.findLeader()
+    const status = await this.post(leader, 'maintenance/status', '{}')
+    const { revision } = v.parse(Status, await status.json()).header
+    const request = JSON.stringify({ revision, physical: true })
+    const response = await this.post(leader, 'kv/compaction', request)
+    if (!response.ok) throw new Error(`etcd did not compact: ${await response.text()}`)
+  }
+
   async readVersion(): Promise<string> {
     const response = await this.post(0, 'maintenance/status', '{}')
     return v.parse(v.object({ version: v.string() }), await response.json()).version
@@ -110,7 +126,7 @@ export class Etcd {
   }
 
   private post(member: number, what: string, body: string): Promise<Response> {
-    const signal = AbortSignal.timeout(15_000)
+    const signal = AbortSignal.timeout(60_000)
     return fetch(`${this.urls[member] ?? ''}/v3/${what}`, { method: 'POST', body, signal })
   }
 }

@@ -1,4 +1,7 @@
-/** Compares the read and write rates of three agents with those of etcd, and then their memory. */
+/**
+ * Compares the read and write rates of three agents with those of etcd, and then their memory.
+ * Last, measures the Node.js client.
+ */
 import { join } from 'node:path'
 import { printRecord } from '../publish/records.js'
 import {
@@ -11,16 +14,20 @@ import {
 } from './comparison.js'
 import { Etcd } from './etcd.js'
 import { createBenchKeyspace } from './keyspace.js'
+import { measureNodeClient } from './node-client.js'
 import { VoterCluster } from './voters.js'
 
 /** Small enough that several clusters are loaded and measured within minutes. */
 const DATA_SET = { rows: 20_000, valueBytes: 1000 }
 const PATH = '/v1/kv/bench/'
-/** Each run takes one or two seconds. */
+/**
+ * Each run takes about ten seconds. The longest load comes first, so that its unmeasured round warms
+ * the servers up: V8 is still compiling after tens of thousands of requests.
+ */
 const LOADS = [
-  { clients: 1, countFlags: ['-before', '200', '-count', '600'] },
-  { clients: 16, countFlags: ['-before', '500', '-count', '2000'] },
-  { clients: 128, countFlags: ['-before', '1000', '-count', '6000'] },
+  { clients: 128, countFlags: ['-before', '1000', '-count', '50000'] },
+  { clients: 16, countFlags: ['-before', '500', '-count', '20000'] },
+  { clients: 1, countFlags: ['-before', '200', '-count', '3000'] },
 ] as const
 const WORKLOADS = (['write', 'read'] as const).flatMap((operation) =>
   LOADS.map((load) => ({ ...DATA_SET, ...load, operation })),
@@ -30,12 +37,15 @@ type Workload = (typeof WORKLOADS)[number]
 interface Contender {
   readonly subject: { readonly system: string; readonly version?: string }
   readonly servers: Servers
+  /** Runs after each round of writes, outside the measured time. */
+  readonly afterWrites?: () => Promise<void>
 }
 
 /** @param otherBuild the path of another build's `murmur.js`, whose rates are compared too */
 export function compareRates(rounds: number, otherBuild?: string): Promise<void> {
   return withClient(async (client, folder) => {
-    const clusters = new Map([['murmur', new VoterCluster(['--kv'])]])
+    const current = new VoterCluster(['--kv'])
+    const clusters = new Map([['murmur', current]])
     if (otherBuild !== undefined) clusters.set('released', new VoterCluster(['--kv'], otherBuild))
     const etcd = new Etcd(join(folder, 'etcd'))
     try {
@@ -46,6 +56,8 @@ export function compareRates(rounds: number, otherBuild?: string): Promise<void>
       const contenders = [await startEtcd(client, etcd), ...builds]
       for (const workload of WORKLOADS) await runInTurns(client, workload, contenders, rounds)
       for (const contender of contenders) printMemory(contender)
+      const agents = current.names.map((name) => current.apiAddress(name))
+      await measureNodeClient(agents, DATA_SET.rows, rounds)
     } finally {
       await Promise.all([etcd, ...clusters.values()].map((cluster) => cluster.close()))
     }
@@ -68,7 +80,11 @@ async function startEtcd(client: string, etcd: Etcd): Promise<Contender> {
   await etcd.start()
   const servers: Servers = { kind: 'etcd', urls: await etcd.listUrlsLeaderFirst(), pids: etcd.pids }
   await loadRows(client, DATA_SET, servers)
-  return { subject: { system: 'etcd', version: await etcd.readVersion() }, servers }
+  return {
+    subject: { system: 'etcd', version: await etcd.readVersion() },
+    servers,
+    afterWrites: () => etcd.compactHistory(),
+  }
 }
 
 /** One more round comes first, which only warms the servers up. */
@@ -80,8 +96,10 @@ async function runInTurns(
 ): Promise<void> {
   const runs = contenders.map((contender) => ({ ...contender, rates: [] as number[] }))
   for (let round = 0; round <= rounds; round++)
-    for (const { servers, rates } of runs)
+    for (const { servers, rates, afterWrites } of runs) {
       rates.push((await runLoad(client, workload, servers)).rate)
+      if (workload.operation === 'write') await afterWrites?.()
+    }
   const { operation, clients } = workload
   for (const { subject, rates } of runs)
     printRecord('rate', { ...subject, operation, clients, perSecond: rates.slice(1) })
