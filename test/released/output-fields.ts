@@ -5,7 +5,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { STORE_FILE } from '../../simulations/command/sweep/data-folder.js'
+import { STORE_FILE } from '../../simulations/command/sweep/run-store.js'
 import { parseCells } from '../../src/features/kv/cli/rows/csv.js'
 import type { CommandResult } from '../harness/live-cluster.js'
 import { readJsonLines } from './fixtures.js'

@@ -126,7 +126,7 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
     ...['system/entropy', 'system/release', 'configuration/bounded-yaml'].map(
       (file) => `src/agent/${file}.ts`,
     ),
-    ...['simulations', ...cliOutputModules],
+    ...['simulations', ...cliOutputModules, 'src/features/common/cli/file-lock.ts'],
   ],
   'simulations/replay': [...AGENT_LAYERS, 'src/features/recording', ...cliOutputModules],
 }

@@ -76,6 +76,7 @@ export class SweepCollector {
   async resume(folder: DataFolder, earlierRuns: readonly EarlierRun[] = []): Promise<number> {
     this.folder = folder
     const { store } = folder
+    await store.load()
     for (const { run, load } of earlierRuns) this.ahead.set(run, load)
     let outdated = 0
     for (let run = 0; run < this.runs.count && !store.isEmpty; run++) {

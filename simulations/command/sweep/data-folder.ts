@@ -1,24 +1,26 @@
 /**
- * Stores a sweep's data in a folder. `results.jsonl` keeps every run that any sweep has finished
- * there. The other files are for tools such as pandas and R, and each sweep writes them again with
- * its own runs: `runs.csv` and `runs.jsonl` have one line per run, `series.csv` one per time-series
- * value, and `summary.csv` one per measure and group of runs.
+ * Stores a sweep's data in a folder, which sweeps on several hosts may use at once. The `RunStore`
+ * keeps every run that any of them has finished. The tables are for tools such as pandas and R, and
+ * belong to the sweep that started last: `runs.csv` and `runs.jsonl` have one line per run,
+ * `series.csv` one per time-series value, and `summary.csv` one per measure and group of runs.
  */
 import { existsSync } from 'node:fs'
-import { appendFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { formatList } from '../../../src/base/format-list.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
+import { writeFileAtomically } from '../../../src/cli/text-files.js'
+import { withFileLock } from '../../../src/features/common/cli/file-lock.js'
 import { formatCsvLine, SERIES_COLUMNS, type SeriesLine } from '../series.js'
 import { COMMAND_FILE, EARLIER_RELEASE_FOLDER, moveEarlierRelease } from './earlier-release.js'
 import { listForeignFiles } from './foreign-files.js'
-import { RunStore } from './run-store.js'
+import { RunStore, STORE_FILE } from './run-store.js'
+import { TableFile } from './table-file.js'
 import { toStatisticsColumns, type RunGroup } from './tally.js'
 
 /** The data of one run; all runs of a sweep have the same columns. */
 export type RunRow = Readonly<Record<string, string | number | boolean | null>>
 
-export const STORE_FILE = 'results.jsonl'
 const TABLE_FILES = ['series.csv', 'runs.csv', 'runs.jsonl', 'summary.csv'] as const
 
 export interface SweepIdentity {
@@ -30,32 +32,93 @@ export interface SweepIdentity {
   readonly columns: readonly string[]
 }
 
+interface GrowingTables {
+  readonly series: TableFile
+  readonly runsCsv: TableFile
+  readonly runsJson: TableFile
+}
+
 export class DataFolder {
   readonly store: RunStore
   /** Whether opening the folder moved the files of an earlier release aside. */
   readonly wasMigrated: boolean
-  private readonly path: string
+  /** Whether the folder held this sweep's tables when it was summarized. */
+  hasOwnTables = false
+  readonly path: string
   private readonly columns: readonly string[]
+  private readonly tables: GrowingTables
 
   private constructor(
     path: string,
     columns: readonly string[],
     store: RunStore,
+    tables: GrowingTables,
     wasMigrated: boolean,
   ) {
     this.path = path
     this.columns = columns
     this.store = store
+    this.tables = tables
     this.wasMigrated = wasMigrated
   }
 
   /**
-   * Opens or creates a folder, and empties the files that the sweep writes again.
+   * Opens or creates a folder, and replaces its tables by empty ones. The caller must close it.
    * @throws {CommandFailure} if the folder holds the data of another scenario, or a file that would be
    *   overwritten although no sweep wrote it
    */
   static async open(path: string, { command, build, columns }: SweepIdentity): Promise<DataFolder> {
     await mkdir(path, { recursive: true })
+    return withTablesLock(path, async () => {
+      const wasMigrated = await prepareFolder(path, command)
+      const store = await RunStore.open(path, build)
+      await writeFileAtomically(join(path, COMMAND_FILE), `${command}\n`)
+      await rm(join(path, 'summary.csv'), { force: true })
+      const create = (name: string, header: string) => TableFile.create(join(path, name), header)
+      const tables = {
+        runsCsv: await create('runs.csv', formatCsvLine(columns)),
+        runsJson: await create('runs.jsonl', ''),
+        series: await create('series.csv', formatCsvLine(['run', ...SERIES_COLUMNS])),
+      }
+      return new DataFolder(path, columns, store, tables, wasMigrated)
+    })
+  }
+
+  /** Writes the lines of the sweep's next run. */
+  async addRow(row: RunRow, series: readonly SeriesLine[]): Promise<void> {
+    const { tables, columns } = this
+    const lines = series.map((line) => formatCsvLine([row['run'] ?? null, ...line]))
+    await tables.series.append(lines.join(''))
+    await tables.runsCsv.append(formatCsvLine(columns.map((column) => row[column] ?? null)))
+    await tables.runsJson.append(`${JSON.stringify(row)}\n`)
+  }
+
+  /** Writes `summary.csv`, unless a later sweep has replaced the other tables. */
+  summarize(groups: readonly RunGroup[]): Promise<void> {
+    return withTablesLock(this.path, async () => {
+      this.hasOwnTables = await this.tables.runsCsv.isCurrent()
+      const summary = formatSummaryCsv(groups)
+      if (this.hasOwnTables && summary !== '')
+        await writeFileAtomically(join(this.path, 'summary.csv'), summary)
+    })
+  }
+
+  async close(): Promise<void> {
+    const { series, runsCsv, runsJson } = this.tables
+    await Promise.all([series.close(), runsCsv.close(), runsJson.close()])
+  }
+}
+
+/** Makes the tables change hands together. It is held only for a moment, and never during a run. */
+function withTablesLock<T>(path: string, work: () => Promise<T>): Promise<T> {
+  return withFileLock(join(path, 'tables'), work)
+}
+
+/**
+ * Checks that a sweep may use the folder.
+ * @returns whether it had to move the files of an earlier release aside
+ */
+async function prepareFolder(path: string, command: string): Promise<boolean> {
     const commandFile = join(path, COMMAND_FILE)
     const storedCommand = existsSync(commandFile)
       ? (await readFile(commandFile, 'utf8')).trim()
@@ -76,27 +139,11 @@ export class DataFolder {
         `${path} holds the results of another scenario (${storedCommand}). Use another folder.`,
       )
     if (isOfEarlierRelease) await moveEarlierRelease(path)
-    const store = await RunStore.open(join(path, STORE_FILE), build)
-    await writeFile(commandFile, `${command}\n`)
-    await writeFile(join(path, 'series.csv'), formatCsvLine(['run', ...SERIES_COLUMNS]))
-    await writeFile(join(path, 'runs.csv'), formatCsvLine(columns))
-    await writeFile(join(path, 'runs.jsonl'), '')
-    await rm(join(path, 'summary.csv'), { force: true })
-    return new DataFolder(path, columns, store, isOfEarlierRelease)
-  }
+  return isOfEarlierRelease
+}
 
-  /** Writes the lines of the sweep's next run. */
-  async addRow(row: RunRow, series: readonly SeriesLine[]): Promise<void> {
-    const texts = {
-      'series.csv': series.map((line) => formatCsvLine([row['run'] ?? null, ...line])).join(''),
-      'runs.csv': formatCsvLine(this.columns.map((column) => row[column] ?? null)),
-      'runs.jsonl': `${JSON.stringify(row)}\n`,
-    }
-    for (const [file, text] of Object.entries(texts)) await appendFile(join(this.path, file), text)
-  }
-
-  /** Writes `summary.csv`, with one line per measure and group of runs. */
-  async summarize(groups: readonly RunGroup[]): Promise<void> {
+/** One line per measure and group of runs; empty without runs. */
+function formatSummaryCsv(groups: readonly RunGroup[]): string {
     const rows = groups.flatMap(({ varied, ignored, protocol, spreads, unfinished }) => {
       const values = Object.entries(varied).map(
         ([key, value]) => [key, ignored.includes(key) ? null : value] as const,
@@ -109,10 +156,9 @@ export class DataFolder {
       })
     })
     const [first] = rows
-    if (first === undefined) return
+    if (first === undefined) return ''
     const lines = [Object.keys(first), ...rows.map((row) => Object.values(row))]
-    await writeFile(join(this.path, 'summary.csv'), lines.map(formatCsvLine).join(''))
-  }
+    return lines.map(formatCsvLine).join('')
 }
 
 /** The name of the scenario or its file, however the command spells the path of that file. */

@@ -1,14 +1,25 @@
 /**
- * Keeps every finished run of a data folder, under a key that stands for all its inputs. The file
- * has one line of JSON for each run, and only grows. A run is used only by the build that made it.
+ * Keeps every finished run of a data folder, under a key that stands for all its inputs. The files
+ * have one line of JSON for each run. A run is used only by the build that made it.
+ *
+ * A sweep reads all files, but appends only to one that it has created, because appends from
+ * several hosts can overwrite each other on a network file system.
  */
-import { createReadStream } from 'node:fs'
-import { appendFile, stat, truncate } from 'node:fs/promises'
+import { randomUUID } from 'node:crypto'
+import { createReadStream, existsSync } from 'node:fs'
+import { appendFile, mkdir, readdir, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import * as v from 'valibot'
+import { errorCodes } from '../../../src/base/error-details.js'
 import type { RunScope } from '../../scenarios/measures/scope.js'
 import { MEASURE_BY_UPDATE, type Summary } from '../../scenarios/measures/summary.js'
 import type { SeriesLine } from '../series.js'
+
+/** The file of the first sweep in a folder. */
+export const STORE_FILE = 'results.jsonl'
+/** Holds one file for each later sweep that has computed a run. */
+export const LATER_STORES_FOLDER = 'results.d'
 
 /** The results of a finished run. */
 export interface SavedRun {
@@ -39,31 +50,42 @@ export interface ByteRange {
 }
 
 export class RunStore {
-  private readonly path: string
+  private readonly folder: string
+  /** The file to which this sweep appends. */
+  private readonly ownFile: string
   private readonly build: string
-  /** The lines of this build at the time of opening, by key and scope; bounded by the file. */
-  private readonly lines = new Map<string, ByteRange>()
-  /** The keys of the runs that other builds made; bounded by the file. */
+  /** The lines of this build at the time of loading, by key and scope; bounded by the files. */
+  private readonly lines = new Map<string, ByteRange & { readonly file: string }>()
+  /** The keys of the runs that other builds made; bounded by the files. */
   private readonly keysOfOtherBuilds = new Set<string>()
 
-  private constructor(path: string, build: string) {
-    this.path = path
+  private constructor(folder: string, ownFile: string, build: string) {
+    this.folder = folder
+    this.ownFile = ownFile
     this.build = build
   }
 
-  /** Opens or creates the file. Skips corrupt lines, and removes a last line that was cut off. */
-  static async open(path: string, build: string): Promise<RunStore> {
-    const store = new RunStore(path, build)
-    await appendFile(path, '')
-    const { size } = await stat(path)
-    let start = 0
-    for await (const text of readCompleteLines(path)) {
-      const end = start + text.length
-      store.index(text, { start, end })
-      start = end + 1
+  static async open(folder: string, build: string): Promise<RunStore> {
+    const first = join(folder, STORE_FILE)
+    try {
+      await writeFile(first, '', { flag: 'wx' })
+      return new RunStore(folder, first, build)
+    } catch (error) {
+      if (!errorCodes(error).includes('EEXIST')) throw error
+      return new RunStore(folder, join(folder, LATER_STORES_FOLDER, `${randomUUID()}.jsonl`), build)
     }
-    if (start < size) await truncate(path, start)
-    return store
+  }
+
+  /** Indexes the stored runs. Skips corrupt lines, and those that are cut off or still being written. */
+  async load(): Promise<void> {
+    for (const file of await listStoreFiles(this.folder)) {
+      let start = 0
+      for await (const text of readCompleteLines(file)) {
+        const end = start + text.length
+        this.index(text, file, { start, end })
+        start = end + 1
+      }
+    }
   }
 
   get isEmpty(): boolean {
@@ -72,27 +94,35 @@ export class RunStore {
 
   /** Returns a function that reads the run, if one is stored that covers the scope. */
   find(key: string, scope: RunScope): (() => Promise<SavedRun>) | undefined {
-    const range = this.lines.get(`${key} all`) ?? this.lines.get(`${key} ${String(scope)}`)
-    return (
-      range && (async () => v.parse(lineSchema, await json(createReadStream(this.path, range))))
-    )
+    const line = this.lines.get(`${key} all`) ?? this.lines.get(`${key} ${String(scope)}`)
+    if (line === undefined) return undefined
+    const { file, ...range } = line
+    return async () => v.parse(lineSchema, await json(createReadStream(file, range)))
   }
 
   hasFromOtherBuild(key: string): boolean {
     return this.keysOfOtherBuilds.has(key)
   }
 
-  add(key: string, run: SavedRun): Promise<void> {
-    return appendFile(this.path, `${JSON.stringify({ key, build: this.build, ...run })}\n`)
+  async add(key: string, run: SavedRun): Promise<void> {
+    if (dirname(this.ownFile) !== this.folder) await mkdir(dirname(this.ownFile), { recursive: true })
+    await appendFile(this.ownFile, `${JSON.stringify({ key, build: this.build, ...run })}\n`)
   }
 
-  private index(text: string, range: ByteRange): void {
+  private index(text: string, file: string, range: ByteRange): void {
     const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), lineSchema), text)
     if (!parsed.success) return
     const { key, build, scope } = parsed.output
-    if (build === this.build) this.lines.set(`${key} ${String(scope)}`, range)
+    if (build === this.build) this.lines.set(`${key} ${String(scope)}`, { file, ...range })
     else this.keysOfOtherBuilds.add(key)
   }
+}
+
+export async function listStoreFiles(folder: string): Promise<string[]> {
+  const later = join(folder, LATER_STORES_FOLDER)
+  const names = existsSync(later) ? await readdir(later) : []
+  const files = names.filter((name) => name.endsWith('.jsonl')).map((name) => join(later, name))
+  return [join(folder, STORE_FILE), ...files.sort()]
 }
 
 /** Yields one character for each byte, so that lengths add up to offsets even in a corrupt file. */

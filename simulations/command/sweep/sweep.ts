@@ -16,7 +16,7 @@ import { estimateWork, type RunBatch } from '../runner/runner.js'
 import type { RunTask } from '../runner/task.js'
 import { formatCsvLine, toSeriesLines } from '../series.js'
 import { SweepCollector } from './collector.js'
-import { DataFolder, STORE_FILE, type RunRow, type SweepIdentity } from './data-folder.js'
+import { DataFolder, type RunRow, type SweepIdentity } from './data-folder.js'
 import { EARLIER_RELEASE_FOLDER, readEarlierRuns } from './earlier-release.js'
 import { identifyBuild, SweepRuns } from './runs.js'
 import { formatSweepResult } from './sweep-text.js'
@@ -52,22 +52,26 @@ export async function runSweep(
     runs,
     createRowPrinter(identity.columns, options, context),
   )
-  if (options.data !== undefined) await resumeFrom(options.data, identity, runs, collector, context)
-
-  const batch = { ...planMissingRuns(sweep, plans, runs, collector), maxThreads }
-  const backupPath = options.data === undefined ? await startBackup(identity, collector) : undefined
+  const { data } = options
+  const backup = data === undefined ? await startBackup(identity, collector) : undefined
+  const folder =
+    data === undefined ? backup : await DataFolder.open(resolve(context.cwd, data), identity)
   let keptBackup: string | undefined
   let outcome: SweepOutcome
   try {
+    if (data !== undefined && folder !== undefined)
+      await resumeFrom(folder, data, identity, runs, collector, context)
+    const batch = { ...planMissingRuns(sweep, plans, runs, collector), maxThreads }
     await runBatch(batch, () => `${collector.finished} of ${runs.count} runs`, context)
     outcome = await collector.finish()
     const isPartlyDone = outcome.runs > 0 && outcome.runs < outcome.planned
-    if (collector.isSaving && isPartlyDone) keptBackup = backupPath
+    if (collector.isSaving && isPartlyDone) keptBackup = backup?.path
   } finally {
-    if (backupPath !== undefined && keptBackup === undefined) await removeFolder(backupPath)
+    await (backup === undefined ? folder?.close() : closeBackup(backup, keptBackup !== undefined))
   }
 
   await writeOutcome(first, sweep, outcome, options, context)
+  if (data !== undefined) warn([describeSavedData(data, folder?.hasOwnTables === true)], context)
   if (outcome.runs < outcome.planned)
     throw createInterruptedError(options.data, keptBackup && formatResumeFlags(keptBackup, sweep))
   if (outcome.failures.length > 0)
@@ -76,15 +80,14 @@ export async function runSweep(
 
 /** Gives the collector the runs of a data folder, and says which of them are not used. */
 async function resumeFrom(
+  folder: DataFolder,
   dataPath: string,
   identity: SweepIdentity,
   runs: SweepRuns,
   collector: SweepCollector,
   context: CommandContext,
 ): Promise<void> {
-  const path = resolve(context.cwd, dataPath)
-  const folder = await DataFolder.open(path, identity)
-  const stored = await readEarlierRuns(path, identity.command)
+  const stored = await readEarlierRuns(folder.path, identity.command)
   const earlierRuns = stored.filter((run) => runs.accepts(run))
   const outdated = await collector.resume(folder, earlierRuns)
   const earlierPath = join(dataPath, EARLIER_RELEASE_FOLDER)
@@ -96,7 +99,7 @@ async function resumeFrom(
         `${earlierPath}. Use another folder to measure again.`,
     outdated > 0 &&
       `${dataPath} holds ${formatCount(outdated, 'run')} of this sweep from another build. ` +
-        `Those results stay in ${STORE_FILE}, but this build measures again.`,
+        `Those results stay in the folder, but this build measures again.`,
     ...[...runs.uncheckedInputs].map(([name, input]) =>
       escapeText(
         `saved runs of ${name} are never reused, because its code depends on "${input}", which cannot be checked for changes.`,
@@ -146,25 +149,39 @@ function planMissingRuns(
 
 /**
  * Makes the collector store its runs in a new temporary folder, in case of an interruption.
- * @returns the folder's path, or undefined if it cannot be created
+ * @returns undefined if the folder cannot be created
  */
 async function startBackup(
   identity: SweepIdentity,
   collector: SweepCollector,
-): Promise<string | undefined> {
+): Promise<DataFolder | undefined> {
   let path: string | undefined
   try {
     path = await mkdtemp(join(tmpdir(), 'murmur-sweep-'))
-    collector.backUpTo(await DataFolder.open(path, identity))
+    const folder = await DataFolder.open(path, identity)
+    collector.backUpTo(folder)
+    return folder
   } catch {
     // The sweep itself needs no writable temporary directory.
+    if (path !== undefined) await removeFolder(path)
+    return undefined
   }
-  return path
+}
+
+async function closeBackup(backup: DataFolder, shouldKeep: boolean): Promise<void> {
+  await backup.close().catch(() => undefined)
+  if (!shouldKeep) await removeFolder(backup.path)
 }
 
 /** Retries, because a write of a failed sweep may still be in flight. */
 function removeFolder(path: string): Promise<void> {
   return rm(path, { recursive: true, force: true, maxRetries: 3 })
+}
+
+function describeSavedData(dataPath: string, hasOwnTables: boolean): string {
+  return hasOwnTables
+    ? `wrote the runs and their tables to ${dataPath}.`
+    : `wrote the runs to ${dataPath}. Its tables are those of a sweep that started later.`
 }
 
 /** `--data` alone would ask for whole runs, and so could not use those that ended early. */

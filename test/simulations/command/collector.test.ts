@@ -1,13 +1,15 @@
-/** An interrupted sweep stores every finished run, in whichever order the runs finished. */
+/** A folder stores every finished run, whatever their order, and whichever sweeps share it. */
+import { existsSync } from 'node:fs'
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import fc from 'fast-check'
+import { assertDefined } from '../../../src/base/assert.js'
 import { DEFAULT_VARIANT } from '../../../simulations/protocols/configurations.js'
 import { SweepCollector } from '../../../simulations/command/sweep/collector.js'
-import { DataFolder, STORE_FILE } from '../../../simulations/command/sweep/data-folder.js'
-import type { SavedRun } from '../../../simulations/command/sweep/run-store.js'
+import { DataFolder } from '../../../simulations/command/sweep/data-folder.js'
+import { LATER_STORES_FOLDER, listStoreFiles, STORE_FILE, type SavedRun } from '../../../simulations/command/sweep/run-store.js'
 
 const RUNS = [0, 1, 2, 3, 4, 5]
 const SWEEP = {
@@ -26,7 +28,17 @@ let root = ''
 beforeAll(async () => {
   root = await mkdtemp(join(tmpdir(), 'murmur-collector-'))
 })
-afterAll(() => rm(root, { recursive: true }))
+const openFolders: DataFolder[] = []
+afterAll(async () => {
+  await Promise.all(openFolders.map((folder) => folder.close()))
+  await rm(root, { recursive: true })
+})
+
+async function openFolder(path: string): Promise<DataFolder> {
+  const folder = await DataFolder.open(path, IDENTITY)
+  openFolders.push(folder)
+  return folder
+}
 
 function createCollector(): SweepCollector {
   const runs = {
@@ -57,7 +69,7 @@ function createResult(run: number): SavedRun {
 /** Resumes the sweep in a folder, and adds the given runs. */
 async function addRuns(path: string, runs: readonly number[]) {
   const collector = createCollector()
-  await collector.resume(await DataFolder.open(path, IDENTITY))
+  await collector.resume(await openFolder(path))
   const missing = [...collector.listMissing()]
   await Promise.all(runs.map((run) => collector.add(run, createResult(run))))
   return { missing, collector }
@@ -70,7 +82,7 @@ async function continueSweep(path: string, runs: readonly number[]) {
 
 /** Omits the store, whose lines are in the order in which the runs finished. */
 async function readFolder(path: string): Promise<string[]> {
-  const files = (await readdir(path)).filter((file) => file !== STORE_FILE).sort()
+  const files = (await readdir(path)).filter((file) => file !== STORE_FILE && file !== LATER_STORES_FOLDER).sort()
   return Promise.all(files.map((file) => readFile(join(path, file), 'utf8')))
 }
 
@@ -95,10 +107,52 @@ test('a sweep that is killed keeps the runs that finished before an earlier one'
   expect((await addRuns(path, [])).missing).toEqual([0, 1, 3, 5])
 })
 
+test('however three jobs in one folder interleave or are killed, their files never mix', async () => {
+  const anyStep = fc.tuple(fc.nat(2), fc.constantFrom(...RUNS, 'finish', 'kill'))
+  await fc.assert(
+    fc.asyncProperty(fc.array(anyStep, { minLength: 8, maxLength: 20 }), async (steps) => {
+      const path = await mkdtemp(join(root, 'shared-'))
+      const jobs = new Map<number, SweepCollector>()
+      const saved = new Set<number>()
+      let latest: SweepCollector | undefined
+      for (const [id, step] of steps) {
+        if (!jobs.has(id)) jobs.set(id, (latest = (await addRuns(path, [])).collector))
+        const job = assertDefined(jobs.get(id), 'a running job')
+        if (typeof step === 'string') {
+          if (step === 'finish') await job.finish()
+          jobs.delete(id)
+        } else if ([...job.listMissing()].includes(step)) {
+          await job.add(step, createResult(step))
+          saved.add(step)
+        }
+      }
+      await Promise.all([...jobs.values()].map((job) => job.finish()))
+      const rows = (await readFile(join(path, 'runs.jsonl'), 'utf8')).match(/"run":\d/g) ?? []
+      expect(rows).toEqual([...new Set(rows)].sort())
+      expect(rows.length).toBeLessThanOrEqual(latest?.finished ?? 0)
+      expect(await countSummarizedRuns(path)).toBe(existsSync(join(path, 'summary.csv')) ? rows.length : 0)
+      expect((await addRuns(path, [])).missing).toEqual(RUNS.filter((run) => !saved.has(run)))
+    }),
+    { numRuns: 12, seed: 1 },
+  )
+})
+
+async function countSummarizedRuns(path: string): Promise<number> {
+  const summary = await readFile(join(path, 'summary.csv'), 'utf8').catch(() => '')
+  return [...summary.matchAll(/,factLastMs,(\d+),/g)].reduce((sum, [, n]) => sum + Number(n), 0)
+}
+
+test('jobs that start together each append to a file of their own', async () => {
+  const path = join(root, 'together')
+  await Promise.all(RUNS.map((run) => addRuns(path, [run])))
+  const files = await Promise.all((await listStoreFiles(path)).map((file) => readFile(file, 'utf8')))
+  expect(files.map((text) => text.split('\n').length - 1)).toEqual(RUNS.map(() => 1))
+})
+
 test('a sweep continues if its backup folder cannot be written', async () => {
   const path = join(root, 'backup')
   const collector = createCollector()
-  collector.backUpTo(await DataFolder.open(path, IDENTITY))
+  collector.backUpTo(await openFolder(path))
   expect(collector.isSaving).toBe(true)
   await rm(path, { recursive: true })
   for (const run of RUNS) await collector.add(run, createResult(run))

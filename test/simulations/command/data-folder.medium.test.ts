@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { STORE_FILE } from '../../../simulations/command/sweep/data-folder.js'
 import { EARLIER_RELEASE_FOLDER } from '../../../simulations/command/sweep/earlier-release.js'
+import { listStoreFiles, STORE_FILE } from '../../../simulations/command/sweep/run-store.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
 
@@ -18,7 +18,13 @@ beforeEach(() => {
 afterEach(() => rmSync(cwd, { recursive: true }))
 
 const read = (...path: string[]): string => readFileSync(join(cwd, ...path), 'utf8')
-const countStoredRuns = (folder = 'data'): number => read(folder, STORE_FILE).split('\n').length - 1
+
+async function readStore(): Promise<string> {
+  const files = await listStoreFiles(join(cwd, 'data'))
+  return files.map((file) => readFileSync(file, 'utf8')).join('')
+}
+
+const countStoredRuns = async (): Promise<number> => (await readStore()).split('\n').length - 1
 
 async function simulate(commandLine: string, folder = 'data') {
   const context = new FakeContext()
@@ -38,19 +44,32 @@ test.each([
   async ({ first, second, runs }) => {
     await simulate(`${SWEEP} ${first}`)
     const { result } = await simulate(`${SWEEP} ${second}`)
-    expect(countStoredRuns()).toBe(runs)
+    expect(await countStoredRuns()).toBe(runs)
     expect(result).toEqual({ ...(await simulate(`${SWEEP} ${second}`, 'new')).result, code: 0 })
   },
 )
 
+test('after jobs have shared a folder, the whole sweep computes nothing and ends like a new one', async () => {
+  const jobs = ['0 --seeds 1', '0 --seeds 2', '20 --seeds 1-2'].map(async (part) => {
+    const context = new FakeContext()
+    context.cwd = cwd
+    return runCli(['simulate', ...`${SWEEP} --data data --loss ${part}`.split(' ')], context)
+  })
+  expect(await Promise.all(jobs)).toEqual([0, 0, 0])
+  const whole = `${SWEEP} --loss 0,20 --seeds 1-2`
+  const { result } = await simulate(whole)
+  expect(await countStoredRuns()).toBe(4)
+  expect(result).toEqual((await simulate(whole, 'new')).result)
+})
+
 test('a whole run serves a sweep of one measure, but a run that ended early serves no whole one', async () => {
   await simulate(`${SWEEP} --measure rounds --end-early`)
   await simulate(`${SWEEP} --measure messages --end-early`)
-  expect(countStoredRuns()).toBe(1)
+  expect(await countStoredRuns()).toBe(1)
   await simulate(`${SWEEP} --seeds 1-2`)
-  expect(countStoredRuns()).toBe(3)
+  expect(await countStoredRuns()).toBe(3)
   await simulate(`${SWEEP} --seeds 1-2 --measure rounds --end-early`)
-  expect(countStoredRuns()).toBe(3)
+  expect(await countStoredRuns()).toBe(3)
 })
 
 test.each([
@@ -62,9 +81,9 @@ test.each([
   const { result } = await simulate(`${SWEEP} --seeds 1-2`)
   writeFileSync(join(cwd, 'data', STORE_FILE), corrupt(read('data', STORE_FILE)))
   expect((await simulate(`${SWEEP} --seeds 1-2`)).result).toEqual(result)
-  const repaired = read('data', STORE_FILE)
+  const repaired = await readStore()
   expect((await simulate(`${SWEEP} --seeds 1-2`)).result).toEqual(result)
-  expect(read('data', STORE_FILE)).toBe(repaired)
+  expect(await readStore()).toBe(repaired)
 })
 
 test('the runs of another build are kept and reported, but not used', async () => {
@@ -73,8 +92,8 @@ test('the runs of another build are kept and reported, but not used', async () =
     .replace('"build":"', '"build":"other ')
     .replace(/"factLastMs":\d+/, '"factLastMs":12345')
   writeFileSync(join(cwd, 'data', STORE_FILE), foreign)
-  expect(await simulate(SWEEP)).toEqual({ result, err: expect.stringContaining(STORE_FILE) })
-  expect(read('data', STORE_FILE).startsWith(foreign)).toBe(true)
+  expect(await simulate(SWEEP)).toEqual({ result, err: expect.stringContaining('another build') })
+  expect(read('data', STORE_FILE)).toBe(foreign)
 })
 
 test('an edited scenario file is measured again', async () => {
@@ -82,7 +101,7 @@ test('an edited scenario file is measured again', async () => {
     writeFileSync(join(cwd, 'mine.json'), JSON.stringify({ nodes, recoveryPhase: 500 }))
     await simulate('mine.json --protocols push')
   }
-  expect(countStoredRuns()).toBe(2)
+  expect(await countStoredRuns()).toBe(2)
 })
 
 test('the files of an earlier release are moved aside unchanged', async () => {
@@ -126,10 +145,10 @@ test('the command that stored runs with an earlier release still uses them', asy
     expect(read('data', 'runs.jsonl').match(/"factLastMs":1234\d/g)).toHaveLength(2)
     expect(read('data', 'series.csv').startsWith(series)).toBe(true)
     expect(read('data', 'series.csv').endsWith('3,fact known,n2,6,1\n')).toBe(true)
-    expect(countStoredRuns()).toBe(1)
+    expect(await countStoredRuns()).toBe(1)
   }
   await simulate(`${SWEEP} --seeds 1-3 --measure messages`)
-  expect(countStoredRuns()).toBe(3)
+  expect(await countStoredRuns()).toBe(3)
 })
 
 test('a folder of another scenario is rejected and left as it is', async () => {
@@ -168,7 +187,7 @@ test('a scenario file keeps its runs if its path is spelled in another way', asy
   writeFileSync(join(cwd, 'mine.json'), JSON.stringify({ nodes: 2, recoveryPhase: 500 }))
   for (const path of ['mine.json', './mine.json', join(cwd, 'mine.json')])
     expect((await simulate(`${path} --protocols push`)).result.code).toBe(0)
-  expect(countStoredRuns()).toBe(1)
+  expect(await countStoredRuns()).toBe(1)
 })
 
 test.each([
@@ -194,7 +213,7 @@ test.each([
   for (const timeout of [1, 1, 2]) {
     writeFileSync(join(cwd, 'more.mjs'), `export const timeout = ${timeout}`)
     await simulate('bootstrap --nodes 2 --protocols ./mine.mjs')
-    stored.push(countStoredRuns())
+    stored.push(await countStoredRuns())
   }
   expect(stored).toEqual(runs)
 })

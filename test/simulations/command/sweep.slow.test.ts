@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -169,6 +169,7 @@ describe('a sweep', () => {
     const stored = read('results/results.jsonl')
     const { code, out } = runBuiltSimulate(`${commandLine} --data results --csv`)
     expect(read('results/results.jsonl')).toBe(stored)
+    expect(existsSync(join(folder, 'results/results.d'))).toBe(false)
     expect(code).toBe(0)
     expect(out).toBe(complete[0])
     expect(files.map((file) => read(`results/${file}`))).toEqual(complete)

@@ -1,0 +1,57 @@
+/**
+ * A table that grows while a sweep runs. Each sweep creates a new file under the table's name, and
+ * writes only through its own handle. If another sweep takes the name, their rows never mix.
+ */
+import { randomUUID } from 'node:crypto'
+import { open, rename, stat, type FileHandle } from 'node:fs/promises'
+import { constants } from 'node:os'
+import { errorCodes } from '../../../src/base/error-details.js'
+
+export class TableFile {
+  private readonly path: string
+  private readonly handle: FileHandle
+
+  private constructor(path: string, handle: FileHandle) {
+    this.path = path
+    this.handle = handle
+  }
+
+  /** Replaces the file at `path` by one that holds only `header`. */
+  static async create(path: string, header: string): Promise<TableFile> {
+    const tempPath = `${path}.${randomUUID()}`
+    const handle = await open(tempPath, 'ax')
+    try {
+      await rename(tempPath, path)
+      await handle.appendFile(header)
+    } catch (error) {
+      await handle.close()
+      throw error
+    }
+    return new TableFile(path, handle)
+  }
+
+  async append(text: string): Promise<void> {
+    await this.handle.appendFile(text).catch(ignoreIfGone)
+  }
+
+  /** Whether the table's name still refers to this file. */
+  async isCurrent(): Promise<boolean> {
+    const own = await this.handle.stat({ bigint: true }).catch(ignoreIfGone)
+    const named = await stat(this.path, { bigint: true }).catch(ignoreIfGone)
+    return own !== undefined && own.ino === named?.ino
+  }
+
+  async close(): Promise<void> {
+    await this.handle.close().catch(ignoreIfGone)
+  }
+}
+
+/**
+ * On NFS, a file that another host has replaced is gone even for those who have it open. Node.js
+ * reports that error only by its number.
+ */
+function ignoreIfGone(error: unknown): undefined {
+  const isStale = error instanceof Error && 'errno' in error && error.errno === -constants.errno.ESTALE
+  if (isStale || errorCodes(error).includes('ENOENT')) return undefined
+  throw error
+}
