@@ -1,9 +1,4 @@
-/** The options common to all simulations, and the writing of their output files. */
-import { resolve } from 'node:path'
-import type { CommandContext } from '../../src/cli/command-context.js'
-import { CommandFailure } from '../../src/cli/failure.js'
-import { writeFileAtomically } from '../../src/cli/text-files.js'
-import { errorMessage } from '../../src/base/error-details.js'
+/** The options common to all simulations. */
 import type { ShowOptions } from './show.js'
 import type { SeedSeries } from './sweep/seeds.js'
 
@@ -36,14 +31,4 @@ export interface SimulateOptions extends ShowOptions {
   readonly report?: string
   readonly figure?: string
   readonly data?: string
-}
-
-export async function writeReport(
-  file: string,
-  content: string | Uint8Array,
-  { cwd }: CommandContext,
-): Promise<void> {
-  await writeFileAtomically(resolve(cwd, file), content).catch((thrown: unknown) => {
-    throw new CommandFailure(`cannot write ${file}: ${errorMessage(thrown)}.`)
-  })
 }

@@ -11,6 +11,7 @@ import { CommandFailure, usageError } from '../../src/cli/failure.js'
 import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import { wrap } from '../../src/cli/terminal/clip.js'
 import type { SimulateOptions } from './options.js'
+import { prepareOutputFiles } from './output-files.js'
 import { limitThreadsByMemory, runBatch } from './run-plan.js'
 import { estimateWork, type RunBatch } from './runner/runner.js'
 
@@ -30,6 +31,7 @@ export async function simulatePaper(
     return
   }
   const paper = findPaper(name)
+  await prepareOutputFiles(options, context)
   const { runs } = paper
   const results = new Map<number, Summary>()
   const batch: RunBatch = {

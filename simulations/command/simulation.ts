@@ -22,7 +22,8 @@ import {
   warn,
 } from './ignored-input.js'
 import { splitAssignments } from './file-fields.js'
-import { writeReport, type SimulateOptions } from './options.js'
+import type { SimulateOptions } from './options.js'
+import { prepareOutputFiles, writeOutputFile } from './output-files.js'
 import { createJsonOutcome } from './outcome.js'
 import { toBareValue } from './parameters.js'
 import { loadComparedModules } from './custom-protocols.js'
@@ -300,8 +301,10 @@ async function simulateAll(
     context.out.write(formatDryRun(plan, extent))
     return
   }
+  if (!isSweep && options.data !== undefined)
+    throw usageError('--data applies only to sweeps: add --seeds.')
+  await prepareOutputFiles(options, context)
   if (!isSweep) {
-    if (options.data !== undefined) throw usageError('--data applies only to sweeps: add --seeds.')
     return simulateOnce(
       { ...plan, command: formatRepeatCommand(plan, measures.scope) },
       measures.scope,
@@ -374,7 +377,7 @@ async function simulateOnce(
   const outcome = createJsonOutcome(plan, results)
   if (options.report !== undefined) {
     const { renderReport } = await import('./report/page.js')
-    await writeReport(options.report, renderReport(plan, results, outcome), context)
+    await writeOutputFile(options.report, renderReport(plan, results, outcome), context)
   }
   if (options.figure !== undefined) {
     const { createPlots } = await import('./report/drawings.js')

@@ -5,11 +5,9 @@ import { escapeText } from '../../../src/base/escape-text.js'
 import type { CommandContext } from '../../../src/cli/command-context.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
 import { warn } from '../ignored-input.js'
-import { writeReport } from '../options.js'
+import { toFigureFile, writeOutputFile } from '../output-files.js'
 import { renderChart, WIDE_PLOT_PX } from './chart.js'
 import type { Drawing } from './drawing.js'
-
-const OTHER_IMAGE_FILE = /\.(?:png|jpe?g|gif|webp|avif|bmp|tiff?|e?ps|emf)$/i
 
 /**
  * Writes the first plot, as PDF if the file name ends in `.pdf`.
@@ -29,13 +27,11 @@ export async function writeFigure(
     drawing.title,
     command,
   )
-  if (OTHER_IMAGE_FILE.test(file)) {
+  if (toFigureFile(file) !== file)
     warn([`--figure writes only SVG and PDF, so the plot is in ${escapeText(file)}.svg.`], context)
-    return writeReport(`${file}.svg`, svg, context)
-  }
-  if (!/\.pdf$/i.test(file)) return writeReport(file, svg, context)
+  if (!/\.pdf$/i.test(file)) return writeOutputFile(toFigureFile(file), svg, context)
   const { renderPdf } = await import('./pdf.js')
-  return writeReport(file, await renderPdf(svg, drawing.title, command), context)
+  return writeOutputFile(file, await renderPdf(svg, drawing.title, command), context)
 }
 
 /**

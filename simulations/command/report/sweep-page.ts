@@ -2,13 +2,16 @@
  * The HTML report of a sweep: the distributions as plots and tables, and the command that
  * reproduces the sweep.
  */
+import { formatCount } from '../../../src/base/quantity.js'
 import { renderCard } from '../../../src/features/common/core/markup/html.js'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
+import { DEFAULT_VARIANT } from '../../protocols/configurations.js'
 import { measureDeclarations } from '../../scenarios/measures/declarations.js'
 import { formatMeasureValue } from '../../scenarios/measures/labels.js'
 import { describeSweepConditions } from '../conditions.js'
 import { formatParameterValue, getParameterLabel } from '../parameters.js'
 import type { SimulationPlan } from '../plan.js'
+import { describeLeaders } from '../sweep/leaders.js'
 import type { Sweep, SweepOutcome } from '../sweep/plan.js'
 import {
   describeUnfinished,
@@ -74,9 +77,13 @@ function judgeSweep(
 ): Pick<ReportHead, 'answer' | 'tone'> {
   const { groups, runs, planned, failures } = outcome
   const verdict = `${plan.scenario.name}: ${formatOutcome(outcome)}`
+  const [measure] = selectMeasures(plan, sweep, groups)
+  // With two measures on the axes, the best value of one says nothing about the trade-off.
+  const isRanked = measure !== undefined && sweep.against === undefined && runs === planned
   const hasLoss = isEverPositive('ringLostQuorumPercent', groups)
   const answer = [
     ...(hasLoss ? [describeWorstLoss(groups)] : []),
+    ...(isRanked ? describeLeaders(measure, groups) : []),
     ...describeSweepAnswer(plan, sweep, outcome),
   ]
   if (failures.length > 0 || runs < planned)
@@ -86,8 +93,7 @@ function judgeSweep(
     groups.some(({ unfinished }) => name in unfinished),
   )
   return {
-    answer:
-      answer.length === 0 ? [verdict] : [...answer, `Invariant checks: ${formatOutcome(outcome)}.`],
+    answer: [...(answer.length === 0 ? [verdict] : answer), describePassedChecks(sweep)],
     tone: isUnfinished ? 'warn' : 'ok',
   }
 }
@@ -101,7 +107,18 @@ function describeWorstLoss(groups: readonly RunGroup[]): string {
 
 function formatOutcome({ runs, planned, failures }: SweepOutcome): string {
   if (runs < planned) return `stopped after ${runs} of ${planned} runs`
-  return failures.length > 0 ? `some of ${runs} runs failed` : `all ${runs} runs passed`
+  return failures.length > 0 ? `some of ${runs} runs failed` : `${formatCount(runs, 'run')} finished`
+}
+
+/** Only the default protocol's invariants are checked, and the last one only in a whole run. */
+function describePassedChecks({ variants, combinations, seeds, scope }: Sweep): string {
+  const { name } = DEFAULT_VARIANT
+  if (!variants.includes(DEFAULT_VARIANT))
+    return `No invariants were checked: only ${name} with the sweep's own settings has checks.`
+  const passed = `Invariant checks of ${name}: all ${combinations.length * seeds.count} runs passed.`
+  return scope === 'all'
+    ? passed
+    : `${passed} A run that ended early did not check that all nodes agree at the end.`
 }
 
 function renderGroupTable(group: RunGroup): string {

@@ -4,7 +4,7 @@ import type { SeedTrial } from '../../swarm/seed-trial.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
 import { createColours, type CommandContext } from '../../../src/cli/command-context.js'
 import { withProgress } from '../progress.js'
-import { writeReport } from '../options.js'
+import { writeFileOrFail } from '../output-files.js'
 import { toCounterKey, toJsonCounts } from '../released-keys.js'
 import { formatTranscript, toTranscriptFilter } from '../show.js'
 import { WorkerPool } from '../worker-pool.js'
@@ -126,7 +126,7 @@ async function shrinkFailures(
       if (response.kind !== 'shrunk') return { seed, nodes, violation, repeat, file: null }
       const file = `${FILE_PREFIXES[swarm]}-${seed}.json`
       const json = JSON.stringify(response.shrunk.scenario, null, 2)
-      await writeReport(file, `${json}\n`, context)
+      await writeFileOrFail(file, `${json}\n`, context)
       return { seed, nodes, violation, repeat, file }
     }),
   )

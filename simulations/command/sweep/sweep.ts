@@ -9,7 +9,8 @@ import { createColours, type CommandContext } from '../../../src/cli/command-con
 import { CommandFailure } from '../../../src/cli/failure.js'
 import { describeSweepConditions } from '../conditions.js'
 import { warn } from '../ignored-input.js'
-import { writeReport, type SimulateOptions } from '../options.js'
+import type { SimulateOptions } from '../options.js'
+import { writeOutputFile } from '../output-files.js'
 import type { SimulationPlan } from '../plan.js'
 import { limitThreadsByMemory, runBatch } from '../run-plan.js'
 import { estimateWork, type RunBatch } from '../runner/runner.js'
@@ -232,7 +233,7 @@ async function writeOutcome(
   else if (!csv) context.out.write(formatSweepResult(plan, sweep, outcome, style))
   if (report !== undefined) {
     const { renderSweepReport } = await import('../report/sweep-page.js')
-    await writeReport(report, renderSweepReport(plan, sweep, outcome), context)
+    await writeOutputFile(report, renderSweepReport(plan, sweep, outcome), context)
   }
   if (figure !== undefined && outcome.runs > 0) {
     const [{ createSweepPlots }, { writeFigure }] = await Promise.all([

@@ -1,5 +1,10 @@
 /** Tests the heading of a sweep's HTML report. */
 import { expect, test } from '@jest/globals'
+import fc from 'fast-check'
+import { describeLeaders, rankProtocols } from '../../../simulations/command/sweep/leaders.js'
+import { GroupTally, type RunGroup } from '../../../simulations/command/sweep/tally.js'
+import { DEFAULT_VARIANT } from '../../../simulations/protocols/configurations.js'
+import { selectVariants } from '../../../simulations/command/plan.js'
 import { Random } from '../../../src/base/random.js'
 import { renderSweepReport } from '../../../simulations/command/report/sweep-page.js'
 import type { SimulationPlan } from '../../../simulations/command/plan.js'
@@ -33,7 +38,7 @@ test.each([
     failures: [failure],
     heading: 'stall: some of 40 runs failed',
   },
-  { outcomeName: 'passed', runs: 40, failures: [], heading: 'stall: all 40 runs passed' },
+  { outcomeName: 'finished', runs: 40, failures: [], heading: 'stall: 40 runs finished' },
 ])(
   'the report heading gives the outcome of a sweep: $outcomeName',
   ({ runs, failures, heading }) => {
@@ -48,3 +53,54 @@ test.each([
     expect(/<h1>(.*)<\/h1>/.exec(page)?.[1]).toBe(heading)
   },
 )
+
+test.each([
+  { protocols: 'without murmur', variants: selectVariants('push').slice(1), passed: undefined },
+  { protocols: 'of murmur alone', variants: [DEFAULT_VARIANT], passed: '1' },
+  { protocols: 'of murmur and another', variants: selectVariants('push'), passed: '1' },
+])('the report of a sweep $protocols calls only checked runs passed', ({ variants, passed }) => {
+  const combinations = [{ given: {}, set: [], varied: {} }]
+  const sweep = { combinations, seeds: singleSeed(1), variants, buildPlan: createPlan }
+  const page = renderSweepReport(
+    createPlan(),
+    { ...sweep, command: '', parameters: [], measures: [], scope: 'all' },
+    { groups: [], runs: variants.length, planned: variants.length, failures: [] },
+  )
+  expect(/(\d+) runs passed/.exec(page)?.[1]).toBe(passed)
+})
+
+function createGroup(protocol: string, name: string, values: number[], nodes = 10): RunGroup {
+  const tally = new GroupTally(protocol, { nodes: String(nodes) })
+  for (const value of values) tally.add({ [name]: value })
+  return tally.group
+}
+
+test.each([
+  { name: 'factRounds', sign: 1 },
+  { name: 'factCoverage', sign: -1 },
+])("a protocol leads in $name exactly if its interval is better than every other's", ({ name, sign }) => {
+  const anySamples = fc
+    .tuple(fc.nat(40), fc.array(fc.nat(3), { minLength: 1, maxLength: 5 }))
+    .map(([base, noise]) => noise.map((each) => base + each))
+  fc.assert(
+    fc.property(fc.array(anySamples, { minLength: 2, maxLength: 4 }), (samples) => {
+      const groups = samples.map((values, i) => createGroup(`p${i}`, name, values))
+      const beats = (one: RunGroup, other: RunGroup): boolean => {
+        const [low, high] = sign > 0 ? [one, other] : [other, one]
+        return (low.spreads[name]?.meanHigh ?? NaN) < (high.spreads[name]?.meanLow ?? NaN)
+      }
+      const leaders = groups.filter((one) => groups.every((each) => each === one || beats(one, each)))
+      const unbeaten = rankProtocols(name, groups)[0]?.unbeaten ?? []
+      expect(unbeaten.length === 1 ? unbeaten : []).toEqual(leaders.map(({ protocol }) => protocol))
+    }),
+    { seed: 1 },
+  )
+})
+
+test('the heading names the values for which each protocol leads', () => {
+  const groups = [10, 20].flatMap((nodes) => [
+    createGroup('push', 'factRounds', [nodes, nodes], nodes),
+    createGroup('pull', 'factRounds', [15, 15], nodes),
+  ])
+  expect(describeLeaders('factRounds', groups)[0]).toMatch(/push[^;]*10 nodes; pull[^;]*20 nodes/)
+})
