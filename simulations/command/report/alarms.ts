@@ -46,9 +46,7 @@ export function plotFalseAlarms(
   }
   return {
     title: 'False alarms by protocol',
-    caption:
-      'How often a running, reachable node was marked down. Solid: by healthy nodes. Pale: by ' +
-      'impaired nodes.',
+    caption: 'How often a running, reachable node was marked down.',
     chart,
     data: bars.map(({ name, all, healthy }) => ({
       protocol: name,

@@ -42,9 +42,7 @@ export function plotDetectionTimes(results: readonly VariantResult[]): Drawing |
   }
   return {
     title: 'Crash detection time',
-    caption:
-      'Each tick is one survivor detecting one crashed or drained node. The marker is the ' +
-      'median; the number is the maximum.',
+    caption: 'How long each survivor took to detect each crashed or drained node.',
     chart,
     data: rows.flatMap(({ name, delays }) =>
       delays.map((seconds) => ({ protocol: name, seconds })),

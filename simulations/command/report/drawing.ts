@@ -4,7 +4,7 @@ import type * as Plot from '@observablehq/plot'
 /** A plot with its title and caption. */
 export interface Drawing {
   readonly title: string
-  /** How to read the plot, in a sentence or two. */
+  /** What a report adds to the chart's own `note`, which it must not repeat. May be empty. */
   readonly caption: string
   readonly chart: Chart
   /** The plotted values. All rows have the same columns. */

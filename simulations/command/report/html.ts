@@ -69,7 +69,7 @@ export function renderFigureCard(
   picture: string,
   controls = '',
 ): string {
-  const figcaption = `<figcaption>${escapeXml(caption)}</figcaption>`
+  const figcaption = caption && `<figcaption>${escapeXml(caption)}</figcaption>`
   const figure = `<figure>${controls}<div class="plot">${picture}</div>${figcaption}${renderDownloadLinks(title, data)}</figure>`
   return renderCard(title, figure)
 }

@@ -35,7 +35,6 @@ export function plotPropagation(
     ),
   }))
   const theory = findTheory(scenario, undefined)
-  const caption = `Solid: measured.${theory ? ` Dashed: ${theory.name}.` : ''}`
   const channels = { x: 'after', y: 'share' } as const
   const chart: Chart = {
     label: 'Fraction of nodes reached, by time since the update',
@@ -64,11 +63,11 @@ export function plotPropagation(
       ]),
     ],
     legend: curves,
-    note: caption,
+    note: `Solid: measured.${theory ? ` Dashed: ${theory.name}.` : ''}`,
   }
   return {
     title,
-    caption,
+    caption: 'The further left a curve is, the sooner the nodes know.',
     chart,
     data: curves.flatMap(({ label: protocol, samples }) =>
       samples.map(({ after, share }) => ({ news: kind, ms: after, share, protocol })),

@@ -147,7 +147,6 @@ function renderSettings({ scenario }: SimulationPlan): string {
   )
   const overrides =
     others.length === 0 ? 'all other settings have their defaults' : others.join(', ')
-  const { steps } = scenario
-  const description = `Profile ${profile}; ${escapeXml(overrides)}. Steps: ${steps.length}.`
-  return renderCard('Settings', `<p>${description} All are described in docs/settings.md.</p>`)
+  const description = `Profile ${profile}; ${escapeXml(overrides)}.`
+  return renderCard('Settings', `<p>${description} docs/settings.md describes each setting.</p>`)
 }

@@ -48,9 +48,6 @@ export function plotDistribution(input: MeasurePlotInput): Drawing {
     note: describeMeans(points, ['ring: median', 'bold tick: p95']),
     warning: input.warning,
   }
-  const caption =
-    'One pale tick per run (per percentile, above 100 runs). The dot is the mean and its ' +
-    'bar the 95 % confidence interval; the ring is the median and the bold tick the 95th ' +
-    'percentile.'
+  const caption = 'One pale tick per run (per percentile, above 100 runs).'
   return { title: `${title}: every run`, caption, chart, data: toDataRows(input) }
 }

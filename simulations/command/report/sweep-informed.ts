@@ -62,7 +62,7 @@ export function plotInformed(
   }
   return {
     title,
-    caption: `Solid: measured${modelLegend}.`,
+    caption: 'The further left a curve is, the sooner the nodes know.',
     chart,
     data: groups.flatMap(({ varied, protocol, informed }) =>
       informed.map((sample) => ({ ...varied, protocol, ...sample })),

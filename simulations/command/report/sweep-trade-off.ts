@@ -26,9 +26,7 @@ const HEIGHT_PX = 360
 const MARGIN_RIGHT_PX = 40
 const INSET_PX = 14
 
-const CAPTION =
-  'Each point has the means of both measures, with their 95 % confidence intervals. Its ' +
-  'label is the value of the setting in brackets.'
+const CAPTION = 'The label of each point is the value of the setting in brackets.'
 
 /** One of the two measures. */
 interface Dimension {

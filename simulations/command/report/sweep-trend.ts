@@ -35,8 +35,7 @@ const BAR_CAP_PX = 3
 const CURVE_SPACING_PX = 6
 const MAX_SPREAD_PX = 36
 
-const CAPTION = 'The line is the mean and its bars the 95 % confidence interval.'
-const THEORY_CAPTION = 'Dashed: the expected rounds of the protocol that has the same colour.'
+const THEORY_CAPTION = 'Each dashed curve belongs to the protocol that has the same colour.'
 
 type Row = Pick<SweepPoint, 'group'>
 
@@ -82,7 +81,7 @@ export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawi
     note: describeMeans(input.points, theoryLegend),
     warning: input.warning,
   }
-  const caption = theory.length > 0 ? `${CAPTION} ${THEORY_CAPTION}` : CAPTION
+  const caption = theory.length > 0 ? THEORY_CAPTION : ''
   return { title, caption, chart, data: toDataRows(input) }
 }
 

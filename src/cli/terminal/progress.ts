@@ -1,4 +1,5 @@
 /** A progress bar with the time left, on stderr. Without a terminal it prints nothing. */
+import { formatSeconds } from '../../base/quantity.js'
 import type { CommandContext } from '../command-context.js'
 
 export interface Progress {
@@ -24,8 +25,7 @@ export async function createProgress(
     barCompleteChar: '\u2588',
     barIncompleteChar: '\u2591',
     // Without recent progress, the library estimates the time left as a word, such as INF.
-    formatTime: (seconds, ...rest) =>
-      Number.isFinite(seconds) ? cliProgress.Format.TimeFormat(seconds, ...rest) : '?',
+    formatTime: (seconds) => (Number.isFinite(seconds) ? formatSeconds(seconds) : '?'),
     hideCursor: true,
     clearOnComplete: true,
     etaBuffer: 50,
