@@ -8,7 +8,7 @@ import {
   fetchJoinReport,
   updateJoinSteps,
   type JoinSteps,
-} from '../../src/features/local-cluster/cli/join-steps.js'
+} from '../../src/features/common/cli/change-steps.js'
 import { requireLocalAgent } from '../../src/features/local-cluster/cli/cluster.js'
 import { readLocalState } from '../../src/cli/client/local-cluster-state.js'
 import { TEST_TIMEOUT_MS, until } from '../harness/until.js'

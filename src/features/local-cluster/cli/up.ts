@@ -30,8 +30,8 @@ import {
 import { findRequiredApi, listActiveAgents, listRunningAgents, startCluster } from './cluster.js'
 import { formatHints, formatProvisionalNote } from './hints.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
-import { createJoinPanel } from './join-panel.js'
-import { fetchJoinReport, updateJoinSteps, type JoinSteps } from './join-steps.js'
+import { createJoinPanel } from './change-panel.js'
+import { fetchJoinReport, updateJoinSteps, type JoinSteps } from '../../common/cli/change-steps.js'
 import { terminateAgent } from './process.js'
 import {
   readLocalState,

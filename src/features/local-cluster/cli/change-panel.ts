@@ -5,7 +5,7 @@ import type { LivePanel } from '../../../cli/layout/live-view.js'
 import { formatShare } from '../../../cli/layout/ownership.js'
 import { REBALANCE_STEPS } from '../../common/core/rebalance-steps.js'
 import type { ClusterStatus } from '../../../reports/status.js'
-import type { JoinSteps } from './join-steps.js'
+import type { JoinSteps } from '../../common/cli/change-steps.js'
 
 /** How long a finished join keeps its priority: enough for the cleanup, and to read the steps. */
 const READING_TIME_MS = 60_000

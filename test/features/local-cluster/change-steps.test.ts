@@ -6,12 +6,12 @@ import { UNKNOWN_CLUSTER } from '../../../src/cli/layout/cluster-watcher.js'
 import type { DisplayEvent } from '../../../src/cli/layout/event-text.js'
 import { formatEventSentence } from '../../../src/cli/layout/event.js'
 import { renderLiveView } from '../../../src/cli/layout/live-view.js'
-import { createJoinPanel } from '../../../src/features/local-cluster/cli/join-panel.js'
+import { createJoinPanel } from '../../../src/features/local-cluster/cli/change-panel.js'
 import {
   updateJoinSteps,
   type JoinReport,
   type JoinSteps,
-} from '../../../src/features/local-cluster/cli/join-steps.js'
+} from '../../../src/features/common/cli/change-steps.js'
 import { clusterStatus, nodeStatus } from '../../cli/fake-context.js'
 
 const createNodes = (length: number, load: number) =>
