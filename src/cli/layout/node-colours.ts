@@ -23,23 +23,35 @@ interface ColouredNode {
 }
 
 /**
- * Gives each new node the least used colour. Other nodes keep theirs, so that a range changes its
- * colour only if it changes its owner.
+ * Gives each new node a colour. Other nodes keep theirs, so that a range changes its colour only if
+ * it changes its owner.
+ *
+ * A colour follows from the node's position among all names, those of departed nodes included, so a
+ * view that is opened after a departure shows the same colours. A node gives that colour up only if
+ * another node has it, and some colour is unused.
  */
-export function assignColours(previous: NodeColours, nodes: readonly ColouredNode[]): NodeColours {
+export function assignColours(
+  previous: NodeColours,
+  nodes: readonly ColouredNode[],
+  departed: readonly Pick<ColouredNode, 'name'>[] = [],
+): NodeColours {
+  const names = [...new Set([...nodes, ...departed].map(({ name }) => name))].sort(compareNatural)
+  const preferred = new Map(names.map((name, i) => [name, i % NODE_COLOURS.length]))
   const present = nodes
     .filter(({ state }) => state !== 'left')
     .sort((a, b) => compareNatural(a.name, b.name))
-  const uses = Array.from(
-    { length: NODE_COLOURS.length },
-    (_, colour) => present.filter(({ hostId }) => previous.get(hostId) === colour).length,
-  )
   const colours = new Map(previous)
-  for (const { hostId } of present.filter((node) => !previous.has(node.hostId))) {
-    const fewest = Math.min(...uses)
-    const colour = uses.indexOf(fewest)
-    uses[colour] = fewest + 1
-    colours.set(hostId, colour)
+  const unused = new Set(NODE_COLOURS.keys())
+  for (const { hostId } of present) unused.delete(previous.get(hostId) ?? -1)
+  const displaced: ColouredNode[] = []
+  for (const node of present.filter(({ hostId }) => !previous.has(hostId))) {
+    const colour = preferred.get(node.name) ?? 0
+    colours.set(node.hostId, colour)
+    if (!unused.delete(colour)) displaced.push(node)
+  }
+  for (const colour of unused) {
+    const node = displaced.shift()
+    if (node !== undefined) colours.set(node.hostId, colour)
   }
   return colours
 }

@@ -22,8 +22,8 @@ export async function printRingDrawing(
   const depth = detectColourDepth(context)
   let colours: NodeColours = new Map()
   const load: ViewLoader = async (url, signal) => {
-    const responses = escapeDeep(await fetchRing(url, query, signal))
-    colours = assignColours(colours, responses.ring.nodes)
+    const { banned, ...responses } = escapeDeep(await fetchRing(url, query, signal))
+    colours = assignColours(colours, responses.ring.nodes, banned)
     return (columns) => drawRing({ ...responses, colours }, columns, depth)
   }
   if (options.watch) return watchView(load, options, context)
@@ -34,16 +34,17 @@ export async function printRingDrawing(
 /** Fetches the ring and, only while something moves, the ranges of the keyspaces in question. */
 async function fetchRing(url: string, query: RingQuery, signal: AbortSignal | undefined) {
   const options = signal && { signal }
-  const [ring, { moves }] = await Promise.all([
+  const [ring, { moves }, cluster] = await Promise.all([
     callAgent(url, 'GET /v1/ring', query, options),
     callAgent(url, 'GET /v1/moves', {}, options),
+    callAgent(url, 'GET /v1/cluster', {}, options),
   ])
-  if (moves.length === 0) return { ring, moves, keyspaces: [] }
-  const cluster = await callAgent(url, 'GET /v1/cluster', {}, options)
+  const { banned } = cluster
+  if (moves.length === 0) return { ring, moves, banned, keyspaces: [] }
   const keyspaces = await Promise.all(
     cluster.keyspaces
       .filter(({ name }) => name === (query.keyspace ?? name))
       .map(({ name }) => callAgent(url, 'GET /v1/ranges', { keyspace: name }, options)),
   )
-  return { ring, moves, keyspaces }
+  return { ring, moves, banned, keyspaces }
 }

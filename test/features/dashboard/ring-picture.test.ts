@@ -79,6 +79,20 @@ test('nodes keep their colours as others come and go, and up to eight have diffe
   expect(new Set(present.map(({ hostId }) => second.get(hostId))).size).toBe(8)
 })
 
+test('a newly opened view keeps the colours after a departure, except to tell two nodes apart', () => {
+  for (let count = 2; count <= 20; count++) {
+    const all = createNodes(count)
+    const before = assignColours(new Map(), all)
+    for (const gone of all) {
+      const rest = all.filter((node) => node !== gone)
+      const after = assignColours(new Map(), rest, [gone])
+      const changed = rest.filter(({ hostId }) => after.get(hostId) !== before.get(hostId))
+      expect(changed.length).toBeLessThanOrEqual(count <= 8 ? 0 : 1)
+      expect(new Set(after.values()).size).toBe(Math.min(8, rest.length))
+    }
+  }
+})
+
 test('nodes have distinct places within one turn, and their labels never overlap', () => {
   const anyCount = fc.integer({ min: 1, max: 300 })
   const anyWidth = fc.integer({ min: 19, max: 61 })

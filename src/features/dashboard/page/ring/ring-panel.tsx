@@ -62,7 +62,7 @@ export function RingPanel({ view, pastEntry, selectedHostId, onSelect }: RingPan
   const moving = useMemo(() => computeMovingArcs(ranges), [ranges])
   const lastColours = useRef<NodeColours>(new Map())
   const colours = useMemo(
-    () => (lastColours.current = assignColours(lastColours.current, nodes)),
+    () => (lastColours.current = assignColours(lastColours.current, nodes, cluster.banned)),
     [nodes],
   )
   const [found, setFound] = useState<EndpointsResponse | undefined>(undefined)
