@@ -107,7 +107,9 @@ function describeWorstLoss(groups: readonly RunGroup[]): string {
 
 function formatOutcome({ runs, planned, failures }: SweepOutcome): string {
   if (runs < planned) return `stopped after ${runs} of ${planned} runs`
-  return failures.length > 0 ? `some of ${runs} runs failed` : `${formatCount(runs, 'run')} finished`
+  return failures.length > 0
+    ? `some of ${runs} runs failed`
+    : `${formatCount(runs, 'run')} finished`
 }
 
 /** Only the default protocol's invariants are checked, and the last one only in a whole run. */

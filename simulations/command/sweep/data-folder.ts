@@ -119,46 +119,44 @@ function withTablesLock<T>(path: string, work: () => Promise<T>): Promise<T> {
  * @returns whether it had to move the files of an earlier release aside
  */
 async function prepareFolder(path: string, command: string): Promise<boolean> {
-    const commandFile = join(path, COMMAND_FILE)
-    const storedCommand = existsSync(commandFile)
-      ? (await readFile(commandFile, 'utf8')).trim()
-      : ''
-    const isOfEarlierRelease =
-      storedCommand !== '' &&
-      ![STORE_FILE, join(EARLIER_RELEASE_FOLDER, COMMAND_FILE)].some((file) =>
-        existsSync(join(path, file)),
-      )
-    const overwritten = isOfEarlierRelease ? [] : TABLE_FILES
-    const foreign = await listForeignFiles(path, overwritten)
-    if (foreign.length > 0)
-      throw new CommandFailure(
-        `the sweep would overwrite ${formatList(foreign)} in ${path}, which no sweep wrote there. Use another folder.`,
-      )
-    if (storedCommand !== '' && getScenarioName(storedCommand) !== getScenarioName(command))
-      throw new CommandFailure(
-        `${path} holds the results of another scenario (${storedCommand}). Use another folder.`,
-      )
-    if (isOfEarlierRelease) await moveEarlierRelease(path)
+  const commandFile = join(path, COMMAND_FILE)
+  const storedCommand = existsSync(commandFile) ? (await readFile(commandFile, 'utf8')).trim() : ''
+  const isOfEarlierRelease =
+    storedCommand !== '' &&
+    ![STORE_FILE, join(EARLIER_RELEASE_FOLDER, COMMAND_FILE)].some((file) =>
+      existsSync(join(path, file)),
+    )
+  const overwritten = isOfEarlierRelease ? [] : TABLE_FILES
+  const foreign = await listForeignFiles(path, overwritten)
+  if (foreign.length > 0)
+    throw new CommandFailure(
+      `the sweep would overwrite ${formatList(foreign)} in ${path}, which no sweep wrote there. Use another folder.`,
+    )
+  if (storedCommand !== '' && getScenarioName(storedCommand) !== getScenarioName(command))
+    throw new CommandFailure(
+      `${path} holds the results of another scenario (${storedCommand}). Use another folder.`,
+    )
+  if (isOfEarlierRelease) await moveEarlierRelease(path)
   return isOfEarlierRelease
 }
 
 /** One line per measure and group of runs; empty without runs. */
 function formatSummaryCsv(groups: readonly RunGroup[]): string {
-    const rows = groups.flatMap(({ varied, ignored, protocol, spreads, unfinished }) => {
-      const values = Object.entries(varied).map(
-        ([key, value]) => [key, ignored.includes(key) ? null : value] as const,
-      )
-      const group = { ...Object.fromEntries(values), protocol }
-      return [...Object.keys(spreads), ...Object.keys(unfinished)].map((figure) => {
-        // Released columns keep their places, so a newer one comes last.
-        const { most = null, ...released } = toStatisticsColumns(spreads[figure])
-        return { ...group, figure, ...released, unfinished: unfinished[figure] ?? 0, most }
-      })
+  const rows = groups.flatMap(({ varied, ignored, protocol, spreads, unfinished }) => {
+    const values = Object.entries(varied).map(
+      ([key, value]) => [key, ignored.includes(key) ? null : value] as const,
+    )
+    const group = { ...Object.fromEntries(values), protocol }
+    return [...Object.keys(spreads), ...Object.keys(unfinished)].map((figure) => {
+      // Released columns keep their places, so a newer one comes last.
+      const { most = null, ...released } = toStatisticsColumns(spreads[figure])
+      return { ...group, figure, ...released, unfinished: unfinished[figure] ?? 0, most }
     })
-    const [first] = rows
-    if (first === undefined) return ''
-    const lines = [Object.keys(first), ...rows.map((row) => Object.values(row))]
-    return lines.map(formatCsvLine).join('')
+  })
+  const [first] = rows
+  if (first === undefined) return ''
+  const lines = [Object.keys(first), ...rows.map((row) => Object.values(row))]
+  return lines.map(formatCsvLine).join('')
 }
 
 /** The name of the scenario or its file, however the command spells the path of that file. */

@@ -22,7 +22,9 @@ export interface Ranking {
 /** Returns one ranking for each combination in which several protocols have the measure. */
 export function rankProtocols(name: string, groups: readonly RunGroup[]): Ranking[] {
   const sign = getMeasure(name).better === 'less' ? 1 : -1
-  const applicable = groups.filter(({ spreads, unfinished }) => name in spreads || name in unfinished)
+  const applicable = groups.filter(
+    ({ spreads, unfinished }) => name in spreads || name in unfinished,
+  )
   const combinations = groupBy(applicable, ({ varied }) => JSON.stringify(varied))
   return [...combinations.values()].flatMap((rivals) => {
     const [first, second] = rivals

@@ -105,7 +105,8 @@ export class RunStore {
   }
 
   async add(key: string, run: SavedRun): Promise<void> {
-    if (dirname(this.ownFile) !== this.folder) await mkdir(dirname(this.ownFile), { recursive: true })
+    if (dirname(this.ownFile) !== this.folder)
+      await mkdir(dirname(this.ownFile), { recursive: true })
     await appendFile(this.ownFile, `${JSON.stringify({ key, build: this.build, ...run })}\n`)
   }
 

@@ -51,7 +51,8 @@ export class TableFile {
  * reports that error only by its number.
  */
 function ignoreIfGone(error: unknown): undefined {
-  const isStale = error instanceof Error && 'errno' in error && error.errno === -constants.errno.ESTALE
+  const isStale =
+    error instanceof Error && 'errno' in error && error.errno === -constants.errno.ESTALE
   if (isStale || errorCodes(error).includes('ENOENT')) return undefined
   throw error
 }

@@ -9,7 +9,12 @@ import { assertDefined } from '../../../src/base/assert.js'
 import { DEFAULT_VARIANT } from '../../../simulations/protocols/configurations.js'
 import { SweepCollector } from '../../../simulations/command/sweep/collector.js'
 import { DataFolder } from '../../../simulations/command/sweep/data-folder.js'
-import { LATER_STORES_FOLDER, listStoreFiles, STORE_FILE, type SavedRun } from '../../../simulations/command/sweep/run-store.js'
+import {
+  LATER_STORES_FOLDER,
+  listStoreFiles,
+  STORE_FILE,
+  type SavedRun,
+} from '../../../simulations/command/sweep/run-store.js'
 
 const RUNS = [0, 1, 2, 3, 4, 5]
 const SWEEP = {
@@ -82,7 +87,9 @@ async function continueSweep(path: string, runs: readonly number[]) {
 
 /** Omits the store, whose lines are in the order in which the runs finished. */
 async function readFolder(path: string): Promise<string[]> {
-  const files = (await readdir(path)).filter((file) => file !== STORE_FILE && file !== LATER_STORES_FOLDER).sort()
+  const files = (await readdir(path))
+    .filter((file) => file !== STORE_FILE && file !== LATER_STORES_FOLDER)
+    .sort()
   return Promise.all(files.map((file) => readFile(join(path, file), 'utf8')))
 }
 
@@ -130,7 +137,9 @@ test('however three jobs in one folder interleave or are killed, their files nev
       const rows = (await readFile(join(path, 'runs.jsonl'), 'utf8')).match(/"run":\d/g) ?? []
       expect(rows).toEqual([...new Set(rows)].sort())
       expect(rows.length).toBeLessThanOrEqual(latest?.finished ?? 0)
-      expect(await countSummarizedRuns(path)).toBe(existsSync(join(path, 'summary.csv')) ? rows.length : 0)
+      expect(await countSummarizedRuns(path)).toBe(
+        existsSync(join(path, 'summary.csv')) ? rows.length : 0,
+      )
       expect((await addRuns(path, [])).missing).toEqual(RUNS.filter((run) => !saved.has(run)))
     }),
     { numRuns: 12, seed: 1 },
@@ -145,7 +154,9 @@ async function countSummarizedRuns(path: string): Promise<number> {
 test('jobs that start together each append to a file of their own', async () => {
   const path = join(root, 'together')
   await Promise.all(RUNS.map((run) => addRuns(path, [run])))
-  const files = await Promise.all((await listStoreFiles(path)).map((file) => readFile(file, 'utf8')))
+  const files = await Promise.all(
+    (await listStoreFiles(path)).map((file) => readFile(file, 'utf8')),
+  )
   expect(files.map((text) => text.split('\n').length - 1)).toEqual(RUNS.map(() => 1))
 })
 

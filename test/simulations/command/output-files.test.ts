@@ -37,8 +37,11 @@ test.each([...OUTPUTS, 'paper swim --figure'])(
   },
 )
 
-test.each(OUTPUTS)('simulate %s creates a missing folder, and names the file', async (commandLine) => {
-  const err = expect.stringContaining('new/output')
-  expect(await simulate(`${commandLine} new/output`)).toMatchObject({ code: 0, err })
-  expect(existsSync(join(cwd, 'new/output'))).toBe(true)
-})
+test.each(OUTPUTS)(
+  'simulate %s creates a missing folder, and names the file',
+  async (commandLine) => {
+    const err = expect.stringContaining('new/output')
+    expect(await simulate(`${commandLine} new/output`)).toMatchObject({ code: 0, err })
+    expect(existsSync(join(cwd, 'new/output'))).toBe(true)
+  },
+)

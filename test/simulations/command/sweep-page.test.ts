@@ -78,24 +78,31 @@ function createGroup(protocol: string, name: string, values: number[], nodes = 1
 test.each([
   { name: 'factRounds', sign: 1 },
   { name: 'factCoverage', sign: -1 },
-])("a protocol leads in $name exactly if its interval is better than every other's", ({ name, sign }) => {
-  const anySamples = fc
-    .tuple(fc.nat(40), fc.array(fc.nat(3), { minLength: 1, maxLength: 5 }))
-    .map(([base, noise]) => noise.map((each) => base + each))
-  fc.assert(
-    fc.property(fc.array(anySamples, { minLength: 2, maxLength: 4 }), (samples) => {
-      const groups = samples.map((values, i) => createGroup(`p${i}`, name, values))
-      const beats = (one: RunGroup, other: RunGroup): boolean => {
-        const [low, high] = sign > 0 ? [one, other] : [other, one]
-        return (low.spreads[name]?.meanHigh ?? NaN) < (high.spreads[name]?.meanLow ?? NaN)
-      }
-      const leaders = groups.filter((one) => groups.every((each) => each === one || beats(one, each)))
-      const unbeaten = rankProtocols(name, groups)[0]?.unbeaten ?? []
-      expect(unbeaten.length === 1 ? unbeaten : []).toEqual(leaders.map(({ protocol }) => protocol))
-    }),
-    { seed: 1 },
-  )
-})
+])(
+  "a protocol leads in $name exactly if its interval is better than every other's",
+  ({ name, sign }) => {
+    const anySamples = fc
+      .tuple(fc.nat(40), fc.array(fc.nat(3), { minLength: 1, maxLength: 5 }))
+      .map(([base, noise]) => noise.map((each) => base + each))
+    fc.assert(
+      fc.property(fc.array(anySamples, { minLength: 2, maxLength: 4 }), (samples) => {
+        const groups = samples.map((values, i) => createGroup(`p${i}`, name, values))
+        const beats = (one: RunGroup, other: RunGroup): boolean => {
+          const [low, high] = sign > 0 ? [one, other] : [other, one]
+          return (low.spreads[name]?.meanHigh ?? NaN) < (high.spreads[name]?.meanLow ?? NaN)
+        }
+        const leaders = groups.filter((one) =>
+          groups.every((each) => each === one || beats(one, each)),
+        )
+        const unbeaten = rankProtocols(name, groups)[0]?.unbeaten ?? []
+        expect(unbeaten.length === 1 ? unbeaten : []).toEqual(
+          leaders.map(({ protocol }) => protocol),
+        )
+      }),
+      { seed: 1 },
+    )
+  },
+)
 
 test('the heading names the values for which each protocol leads', () => {
   const groups = [10, 20].flatMap((nodes) => [
