@@ -157,7 +157,11 @@ export abstract class AgentAssembly<
           node.record?.record.features,
         ),
     )
-    this.votes = new VoteReporter(node, (key, value) => this.publish(key, value))
+    this.votes = new VoteReporter(
+      node,
+      () => node.view(clock.now()),
+      (key, value) => this.publish(key, value),
+    )
     this.recordPause = createPauseReporter(scopes.node, this.findings, () => clock.now())
     this.storage = new NodeStorage(components, platform, this.findings)
     this.internalAddresses = new InternalAddresses(configuration.dc, platform)
@@ -411,6 +415,7 @@ export abstract class AgentAssembly<
       journal: this.journal,
       safeStop: this.safeStop,
       joinStatus: this.joinStatus,
+      getKnownRequests: (epoch) => this.votes.getKnownRequests(epoch),
       command: (command) => this.submitCommand(command),
       stop: (how) => void this.stop(how),
       emit: this.emit.bind(this),

@@ -374,6 +374,14 @@ const changeRequest = v.looseObject({
   steps,
 })
 
+const views = v.looseObject({
+  agreeing: described(
+    count,
+    'The ring voters that are up, and gossip the same epoch and pending requests as this agent has.',
+  ),
+  voters: described(count, 'All ring voters.'),
+})
+
 /** What the ring voters report about a chosen record. All lists but `why` hold node names. */
 const epochVotes = v.looseObject({
   epoch: recordEpoch,
@@ -385,6 +393,29 @@ const epochVotes = v.looseObject({
     'Those that computed the same record, and had no objection to it.',
   ),
   acceptedBy: described(v.array(v.string()), 'Those that accepted it.'),
+  requests: described(
+    v.optional(
+      v.array(
+        v.looseObject({
+          id: requestId,
+          what: described(v.string(), 'The change, such as `leave n4`.'),
+          by: described(v.optional(v.string()), 'The member that submitted it, if any.'),
+        }),
+      ),
+    ),
+    'The requests that the record grants, as far as this agent knew them when it voted.',
+  ),
+  views: described(v.optional(views), "The voters' agreement when this agent voted on requests."),
+  autoRebalance: described(
+    v.optional(
+      v.looseObject({
+        id: requestId,
+        rebalanceAbove: described(v.number(), 'That setting at the time.'),
+        rebalancePause: described(v.number(), 'That setting at the time.'),
+      }),
+    ),
+    'Present if the record starts a rebalance that the voters requested by themselves.',
+  ),
 })
 
 const moves = v.looseObject({
@@ -439,6 +470,10 @@ const moves = v.looseObject({
     ),
     'Up to 64 decommissions that this agent accepted, and that were refused or rolled back in the ' +
       'last 24 hours. A restart clears the list.',
+  ),
+  views: described(
+    v.optional(views),
+    "The voters' agreement on the pending requests. Absent in a ring of more than 50 members.",
   ),
   votes: described(
     v.optional(v.array(epochVotes)),

@@ -23,9 +23,10 @@ import type { EncodedRecord } from '../cluster/record/record-codec.js'
 import { describeReasons } from '../cluster/record/record-reasons.js'
 import { getNodeName, getRingVoters, type RingRecord } from '../cluster/record/record.js'
 import type { RingEvent } from '../cluster/ring-event.js'
+import type { KnownRequests } from './known-requests.js'
 
 /** A range movement takes three epochs, or four if it changes the lock voters. */
-const REPORTED_EPOCHS = 4
+export const REPORTED_EPOCHS = 4
 const MAX_ENCODED_BYTES = 128
 
 const VoteCodec = struct({
@@ -72,7 +73,7 @@ export function encodeVotes(votes: readonly ReportedVote[]): Uint8Array {
 }
 
 /** The reports about one chosen record. All lists hold node names. The API returns these fields. */
-export interface EpochVotes {
+export interface EpochVotes extends Partial<KnownRequests> {
   readonly epoch: number
   readonly why: readonly string[]
   /** The voters of the previous record, which decide this one. */
@@ -81,15 +82,26 @@ export interface EpochVotes {
   readonly proposedBy: readonly string[]
   readonly verifiedBy: readonly string[]
   readonly acceptedBy: readonly string[]
+  /** Present if the record starts a rebalance that the voters requested by themselves. */
+  readonly autoRebalance?: AutoRebalanceCause
+}
+
+/** The ID of the request, and the settings under which the voters made it. */
+interface AutoRebalanceCause {
+  readonly id: string
+  readonly rebalanceAbove: number
+  readonly rebalancePause: number
 }
 
 /**
  * Returns the reports about the latest records, oldest first. Nothing is inferred: a voter that has
  * restarted since, or runs an older version, is not listed, nor is an epoch without any report.
+ * @param getKnownRequests returns what this agent knew when it voted on an epoch
  */
 export function collectVotes(
   history: readonly EncodedRecord[],
   members: readonly Pick<MemberView, 'hostId' | 'facts'>[],
+  getKnownRequests?: (epoch: number) => KnownRequests | undefined,
 ): EpochVotes[] {
   return history.slice(-REPORTED_EPOCHS).flatMap(({ record, digest }) => {
     const parent = history.findLast((each) => each.digest === record.parent)
@@ -103,22 +115,45 @@ export function collectVotes(
       return vote === undefined ? [] : [{ ...vote, name: voter.name }]
     })
     if (reports.length === 0) return []
+    const autoRebalance = findAutoRebalance(parent, record)
+    const known = getKnownRequests?.(record.epoch)
     return {
       epoch: record.epoch,
-      why: [...describeReasons(record), ...explainAutoRebalance(parent, record)],
+      why: [...describeReasons(record), ...explainAutoRebalance(autoRebalance, record)],
       voters: voters.map(({ name }) => name),
       proposedBy: [...new Set(reports.map(({ proposer }) => getNodeName(previous, proposer)))],
       verifiedBy: reports.filter(({ isVerified }) => isVerified).map(({ name }) => name),
       acceptedBy: reports.filter(({ isAccepted }) => isAccepted).map(({ name }) => name),
+      ...(autoRebalance && { autoRebalance }),
+      ...(known && {
+        requests: known.requests.filter(({ id }) => isCarriedOut(record, id)),
+        views: known.views,
+      }),
     }
   })
 }
 
-/** A record does not say who requested a movement, but the movement has the ID of its request. */
-function explainAutoRebalance(parent: EncodedRecord, { moves }: RingRecord): string[] {
+function isCarriedOut({ settled, epoch }: RingRecord, id: string): boolean {
+  return settled.some((each) => each.id === id && each.epoch === epoch && each.outcome === 'done')
+}
+
+/** A record does not say who made a request, but the ID of an automatic one follows from its parent. */
+function findAutoRebalance(
+  parent: EncodedRecord,
+  record: RingRecord,
+): AutoRebalanceCause | undefined {
   const { id } = createAutoRebalanceRequest(parent)
-  if (moves.every((move) => move.id !== id)) return []
-  const { rebalanceAbove } = parseClusterSettings(parent.record.config)
+  if (!isCarriedOut(record, id)) return undefined
+  const { rebalanceAbove, rebalancePause } = parseClusterSettings(parent.record.config)
+  return { id, rebalanceAbove, rebalancePause }
+}
+
+function explainAutoRebalance(
+  cause: AutoRebalanceCause | undefined,
+  { moves }: RingRecord,
+): string[] {
+  if (cause === undefined || moves.every(({ id }) => id !== cause.id)) return []
+  const { rebalanceAbove } = cause
   return [
     `the voters started it by themselves, because the imbalance (the fullest node's ownership divided by its fair share) was above ${rebalanceAbove} (rebalanceAbove)`,
   ]

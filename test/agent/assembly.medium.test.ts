@@ -18,6 +18,7 @@ import {
   VOTES_METADATA_KEY,
 } from '../../src/base/metadata-keys.js'
 import { PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
+import { createMovesReport } from '../../src/agent/api/moves-report.js'
 import { findBuild } from '../../src/reports/build-info.js'
 import { createFinding } from '../../src/reports/finding.js'
 import { hasReported } from '../../src/reports/findings-metadata.js'
@@ -205,6 +206,16 @@ test('a peer learns how the voters voted', async () => {
     agent.node.view(cluster.world.now).members,
   )
   expect(votes.at(-1)?.acceptedBy.toSorted()).toEqual(['n1', 'n2'])
+})
+
+test('a voter reports the requests that it knew when it voted, and who agreed on them', async () => {
+  const cluster = await AssembledCluster.form(3)
+  cluster.agent('n1').command({ kind: 'intend', change: SETTING_CHANGE })
+  await cluster.world.runAsync(5000)
+  expect(createMovesReport(cluster.agent('n2').sources).votes.at(-1)).toMatchObject({
+    requests: [{ what: 'configure app.color', by: 'n1' }],
+    views: { agreeing: 3, voters: 3 },
+  })
 })
 
 test('the voters of a ring with a committee do not gossip their votes', async () => {

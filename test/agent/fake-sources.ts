@@ -23,7 +23,13 @@ export interface FakeSources
   extends
     Omit<
       ApiSources,
-      'scope' | 'dataPlane' | 'heldLocks' | 'notInRingFinding' | 'safeStop' | 'listSeeds'
+      | 'scope'
+      | 'dataPlane'
+      | 'heldLocks'
+      | 'notInRingFinding'
+      | 'safeStop'
+      | 'listSeeds'
+      | 'getKnownRequests'
     >,
     RowStores {
   readonly cleanedEpoch?: number
@@ -63,6 +69,7 @@ export function withFeatures(fake: FakeSources): AgentSources {
       fake
         .view()
         .seeds.map(({ address }) => ({ seed: address, addresses: [address], problem: undefined })),
+    getKnownRequests: () => undefined,
     heldLocks: () => ({ count: fake.locks.size, names: fake.locks.listHeldNames(10) }),
     dataPlane: () =>
       (fake.kv ?? fake.externalStore ?? fake.triggerRepair) && {

@@ -4,11 +4,8 @@ import { spawn } from 'node:child_process'
 import { ensureBuilt, freeBasePort, LiveCluster, waitForExit } from '../harness/live-cluster.js'
 import { callAgent, isAgentUnavailable } from '../../src/cli/client/api.js'
 import { followJoin } from '../../src/features/local-cluster/cli/join-events.js'
-import {
-  fetchJoinReport,
-  updateJoinSteps,
-  type JoinSteps,
-} from '../../src/features/common/cli/change-steps.js'
+import { ChangeTracker, type ChangeSteps } from '../../src/features/common/cli/change-steps.js'
+import { trackChanges } from '../../src/features/local-cluster/cli/change-panel.js'
 import { requireLocalAgent } from '../../src/features/local-cluster/cli/cluster.js'
 import { readLocalState } from '../../src/cli/client/local-cluster-state.js'
 import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
@@ -61,16 +58,15 @@ test('a join after npm start reports its steps, the bytes that each node gave, a
   // If a stall marked a source down, another replica would give its rows.
   await npmStart('--', '--suspicion-factor', '60')
   const stop = new AbortController()
-  let steps: JoinSteps | undefined
-  const observe = async (): Promise<JoinSteps | undefined> => {
+  const tracker = new ChangeTracker()
+  const observe = async (): Promise<ChangeSteps | undefined> => {
     try {
       const status = await cluster.status('n1')
-      const report = await fetchJoinReport(cluster.url('n1'), status, stop.signal)
-      steps = updateJoinSteps(steps, report, [], 0)
+      await trackChanges(tracker, cluster.url('n1'), status, stop.signal, 0)
     } catch (error) {
       if (!isAgentUnavailable(error)) throw error
     }
-    return steps
+    return tracker.visible[0]
   }
   // The window holds the request, so that the test cannot miss it.
   expect(
@@ -81,7 +77,10 @@ test('a join after npm start reports its steps, the bytes that each node gave, a
   expect(await cluster.runInProcess('config', 'reset', 'batchWindow')).toMatchObject({ code: 0 })
   expect(await adding).toMatchObject({ code: 0 })
   await until(async () => (await observe())?.result !== undefined, 'the join has a result')
-  expect(steps?.result?.handedOver).toBeCloseTo(Number(steps?.result?.owns) / 3)
+  const nodes = tracker.visible[0]?.result?.nodes ?? []
+  expect(
+    nodes.map(({ before = NaN, after }) => Math.sign(after - before)).sort((a, b) => a - b),
+  ).toEqual([-1, -1, -1, 1])
 
   const received = new Map<string, number>()
   for await (const event of followJoin(requireLocalAgent(cluster.dir, 'n4'), stop.signal)) {

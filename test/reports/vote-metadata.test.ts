@@ -105,9 +105,10 @@ test("a rebalance is attributed to rebalanceAbove only if it was the voters' own
   const isAttributed = (next: EncodedRecord): boolean => {
     expect(next.record.moves).toMatchObject([{ kind: 'rebalance' }])
     const voter = createVoter('n1', ['accepted', next.record.epoch, 'n1', next.digest])
-    return collectVotes([uneven, next], [voter]).some(({ why }) =>
-      why.join().includes('rebalanceAbove'),
-    )
+    const [votes] = collectVotes([uneven, next], [voter])
+    const isExplained = votes?.why.join().includes('rebalanceAbove') === true
+    expect(votes?.autoRebalance?.id).toBe(isExplained ? request.id : undefined)
+    return isExplained
   }
   expect([automatic, applyChanges(uneven, [request.change])].map(isAttributed)).toEqual([
     true,

@@ -16,9 +16,10 @@ import {
   REQUEST_STATE_TEXTS,
   type RequestState,
 } from '../../cluster/changes/requests/request-texts.js'
+import { countAgreeingViews } from '../../reports/known-requests.js'
 import { adviseOnBlockedChange } from '../../reports/outage.js'
 import type { RingView } from '../../reports/ring-view.js'
-import { collectVotes } from '../../reports/vote-metadata.js'
+import { collectVotes, shouldGossipVotes } from '../../reports/vote-metadata.js'
 import { formatMoveLabel } from '../../cluster/plan/stages.js'
 import type { BlockedChange } from '../../cluster/plan/planner-result.js'
 import { getAffectedReplicas } from '../../cluster/plan/affected-ranges.js'
@@ -128,7 +129,12 @@ export function createMovesReport(sources: ApiSources) {
     refused: (ring.refused ?? [])
       .filter(({ at }) => monotonic() - at < REFUSED_REQUEST_RETENTION_MS)
       .map((request) => ({ ...request, at: formatMonotonicTime(request.at) })),
-    votes: collectVotes(ring.history, view.members),
+    ...(record !== undefined &&
+      ring.pendingRequests.length > 0 &&
+      shouldGossipVotes(record) && {
+        views: countAgreeingViews(record, ring.pendingRequests, view.members),
+      }),
+    votes: collectVotes(ring.history, view.members, (epoch) => sources.getKnownRequests(epoch)),
   }
 }
 

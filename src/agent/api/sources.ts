@@ -7,6 +7,7 @@ import type { NodeCommand } from '../../node/node.js'
 import type { Finding } from '../../reports/finding.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
 import type { ReplicaState } from '../../reports/replica-state.js'
+import type { KnownRequests } from '../../reports/known-requests.js'
 import type { RingView } from '../../reports/ring-view.js'
 import type { ConnectTestResult } from '../../reports/suspected.js'
 import type { SafeStop } from '../../stops/safe-stop.js'
@@ -55,6 +56,8 @@ export interface ApiSources {
   record(): EncodedRecord | undefined
   /** The node's full ring state, including past records. */
   ring(): RingView
+  /** The requests that were pending here when this node voted on one of the last epochs. */
+  getKnownRequests(epoch: number): KnownRequests | undefined
   /** Why this agent has not joined an existing ring, if that is so. */
   notInRingFinding(): Finding | undefined
   evidence(hostId: HostId): readonly Evidence[]

@@ -14,7 +14,10 @@ export type Surroundings = Pick<
 > &
   Pick<JoinStatusDeps, 'listSeeds' | 'areSeedsResolved'> & { readonly stopLookups: () => void }
 
-interface AgentSourcesDeps extends Pick<AgentSources, 'journal' | 'safeStop' | 'command' | 'stop'> {
+interface AgentSourcesDeps extends Pick<
+  AgentSources,
+  'journal' | 'safeStop' | 'command' | 'stop' | 'getKnownRequests'
+> {
   readonly joinStatus: JoinStatus
   readonly emit: Host['emit']
   readonly getSurroundings: () => Surroundings

@@ -1,29 +1,56 @@
 /** Publishes this node's part in the latest epochs, so that any agent can show who decided them. */
+import { BoundedMap } from '../../base/bounded-map.js'
 import { VOTES_METADATA_KEY, type ReservedKey } from '../../base/metadata-keys.js'
+import type { GossipView } from '../../gossip/view.js'
 import type { Node } from '../../node/node.js'
+import { describeKnownRequests, type KnownRequests } from '../../reports/known-requests.js'
 import {
   addVote,
   encodeVotes,
+  REPORTED_EPOCHS,
   shouldGossipVotes,
   type ReportedVote,
 } from '../../reports/vote-metadata.js'
 
 type Publish = (key: ReservedKey, value: Uint8Array | null) => unknown
 
+type VotingNode = Pick<Node, 'record' | 'lazyRingView'>
+type Vote = Parameters<typeof addVote>[1]
+
 export class VoteReporter {
-  private readonly node: Pick<Node, 'record'>
+  private readonly node: VotingNode
+  private readonly getView: () => GossipView
   private readonly publish: Publish
   /** Bounded by `addVote`. */
   private votes: readonly ReportedVote[] = []
+  /** By epoch. It is not gossiped: a poll of the API would usually miss the moment before a vote. */
+  private readonly knownRequests = new BoundedMap<number, KnownRequests>(REPORTED_EPOCHS)
 
-  constructor(node: Pick<Node, 'record'>, publish: Publish) {
+  constructor(node: VotingNode, getView: () => GossipView, publish: Publish) {
     this.node = node
+    this.getView = getView
     this.publish = publish
   }
 
-  report(vote: Parameters<typeof addVote>[1]): void {
+  report(vote: Vote): void {
     if (!shouldGossipVotes(this.node.record?.record)) return
+    this.rememberRequests(vote)
     this.votes = addVote(this.votes, vote)
     this.publish(VOTES_METADATA_KEY, encodeVotes(this.votes))
+  }
+
+  /** Returns the requests that were pending here when this node voted on an epoch. */
+  getKnownRequests(epoch: number): KnownRequests | undefined {
+    return this.knownRequests.get(epoch)
+  }
+
+  private rememberRequests({ epoch, vote }: Vote): void {
+    // By the time of an acceptance, other voters may already gossip the next epoch.
+    if (vote === 'accepted' && this.knownRequests.get(epoch) !== undefined) return
+    const record = this.node.record?.record
+    const { pendingRequests } = this.node.lazyRingView()
+    if (record?.epoch !== epoch - 1 || pendingRequests.length === 0) return
+    const { members } = this.getView()
+    this.knownRequests.set(epoch, describeKnownRequests(record, pendingRequests, members))
   }
 }

@@ -512,6 +512,15 @@ describeWithBrowser(
       await waitForText(/remaining|streaming is complete/)
       await clickButton('Close')
       await page.getByRole('button', { name: 'n5', exact: true }).waitFor({ state: 'detached' })
+      const steps = page.locator('.change-steps', { hasText: 'n5' }).getByRole('listitem')
+      await steps
+        .nth(3)
+        .getByText(/epoch \d+/)
+        .waitFor()
+      await steps
+        .nth(5)
+        .getByText(/n5 from [\d.]+% to 0/)
+        .waitFor()
     }
 
     /** The timeline must go back to when n3 was down and n5 was still a member. */

@@ -1,17 +1,17 @@
-/** Tests which steps of a join the live view claims, and how they share the terminal. */
+/** Tests which steps of a ring change are claimed, and how they share the terminal. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
 import { NO_COLOURS } from '../../../src/cli/command-context.js'
 import { UNKNOWN_CLUSTER } from '../../../src/cli/layout/cluster-watcher.js'
-import type { DisplayEvent } from '../../../src/cli/layout/event-text.js'
 import { formatEventSentence } from '../../../src/cli/layout/event.js'
 import { renderLiveView } from '../../../src/cli/layout/live-view.js'
-import { createJoinPanel } from '../../../src/features/local-cluster/cli/change-panel.js'
+import { describeChange } from '../../../src/features/common/cli/change-description.js'
 import {
-  updateJoinSteps,
-  type JoinReport,
-  type JoinSteps,
+  ChangeTracker,
+  type ChangeReport,
+  type ChangeSteps,
 } from '../../../src/features/common/cli/change-steps.js'
+import { createChangePanel } from '../../../src/features/local-cluster/cli/change-panel.js'
 import { clusterStatus, nodeStatus } from '../../cli/fake-context.js'
 
 const createNodes = (length: number, load: number) =>
@@ -19,9 +19,9 @@ const createNodes = (length: number, load: number) =>
 
 function createReport(
   epoch: number,
-  moves: Partial<JoinReport['moves']>,
+  moves: Partial<ChangeReport['moves']>,
   nodes = createNodes(5, 100),
-): JoinReport {
+) {
   return {
     status: clusterStatus(nodes, { epoch }),
     moves: { epoch, moves: [], intents: [], ...moves },
@@ -29,73 +29,109 @@ function createReport(
 }
 
 const voters = ['n1', 'n2', 'n3', 'n4', 'n5']
-const votes = [
-  { epoch: 3, why: [], voters, proposedBy: ['n2'], verifiedBy: voters, acceptedBy: voters },
-]
-const request = { id: 'a', what: 'join n6', why: '' }
-const move: JoinReport['moves']['moves'][number] = {
-  ...request,
-  kind: 'join',
-  stage: 'prepare',
-  since: 3,
-  share: 0.5,
-  waitsFor: null,
-  copies: [],
+const views = { agreeing: 5, voters: 5 }
+const vote = {
+  epoch: 3,
+  why: [],
+  voters,
+  proposedBy: ['n2'],
+  verifiedBy: voters,
+  acceptedBy: voters,
 }
 
-const pending = {
-  ...createReport(2, { intents: [request] }),
-  views: { agreeing: 4, up: 5, voters: 5 },
-}
-const agreed = { ...pending, views: { agreeing: 5, up: 5, voters: 5 } }
-const streaming = createReport(3, { moves: [move], votes })
-const joined = createReport(5, { votes }, createNodes(6, 100))
-const cleaned = createReport(5, { votes }, createNodes(6, 75))
-const ALL = [pending, agreed, streaming, joined, cleaned]
-
-function observe(reports: readonly JoinReport[], events: readonly DisplayEvent[] = []) {
-  return reports.reduce<JoinSteps | undefined>(
-    (steps, report) => updateJoinSteps(steps, report, events, 0),
-    undefined,
-  )
-}
-
-test('whichever reports of a join are missed, a step is claimed only with its evidence', () => {
-  for (let subset = 0; subset < 2 ** ALL.length; subset++) {
-    const reports = ALL.filter((_, i) => (subset >> i) & 1)
-    const hasAny = (...wanted: JoinReport[]) => wanted.some((each) => reports.includes(each))
-    const steps = observe(reports)
-    expect(steps !== undefined).toBe(hasAny(pending, agreed, streaming))
-    if (steps === undefined) continue
-    expect(steps.pendingEpoch !== undefined).toBe(hasAny(pending, agreed))
-    expect(steps.views !== undefined).toBe(hasAny(agreed))
-    expect(steps.votes !== undefined).toBe(hasAny(streaming))
-    expect(steps.result?.handedOver ?? 0).toBeCloseTo(hasAny(joined, cleaned) ? 1 / 6 : 0)
-    expect(steps.freed ?? 0).toBe(hasAny(cleaned) ? 0.25 : 0)
+/** The reports of one change, from an agent that has not voted unless `known` says what it knew. */
+function createReports(what: string, known = {}) {
+  const request = { id: 'a', what, why: '' }
+  const move = { ...request, stage: 'prepare', since: 3, share: 0.5, waitsFor: null, copies: [] }
+  const votes = [{ ...vote, ...known }]
+  return {
+    move,
+    pending: createReport(2, { intents: [request], views: { agreeing: 2, voters: 5 } }),
+    agreed: createReport(2, { intents: [request], views }),
+    streaming: createReport(3, { moves: [move], votes }),
+    completed: createReport(5, { votes }, createNodes(6, 100)),
+    cleaned: createReport(5, { votes }, createNodes(6, 75)),
   }
-})
+}
 
-test('the views of a minority of the voters do not count as agreement', () => {
-  expect(observe([{ ...pending, views: { agreeing: 2, up: 2, voters: 5 } }])?.views).toBeUndefined()
-})
+const JOIN = createReports('join n6')
+const ALL = [JOIN.pending, JOIN.agreed, JOIN.streaming, JOIN.completed, JOIN.cleaned]
 
-test('a join that ends between two reports gets its votes through its event', () => {
-  const event = { time: '', event: 'ring.changed', epoch: 3, moves: ['a'] }
-  expect(observe([agreed, joined], [event])?.votes).toBe(votes[0])
-})
+async function observe(reports: readonly ChangeReport[], state = 'done'): Promise<ChangeSteps[]> {
+  const tracker = new ChangeTracker()
+  const fetchOutcome = async (id: string) =>
+    state === 'unknown' ? undefined : { id, state, epoch: 5 }
+  for (const report of reports) await tracker.update(report, fetchOutcome, 0)
+  return tracker.visible
+}
+
+function listObservedSteps(change: ChangeSteps | undefined): boolean[] | undefined {
+  return change && describeChange(change).steps.map(({ isObserved }) => isObserved)
+}
 
 test.each([
-  ['it is withdrawn', [agreed, createReport(2, {})]],
-  ['it rolls back', [streaming, createReport(4, { moves: [{ ...move, stage: 'back' }] })]],
-  [
-    'a decommission begins',
-    [
-      ...ALL,
-      createReport(6, { moves: [{ ...move, id: 'b', what: 'leave n2' }] }, createNodes(6, 75)),
-    ],
-  ],
-])('a join is no longer shown once %s', (_, reports) => {
-  expect(observe(reports)).toBeUndefined()
+  ...['join n6', 'leave n2', 'exchange n2 for n6', 'remove n2', 'replace n2 by n6'],
+  ...['rebalance', 'reweight n2', 'alter shop'],
+])(
+  'whichever reports of "%s" are missed, a step is claimed only with its evidence',
+  async (what) => {
+    const { pending, agreed, streaming, completed, cleaned } = createReports(what)
+    const all = [pending, agreed, streaming, completed, cleaned]
+    for (let subset = 0; subset < 2 ** all.length; subset++) {
+      const reports = all.filter((_, i) => (subset >> i) & 1)
+      const hasAny = (...wanted: typeof all) => wanted.some((each) => reports.includes(each))
+      const [change] = await observe(reports)
+      expect(change !== undefined).toBe(hasAny(pending, agreed, streaming))
+      if (change === undefined) continue
+      const hasEnded = hasAny(completed, cleaned)
+      expect(listObservedSteps(change)).toEqual([
+        ...[hasAny(pending, agreed), hasAny(agreed)],
+        ...[hasAny(streaming), hasAny(streaming), hasAny(streaming) || hasEnded, hasEnded],
+      ])
+      expect(change.freed ?? 0).toBe(hasAny(cleaned) ? 0.25 : 0)
+    }
+  },
+)
+
+test("a view that is opened after a change has its steps from the agent's vote, except the last", async () => {
+  const autoRebalance = { id: 'a', rebalanceAbove: 1.1, rebalancePause: 600 }
+  const requests = [{ id: 'a', what: 'rebalance' }]
+  const { completed } = createReports('rebalance', { requests, views, autoRebalance })
+  const [change] = await observe([completed])
+  expect(change).toMatchObject({ autoRebalance, epoch: 3, votes: { proposedBy: ['n2'] } })
+  expect(listObservedSteps(change)).toEqual([true, true, true, true, true, false])
+})
+
+test('concurrent movements each get only the votes and the cause of their own epoch', async () => {
+  const autoRebalance = { id: 'b', rebalanceAbove: 1.1, rebalancePause: 600 }
+  const moves = [JOIN.move, { ...JOIN.move, id: 'b', what: 'rebalance', since: 4 }]
+  const votes = [vote, { ...vote, epoch: 4, proposedBy: ['n4'], autoRebalance }]
+  expect(await observe([createReport(4, { moves, votes })])).toMatchObject([
+    { id: 'a', votes: votes[0], autoRebalance: undefined },
+    { id: 'b', votes: votes[1], autoRebalance },
+  ])
+})
+
+test('a change that moves no range has no steps', async () => {
+  expect(await observe([createReports('configure rebalancePause').agreed])).toEqual([])
+})
+
+test.each(['cancelled', 'refused', 'unknown'])(
+  'a movement that has vanished is not shown as completed if its outcome is %s',
+  async (state) => {
+    expect(await observe([JOIN.streaming, JOIN.completed], state)).toEqual([])
+  },
+)
+
+test('a movement is no longer shown once it rolls back', async () => {
+  const back = createReport(4, { moves: [{ ...JOIN.move, stage: 'back' }] })
+  expect(await observe([JOIN.streaming, back])).toEqual([])
+})
+
+test('the fall of the load counts from its highest value, not from a stale first one', async () => {
+  const stale = createReport(2, JOIN.agreed.moves, createNodes(5, 60))
+  const [change] = await observe([stale, JOIN.completed, JOIN.cleaned])
+  expect(change?.freed).toBe(0.25)
 })
 
 test.each([
@@ -105,9 +141,10 @@ test.each([
   { rows: 16, now: 0, showsSteps: false, showsHints: false },
 ])(
   'the steps of a join and the hints share a terminal of 80 columns: %j',
-  ({ rows, now, ...shown }) => {
-    const { status } = cleaned
-    const panel = createJoinPanel(assertDefined(observe(ALL), 'a join'), status, now, NO_COLOURS)
+  async ({ rows, now, ...shown }) => {
+    const { status } = JOIN.cleaned
+    const [change] = await observe(ALL)
+    const panel = createChangePanel(assertDefined(change, 'a join'), status, now, NO_COLOURS)
     const footer = Array.from({ length: 8 }, (_, i) => `hint ${i}`)
     const view = {
       title: '',

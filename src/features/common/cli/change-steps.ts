@@ -1,165 +1,243 @@
 /**
- * Collects the evidence for each step of the latest join, from the reports of one agent. Nothing is
- * inferred: a step that passes between two reports stays unobserved.
+ * Collects the evidence for each step of the changes that move ranges, from the reports of one
+ * agent. Nothing is inferred: a step for which no report has evidence stays unobserved. The live
+ * view and the dashboard both use it.
  */
-import { escapeDeep } from '../../../base/escape-text.js'
-import { RING_METADATA_KEY } from '../../../base/metadata-keys.js'
-import { callAgent } from '../../../cli/client/api.js'
-import type { DisplayEvent } from '../../../cli/layout/event-text.js'
 import { getShownShare } from '../../../cli/layout/ownership.js'
 import type { MovesResponse } from '../../../client/change-schemas.js'
-import type { GossipMember } from '../../../client/response-schemas.js'
-import { decodeRingState, hashRequestIds } from '../../../cluster/changes/wire/ring-metadata.js'
 import type { ClusterStatus, NodeStatus } from '../../../reports/status.js'
-import type { EpochVotes } from '../../../reports/vote-metadata.js'
 
-/** How many ring voters gossip the same ring and pending requests as the reporting agent has. */
-interface ViewCount {
-  readonly agreeing: number
-  readonly up: number
-  readonly voters: number
-}
+type EpochVotes = NonNullable<MovesResponse['votes']>[number]
+type ReportedNode = Pick<
+  NodeStatus,
+  'hostId' | 'name' | 'load' | 'owns' | 'ownsEffective' | 'ownership'
+>
 
 /** What an agent reports at one moment. */
-export interface JoinReport {
-  readonly status: ClusterStatus
-  readonly moves: Pick<MovesResponse, 'epoch' | 'moves' | 'intents' | 'votes'>
-  /** Present while a request is pending. */
-  readonly views?: ViewCount
+export interface ChangeReport {
+  readonly status: Pick<ClusterStatus, 'clusterId' | 'epoch' | 'balance'> & {
+    readonly nodes: readonly ReportedNode[]
+  }
+  readonly moves: Pick<MovesResponse, 'epoch' | 'moves' | 'intents' | 'views' | 'votes'>
+}
+
+/** Calls `GET /v1/changes/:id`. Resolves to undefined if the agent does not know the outcome. */
+export type OutcomeFetcher = (
+  id: string,
+) => Promise<{ readonly id: string; readonly state: string; readonly epoch: number } | undefined>
+
+/** A node's ownership on both sides of a change; 0 while it is not in the ring. */
+export interface OwnershipChange {
+  readonly name: string
+  /** Undefined if no report from before the change was seen. */
+  readonly before: number | undefined
+  readonly after: number
 }
 
 /** An optional field is undefined until its step has been observed. */
-export interface JoinSteps {
+export interface ChangeSteps {
   /** The ID of the request, and later of its movement. */
   readonly id: string
-  readonly name: string
-  /** The other nodes, as last seen before they handed over any range. */
-  readonly before: readonly NodeStatus[]
-  /** The last epoch in which the request was seen pending. */
-  readonly pendingEpoch?: number | undefined
-  readonly views?: ViewCount | undefined
-  /** The epoch that started the movement. */
+  /** The change's label in the API, such as `leave n2`. */
+  readonly what: string
+  readonly phase: 'pending' | 'moving' | 'done' | 'abandoned'
+  /** When this phase was first seen, in epoch milliseconds. */
+  readonly since: number
+  /** Set once the agent has had the request by gossip, or has gossiped it. */
+  readonly request?: { readonly by?: string | undefined } | undefined
+  readonly autoRebalance?: EpochVotes['autoRebalance']
+  readonly views?: MovesResponse['views']
+  /** The epoch that started the change. */
   readonly epoch?: number | undefined
   readonly votes?: EpochVotes | undefined
-  readonly streamedFraction?: number | undefined
-  /** The new node's ownership, and the fraction of their keys that the others have handed over. */
-  readonly result?: { readonly at: number; readonly owns: number; readonly handedOver: number }
-  /** The fraction by which the stored bytes of the other nodes have fallen since. */
+  readonly streams?: readonly { readonly node: string; readonly fraction: number }[] | undefined
+  /** The last status before any range was handed over. */
+  readonly before?: ChangeReport['status'] | undefined
+  readonly result?: { readonly epoch: number; readonly nodes: readonly OwnershipChange[] }
+  /** Each node's highest load since the change was first seen, by name. A single one may be stale. */
+  readonly peakLoads: ReadonlyMap<string, number>
+  /** The fraction by which the nodes that handed over ranges are below their highest load. */
   readonly freed?: number
 }
 
-/** Starts the `what` of a join, whose form is part of the API. */
-const JOIN_LABEL = 'join '
+/** The first word of each label whose change moves ranges. Its form is part of the API. */
+const MOVES_RANGES = /^(?:join|leave|exchange|remove|replace|rebalance|reweight|alter)\b/
+/** Hundreds of nodes may join at once, and the outcome of each costs a request. */
+const MAX_FOLLOWED = 4
+/** A smaller difference in ownership is a rounding error. */
+const MIN_SHARE_CHANGE = 1e-6
 
-export async function fetchJoinReport(
-  url: string,
-  status: ClusterStatus,
-  signal: AbortSignal,
-): Promise<JoinReport> {
-  const moves = escapeDeep(await callAgent(url, 'GET /v1/moves', {}, { signal }))
-  if (moves.intents.length === 0) return { status, moves }
-  const [{ members }, { voters }] = await Promise.all([
-    callAgent(url, 'GET /v1/gossip', {}, { signal }),
-    callAgent(url, 'GET /v1/cluster', {}, { signal }),
-  ])
-  const up = members.filter(({ name, liveness }) => voters.includes(name) && liveness !== 'down')
-  const hash = hashRequestIds(moves.intents)
-  const agreeing = up
-    .map(readRingState)
-    .filter((state) => state?.epoch === moves.epoch && state.requestsHash === hash)
-  return {
-    status,
-    moves,
-    views: { agreeing: agreeing.length, up: up.length, voters: voters.length },
+export class ChangeTracker {
+  /** Bounded by the changes that the agent reports, and the last one that was completed. */
+  private changes: readonly ChangeSteps[] = []
+  private lastStatus: ChangeReport['status'] | undefined
+
+  /** The running movements, and then the pending or completed changes, the newest first. */
+  get visible(): ChangeSteps[] {
+    return this.changes
+      .filter(({ phase }) => phase !== 'abandoned')
+      .sort(
+        (a, b) =>
+          Number(b.phase === 'moving') - Number(a.phase === 'moving') ||
+          b.since - a.since ||
+          (b.result?.epoch ?? Infinity) - (a.result?.epoch ?? Infinity) ||
+          0,
+      )
+  }
+
+  /** Adds a report. Calls must not overlap. */
+  async update(report: ChangeReport, fetchOutcome: OutcomeFetcher, now: number): Promise<void> {
+    const { status, moves } = report
+    if (status.epoch !== moves.epoch) return
+    const previous = this.lastStatus?.clusterId === status.clusterId ? this.lastStatus : undefined
+    const reported = listReportedChanges(moves)
+    const changes = new Map((previous ? this.changes : []).map((change) => [change.id, change]))
+    for (const { id, what } of reported)
+      if (!changes.has(id))
+        changes.set(id, { id, what, phase: 'pending', since: now, peakLoads: new Map() })
+    this.changes = await Promise.all(
+      [...changes.values()].map(async (known) => {
+        const voted = addVotes(known, moves, previous)
+        const steps = addProgress(voted, report) ?? (await addOutcome(voted, status, fetchOutcome))
+        return addLoads(
+          { ...steps, since: steps.phase === known.phase ? known.since : now },
+          status,
+        )
+      }),
+    )
+    const lastDone = this.visible.find(({ phase }) => phase === 'done')
+    // An ended change that the agent still mentions must stay, or it would be found again.
+    this.changes = this.changes.filter(
+      (change) =>
+        !hasEnded(change) || change === lastDone || reported.some(({ id }) => id === change.id),
+    )
+    this.lastStatus = status
   }
 }
 
-function readRingState({ facts }: GossipMember) {
-  const { base64, text = '' } = facts.find(({ key }) => key === RING_METADATA_KEY) ?? {}
-  return decodeRingState(base64 === undefined ? Buffer.from(text) : Buffer.from(base64, 'base64'))
+function hasEnded({ phase }: ChangeSteps): boolean {
+  return phase === 'done' || phase === 'abandoned'
 }
 
-/**
- * Adds a report to what is known of a join, or begins with the next join.
- * @param events the agent's recent events
- * @returns undefined without a join, after it has failed, and once another movement has begun
- */
-export function updateJoinSteps(
-  known: JoinSteps | undefined,
-  report: JoinReport,
-  events: readonly DisplayEvent[],
-  now: number,
-): JoinSteps | undefined {
-  const { status, moves } = report
-  if (status.epoch !== moves.epoch) return known
-  const current = known && !known.result ? known : (findNewJoin(report) ?? known)
-  if (current === undefined) return undefined
-  const others = status.nodes.filter(({ name }) => name !== current.name)
-  if (moves.intents.some(({ id }) => id === current.id)) {
-    const views = doViewsAgree(report.views) ? report.views : current.views
-    return { ...current, before: others, pendingEpoch: moves.epoch ?? undefined, views }
-  }
-  const move = moves.moves.find(({ id }) => id === current.id)
+function listReportedChanges({ moves, intents, votes = [] }: ChangeReport['moves']) {
+  const decided = votes.flatMap(({ requests = [], autoRebalance }) =>
+    autoRebalance ? [{ id: autoRebalance.id, what: 'rebalance' }, ...requests] : requests,
+  )
+  return [moves, intents, decided.toReversed()].flatMap(
+    (changes: readonly { readonly id: string; readonly what: string }[]) =>
+      changes.filter(({ what }) => MOVES_RANGES.test(what)).slice(0, MAX_FOLLOWED),
+  )
+}
+
+/** Adds what the voters report about the epoch that started the change, and only about that one. */
+function addVotes(
+  steps: ChangeSteps,
+  { moves, votes: all = [] }: ChangeReport['moves'],
+  previous: ChangeReport['status'] | undefined,
+): ChangeSteps {
+  const isOwn = (each: { readonly id: string } | undefined): boolean => each?.id === steps.id
   const epoch =
-    current.epoch ?? (move?.stage === 'prepare' ? move.since : findStartEpoch(current, events))
-  const votes = moves.votes?.find((each) => each.epoch === epoch) ?? current.votes
-  const steps = { ...current, epoch, votes }
-  if (move === undefined) return addResult(steps, report, now)
-  if (move.stage === 'back') return undefined
-  if (move.stage !== 'prepare') return steps
-  const stream = move.copies.find(({ node }) => node === steps.name)
-  return { ...steps, before: others, streamedFraction: stream?.fraction ?? steps.streamedFraction }
-}
-
-function findNewJoin({ moves: { moves, intents } }: JoinReport): JoinSteps | undefined {
-  const changes = [...moves.filter(({ stage }) => stage === 'prepare'), ...intents]
-  const join = changes.find(({ what }) => what.startsWith(JOIN_LABEL))
-  return join && { id: join.id, name: join.what.slice(JOIN_LABEL.length), before: [] }
-}
-
-function doViewsAgree(views: ViewCount | undefined): boolean {
-  return views !== undefined && views.agreeing === views.up && views.up > views.voters / 2
-}
-
-/** A movement without rows may begin and end between two reports. */
-function findStartEpoch(
-  { id, pendingEpoch }: JoinSteps,
-  events: readonly DisplayEvent[],
-): number | undefined {
-  if (pendingEpoch === undefined) return undefined
-  const next = pendingEpoch + 1
-  const change = events.find(({ event, epoch }) => event === 'ring.changed' && epoch === next)
-  const ids = change?.['moves']
-  return Array.isArray(ids) && ids.includes(id) ? next : undefined
-}
-
-function addResult(
-  steps: JoinSteps,
-  { status, moves }: JoinReport,
-  now: number,
-): JoinSteps | undefined {
-  const joined = status.nodes.find(({ name, state }) => name === steps.name && state === 'normal')
-  const owns = (joined && getShownShare(joined)) ?? 0
-  if (owns === 0 || moves.moves.length > 0) return undefined
-  const handedOver = measureFall(steps.before, status.nodes, getShownShare)
-  const freed = measureFall(steps.before, status.nodes, ({ load }) => load)
-  return { ...steps, result: steps.result ?? { at: now, owns, handedOver }, freed }
-}
-
-/** Returns the fraction by which a value's sum has fallen, over the nodes that had it both times. */
-function measureFall(
-  before: readonly NodeStatus[],
-  after: readonly NodeStatus[],
-  getValue: (node: NodeStatus) => number | null,
-): number {
-  const total = { before: 0, after: 0 }
-  for (const node of before) {
-    const later = after.find(({ hostId }) => hostId === node.hostId)
-    const old = getValue(node)
-    const value = later && getValue(later)
-    if (!old || !value || node.state !== 'normal') continue
-    total.before += old
-    total.after += value
+    steps.epoch ??
+    all.find(({ requests = [], autoRebalance }) => [...requests, autoRebalance].some(isOwn))
+      ?.epoch ??
+    moves.find((move) => isOwn(move) && move.stage === 'prepare')?.since
+  if (epoch === undefined) return steps
+  const votes = all.find((each) => each.epoch === epoch) ?? steps.votes
+  const request = votes?.requests?.find(isOwn)
+  return {
+    ...steps,
+    epoch,
+    votes,
+    request: request ?? steps.request,
+    autoRebalance: isOwn(votes?.autoRebalance) ? votes?.autoRebalance : undefined,
+    views: selectAgreement(steps.views, request && votes?.views),
+    before: previous?.epoch === epoch - 1 ? previous : steps.before,
   }
-  return total.before === 0 ? 0 : 1 - total.after / total.before
+}
+
+/** Returns the count with more agreeing voters, if they are a majority. */
+function selectAgreement(
+  known: ChangeSteps['views'],
+  seen: ChangeSteps['views'],
+): ChangeSteps['views'] {
+  const isMajority = seen !== undefined && seen.agreeing > seen.voters / 2
+  return isMajority && seen.agreeing >= (known?.agreeing ?? 0) ? seen : known
+}
+
+/** @returns undefined if the change is neither pending nor moving */
+function addProgress(steps: ChangeSteps, { status, moves }: ChangeReport): ChangeSteps | undefined {
+  const pending = moves.intents.find(({ id }) => id === steps.id)
+  if (pending !== undefined) {
+    const isGossiped = (pending.state ?? 'told') === 'told'
+    const views = selectAgreement(steps.views, moves.views)
+    const request = steps.request ?? (isGossiped ? {} : undefined)
+    return { ...steps, phase: 'pending', request, views, before: status }
+  }
+  const move = moves.moves.find(({ id }) => id === steps.id)
+  if (move === undefined) return undefined
+  if (move.stage === 'back') return { ...steps, phase: 'abandoned' }
+  const moving = { ...steps, phase: 'moving', what: move.what } as const
+  if (move.stage !== 'prepare')
+    return { ...moving, streams: steps.streams?.map(({ node }) => ({ node, fraction: 1 })) }
+  return {
+    ...moving,
+    before: status,
+    streams: move.copies.length > 0 ? move.copies : steps.streams,
+  }
+}
+
+/** A change that is no longer listed may have been completed, refused or cancelled. */
+async function addOutcome(
+  steps: ChangeSteps,
+  status: ChangeReport['status'],
+  fetchOutcome: OutcomeFetcher,
+): Promise<ChangeSteps> {
+  if (hasEnded(steps)) return steps
+  const outcome = await fetchOutcome(steps.id)
+  if (outcome?.id !== steps.id || ['cancelled', 'refused'].includes(outcome.state))
+    return { ...steps, phase: 'abandoned' }
+  const epochsSince = (status.epoch ?? 0) - outcome.epoch
+  if (outcome.state !== 'done' || epochsSince < 0) return steps
+  // A change of the lock voters may follow at once. Further epochs may have moved other ranges.
+  const before = epochsSince > 1 ? undefined : steps.before
+  const result = { epoch: outcome.epoch, nodes: compareOwnership(before?.nodes, status.nodes) }
+  return { ...steps, phase: 'done', before, result }
+}
+
+function compareOwnership(
+  before: readonly ReportedNode[] | undefined,
+  after: readonly ReportedNode[],
+): OwnershipChange[] {
+  const toShares = (nodes: readonly ReportedNode[]) =>
+    new Map(nodes.map((node) => [node.hostId, getShownShare(node) ?? 0]))
+  const [earlier, later] = [toShares(before ?? []), toShares(after)]
+  const names = new Map([...(before ?? []), ...after].map(({ hostId, name }) => [hostId, name]))
+  return [...names].map(([hostId, name]) => ({
+    name,
+    before: before && (earlier.get(hostId) ?? 0),
+    after: later.get(hostId) ?? 0,
+  }))
+}
+
+export function hasGained({ before, after }: OwnershipChange): boolean {
+  return after - (before ?? after) > MIN_SHARE_CHANGE
+}
+
+export function hasHandedOver({ before, after }: OwnershipChange): boolean {
+  return (before ?? after) - after > MIN_SHARE_CHANGE
+}
+
+function addLoads(steps: ChangeSteps, { nodes }: ChangeReport['status']): ChangeSteps {
+  const givers = steps.result?.nodes.filter((node) => hasHandedOver(node) && node.after > 0) ?? []
+  const giverNames = new Set(givers.map(({ name }) => name))
+  const peakLoads = new Map<string, number>()
+  const total = { peak: 0, now: 0 }
+  for (const { name, load } of nodes) {
+    const peak = Math.max(load ?? 0, steps.peakLoads.get(name) ?? 0)
+    peakLoads.set(name, peak)
+    if (load === null || !giverNames.has(name)) continue
+    total.peak += peak
+    total.now += load
+  }
+  return { ...steps, peakLoads, ...(total.peak > 0 && { freed: 1 - total.now / total.peak }) }
 }

@@ -10,6 +10,7 @@ import type { DashboardView } from './live/view.js'
 import { buildHistory, type HistoryEntry } from './past/history.js'
 import { HistoryPanel } from './past/history-panel.js'
 import { KeyspacesPanel } from './panels/keyspaces-panel.js'
+import { ChangeStepsPanel } from './panels/change-steps-panel.js'
 import { DatabasesPanel } from './panels/databases-panel.js'
 import { FiguresPanel } from './panels/figures-panel.js'
 import { HeadlinePanel, getBannerState } from './panels/headline-panel.js'
@@ -27,7 +28,7 @@ const NO_ROLES: readonly string[] = []
 
 export function App() {
   const [liveState, live] = useLive()
-  const { view, events, authError } = liveState
+  const { view, events, changes, authError } = liveState
   const [selected, toggle] = useSelectedNode(view)
   useTabStatus(liveState)
   const [draggedEntry, setPast] = useState<HistoryEntry | undefined>(undefined)
@@ -44,6 +45,7 @@ export function App() {
         <RingPanel view={view} pastEntry={pastEntry} selectedHostId={selected} onSelect={toggle} />
         <div>
           <MovesPanel moves={view.moves} />
+          <ChangeStepsPanel changes={changes} events={events} now={view.time} />
           <FiguresPanel view={view} />
           <NodesPanel view={view} selectedHostId={selected} onSelect={toggle} />
           <ServicesPanel time={view.time} />

@@ -30,8 +30,8 @@ import {
 import { findRequiredApi, listActiveAgents, listRunningAgents, startCluster } from './cluster.js'
 import { formatHints, formatProvisionalNote } from './hints.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
-import { createJoinPanel } from './change-panel.js'
-import { fetchJoinReport, updateJoinSteps, type JoinSteps } from '../../common/cli/change-steps.js'
+import { createChangePanel, trackChanges } from './change-panel.js'
+import { ChangeTracker } from '../../common/cli/change-steps.js'
 import { terminateAgent } from './process.js'
 import {
   readLocalState,
@@ -79,8 +79,7 @@ export class LocalUp {
   /** Aborts at the second Ctrl-C. */
   private readonly force = new AbortController()
   private shouldBootstrap = false
-  /** The latest join that the live view has seen. */
-  private join: JoinSteps | undefined
+  private readonly changes = new ChangeTracker()
   /** Resolves to a line that reports the outcome. Only --detach waits for it before it goes on. */
   private writingSample: Promise<string | undefined> = Promise.resolve(undefined)
 
@@ -234,8 +233,7 @@ export class LocalUp {
     }
     const fetchDetails = async (url: string, status: ClusterStatus): Promise<void> => {
       if (isStarting) return
-      const report = await fetchJoinReport(url, status, this.stop.signal)
-      this.join = updateJoinSteps(this.join, report, last.events, this.context.wallTime())
+      await trackChanges(this.changes, url, status, this.stop.signal, this.context.wallTime())
       show(last)
     }
     show(UNKNOWN_CLUSTER)
@@ -264,6 +262,7 @@ export class LocalUp {
     agents: readonly LocalAgent[],
   ): Parameters<typeof renderLiveView>[0] {
     const { status } = cluster
+    const [change] = this.changes.visible
     return {
       title: 'Murmuration: one agent process per node, all on this machine',
       placeholder: `Starting ${agents.map((agent) => agent.name).join(', ')} ...`,
@@ -276,8 +275,8 @@ export class LocalUp {
       ],
       panel:
         status &&
-        this.join &&
-        createJoinPanel(this.join, status, this.context.wallTime(), this.colours),
+        change &&
+        createChangePanel(change, status, this.context.wallTime(), this.colours),
       useSentences: true,
       footer: [...(status ? this.formatHints(status) : []), 'Press Ctrl-C to stop all agents.'],
     }

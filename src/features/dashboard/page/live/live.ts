@@ -9,7 +9,12 @@ import type { ClientError } from '../../../../client/client-error.js'
 import { buildHttpRequest } from '../../../../client/route-types.js'
 import { appendEvents } from '../past/history.js'
 import { DISPLAYED_EVENT_KINDS } from '../../../../cli/layout/event-phrases.js'
-import { isErrorResponse, sendAuthorized } from './api.js'
+import {
+  ChangeTracker,
+  type ChangeSteps,
+  type OutcomeFetcher,
+} from '../../../common/cli/change-steps.js'
+import { callApi, isErrorResponse, sendAuthorized } from './api.js'
 import { fetchView, type DashboardView } from './view.js'
 
 export interface LiveState {
@@ -17,6 +22,8 @@ export interface LiveState {
   readonly view: DashboardView | undefined
   /** The events of the agent, oldest first; see `appendEvents`. */
   readonly events: readonly DisplayEvent[]
+  /** The steps of the latest ring changes, as of `view`. */
+  readonly changes: readonly ChangeSteps[]
   /**
    * Since when the agent has given no valid response, in epoch milliseconds. Undefined while it
    * responds.
@@ -47,10 +54,17 @@ const RECONNECT_DELAY_MS = 1000
  */
 const STREAM_IDLE_TIMEOUT_MS = 40_000
 
+const fetchOutcome: OutcomeFetcher = (id) =>
+  callApi('GET /v1/changes/:id', { id }).catch((error: unknown) => {
+    if (isErrorResponse(error) && error.code === 'change.unknown') return undefined
+    throw error
+  })
+
 export class LiveCluster {
   state: LiveState = {
     view: undefined,
     events: [],
+    changes: [],
     unreachableSince: undefined,
     authError: undefined,
   }
@@ -64,6 +78,7 @@ export class LiveCluster {
   private lastEventId = '0-0'
   private stream = new AbortController()
   private isBackground = false
+  private readonly tracker = new ChangeTracker()
 
   constructor(onChange: (state: LiveState) => void) {
     this.onChange = onChange
@@ -108,7 +123,10 @@ export class LiveCluster {
     const requestedAt = Date.now()
     try {
       const view = await fetchView()
-      this.update({ view, unreachableSince: undefined, authError: undefined })
+      // The next refresh repeats a failed request for an outcome, which must not hold back the view.
+      await this.tracker.update(view, fetchOutcome, view.time).catch(() => undefined)
+      const changes = this.tracker.visible
+      this.update({ view, changes, unreachableSince: undefined, authError: undefined })
     } catch (error) {
       const isUnauthorized = isErrorResponse(error) && [401, 403].includes(error.status)
       if (isUnauthorized) this.update({ authError: error, unreachableSince: undefined })

@@ -1,0 +1,55 @@
+/** The six steps of the latest ring changes: why each began, and who decided it. */
+import type { DisplayEvent } from '../../../../cli/layout/event-text.js'
+import { describeChange } from '../../../common/cli/change-description.js'
+import type { ChangeSteps } from '../../../common/cli/change-steps.js'
+import { formatTimeOfDay } from '../format.js'
+
+/** After this time, a completed change is folded, so that the nodes stay in view. */
+const READING_TIME_MS = 10 * 60_000
+const MAX_SHOWN = 3
+
+interface ChangeStepsPanelProps {
+  /** The running movements first. */
+  readonly changes: readonly ChangeSteps[]
+  readonly events: readonly DisplayEvent[]
+  readonly now: number
+}
+
+export function ChangeStepsPanel({ changes, events, now }: ChangeStepsPanelProps) {
+  const shown = changes.filter(({ phase }, i) => i === 0 || phase === 'moving').slice(0, MAX_SHOWN)
+  return (
+    <>
+      {shown.map((change, i) => {
+        const { title, steps } = describeChange(change)
+        const endedAt = findEndTime(change, events)
+        const isOpen = i === 0 && now - (endedAt ?? now) < READING_TIME_MS
+        return (
+          <details key={change.id} class="card change-steps" open={isOpen}>
+            <summary>
+              {title}
+              {endedAt !== undefined && (
+                <span class="soft"> (completed at {formatTimeOfDay(endedAt, now)})</span>
+              )}
+            </summary>
+            <ol>
+              {steps.map((step) => (
+                <li key={step.title} class={step.isObserved ? undefined : 'soft'}>
+                  <strong>{step.title}:</strong> {step.text}
+                  {step.details !== undefined && <p class="soft">{step.details}</p>}
+                </li>
+              ))}
+            </ol>
+          </details>
+        )
+      })}
+    </>
+  )
+}
+
+/** The page may have been opened long after the change, so the time comes from the agent's event. */
+function findEndTime({ result }: ChangeSteps, events: readonly DisplayEvent[]): number | undefined {
+  const end =
+    result &&
+    events.findLast(({ event, epoch }) => event === 'ring.changed' && epoch === result.epoch)
+  return end && Date.parse(end.time)
+}

@@ -1,0 +1,49 @@
+/**
+ * What gossip has told one agent about the pending requests. It is the evidence for the steps of a
+ * ring change that precede the vote. No decision depends on it.
+ */
+import { findMetadataValue, RING_METADATA_KEY } from '../base/metadata-keys.js'
+import { formatChangeLabel, type ChangeRequest } from '../cluster/change-request.js'
+import { decodeRingState, hashRequestIds } from '../cluster/changes/wire/ring-metadata.js'
+import { findNamedNode, getRingVoters, type RingRecord } from '../cluster/record/record.js'
+import { isLiveMember } from '../gossip/member-status.js'
+import type { MemberView } from '../gossip/view.js'
+
+/** The API returns these fields. */
+export interface KnownRequests {
+  /** `by` names the request's author, if that is a member of the ring. */
+  readonly requests: readonly { readonly id: string; readonly what: string; readonly by?: string }[]
+  readonly views: ViewCount
+}
+
+/** How many ring voters are up, and gossip the same epoch and pending requests as this agent has. */
+interface ViewCount {
+  readonly agreeing: number
+  readonly voters: number
+}
+
+export function describeKnownRequests(
+  record: RingRecord,
+  pending: readonly ChangeRequest[],
+  members: readonly MemberView[],
+): KnownRequests {
+  const requests = pending.map(({ id, change, author }) => {
+    const by = findNamedNode(record, author)?.name
+    return { id, what: formatChangeLabel(change, record), ...(by !== undefined && { by }) }
+  })
+  return { requests, views: countAgreeingViews(record, pending, members) }
+}
+
+export function countAgreeingViews(
+  record: RingRecord,
+  pending: readonly ChangeRequest[],
+  members: readonly MemberView[],
+): ViewCount {
+  const voters = new Set(getRingVoters(record).map(({ hostId }) => hostId))
+  const hash = hashRequestIds(pending)
+  const agreeing = members
+    .filter((member) => voters.has(member.hostId) && isLiveMember(member))
+    .map(({ facts }) => decodeRingState(findMetadataValue(facts, RING_METADATA_KEY) ?? null))
+    .filter((state) => state?.epoch === record.epoch && state.requestsHash === hash)
+  return { agreeing: agreeing.length, voters: voters.size }
+}
