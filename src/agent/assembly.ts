@@ -157,11 +157,7 @@ export abstract class AgentAssembly<
           node.record?.record.features,
         ),
     )
-    this.votes = new VoteReporter(
-      node,
-      () => node.view(clock.now()),
-      (key, value) => this.publish(key, value),
-    )
+    this.votes = new VoteReporter(node, (key, value) => this.publish(key, value))
     this.recordPause = createPauseReporter(scopes.node, this.findings, () => clock.now())
     this.storage = new NodeStorage(components, platform, this.findings)
     this.internalAddresses = new InternalAddresses(configuration.dc, platform)

@@ -2,12 +2,13 @@
  * What gossip has told one agent about the pending requests. It is the evidence for the steps of a
  * ring change that precede the vote. No decision depends on it.
  */
-import { findMetadataValue, RING_METADATA_KEY } from '../base/metadata-keys.js'
 import { formatChangeLabel, type ChangeRequest } from '../cluster/change-request.js'
 import { decodeRingState, hashRequestIds } from '../cluster/changes/wire/ring-metadata.js'
 import { findNamedNode, getRingVoters, type RingRecord } from '../cluster/record/record.js'
-import { isLiveMember } from '../gossip/member-status.js'
-import type { MemberView } from '../gossip/view.js'
+import type { HostId } from '../gossip/identity.js'
+
+/** Returns what a member gossips under `RING_METADATA_KEY`, unless it is down. */
+type RingMetadataLookup = (hostId: HostId) => Uint8Array | null | undefined
 
 /** The API returns these fields. */
 export interface KnownRequests {
@@ -25,25 +26,24 @@ interface ViewCount {
 export function describeKnownRequests(
   record: RingRecord,
   pending: readonly ChangeRequest[],
-  members: readonly MemberView[],
+  getRingMetadata: RingMetadataLookup,
 ): KnownRequests {
   const requests = pending.map(({ id, change, author }) => {
     const by = findNamedNode(record, author)?.name
     return { id, what: formatChangeLabel(change, record), ...(by !== undefined && { by }) }
   })
-  return { requests, views: countAgreeingViews(record, pending, members) }
+  return { requests, views: countAgreeingViews(record, pending, getRingMetadata) }
 }
 
 export function countAgreeingViews(
   record: RingRecord,
   pending: readonly ChangeRequest[],
-  members: readonly MemberView[],
+  getRingMetadata: RingMetadataLookup,
 ): ViewCount {
-  const voters = new Set(getRingVoters(record).map(({ hostId }) => hostId))
+  const voters = getRingVoters(record)
   const hash = hashRequestIds(pending)
-  const agreeing = members
-    .filter((member) => voters.has(member.hostId) && isLiveMember(member))
-    .map(({ facts }) => decodeRingState(findMetadataValue(facts, RING_METADATA_KEY) ?? null))
+  const agreeing = voters
+    .map(({ hostId }) => decodeRingState(getRingMetadata(hostId) ?? null))
     .filter((state) => state?.epoch === record.epoch && state.requestsHash === hash)
-  return { agreeing: agreeing.length, voters: voters.size }
+  return { agreeing: agreeing.length, voters: voters.length }
 }

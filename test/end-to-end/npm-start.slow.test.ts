@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process'
 import { ensureBuilt, freeBasePort, LiveCluster, waitForExit } from '../harness/live-cluster.js'
 import { callAgent, isAgentUnavailable } from '../../src/cli/client/api.js'
 import { followJoin } from '../../src/features/local-cluster/cli/join-events.js'
-import { ChangeTracker, type ChangeSteps } from '../../src/features/common/cli/change-steps.js'
+import { StepTracker, type ChangeSteps } from '../../src/features/common/cli/change-steps.js'
 import { trackChanges } from '../../src/features/local-cluster/cli/change-panel.js'
 import { requireLocalAgent } from '../../src/features/local-cluster/cli/cluster.js'
 import { readLocalState } from '../../src/cli/client/local-cluster-state.js'
@@ -58,7 +58,7 @@ test('a join after npm start reports its steps, the bytes that each node gave, a
   // If a stall marked a source down, another replica would give its rows.
   await npmStart('--', '--suspicion-factor', '60')
   const stop = new AbortController()
-  const tracker = new ChangeTracker()
+  const tracker = new StepTracker()
   const observe = async (): Promise<ChangeSteps | undefined> => {
     try {
       const status = await cluster.status('n1')

@@ -72,13 +72,10 @@ export function describeLeaders(name: string, groups: readonly RunGroup[]): stri
 
 function describeRanking({ unbeaten, compared, hasUnfinished }: Ranking): string {
   if (compared === 0) return 'no protocol finishes every run'
-  const names = formatList(unbeaten)
+  const names = formatList(unbeaten, 'or')
   if (compared === 1) return `only ${names} finishes every run`
   const among = hasUnfinished ? ' among those that finish every run' : ''
-  if (unbeaten.length === 1) return `${names} leads${among}`
-  return unbeaten.length === compared
-    ? `no protocol clearly leads${among}`
-    : `${names} are too close to rank at the top${among}`
+  return `${unbeaten.length === compared ? 'no protocol clearly' : names} leads${among}`
 }
 
 /** For example `10 nodes, 30 nodes and 100 nodes`. */

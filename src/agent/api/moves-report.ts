@@ -7,6 +7,7 @@
  */
 import { formatSteps, toApiStep, type Advice } from '../../base/advice.js'
 import type { Millis, MonotonicMillis } from '../../base/machine.js'
+import { findMetadataValue, RING_METADATA_KEY } from '../../base/metadata-keys.js'
 import {
   getStoreKinds,
   listStreamProgress,
@@ -132,10 +133,15 @@ export function createMovesReport(sources: ApiSources) {
     ...(record !== undefined &&
       ring.pendingRequests.length > 0 &&
       shouldGossipVotes(record) && {
-        views: countAgreeingViews(record, ring.pendingRequests, view.members),
+        views: countAgreeingViews(record, ring.pendingRequests, (id) => findRingMetadata(view, id)),
       }),
     votes: collectVotes(ring.history, view.members, (epoch) => sources.getKnownRequests(epoch)),
   }
+}
+
+function findRingMetadata({ members }: GossipView, hostId: string): Uint8Array | null | undefined {
+  const member = members.find((each) => each.hostId === hostId && isLiveMember(each))
+  return member && findMetadataValue(member.facts, RING_METADATA_KEY)
 }
 
 function toMoveEntry(move: MovePart, record: RingRecord, input: ReportInput) {

@@ -1,7 +1,10 @@
 /** Publishes this node's part in the latest epochs, so that any agent can show who decided them. */
 import { BoundedMap } from '../../base/bounded-map.js'
-import { VOTES_METADATA_KEY, type ReservedKey } from '../../base/metadata-keys.js'
-import type { GossipView } from '../../gossip/view.js'
+import {
+  RING_METADATA_KEY,
+  VOTES_METADATA_KEY,
+  type ReservedKey,
+} from '../../base/metadata-keys.js'
 import type { Node } from '../../node/node.js'
 import { describeKnownRequests, type KnownRequests } from '../../reports/known-requests.js'
 import {
@@ -14,21 +17,19 @@ import {
 
 type Publish = (key: ReservedKey, value: Uint8Array | null) => unknown
 
-type VotingNode = Pick<Node, 'record' | 'lazyRingView'>
+type VotingNode = Pick<Node, 'record' | 'lazyRingView' | 'getMemberMetadata'>
 type Vote = Parameters<typeof addVote>[1]
 
 export class VoteReporter {
   private readonly node: VotingNode
-  private readonly getView: () => GossipView
   private readonly publish: Publish
   /** Bounded by `addVote`. */
   private votes: readonly ReportedVote[] = []
   /** By epoch. It is not gossiped: a poll of the API would usually miss the moment before a vote. */
   private readonly knownRequests = new BoundedMap<number, KnownRequests>(REPORTED_EPOCHS)
 
-  constructor(node: VotingNode, getView: () => GossipView, publish: Publish) {
+  constructor(node: VotingNode, publish: Publish) {
     this.node = node
-    this.getView = getView
     this.publish = publish
   }
 
@@ -50,7 +51,9 @@ export class VoteReporter {
     const record = this.node.record?.record
     const { pendingRequests } = this.node.lazyRingView()
     if (record?.epoch !== epoch - 1 || pendingRequests.length === 0) return
-    const { members } = this.getView()
-    this.knownRequests.set(epoch, describeKnownRequests(record, pendingRequests, members))
+    const known = describeKnownRequests(record, pendingRequests, (hostId) =>
+      this.node.getMemberMetadata(hostId, RING_METADATA_KEY),
+    )
+    this.knownRequests.set(epoch, known)
   }
 }

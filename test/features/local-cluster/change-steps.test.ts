@@ -7,7 +7,7 @@ import { formatEventSentence } from '../../../src/cli/layout/event.js'
 import { renderLiveView } from '../../../src/cli/layout/live-view.js'
 import { describeChange } from '../../../src/features/common/cli/change-description.js'
 import {
-  ChangeTracker,
+  StepTracker,
   type ChangeReport,
   type ChangeSteps,
 } from '../../../src/features/common/cli/change-steps.js'
@@ -58,9 +58,9 @@ const JOIN = createReports('join n6')
 const ALL = [JOIN.pending, JOIN.agreed, JOIN.streaming, JOIN.completed, JOIN.cleaned]
 
 async function observe(reports: readonly ChangeReport[], state = 'done'): Promise<ChangeSteps[]> {
-  const tracker = new ChangeTracker()
-  const fetchOutcome = async (id: string) =>
-    state === 'unknown' ? undefined : { id, state, epoch: 5 }
+  const tracker = new StepTracker()
+  const fetchOutcome = (id: string) =>
+    Promise.resolve(state === 'unknown' ? undefined : { id, state, epoch: 5 })
   for (const report of reports) await tracker.update(report, fetchOutcome, 0)
   return tracker.visible
 }

@@ -67,7 +67,7 @@ const MAX_FOLLOWED = 4
 /** A smaller difference in ownership is a rounding error. */
 const MIN_SHARE_CHANGE = 1e-6
 
-export class ChangeTracker {
+export class StepTracker {
   /** Bounded by the changes that the agent reports, and the last one that was completed. */
   private changes: readonly ChangeSteps[] = []
   private lastStatus: ChangeReport['status'] | undefined
@@ -210,7 +210,8 @@ function compareOwnership(
 ): OwnershipChange[] {
   const toShares = (nodes: readonly ReportedNode[]) =>
     new Map(nodes.map((node) => [node.hostId, getShownShare(node) ?? 0]))
-  const [earlier, later] = [toShares(before ?? []), toShares(after)]
+  const earlier = toShares(before ?? [])
+  const later = toShares(after)
   const names = new Map([...(before ?? []), ...after].map(({ hostId, name }) => [hostId, name]))
   return [...names].map(([hostId, name]) => ({
     name,

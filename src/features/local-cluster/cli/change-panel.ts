@@ -7,14 +7,14 @@ import { CommandFailure } from '../../../cli/failure.js'
 import type { LivePanel } from '../../../cli/layout/live-view.js'
 import type { ClusterStatus } from '../../../reports/status.js'
 import { describeChange } from '../../common/cli/change-description.js'
-import type { ChangeSteps, ChangeTracker, OutcomeFetcher } from '../../common/cli/change-steps.js'
+import type { ChangeSteps, StepTracker, OutcomeFetcher } from '../../common/cli/change-steps.js'
 
 /** How long a change that does not move keeps its priority: enough for the cleanup, and to read. */
 const READING_TIME_MS = 60_000
 
 /** Adds an agent's current report to the tracker. */
 export async function trackChanges(
-  tracker: ChangeTracker,
+  tracker: StepTracker,
   url: string,
   status: ClusterStatus,
   signal: AbortSignal,

@@ -31,7 +31,7 @@ import { findRequiredApi, listActiveAgents, listRunningAgents, startCluster } fr
 import { formatHints, formatProvisionalNote } from './hints.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
 import { createChangePanel, trackChanges } from './change-panel.js'
-import { ChangeTracker } from '../../common/cli/change-steps.js'
+import { StepTracker } from '../../common/cli/change-steps.js'
 import { terminateAgent } from './process.js'
 import {
   readLocalState,
@@ -79,7 +79,7 @@ export class LocalUp {
   /** Aborts at the second Ctrl-C. */
   private readonly force = new AbortController()
   private shouldBootstrap = false
-  private readonly changes = new ChangeTracker()
+  private readonly changes = new StepTracker()
   /** Resolves to a line that reports the outcome. Only --detach waits for it before it goes on. */
   private writingSample: Promise<string | undefined> = Promise.resolve(undefined)
 

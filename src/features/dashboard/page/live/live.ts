@@ -10,7 +10,7 @@ import { buildHttpRequest } from '../../../../client/route-types.js'
 import { appendEvents } from '../past/history.js'
 import { DISPLAYED_EVENT_KINDS } from '../../../../cli/layout/event-phrases.js'
 import {
-  ChangeTracker,
+  StepTracker,
   type ChangeSteps,
   type OutcomeFetcher,
 } from '../../../common/cli/change-steps.js'
@@ -78,7 +78,7 @@ export class LiveCluster {
   private lastEventId = '0-0'
   private stream = new AbortController()
   private isBackground = false
-  private readonly tracker = new ChangeTracker()
+  private readonly tracker = new StepTracker()
 
   constructor(onChange: (state: LiveState) => void) {
     this.onChange = onChange
