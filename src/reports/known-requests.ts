@@ -14,13 +14,8 @@ type RingMetadataLookup = (hostId: HostId) => Uint8Array | null | undefined
 export interface KnownRequests {
   /** `by` names the request's author, if that is a member of the ring. */
   readonly requests: readonly { readonly id: string; readonly what: string; readonly by?: string }[]
-  readonly views: ViewCount
-}
-
-/** How many ring voters are up, and gossip the same epoch and pending requests as this agent has. */
-interface ViewCount {
-  readonly agreeing: number
-  readonly voters: number
+  /** How many ring voters are up, and gossip the same epoch and pending requests as this agent has. */
+  readonly views: { readonly agreeing: number; readonly voters: number }
 }
 
 export function describeKnownRequests(
@@ -39,7 +34,7 @@ export function countAgreeingViews(
   record: RingRecord,
   pending: readonly ChangeRequest[],
   getRingMetadata: RingMetadataLookup,
-): ViewCount {
+): KnownRequests['views'] {
   const voters = getRingVoters(record)
   const hash = hashRequestIds(pending)
   const agreeing = voters
