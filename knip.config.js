@@ -21,6 +21,7 @@ const config = {
     'bench/{,large-rings/}*.ts',
     'bench/cassandra/run.ts',
     'bench/compare/worker.ts',
+    'bench/requests/read-with-client.ts',
     'bench/datacenters/{,run-}procedures.ts',
     'test/end-to-end/*.ts',
     'test/compose/deployments/run.ts',
