@@ -94,6 +94,7 @@ function renderChapter({ name, path, number, title }, shared) {
   for (const code of body.querySelectorAll('pre > code')) formatListing(code, shared.highlight)
   for (const each of body.querySelectorAll('table')) formatTable(each)
   for (const code of body.querySelectorAll('td code, th code')) addBreakPoints(code)
+  unfoldRules(body)
   moveAnswersToEnd(body)
   for (const each of body.querySelectorAll('[id]'))
     each.setAttribute('id', `${name}-${each.getAttribute('id')}`)
@@ -171,6 +172,20 @@ function addBreakPoints(code) {
     return pieces.map((piece) => escapeXml(piece)).join('<wbr>')
   })
   code.innerHTML = text.join(' ')
+}
+
+/**
+ * Prints each box "The rule" in its place, because the text after it continues from there.
+ * @param {Element} body
+ */
+function unfoldRules(body) {
+  for (const folded of body.querySelectorAll('details')) {
+    const summary = folded.querySelector('summary')
+    if (summary?.textContent !== 'The rule') continue
+    summary.remove()
+    const title = '<p class="rule-title">The rule</p>'
+    replaceWithHtml(folded, `<div class="rule">${title}${folded.innerHTML}</div>`)
+  }
 }
 
 /**

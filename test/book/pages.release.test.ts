@@ -240,6 +240,23 @@ describeIfAvailable(
       await page.close()
     })
 
+    test('one switch opens and folds the rules of all chapters, and no other answer', async () => {
+      const page = await newPage()
+      const toggle = page.getByRole('switch', { name: 'Open all rules' })
+      const listOpen = () => page.locator('details[open] > summary').allTextContents()
+      const listRules = () => page.locator('summary', { hasText: /^The rule$/ }).allTextContents()
+      await page.goto(`${baseUrl}/18-swim.html`)
+      expect(await listOpen()).toEqual([])
+      await toggle.check()
+      expect(await listOpen()).toEqual(await listRules())
+      await page.goto(`${baseUrl}/21-consistent-hashing.html`)
+      expect(await listOpen()).toContain('The rule')
+      expect(await listOpen()).toEqual(await listRules())
+      await toggle.uncheck()
+      expect(await listOpen()).toEqual([])
+      await page.close()
+    })
+
     test('interactive figures work from a file URL', async () => {
       const page = await newPage()
       await page.goto(pathToFileURL(join(folder, '04-failure-detection.html')).href)

@@ -73,7 +73,9 @@ describeIfAvailable(
     test("each question and its answer refer to each other's page number", () => {
       const questions = readdirSync('book/src', { recursive: true, encoding: 'utf8' })
         .filter((name) => name.endsWith('.md'))
-        .flatMap((name) => readFileSync(`book/src/${name}`, 'utf8').match(/<details/g) ?? [])
+        .flatMap(
+          (name) => readFileSync(`book/src/${name}`, 'utf8').match(/<summary>(?!The rule<)/g) ?? [],
+        )
       const references = pages.flatMap((text, from) =>
         [...text.matchAll(/answer (\d+) ?, page (\d+)/g)].map(([, n, to]) => ({ n, from, to })),
       )

@@ -28,6 +28,13 @@ Yes, says [the next](more/two.md#why).
 
 </details>
 
+<details>
+<summary>The rule</summary>
+
+Count from one.
+
+</details>
+
 \`\`\`ts
 /* a comment
    of two lines */
@@ -77,6 +84,12 @@ describeIfAvailable(`the book in print${mdbook === null ? ': mdBook is missing' 
     expect(before).toMatch(/id="c1-question-1">Is 1 &#60; <code>2<.*href="c1.xhtml#c1-answer-1"/)
     expect(before).not.toMatch(/Yes|details/)
     expect(after).toMatch(/id="c1-answer-1">.*Is 1.*href="c1.xhtml#c1-question-1".*Yes, says/s)
+  })
+
+  test('prints a rule in its place, and not among the answers', () => {
+    const [before, after] = read('c1.xhtml').split('The end')
+    expect(before).toMatch(/<div class="rule">.*The rule.*Count from one/s)
+    expect(after).not.toContain('The rule')
   })
 
   test('rewrites links to chapters and headings', () => {
