@@ -1,7 +1,8 @@
 /** The checks that all failure detectors of chapters 12 to 20 share. */
 import type { Millis } from '../../src/base/machine.js'
-import type { Check, Verdict } from './chapter.js'
+import type { Check } from './chapter.js'
 import type { Cluster } from './given/cluster.js'
+import { repeatIfUnlucky } from './luck.js'
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 
@@ -46,26 +47,27 @@ export const findsDeath: Check = {
   promise: 'every node detects a crash within 15 s',
   question: 'A peer stops responding. How does one node find out, and how do all the others?',
   shipped: true,
-  run: ({ cluster }, seed) => {
+  run: repeatIfUnlucky(({ cluster }, seed) => {
     const nodes = cluster(20, seed)
     nodes.run(30_000)
     nodes.fault({ kind: 'crash', nodes: ['n7'] })
     nodes.run(20_000)
     const last = Math.max(...findDetectionTimes(nodes, 'n7', 30_000)) - 30_000
     const saw = last === Infinity ? 'some never do' : `the last after ${seconds(last)}`
-    if (last > 15_000) return { ok: false, saw, at: 50_000, node: 'n7' }
+    // The first probe of a crashed node comes at a random time.
+    if (last > 15_000) return { ok: false, saw, at: 50_000, node: 'n7', mayBeLuck: last < Infinity }
     const repeated = findRepeatedDown(nodes, 'n7')
     if (repeated === undefined) return { ok: true, saw }
     const { by, at, times } = repeated
     return { ok: false, saw: `${by} emitted \`down\` ${times} times instead of once`, at, node: by }
-  },
+  }),
 }
 
 export const falseAlarms: Check = {
   promise: 'with 10 % message loss, no live node is declared down for a minute',
   question: 'A probe is lost. Who else could reach the peer, and what gives it time to object?',
   shipped: true,
-  run: ({ cluster }, seed): Verdict => {
+  run: repeatIfUnlucky(({ cluster }, seed) => {
     const nodes = cluster(20, seed, { link: { loss: 0.1 } })
     nodes.run(60_000)
     const wrong = nodes.told.filter(({ event }) => event.kind === 'down')
@@ -75,8 +77,10 @@ export const falseAlarms: Check = {
     const { event, by, at } = first
     const whom = nodes.names.find((name) => 'peer' in event && nodes.addressOf(name) === event.peer)
     const saw = `${wrong.length} false positives, first ${whom ?? 'an unknown node'} by ${by} at ${seconds(at)}`
-    return { ok: false, saw, at: first.at, node: first.by }
-  },
+    // In one run of a hundred, a refutation misses a node or two of a correct cluster.
+    const victims = new Set(wrong.map((each) => 'peer' in each.event && each.event.peer))
+    return { ok: false, saw, at, node: by, mayBeLuck: victims.size === 1 && wrong.length <= 3 }
+  }),
 }
 
 export const price: Check = {

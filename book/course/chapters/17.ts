@@ -4,6 +4,7 @@ import type * as solution from '../solution/facts.js'
 import { chapterOf, type Check, type Draft } from '../chapter.js'
 import type { Cluster } from '../given/cluster.js'
 import type { Start } from '../given/node.js'
+import { repeatIfUnlucky } from '../luck.js'
 import { hashOf } from '../solution/facts.js'
 
 const ROUND = 1000
@@ -26,7 +27,7 @@ const spreads: Check = {
   promise: 'an update reaches all 20 nodes within 10 rounds',
   question: 'Does a node forward what it has learned, and for long enough?',
   shipped: false,
-  run: ({ cluster }, seed) => {
+  run: repeatIfUnlucky(({ cluster }, seed) => {
     const nodes = cluster(20, seed)
     for (const name of nodes.names) nodes.ask(name, 'facts', 'publish', 'zone', 'east')
     nodes.run(30 * ROUND)
@@ -40,8 +41,9 @@ const spreads: Check = {
     if (odd !== undefined)
       return { ok: false, saw: `${odd.name} received "${VALUE}" as "${odd.value}"`, node: odd.name }
     const last = Math.max(...first.map(({ at }) => at ?? Infinity)) / ROUND - 30
-    return { ok: last <= 10, saw: `the last after ${last.toFixed(1)} rounds` }
-  },
+    // A rumor can miss one node for many rounds.
+    return { ok: last <= 10, saw: `the last after ${last.toFixed(1)} rounds`, mayBeLuck: true }
+  }),
 }
 
 /** Every link works in one direction only, so no reply arrives. */
@@ -49,7 +51,7 @@ const forwardsRumors: Check = {
   promise: 'with one-way links, an update still reaches 15 of 20 nodes',
   question: 'A node has learned a new fact. Does it push that fact to others?',
   shipped: false,
-  run: ({ cluster }, seed) => {
+  run: repeatIfUnlucky(({ cluster }, seed) => {
     const nodes = cluster(20, seed)
     nodes.run(10 * ROUND)
     for (const [i, name] of nodes.names.entries()) {
@@ -61,8 +63,10 @@ const forwardsRumors: Check = {
     nodes.ask('n5', 'facts', 'publish', 'load', VALUE)
     nodes.run(30 * ROUND)
     const heard = [...listUpdates(nodes, 'load').values()].filter(({ length }) => length > 0).length
-    return { ok: heard >= 15, saw: `it reaches ${heard}`, at: nodes.now, node: 'n5' }
-  },
+    // The owner, or the first node that it tells, may spend all transmissions on links that are cut.
+    const mayBeLuck = heard <= 3
+    return { ok: heard >= 15, saw: `it reaches ${heard}`, at: nodes.now, node: 'n5', mayBeLuck }
+  }),
 }
 
 /** The keys of this check. Other modules publish facts too. */

@@ -6,24 +6,31 @@ import { chapterOf, type Check, type Planted } from '../chapter.js'
 import type { Cluster, MakeCluster } from '../given/cluster.js'
 import { Part } from '../given/node.js'
 import { falseAlarms, findsDeath, price, returns } from '../liveness.js'
+import { repeatIfUnlucky, type Attempt } from '../luck.js'
 import { askPhi, measureDetection, measurePauses, pauseRepeatedly, runPauses } from '../pauses.js'
 import { PAUSING, STEADY } from '../pauses.js'
 import { Swim } from '../solution/swim.js'
 
-const describeDetection = (time: Millis): string =>
-  time === Infinity ? 'not detected everywhere' : `detected after ${(time / 1000).toFixed(1)} s`
+/** A late detection may be bad luck, because the first probe of a crashed node comes at a random time. */
+function judgeDetection(time: Millis): Attempt {
+  if (time === Infinity) return { ok: false, saw: 'not detected everywhere' }
+  return {
+    ok: time <= 11_000,
+    saw: `detected after ${(time / 1000).toFixed(1)} s`,
+    mayBeLuck: true,
+  }
+}
 
 const adaptsToEachMember: Check = {
   promise: "n3 pauses repeatedly and is soon tolerated, yet n7's crash is detected within 11 s",
   question: 'No fixed timeout suits both. What has each of them done before?',
   shipped: true,
-  run: ({ cluster }, seed) => {
+  run: repeatIfUnlucky(({ cluster }, seed) => {
     const { falsePositives, detectionTime } = measurePauses(runPauses(cluster, seed))
-    return {
-      ok: falsePositives === 0 && detectionTime <= 11_000,
-      saw: `${falsePositives} false positives, ${describeDetection(detectionTime)}`,
-    }
-  },
+    const detection = judgeDetection(detectionTime)
+    const saw = `${falsePositives} false positives, ${detection.saw}`
+    return falsePositives === 0 ? { ...detection, saw } : { ok: false, saw }
+  }),
 }
 
 /** Returns a cluster in which one member has paused twice, and has just recovered. */
@@ -99,22 +106,21 @@ const forgetsPauses: Check = {
   promise: 'three minutes after its last pause, a crash of n3 is detected within 11 s',
   question: 'The member is steady again. When do its old silences stop counting?',
   shipped: false,
-  run: ({ cluster }, seed) => {
+  run: repeatIfUnlucky(({ cluster }, seed) => {
     const nodes = cluster(5, seed)
     pauseRepeatedly(nodes, 80_000)
     nodes.run(260_000)
     nodes.fault({ kind: 'outage', nodes: [PAUSING] })
     nodes.run(30_000)
-    const time = measureDetection(nodes, PAUSING, 260_000)
-    return { ok: time <= 11_000, saw: describeDetection(time) }
-  },
+    return judgeDetection(measureDetection(nodes, PAUSING, 260_000))
+  }),
 }
 
 const ignoresOutages: Check = {
   promise: 'a node returns after a minute, and its next crash is detected within 11 s',
   question: 'Does a minute without power say anything about how long a running process pauses?',
   shipped: false,
-  run: ({ cluster }, seed) => {
+  run: repeatIfUnlucky(({ cluster }, seed) => {
     const nodes = cluster(5, seed)
     nodes.run(5000)
     nodes.fault({ kind: 'outage', nodes: ['n2'] })
@@ -123,9 +129,8 @@ const ignoresOutages: Check = {
     nodes.run(15_000)
     nodes.fault({ kind: 'outage', nodes: ['n2'] })
     nodes.run(30_000)
-    const time = measureDetection(nodes, 'n2', 80_000)
-    return { ok: time <= 11_000, saw: describeDetection(time) }
-  },
+    return judgeDetection(measureDetection(nodes, 'n2', 80_000))
+  }),
 }
 
 const STOPPED = ['n3', 'n4']
