@@ -24,7 +24,7 @@ export const ofMembers: Figures = {
         const nodes = cluster(count, seed)
         nodes.run(10_000)
         nodes.ask('n5', 'facts', 'publish', 'load', 'high')
-        nodes.run(12_000)
+        nodes.run(16_000)
         const times = timesOf(nodes, (event) => event.kind === 'fact' && event.key === 'load')
         return counted(`of ${count}`, times, 10_000, nodes.now)
       }),
