@@ -1,8 +1,8 @@
 /** Runs the reader's node in a real process, for `npm run mine -- up 5` and for a release. */
+import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
 import { monotonic } from '../../../src/agent/system/clock.js'
 import { Driver } from '../../../src/agent/driver.js'
-import { splitAddress } from '../../../src/base/address.js'
 import type { Address } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import { readUtf8 } from '../../../src/base/utf8.js'
@@ -39,7 +39,8 @@ export async function startHost(code: NodeCode, options: HostOptions): Promise<S
   const { self, peers } = options
   const journal = await new Journal(new code.DiskLog(join(options.dataDir, 'log'))).read()
   const cipher = new code.Cipher(options.key)
-  const random = Random.from(splitAddress(self)?.port ?? 0)
+  // As in the simulator, a restarted node must not draw the same numbers again.
+  const random = Random.from(randomInt(2 ** 32))
   const founders = [self, ...peers].sort()
   const start = { program: 1, self, peers, founders, random, now: monotonic(), disk: journal.texts }
   const driver = new Driver(new Node(code.partsOf(start)), {
