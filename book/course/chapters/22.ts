@@ -1,7 +1,9 @@
 /** Chapter 22: token allocation and rebalancing that move as little data as possible. */
 import type * as solution from '../solution/balance.js'
 import type { Member } from '../solution/ring.js'
-import { chapterOf, type Check, type Subject, type Verdict } from '../chapter.js'
+import { listBoundaries, RING_SIZE } from '../boundaries.js'
+import { chapterOf, type Check, type Draft, type Subject, type Verdict } from '../chapter.js'
+import { halveWidestRanges, moveBoundaries, rejoinAll } from '../drafts/balance.js'
 import { Random } from '../../../src/base/random.js'
 import { allocateTokens } from '../../../src/ring/allocate.js'
 import { getImbalance } from '../../../src/ring/imbalance.js'
@@ -17,6 +19,8 @@ const JOINS = 12
 const LEAVES = 4
 /** How many random sets of leaving nodes are tried. */
 const DRAWS = 10
+/** The book's solution is blocked in about one draw in a hundred, so more than this is no bad luck. */
+const MAX_EXCUSED = 3
 
 const written = ({ file }: Subject): typeof solution => file('balance') as typeof solution
 
@@ -97,6 +101,22 @@ interface RebalanceResult {
   readonly moved: number
   readonly least: number
   readonly theirs: number
+  readonly isBlocked: boolean
+}
+
+/**
+ * Whether the fullest node has no neighbour that could take even 1 % of a share from it. That is the
+ * luck of the draw, provided that the rebalancing has not filled this node itself.
+ */
+function isBlocked(members: readonly Member[], before: Placement, after: Placement): boolean {
+  const had = getOwnership(before).effective
+  const has = getOwnership(after).effective
+  const largest = Math.max(...has)
+  const least = (0.01 * RING_SIZE) / members.length
+  return (
+    largest <= (had[has.indexOf(largest)] ?? 0) &&
+    listBoundaries(members).every(({ deficit, width }) => Math.min(deficit, width) < least)
+  )
 }
 
 /** Removes four random nodes of twelve and rebalances, once per draw. */
@@ -125,6 +145,7 @@ function runRebalances(subject: Subject, seed: number): RebalanceResult[] | stri
       moved: totalTransferFraction(computeTransfers(before, after)),
       least: gained(before, after),
       theirs: rebalance(before.ring, simpleStrategy(1)).after,
+      isBlocked: isBlocked(kept, before, after),
     })
   }
   return results
@@ -135,24 +156,27 @@ const worstOf = (all: readonly RebalanceResult[], which: 'before' | 'after' | 't
 
 const leaves: Check = {
   promise: 'four nodes leave, and rebalancing brings the imbalance down to 1.1',
-  question: 'Which nodes inherited the ranges? Which of their neighbours are below the mean?',
+  question: 'Which nodes inherited the ranges? Which nodes could take keys from them?',
   shipped: false,
   run: (subject, seed): Verdict => {
     const all = runRebalances(subject, seed)
     if (typeof all === 'string') return { ok: false, saw: all }
     const before = worstOf(all, 'before')
-    const after = worstOf(all, 'after')
+    const judged = all.filter(({ after, isBlocked }) => after <= 1.1 || !isBlocked)
+    const excused = DRAWS - judged.length
+    const after = worstOf(excused > MAX_EXCUSED ? all : judged, 'after')
+    const note = excused === 0 ? '' : `; in ${excused} of ${DRAWS} rings, no neighbour had room`
     const plan = worstOf(all, 'theirs')
     return {
       ok: after <= 1.1,
-      saw: `from ${shown(before)} to ${shown(after)}, and in the reference to ${shown(plan)}`,
+      saw: `from ${shown(before)} to ${shown(after)}, and in the reference to ${shown(plan)}${note}`,
     }
   },
 }
 
 const moves: Check = {
   promise: 'rebalancing moves at most 1.3 times the minimum',
-  question: 'Does a node receive more than it lacks, and then pass it on?',
+  question: 'Which keys change their owner, although no share is the better for it?',
   shipped: false,
   run: (subject, seed): Verdict => {
     const all = runRebalances(subject, seed)
@@ -165,6 +189,46 @@ const moves: Check = {
   },
 }
 
+const drafts: readonly Draft<typeof solution>[] = [
+  {
+    bug: 'a joining node halves the widest ranges',
+    section: 'From whom to take',
+    breaks: joins.promise,
+    sees: /1\.50 at most/,
+    plant: () => ({ tokensFor: halveWidestRanges, rebalance: rejoinAll(halveWidestRanges) }),
+  },
+  {
+    bug: 'all tokens are reallocated after a leave',
+    violates: 'Little movement',
+    section: 'Rebalancing',
+    breaks: moves.promise,
+    sees: /14\.81 times, 87\.9 % of all data/,
+    plant: (file) => ({ ...file, rebalance: rejoinAll(file.tokensFor) }),
+  },
+  {
+    bug: 'the fullest node gives its excess to any neighbour',
+    section: 'Keys that move for nothing',
+    breaks: moves.promise,
+    sees: /2\.65 times/,
+    plant: (file) => ({
+      ...file,
+      rebalance: moveBoundaries(({ direction, excess }) => (direction === -1 ? excess : 0)),
+    }),
+  },
+  {
+    bug: 'only the tokens of the fullest node move',
+    section: 'No neighbour has room',
+    breaks: leaves.promise,
+    sees: /from 1\.39 to 1\.11/,
+    plant: (file) => ({
+      ...file,
+      rebalance: moveBoundaries(({ direction, excess, deficit }) =>
+        direction === -1 ? Math.min(excess, deficit) : 0,
+      ),
+    }),
+  },
+]
+
 export const chapter = chapterOf<typeof solution>({
   number: 22,
   title: 'Token allocation and rebalancing',
@@ -172,7 +236,7 @@ export const chapter = chapterOf<typeof solution>({
   checks: [joins, leaves, moves],
   omission: {
     idea: 'tokens are chosen to even out the ring',
-    section: 'Token allocation',
+    section: 'From whom to take',
     bug: 'tokens are random',
     violates: 'Balance',
     breaks: 'twelve nodes join',
@@ -184,6 +248,7 @@ export const chapter = chapterOf<typeof solution>({
       },
     }),
   },
+  drafts,
   planted: [
     {
       bug: 'the ring is not rebalanced',
@@ -235,16 +300,13 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'all tokens are reallocated after a leave',
-      violates: 'Little movement',
-      breaks: 'rebalancing moves',
+      bug: 'a neighbour below the mean gets more than it lacks',
+      breaks: 'four nodes leave',
       plant: (file) => ({
         ...file,
-        rebalance: (members: readonly Member[]) =>
-          members.reduce<Member[]>(
-            (dealt, member) => [...dealt, { ...member, tokens: file.tokensFor(dealt) }],
-            [],
-          ),
+        rebalance: moveBoundaries(({ direction, excess, deficit }) =>
+          direction === -1 && deficit > 0 ? excess : 0,
+        ),
       }),
     },
   ],

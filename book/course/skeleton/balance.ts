@@ -5,16 +5,13 @@ import type { Member, Token } from './ring.js'
 /** Returns at most 16 tokens for a node that joins `members`. */
 export function tokensFor(_members: readonly Member[]): Token[] {
   // 1. The first node gets 16 evenly spaced tokens.
-  // 2. Otherwise, find the fullest node and its widest range.
-  // 3. Split that range with a token, so that the joining node takes the fullest node's excess.
-  // 4. Repeat until no node is above the new mean, or there are 16 tokens.
+  // 2. Any later node splits existing ranges.
   return []
 }
 
 /** Rebalances: returns the members with tokens moved until no node is far above the mean. */
 export function rebalance(members: readonly Member[]): readonly Member[] {
-  // 5. A token is the boundary between two ranges. Move a boundary of the fullest node so that a
-  //    neighbour below the mean gains data. Repeat until the ring is balanced.
+  // 3. Give each member tokens that even out the shares.
   return members
 }
 // ANCHOR_END: balance
