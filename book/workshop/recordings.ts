@@ -3,8 +3,11 @@
  * commands draw. An experiment is a command for the reader to try, and must change a figure on its
  * page.
  */
+import { drawLinks } from '../course/figures/links.js'
+import { SEED } from '../course/report.js'
 import { renderSequence } from '../course/sequences/render.js'
 import { SEQUENCES } from '../course/sequences/scenarios.js'
+import { solution } from '../course/subjects.js'
 import { drawArchitectures } from './architectures/systems.js'
 import { breach, chapters, fences, type Book, type Breach, type Rule } from './book.js'
 import { perform } from './commands.js'
@@ -33,6 +36,11 @@ export async function recordedNow(
   for (const [name, trace] of SEQUENCES) {
     const path = `figures/sequence-${name}.svg`
     if (wanted(path) && isShown(book, path)) made.set(path, renderSequence(await trace()))
+  }
+  for (const cause of ['partition', 'packet-loss'] as const) {
+    const path = `figures/links-${cause}.svg`
+    if (wanted(path) && isShown(book, path))
+      made.set(path, drawLinks((await solution(34)).cluster, SEED, cause))
   }
   for (const [path, svg] of [...drawArchitectures(), ...drawIdeas()])
     if (wanted(path) && isShown(book, path)) made.set(path, svg)

@@ -3,8 +3,14 @@ import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import type { Disturbance } from '../../../simulations/engine/disturbance.js'
 import type * as solution from '../solution/doctor.js'
-import { chapterOf, type Check } from '../chapter.js'
-import type { Cluster } from '../given/cluster.js'
+import { chapterOf, type Check, type Draft } from '../chapter.js'
+import {
+  blameFirstDeadLink,
+  blameFirstLossyLink,
+  blameUnheardNode,
+  withLinksOnly,
+} from '../drafts/doctor.js'
+import type { Cluster, MakeCluster } from '../given/cluster.js'
 import type { Report } from '../given/counters.js'
 
 type Cause = solution.Cause
@@ -64,6 +70,12 @@ function collectReports(nodes: Cluster, faults: readonly Disturbance[]): readonl
   return nodes.reports()
 }
 
+/** Returns the reports of a cluster in which n3 has this fault, with n5 if the fault needs two nodes. */
+export function observeFault(cluster: MakeCluster, seed: number, cause: Cause): readonly Report[] {
+  const faults = FAULT_PLANS[cause](['n3', 'n5', 'n1', 'n2', 'n4', 'n6'])
+  return collectReports(cluster(NODE_COUNT, seed), faults)
+}
+
 const formatDiagnosis = (found: solution.Diagnosis | undefined): string =>
   found === undefined
     ? 'nothing'
@@ -76,15 +88,16 @@ function checkCauses(causes: readonly Cause[]): Check['run'] {
     const random = Random.from(seed)
     const baseline = formatDiagnosis(diagnose(collectReports(cluster(NODE_COUNT, seed), [])))
     if (baseline !== 'nothing') return { ok: false, saw: `a healthy cluster: "${baseline}"` }
-    for (const cause of causes) {
+    const mistakes = causes.flatMap((cause) => {
       const nodes = cluster(NODE_COUNT, seed)
       const names = [...nodes.names]
       random.shuffle(names)
       const target = names.slice(0, cause === 'link-down' || cause === 'partition' ? 2 : 1)
       const wanted = `${cause} ${target.sort().join(' ')}`
       const found = formatDiagnosis(diagnose(collectReports(nodes, FAULT_PLANS[cause](names))))
-      if (found !== wanted) return { ok: false, saw: `got "${found}", expected "${wanted}"` }
-    }
+      return found === wanted ? [] : [`got "${found}", expected "${wanted}"`]
+    })
+    if (mistakes.length > 0) return { ok: false, saw: mistakes.join('; ') }
     return { ok: true, saw: `all ${causes.length} causes, and no false alarm` }
   }
 }
@@ -109,6 +122,37 @@ const diagnosesNetwork: Check = {
   ]),
 }
 
+const drafts: readonly Draft<typeof solution>[] = [
+  {
+    bug: 'a node that nobody hears is down',
+    section: 'Observability from both ends of a link',
+    breaks: diagnosesNetwork.promise,
+    sees: /got "nothing", expected "inbound-blocked n6"/,
+    plant: () => ({ diagnose: blameUnheardNode }),
+  },
+  {
+    bug: 'the first dead link is the fault',
+    section: 'Many symptoms, one cause',
+    breaks: diagnosesNetwork.promise,
+    sees: /got "link-down n1 n6", expected "inbound-blocked n6"/,
+    plant: () => ({ diagnose: blameFirstDeadLink }),
+  },
+  {
+    bug: 'the sender of the first lossy link is at fault',
+    section: 'A link that half works',
+    breaks: diagnosesNetwork.promise,
+    sees: /got "packet-loss n1", expected "packet-loss n4"/,
+    plant: ({ diagnose }) => ({ diagnose: blameFirstLossyLink(diagnose) }),
+  },
+  {
+    bug: 'only the links are examined',
+    section: 'When the network is not to blame',
+    breaks: diagnosesProcesses.promise,
+    sees: /got "inbound-blocked n6", expected "exited n6"/,
+    plant: ({ diagnose }) => ({ diagnose: withLinksOnly(diagnose) }),
+  },
+]
+
 export const chapter = chapterOf<typeof solution>({
   number: 34,
   title: 'Diagnosing failures',
@@ -124,6 +168,7 @@ export const chapter = chapterOf<typeof solution>({
         reports.map((report) => diagnose([report])).find((found) => found !== undefined),
     }),
   },
+  drafts,
   planted: [
     {
       bug: 'blocked inbound traffic is diagnosed as blocked outbound traffic',

@@ -13,6 +13,7 @@ import type * as io from '../solution/io.js'
 import type * as upgrade from '../solution/upgrade.js'
 import type * as faults from '../solution/faults.js'
 import { counted, curves, lanes, turnsOf, type Figures, type Turn } from './draw.js'
+import { drawLinks } from './links.js'
 import { MEMBERSHIP, membership } from './ring.js'
 
 export const ofRunning: Figures = {
@@ -159,37 +160,7 @@ export const ofRunning: Figures = {
     })
   },
 
-  34: ({ cluster }, seed) => {
-    const nodes = cluster(6, seed)
-    nodes.run(10_000)
-    nodes.reports()
-    nodes.fault({
-      kind: 'cut',
-      from: nodes.names.filter((name) => name !== 'n3'),
-      to: ['n3'],
-      span: 30_000,
-    })
-    nodes.run(30_000)
-    const reports = nodes.reports()
-    return lanes({
-      title: 'Messages received and sent on each link between six nodes: nothing reaches n3',
-      states: ['received/sent', 'dead link'],
-      lanes: reports.map(({ name, sent }) => [
-        name,
-        reports.map((other, at) => {
-          const received = other.received.get(name) ?? 0
-          const state = received > 1 ? 'received/sent' : 'dead link'
-          return {
-            at,
-            state: other.name === name ? undefined : state,
-            label: `${received}/${sent.get(other.name) ?? 0}`,
-          }
-        }),
-      ]),
-      to: reports.length,
-      axis: reports.map(({ name }) => `to ${name}`),
-    })
-  },
+  34: ({ cluster }, seed) => drawLinks(cluster, seed, 'inbound-blocked'),
 
   34.1: ({ cluster, file }, seed) => {
     const { percentile } = file('alerts') as typeof alerts

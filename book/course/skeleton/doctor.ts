@@ -25,11 +25,8 @@ export interface Diagnosis {
 
 /** Returns undefined for a healthy cluster. */
 export function diagnose(_reports: readonly Report[]): Diagnosis | undefined {
-  // 1. A process that does not respond, restarts repeatedly, or pauses.
-  // 2. A clock with the wrong rate.
-  // 3. For each directed link, compare the messages sent with those received.
-  // 4. Some links delivered nothing. Do they share a sender or a receiver?
-  // 5. Many links lost some messages. Which node do they have in common?
+  // 1. Find a node from which no other node has received a message.
+  // 2. Report it as `host-down`.
   return undefined
 }
 // ANCHOR_END: doctor
