@@ -22,6 +22,8 @@ export interface Verdict {
   readonly node?: string
   /** Whether the reader's external program crashed, so that the property was not tested. */
   readonly hasCrashed?: boolean
+  /** Whether the reader has not begun this part of the exercise, which is no failure. */
+  readonly isSkipped?: boolean
 }
 
 /** `Answer` is a promise if the reader's code is asynchronous, as a log or a socket is. */

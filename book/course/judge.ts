@@ -39,6 +39,7 @@ export function linesOf(judged: Judged, written: ReadonlySet<number>): string[] 
   const { check, verdict } = judged
   const line = `${check.promise}: ${verdict.saw}`
   if (verdict.ok) return [`  ok    ${line}`]
+  if (verdict.isSkipped) return [`  skip  ${line}`]
   if (verdict.hasCrashed) return [`  FAIL  ${line}`, 'The remaining checks did not run.']
   return isFailure(judged, written)
     ? [`  FAIL  ${line}`, `        ${check.question}`]
@@ -57,5 +58,6 @@ export function isFailure(
   written: ReadonlySet<number>,
 ): boolean {
   if (verdict.hasCrashed) return true
+  if (verdict.isSkipped) return false
   return !verdict.ok && (until === undefined || written.has(until))
 }

@@ -403,9 +403,8 @@ async function compare(chapter: Chapter): Promise<number> {
     for (const [name, subject] of subjects) {
       if (subject === ours && !one.shipped) continue
       const [judged] = await judge(subject, [one], SEED)
-      print(
-        `  ${name.padEnd(16)}${judged?.verdict.ok === true ? 'ok    ' : 'FAIL  '}${judged?.verdict.saw ?? ''}`,
-      )
+      const { ok, isSkipped, saw = '' } = judged?.verdict ?? {}
+      print(`  ${name.padEnd(16)}${ok ? 'ok    ' : isSkipped ? 'skip  ' : 'FAIL  '}${saw}`)
       if (judged?.verdict.hasCrashed) return 1
     }
   }

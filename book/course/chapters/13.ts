@@ -1,7 +1,14 @@
-/** Chapter 13: the contract of a write-ahead log, and the admin API. */
+/** Chapter 13: the contract of a write-ahead log, the admin API, and the design of a remote call. */
 import * as v from 'valibot'
 import type * as solution from '../solution/interfaces.js'
-import { chapterOf, type Check, type Verdict } from '../chapter.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
+import {
+  respondsHonestly,
+  storesEachAppend,
+  survivesLostReply,
+  survivesLostRequest,
+} from '../appends.js'
+import { chapterOf, type Check, type Draft, type Verdict } from '../chapter.js'
 import { keepsContract } from '../contract.js'
 import type { Cluster } from '../given/cluster.js'
 import { StorageError } from '../given/log.js'
@@ -149,6 +156,76 @@ const rejectsUnknownCommand: Check = {
   },
 }
 
+const drafts: readonly Draft<typeof solution>[] = [
+  {
+    bug: 'a request is sent once',
+    section: 'A lost request',
+    breaks: survivesLostRequest.promise,
+    sees: /appended tea, and n1 has nothing/,
+    plant: (file) => ({
+      ...file,
+      Operator: class extends file.Operator {
+        override command(words: readonly string[], now: Millis): void {
+          this.call = undefined
+          super.command(words, now)
+        }
+
+        override due(now: Millis): void {
+          super.due(now)
+          this.wakeAt = NEVER
+        }
+      },
+    }),
+  },
+  {
+    bug: 'the server takes a retry for a new request',
+    violates: 'At most once',
+    section: 'A lost reply',
+    breaks: survivesLostReply.promise,
+    sees: /appended tea, and n1 has tea tea tea tea tea tea/,
+    plant: (file) => ({
+      ...file,
+      Operator: class extends file.Operator {
+        override receive(from: Address, words: readonly string[]): void {
+          this.positions.clear()
+          super.receive(from, words)
+        }
+      },
+    }),
+  },
+  {
+    bug: 'a client numbers its requests from 1 after each start',
+    section: 'Two requests that look alike',
+    breaks: storesEachAppend.promise,
+    sees: /appended tea tea tea tea milk, and n1 has tea tea tea/,
+    plant: (file) => ({
+      ...file,
+      Operator: class extends file.Operator {
+        private count = 0
+
+        protected override createId(): string {
+          return String(++this.count)
+        }
+      },
+    }),
+  },
+  {
+    bug: 'a timeout is reported as an error',
+    violates: 'True responses',
+    section: 'No reply at all',
+    breaks: respondsHonestly.promise,
+    sees: /the response is an error, but n1 has tea/,
+    plant: (file) => ({
+      ...file,
+      Operator: class extends file.Operator {
+        protected override finish(response: object): void {
+          super.finish('position' in response ? response : { error: 'The append timed out.' })
+        }
+      },
+    }),
+  },
+]
+
 export const chapter = chapterOf<typeof solution>({
   number: 13,
   title: 'Interfaces: WAL, storage, RPC, admin API',
@@ -158,7 +235,17 @@ export const chapter = chapterOf<typeof solution>({
     line: 'operator: new Operator(start)',
     make: ({ Operator }, start) => new Operator(start),
   },
-  checks: [passesContract, continuesPositions, reportsStatus, rejectsUnknownCommand],
+  checks: [
+    passesContract,
+    continuesPositions,
+    reportsStatus,
+    rejectsUnknownCommand,
+    storesEachAppend,
+    survivesLostRequest,
+    survivesLostReply,
+    respondsHonestly,
+  ],
+  drafts,
   omission: {
     idea: 'callers rely on the contract of an interface, not only on its types',
     section: 'The write-ahead log',
@@ -198,8 +285,8 @@ export const chapter = chapterOf<typeof solution>({
       plant: (file) => ({
         ...file,
         Operator: class extends file.Operator {
-          override command(words: readonly string[]): void {
-            if (words[0] === 'status') super.command(words)
+          override command(words: readonly string[], now: Millis): void {
+            if (words[0] === 'status') super.command(words, now)
           }
         },
       }),
@@ -232,9 +319,37 @@ export const chapter = chapterOf<typeof solution>({
       plant: (file) => ({
         ...file,
         Operator: class extends file.Operator {
-          override command(words: readonly string[]): void {
-            super.command(words)
-            super.command(words)
+          override command(words: readonly string[], now: Millis): void {
+            super.command(words, now)
+            super.command(words, now)
+          }
+        },
+      }),
+    },
+    {
+      bug: 'a late reply is taken for the reply to the next append',
+      breaks: survivesLostReply.promise,
+      plant: (file) => ({
+        ...file,
+        Operator: class extends file.Operator {
+          override receive(
+            from: Address,
+            [kind = '', id = '', value = '']: readonly string[],
+          ): void {
+            super.receive(from, [kind, kind === 'append' ? id : (this.call?.id ?? id), value])
+          }
+        },
+      }),
+    },
+    {
+      bug: 'the server remembers only its last request',
+      breaks: survivesLostReply.promise,
+      plant: (file) => ({
+        ...file,
+        Operator: class extends file.Operator {
+          override receive(from: Address, words: readonly string[]): void {
+            if (!this.positions.has(`${from} ${words[1]}`)) this.positions.clear()
+            super.receive(from, words)
           }
         },
       }),

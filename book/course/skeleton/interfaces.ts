@@ -1,4 +1,5 @@
 /** Two interfaces of a node: an in-memory write-ahead log, and the admin API. */
+import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Logged, Position, Wal } from '../given/log.js'
 import { Part, type Start, type NodeEvent } from '../given/node.js'
 
@@ -49,8 +50,13 @@ export class Operator extends Part {
     // 5. Track the events `up` and `down`.
   }
 
-  override command([_command]: readonly string[]): void {
+  override command([_command]: readonly string[], _now: Millis): void {
     // 6. Respond in JSON: this.tell({ kind: 'answer', text: JSON.stringify(...) }).
+    // 7. Add the commands `list` and `append`.
+  }
+
+  override receive(_from: Address, _words: readonly string[]): void {
+    // 8. Handle the messages that you have designed.
   }
 }
 // ANCHOR_END: operator

@@ -1,5 +1,6 @@
 /** Two interfaces of a node: an in-memory write-ahead log, and the admin API. */
-import type { Address } from '../../../src/base/machine.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
+import type { Random } from '../../../src/base/random.js'
 import { StorageError, type Logged, type Position, type Wal } from '../given/log.js'
 import { Part, type Start, type NodeEvent } from '../given/node.js'
 
@@ -60,11 +61,28 @@ export class Log implements Wal {
 // ANCHOR_END: log
 
 // ANCHOR: operator
+const RETRY_MS = 200
+const TIMEOUT_MS = 5000
+
+/** The `append` for whose reply this node is waiting. */
+interface Call {
+  readonly server: Address
+  readonly id: string
+  readonly record: string
+  readonly giveUpAt: Millis
+}
+
 export class Operator extends Part {
   private readonly states = new Map<Address, 'up' | 'down'>()
+  private readonly random: Random
+  private readonly records: string[] = []
+  /** The position that each request got, by its client and ID. */
+  protected readonly positions = new Map<string, number>()
+  protected call: Call | undefined
 
-  constructor({ self, peers }: Start) {
+  constructor({ self, peers, random }: Start) {
     super()
+    this.random = random
     for (const address of [self, ...peers]) this.states.set(address, 'up')
   }
 
@@ -72,13 +90,52 @@ export class Operator extends Part {
     if (told.kind === 'up' || told.kind === 'down') this.states.set(told.peer, told.kind)
   }
 
-  override command([command = '']: readonly string[]): void {
-    const members = [...this.states].sort(([a], [b]) => (a < b ? -1 : 1))
-    const answer =
-      command === 'status'
-        ? { members: members.map(([address, state]) => ({ address, state })) }
-        : { error: `Unknown command "${command}". Use status.` }
-    this.tell({ kind: 'answer', text: JSON.stringify(answer) })
+  override command([command = '', server, record]: readonly string[], now: Millis): void {
+    if (command === 'status') {
+      const members = [...this.states].sort(([a], [b]) => (a < b ? -1 : 1))
+      this.respond({ members: members.map(([address, state]) => ({ address, state })) })
+    } else if (command === 'list') {
+      this.respond({ records: this.records })
+    } else if (command !== 'append' || server === undefined || record === undefined) {
+      this.respond({ error: 'Use status, list, or append NODE RECORD.' })
+    } else if (this.call !== undefined) {
+      this.respond({ error: 'Wait for the response to the previous append.' })
+    } else {
+      this.call = { server, id: this.createId(), record, giveUpAt: now + TIMEOUT_MS }
+      this.wakeAt = now
+    }
+  }
+
+  override due(now: Millis): void {
+    const { call } = this
+    if (call === undefined || now >= call.giveUpAt) return this.finish({ outcome: 'unknown' })
+    this.send(call.server, 'append', call.id, call.record)
+    this.wakeAt = now + RETRY_MS
+  }
+
+  override receive(from: Address, [kind, id = '', value = '']: readonly string[]): void {
+    if (kind === 'append') {
+      const position = this.positions.get(`${from} ${id}`) ?? this.records.push(value) - 1
+      this.positions.set(`${from} ${id}`, position)
+      this.send(from, 'appended', id, position)
+    } else if (id === this.call?.id) {
+      this.finish({ position: Number(value) })
+    }
+  }
+
+  /** Random, because a counter would start again after a restart. */
+  protected createId(): string {
+    return `${this.random.bits()}-${this.random.bits()}`
+  }
+
+  protected finish(response: object): void {
+    this.call = undefined
+    this.wakeAt = NEVER
+    this.respond(response)
+  }
+
+  private respond(response: object): void {
+    this.tell({ kind: 'answer', text: JSON.stringify(response) })
   }
 }
 // ANCHOR_END: operator

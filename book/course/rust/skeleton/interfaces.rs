@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use part::wal::{Closed, Position, Record, Wal};
-use part::{Address, Event, Millis, NEVER, Out, Part, Start};
+use part::{Address, Event, Millis, NEVER, Out, Part, Random, Start, words};
 
 fn main() {
     part::wal::serve::<Log, _>(Operator::new)
@@ -68,7 +68,9 @@ impl Part for Operator {
 
     fn due(&mut self, _out: &mut Out, _now: Millis) {}
 
-    fn receive(&mut self, _out: &mut Out, _from: &str, _words: &[&str], _now: Millis) {}
+    fn receive(&mut self, out: &mut Out, from: &str, words: &[&str], _now: Millis) {
+        // 8. Handle the messages that you have designed.
+    }
 
     fn noticed(&mut self, event: Event) {
         // 5. Track the events `Event::Up` and `Event::Down`.
@@ -76,6 +78,7 @@ impl Part for Operator {
 
     fn command(&mut self, out: &mut Out, words: &[&str], _now: Millis) {
         // 6. Respond in JSON: out.tell(Event::Answer(format!(...))).
+        // 7. Add the commands `list` and `append`.
     }
 }
 // ANCHOR_END: operator

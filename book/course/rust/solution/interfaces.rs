@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use part::wal::{Closed, Position, Record, Wal};
-use part::{Address, Event, Millis, NEVER, Out, Part, Start};
+use part::{Address, Event, Millis, NEVER, Out, Part, Random, Start, words};
 
 fn main() {
     part::wal::serve::<Log, _>(Operator::new)
@@ -67,8 +67,25 @@ impl Wal for Log {
 // ANCHOR_END: log
 
 // ANCHOR: operator
+const RETRY_MS: Millis = 200.0;
+const TIMEOUT_MS: Millis = 5000.0;
+
+/// The `append` for whose reply this node is waiting.
+struct Call {
+    server: Address,
+    id: String,
+    record: String,
+    send_at: Millis,
+    give_up_at: Millis,
+}
+
 struct Operator {
     states: BTreeMap<Address, &'static str>,
+    random: Random,
+    records: Vec<String>,
+    /// The position that each request got, by its client and ID.
+    positions: BTreeMap<(Address, String), usize>,
+    call: Option<Call>,
 }
 
 impl Operator {
@@ -76,6 +93,10 @@ impl Operator {
         let members = start.peers.into_iter().chain([start.me]);
         Self {
             states: members.map(|address| (address, "up")).collect(),
+            random: start.random,
+            records: Vec::new(),
+            positions: BTreeMap::new(),
+            call: None,
         }
     }
 
@@ -92,12 +113,36 @@ impl Operator {
 
 impl Part for Operator {
     fn wake_at(&self) -> Millis {
-        NEVER
+        self.call.as_ref().map_or(NEVER, |call| call.send_at)
     }
 
-    fn due(&mut self, _out: &mut Out, _now: Millis) {}
+    fn due(&mut self, out: &mut Out, now: Millis) {
+        if let Some(call) = self.call.as_mut().filter(|call| now < call.give_up_at) {
+            out.send(&call.server, &["append", &call.id, &call.record]);
+            call.send_at = now + RETRY_MS;
+        } else {
+            self.call = None;
+            out.tell(Event::Answer(r#"{"outcome":"unknown"}"#.into()));
+        }
+    }
 
-    fn receive(&mut self, _out: &mut Out, _from: &str, _words: &[&str], _now: Millis) {}
+    fn receive(&mut self, out: &mut Out, from: &str, words: &[&str], _now: Millis) {
+        match *words {
+            ["append", id, record] => {
+                let known = self.positions.entry((from.into(), id.into()));
+                let position = known.or_insert_with(|| {
+                    self.records.push(record.into());
+                    self.records.len() - 1
+                });
+                out.send(from, &words!["appended", id, position]);
+            }
+            ["appended", id, position] if self.call.as_ref().is_some_and(|it| it.id == id) => {
+                self.call = None;
+                out.tell(Event::Answer(format!(r#"{{"position":{position}}}"#)));
+            }
+            _ => {}
+        }
+    }
 
     fn noticed(&mut self, event: Event) {
         match event {
@@ -107,10 +152,26 @@ impl Part for Operator {
         };
     }
 
-    fn command(&mut self, out: &mut Out, words: &[&str], _now: Millis) {
-        let answer = match words {
+    fn command(&mut self, out: &mut Out, words: &[&str], now: Millis) {
+        let answer = match *words {
             ["status", ..] => self.format_status(),
-            _ => r#"{"error":"Unknown command. Use status."}"#.into(),
+            // For letters and digits, Rust's debug format is valid JSON.
+            ["list", ..] => format!(r#"{{"records":{:?}}}"#, self.records),
+            ["append", _, _] if self.call.is_some() => {
+                r#"{"error":"Wait for the response to the previous append."}"#.into()
+            }
+            ["append", server, record] => {
+                self.call = Some(Call {
+                    server: server.into(),
+                    // Random, because a counter would start again after a restart.
+                    id: self.random.between(0.0, 1.0).to_string(),
+                    record: record.into(),
+                    send_at: now,
+                    give_up_at: now + TIMEOUT_MS,
+                });
+                return;
+            }
+            _ => r#"{"error":"Use status, list, or append NODE RECORD."}"#.into(),
         };
         out.tell(Event::Answer(answer));
     }

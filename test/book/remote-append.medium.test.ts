@@ -1,0 +1,30 @@
+/** Chapter 13 leaves the design of `append` to the reader, and earlier editions did not have it. */
+import { expect, test } from '@jest/globals'
+import * as appends from '../../book/course/appends.js'
+import { judge } from '../../book/course/judge.js'
+import { reportOf, SEED } from '../../book/course/report.js'
+import * as interfaces from '../../book/course/solution/interfaces.js'
+import { solution } from '../../book/course/subjects.js'
+import type { Millis } from '../../src/base/machine.js'
+import * as alternative from './alternatives/interfaces.js'
+import { findFailedChecks, getChapter } from './chapters.js'
+
+const checks = Object.values(appends)
+
+test('a design with a durable counter and another response to a timeout passes', async () => {
+  const subject = await solution(13, new Map([['interfaces', alternative]]))
+  expect(await findFailedChecks(subject, checks)).toEqual([])
+})
+
+test('a module that knows only `status` passes the chapter, without the checks of `append`', async () => {
+  class Operator extends interfaces.Operator {
+    override command([command]: readonly string[], now: Millis): void {
+      super.command([command === 'status' ? command : 'unknown'], now)
+    }
+  }
+  const subject = await solution(13, new Map([['interfaces', { ...interfaces, Operator }]]))
+  const chapter = getChapter(13)
+  expect((await reportOf(chapter, [chapter], subject)).failures).toBe(0)
+  const judged = await judge(subject, checks, SEED)
+  expect(judged.map(({ verdict }) => verdict.isSkipped)).toEqual([true, true, true, true])
+})
