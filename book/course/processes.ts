@@ -90,9 +90,10 @@ export class Processes {
     process.stdout.write(`\n${picture}\n\n`)
   }
 
-  /** Replaces node names in a JSON command with their addresses. */
+  /** Replaces node names with their addresses, in a JSON command and in the `append` of chapter 13. */
   private replaceNames(text: string): string {
-    return text.replace(/"(n\d+)"/g, (_, name: string) => `"${this.addresses.get(name) ?? name}"`)
+    const names = /(?<=")n\d+(?=")|(?<=^operator append )n\d+\b/g
+    return text.replace(names, (name) => this.addresses.get(name) ?? name)
   }
 
   private replaceAddresses(text: string): string {

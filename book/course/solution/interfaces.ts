@@ -98,6 +98,8 @@ export class Operator extends Part {
       this.respond({ records: this.records })
     } else if (command !== 'append' || server === undefined || record === undefined) {
       this.respond({ error: 'Use status, list, or append NODE RECORD.' })
+    } else if (!this.states.has(server)) {
+      this.respond({ error: 'That node is not a member.' })
     } else if (this.call !== undefined) {
       this.respond({ error: 'Wait for the response to the previous append.' })
     } else {

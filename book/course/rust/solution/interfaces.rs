@@ -157,6 +157,9 @@ impl Part for Operator {
             ["status", ..] => self.format_status(),
             // For letters and digits, Rust's debug format is valid JSON.
             ["list", ..] => format!(r#"{{"records":{:?}}}"#, self.records),
+            ["append", server, _] if !self.states.contains_key(server) => {
+                r#"{"error":"That node is not a member."}"#.into()
+            }
             ["append", _, _] if self.call.is_some() => {
                 r#"{"error":"Wait for the response to the previous append."}"#.into()
             }
