@@ -278,6 +278,7 @@ export const ringScenarioSchema = v.strictObject({
   /** Whether crashed nodes stay dead in the recovery phase. */
   staysDead: v.exactOptional(flag),
   followsAdvice: v.exactOptional(flag),
+  deletesDisks: v.exactOptional(flag),
   finalRowFaults: v.exactOptional(
     v.array(v.variant('kind', rowFaults), 'must be a list of faults'),
   ),

@@ -23,6 +23,7 @@ import {
   REALISTIC_BARRIER_LAGS_MS,
   SHORT_BARRIER_LAGS_MS,
 } from './simulated-parts/repair-rounds.js'
+import { RetirementScript } from './simulated-parts/retirement-script.js'
 import { RingChecks } from './checkers/ring-checks.js'
 import type { RingCheckName } from './ring-counts.js'
 import { hasRepair, type RingScenario } from './ring-scenario.js'
@@ -76,6 +77,7 @@ export class RingCluster {
   private maxRowLatency: Millis
   private hasDelays = true
   private readonly random: Random
+  private readonly retirement: RetirementScript
   /** Names of the nodes that still run an older build; bounded by the scenario. */
   private readonly olderBuilds: Set<string>
   private readonly storeVersions: VersionsByValue = new Map()
@@ -109,6 +111,7 @@ export class RingCluster {
     this.checks = checks
     this.clients = new SimulatedClients(world, checks, this.random.fork('clients'), scenario.load)
     this.traps = new Traps(world, (host) => checks.beforeDiskLoss(host, 'lost'))
+    this.retirement = new RetirementScript(world, checks, scenario.deletesDisks === true)
     world.drainPromises = () => {
       if (checks.violations.length > 0 && world.now > this.failFastAfter) throw new RunEnded()
       return this.promises.drain()
@@ -117,10 +120,12 @@ export class RingCluster {
       // A banned ephemeral node continues under a new host ID, by which the checks must know it.
       host.hostId = host.node?.self ?? host.hostId
       checks.afterStep(host)
+      this.retirement.afterStep()
     }
     world.onEvent = ({ by, event }) => {
       checks.onEvent(world.host(by), event)
       this.traps.onEvent(by, event)
+      this.retirement.onEvent(world.host(by), event)
       if (event.kind === 'ring.changed') this.handleRingChange(world.host(by))
       if (event.kind === 'store.failed') this.handleWriteFailure(world.host(by))
     }
@@ -255,7 +260,8 @@ export class RingCluster {
 
   restartCrashedHosts(): void {
     for (const host of this.world.hosts)
-      if (host.node === undefined && host.startCount > 0) this.startHost(host)
+      if (host.node === undefined && host.startCount > 0 && !this.retirement.isRetired(host))
+        this.startHost(host)
   }
 
   /** Installs the current build on a host, and restarts its node if that is running. */

@@ -51,6 +51,8 @@ export const INITIAL_RING_COUNTS = {
   'aborts from read-new': 0,
   'movements done': 0,
   'successors joined': 0,
+  /** Disks that a script deleted, because an agent had confirmed that their nodes had left. */
+  'disks deleted': 0,
   /** Completed one-for-one exchanges, whose lock voters or shares were judged. */
   'exchanges among live members': 0,
   'exchanges for another weight': 0,
@@ -182,6 +184,8 @@ export type RingCheckName =
   /** A current disk was reported as stale, or one that predates a repair was not. */
   | 'old rows'
   | 'missing rows'
+  /** An agent confirms a decommission that has not happened. */
+  | 'outcome'
   | 'overlap'
   | 'own disk'
   | 'own place'

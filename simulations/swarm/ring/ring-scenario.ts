@@ -231,6 +231,8 @@ export interface RingScenario {
   readonly gossipOnlyMembers?: number
   /** Whether the operator relies only on the doctor's advice in the recovery phase. */
   readonly followsAdvice?: boolean
+  /** Whether a script deletes the disk of each node whose decommission an agent confirms. */
+  readonly deletesDisks?: boolean
   /**
    * Disk faults that are injected one at a time once all replicas are equal. Only a `disk hang` overlaps
    * with the next fault.

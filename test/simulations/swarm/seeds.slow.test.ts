@@ -78,7 +78,7 @@ test.each(EXCHANGE_PROCEDURES)(
     expect(runs.flatMap(({ failures }) => failures)).toEqual([])
     const situations = [
       ...['streamed rows checked', 'exchanges among live members', 'exchanges for another weight'],
-      ...['aborts from prepare', 'aborts from read-new'],
+      ...['aborts from prepare', 'aborts from read-new', 'disks deleted'],
     ]
     const isReached = (name: string): boolean => runs.some(({ counts }) => (counts[name] ?? 0) > 0)
     expect(situations.filter((name) => !isReached(name))).toEqual([])

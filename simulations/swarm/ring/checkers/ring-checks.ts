@@ -316,6 +316,12 @@ export class RingChecks implements ClientObserver, RingCheckContext {
     if (to === 'old') this.getRowStore(host.hostId).missedWrites.isRolledBack = true
   }
 
+  /** Called before a script deletes the disk of a node that has left. That excuses no lost row. */
+  beforeDiskDeletion(host: VirtualHost): void {
+    this.counts['disks deleted']++
+    this.chainChecks.recordDiskLoss(host)
+  }
+
   /**
    * Whether this coordinator's responses are checked. They are not while the record by which it
    * serves predates an accepted data loss, which counts as an exemption.

@@ -86,7 +86,7 @@ export function drawExchanges(seed: number): RingScenario {
   const random = Random.from(seed).fork('exchanges')
   const exchange = getExchangeOfSeed(seed)
   const hosts = drawHosts(random.fork('hosts'), exchange)
-  const drawn = drawBatchScenario(random, {
+  const batch = drawBatchScenario(random, {
     name: `exchanges-${seed}`,
     initialSize: hosts.members.length,
     nodes: [...hosts.members, ...hosts.joiners],
@@ -99,6 +99,7 @@ export function drawExchanges(seed: number): RingScenario {
     ],
     faultPhase: FAULT_PHASE_MS,
   })
+  const drawn = { ...batch, deletesDisks: true }
   if (exchange.layout === 'no keyspace') return { ...drawn, load: { ...drawn.load, clients: 0 } }
   // Among three replicas, the last barrier would not wait for a stalled new one.
   const isCancelledLate =

@@ -46,10 +46,18 @@ const NODE_COUNT = 9
 const FOLLOW_DOCTOR_ONE_IN = 4
 
 export function drawRingScenario(seed: number): RingScenario {
-  const scenario = drawWithDefaultThresholds(seed)
   const random = Random.from(seed)
+  const scenario = withDiskDeletion(drawWithDefaultThresholds(seed), random.fork('deleted disks'))
   const scaled = withLowThresholds(scenario, random.fork('thresholds'))
   return withDefaultSettings(scenario, scaled !== scenario, random.fork('defaults')) ?? scaled
+}
+
+/** In the other runs, a node that has left keeps its disk, and may be started again. */
+function withDiskDeletion(scenario: RingScenario, random: Random): RingScenario {
+  const decommissions = scenario.steps.some(
+    ({ action }) => action.kind === 'request' && action.request.kind === 'decommission',
+  )
+  return decommissions && random.int(2) === 0 ? { ...scenario, deletesDisks: true } : scenario
 }
 
 function drawWithDefaultThresholds(seed: number): RingScenario {
