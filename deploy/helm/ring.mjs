@@ -115,8 +115,25 @@ async function prepareUpgrade() {
   if (ROLLOUT_JOB !== undefined) await deleteJob(ROLLOUT_JOB)
   // A decommission cannot be undone, so it follows all checks.
   await pauseRollout(statefulSets(splitWords(RACKS)), pods, () => {
-    if (departing.length > 0) console.log(runCli('decommission', ...departing, '--wait'))
+    if (departing.length > 0) decommission(departing)
   })
+}
+
+/**
+ * Takes nodes out of the ring. A node that dies and is removed meanwhile fails the command, but the
+ * ring no longer needs its pod either.
+ *
+ * @param {string[]} hostIds
+ */
+function decommission(hostIds) {
+  try {
+    console.log(runCli('decommission', ...hostIds, '--wait'))
+  } catch (error) {
+    /** @type {{ hostId: string }[]} */
+    const banned = runCliJson('describecluster')?.banned ?? []
+    if (!hostIds.every((id) => banned.some(({ hostId }) => hostId === id))) throw error
+    console.log('All departing nodes are out of the ring. Continuing.')
+  }
 }
 
 /**

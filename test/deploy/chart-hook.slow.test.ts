@@ -29,18 +29,22 @@ afterAll(async () => {
   await cluster.close()
 })
 
-/** Starts agents that bootstrap one ring, and returns the API URL of the first. */
-async function startAgents(names: readonly string[]): Promise<string> {
+/**
+ * Starts agents that bootstrap one ring, and returns the API URL of the first.
+ * @param ring a prefix that tells them from the namesakes in another test's ring
+ */
+async function startAgents(names: readonly string[], ring = ''): Promise<string> {
   const seed = await freeAddress()
   const api = await freeAddress()
   for (const [i, name] of names.entries()) {
     const addresses =
       i === 0 ? ['--bind', seed, '--api', api] : ['--bind', await freeAddress(), '--api', 'off']
-    const ring = ['--seeds', seed, '--expect', String(names.length)]
-    const agent = cluster.start('agent', '--name', name, '--data-dir', name, ...addresses, ...ring)
+    const seeds = ['--seeds', seed, '--expect', String(names.length)]
+    const id = ring === '' ? name : `${ring}-${name}`
+    const agent = cluster.start('agent', '--name', name, '--data-dir', id, ...addresses, ...seeds)
     agent.stdout?.resume()
     agent.stderr?.resume()
-    agents.set(name, agent)
+    agents.set(id, agent)
   }
   return `http://${api}`
 }
@@ -73,6 +77,25 @@ test.concurrent(
     })
   },
 )
+
+test.concurrent('the Helm hook completes if a removal overtakes its decommission', async () => {
+  const names = ['it-r1-0', 'it-r3-0', 'other-0', 'other-1']
+  const api = await startAgents(names, 'overtaken')
+  const client = new Client({ agents: [api] })
+  const murmur = async (...args: string[]) =>
+    expect(await cluster.murmur(...args, '--api', api)).toMatchObject({ code: 0 })
+  await murmur('wait', ...names.flatMap((name) => ['--normal', name]))
+  await murmur('keyspace', 'create', 'shop', '--replication', '3', '--wait')
+  await murmur('config', 'set', 'batchWindow', '3600', '--wait')
+  const hook = runHook({ RUNNING_API: api, RUNNING_PODS: 'it-r1-0 it-r3-0' })
+  await until(async () => (await client.moves()).intents.length > 0)
+  await killAgent('overtaken-it-r3-0')
+  await until(async () => (await client.status()).nodes.some(({ liveness }) => liveness === 'down'))
+  await murmur('remove', 'it-r3-0')
+  await murmur('wait', '--gone', 'it-r3-0')
+  await murmur('config', 'reset', 'batchWindow')
+  expect(await hook).toMatchObject({ code: 0, err: expect.stringContaining('removed') })
+})
 
 test.concurrent(
   'the Helm hook decommissions no node while a departing one is down, and never one of another release',
