@@ -65,6 +65,7 @@ const warnings = described(
           '`too-few-nodes` or `too-few-racks`, with the fields `keyspace` and `dc`. ' +
             '`too-little-space`, with the `node`, the `bytes` that it would receive, and the bytes ' +
             'that are `available`. `node-down` for the decommission of a node that is down. ' +
+            '`successor-differs` for a successor with another weight or rack, with the `ownership` that it gets. ' +
             '`seeds-silent` for a bootstrap by an agent that has met none of its other seeds.',
         ),
         what: described(v.string(), 'The risk as text.'),
@@ -321,8 +322,14 @@ const progress = v.looseObject({
   waitsFor: described(v.array(v.string()), 'Why streaming is paused, if it is.'),
 })
 
+const changedHosts = described(
+  v.optional(v.pipe(v.array(v.string()), v.readonly())),
+  'The nodes that it adds to the ring or takes out of it.',
+)
+
 const move = v.looseObject({
   id: moveId,
+  hostIds: changedHosts,
   kind: v.optional(moveKind),
   what: moveDescription,
   batch,
@@ -354,6 +361,7 @@ const move = v.looseObject({
 const changeRequest = v.looseObject({
   id: requestId,
   what: described(v.optional(v.string(), ''), 'The requested change as text.'),
+  hostIds: changedHosts,
   state: described(
     v.optional(v.string()),
     '`asked` (being written to disk), `stored` (waiting until it fits within the size ' +
@@ -506,6 +514,11 @@ const banned = v.looseObject({
     '`left`, `removed`, `replaced`, or `cancelled` for a join that was rolled back.',
   ),
   epoch: described(v.optional(count), 'The epoch of the ban.'),
+  wasDown: described(
+    v.optional(v.boolean()),
+    "In the cluster's description: set if the node was down when its decommission completed, and so " +
+      "handed nothing over. Needs feature level 12, and that epoch in the agent's history.",
+  ),
 })
 
 const keyspace = v.looseObject({
@@ -842,6 +855,7 @@ export const changeSchemas = {
 } as const
 
 export type AcceptedResponse = v.InferOutput<typeof acceptedSchema>
+export type ChangeStateResponse = v.InferOutput<typeof changeState>
 export type PreviewResponse = v.InferOutput<typeof preview>
 export type MovesResponse = v.InferOutput<typeof moves>
 export type ClusterResponse = v.InferOutput<typeof cluster>

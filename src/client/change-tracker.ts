@@ -128,10 +128,20 @@ export class ChangeTracker {
     )
   }
 
-  /** The requests that had no effect. They count as successful, whatever the reason. */
+  /**
+   * The requests that had no effect. They count as successful here, and only the agent can tell
+   * whether they are. For the target of a cancellation, no effect is the desired outcome.
+   */
   get voidIds(): readonly string[] {
-    const ids = this.changes.flatMap((change) => change.ids ?? [])
+    const requested = this.changes.filter(({ change }) => change.kind !== 'cancel')
+    const ids = requested.flatMap((change) => change.ids ?? [])
     return ids.filter((id) => this.results.get(id)?.outcome === 'void')
+  }
+
+  /** The requests that have disappeared without a decision. */
+  get withdrawnIds(): readonly string[] {
+    const withdrawn = this.changes.filter((it) => this.getResult(it)?.outcome === 'withdrawn')
+    return withdrawn.flatMap(({ ids = [] }) => ids.filter((id) => !this.results.has(id)))
   }
 
   private getResult(change: TrackedChange): ChangeResult | undefined {

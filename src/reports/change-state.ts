@@ -1,18 +1,21 @@
 /**
- * Derives the state of one change from what an agent retains anyway: pending requests, and the
- * history of ring records.
+ * The resolver: says what became of one change, from what an agent retains anyway: its requests,
+ * and the history of ring records. `murmur wait`, `--wait` and `--if-needed` all rely on it.
  *
  * A record's decision `done` only means that a movement has started. Success therefore needs the
  * records around its end, and is unknown once those are trimmed.
  */
 import { toNounPhrase } from '../base/change-labels.js'
 import { isRolledBackByVoters } from '../cluster/changes/requests/cancel-requests.js'
-import { FULFILLED_REASONS } from '../cluster/changes/requests/repeated-change.js'
+import type { RingChange } from '../cluster/change-request.js'
+import { FULFILLED_REASONS, isCarriedOutBy } from '../cluster/changes/requests/repeated-change.js'
 import { formatMoveLabel } from '../cluster/plan/stages.js'
 import { isSameMovement, repeatsMove } from '../cluster/plan/supersession.js'
 import { findMoveParts, listMoveParts, type MovePart } from '../cluster/record/batch.js'
 import { describeReasons, readDecisions, readReasons } from '../cluster/record/record-reasons.js'
-import { listNodeNames, type RingRecord } from '../cluster/record/record.js'
+import type { PlanReason } from '../cluster/record/reason.js'
+import { findBannedNode, listNodeNames, type RingRecord } from '../cluster/record/record.js'
+import { getDepartureState } from './departure-state.js'
 import type { RingView } from './ring-view.js'
 
 /** The API returns this as JSON, so the field names and the states are frozen. */
@@ -25,7 +28,7 @@ export interface ChangeState {
   readonly why: readonly string[]
 }
 
-type RetainedState = Pick<RingView, 'history' | 'pendingRequests' | 'ended' | 'refused'>
+type RetainedState = Pick<RingView, 'history' | 'pendingRequests' | 'ended' | 'refused' | 'voided'>
 
 /** Returns undefined if the ID, or the outcome of its change, is unknown. */
 export function findChangeState(id: string, ring: RetainedState): ChangeState | undefined {
@@ -114,20 +117,55 @@ function findDecisionOutcome(
   if (outcome === 'refused') return { id, state: 'refused', epoch, why }
   const reason = rejection?.reason
   if (reason === undefined) return undefined
+  if (FULFILLED_REASONS.has(reason.code)) return { id, state: 'done', epoch, why }
+  const refused = { id, state: 'refused', epoch, why } as const
+  const change = ring.voided?.find((request) => request.id === id)?.change
+  return change === undefined
+    ? findOutcomeByName(refused, reason, record, ring)
+    : findVoidOutcome(refused, change, record, ring)
+}
+
+/**
+ * The outcome of a request that had no effect, because another one came first.
+ * @param refused the result if that other request does not fulfil it
+ */
+function findVoidOutcome(
+  refused: ChangeState,
+  change: RingChange,
+  record: RingRecord,
+  ring: RetainedState,
+): ChangeState | undefined {
+  const twin = listMoveParts(record).find((part) => isCarriedOutBy(change, part, record))
+  if (twin !== undefined) return findChangeState(twin.id, ring)
+  if (change.kind !== 'leave' && change.kind !== 'replace') return refused
+  const ban = findBannedNode(record, change.hostId)
+  if (ban === undefined) return refused
+  const successor = change.kind === 'leave' ? change.to : change.by
+  const { state, why } = getDepartureState(change.kind, ban, ring.history, successor)
+  return { ...refused, state, why: [why] }
+}
+
+/**
+ * Like `findVoidOutcome`, at an agent that has not seen the request, or has restarted. The reason
+ * names its node only by name, and only a decommission can be confirmed from it.
+ */
+function findOutcomeByName(
+  refused: ChangeState,
+  reason: PlanReason,
+  record: RingRecord,
+  ring: RetainedState,
+): ChangeState | undefined {
   if (reason.code === 'node.already-leaving') {
-    // Two agents were asked for the same decommission. A reason names its node only by name.
     const [twin, ...namesakes] = listMoveParts(record).filter(
       ({ kind, nodes }) => kind === 'leave' && listNodeNames(record, nodes).includes(reason.node),
     )
     return twin && namesakes.length === 0 ? findChangeState(twin.id, ring) : undefined
   }
-  const bans =
-    reason.code === 'node.not-member'
-      ? record.banned.filter(({ name }) => name === reason.node)
-      : []
-  const hasLeft = bans.length > 0 && bans.every(({ as }) => as === 'left')
-  const isFulfilled = hasLeft || FULFILLED_REASONS.has(reason.code)
-  return { id, state: isFulfilled ? 'done' : 'refused', epoch, why }
+  if (reason.code !== 'node.not-member') return refused
+  const bans = record.banned.filter(({ name }) => name === reason.node)
+  const left = bans.filter(({ as }) => as === 'left')
+  if (left.length === 0) return refused
+  return left.length === bans.length ? { ...refused, state: 'done' } : undefined
 }
 
 /** The outcome of a request that ended before any record decided it. */

@@ -57,6 +57,11 @@ export interface RingView {
   readonly ended: readonly EndedRequest[]
   /** This agent's most recent decommissions that were refused or rolled back. */
   readonly refused?: readonly RefusedRequest[]
+  /**
+   * The latest requests that were decided without effect.
+   * @internal
+   */
+  readonly voided?: readonly ChangeRequest[]
   readonly peers: readonly PeerView[]
   /** When the countdown of autoReplace began, for each member whose countdown runs. */
   readonly autoReplaceFrom?: ReadonlyMap<HostId, WallMillis>
@@ -150,6 +155,7 @@ export function createRingView(
     requestStatuses: current === null ? [] : requests.listStatuses(current.record),
     ended: requests.history.ended,
     refused: requests.history.refused,
+    voided: requests.history.voided,
     peers: views,
     autoReplaceFrom: findCountdownStarts(current?.record, peers, wallTime),
     foreignRings: learner.foreignRings.all,

@@ -195,3 +195,35 @@ test.each(['wait --gone n5', 'decommission n5 --wait'])(
     expect(await result).toMatchObject({ exit: 1, code: 'wait.interrupted' })
   },
 )
+
+test('a repeated --gone or --normal waits for all its nodes', async () => {
+  cluster = ScriptedCluster.create()
+  await submit('decommission n5')
+  cluster.settle()
+  for (const flags of ['--gone n4 --gone n5', '--gone n5 --gone n4', '--normal n9 --normal n1'])
+    expect(await check(flags)).toMatchObject(TIMEOUT)
+  expect(await check('--gone n5 --normal n1')).toMatchObject({ exit: 2 })
+  expect(await check('--gone n5')).not.toHaveProperty('nodes')
+  const { result } = await cluster.start('n3', 'wait --gone n4 --gone n5')
+  await submit('decommission n4')
+  expect(await cluster.finish(result)).toMatchObject({
+    exit: 0,
+    name: 'n5',
+    nodes: [{ name: 'n4' }, { name: 'n5' }],
+  })
+})
+
+test('--standby waits for a standby agent, and still succeeds once that has been named', async () => {
+  cluster = ScriptedCluster.create()
+  const { result } = await cluster.start('n3', 'wait --standby s1')
+  cluster.startHosts('s1')
+  expect(await result).toMatchObject({ exit: 0, name: 's1', state: 'standby' })
+  await submit('decommission n5 --to s1', 'n3')
+  cluster.advanceUntilMoving()
+  cluster.startHosts('n6', 's2')
+  cluster.crash('s2')
+  expect(await check('--standby s1')).toMatchObject({ exit: 0, state: 'joining' })
+  for (const name of ['n6', 's2']) expect(await check(`--standby ${name}`)).toMatchObject(TIMEOUT)
+  cluster.settle()
+  expect(await check('--standby s1')).toMatchObject({ exit: 0, state: 'normal' })
+})

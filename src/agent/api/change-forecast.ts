@@ -30,6 +30,7 @@ import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
 import { getCommandLineName } from '../../cluster/recovery-advice.js'
 import type { GossipView } from '../../gossip/view.js'
 import type { SilentSeedsWarning } from './silent-seeds.js'
+import { warnOfDifferentSuccessor, type SuccessorWarning } from './successor-warning.js'
 import type { ApiSources } from './sources.js'
 import { endMoves } from '../../cluster/changes/preview/removal-prediction.js'
 import { createCommandStep } from '../../cluster/plan/step.js'
@@ -39,7 +40,9 @@ export interface ChangeForecast {
   readonly preview:
     PreviewResult | { readonly kind: 'cycle'; readonly why: string; readonly reason?: undefined }
   readonly advisedSteps: readonly AdvisedStep[]
-  readonly warnings: readonly (ChangeRisk | DownNodeWarning | SilentSeedsWarning)[]
+  readonly warnings: readonly (
+    ChangeRisk | DownNodeWarning | SuccessorWarning | SilentSeedsWarning
+  )[]
   /** For the dry run of a decommission, which may take or follow several movements. */
   readonly predictedSteps?: readonly PredictedStep[]
 }
@@ -75,7 +78,11 @@ export function forecastChange(
     preview.kind === 'done'
       ? findChangeRisks(record.record, preview.record, loads)
       : predictChangeRisks(record.record, together, loads)
-  const warnings = [...warnOfDownLeavers(changes, record.record, view), ...risks]
+  const warnings = [
+    ...warnOfDownLeavers(changes, record.record, view),
+    ...changes.flatMap((change) => warnOfDifferentSuccessor(change, record.record)),
+    ...risks,
+  ]
   // A real request needs the costly prediction only if other decommissions may rule it out.
   const hasRivals = pendingRequests.some(({ change }) => change.kind === 'leave')
   // A script may fill an open batch with its decommissions first, and start the new agents afterwards.

@@ -5,12 +5,12 @@ import {
   findRepetition,
   type Repetition,
 } from '../../cluster/changes/requests/repeated-change.js'
-import { listMoveParts } from '../../cluster/record/batch.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
-import { findRingMember, type BannedNode, type RecordMember } from '../../cluster/record/record.js'
+import { findRingMember, type BannedNode } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'
 import { findMatchingNodes } from '../../gossip/member-status.js'
 import { findPresentOrDeparted } from '../../reports/departed-nodes.js'
+import { getDepartureState, type DepartureState } from '../../reports/departure-state.js'
 import { toRingChange, type ParsedChangeBody } from './change-input.js'
 import { errorResponse } from './error-response.js'
 import { HttpResponse } from './http-response.js'
@@ -65,7 +65,7 @@ function assessDepartures(
 ): ChangeNeed | HttpResponse {
   const references = body.kind === 'leave' ? listLeavers(body) : body.nodes
   if (references instanceof HttpResponse) return references
-  const { pendingRequests } = sources.ring()
+  const { pendingRequests, history } = sources.ring()
   const toChange = (hostId: HostId): RingChange =>
     body.kind === 'leave'
       ? { kind: 'leave', hostId, force: body.force }
@@ -78,7 +78,7 @@ function assessDepartures(
       reference,
       typeof target === 'string'
         ? findRepetition(toChange(target), current, pendingRequests)
-        : assessBan(target, body.kind),
+        : toRepetition(getDepartureState(body.kind, target, history)),
     )
   }
   const repeated = [...byReference.values()].filter((each) => each.kind !== 'new')
@@ -115,7 +115,7 @@ function assessSuccession(
   const target = resolveMemberOrBan(body.node, current, sources)
   if (target instanceof HttpResponse) return target
   const reference = body.kind === 'replace' ? body.by : (body.to ?? '')
-  const { pendingRequests } = sources.ring()
+  const { pendingRequests, history } = sources.ring()
   const old = typeof target === 'string' ? target : target.hostId
   const named = findMatchingNodes(listKnownNodes(sources), reference).filter(
     ({ hostId }) => hostId !== old,
@@ -130,13 +130,8 @@ function assessSuccession(
     return member === undefined ? [] : { ...member, address, tokens: member.tokens.length }
   })
   if (typeof target !== 'string') {
-    const departure = assessBan(target, body.kind)
-    if (
-      departure.kind === 'conflict' ||
-      (successor && mayHaveSucceeded(successor, target, sources))
-    )
-      return departure
-    return { kind: 'conflict', why: `${target.name} is gone, but ${reference} is not in its place` }
+    const node = { name: reference, hostId: successor?.hostId }
+    return toRepetition(getDepartureState(body.kind, target, history, node))
   }
   // The successor becomes a member when the movement starts, and `toRingChange` then rejects it.
   if (successor === undefined) return assessChange(body, current, sources)
@@ -147,46 +142,8 @@ function assessSuccession(
   return findRepetition(change, current, pendingRequests)
 }
 
-/**
- * A ban does not name the successor. The records around it do, so once the history has lost those,
- * any member may have been the one.
- */
-function mayHaveSucceeded(
-  { hostId: successor, state }: Pick<RecordMember, 'hostId' | 'state'>,
-  ban: BannedNode,
-  sources: ApiSources,
-): boolean {
-  if (state === 'joining') return false
-  const [before, after] = [ban.epoch - 1, ban.epoch].map(
-    (epoch) => sources.ring().history.findLast(({ record }) => record.epoch === epoch)?.record,
-  )
-  if (before === undefined || after === undefined) return true
-  if (ban.as === 'cancelled') return findRingMember(before, successor)?.state !== 'normal'
-  const move = listMoveParts(before).find(({ nodes }) => nodes.includes(ban.hostId))
-  if (move !== undefined) return move.by === successor
-  // Without data to move, one record exchanges the two.
-  return !findRingMember(before, successor) && findRingMember(after, successor) !== undefined
-}
-
-const DEPARTURE_TEXTS: Readonly<Record<BannedNode['as'], string>> = {
-  left: 'decommissioned',
-  removed: 'removed',
-  replaced: 'replaced',
-  cancelled: 'banned when its join was cancelled',
-}
-
-/** The bans that confirm each change. A node that is replaced while it joins is `cancelled`. */
-const CONFIRMING_BANS = {
-  leave: ['left'],
-  replace: ['replaced', 'cancelled'],
-  remove: ['removed', 'replaced', 'cancelled', 'left'],
-} as const
-
-function assessBan({ name, as }: BannedNode, kind: keyof typeof CONFIRMING_BANS): Repetition {
-  const wanted = CONFIRMING_BANS[kind]
-  const why = `${name} was ${DEPARTURE_TEXTS[as]}`
-  if (wanted.some((each) => each === as)) return { kind: 'holds', why }
-  return { kind: 'conflict', why: `${why}, not ${DEPARTURE_TEXTS[wanted[0]]}` }
+function toRepetition({ state, why }: DepartureState): Repetition {
+  return { kind: state === 'done' ? 'holds' : 'conflict', why }
 }
 
 /** Returns the host ID of a member, or the ban of a node that has departed. */

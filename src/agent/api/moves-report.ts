@@ -32,7 +32,13 @@ import {
   type MovePart,
 } from '../../cluster/record/batch.js'
 import { getNodeName, type RingRecord } from '../../cluster/record/record.js'
-import { formatChangeLabel } from '../../cluster/change-request.js'
+import {
+  formatChangeLabel,
+  getJoiningNode,
+  getRemovedHosts,
+  type RingChange,
+} from '../../cluster/change-request.js'
+import type { HostId } from '../../gossip/identity.js'
 import { computeInformingPeriod } from '../../gossip/dissemination/informing-budget.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import type { GossipView } from '../../gossip/view.js'
@@ -151,6 +157,7 @@ function toMoveEntry(move: MovePart, record: RingRecord, input: ReportInput) {
     id,
     kind,
     what: formatMoveLabel(record, move),
+    hostIds: by === '' ? nodes : [...nodes, by],
     ...(whole.batch !== undefined && { batch: whole.id }),
     ...(kind === 'replace' && { replaces: nodes.map((hostId) => getNodeName(record, hostId)) }),
     ...(by !== '' && { by: getNodeName(record, by) }),
@@ -185,12 +192,19 @@ function toRequestEntry(waiting: WaitingRequest, input: ReportInput) {
   return {
     id,
     what: request && current ? formatChangeLabel(request.change, current.record) : '',
+    hostIds: request === undefined ? [] : listNamedHosts(request.change),
     ...getRequestState(input.ring, id),
     stamp: request?.stamp,
     ...(reason?.code === 'wait.gathering' && { startsAt: formatMonotonicTime(reason.endsAt) }),
     why,
     ...toAdviceFields(waiting, input),
   }
+}
+
+function listNamedHosts(change: RingChange): readonly HostId[] {
+  const departing = change.kind === 'leave' ? [change.hostId] : getRemovedHosts(change)
+  const joiner = getJoiningNode(change)
+  return joiner === undefined ? departing : [...departing, joiner.hostId]
 }
 
 function toAdviceFields(blocked: Partial<Advice> | undefined, { view, ring }: ReportInput) {

@@ -87,11 +87,20 @@ export function addChangeCommands(program: Command, context: CommandContext): vo
   addWaitCommand(program, context)
 }
 
+function collect(value: string, earlier: readonly string[] = []): string[] {
+  return [...earlier, value]
+}
+
 function addWaitCommand(program: Command, context: CommandContext): void {
-  addApiCommand(program, 'wait', 'wait for one change, or for a node to be normal or gone')
+  addApiCommand(program, 'wait', 'wait for one change, or for nodes to reach a state')
     .argument('[id]', 'ID of a movement or request, as listed by murmur moves')
-    .option('--normal <NODE>', 'wait until this node is up and has joined the ring')
-    .option('--gone <NODE>', 'wait until this node is out of the ring for good')
+    .option('--normal <NODE>', 'wait until this node is up and has joined the ring', collect)
+    .option('--gone <NODE>', 'wait until this node is out of the ring for good', collect)
+    .option(
+      '--standby <NODE>',
+      'wait until this agent is on standby, or already in the ring',
+      collect,
+    )
     .option('--timeout <SECONDS>', 'fail after this time; 0 checks once', secondsParser(), 3600)
     .addHelpText('after', WAIT_NOTES)
     .action(async (id: string | undefined, options: WaitOptions) => {
@@ -481,8 +490,12 @@ ring, before or after the event; its agent may restart meanwhile. A change that
 was cancelled or refused is a failure, and so is an ID that the agent has
 forgotten.
 
+Repeat --normal, --gone or --standby to wait for several nodes. With --json,
+"nodes" then has the result for each.
+
 --gone succeeds however the node departed. With --json, "as" is left, removed,
-replaced or cancelled. Only a node that has left has handed over its data.
+replaced or cancelled. Only a node that has left has handed over its data, and
+only if it was up: otherwise "wasDown" is true, from feature level 12 on.
 
 With --json, this and the other ring commands end a failure with an error object
 on standard error. Its code is one of the API's, or one of these:
@@ -499,7 +512,8 @@ on standard error. Its code is one of the API's, or one of these:
 Examples:
   murmur wait 3f9c2a7be01d4c58
   murmur wait --normal n4 --timeout 600
-  murmur wait --gone n1 --json
+  murmur wait --gone n1 --gone n2 --json
+  murmur wait --standby n7
 `
 
 const WATCH_NOTES = `

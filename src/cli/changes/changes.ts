@@ -31,10 +31,15 @@ import {
 } from '../../client/replication-factors.js'
 import { getStreamItemSchema, buildHttpRequest } from '../../client/route-types.js'
 import type { ChangeBody } from '../../client/request-schemas.js'
-import { noteOwnership } from './ownership-change.js'
+import { warnOfAddresses } from './address-warning.js'
+import {
+  confirmVoidRequests,
+  findRefusal,
+  warnOfDownLeavers,
+  type DownLeavers,
+} from './change-outcome.js'
+import { noteOwnership, tryFetchStatus } from './ownership-change.js'
 import { waitForRing, type StableRing } from './ring-wait.js'
-import { awaitChange } from './wait-goals.js'
-import { waitForGoal } from './wait.js'
 import { printLine, type CommandContext } from '../command-context.js'
 import { resolveTargetUrl } from '../client/target.js'
 import { fetchAndPrint, printResult } from '../queries/print-response.js'
@@ -138,11 +143,22 @@ export async function changeRing(
   context: CommandContext,
 ): Promise<void> {
   const url = resolveTargetUrl(options.api, context)
+  const departing = options.ifNeeded ? listDeparting(change) : []
+  if (departing.length > 0)
+    warnOfAddresses(departing, (await tryFetchStatus(url))?.nodes ?? [], context)
   if (options.wait) return changeAndWait(url, change, options, context)
   if (options.dryRun) return printDryRun(url, change, options, context)
   const { body } = await postChange(url, change, options)
   const response = readAcceptance(body, url, context)
   printLine(context.out, options.json ? JSON.stringify(body, null, 2) : formatAcceptance(response))
+}
+
+/** Returns the nodes that a change takes out of the ring, as the user has named them. */
+function listDeparting(change: ChangeBody): readonly string[] {
+  if (change.kind === 'remove') return change.nodes
+  if (change.kind === 'replace') return [change.node]
+  if (change.kind !== 'leave') return []
+  return change.nodes ?? (change.node === undefined ? [] : [change.node])
 }
 
 function formatAcceptance(response: AcceptedResponse): MessageText {
@@ -163,11 +179,17 @@ async function changeAndWait(
   const changes = new ChangeTracker(await callAgent(url, 'GET /v1/moves', {}))
   const printOwnership = await noteOwnership(url, options, context)
   const response = readAcceptance((await postChange(url, change, options)).body, url, context)
-  const { changed, ids, why, code, next, waitsFor } = response
+  const { changed, ids, why, code, next, waitsFor, nodes = [] } = response
+  // A repeated command gets no host IDs for the nodes that it finds gone or leaving.
+  const leavers =
+    change.kind === 'leave'
+      ? [...nodes.map(({ hostId }) => hostId), ...(options.ifNeeded ? listDeparting(change) : [])]
+      : []
   if (changed === false && ids?.length === 0) {
     // An interrupted command may have been waiting for a stable ring, so its repeat does too.
     const { epoch } = await waitForRing(url, undefined, context)
-    const result = { epoch, why, changed, ids, code }
+    const wasDown = await warnOfDownLeavers(url, leavers, context)
+    const result = { epoch, why, changed, ids, code, ...wasDown }
     printResult(result, [formatUnchanged(response)], options, context)
     return
   }
@@ -176,12 +198,13 @@ async function changeAndWait(
   // Advice for unblocking the change is printed before waiting, since it is useless afterwards.
   const isBlocked = waitsFor !== undefined && next !== undefined
   if (isBlocked) printLine(context.err, msg`The change is blocked: ${waitsFor}. ${advice}`)
-  const ring = await waitForRing(url, changes, context)
-  // A decommission also ends without effect if a removal overtakes it, which must not confirm it.
-  if (options.ifNeeded)
-    for (const id of changes.voidIds) await waitForGoal(url, awaitChange(id), 0, context)
+  const ring = await waitForRing(url, changes, context).catch(async (error: unknown) => {
+    throw (await findRefusal(url, changes)) ?? error
+  })
+  await confirmVoidRequests(url, changes, options.ifNeeded === true, context)
   await printOwnership()
-  printCompletion(ring, response, options, context)
+  const wasDown = await warnOfDownLeavers(url, leavers, context)
+  printCompletion({ ...ring, ...wasDown }, response, options, context)
   if (!options.json && !isBlocked && next !== undefined) printLine(context.out, advice)
 }
 
@@ -211,13 +234,18 @@ async function printDryRun(
 
 /** Prints the final output of `--wait`. */
 function printCompletion(
-  { epoch, why }: StableRing,
+  { epoch, why, wasDown }: StableRing & DownLeavers,
   { changed, ids }: AcceptedResponse,
   options: ChangeOptions,
   context: CommandContext,
 ) {
   const text = `Done at epoch ${epoch}: ${escapeText(why.join('; '))}.`
-  printResult({ epoch, why, ...(options.ifNeeded && { changed, ids }) }, [text], options, context)
+  printResult(
+    { epoch, why, wasDown, ...(options.ifNeeded && { changed, ids }) },
+    [text],
+    options,
+    context,
+  )
 }
 
 /** Makes the agent contact the given seeds. */

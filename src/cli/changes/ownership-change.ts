@@ -25,8 +25,8 @@ export async function noteOwnership(
   }
 }
 
-/** The table is optional, and the agent of a decommissioned node exits. */
-async function tryFetchStatus(url: string): Promise<ClusterStatus | undefined> {
+/** For output that is optional. The agent of a decommissioned node exits. */
+export async function tryFetchStatus(url: string): Promise<ClusterStatus | undefined> {
   try {
     return await callAgent(url, 'GET /v1/status', {})
   } catch (error) {

@@ -179,10 +179,14 @@ export function describePendingWork(
     const detail = move.waitsFor === null ? '' : `, ${move.waitsFor}`
     return `${toCommandLabel(move.what)}: ${stage}${detail}${others}`
   }
-  const [intent] = intents
-  if (intent !== undefined)
-    return `${toCommandLabel(intent.what) || 'request'} (${intent.id}) is waiting to start: ${intent.why}`
-  return agreed ? undefined : 'Waiting for all nodes to apply the new epoch.'
+  // A request has advice only if it cannot start until an operator acts.
+  const intent = intents.find(({ next }) => next !== undefined) ?? intents[0]
+  if (intent === undefined)
+    return agreed ? undefined : 'Waiting for all nodes to apply the new epoch.'
+  const { id, what, why, next } = intent
+  const waiting = `${toCommandLabel(what) || 'request'} (${id}) is waiting to start: ${why}`
+  if (next === undefined) return waiting
+  return msg`${waiting}. If that stays so, withdraw it with ${command('cancel', id)}.`.text
 }
 
 const STAGE_DESCRIPTIONS = new Map([

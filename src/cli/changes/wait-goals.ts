@@ -1,11 +1,14 @@
-/** What `murmur wait` can wait for: the end of a change, a normal node, or a departed one. */
+/** What `murmur wait` can wait for: the end of a change, or nodes that are normal, gone or on standby. */
 import { escapeText } from '../../base/escape-text.js'
 import { command, msg } from '../../base/message.js'
 import type { ClusterResponse } from '../../client/change-schemas.js'
 import { findMatchingNodes, type NodeIdentifiers } from '../../gossip/member-status.js'
 import { findPresentOrDeparted } from '../../reports/departed-nodes.js'
 import { callAgent } from '../client/api.js'
+import type { CommandContext } from '../command-context.js'
 import { codedFailure, CommandFailure } from '../failure.js'
+import { warnOfAddresses } from './address-warning.js'
+import { notAppliedError } from './change-outcome.js'
 
 export interface Reached {
   /** The output with --json. */
@@ -16,7 +19,11 @@ export interface Reached {
 export interface Pending {
   readonly waitsFor: string
   /** Selects the movements and requests whose progress is shown. */
-  readonly concerns?: (change: { id: string; what: string; batch?: unknown }) => boolean
+  readonly concerns?: (change: {
+    id: string
+    hostIds?: readonly string[] | undefined
+    batch?: unknown
+  }) => boolean
   /** What to report if the time runs out now, in place of a timeout. */
   readonly failure?: CommandFailure
 }
@@ -55,11 +62,7 @@ export function awaitChange(requestedId: string): Goal {
         waitsFor: `the change ${id} is still ${state}`,
         concerns: (each) => each.id === id || each.batch === id,
       }
-    throw codedFailure(
-      `change.${state}`,
-      `The change was not applied: ${escapeText(why)} (epoch ${epoch}).`,
-      msg`Run ${command('status')} to see the current ring.`,
-    )
+    throw notAppliedError(change)
   }
 }
 
@@ -77,48 +80,83 @@ export function awaitNormal(reference: string): Goal {
         'It can join again only as a new node, with an empty data directory.',
       )
     const { nodes, epoch } = await callAgent(url, 'GET /v1/status', {})
-    const live = nodes.filter(
-      ({ hostId, liveness }) =>
-        liveness !== 'down' && cluster.banned.every((each) => each.hostId !== hostId),
-    )
-    const [node, ...namesakes] = findMatchingNodes(live, reference)
-    if (node === undefined) return { waitsFor: `no node ${reference} is up` }
-    // One of them is usually about to succeed the other.
-    if (namesakes.length > 0) {
-      const failure = ambiguousError(reference, [node, ...namesakes])
-      return { waitsFor: `several nodes match ${reference}`, failure }
-    }
+    const found = findLiveNode(nodes, cluster, reference)
+    if ('waitsFor' in found) return found
+    const { node } = found
     const { name, hostId, state, liveness } = node
     if (state === 'joining') lastHostId = hostId
     if (node.standby)
-      return describeNodeWait(name, 'on standby, and joins only as the successor of a member')
+      return describeNodeWait(node, 'on standby, and joins only as the successor of a member')
     // A `moving` node is a full member, some of whose tokens a rebalance changes.
-    if (state !== 'normal' && state !== 'moving') return describeNodeWait(name, state)
-    if (liveness !== 'up') return describeNodeWait(name, liveness)
+    if (state !== 'normal' && state !== 'moving') return describeNodeWait(node, state)
+    if (liveness !== 'up') return describeNodeWait(node, liveness)
     if (epoch !== cluster.epoch || !isConfirmed(cluster)) return UNCONFIRMED
     return { result: { name, hostId, state: 'normal', epoch }, text: `${name} is up and normal.` }
   }
 }
 
 /** Only the ring's bans count. In gossip, a node has also `left` if its agent was merely stopped. */
-export function awaitGone(reference: string): Goal {
+export function awaitGone(reference: string, context: CommandContext): Goal {
   let node: NodeIdentifiers | undefined
   return async (url, cluster) => {
     if (!isConfirmed(cluster)) return UNCONFIRMED
     if (node === undefined) {
       const { nodes, epoch } = await callAgent(url, 'GET /v1/status', {})
       if (epoch !== cluster.epoch) return UNCONFIRMED
+      warnOfAddresses([reference], [...nodes, ...cluster.banned], context)
       node = selectOnlyNode(reference, findPresentOrDeparted(nodes, cluster.banned, reference))
     }
     const { name, hostId } = node
     const ban = cluster.banned.find((each) => each.hostId === hostId)
-    if (ban === undefined) return describeNodeWait(name, 'not gone yet')
+    if (ban === undefined) return describeNodeWait(node, 'not gone yet')
+    const { as, epoch, wasDown } = ban
+    const how = wasDown ? LEFT_WHILE_DOWN : (DEPARTURE_TEXTS.get(as) ?? as)
     return {
-      result: { name, hostId, state: 'gone', as: ban.as, epoch: ban.epoch },
-      text: `${name} is gone: ${DEPARTURE_TEXTS.get(ban.as) ?? ban.as}.`,
+      result: { name, hostId, state: 'gone', as, epoch, wasDown },
+      text: `${name} is gone: ${how}.`,
     }
   }
 }
+
+/** A node that has since entered the ring counts too, so that an interrupted script can be repeated. */
+export function awaitStandby(reference: string): Goal {
+  return async (url, cluster) => {
+    const { nodes, epoch } = await callAgent(url, 'GET /v1/status', {})
+    const found = findLiveNode(nodes, cluster, reference)
+    if ('waitsFor' in found) return found
+    const { node } = found
+    const { name, hostId, state, liveness, standby } = node
+    if (liveness !== 'up') return describeNodeWait(node, liveness)
+    if (standby)
+      return { result: { name, hostId, state: 'standby', epoch }, text: `${name} is on standby.` }
+    // An agent outside the ring is `joining` too.
+    if (state === 'joining') {
+      const { moves } = await callAgent(url, 'GET /v1/moves', {})
+      if (!moves.some(({ hostIds, by }) => hostIds?.includes(hostId) ?? by === name))
+        return { waitsFor: `${name} is up, but not on standby` }
+    }
+    return { result: { name, hostId, state, epoch }, text: `${name} is already in the ring.` }
+  }
+}
+
+/** Reached once all goals hold in one poll. The result is that of the last, and lists all. */
+export function awaitAll(goals: readonly Goal[]): Goal {
+  return async (url, cluster) => {
+    const reached: Reached[] = []
+    const pending: Pending[] = []
+    // Each goal is checked in every poll, so that one that has become impossible fails at once.
+    for (const goal of goals) {
+      const state = await goal(url, cluster)
+      if ('result' in state) reached.push(state)
+      else pending.push(state)
+    }
+    const nodes = reached.map(({ result }) => result)
+    const text = reached.map((each) => each.text).join(' ')
+    return pending[0] ?? { result: { ...nodes.at(-1), ...(nodes.length > 1 && { nodes }) }, text }
+  }
+}
+
+const LEFT_WHILE_DOWN = 'it was decommissioned while it was down, and handed nothing over'
 
 const DEPARTURE_TEXTS = new Map([
   ['left', 'it has left the ring'],
@@ -138,10 +176,28 @@ function isConfirmed({ versions, digest, voters }: ClusterResponse): boolean {
   return 2 * voters.filter((name) => agreeing.has(name)).length > voters.length
 }
 
-function describeNodeWait(name: string, state: string): Pending {
+/** Returns the only running node that matches and is not banned, or else what to wait for. */
+function findLiveNode<Node extends NodeIdentifiers & { readonly liveness: string }>(
+  nodes: readonly Node[],
+  { banned }: ClusterResponse,
+  reference: string,
+): { readonly node: Node } | Pending {
+  const live = nodes.filter(
+    ({ hostId, liveness }) => liveness !== 'down' && banned.every((each) => each.hostId !== hostId),
+  )
+  const [node, ...namesakes] = findMatchingNodes(live, reference)
+  if (node === undefined) return { waitsFor: `no node ${reference} is up` }
+  if (namesakes.length === 0) return { node }
+  // One of them is usually about to succeed the other.
+  const failure = ambiguousError(reference, [node, ...namesakes])
+  return { waitsFor: `several nodes match ${reference}`, failure }
+}
+
+function describeNodeWait({ name, hostId }: NodeIdentifiers, state: string): Pending {
   return {
     waitsFor: `${name} is ${state}`,
-    concerns: ({ what }) => what.split(/,? /).includes(name),
+    // Older agents do not say which nodes a change concerns.
+    concerns: ({ hostIds }) => hostIds?.includes(hostId) ?? true,
   }
 }
 

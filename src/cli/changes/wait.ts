@@ -1,5 +1,5 @@
 /**
- * Implements `murmur wait`: polls an agent until one change has ended, or one node has reached a
+ * Implements `murmur wait`: polls an agent until one change has ended, or some nodes have reached a
  * state. Each poll stands alone, so the agent may restart in between.
  */
 import { escapeText } from '../../base/escape-text.js'
@@ -16,17 +16,20 @@ import type { QueryOptions } from '../query-options.js'
 import { describePendingWork, interruptedError } from './ring-wait.js'
 import { createWaitDisplay, type WaitDisplay } from './wait-display.js'
 import {
+  awaitAll,
   awaitChange,
   awaitGone,
   awaitNormal,
+  awaitStandby,
   type Goal,
   type Pending,
   type Reached,
 } from './wait-goals.js'
 
 export interface WaitOptions extends QueryOptions {
-  readonly normal?: string
-  readonly gone?: string
+  readonly normal?: readonly string[]
+  readonly gone?: readonly string[]
+  readonly standby?: readonly string[]
   /** In seconds. */
   readonly timeout: number
 }
@@ -49,22 +52,32 @@ export async function runWait(
   options: WaitOptions,
   context: CommandContext,
 ): Promise<void> {
-  const goal = selectGoal(id, options)
+  const goal = selectGoal(id, options, context)
   const url = resolveTargetUrl(options.api, context)
   const { result, text } = await waitForGoal(url, goal, options.timeout, context)
   printResult(result, [escapeText(text)], options, context)
 }
 
-function selectGoal(id: string | undefined, { normal, gone }: WaitOptions): Goal {
-  const [subject = '', ...others] = [id, normal, gone].filter((each) => each !== undefined)
-  if (subject === '' || others.length > 0)
-    throw usageError('Give exactly one of: the ID of a change, --normal NODE, or --gone NODE.')
+function selectGoal(
+  id: string | undefined,
+  { normal = [], gone = [], standby = [] }: WaitOptions,
+  context: CommandContext,
+): Goal {
+  const given = [id === undefined ? [] : [id], normal, gone, standby].filter((it) => it.length > 0)
+  if (given.length !== 1 || given.flat().includes(''))
+    throw usageError(
+      'Give exactly one of: the ID of a change, --normal NODE, --gone NODE, or --standby NODE.',
+    )
   if (id !== undefined) return awaitChange(id)
-  return normal === undefined ? awaitGone(subject) : awaitNormal(subject)
+  return awaitAll([
+    ...normal.map(awaitNormal),
+    ...gone.map((node) => awaitGone(node, context)),
+    ...standby.map(awaitStandby),
+  ])
 }
 
 /** @throws {CommandFailure} if the goal cannot be reached, after the timeout, or on Ctrl-C */
-export function waitForGoal(
+function waitForGoal(
   url: string,
   goal: Goal,
   timeoutSeconds: number,

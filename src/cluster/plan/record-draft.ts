@@ -18,6 +18,7 @@ import {
   getNodeName,
   getRingVoters,
   listNodeNames,
+  type Move,
   type RingRecord,
   type RecordedDecision,
   MAX_RECORDED_DECISIONS,
@@ -46,7 +47,7 @@ import {
 import { planRebalanceMove } from './rebalancing.js'
 import { checkListLimits } from './record-size.js'
 import { advanceMove, rollBackMove } from './stages.js'
-import { findMoveParts } from '../record/batch.js'
+import { findMoveParts, getLeavingHosts } from '../record/batch.js'
 import { hasFeature } from '../record/features.js'
 import {
   type AckLookup,
@@ -132,6 +133,16 @@ export class RecordDraft {
     }
     this.record = memoizeDraftRecord(this.record, `${id} advanced`, () => step.record)
     this.reasons.push({ outcome: 'done', reason: step.reason })
+    if (step.reason.code === 'move.completed') this.noteDownLeavers(move)
+  }
+
+  /** The other replicas have streamed in place of such a node, so its disk may still matter. */
+  private noteDownLeavers(move: Move): void {
+    if (!hasFeature(this.record.features, 'downLeavers')) return
+    for (const hostId of getLeavingHosts(move).filter(this.voterContext.isDown)) {
+      const node = getNodeName(this.record, hostId)
+      this.reasons.push({ outcome: 'done', reason: { code: 'leave.while-down', node } })
+    }
   }
 
   /**

@@ -90,6 +90,8 @@ const TEXTS: ReasonTexts = {
     `${describeReplicationFactor(it)}, but only ${formatCount(it.left, 'node')} would remain`,
   'leave.too-few-racks': (it) =>
     `${describeReplicationFactor(it)}, but only ${formatCount(it.left, 'rack')} would remain, so one rack would hold several replicas of a range`,
+  'leave.while-down': ({ node }) =>
+    `${node} was down when it left, and handed over none of the rows and hints that only it had`,
   'exchange.needs-level': ({ required, level }) =>
     `a decommission with a successor needs feature level ${required}, but the ring uses level ${level}`,
   'exchange.wrong-datacenter': ({ node, dc, by, byDc }) =>

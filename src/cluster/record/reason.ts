@@ -74,6 +74,7 @@ export const REASON_VALUES = {
   'node.already-lost': { node: 'string' },
   'node.still-joining': { node: 'string' },
   'node.banned': { node: 'string', as: 'string', epoch: 'number' },
+  'leave.while-down': { node: 'string' },
   'leave.last-node': { node: 'string' },
   'leave.too-few-nodes': SHORTAGE_VALUES,
   'leave.too-few-racks': SHORTAGE_VALUES,

@@ -155,7 +155,8 @@ function isCoveredBy(change: RingChange, other: RingChange): boolean {
   return isSameChange(change, other)
 }
 
-function isCarriedOutBy(change: RingChange, move: MovePart, record: RingRecord): boolean {
+/** Whether a movement does all that `change` asks for. */
+export function isCarriedOutBy(change: RingChange, move: MovePart, record: RingRecord): boolean {
   switch (change.kind) {
     case 'leave':
       return (

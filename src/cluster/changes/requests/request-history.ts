@@ -18,6 +18,7 @@ import { REQUEST_END_TEXTS, type RequestEndCode } from './request-texts.js'
 import { type DisplayReason } from '../../record/record-reasons.js'
 
 const MAX_CANCELLED_HISTORY = 64
+const MAX_VOID_HISTORY = 64
 /** How many of the latest requests that ended without a decision are kept for status reports. */
 const MAX_ENDED_HISTORY = 16
 
@@ -48,6 +49,11 @@ export class RequestHistory {
   private endedRequests: readonly EndedRequest[] = []
   /** Bounded by `MAX_REQUESTS_PER_NODE`, since that many can be refused at once. */
   refused: readonly RefusedRequest[] = []
+  /**
+   * The latest requests of any agent that were decided without effect. A record does not say what
+   * they asked for. Bounded by `MAX_VOID_HISTORY`.
+   */
+  voided: readonly ChangeRequest[] = []
   /** Cancelled requests that are not reported yet. Bounded by `MAX_REQUESTS_PER_NODE`. */
   private awaitingConfirmation: readonly ChangeRequest[] = []
 
@@ -74,6 +80,15 @@ export class RequestHistory {
     const added = requests.filter((request) => !this.wasCancelled(request))
     if (added.length > 0)
       this.cancelledRequests = [...this.cancelledRequests, ...added].slice(-MAX_CANCELLED_HISTORY)
+  }
+
+  /** Remembers those of the requests that the record lists as decided without effect. */
+  rememberVoided(requests: readonly ChangeRequest[], { settled }: RingRecord): void {
+    for (const request of requests) {
+      const isVoid = settled.some(({ id, outcome }) => id === request.id && outcome === 'void')
+      if (isVoid && !containsRequest(this.voided, request))
+        this.voided = [...this.voided, request].slice(-MAX_VOID_HISTORY)
+    }
   }
 
   /** Defers the report of a cancelled request, because a ballot in flight may still apply it. */

@@ -26,6 +26,7 @@ import {
   isMoveAbort,
   isRolledBackByVoters,
 } from './cancel-requests.js'
+import { confirmsDeparture } from './departures.js'
 import { hasStartedMoving, withState, type TrackedRequest } from './local-requests.js'
 import type { RequestContext } from './request-context.js'
 import {
@@ -71,6 +72,7 @@ export function applyOutcomes(
   const pendingBefore = [...pending.all, ...localBefore]
   const transition = { record, previous, pendingBefore, now }
   history.rememberCancelled(pendingBefore.filter((request) => isCancelled(request, record)))
+  history.rememberVoided(pendingBefore, record)
   for (const ended of advanceTracked(context, transition)) handleEnded(context, ended, transition)
   history.reportConfirmed(record, now)
   for (const request of history.cancelled)
@@ -179,8 +181,9 @@ function handleEnded(
 }
 
 /**
- * Reports a decided decommission that was refused, or rolled back without being cancelled. The
- * nodes that it names stand in for the accepting agent, which may have left.
+ * Reports a decided decommission that was refused, overtaken by a removal, or rolled back without
+ * being cancelled. The nodes that it names stand in for the accepting agent, which may have left.
+ * The resolver (`reports/change-state.ts`) answers from these reports once the history is trimmed.
  */
 function reportFailedLeave(
   { self, peers, history }: RequestContext,
@@ -193,7 +196,10 @@ function reportFailedLeave(
     return
   // An ephemeral member asks to leave as it shuts down, and stops whatever the outcome.
   if (change.hostId === self && peers.isEphemeral(self)) return
-  if (record.settled.some((each) => each.id === id && each.outcome === 'refused')) {
+  const outcome = record.settled.find((each) => each.id === id)?.outcome
+  const ban = findBannedNode(record, change.hostId)
+  const isOvertaken = outcome === 'void' && ban !== undefined && !confirmsDeparture(ban, 'leave')
+  if (outcome === 'refused' || isOvertaken) {
     const rejection = readDecisions(record).find((each) => each.id === id)?.rejection
     return history.reportRefused(id, change, 'refused', now, rejection)
   }
