@@ -7,6 +7,7 @@ import { ChangeTracker, type ChangeResult } from '../../src/client/change-tracke
 import type { ChangeBody } from '../../src/client/request-schemas.js'
 import { AgentUnreachable, EXIT_FAILURE, EXIT_USAGE } from '../../src/cli/failure.js'
 import { runCli } from '../../src/cli/run.js'
+import { confirmVoidRequests } from '../../src/cli/changes/change-outcome.js'
 import { waitForRing } from '../../src/cli/changes/ring-wait.js'
 import { FakeContext, sendJson, withServer } from './fake-context.js'
 
@@ -326,3 +327,30 @@ test('waiting until done needs all nodes to apply the change, but ignores other 
   // It last waited for agreement, and no longer for the other request.
   expect(progress.at(-1)).toMatch(/^(?!.*\(other\))./)
 })
+
+test.each(['has exited', 'is too old to ask'])(
+  'a request without effect fails only with --if-needed at an agent that %s',
+  async (agent) => {
+    const changes = new ChangeTracker(createMovesResponse({ epoch: 4 }))
+    changes.add({ kind: 'leave', node: 'n1' }, ['a'])
+    const decided = [{ id: 'a', outcome: 'void' as const, why: 'some reason' }]
+    changes.handleRecord({ epoch: 5, digest: 'd', why: [], members: [], decided })
+    await withServer(
+      (request, response) => {
+        if (agent === 'has exited') return void request.socket.destroy()
+        response.writeHead(404, { 'content-type': 'application/json' })
+        response.end(
+          JSON.stringify({ error: { code: 'route.unknown', message: 'No such route.' } }),
+        )
+      },
+      async (address) => {
+        const context = new FakeContext()
+        const confirm = (ifNeeded: boolean) =>
+          confirmVoidRequests(`http://${address}`, changes, ifNeeded, context)
+        await expect(confirm(true)).rejects.toMatchObject({ exitCode: EXIT_FAILURE })
+        await confirm(false)
+        expect(context.err.text).toContain('murmur describecluster')
+      },
+    )
+  },
+)
