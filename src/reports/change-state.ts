@@ -8,6 +8,7 @@
 import { toNounPhrase } from '../base/change-labels.js'
 import { isRolledBackByVoters } from '../cluster/changes/requests/cancel-requests.js'
 import type { RingChange } from '../cluster/change-request.js'
+import { findJoinMove } from '../cluster/changes/preview/preview.js'
 import { FULFILLED_REASONS, isCarriedOutBy } from '../cluster/changes/requests/repeated-change.js'
 import { formatMoveLabel } from '../cluster/plan/stages.js'
 import { isSameMovement, repeatsMove } from '../cluster/plan/supersession.js'
@@ -135,8 +136,18 @@ function findVoidOutcome(
   record: RingRecord,
   ring: RetainedState,
 ): ChangeState | undefined {
-  const twin = listMoveParts(record).find((part) => isCarriedOutBy(change, part, record))
+  // The removal or replacement of a joining node is requested as a cancellation, and a join.
+  if (change.kind === 'cancel') {
+    const target = findChangeState(change.move, ring)
+    if (target?.state === 'cancelled') return { ...target, id: refused.id, state: 'done' }
+    return target && (target.state === 'running' ? { ...target, id: refused.id } : refused)
+  }
+  const twin =
+    change.kind === 'join'
+      ? findJoinMove(record, change.who.hostId)
+      : listMoveParts(record).find((part) => isCarriedOutBy(change, part, record))
   if (twin !== undefined) return findChangeState(twin.id, ring)
+  if (change.kind === 'join') return { ...refused, state: 'done' }
   if (change.kind !== 'leave' && change.kind !== 'replace') return refused
   const ban = findBannedNode(record, change.hostId)
   if (ban === undefined) return refused

@@ -72,6 +72,18 @@ test('two replacements of one node by the same agent share their outcome', async
   for (const id of ids) expect(await check('n3', id)).toMatchObject({ exit: 0, state: 'done' })
 })
 
+test('two removals of one joining node both succeed', async () => {
+  cluster = ScriptedCluster.create()
+  startJoiningHost(cluster.world, 'n6')
+  cluster.advanceUntilMoving()
+  cluster.crash('n6')
+  const line = 'remove n6 --wait'
+  const waits = [await cluster.start('n1', line), await cluster.start('n2', line)]
+  for (const { result } of waits) expect(await cluster.finish(result)).toMatchObject({ exit: 0 })
+  const outcomes = cluster.world.host('n1').node?.record?.record.settled.map((it) => it.outcome)
+  expect(outcomes).toContain('void')
+})
+
 test('--wait reports the refusal of a decommission whose joining node stays down', async () => {
   cluster = ScriptedCluster.create({ ringSettings: { joiningNodeTimeout: 30_000 } })
   await cluster.run('n1', 'keyspace alter shop --replication 5')

@@ -1,6 +1,7 @@
 /** Warns of a named successor that will not simply take the old node's place. */
 import { formatPercent } from '../../base/format-percent.js'
-import { msg, setting } from '../../base/message.js'
+import { formatList } from '../../base/format-list.js'
+import { joinMessages, msg, setting, type MessageText } from '../../base/message.js'
 import { hasSuccessor, type RingChange } from '../../cluster/change-request.js'
 import { createChangePreview } from '../../cluster/changes/preview/dry-run.js'
 import { previewAfterMoves } from '../../cluster/changes/preview/preview.js'
@@ -24,34 +25,34 @@ export function warnOfDifferentSuccessor(
   const { to } = change
   const old = findRingMember(record, change.hostId)
   if (old === undefined) return []
-  const weight = tokenCountToWeight(to.tokens)
   const tokens = weightToTokenCount(old.weight)
-  const differences = [
-    ...(to.tokens === tokens
-      ? []
-      : [
-          {
-            text: `weight (${weight / 1000}, not ${old.weight / 1000})`,
-            fix: setting('tokens', tokens),
-          },
-        ]),
-    ...(to.rack === old.rack
-      ? []
-      : [{ text: `rack (${to.rack}, not ${old.rack})`, fix: setting('rack', old.rack) }]),
-  ]
+  const differences: string[] = []
+  const settings: MessageText[] = []
+  if (to.tokens !== tokens) {
+    differences.push(`weight (${tokenCountToWeight(to.tokens) / 1000}, not ${old.weight / 1000})`)
+    settings.push(setting('tokens', tokens))
+  }
+  if (to.rack !== old.rack) {
+    differences.push(`rack (${to.rack}, not ${old.rack})`)
+    settings.push(setting('rack', old.rack))
+  }
   if (differences.length === 0) return []
-  const { before, result } = previewAfterMoves(record, [change])
-  const nodes =
-    result?.kind === 'done' ? createChangePreview(before, result.record, new Map()).nodes : []
-  const owned = nodes.find(({ hostId }) => hostId === old.hostId)?.ownership.before ?? null
-  const ownership = nodes.find(({ hostId }) => hostId === to.hostId)?.ownership.after ?? null
+  const shares = predictShares(change, record)
+  const owned = shares.get(old.hostId)?.before ?? null
+  const ownership = shares.get(to.hostId)?.after ?? null
   const effect =
     owned === null || ownership === null
       ? ''
-      : ` It will own ${formatPercent(ownership)} of the data, where ${old.name} owns ${formatPercent(owned)}.`
-  const fixes = differences.map(({ fix }) => msg`${fix}`.text).join(' ')
-  const what =
-    `${to.name} differs from ${old.name} in ${differences.map(({ text }) => text).join(' and ')}.${effect} ` +
-    `To keep the shares as they are, use a standby agent with ${fixes}`
+      : `, and will own ${formatPercent(ownership)} of the data in place of ${formatPercent(owned)}`
+  const what = msg`${to.name} differs from ${old.name} in ${formatList(differences)}${effect}. For
+    the same share, use a standby agent with ${joinMessages(settings, ' and ')}`.text
   return [{ code: 'successor-differs', what, node: to.name, ownership }]
+}
+
+/** Returns each node's ownership before and after a change, or none if the change would not start. */
+function predictShares(change: RingChange, record: RingRecord) {
+  const { before, result } = previewAfterMoves(record, [change])
+  const nodes =
+    result?.kind === 'done' ? createChangePreview(before, result.record, new Map()).nodes : []
+  return new Map(nodes.map(({ hostId, ownership }) => [hostId, ownership]))
 }
