@@ -71,6 +71,7 @@ const USES: Readonly<Record<string, readonly [string, keyof typeof ROLES]>> = {
   ],
   'forget node': ['forget NODE', 'dead non-member'],
   'wait --normal': ['wait --normal NODE --timeout 0', 'live non-member'],
+  'wait --standby': ['wait --standby NODE --timeout 0', 'live non-member'],
   'wait --gone': ['wait --gone NODE --timeout 0', 'live member'],
 }
 
@@ -162,7 +163,10 @@ describe.each(Object.values(USES))('murmur %s', (line, role) => {
       [twin]: twinAttributes,
     })
     // Advice repeats the reference as it was typed.
-    return { ...result, text: result.text.replaceAll(`--node ${reference}`, '--node NODE') }
+    const text = result.text.replaceAll(`--node ${reference}`, '--node NODE')
+    // Only an address gets this warning, which change-outcomes.medium.test.ts covers.
+    const warns = line.startsWith('wait --gone') && reference.startsWith('127.')
+    return { ...result, text: warns ? text.replace(/^Warning: .*\n/, '') : text }
   }
 
   test('does the same for a name, an address and a host as for the host ID', async () => {
