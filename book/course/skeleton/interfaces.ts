@@ -31,7 +31,7 @@ export class Log implements Wal {
   }
 
   close(): Promise<void> {
-    // 4. From now on, reject every call with new StorageError('closed', message, advice).
+    // 4. From now on, append, read and trim reject with new StorageError('closed', message, advice).
     return Promise.resolve()
   }
 }
