@@ -12,7 +12,13 @@ import {
 
 const STATUS = clusterStatus([
   nodeStatus(1, { address: '10.0.0.1:7946', owns: 0.5, services: [{ name: 'web', state: 'up' }] }),
-  nodeStatus(2, { address: '10.0.0.2:7946', owns: 0.25, load: 1536, liveness: 'suspect' }),
+  nodeStatus(2, {
+    address: '10.0.0.2:7946',
+    owns: 0.25,
+    load: 1536,
+    liveness: 'suspect',
+    standby: true,
+  }),
   nodeStatus(3, { address: '[fd00::3]:7946', owns: 0.25, dc: 'dc2', liveness: 'down' }),
   nodeStatus(4, { state: 'left' }),
 ])
@@ -31,7 +37,7 @@ async function runNodetool(...args: string[]): Promise<string[]> {
   return context.out.text.split('\n')
 }
 
-test('nodetool status has no summary, services, ports or suspected state', async () => {
+test('nodetool status has no summary, services, standby column, ports or suspected state', async () => {
   const heading = [
     'Status=Up/Down',
     '|/ State=Normal/Leaving/Joining/Moving',

@@ -94,6 +94,7 @@ export function formatNodetoolStatus(
       weight: _weight,
       ownership: _ownership,
       unknown: _unknown,
+      standby: _standby,
       ...node
     }): NodeStatus => {
       const host = splitAddress(node.address)?.host ?? node.address
