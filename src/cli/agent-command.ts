@@ -7,8 +7,10 @@ import type { Command } from 'commander'
 import { CommanderError, Option } from 'commander'
 import { documentedName, flagName, describeValidRange, type Setting } from '../base/settings.js'
 import { agentSettings } from '../agent/configuration/settings.js'
+import type { AgentCommandLine } from './agent-start.js'
 import type { CommandContext } from './command-context.js'
 import { deprecatedOption } from './deprecated-names.js'
+import { listRepeatedOptionWarnings } from './repeated-options.js'
 
 const NOTES = `
 Each setting is also an environment variable (--data-dir is MURMUR_DATA_DIR) and a key in the
@@ -28,12 +30,12 @@ Examples:
   murmur agent --config /etc/murmur/agent.yaml --check   validate the file and resolve its seeds
 `
 
-type AgentStarter = (flags: Record<string, unknown>, context: CommandContext) => Promise<void>
+type AgentStarter = (commandLine: AgentCommandLine, context: CommandContext) => Promise<void>
 
 /** Loads the agent lazily, because the other commands do not need it. */
-const importAndStart: AgentStarter = async (flags, context) => {
+const importAndStart: AgentStarter = async (commandLine, context) => {
   const { startAgent } = await import('./agent-start.js')
-  await startAgent(flags, context)
+  await startAgent(commandLine, context)
 }
 
 export function addAgentCommand(
@@ -55,7 +57,9 @@ export function addAgentCommand(
     .addOption(new Option('--json', 'with --check: print the name, location and addresses as JSON'))
     .addOption(new Option('--help-all', 'also show advanced settings'))
     .on('option:help-all', () => printFullHelp(command))
-    .action((flags: Record<string, unknown>) => start(flags, context))
+    .action((flags: Record<string, unknown>) =>
+      start({ flags, warnings: listRepeatedOptionWarnings(program) }, context),
+    )
   for (const [key, setting] of settings) {
     if (setting.name !== undefined)
       command.addOption(deprecatedOption(createSettingOption(setting.name, setting), flagName(key)))

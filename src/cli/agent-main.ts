@@ -27,8 +27,8 @@ export function runAgentCommand(args: readonly string[], onStarted?: () => void)
   let letApplicationFinish = false
   return runToExitCode(() => {
     const program = createBaseProgram(context)
-    addAgentCommand(program, context, async (flags) => {
-      letApplicationFinish = await startAgent(flags, context, onStarted)
+    addAgentCommand(program, context, async (commandLine) => {
+      letApplicationFinish = await startAgent(commandLine, context, onStarted)
     })
     return program.parseAsync(args, { from: 'user' })
   }, context).finally(() => {

@@ -10,6 +10,12 @@ import { redactSecrets } from '../base/secrets.js'
 import { CommandFailure, usageError } from './failure.js'
 import type { CommandContext } from './command-context.js'
 
+/** The flags of `murmur agent`, and the warnings about the way in which they were given. */
+export interface AgentCommandLine {
+  readonly flags: Record<string, unknown>
+  readonly warnings: readonly string[]
+}
+
 /**
  * Runs an agent until it stops.
  *
@@ -18,10 +24,11 @@ import type { CommandContext } from './command-context.js'
  * @throws {CommandFailure} if a setting is invalid or the agent failed
  */
 export async function startAgent(
-  { check, json, strict, ...flags }: Record<string, unknown>,
+  commandLine: AgentCommandLine,
   context: CommandContext,
   onStarted?: () => void,
 ): Promise<boolean> {
+  const { check, json, strict, ...flags } = commandLine.flags
   if (json === true && check !== true)
     throw usageError('--json needs --check. For a log in JSON, use --log-format json.')
   if (strict === true && check !== true) throw usageError('--strict needs --check.')
@@ -31,9 +38,10 @@ export async function startAgent(
     readFile: readBoundedFile,
   })
   if (loaded.kind === 'refused') throw usageError(formatSettingProblems(loaded.problems))
+  const { configuration, misread } = loaded
+  const warnings = [...commandLine.warnings, ...loaded.warnings]
   if (check === true) {
     const { checkAgent } = await import('./agent-check.js')
-    const { configuration, warnings, misread } = loaded
     const { summary, lines } = await checkAgent(configuration, warnings, undefined, misread).catch(
       (error: unknown) => {
         throw renderErrorForOrigins(configuration.origins, error)
@@ -52,10 +60,10 @@ export async function startAgent(
   }
   // LevelDB sets no mode for its files: with this umask only this user can read them.
   process.umask(0o077)
-  const exitCode = await runAgentProcess(loaded.configuration, process, loaded, onStarted)
+  const exitCode = await runAgentProcess(configuration, process, { warnings, misread }, onStarted)
   // The agent has already logged the cause, so the failure needs no message.
   if (exitCode !== 0) throw new CommandFailure('', exitCode)
-  return loaded.configuration.program !== ''
+  return configuration.program !== ''
 }
 
 function formatSettingProblems(problems: readonly string[]): string {

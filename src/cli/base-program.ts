@@ -1,13 +1,14 @@
 import { Command, Help } from 'commander'
 import { getVersion } from '../agent/system/release.js'
 import type { CommandContext } from './command-context.js'
+import { watchRepeatedOptions } from './repeated-options.js'
 
 /** The root `murmur` command, without subcommands. Subcommands inherit its settings. */
 export function createBaseProgram(
   context: CommandContext,
   program = new Command('murmur'),
 ): Command {
-  return program
+  return watchRepeatedOptions(program)
     .version(getVersion(), '-V, --version', 'print the version')
     .exitOverride()
     .showSuggestionAfterError(true)

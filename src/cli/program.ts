@@ -13,9 +13,10 @@ import { HELP_GROUPS, type CommandGroups } from './feature-commands.js'
 import { addForeignCommands, MurmurProgram } from './foreign-commands.js'
 import { addHelp } from './help.js'
 import { addQueryCommands } from './queries/query-commands.js'
+import { listRepeatedOptionWarnings } from './repeated-options.js'
 import { addSimulateCommand } from './simulate-command.js'
 import type { CommandContext } from './command-context.js'
-import { rejectMisplacedToken } from './token-guard.js'
+import { getCommandPath, rejectMisplacedToken } from './token-guard.js'
 import { addTokenCommand } from './token-command.js'
 
 const EXPLAIN_SUBJECTS = featureCommands.flatMap(({ explainSubject }) => explainSubject ?? [])
@@ -46,6 +47,12 @@ export function buildProgram(context: CommandContext, root = new MurmurProgram('
       addCommands(program, context)
   }
   program.hook('preAction', rejectMisplacedToken)
+  program.hook('preAction', (_, command) => {
+    // The agent reports these with the warnings about its settings, in the format of its log.
+    if (getCommandPath(command) === 'agent') return
+    for (const warning of listRepeatedOptionWarnings(program))
+      context.err.write(`Warning: ${warning}\n`)
+  })
   addForeignCommands(program)
   addHelp(program, context)
   return program

@@ -53,7 +53,7 @@ async function parseAgentFlags(values: SettingValues): Promise<SettingValues> {
   const context = new FakeContext()
   const program = createBaseProgram(context)
   let parsed: SettingValues = {}
-  addAgentCommand(program, context, (flags) => {
+  addAgentCommand(program, context, ({ flags }) => {
     parsed = flags
     return Promise.resolve()
   })

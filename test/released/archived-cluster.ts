@@ -34,7 +34,7 @@ export class ArchivedCluster extends LiveCluster {
     for (const name of names) {
       const context = new FakeContext()
       const program = createBaseProgram(context)
-      addAgentCommand(program, context, (flags) => this.startAgent(flags))
+      addAgentCommand(program, context, ({ flags }) => this.startAgent(flags))
       const agent = requireLocalAgent(this.dir, name)
       const args = buildAgentArguments(requireLocalState(this.dir), agent, this.dir)
       await program.parseAsync(args, { from: 'user' })

@@ -360,6 +360,14 @@ describe('agents that another user started', () => {
   })
 })
 
+test("a user's flags replace the earlier ones that take one value, so that the agent warns of none", () => {
+  const target = { ...agent(1), flags: ['--rack=r2', '--tokens', '8', '--service', 'b:2'] }
+  const flags = ['--rack', 'r1', '--service', 'a:1', '--cluster', 'mine']
+  const args = buildAgentArguments({ ...stateWith(target), tokens: 4, flags }, target, dir)
+  const afterDataDir = args.slice(args.indexOf('--data-dir') + 2)
+  expect(afterDataDir).toEqual(['--service', 'a:1', '--cluster', 'mine', ...target.flags])
+})
+
 test('an agent gets two other agents as seeds, preferring running ones', () => {
   const state = stateWith(agent(1, 4711), agent(2, 4712), agent(3, 4713), agent(4, 4714))
   const getSeeds = (target: LocalAgent, ...running: readonly string[]): string | undefined => {

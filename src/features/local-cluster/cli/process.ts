@@ -4,7 +4,12 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:f
 import { renameSync, statSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { agentSettings } from '../../../agent/configuration/settings.js'
-import { getEnvironmentVariable, type Setting } from '../../../base/settings.js'
+import {
+  acceptedNames,
+  flagName,
+  getEnvironmentVariable,
+  type Setting,
+} from '../../../base/settings.js'
 import { errorCodes, errorMessage } from '../../../base/error-details.js'
 import {
   getAgentPaths,
@@ -41,8 +46,7 @@ export function buildAgentArguments(
   const seeds = [...running, ...others.filter((other) => !running.includes(other))]
     .slice(0, SEEDS_PER_AGENT)
     .map((other) => other.bind)
-  return [
-    'agent',
+  const defaults = [
     ...['--name', agent.name],
     ...['--bind', agent.bind],
     ...['--api', agent.api],
@@ -51,9 +55,24 @@ export function buildAgentArguments(
     ...(seeds.length > 0 ? ['--seeds', seeds.join(',')] : []),
     ...(state.sample === undefined ? [] : SAMPLE_FLAGS),
     ...(state.tokens === undefined ? [] : ['--tokens', String(state.tokens)]),
-    ...state.flags,
-    ...(agent.flags ?? []),
   ]
+  return ['agent', ...overrideFlags(overrideFlags(defaults, state.flags), agent.flags ?? [])]
+}
+
+/** Appends flags, and omits the earlier ones that they override, of which the agent would warn. */
+function overrideFlags(earlier: readonly string[], later: readonly string[]): string[] {
+  const getFlag = (word: string): string | undefined => /^--[^=]+/.exec(word)?.[0]
+  const given = later.map(getFlag)
+  const overridden = Object.entries<Setting>(agentSettings)
+    .filter(([, { kind }]) => kind !== 'list')
+    .flatMap(([key, setting]) => acceptedNames(key, setting).map(flagName))
+    .filter((flag) => given.includes(flag))
+  let currentFlag = ''
+  const kept = earlier.filter((word) => {
+    currentFlag = getFlag(word) ?? currentFlag
+    return !overridden.includes(currentFlag)
+  })
+  return [...kept, ...later]
 }
 
 /**

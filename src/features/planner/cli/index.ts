@@ -79,18 +79,24 @@ function addPlanSubcommand(plan: Command, name: string, description: string): Co
 function defineChangeCommand(plan: Command, context: CommandContext): void {
   /** The changes in the order of their flags, which is the order in which they are applied. */
   const changes: WhatIf[] = []
-  const change = (flags: string, description: string, parse: (text: string) => WhatIf): Option =>
-    new Option(flags, description).argParser((text: string) => changes.push(parse(text)))
-  addPlanSubcommand(
+  const command = addPlanSubcommand(
     plan,
     'change',
     'estimate how much data a change would move, and how long that takes',
   )
-    .addOption(change('--add <NAME:DC:RACK[:WEIGHT]>', 'add a node', parseAdd))
-    .addOption(change('--remove <NAME>', 'remove a node', (name) => ({ kind: 'remove', name })))
-    .addOption(change('--replace <OLD=NEW>', "give a node's tokens to a new node", parseReplace))
-    .addOption(change('--rf <[DC=]FACTOR>', 'change the replication factor', parseReplication))
-    .addOption(change('--rack <NAME=RACK>', 'move a node to another rack', parseRack))
+  const addChange = (flags: string, description: string, parse: (text: string) => WhatIf): void => {
+    const collect = (text: string, before: readonly WhatIf[] = []) => [...before, parse(text)]
+    const option = new Option(flags, description).argParser(collect)
+    command
+      .addOption(option)
+      .on(`option:${option.name()}`, (text: string) => changes.push(parse(text)))
+  }
+  addChange('--add <NAME:DC:RACK[:WEIGHT]>', 'add a node', parseAdd)
+  addChange('--remove <NAME>', 'remove a node', (name) => ({ kind: 'remove', name }))
+  addChange('--replace <OLD=NEW>', "give a node's tokens to a new node", parseReplace)
+  addChange('--rf <[DC=]FACTOR>', 'change the replication factor', parseReplication)
+  addChange('--rack <NAME=RACK>', 'move a node to another rack', parseRack)
+  command
     .option('--rebalance', 'rebalance the ring after the other changes')
     .option(
       '--tokens <COUNT>',
