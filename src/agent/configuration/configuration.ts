@@ -20,6 +20,7 @@ import { listRetiredSettingWarnings } from '../../gossip/settings.js'
 import { readConfigurationFile, type FileContent, type ReadFile } from './configuration-file.js'
 import { describeConflicts } from './conflicts.js'
 import { assignOrigin, type Origins } from './origins.js'
+import { warnOfPlaceholders } from './placeholders.js'
 import { agentSettings, coreAgentSettings, RELEASED_AGENT_KEYS } from './settings.js'
 import {
   CLI_API_VARIABLE,
@@ -108,6 +109,7 @@ export async function loadConfiguration(
     ...describeConflicts(configuration).map((description) => `${description}.`),
     ...listRetiredSettingWarnings(Object.keys(configuration.origins.of)),
     ...warnOfMisplacedTokens(settings),
+    ...warnOfPlaceholders(configuration),
   )
   return { kind: 'settled', configuration, warnings, misread: findMisreadValues(layers) }
 }
