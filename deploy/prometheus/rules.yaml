@@ -427,6 +427,16 @@ groups:
           runbook: docs/runbook.md#addresslost
           agents: '{{ $value }}'
 
+      - alert: address.conflict
+        expr: count by (cluster, node, grave) (murmur_findings{code="address.conflict"})
+        for: 5m
+        labels:
+          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}several running nodes advertise the same address'
+          runbook: docs/runbook.md#addressconflict
+          agents: '{{ $value }}'
+
       - alert: address.family
         expr: count by (cluster, node, grave) (murmur_findings{code="address.family"})
         for: 5m

@@ -108,6 +108,8 @@ export class RunningAgent extends AgentAssembly<AgentComponents> implements Agen
     // Locally discovered seeds do not count, because each new instance discovers its own.
     if (isExplicitlySet(origins, 'seeds') || isExplicitlySet(origins, 'join'))
       watchDepartedSeeds(this, seeds)
+    // Such an agent has no seed whose silence it could report.
+    if (this.components.isTokenSelfAddressed) this.expectRing()
     void this.seeds.startGossip()
   }
 

@@ -57,6 +57,7 @@ import {
   checkKeyringNotLost,
   ensureKeyring,
   hasBootstrapOptions,
+  isSelfAddressed,
   resolveBootstrapOptions,
 } from './joining/bootstrap-options.js'
 import { withFreeDataDirectory } from './joining/local-directories.js'
@@ -240,6 +241,7 @@ class AgentStartup {
       access,
       api,
       bootstrapObstacle,
+      isTokenSelfAddressed: isSelfAddressed(bootstrap?.joinToken, [address, internalAddress]),
     })
     await agent.openFeatures()
     host.resolve(agent)

@@ -6,7 +6,8 @@
 import winston from 'winston'
 import { assert } from '../base/assert.js'
 import type { Address } from '../base/machine.js'
-import { command, msg } from '../base/message.js'
+import { formatList } from '../base/format-list.js'
+import { command, joinMessages, msg, setting, type MessageText } from '../base/message.js'
 import { runAgent, type Agent } from './agent.js'
 import type { StopMode } from '../agent/api/sources.js'
 import type { Configuration, ConfigurationResult } from '../agent/configuration/configuration.js'
@@ -21,6 +22,7 @@ import { logMessage, type Log } from '../agent/events/log.js'
 import { openLog } from '../agent/events/agent-log.js'
 import { readLogIdentity } from '../agent/disk/node-manifest.js'
 import { formatJoinInstructions } from '../agent/keys/join-token.js'
+import { listAlternativeHosts } from '../agent/net/advertised-address.js'
 import { notifySystemd } from '../agent/process/systemd.js'
 import { NO_WAIT, Scope } from '../agent/system/scope.js'
 import { machineClock } from '../agent/system/clock.js'
@@ -184,20 +186,30 @@ async function printJoinInstructions(
   log: Log,
 ): Promise<void> {
   await agent.ready.catch(() => undefined)
+  const alternatives = describeAlternativeHosts(agent)
   if (!isTerminal(stdout) || logFormat !== 'text') {
-    logMessage(
-      log,
-      'info',
-      msg`To add more hosts, run ${command('cluster join-token')} on this host.`,
-    )
+    const hint = msg`To add more hosts, run ${command('cluster join-token')} on this host. They must
+      be able to reach ${agent.address}.`
+    logMessage(log, 'info', joinMessages([hint, ...alternatives]))
     return
   }
   const flags = [...(kv ? ['--kv'] : []), ...(externalData ? ['--external-data'] : [])]
   const lines = await agent.joinToken().then(
-    (joinToken) => formatJoinInstructions(joinToken, flags),
+    (joinToken) => [...formatJoinInstructions(joinToken, flags), ...alternatives.map(String)],
     () => [],
   )
   stdout.write(`\n${lines.join('\n')}\n\n`)
+}
+
+/** The first host has no seed whose route would show which of its networks is the cluster's. */
+function describeAlternativeHosts(agent: Agent): MessageText[] {
+  assert(agent instanceof RunningAgent, 'runAgent returns a RunningAgent')
+  const hosts = listAlternativeHosts(agent.configuration, agent.address)
+  if (hosts.length === 0) return []
+  return [
+    msg`This host also has ${formatList(hosts)}. If other hosts reach it there instead, restart it
+      with ${setting('advertise', 'HOST:PORT')}, and use the new join token.`,
+  ]
 }
 
 function isTerminal(stream: NodeJS.WritableStream): boolean {

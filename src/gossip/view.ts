@@ -111,6 +111,11 @@ export interface GossipView {
    * @internal
    */
   readonly isUnjoined?: true
+  /**
+   * This node's address, if its join token names a ring but no other address. Set by the agent.
+   * @internal
+   */
+  readonly selfAddressedToken?: Address
   /** Local health score, 0..8. */
   readonly health: number
   /** The phi at which this node marks a suspect down. */

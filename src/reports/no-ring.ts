@@ -106,7 +106,7 @@ export function checkMissingRing(view: GossipView, ring: RingView): Finding[] {
 
 /** The finding `ring.none`, for an agent that knows of no ring. */
 export function explainMissingRing(
-  gossipView: Pick<GossipView, 'members' | 'seeds'>,
+  gossipView: Pick<GossipView, 'members' | 'seeds' | 'selfAddressedToken'>,
   { bootstrap }: Pick<RingView, 'bootstrap'>,
 ): Finding {
   const view = withoutGossipOnly(gossipView)
@@ -119,6 +119,13 @@ export function explainMissingRing(
     ...(seed.leadsTo && { leadsTo: seed.leadsTo }),
   }
   const seedSteps = silentSeed === undefined ? [] : [adviseOnUnresponsiveSeed(silentSeed)]
+  // The token proves that a ring exists, so no bootstrap is advised.
+  const { selfAddressedToken } = gossipView
+  if (selfAddressedToken !== undefined)
+    return createFinding('ring.none', { selfAddressedToken, ...(silentSeed && { silentSeed }) }, [
+      ...SELF_ADDRESSED_TOKEN_STEPS,
+      ...seedSteps,
+    ])
   if (bootstrap !== null && bootstrap.present < bootstrap.expected) {
     const { expected, present } = bootstrap
     return createFinding('ring.none', { bootstrap, ...(silentSeed && { silentSeed }) }, [
@@ -145,6 +152,13 @@ export function adviseOnUnresponsiveSeed({ address, leadsTo }: UnresponsiveSeed)
     \`member.refused\`, check the clocks of both hosts. If the seed was removed from the cluster,
     correct ${seeds}.`
 }
+
+const SELF_ADDRESSED_TOKEN_STEPS = [
+  msg`If the token is from another host, both hosts have that address. Restart the agent on that first
+    host with ${setting('advertise', 'HOST:PORT')}, using an address that this host can reach`,
+  msg`After that, or if this host issued the token before it lost its disk, run
+    ${remoteCommand('cluster join-token')} on a member, and restart this agent with the new token`,
+]
 
 const REJOIN_INSTEAD = msg`Only an agent with ${setting('new')} or ${setting('expect')} creates a ring by
   itself. If this host already belongs to a cluster, do not bootstrap. Restart the agent

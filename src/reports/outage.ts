@@ -37,6 +37,7 @@ import {
 import { findHostsInOtherRings } from './no-ring.js'
 import { REPLICA_RULES, type ReplicaState } from './replica-state.js'
 import type { RingView } from './ring-view.js'
+import { addStandbySteps } from './standby-advice.js'
 import { addClusterFlags } from './start-flags.js'
 import { adviseRestartOrReplace, findQueuedReplacement } from './restart-advice.js'
 import { findUnknownMembers } from './unknown-members.js'
@@ -139,10 +140,11 @@ export function adviseDiskRepair(record: RingRecord, hostIds: readonly HostId[])
  */
 function adviseFullRecovery(
   record: RingRecord,
-  { members }: GossipView,
+  view: GossipView,
   ring: RingView,
   outage: ImpairedMembers & Pick<Outage, 'down' | 'quorumLoss' | 'blockedRemovals'>,
 ): readonly AdvisedStep[] {
+  const { members } = view
   const { down, blockedRemovals: blocked, quorumLoss } = outage
   const lost = record.members.filter(
     ({ hostId }) => down.has(hostId) && !blocked.some(({ nodes }) => nodes.includes(hostId)),
@@ -165,7 +167,12 @@ function adviseFullRecovery(
   const restartSteps = [
     ...adviseOnOutdatedKeyrings(members, record, others),
     ...failing.map(({ name }) => manualStep(`First fix the disk of ${name}: writes to it failed`)),
-    ...adviseRestartOrReplace(record, members, ring, others, quorumLoss),
+    ...addStandbySteps(
+      adviseRestartOrReplace(record, members, ring, others, quorumLoss),
+      record,
+      view,
+      ring,
+    ),
   ]
   const replacementSteps = withStaleDisk.flatMap((each) => {
     const why = `since the disk of ${each.name} is stale`
@@ -232,12 +239,8 @@ function adviseOnKeyMismatch(
   const names = to.map(({ name }) => name)
   // A member that lost its data directory may have bootstrapped a ring with its own key.
   const why = `unless the doctor on the host of ${theirs.name} reports that it bootstrapped a ring alone`
-  return [
-    {
-      ...{ do: 'copy keyring', from: from.name, to: names },
-      ...(hasMajorityHere ? { why } : isFirst && { isFirst }),
-    },
-  ]
+  const needsSetting = !hasMajorityHere && isFirst
+  return [{ do: 'copy keyring', from: from.name, to: names, why, ...(needsSetting && { isFirst }) }]
 }
 
 /**

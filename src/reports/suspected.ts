@@ -9,6 +9,7 @@ import { isLiveMember } from '../gossip/member-status.js'
 import type { WallMillis } from '../base/machine.js'
 import type { HostId } from '../gossip/identity.js'
 import type { Evidence, GossipView, MemberView } from '../gossip/view.js'
+import { findAddressConflicts } from './address-conflicts.js'
 import { createFinding, type Finding } from './finding.js'
 import { hasReported } from './findings-metadata.js'
 import { findInstability, MIN_INCIDENTS } from './stability.js'
@@ -58,14 +59,20 @@ export function countRecentRefutations(evidence: readonly Evidence[], now: WallM
   return suspicions < MIN_INCIDENTS ? 0 : suspicions
 }
 
-/** A member that keeps failing is reported also while it is down, so that an alert can fire. */
+/**
+ * A member that keeps failing is reported also while it is down, so that an alert can fire. If it
+ * shares its address with another node, that cause is reported instead.
+ */
 export function checkUnstableMembers(
   { members }: GossipView,
   observations: MemberObservations,
   now: WallMillis,
 ): Finding[] {
   const self = members.find((member) => member.self)
-  return members.flatMap((member) => {
+  const conflicts = findAddressConflicts(members, (hostId) => observations.evidence(hostId), now)
+  const explained = new Set(conflicts.flatMap((conflict) => conflict.members))
+  const unstable = members.flatMap((member) => {
+    if (explained.has(member)) return []
     const { name: node, hostId, gone } = member
     const instability = findInstability(observations.evidence(hostId), now)
     if (instability === undefined || gone !== null || member.self) return []
@@ -77,4 +84,11 @@ export function checkUnstableMembers(
       ...(flapping ? [flapping] : []),
     ]
   })
+  const conflictFindings = conflicts.map(({ address, members: sharing }) =>
+    createFinding('address.conflict', {
+      address,
+      nodes: sharing.map(({ name, hostId }) => ({ name, hostId })),
+    }),
+  )
+  return [...conflictFindings, ...unstable]
 }

@@ -3,6 +3,7 @@
  * TCP but not UDP, or a loopback bind address with remote seeds.
  */
 import { BoundedMap } from '../../base/bounded-map.js'
+import { findAddressConflicts } from '../../reports/address-conflicts.js'
 import {
   createFinding,
   describeFinding,
@@ -36,6 +37,8 @@ export type KeyringOwner = 'this agent' | 'the seed' | 'another cluster'
 
 interface ConnectivityMonitorDeps {
   readonly address: Address
+  /** Whether the join token names a ring, but only this agent's own address. */
+  readonly isTokenSelfAddressed?: boolean
   readonly findings: Pick<LocalFindings, 'report' | 'clear'>
   readonly log: Log['say']
   readonly view: () => GossipView
@@ -259,6 +262,9 @@ export class ConnectivityMonitor implements MemberObservations {
       return
     this.connectAttempts.set(hostId, { time: now(), result })
     const self = members.find((each) => each.self)
+    const conflicts = findAddressConflicts(members, evidence, now())
+    // The event `address.conflict` has named the cause.
+    if (conflicts.some((conflict) => conflict.members.includes(member))) return
     const finding = checkFlappingMember(member, this, now(), self)
     if (
       finding === undefined ||
@@ -277,7 +283,8 @@ export class ConnectivityMonitor implements MemberObservations {
     const seeds = view.seeds.map((seed): SeedView =>
       this.selfRoutedSeeds.has(seed.address) ? { ...seed, leadsTo: 'self' } : seed,
     )
-    return { ...view, seeds }
+    const { address, isTokenSelfAddressed = false } = this.deps
+    return { ...view, seeds, ...(isTokenSelfAddressed && { selfAddressedToken: address }) }
   }
 
   evidence(hostId: HostId): readonly Evidence[] {

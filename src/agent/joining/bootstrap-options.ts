@@ -143,6 +143,19 @@ export async function resolveBootstrapOptions(requested: Configuration): Promise
 }
 
 /**
+ * Whether a join token names a ring, but leads only to this agent. A token from before the bootstrap
+ * does not count, because the first host of a new cluster is its own seed.
+ */
+export function isSelfAddressed(
+  joinToken: JoinToken | undefined,
+  ownAddresses: readonly (string | undefined)[],
+): boolean {
+  return (
+    joinToken?.ring !== undefined && joinToken.seeds.every((seed) => ownAddresses.includes(seed))
+  )
+}
+
+/**
  * Whether the settings leave the built-in store open. A new node then follows its join token. A node
  * with a ring continues as before, because a store that is turned on later would lack its rows.
  */

@@ -4,6 +4,7 @@
  */
 import { isLoopback, splitAddress } from '../../base/address.js'
 import { Reader, Writer } from '../../base/bytes.js'
+import { formatList } from '../../base/format-list.js'
 import { msg, setting } from '../../base/message.js'
 import { sha256 } from '../system/entropy.js'
 import { KEY_BYTES, createKey, type Key } from './keyring.js'
@@ -81,7 +82,8 @@ export function decodeJoinToken(text: string): JoinToken | undefined {
  * @param flags further flags that the ring requires, such as --kv
  */
 export function formatJoinInstructions(token: string, flags: readonly string[] = []): string[] {
-  const { cluster = '', seeds: [seed = ''] = [] } = decodeJoinToken(token) ?? {}
+  const { cluster = '', seeds = [] } = decodeJoinToken(token) ?? {}
+  const [seed = ''] = seeds
   const isLoopbackSeed = isLoopback(splitAddress(seed)?.host ?? '')
   return [
     `To add a host to the cluster ${cluster}, run this on it:`,
@@ -89,6 +91,7 @@ export function formatJoinInstructions(token: string, flags: readonly string[] =
     // oxlint-disable-next-line murmur/settings-as-values -- a command line for another host
     `  murmur agent --join ${[token, ...flags].join(' ')}`,
     '',
+    `The new host must be able to reach ${formatList(seeds, 'or')}.`,
     'Keep the join token secret: anyone who has it can join the cluster.',
     msg`If the cluster uses API tokens, copy their file too, and set ${setting('tokensFile')}.`
       .text,

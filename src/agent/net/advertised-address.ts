@@ -76,6 +76,24 @@ function listInterfaces(): NetworkInterface[] {
   )
 }
 
+/**
+ * Returns the other addresses of this host that an agent could advertise. Empty if a setting has
+ * chosen the address.
+ */
+export function listAlternativeHosts(
+  { bind, advertise }: Pick<Configuration, 'bind' | 'advertise'>,
+  advertised: Address,
+  interfaces: readonly NetworkInterface[] = listInterfaces(),
+): string[] {
+  const isGiven = (address: string) => address !== '' && !isWildcard(splitValidAddress(address)[0])
+  if (isGiven(bind) || isGiven(advertise)) return []
+  const [host] = splitValidAddress(advertised)
+  return interfaces
+    .filter(({ name, internal }) => !internal && !VIRTUAL_INTERFACE_PATTERN.test(name))
+    .map(({ address }) => address)
+    .filter((other) => other !== host && !isLinkLocal(other) && isIPv4(other) === isIPv4(host))
+}
+
 /** Whether an address is one that a host has even without a network. */
 export function isProvisionalAddress(host: string): boolean {
   return isLoopback(host) || isLinkLocal(host)

@@ -74,6 +74,8 @@ export interface CoreComponents {
 
 /** The components that `start.ts` opens for a real process. */
 export interface AgentComponents extends CoreComponents {
+  /** Whether the join token names a ring, but only this agent's own address. */
+  readonly isTokenSelfAddressed: boolean
   /** The node itself, or a feature's wrapper around it. */
   readonly machine: NodeMachine
   /** Undefined if authentication is disabled. */

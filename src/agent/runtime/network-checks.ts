@@ -88,6 +88,7 @@ function createConnectivityMonitor(
   const { address, configuration, encryption, features, log, node, scopes, transport } = components
   return new ConnectivityMonitor({
     address,
+    isTokenSelfAddressed: components.isTokenSelfAddressed,
     findings,
     log: new LastingConditions(scopes.node, (level, text) => log.say(level, text)).sayOnce,
     view: () => node.view(monotonic()),

@@ -5,6 +5,7 @@ import { splitAddress } from '../../base/address.js'
 import { formatList } from '../../base/format-list.js'
 import type { Address } from '../../base/machine.js'
 import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
+import type { HostId } from '../../gossip/identity.js'
 import { defineFinding, EXAMPLE_HOST_ID, type NodeEvidence } from './definition.js'
 
 function parsePort(address: Address): number {
@@ -47,9 +48,14 @@ function describeUnreachableSeed({ seed, reason }: UnreachableSeed): string {
  * Steps for two members of which only one has a keyring. Neither can tell which configuration is
  * correct.
  */
+/** A host that started without its data directory may have created a new ring, with a new key. */
+export const CHECK_FOR_LONE_RING = msg`Run ${remoteCommand('doctor')} on both hosts. If one reports that it
+  bootstrapped a ring alone, follow the steps shown there instead`
+
 export const COMPARE_KEYRINGS = [
   msg`Run ${remoteCommand('status')} on both hosts. Do not change the agent that reaches the rest of
     the cluster`,
+  CHECK_FOR_LONE_RING,
   'Give the other agent the same keyring file, or no keyring if the cluster has none',
 ]
 
@@ -347,6 +353,36 @@ export const NETWORK_FINDINGS = {
         { address: '10.0.0.3:7946', replacement: '10.0.0.33:7946' },
       ],
       check: '`ip address` shows the addresses of the host.',
+    },
+  }),
+
+  'address.conflict': defineFinding<{
+    readonly address: Address
+    readonly nodes: readonly { readonly name: string; readonly hostId: HostId }[]
+  }>({
+    summary: 'several running nodes advertise the same address',
+    critical: false,
+    cause: ({ address, nodes }) =>
+      `${formatList(nodes.map(({ name }) => name))} are running, and advertise the same address ${address}`,
+    impact: 'Messages reach only one of them, so the others are suspected or marked down.',
+    steps: () => [
+      msg`Restart each of them with ${setting('advertise', 'HOST:PORT')}, using an address of its own
+        at which the other nodes can reach it`,
+    ],
+    runbook: {
+      examples: [
+        {
+          address: '10.0.2.15:7946',
+          nodes: [
+            { name: 'n1', hostId: EXAMPLE_HOST_ID },
+            { name: 'n2', hostId: '8f2a9f05-a195-4196-b01f-78964be5909b' },
+          ],
+        },
+      ],
+      background:
+        'Virtual machines and containers often have the same address on their first interface. ' +
+        'Another cause is a configuration file with `advertise` that several hosts share.',
+      check: '`murmur status` lists the address of each node.',
     },
   }),
 

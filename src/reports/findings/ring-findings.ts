@@ -101,10 +101,14 @@ export const RING_FINDINGS = {
   'ring.none': defineFinding<{
     readonly bootstrap?: BootstrapProgress
     readonly silentSeed?: UnresponsiveSeed
+    /** The agent's own address, if its join token names a ring but no other address. */
+    readonly selfAddressedToken?: Address
   }>({
     summary: 'the ring has not been bootstrapped',
     critical: false,
-    cause: ({ bootstrap, silentSeed }) => {
+    cause: ({ bootstrap, silentSeed, selfAddressedToken }) => {
+      if (selfAddressedToken !== undefined)
+        return `This agent cannot find its ring: the join token names only this agent's own address, ${selfAddressedToken}`
       const reasons = [
         bootstrap &&
           `${bootstrap.present} of the ${bootstrap.expected} expected nodes ${bootstrap.present === 1 ? 'is' : 'are'} running`,

@@ -3,7 +3,7 @@ import { formatList } from '../../base/format-list.js'
 import type { Address } from '../../base/machine.js'
 import { msg, remoteCommand, setting } from '../../base/message.js'
 import { defineFinding, withoutFullStop, withVerb, type NodeEvidence } from './definition.js'
-import { COMPARE_KEYRINGS } from './network-findings.js'
+import { CHECK_FOR_LONE_RING, COMPARE_KEYRINGS } from './network-findings.js'
 
 export const SECURE_API_ADVICE = msg`Set ${setting('tokensFile')}, or move the API to loopback or a Unix
   socket. To leave it open on purpose, set ${setting('apiOpen')}.`
@@ -154,6 +154,7 @@ export const SECURITY_FINDINGS = {
         ? COMPARE_KEYRINGS
         : [
             msg`Run ${remoteCommand('status')} on both hosts to see which one is isolated`,
+            CHECK_FOR_LONE_RING,
             msg`Copy the keyring file (${setting('keyring')}) from a connected host to the isolated one`,
             msg`If the files are already the same, restart the isolated agent with the
               ${setting('cluster')} of the others and an empty ${setting('dataDir')}`,

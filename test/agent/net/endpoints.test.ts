@@ -12,6 +12,7 @@ import {
 import {
   chooseAdvertisedAddress,
   findSourceAddress,
+  listAlternativeHosts,
 } from '../../../src/agent/net/advertised-address.js'
 import { systemResolver } from '../../../src/agent/net/seeds.js'
 
@@ -128,3 +129,22 @@ test('an IPv4 socket is never advertised with an IPv6 address', async () => {
     '127.0.0.1:7',
   )
 })
+
+test.each([
+  ['0.0.0.0:7946', '', ['192.168.56.11']],
+  ['0.0.0.0:7946', '10.0.2.15:7946', []],
+  ['10.0.2.15:7946', '', []],
+])(
+  'with bind %s and advertise "%s", the other usable addresses are %j',
+  (bind, advertise, hosts) => {
+    const cards = Object.entries({
+      lo: '127.0.0.1',
+      eth0: '10.0.2.15',
+      eth1: '192.168.56.11',
+      eth2: '169.254.0.9',
+      eth3: 'fd00::1',
+      docker0: '172.17.0.1',
+    }).map(([name, address]) => ({ name, address, family: '', internal: name === 'lo' }))
+    expect(listAlternativeHosts({ bind, advertise }, '10.0.2.15:7946', cards)).toEqual(hosts)
+  },
+)

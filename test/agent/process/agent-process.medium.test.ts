@@ -10,6 +10,7 @@ import { PassThrough } from 'node:stream'
 import { createGrant } from '../../../src/features/security/api/grants.js'
 import { runAgentProcess } from '../../../src/compose/agent-process.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
+import { freeAddress } from '../../harness/ports.js'
 import { PROCESS_PAUSE_EVENTS, until } from '../../harness/until.js'
 
 let base = ''
@@ -81,6 +82,22 @@ test.each([
     // On a busy machine, the log ends with the count of the pauses.
     expect(host.err.replace(/.*node\.stalled.*\n/, '')).toBe('')
     expect(host.listenerCount('SIGTERM')).toBe(0)
+  },
+)
+
+test.each([true, false])(
+  '--new shows the address that other hosts need (terminal: %s)',
+  async (isTTY) => {
+    const host = new FakeProcess()
+    Object.assign(host.stdout, { isTTY })
+    const bind = await freeAddress()
+    const { code } = startProcess({ new: true, bind }, host)
+    const getInstructions = (): string =>
+      /(murmur1-|join-token)[^]*/.exec(host.out + host.err)?.[0] ?? ''
+    await until(() => getInstructions() !== '')
+    expect(getInstructions()).toContain(bind)
+    host.emit('SIGTERM')
+    expect(await code).toBe(0)
   },
 )
 

@@ -346,6 +346,7 @@ const CASES_BY_FINDING: Readonly<
   'bind.loopback': 'manual',
   'udp.blocked': 'manual',
   'tcp.blocked': 'manual',
+  'address.conflict': 'manual',
   'address.family': 'manual',
   'address.lost': 'manual',
   'link.broken': 'manual',

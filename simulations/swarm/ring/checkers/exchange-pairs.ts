@@ -24,6 +24,8 @@ export class ExchangePairChecks {
   private readonly decommissions: Decommission[] = []
   /** The requests that were cancelled, or whose end an agent has reported; bounded by the scenario. */
   private readonly ended = new Set<string>()
+  /** The nodes that an operator has named as replacements; bounded by the scenario. */
+  private readonly replacements = new Set<HostId>()
 
   constructor(context: RingCheckContext) {
     this.context = context
@@ -31,6 +33,7 @@ export class ExchangePairChecks {
 
   recordRequest({ id, change }: ChangeRequest): void {
     if (change.kind === 'cancel') this.ended.add(change.move)
+    if (change.kind === 'replace') this.replacements.add(change.by.hostId)
     if (change.kind === 'leave')
       this.decommissions.push({ id, leaver: change.hostId, successor: change.to?.hostId })
   }
@@ -65,11 +68,11 @@ export class ExchangePairChecks {
     const joinedAlone = this.context.hosts().filter(({ hostId, name, isStandby }) => {
       if (!isStandby || !hasJoined(hostId)) return false
       if (parent.moves.some(({ kind, by }) => kind === 'replace' && by === hostId)) return false
-      // Without a keyspace, a wiped member replaces itself within one record.
+      // Without a keyspace, a replacement takes one record. A wiped member replaces itself.
       const replaced = record.banned.filter(
         ({ as, epoch }) => as === 'replaced' && epoch === record.epoch,
       )
-      if (replaced.some((each) => each.name === name)) return false
+      if (replaced.some((each) => each.name === name || this.replacements.has(hostId))) return false
       this.context.counts['successors joined']++
       return !this.decommissions.some(
         ({ leaver, successor }) =>

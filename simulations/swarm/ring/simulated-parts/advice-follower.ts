@@ -173,9 +173,10 @@ function parseChangeCommand(
       return { kind: 'cancel', move: first }
     case 'replace': {
       const hostId = idOf(first)
-      const replacement = world.live.findLast(
-        ({ replaces }) => replaces && idOf(replaces) === hostId,
-      )
+      const named = args[args.indexOf('--by') + 1]
+      const replacement =
+        world.live.findLast(({ replaces }) => replaces && idOf(replaces) === hostId) ??
+        world.live.find((host) => host.isStandby && (host.name === named || host.hostId === named))
       const replacementView = node
         ?.view(world.now)
         .members.find((each) => each.hostId === replacement?.hostId)

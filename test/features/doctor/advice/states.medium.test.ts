@@ -55,6 +55,7 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
   'test/reports/repair-status.test.ts': ['copies.unproved'],
   'test/cluster/simulated/stability.medium.test.ts': ['node.unstable'],
   'test/agent/health/reachability.test.ts': ['member.suspected', 'member.unreached'],
+  'test/reports/address-conflicts.medium.test.ts': ['address.conflict'],
 }
 
 /**
