@@ -3,6 +3,8 @@
  * passed as a value so that tests can substitute it.
  */
 import type { WallMillis } from '../base/machine.js'
+import { createWriteStream, fstatSync } from 'node:fs'
+import type { Writable } from 'node:stream'
 import { isatty } from 'node:tty'
 import pc from 'picocolors'
 import { renderMessage, type MessageStyle, type MessageText } from '../base/message.js'
@@ -31,6 +33,8 @@ export function printLine(output: Output, text: MessageText): void {
 export interface CommandContext {
   readonly out: Output
   readonly err: Output
+  /** Returns standard output as a stream of bytes, or undefined if it is a terminal. */
+  openBinaryOutput?(): Writable | undefined
   /** Standard input. */
   readonly input?: AsyncIterable<Uint8Array>
   /**
@@ -93,6 +97,7 @@ export function createProcessContext(): CommandContext {
   return {
     out: createOutput(process.stdout),
     err: createOutput(process.stderr),
+    openBinaryOutput,
     // A getter, because Node opens standard input as soon as `process.stdin` is read.
     get input() {
       return process.stdin
@@ -113,6 +118,14 @@ export function createProcessContext(): CommandContext {
     onSuspend: subscribeToSuspension,
     onKey: subscribeToKeys,
   }
+}
+
+function openBinaryOutput(): Writable | undefined {
+  if (isatty(1)) return undefined
+  if (!fstatSync(1).isFile()) return process.stdout
+  // `process.stdout` takes a short write to a full disk for a complete one. Errors reach the
+  // callback of `write`.
+  return createWriteStream('', { fd: 1, autoClose: false }).on('error', () => undefined)
 }
 
 function subscribeToStop(listener: (signal: NodeJS.Signals) => void): () => void {

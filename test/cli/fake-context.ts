@@ -3,7 +3,7 @@
  * HTTP server, and builders for API responses.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
-import { Readable } from 'node:stream'
+import { Readable, type Writable } from 'node:stream'
 import type { ClusterStatus, NodeStatus } from '../../src/reports/status.js'
 import type { Output, CommandContext } from '../../src/cli/command-context.js'
 
@@ -49,6 +49,8 @@ export class FakeContext implements CommandContext {
   private readonly keyListeners = new Set<(key: string) => void>()
   /** Called on suspend (Ctrl-Z) and resume; bounded by what one test registers. */
   private readonly suspendListeners = new Set<(isHalted: boolean) => void>()
+
+  openBinaryOutput: () => Writable | undefined = () => undefined
 
   wallTime(): number {
     return this.time

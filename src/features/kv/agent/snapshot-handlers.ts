@@ -98,6 +98,7 @@ function createHeader(
   return {
     snapshot: 1,
     cluster: sources.view().cluster,
+    clusterId: sources.ring().clusterId,
     at: new Date(wallTime()).toISOString(),
     epoch: record.epoch,
     members: record.members.length,

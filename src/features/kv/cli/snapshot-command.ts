@@ -14,13 +14,15 @@ Examples:
   murmur snapshot save                        writes a file such as blue-20260301-083212.snapshot
   murmur snapshot list *.snapshot             show each file's contents and whether it is complete
   murmur snapshot restore blue.snapshot       the target cluster can have any size
+  murmur snapshot save - | age -R keys >blue  write to standard output, here to encrypt
   zcat blue.snapshot | head -3                the format is gzipped JSON lines
 `
 
 const RESTORE_NOTES = `
 Missing keyspaces are created with their original replication. To use another replication factor,
 create the keyspace first. Rows in the snapshot overwrite those in the cluster; other rows are kept.
-If the restore is interrupted, run it again.
+If the restore is interrupted, run it again. A snapshot of another ring also raises new fencing
+tokens above those of that ring, unless you pass --keyspace.
 
 Examples:
   murmur snapshot restore blue.snapshot
@@ -37,7 +39,10 @@ export function addSnapshotCommand(program: Command, context: CommandContext): v
     .description('write a backup of the cluster to a new file')
     .addOption(apiOption())
     .addOption(jsonOption())
-    .argument('[file]', 'the file to write (default: CLUSTER-TIME.snapshot)')
+    .argument(
+      '[file]',
+      'the file to write, or - for standard output (default: CLUSTER-TIME.snapshot)',
+    )
     .option('--partial', 'save the available rows even if some ranges are unavailable')
     .action(async (file: string | undefined, options: SaveOptions) => {
       const { saveSnapshot } = await import('./snapshot/save.js')
@@ -46,7 +51,7 @@ export function addSnapshotCommand(program: Command, context: CommandContext): v
   snapshot
     .command('list')
     .description('verify snapshots and summarize their contents')
-    .argument('<files...>', 'snapshots')
+    .argument('<files...>', 'snapshots, or - for standard input')
     .addOption(jsonOption())
     .action(async (files: readonly string[], options: { readonly json?: true }) => {
       const { listSnapshots } = await import('./snapshot/list.js')
@@ -57,8 +62,9 @@ export function addSnapshotCommand(program: Command, context: CommandContext): v
     .description('restore a snapshot into a cluster')
     .addOption(apiOption())
     .addOption(jsonOption())
-    .argument('<file>', 'a snapshot')
+    .argument('<file>', 'a snapshot, or - for standard input')
     .option('--keyspace <NAME>', 'restore only this keyspace, and no settings')
+    .option('--partial', 'restore the verified rows of a corrupt file, and report what is missing')
     .addHelpText('after', RESTORE_NOTES)
     .action(async (file: string, options: RestoreOptions) => {
       const { restoreSnapshot } = await import('./snapshot/restore.js')

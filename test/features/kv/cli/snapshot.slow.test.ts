@@ -12,14 +12,7 @@ import {
   jest,
   test,
 } from '@jest/globals'
-import fs, {
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  truncateSync,
-  writeFileSync,
-} from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { open, type FileHandle } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -135,10 +128,6 @@ async function expectRestoreOfEveryRow(): Promise<void> {
   await stopAgents(1)
   await until(() => countDownNodes() === 1, 'one is down')
   const synced: number[] = []
-  const sync = jest.spyOn(fs, 'fsync').mockImplementation((file, done) => {
-    synced.push(fs.fstatSync(file).ino)
-    done(null)
-  })
   const handle = await open(folder)
   const syncHandle = jest
     .spyOn(Object.getPrototypeOf(handle) as FileHandle, 'sync')
@@ -149,7 +138,6 @@ async function expectRestoreOfEveryRow(): Promise<void> {
   expect(await runOrThrow('snapshot', 'save', 'all.snapshot')).toMatch(
     /^302 rows saved to all\.snapshot \(.* KiB\)\.\n$/,
   )
-  sync.mockRestore()
   syncHandle.mockRestore()
   const inodes = [join(folder, 'all.snapshot'), folder].map((path) => statSync(path).ino)
   expect(synced).toEqual(expect.arrayContaining(inodes))

@@ -30,18 +30,26 @@ export interface ByteSource {
   readonly bytes: () => AsyncIterable<Uint8Array>
 }
 
-/** @throws {CommandFailure} when the file cannot be read */
-export async function openSource(file: string, context: CommandContext): Promise<ByteSource> {
+/**
+ * @param givenName what messages call a file, if not its full path
+ * @throws {CommandFailure} when the file cannot be read
+ */
+export async function openSource(
+  file: string,
+  context: CommandContext,
+  givenName?: string,
+): Promise<ByteSource> {
   if (file === '-') return openPipe('standard input', context.input ?? Readable.from([]))
   const path = resolve(context.cwd, file)
+  const name = givenName ?? path
   const isFile = await stat(path).then(
     (found) => found.isFile(),
-    (error: unknown) => Promise.reject(toReadFailure(path, error)),
+    (error: unknown) => Promise.reject(toReadFailure(name, error)),
   )
   const bytes = (): AsyncGenerator<Uint8Array, void> =>
-    withReadErrors(path, createReadStream(path, { highWaterMark: CHUNK_BYTES }))
-  if (!isFile) return openPipe(path, bytes())
-  const source = { name: path, isRereadable: true, bytes }
+    withReadErrors(name, createReadStream(path, { highWaterMark: CHUNK_BYTES }))
+  if (!isFile) return openPipe(name, bytes())
+  const source = { name, isRereadable: true, bytes }
   for await (const first of bytes())
     return { ...source, head: first.subarray(0, HEAD_BYTES), hasMore: first.length > HEAD_BYTES }
   return { ...source, head: new Uint8Array(), hasMore: false }

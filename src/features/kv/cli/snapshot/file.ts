@@ -1,20 +1,25 @@
 /**
  * Reads a snapshot file, which is gzipped JSON lines: a header that describes the cluster, one line
  * per row, and a trailer with the row count. A file without the trailer is truncated.
+ *
+ * A file that consists of blocks (`blocks.ts`) yields only verified rows. One that an older version
+ * or another program compressed has a single checksum, which follows its last row.
  */
-import { createReadStream, statSync } from 'node:fs'
-import { resolve } from 'node:path'
+import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { constants, createGunzip, type Gunzip } from 'node:zlib'
 import * as v from 'valibot'
 import { errorCodes } from '../../../../base/error-details.js'
+import { escapeText } from '../../../../base/escape-text.js'
 import { command, msg } from '../../../../base/message.js'
 import { tryParseJson } from '../../../../base/json.js'
 import { snapshotLines } from '../../../../client/snapshot-lines.js'
 import type { CommandContext } from '../../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../../cli/failure.js'
 import { splitLines } from '../rows/lines.js'
-import { toReadFailure } from '../rows/source.js'
+import { openSource, toReadFailure, type ByteSource } from '../rows/source.js'
+import { CORRUPT, decodeBlocks, startsWithBlock } from './blocks.js'
+import { GapTracker } from './gap-tracker.js'
 
 export type SnapshotHeader = v.InferOutput<typeof snapshotLines.header>
 
@@ -27,7 +32,7 @@ export interface SavedRow {
 
 export interface Snapshot {
   readonly header: SnapshotHeader
-  /** The rows, ordered by keyspace. Throws at the end if the file is truncated. */
+  /** The rows, ordered by keyspace. Throws `IncompleteSnapshot` at the end if some are missing. */
   readonly rows: AsyncGenerator<SavedRow, void, undefined>
   /**
    * The keyspaces that may be missing rows. This set is complete only after all rows have been
@@ -41,52 +46,95 @@ const newerHeaderSchema = v.looseObject({ snapshot: v.pipe(v.number(), v.minValu
 
 const SNAPSHOT_PREFIX = '{"snapshot":'
 
-/** The snapshot is truncated. The rows before the truncation are valid. */
-export class TruncatedSnapshot extends CommandFailure {
-  constructor(file: string, rows: number) {
-    super(`${file} is truncated after ${rows} rows. Use another snapshot.`)
+/** What a truncated or corrupt file lacks. --json prints this, so the field names are frozen. */
+export interface MissingRows {
+  /** Null if the row count is lost too. */
+  readonly rows: number | null
+  /** The keyspaces to which those rows may belong. */
+  readonly keyspaces: readonly string[]
+}
+
+/** Some rows could not be read from the file. Those that were read are valid. */
+export class IncompleteSnapshot extends CommandFailure {
+  readonly missing: MissingRows
+
+  /** @param problem what is wrong with the file, as a sentence without its full stop */
+  constructor(problem: string, missing: MissingRows) {
+    const names = escapeText(missing.keyspaces.join(', '))
+    const amount = missing.rows ?? 'An unknown number of'
+    const loss = names === '' ? '' : ` ${amount} rows are missing, from ${names} at most.`
+    super(`${problem}.${loss} Use another snapshot.`)
+    this.missing = missing
   }
 }
 
-/** @throws {CommandFailure} if the file is unreadable or not a snapshot */
-export async function openSnapshot(file: string, context: CommandContext): Promise<Snapshot> {
-  const lines = readLines(file, resolve(context.cwd, file))
-  const first = (await lines.next()).value ?? ''
-  const json = tryParseJson(first)
-  const parsedHeader = v.safeParse(snapshotLines.header, json)
-  if (!parsedHeader.success) {
-    await lines.return()
-    if (json === undefined && SNAPSHOT_PREFIX.startsWith(first.slice(0, SNAPSHOT_PREFIX.length)))
-      throw new TruncatedSnapshot(file, 0)
-    throw usageError(
-      v.is(newerHeaderSchema, json)
-        ? `${file} was saved by a newer version of murmur. Restore it with that version.`
-        : msg`${file} is not a snapshot. Create one with ${command('snapshot save')}.`,
-    )
-  }
-  const incompleteKeyspaces = new Set(parsedHeader.output.short)
-  return {
-    header: parsedHeader.output,
-    rows: readRows(file, lines, incompleteKeyspaces),
-    incompleteKeyspaces,
-  }
+type Lines = AsyncGenerator<string | typeof CORRUPT, void, undefined>
+
+/**
+ * @param file `-` for standard input
+ * @throws {CommandFailure} if the file is unreadable
+ */
+export async function openSnapshotSource(
+  file: string,
+  context: CommandContext,
+): Promise<ByteSource> {
+  if (file === '-' && context.isInputTerminal)
+    throw usageError('A snapshot is binary. Redirect standard input from a file or a pipe.')
+  return openSource(file, context, file)
 }
 
 /**
- * Verifies the gzip checksum before any row is used: it is at the end of the file, and until then
- * corrupt rows look valid. Truncation is tolerated, and pipes are skipped because they can be read
- * only once.
+ * @param skipsCorruptBlocks whether the rows continue after a corrupt block
+ * @throws {CommandFailure} if the file is unreadable or not a snapshot
+ */
+export async function openSnapshot(
+  source: ByteSource,
+  skipsCorruptBlocks = false,
+): Promise<Snapshot> {
+  const { name } = source
+  const lines = startsWithBlock(source.head)
+    ? readVerifiedLines(source)
+    : readUnverifiedLines(source)
+  const first = (await lines.next()).value ?? ''
+  const json = first === CORRUPT ? undefined : tryParseJson(first)
+  const parsedHeader = v.safeParse(snapshotLines.header, json)
+  if (!parsedHeader.success) {
+    await lines.return()
+    if (first === CORRUPT) throw corruptionError(name, 'Its header is lost. Use another snapshot.')
+    if (json === undefined && SNAPSHOT_PREFIX.startsWith(first.slice(0, SNAPSHOT_PREFIX.length)))
+      throw new IncompleteSnapshot(describeTruncation(name, 0), { rows: null, keyspaces: [] })
+    throw usageError(
+      v.is(newerHeaderSchema, json)
+        ? `${name} was saved by a newer version of murmur. Restore it with that version.`
+        : msg`${name} is not a snapshot. Create one with ${command('snapshot save')}.`,
+    )
+  }
+  const header = parsedHeader.output
+  const incompleteKeyspaces = new Set(header.short)
+  const rows = readRows(name, header, lines, { skipsCorruptBlocks, incompleteKeyspaces })
+  return { header, rows, incompleteKeyspaces }
+}
+
+/**
+ * Verifies a whole file, so that a restore of a corrupt one changes nothing. Truncation is
+ * tolerated, and pipes are skipped because they can be read only once.
  *
+ * @param skipsCorruptBlocks whether a file that consists of blocks may have corrupt ones
  * @throws {CommandFailure} if the file is corrupt
  */
-export async function verifyChecksum(file: string, { cwd }: CommandContext): Promise<void> {
-  const path = resolve(cwd, file)
-  try {
-    if (statSync(path).isFile())
-      await pipeline(createReadStream(path), createLenientGunzip().resume())
-  } catch (error) {
-    throw toSnapshotFailure(file, error)
-  }
+export async function verifyChecksums(
+  source: ByteSource,
+  skipsCorruptBlocks: boolean,
+): Promise<void> {
+  const { name, head, isRereadable, bytes } = source
+  if (!isRereadable) return
+  if (!startsWithBlock(head))
+    return pipeline(bytes(), createLenientGunzip().resume()).catch((error: unknown) => {
+      throw toSnapshotFailure(name, error)
+    })
+  if (skipsCorruptBlocks) return
+  for await (const block of decodeBlocks(bytes()))
+    if (block === CORRUPT) throw corruptionError(name)
 }
 
 /**
@@ -97,54 +145,86 @@ function createLenientGunzip(): Gunzip {
   return createGunzip({ finishFlush: constants.Z_SYNC_FLUSH })
 }
 
-/**
- * @param incompleteKeyspaces receives the incomplete keyspaces listed in an optional line after the
- *   trailer
- */
+interface RowOptions {
+  readonly skipsCorruptBlocks: boolean
+  /** Receives the incomplete keyspaces listed in an optional line after the trailer. */
+  readonly incompleteKeyspaces: Set<string>
+}
+
 async function* readRows(
-  file: string,
-  lines: AsyncGenerator<string, void, undefined>,
-  incompleteKeyspaces: Set<string>,
+  name: string,
+  header: SnapshotHeader,
+  lines: Lines,
+  { skipsCorruptBlocks, incompleteKeyspaces }: RowOptions,
 ): AsyncGenerator<SavedRow, void, undefined> {
+  const gaps = new GapTracker(header.keyspaces.map((keyspace) => keyspace.name))
   let count = 0
+  let savedCount: number | undefined
   for await (const line of lines) {
+    if (line === CORRUPT) {
+      if (!skipsCorruptBlocks) throw corruptionError(name)
+      gaps.addGap()
+      continue
+    }
     const json = tryParseJson(line)
     const parsedRow = v.safeParse(snapshotLines.row, json)
     if (parsedRow.success) {
       const [keyspace, key, value, encoding] = parsedRow.output
       count++
+      gaps.addRow(keyspace)
       yield { keyspace, key, value, ...(encoding && { encoding }) }
       continue
     }
     const trailer = v.safeParse(snapshotLines.trailer, json)
-    if (!trailer.success || !('rows' in trailer.output) || trailer.output.rows !== count) break
-    const afterTrailer = v.safeParse(
-      snapshotLines.incompleteKeyspaces,
-      tryParseJson((await lines.next()).value ?? ''),
-    )
-    if (afterTrailer.success)
-      for (const name of afterTrailer.output.short) incompleteKeyspaces.add(name)
-    // Read to the end of the stream, so that the gzip checksum is verified.
+    if (!trailer.success || !('rows' in trailer.output)) break
+    savedCount = trailer.output.rows
+    const { value: next } = await lines.next()
+    const afterTrailer = typeof next === 'string' ? tryParseJson(next) : undefined
+    if (v.is(snapshotLines.incompleteKeyspaces, afterTrailer))
+      for (const keyspace of afterTrailer.short) incompleteKeyspaces.add(keyspace)
+    // Read to the end of the stream, so that a checksum at its end is verified.
     await lines.next()
-    return
+    break
   }
-  throw new TruncatedSnapshot(file, count)
+  if (savedCount === count) return
+  const isCorrupt = gaps.hasGaps
+  if (savedCount === undefined) gaps.addGap()
+  const rows = savedCount !== undefined && savedCount > count ? savedCount - count : null
+  const problem = isCorrupt ? `${name} is corrupt` : describeTruncation(name, count)
+  throw new IncompleteSnapshot(problem, { rows, keyspaces: gaps.listAffectedKeyspaces() })
 }
 
-async function* readLines(file: string, path: string): AsyncGenerator<string, void, undefined> {
-  const bytes = createReadStream(path)
+async function* readVerifiedLines({ bytes }: ByteSource): Lines {
+  for await (const block of decodeBlocks(bytes()))
+    if (block === CORRUPT) yield CORRUPT
+    else for (const line of block.toString().split('\n')) if (line !== '') yield line
+}
+
+async function* readUnverifiedLines(source: ByteSource): Lines {
+  const bytes = Readable.from(source.bytes(), { objectMode: false })
   const text = createLenientGunzip()
   // `pipe` does not propagate errors, so forward file errors to the reader.
   bytes.on('error', (error) => text.destroy(error)).pipe(text)
   text.setEncoding('utf8')
   try {
-    for await (const lines of splitLines(file, text))
+    for await (const lines of splitLines(source.name, text))
       for (const line of lines) if (line.text !== '') yield line.text
   } catch (error) {
-    throw toSnapshotFailure(file, error)
+    throw toSnapshotFailure(source.name, error)
   } finally {
     bytes.destroy()
   }
+}
+
+function describeTruncation(name: string, rows: number): string {
+  return `${name} is truncated after ${rows} rows`
+}
+
+function corruptionError(
+  name: string,
+  advice = 'Use another snapshot, or restore the intact part with --partial.',
+): CommandFailure {
+  return usageError(`${name} is corrupt. ${advice}`)
 }
 
 function toSnapshotFailure(file: string, error: unknown): CommandFailure {

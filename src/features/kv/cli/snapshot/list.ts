@@ -8,12 +8,15 @@ import { joinMessages } from '../../../../base/message.js'
 import { CommandFailure } from '../../../../cli/failure.js'
 import { formatDateTime } from '../../../../cli/layout/time.js'
 import { formatTable } from '../../../../cli/layout/table.js'
-import { openSnapshot } from './file.js'
+import { closeSource } from '../rows/source.js'
+import { openSnapshot, openSnapshotSource } from './file.js'
 
 /** A summary of one snapshot. --json prints it, so the field names are frozen. */
 interface ListedSnapshot {
   readonly file: string
   readonly cluster: string
+  /** The ID of the ring, or null if an agent before 0.10.0 served the snapshot. */
+  readonly clusterId: string | null
   /** When the snapshot was saved, in ISO 8601. */
   readonly at: string
   readonly members: number
@@ -38,6 +41,8 @@ export async function listSnapshots(
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error
       failures.push(error)
+    } finally {
+      closeSource(file, context)
     }
   }
   const text = json
@@ -56,12 +61,14 @@ export async function listSnapshots(
 }
 
 async function summarizeSnapshot(file: string, context: CommandContext): Promise<ListedSnapshot> {
-  const { header, rows, incompleteKeyspaces } = await openSnapshot(file, context)
+  const { header, rows, incompleteKeyspaces } = await openSnapshot(
+    await openSnapshotSource(file, context),
+  )
   const counts = new Map(header.keyspaces.map(({ name }) => [name, 0]))
   for await (const { keyspace } of rows) counts.set(keyspace, (counts.get(keyspace) ?? 0) + 1)
-  const { cluster, at, members, away } = header
+  const { cluster, clusterId = null, at, members, away } = header
   const keyspaces = [...counts].map(([name, count]) => ({ name, rows: count }))
-  return { file, cluster, at, members, away, short: [...incompleteKeyspaces], keyspaces }
+  return { file, cluster, clusterId, at, members, away, short: [...incompleteKeyspaces], keyspaces }
 }
 
 function buildTableRows(listed: readonly ListedSnapshot[]): string[][] {

@@ -10,4 +10,6 @@ export interface RestoreOptions extends QueryOptions {
   readonly consistency: string
   /** Restore only this keyspace. */
   readonly keyspace?: string
+  /** Restore the verified rows of a corrupt file. */
+  readonly partial?: true
 }

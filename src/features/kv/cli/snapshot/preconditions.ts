@@ -26,7 +26,25 @@ export async function checkPreconditions(url: string, plan: RestorePlan): Promis
     if (['QUORUM', 'EACH_QUORUM', 'ALL'].includes(plan.level.toUpperCase()))
       await checkQuorums(url, plan.keyspaces)
   }
-  for (const change of plan.changes) await checkChange(url, change)
+  // The planner would reject a keyspace that does not exist yet. Unsetting has the other
+  // preconditions of that setting.
+  for (const change of plan.changes)
+    await checkChange(
+      url,
+      namesNewKeyspace(change, plan.changes) ? { ...change, value: '' } : change,
+    )
+}
+
+/** Whether a change is a setting that names a keyspace which one of `changes` creates. */
+function namesNewKeyspace(
+  change: RestoreChange,
+  changes: readonly RestoreChange[],
+): change is Extract<RestoreChange, { kind: 'configure' }> {
+  return (
+    change.kind === 'configure' &&
+    change.name === 'balanceKeyspace' &&
+    changes.some((other) => other.kind === 'create' && other.keyspace === change.value)
+  )
 }
 
 function refuse(reason: ReturnType<typeof msg>, code: string): CommandFailure {

@@ -1,11 +1,13 @@
 /**
- * Implements `murmur snapshot restore`: creates missing keyspaces, applies settings that differ,
- * and writes every row as a client would. An interrupted restore can simply be run again.
+ * Implements `murmur snapshot restore`: raises the fencing floor, creates missing keyspaces, applies
+ * settings that differ, and writes every row as a client would. An interrupted restore can simply be
+ * run again.
  */
 import { escapeText } from '../../../../base/escape-text.js'
+import { joinMessages } from '../../../../base/message.js'
 import { waitForRing } from '../../../../cli/changes/ring-wait.js'
 import { callAgent, callAgentWithBody, validateResponse } from '../../../../cli/client/api.js'
-import { acceptedSchema } from '../../../../client/change-schemas.js'
+import { acceptedSchema, type ClusterResponse } from '../../../../client/change-schemas.js'
 import { ChangeTracker } from '../../../../client/change-tracker.js'
 import type { CommandContext } from '../../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../../cli/failure.js'
@@ -14,61 +16,96 @@ import { BulkLoader } from '../rows/bulk-loader.js'
 import { failuresToJson, formatFailures, type FailedRow } from '../rows/failed-rows.js'
 import type { FileRow, RowsFile } from '../rows/rows-file.js'
 import { resolveTargetUrl } from '../../../../cli/client/target.js'
+import { closeSource, type ByteSource } from '../rows/source.js'
+import { raiseFloorIfNeeded } from './fencing-floor.js'
 import {
-  TruncatedSnapshot,
+  IncompleteSnapshot,
   openSnapshot,
-  verifyChecksum,
+  openSnapshotSource,
+  verifyChecksums,
   type SnapshotHeader,
   type SavedRow,
 } from './file.js'
 import type { RestoreOptions } from './options.js'
 import { checkPreconditions, type RestoreChange } from './preconditions.js'
 
+/** @param file `-` for standard input */
 export async function restoreSnapshot(
   file: string,
   options: RestoreOptions,
   context: CommandContext,
 ): Promise<void> {
-  await verifyChecksum(file, context)
-  const { header, rows, incompleteKeyspaces: partial } = await openSnapshot(file, context)
+  try {
+    await restoreSource(await openSnapshotSource(file, context), options, context)
+  } finally {
+    closeSource(file, context)
+  }
+}
+
+async function restoreSource(
+  source: ByteSource,
+  options: RestoreOptions,
+  context: CommandContext,
+): Promise<void> {
+  const skipsCorruptBlocks = options.partial === true
+  await verifyChecksums(source, skipsCorruptBlocks)
+  const { header, rows, incompleteKeyspaces } = await openSnapshot(source, skipsCorruptBlocks)
   const names = header.keyspaces.map(({ name }) => name)
   const { keyspace } = options
   if (keyspace !== undefined && !names.includes(keyspace))
     throw usageError(
-      `${file} has no keyspace ${escapeText(keyspace)}. It contains: ${escapeText(names.join(', '))}.`,
+      `${source.name} has no keyspace ${escapeText(keyspace)}. It contains: ${escapeText(names.join(', '))}.`,
     )
   const url = resolveTargetUrl(options.api, context)
-  const changes = await planRingChanges(url, header, keyspace)
-  let truncation: TruncatedSnapshot | undefined
-  const wanted = filterRows(rows, keyspace, (found) => (truncation = found))
+  const cluster = await callAgent(url, 'GET /v1/cluster', {})
+  const creations = planKeyspaces(cluster, header, keyspace)
+  const settings = keyspace === undefined ? await planSettings(url, header) : []
+  const changes = [...creations, ...settings]
+  let loss: IncompleteSnapshot | undefined
+  const wanted = filterRows(rows, keyspace, (found) => (loss = found))
   const first = await wanted.next()
   await checkPreconditions(url, {
     changes: changes.map(({ change }) => change),
     keyspaces: first.done === true ? [] : names.filter((name) => (keyspace ?? name) === name),
     level: options.consistency,
   })
-  for (const remaining = [...changes]; remaining.length > 0;)
-    await applyNextChanges(url, remaining, context)
+  // The floor comes first: once the keyspaces exist, a repeated restore of an older file would not
+  // raise it.
+  const fencingFloor =
+    keyspace === undefined ? await raiseFloorIfNeeded(url, header, cluster, context) : null
+  // A setting may name a keyspace, so the keyspaces come before the settings.
+  for (const remaining of [[...creations], [...settings]])
+    while (remaining.length > 0) await applyNextChanges(url, remaining, context)
   let written = 0
   const failed: FailedRow[] = []
   for (const group of groupByKeyspace(first, wanted)) {
     const loader = new BulkLoader(group.keyspace, options, context)
-    const source = { name: file, size: undefined, rows: group.rows }
-    const summary = await loader.processFile(source, 'put')
+    const rowsFile = { name: source.name, size: undefined, rows: group.rows }
+    const summary = await loader.processFile(rowsFile, 'put')
     written += summary.rows - summary.failed.length
     for (const each of summary.failed) failed.push(each)
   }
   const messages = changes.map(({ doneMessage }) => doneMessage)
-  const short = [...partial].filter((name) => (keyspace ?? name) === name)
-  const missing =
+  const short = [...incompleteKeyspaces].filter((name) => (keyspace ?? name) === name)
+  const shortNote =
     short.length === 0
       ? []
       : [`The snapshot is partial: rows of ${escapeText(short.join(', '))} may be missing.`]
-  const text = [...messages, `${written} rows written.`, ...missing].join('\n')
-  const result = { changes: messages, written, short, failed: failuresToJson(failed) }
+  const text = [...messages, `${written} rows written.`, ...shortNote].join('\n')
+  const result = {
+    changes: messages,
+    written,
+    short,
+    failed: failuresToJson(failed),
+    missing: loss?.missing ?? null,
+    fencingFloor,
+  }
   context.out.write(`${options.json ? JSON.stringify(result, null, 2) : text}\n`)
-  if (failed.length > 0) throw new CommandFailure(formatFailures(failed, 'Run the restore again.'))
-  if (truncation !== undefined) throw truncation
+  const problems = [
+    ...(failed.length > 0 ? [formatFailures(failed, 'Run the restore again.')] : []),
+    ...(loss === undefined ? [] : [loss.unrendered]),
+  ]
+  if (problems.length > 0) throw new CommandFailure(joinMessages(problems, '\n'))
 }
 
 interface NeededChange {
@@ -78,35 +115,35 @@ interface NeededChange {
 }
 
 /**
- * Returns the ring changes that create the snapshot's keyspaces and apply its settings.
- *
- * @param onlyKeyspace a single keyspace to restore, without settings
+ * Returns the ring changes that create the snapshot's missing keyspaces.
+ * @param onlyKeyspace a single keyspace to restore
  */
-async function planRingChanges(
-  url: string,
+function planKeyspaces(
+  { keyspaces }: ClusterResponse,
   header: SnapshotHeader,
   onlyKeyspace: string | undefined,
-): Promise<NeededChange[]> {
-  const { keyspaces } = await callAgent(url, 'GET /v1/cluster', {})
+): NeededChange[] {
   const existing = new Set(keyspaces.map(({ name }) => name))
   const missing = header.keyspaces.filter(
     ({ name }) => !existing.has(name) && (onlyKeyspace ?? name) === name,
   )
-  const created = missing.map(({ name, replication }): NeededChange => ({
+  return missing.map(({ name, replication }): NeededChange => ({
     doneMessage: `Created keyspace ${escapeText(name)}.`,
     change: { kind: 'create', keyspace: name, replication },
   }))
-  if (onlyKeyspace !== undefined) return created
+}
+
+/** Returns the ring changes that apply the snapshot's settings. */
+async function planSettings(url: string, header: SnapshotHeader): Promise<NeededChange[]> {
   const { settings } = await callAgent(url, 'GET /v1/config', {})
   const current = new Map(settings.map(({ name, value }) => [name, String(value)]))
   const differing = Object.entries(header.config).filter(
     ([name, value]) => current.get(name) !== value,
   )
-  const settingChanges = differing.map(([name, value]): NeededChange => ({
+  return differing.map(([name, value]): NeededChange => ({
     doneMessage: escapeText(`Set ${name} to ${value}.`),
     change: { kind: 'configure', name, value },
   }))
-  return [...created, ...settingChanges]
 }
 
 /**
@@ -138,20 +175,20 @@ async function applyNextChanges(
 
 /**
  * @param onlyKeyspace the keyspace to keep; undefined for all
- * @param onTruncated called if the snapshot is truncated. Throwing instead would drop the rows that
- *   are waiting to be sent.
+ * @param onIncomplete called if the file lacks rows. Throwing instead would drop the rows that are
+ *   waiting to be sent.
  */
 async function* filterRows(
   rows: AsyncIterable<SavedRow>,
   onlyKeyspace: string | undefined,
-  onTruncated: (truncation: TruncatedSnapshot) => void,
+  onIncomplete: (loss: IncompleteSnapshot) => void,
 ): AsyncGenerator<SavedRow, void> {
   try {
     for await (const row of rows)
       if (onlyKeyspace === undefined || row.keyspace === onlyKeyspace) yield row
   } catch (error) {
-    if (!(error instanceof TruncatedSnapshot)) throw error
-    onTruncated(error)
+    if (!(error instanceof IncompleteSnapshot)) throw error
+    onIncomplete(error)
   }
 }
 

@@ -1,34 +1,28 @@
 /**
- * Implements `murmur snapshot save`: streams a snapshot from an agent to a temporary file, which
- * gets its final name only when complete.
+ * Implements `murmur snapshot save`: streams a snapshot from an agent to standard output, or to a
+ * temporary file, which gets its final name only when complete.
  */
 import { randomUUID } from 'node:crypto'
-import { createWriteStream, existsSync } from 'node:fs'
-import { link, rename, rm, stat } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { link, open, rename, rm } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import { Transform } from 'node:stream'
-import { pipeline } from 'node:stream/promises'
-import { createGzip } from 'node:zlib'
-import * as v from 'valibot'
+import type { Writable } from 'node:stream'
 import { syncDirectory } from '../../../../agent/disk/atomic-file.js'
 import { errorCodes, errorMessage } from '../../../../base/error-details.js'
-import { tryParseJson } from '../../../../base/json.js'
 import { escapeText } from '../../../../base/escape-text.js'
 import { streamBytes } from '../../../../client/response-stream.js'
 import { buildHttpRequest } from '../../../../client/route-types.js'
 import { callAgent, sendAgentRequest } from '../../../../cli/client/api.js'
-import { snapshotLines } from '../../../../client/snapshot-lines.js'
-import type { CommandContext } from '../../../../cli/command-context.js'
+import { runAbortable, type CommandContext } from '../../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../../cli/failure.js'
 import { formatLoad } from '../../../../cli/layout/status.js'
 import { resolveTargetUrl } from '../../../../cli/client/target.js'
 import { createProgress } from '../../../../cli/terminal/progress.js'
+import { encodeSnapshot, type SnapshotSummary } from './encoder.js'
 import type { SaveOptions } from './options.js'
 
 /** A snapshot has all rows, so only its owner may read it. */
 const SNAPSHOT_FILE_MODE = 0o600
-/** Enough to hold the last two lines, one of which may list all keyspaces. */
-const TAIL_BYTES = 256 * 1024
 const LINE_FEED = 0x0a
 /**
  * The agent is considered gone after this long without data. Between chunks it reads rows from
@@ -36,41 +30,95 @@ const LINE_FEED = 0x0a
  */
 const IDLE_TIMEOUT_MS = 60_000
 
-/** @throws {CommandFailure} if the snapshot is incomplete, in which case no file is left */
+interface SavedSnapshot extends SnapshotSummary {
+  /** In bytes. */
+  readonly size: number
+}
+
+/** Downloads the snapshot, and passes each block of its file to `write`. */
+type Download = (write: (block: Buffer) => Promise<void>) => Promise<SavedSnapshot>
+
+/**
+ * @param fileName `-` for standard output
+ * @throws {CommandFailure} if the snapshot is incomplete, in which case no file is left
+ */
 export async function saveSnapshot(
   fileName: string | undefined,
   options: SaveOptions,
   context: CommandContext,
 ): Promise<void> {
+  const output = fileName === '-' ? getRedirectedOutput(context) : undefined
   const url = resolveTargetUrl(options.api, context)
   const file = fileName ?? (await createDefaultFileName(url, context))
-  const target = resolve(context.cwd, file)
+  const name = output === undefined ? escapeText(file) : 'standard output'
+  const { rows, size, short } = await runAbortable(context, async (stop) => {
+    const download: Download = (write) => downloadSnapshot(url, write, options, context, stop)
+    try {
+      if (output === undefined) return await saveToFile(file, download, context)
+      return await download((block) => writeToStream(output, block, stop))
+    } catch (error) {
+      if (stop.aborted)
+        throw new CommandFailure(
+          `Interrupted. ${output === undefined ? 'Nothing was saved' : 'The output is incomplete'}.`,
+        )
+      if (error instanceof CommandFailure) throw error
+      throw new CommandFailure(`Cannot save to ${name}: ${escapeText(errorMessage(error))}.`)
+    }
+  })
+  const emptyNote =
+    rows > 0
+      ? ''
+      : ' A snapshot contains only rows of the key-value store; it is not a PostgreSQL backup.'
+  const text = `${rows} rows saved to ${name} (${formatLoad(size)}).${emptyNote}`
+  const result = { file, rows, size, short }
+  const messages = output === undefined ? context.out : context.err
+  messages.write(`${options.json ? JSON.stringify(result, null, 2) : text}\n`)
+  if (short.length > 0) context.err.write(`${formatMissingRows(short, options)}\n`)
+}
+
+function getRedirectedOutput(context: CommandContext): Writable {
+  const output = context.openBinaryOutput?.()
+  if (output !== undefined) return output
+  throw usageError('A snapshot is binary. Redirect standard output to a file or a pipe.')
+}
+
+/** Resolves once the system has taken the bytes, so that a slow reader slows the download. */
+function writeToStream(output: Writable, bytes: Buffer, stop: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    stop.throwIfAborted()
+    const onAbort = (): void => reject(new Error('interrupted'))
+    stop.addEventListener('abort', onAbort)
+    output.write(bytes, (error) => {
+      stop.removeEventListener('abort', onAbort)
+      if (error) reject(error)
+      else resolve()
+    })
+  })
+}
+
+async function saveToFile(
+  file: string,
+  download: Download,
+  { cwd }: CommandContext,
+): Promise<SavedSnapshot> {
+  const target = resolve(cwd, file)
   if (existsSync(target)) throw fileExistsError(file)
-  const stop = new AbortController()
-  const removeStopHandler = context.onStop(() => stop.abort())
   // A unique temporary name, in case another command is saving to the same target.
   const tempPath = `${target}.${randomUUID()}.part`
+  const handle = await open(tempPath, 'w', SNAPSHOT_FILE_MODE)
   try {
-    const { rows, short } = await downloadSnapshot(url, tempPath, options, context, stop.signal)
-    const { size } = await stat(tempPath)
+    const saved = await download((block) => handle.writeFile(block))
+    // Flush before the file gets its final name, or a power loss could leave an empty file that
+    // looks like a backup.
+    await handle.sync()
+    await handle.close()
     if (!(await tryPublishFile(tempPath, target))) throw fileExistsError(file)
     // Some directories cannot be synced, for example on a network share.
     await syncDirectory(dirname(target)).catch(() => undefined)
-    const emptyNote =
-      rows > 0
-        ? ''
-        : ' A snapshot contains only rows of the key-value store; it is not a PostgreSQL backup.'
-    const text = `${rows} rows saved to ${escapeText(file)} (${formatLoad(size)}).${emptyNote}`
-    const result = { file, rows, size, short }
-    context.out.write(`${options.json ? JSON.stringify(result, null, 2) : text}\n`)
-    if (short.length > 0) context.err.write(`${formatMissingRows(short, options)}\n`)
-  } catch (error) {
-    if (stop.signal.aborted) throw new CommandFailure('Interrupted. Nothing was saved.')
-    if (error instanceof CommandFailure) throw error
-    throw new CommandFailure(`Cannot save ${escapeText(file)}: ${escapeText(errorMessage(error))}.`)
+    return saved
   } finally {
-    removeStopHandler()
-    // If the file could not be created, removing it may fail for the same reason.
+    // These may fail for the same reason as the save, whose error matters more.
+    await handle.close().catch(() => undefined)
     await rm(tempPath, { force: true }).catch(() => undefined)
   }
 }
@@ -109,68 +157,35 @@ async function createDefaultFileName(url: string, context: CommandContext): Prom
   return `${cluster.replace(/[/\\]/g, '-')}-${time.replace('T', '-')}.snapshot`
 }
 
-/**
- * Writes the snapshot to `tempPath`.
- * @returns the number of rows, and the keyspaces that may be incomplete
- * @throws {CommandFailure} if rows are missing
- */
+/** @throws {CommandFailure} if rows are missing */
 async function downloadSnapshot(
   url: string,
-  tempPath: string,
+  write: (block: Buffer) => Promise<void>,
   { partial }: SaveOptions,
   context: CommandContext,
   signal: AbortSignal,
-): Promise<{ readonly rows: number; readonly short: readonly string[] }> {
+): Promise<SavedSnapshot> {
   const { path } = buildHttpRequest('GET /v1/snapshot', { partial: partial === true, short: true })
   const response = await sendAgentRequest(url, path, { signal, timeoutMs: IDLE_TIMEOUT_MS })
   const progress = await createProgress(context, false)
-  let lines = 0
-  /** The chunks up to the end of the first line. */
-  const head: Buffer[] = []
-  let tail = Buffer.alloc(0)
-  const counting = new Transform({
-    transform: (chunk: Buffer, _, done) => {
-      if (lines === 0) head.push(chunk)
+  async function* readChunks(): AsyncGenerator<Uint8Array> {
+    let lines = 0
+    for await (const chunk of streamBytes(response, IDLE_TIMEOUT_MS)) {
+      signal.throwIfAborted()
       for (let at = chunk.indexOf(LINE_FEED); at >= 0; at = chunk.indexOf(LINE_FEED, at + 1))
         lines++
-      tail = Buffer.concat([tail, chunk]).subarray(-TAIL_BYTES)
       progress.update(undefined, `${lines} rows`)
-      done(null, chunk)
-    },
-  })
+      yield chunk
+    }
+  }
+  let size = 0
   try {
-    await pipeline(
-      streamBytes(response, IDLE_TIMEOUT_MS),
-      counting,
-      createGzip(),
-      // Flush before the file gets its final name, or a power loss could leave an empty file that
-      // looks like a backup.
-      createWriteStream(tempPath, { mode: SNAPSHOT_FILE_MODE, flush: true }),
-      { signal },
-    )
+    const summary = await encodeSnapshot(readChunks(), (block) => {
+      size += block.length
+      return write(block)
+    })
+    return { ...summary, size }
   } finally {
     progress.end()
   }
-  const lastLines = tail
-    .toString()
-    .trimEnd()
-    .split('\n')
-    .slice(-2)
-    .map((line) => tryParseJson(line))
-  const last = v.safeParse(
-    snapshotLines.trailer,
-    lastLines.findLast((line) => !v.is(snapshotLines.incompleteKeyspaces, line)),
-  )
-  if (!last.success)
-    throw new CommandFailure(
-      'The agent closed the connection before the snapshot was complete. Try again.',
-    )
-  const header = tryParseJson(Buffer.concat(head).toString().split('\n', 1).join())
-  const short = [header, lastLines.at(-1)].flatMap((line) =>
-    v.is(snapshotLines.incompleteKeyspaces, line) ? line.short : [],
-  )
-  if ('rows' in last.output) return { rows: last.output.rows, short: [...new Set(short)] }
-  throw new CommandFailure(
-    `Some rows could not be read (${escapeText(last.output.error)}). Try again.`,
-  )
 }

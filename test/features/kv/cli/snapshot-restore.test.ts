@@ -1,0 +1,178 @@
+/** Tests which settings and which fencing floor a restore gives a ring, with real agents. */
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Readable } from 'node:stream'
+import { gzipSync } from 'node:zlib'
+import { configurationOf } from '../../../../src/agent/configuration/configuration.js'
+import { Random } from '../../../../src/base/random.js'
+import { callAgent, parseApiUrl } from '../../../../src/cli/client/api.js'
+import { runCli } from '../../../../src/cli/run.js'
+import { clusterSettings } from '../../../../src/cluster/cluster-settings.js'
+import { runAgent, type Agent } from '../../../../src/compose/agent.js'
+import { createGrant } from '../../../../src/features/security/api/grants.js'
+import { FakeContext } from '../../../cli/fake-context.js'
+import { sample } from '../../../harness/soak.js'
+import { until } from '../../../harness/until.js'
+
+const KEYSPACES = ['cart', 'shop']
+
+let folder = ''
+const agents: Agent[] = []
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'murmur-restore-'))
+})
+afterEach(async () => {
+  delete process.env['MURMUR_TOKEN_FILE']
+  await Promise.all(agents.splice(0).map((agent) => agent.stop('now')))
+  rmSync(folder, { recursive: true, force: true })
+})
+
+const getEpoch = (agent: Agent): number | null => agent.node.status(agent.now()).epoch
+const getUrl = (agent: Agent): string => parseApiUrl(agent.api)
+
+async function readSettings(agent: Agent): Promise<Record<string, string>> {
+  const { settings } = await callAgent(getUrl(agent), 'GET /v1/config', {})
+  return Object.fromEntries(settings.map(({ name, value }) => [name, String(value)]))
+}
+
+/** Starts an agent without the key-value store. */
+async function startAgent(settings: object = {}): Promise<Agent> {
+  const name = `n${agents.length + 1}`
+  const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, name) }
+  const timing = { probePeriod: 200, gossipPeriod: 50, proposerDelay: 100 }
+  const agent = await runAgent(
+    configurationOf({ name, expect: 1, ...addresses, ...timing, ...settings }),
+  )
+  agents.push(agent)
+  return agent
+}
+
+async function startRing(settings: object = {}): Promise<Agent> {
+  const agent = await startAgent(settings)
+  await until(() => getEpoch(agent) !== null, 'a ring')
+  return agent
+}
+
+async function murmur(agent: Agent, args: readonly string[], input?: Buffer) {
+  const context = new FakeContext()
+  context.cwd = folder
+  context.input = Readable.from(input === undefined ? [] : [input])
+  const code = await runCli([...args, '--api', agent.api], context)
+  if (code !== 0) throw new Error(`murmur ${args.join(' ')}: ${context.err.text}`)
+  return context
+}
+
+async function restore(agent: Agent, file: string | Buffer, ...flags: readonly string[]) {
+  const [name, input] = typeof file === 'string' ? [file] : ['-', file]
+  const { out, err } = await murmur(agent, ['snapshot', 'restore', name, '--json', ...flags], input)
+  const result = JSON.parse(out.text) as { fencingFloor: { token: number } | null }
+  return { ...result, hasNote: err.text !== '' }
+}
+
+/** A snapshot without rows in the format of the releases up to 0.9.0, unless `more` adds to it. */
+function createOlderFile(keyspaces: readonly string[], more: object = {}): Buffer {
+  const header = {
+    ...{ snapshot: 1, cluster: 'old', at: '2026-03-01T08:32:12Z', epoch: 1, members: 1, away: [] },
+    keyspaces: keyspaces.map((name) => ({ name, replication: { replication_factor: '1' } })),
+    config: {},
+    ...more,
+  }
+  return gzipSync(`${JSON.stringify(header)}\n{"rows":0}\n`)
+}
+
+/** Draws a value for each declared setting, so a new setting is covered without a change here. */
+function drawSettings(random: Random): [name: string, value: string][] {
+  const builtIn = Object.entries(clusterSettings).map(([name, setting]): [string, string] => {
+    if (setting.kind === 'flag') return [name, String(!setting.default)]
+    if (setting.kind === 'text') return [name, random.pick(KEYSPACES)]
+    return [name, String(random.pick([setting.min, setting.max, Math.ceil(setting.min) + 1]))]
+  })
+  return [...builtIn, ['app.schema', random.pick(['7', 'true', ' é\n"'])]]
+}
+
+test('a restore brings back every cluster setting, in any combination', async () => {
+  const random = Random.from(1)
+  const saved = await startRing()
+  for (const name of KEYSPACES)
+    await murmur(saved, ['keyspace', 'create', name, '--replication', '1', '--wait'])
+  for (let round = 0; round < sample(40, 4); round++) {
+    // The first round has all settings. An empty value resets one.
+    for (const [name, drawn] of drawSettings(random)) {
+      const value = round === 0 || random.int(2) === 0 ? drawn : ''
+      const body = { kind: 'configure', name, value, ifNeeded: true } as const
+      await callAgent(getUrl(saved), 'POST /v1/changes', { body })
+    }
+    await until(
+      async () => (await callAgent(getUrl(saved), 'GET /v1/moves', {})).intents.length === 0,
+    )
+    await murmur(saved, ['snapshot', 'save', `${round}.snapshot`])
+    const restored = await startRing()
+    if (random.int(3) === 0)
+      await murmur(restored, ['keyspace', 'create', 'shop', '--replication', '1', '--wait'])
+    await restore(restored, `${round}.snapshot`)
+    const settings = await readSettings(restored)
+    expect(settings).toEqual(await readSettings(saved))
+    if (round === 0) expect(KEYSPACES).toContain(settings['balanceKeyspace'])
+  }
+})
+
+test('a restore raises the fencing floor only in another ring, also without rows, and names the held locks', async () => {
+  const saved = await startRing()
+  const other = await startRing()
+  await murmur(saved, ['snapshot', 'save', 'a.snapshot'])
+  expect(await restore(saved, 'a.snapshot')).toMatchObject({ fencingFloor: null, hasNote: false })
+  expect((await saved.lock('nightly')).token).toBe(1)
+
+  const early = await other.lock('early')
+  expect(early.token).toBe(1)
+  const { fencingFloor } = await restore(other, 'a.snapshot')
+  expect(fencingFloor).toEqual({ token: expect.any(Number), heldBelow: ['early'] })
+  expect(early.signal.aborted).toBe(false)
+  await early.release()
+  expect((await other.lock('early')).token).toBeGreaterThan(fencingFloor?.token ?? Infinity)
+})
+
+test('an older snapshot raises the fencing floor if it creates a keyspace, or the ring has none', async () => {
+  const agent = await startRing()
+  const isRaised = async (keyspaces: readonly string[], ...flags: readonly string[]) =>
+    (await restore(agent, createOlderFile(keyspaces), ...flags)).fencingFloor !== null
+  expect(await isRaised([])).toBe(true)
+  expect(await isRaised(['shop'], '--keyspace', 'shop')).toBe(false)
+  expect(await isRaised(['shop'])).toBe(false)
+  expect(await isRaised([])).toBe(false)
+  expect(await isRaised(['shop', 'cart'])).toBe(true)
+})
+
+test('a restore that is refused leaves the fencing floor alone', async () => {
+  const agent = await startRing()
+  const file = createOlderFile(['shop'], { config: { balanceKeyspace: 'other' } })
+  await expect(restore(agent, file)).rejects.toThrow('Nothing was restored')
+  expect(getEpoch(agent)).toBe(1)
+})
+
+test('a restore without the role operate succeeds, and warns that the floor is not raised', async () => {
+  const { token, line } = createGrant('alice', 'rows')
+  const tokensFile = join(folder, 'tokens')
+  process.env['MURMUR_TOKEN_FILE'] = join(folder, 'token')
+  writeFileSync(tokensFile, line)
+  writeFileSync(join(folder, 'token'), token)
+  const agent = await startRing({ tokensFile })
+  expect(await restore(agent, createOlderFile([]))).toMatchObject({
+    fencingFloor: null,
+    hasNote: true,
+  })
+})
+
+test('a restore without a majority of the voters succeeds, and warns that the floor is not raised', async () => {
+  const first = await startAgent({ expect: 3 })
+  const joining = { expect: 3, seeds: [first.address] }
+  const others = [await startAgent(joining), await startAgent(joining)]
+  await until(() => getEpoch(first) !== null, 'a ring of three')
+  await Promise.all(others.map((agent) => agent.stop('now')))
+  expect(await restore(first, createOlderFile([]))).toMatchObject({
+    fencingFloor: null,
+    hasNote: true,
+  })
+})
