@@ -236,6 +236,19 @@ func TestDurabilityDetectsLostWritesWhereLevelsOverlap(t *testing.T) {
 	expect(t, check(each, local, 2, ""), "no write acknowledged at EACH_QUORUM is lost")
 }
 
+func TestRewritesDetectsStaleAndReturnedRows(t *testing.T) {
+	check := func(last, read string) []Violation {
+		w := Rewrites{c: testCluster(t), reads: []RewriteRead{{Row: SettledRow{"k", last}, Version: read}}}
+		return w.check()
+	}
+	const guarantee = "a read at QUORUM finds the last version of a rewritten row"
+	expect(t, check("v20", "v20"))
+	expect(t, check("", ""))
+	expect(t, check("v20", "v4"), guarantee)
+	expect(t, check("v20", ""), guarantee)
+	expect(t, check("", "v4"), guarantee)
+}
+
 func TestRowsDetectsAnImportThatKeepsTheOldValue(t *testing.T) {
 	old, imported := Timestamp{Millis: 9}, Timestamp{Millis: 10}
 	check := func(done, value string, stamp Timestamp) []Violation {

@@ -95,11 +95,15 @@ func (c *Cluster) addViolation(guarantee, format string, args ...any) {
 func (c *Cluster) bootstrap(count, all int) {
 	c.began, c.exitTimes = now(), map[int]int64{}
 	c.createNetwork(all)
+	diskSize := "size=160m"
+	if c.hasRewrites() {
+		diskSize = "size=768m" // Streaming pauses below 512 MiB once a store has 128 MiB.
+	}
 	for i := 1; i <= all; i++ {
 		dir := fmt.Sprintf("/run/n%d", i)
 		must(os.MkdirAll(dir, 0o755))
 		// Each host has its own small file system, so that a fault can fill it.
-		must(syscall.Mount("judge", dir, "tmpfs", 0, "size=160m"))
+		must(syscall.Mount("judge", dir, "tmpfs", 0, diskSize))
 		clock, err := os.Create(filepath.Join(c.dir, fmt.Sprintf("clock%d", i)))
 		must(err)
 		node := &Node{i: i, name: fmt.Sprintf("n%d", i), dc: c.dc(i), dir: dir, clock: clock, http: c.client(i)}

@@ -12,22 +12,27 @@ const canRun =
 const testAsRoot = canRun ? test : test.skip
 
 testAsRoot.each([
-  { kind: 'rows', seed: 1 },
-  { kind: 'locks', seed: 2 },
-  { kind: 'texts', seed: 3 },
-  { kind: 'shares', seed: 4 },
-])('the judge finds no violation in the workload $kind (seed $seed)', async ({ kind, seed }) => {
-  await ensureBuilt()
-  const args = [
-    '--import',
-    'tsx',
-    'test/linearizability/run.ts',
-    '--kind',
-    kind,
-    '--seed',
-    String(seed),
-  ]
-  const { code, out, err } = await waitForExit(spawn(process.execPath, args))
-  // The output is included only to make a failure readable.
-  expect({ code, output: code === 0 ? '' : out + err }).toEqual({ code: 0, output: '' })
-})
+  // LevelDB must also compact beside streaming and cleanup.
+  { kind: 'rows', seed: 1, flags: ['--faults', 'clock,kill,loop,ring'] },
+  { kind: 'locks', seed: 2, flags: [] },
+  { kind: 'texts', seed: 3, flags: [] },
+  { kind: 'shares', seed: 4, flags: [] },
+])(
+  'the judge finds no violation in the workload $kind (seed $seed)',
+  async ({ kind, seed, flags }) => {
+    await ensureBuilt()
+    const args = [
+      '--import',
+      'tsx',
+      'test/linearizability/run.ts',
+      '--kind',
+      kind,
+      '--seed',
+      String(seed),
+      ...flags,
+    ]
+    const { code, out, err } = await waitForExit(spawn(process.execPath, args))
+    // The output is included only to make a failure readable.
+    expect({ code, output: code === 0 ? '' : out + err }).toEqual({ code: 0, output: '' })
+  },
+)

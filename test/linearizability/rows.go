@@ -24,6 +24,7 @@ type Rows struct {
 	progress   *Progress
 	fence      *Fence
 	durability *Durability
+	rewrites   *Rewrites // nil in some runs
 	mu         sync.Mutex
 	ops        []RowOp
 	seen       map[string]Timestamp
@@ -80,7 +81,7 @@ type rowResponse struct {
 }
 
 func newRows(c *Cluster, progress *Progress) *Rows {
-	return &Rows{c: c, progress: progress, fence: newFence(c, progress), durability: newDurability(c, progress), seen: map[string]Timestamp{}, began: time.Now(), errors: map[string]int{}}
+	return &Rows{c: c, progress: progress, fence: newFence(c, progress), durability: newDurability(c, progress), rewrites: newRewrites(c), seen: map[string]Timestamp{}, began: time.Now(), errors: map[string]int{}}
 }
 
 func createKeyspace(c *Cluster) error {
@@ -105,9 +106,24 @@ func createKeyspace(c *Cluster) error {
 	return fmt.Errorf("the keyspace did not become ready")
 }
 
-func (r *Rows) prepare() error { return createKeyspace(r.c) }
+func (r *Rows) prepare() error {
+	err := createKeyspace(r.c)
+	if err == nil && r.rewrites != nil {
+		r.rewrites.prepare()
+	}
+	return err
+}
 
-func (r *Rows) clients() int { return r.steadyClients() + len(r.burstClients()) }
+func (r *Rows) clients() int {
+	return r.steadyClients() + len(r.burstClients()) + len(r.rewriteClients())
+}
+
+func (r *Rows) rewriteClients() []func(*rand.Rand, <-chan struct{}) {
+	if r.rewrites == nil {
+		return nil
+	}
+	return []func(*rand.Rand, <-chan struct{}){r.rewrites.runWriter, r.rewrites.runBackups}
+}
 
 // steadyClients returns the number of clients that send one request at a time. Those beyond
 // registerClients write each key only once.
@@ -121,6 +137,10 @@ func (r *Rows) steadyClients() int {
 func (r *Rows) registerClients() int { return 8 * r.c.scale() }
 
 func (r *Rows) client(id int, rng *rand.Rand, done <-chan struct{}) {
+	if i := id - r.steadyClients() - len(r.burstClients()); i >= 0 {
+		r.rewriteClients()[i](rng, done)
+		return
+	}
 	if id >= r.steadyClients() {
 		runWithPauses(r.burstClients()[id-r.steadyClients()], rng, done)
 		return
@@ -240,6 +260,9 @@ func (r *Rows) finish() {
 	}
 	r.fence.finish()
 	r.durability.finish()
+	if r.rewrites != nil {
+		r.rewrites.finish()
+	}
 }
 
 var rowRegister = porcupine.Model{
@@ -288,6 +311,9 @@ func (r *Rows) check() []Violation {
 			_ = porcupine.VisualizePath(rowRegister, info, r.c.dir+"/"+key+".html")
 			found = append(found, Violation{"a read at QUORUM sees every earlier write at QUORUM", key + " is not linearizable", ops[0].Call})
 		}
+	}
+	if r.rewrites != nil {
+		found = append(found, r.rewrites.check()...)
 	}
 	return slices.Concat(found, r.fence.check(), r.durability.check())
 }
@@ -379,6 +405,9 @@ func (r *Rows) explainPurge(ops []RowOp, newest, read RowOp) string {
 func (r *Rows) counts() map[string]int {
 	counts := r.fence.counts()
 	maps.Copy(counts, r.durability.counts())
+	if r.rewrites != nil {
+		maps.Copy(counts, r.rewrites.counts())
+	}
 	for _, op := range r.ops {
 		counts[strings.TrimSpace(op.Via+" "+op.Kind+" "+op.Done)]++
 	}
