@@ -38,11 +38,15 @@ const steps = v.parse(
   values.steps?.split(',') ?? FULL_RING_STEPS,
 )
 
-const STEPS: Record<(typeof steps)[number], (ring: Ring) => Promise<void>> = {
+const STEPS: Record<(typeof steps)[number], (ring: Ring, client: Client) => Promise<void>> = {
   idle: () => sleep(IDLE_MS),
-  async backup(ring) {
+  async backup(ring, client) {
     const file = join(ring.folder, 'backup')
-    const output = await ring.run('n1', 'snapshot', 'save', file, '--json')
+    const saved = new AbortController()
+    const [output] = await Promise.all([
+      ring.run('n1', 'snapshot', 'save', file, '--json').finally(() => saved.abort()),
+      client.rewriteRows(saved.signal),
+    ])
     v.parse(v.object({ rows: v.literal(rowCount) }), JSON.parse(output))
     await rm(file)
   },
@@ -85,7 +89,7 @@ async function measureBuild(system: string, checkout: string): Promise<void> {
   const client = new Client(ring, rowCount)
   for (const step of steps) {
     const meter = new Meter(ring)
-    await STEPS[step](ring)
+    await STEPS[step](ring, client)
     const results = { ...(await meter.finish()), ...client.takeResults() }
     const loadMib = (await ring.readHighestLoad()) / MIB
     printRecord('full-ring', { system, mibPerNode, step, ...results, loadMib })

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { writeBatch, type LevelDatabase } from '../../src/agent/disk/level-binding.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { withChecksum } from '../../src/features/kv/agent/checksummed-storage.js'
+import { HEALED, writeHealingProgress } from '../../src/features/kv/agent/healing-record.js'
 import { LevelStorage } from '../../src/features/kv/agent/level-storage.js'
 import { ALL_ROWS, decodeRowEntry, encodeRowKey, type Row } from '../../src/features/kv/core/row.js'
 import { encodeRowVersion } from '../../src/features/kv/core/version.js'
@@ -49,6 +50,8 @@ export async function fillStore(directory: string, rowCount: number): Promise<vo
   }
   console.log(level.getProperty('leveldb.stats'))
   await level.close()
+  // Otherwise the agents would take the store for one of an earlier build, and check all its rows.
+  await writeHealingProgress(directory, HEALED)
 }
 
 export async function countRows(directory: string): Promise<number> {

@@ -101,6 +101,7 @@ export const RECORDS = {
     requests: v.number(),
     failedRequests: v.number(),
     p99Ms: v.number(),
+    writeP99Ms: v.optional(v.number()),
     slowestMs: v.number(),
   }),
   'full-ring-rows': v.object({ ...subject, lostRows: v.number(), missingReplicas: v.number() }),
