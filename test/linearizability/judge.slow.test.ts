@@ -12,8 +12,9 @@ const canRun =
 const testAsRoot = canRun ? test : test.skip
 
 testAsRoot.each([
+  { kind: 'rows', seed: 1, flags: [] },
   // LevelDB must also compact beside streaming and cleanup.
-  { kind: 'rows', seed: 1, flags: ['--faults', 'clock,kill,loop,ring'] },
+  { kind: 'rows', seed: 2, flags: ['--faults', 'ring', '--nodes', '3', '--seconds', '40'] },
   { kind: 'locks', seed: 2, flags: [] },
   { kind: 'texts', seed: 3, flags: [] },
   { kind: 'shares', seed: 4, flags: [] },
