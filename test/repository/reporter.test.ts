@@ -32,8 +32,7 @@ test('the reporter prints all output of a file that fails', () => {
 })
 
 test('progress rises by the cost of each file, and counts a new file as one second', () => {
-  const seconds = Object.entries({ long: 12, short: 3, unselected: 100 })
-  const costs = new Map(seconds.map(([file, elapsedSeconds]) => [file, { cpu: 1, elapsedSeconds }]))
+  const costs = new Map(Object.entries({ long: 12, short: 3, unselected: 100 }))
   const files = ['new', 'long', 'short']
   const progress = new Progress(files, costs)
   const shares = [progress.share]
