@@ -50,12 +50,11 @@ function createReports(what: string, known = {}) {
     agreed: createReport(2, { intents: [request], views }),
     streaming: createReport(3, { moves: [move], votes }),
     completed: createReport(5, { votes }, createNodes(6, 100)),
-    cleaned: createReport(5, { votes }, createNodes(6, 75)),
   }
 }
 
 const JOIN = createReports('join n6')
-const ALL = [JOIN.pending, JOIN.agreed, JOIN.streaming, JOIN.completed, JOIN.cleaned]
+const ALL = [JOIN.pending, JOIN.agreed, JOIN.streaming, JOIN.completed]
 
 async function observe(reports: readonly ChangeReport[], state = 'done'): Promise<ChangeSteps[]> {
   const tracker = new StepTracker()
@@ -75,20 +74,19 @@ test.each([
 ])(
   'whichever reports of "%s" are missed, a step is claimed only with its evidence',
   async (what) => {
-    const { pending, agreed, streaming, completed, cleaned } = createReports(what)
-    const all = [pending, agreed, streaming, completed, cleaned]
+    const { pending, agreed, streaming, completed } = createReports(what)
+    const all = [pending, agreed, streaming, completed]
     for (let subset = 0; subset < 2 ** all.length; subset++) {
       const reports = all.filter((_, i) => (subset >> i) & 1)
       const hasAny = (...wanted: typeof all) => wanted.some((each) => reports.includes(each))
       const [change] = await observe(reports)
       expect(change !== undefined).toBe(hasAny(pending, agreed, streaming))
       if (change === undefined) continue
-      const hasEnded = hasAny(completed, cleaned)
+      const hasEnded = hasAny(completed)
       expect(listObservedSteps(change)).toEqual([
         ...[hasAny(pending, agreed), hasAny(agreed)],
         ...[hasAny(streaming), hasAny(streaming), hasAny(streaming) || hasEnded, hasEnded],
       ])
-      expect(change.freed ?? 0).toBe(hasAny(cleaned) ? 0.25 : 0)
     }
   },
 )
@@ -128,12 +126,6 @@ test('a movement is no longer shown once it rolls back', async () => {
   expect(await observe([JOIN.streaming, back])).toEqual([])
 })
 
-test('the fall of the load counts from its highest value, not from a stale first one', async () => {
-  const stale = createReport(2, JOIN.agreed.moves, createNodes(5, 60))
-  const [change] = await observe([stale, JOIN.completed, JOIN.cleaned])
-  expect(change?.freed).toBe(0.25)
-})
-
 test.each([
   { rows: 24, now: 0, showsSteps: true, showsHints: false },
   { rows: 24, now: 60_000, showsSteps: false, showsHints: true },
@@ -142,7 +134,7 @@ test.each([
 ])(
   'the steps of a join and the hints share a terminal of 80 columns: %j',
   async ({ rows, now, ...shown }) => {
-    const { status } = JOIN.cleaned
+    const { status } = JOIN.completed
     const [change] = await observe(ALL)
     const panel = createChangePanel(assertDefined(change, 'a join'), status, now, NO_COLOURS)
     const footer = Array.from({ length: 8 }, (_, i) => `hint ${i}`)

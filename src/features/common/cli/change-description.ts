@@ -23,8 +23,6 @@ interface StepDescription {
   readonly details: string | undefined
 }
 
-/** A smaller fall of the stored bytes is not worth a claim. */
-const MIN_FALL = 0.01
 const MAX_LISTED_NODES = 4
 
 export function describeChange(change: ChangeSteps): ChangeDescription {
@@ -146,7 +144,7 @@ function describeReceipt(names: readonly string[], part: string): string {
     : `${formatList(names)} have received ${part}their new ranges`
 }
 
-function describeLoad({ what, before, result, freed }: ChangeSteps): string | undefined {
+function describeLoad({ what, before, result }: ChangeSteps): string | undefined {
   if (result === undefined || before === undefined) return undefined
   const givers = result.nodes.filter(hasHandedOver)
   const [first, ...others] = givers.toSorted((a, b) => (b.before ?? 0) - (a.before ?? 0))
@@ -160,10 +158,8 @@ function describeLoad({ what, before, result, freed }: ChangeSteps): string | un
   const isOne = owners.length === 1
   const who = isJoin && !isOne ? 'the other nodes' : formatList(owners.map(toName))
   const keys = `${who} ${isOne ? 'owns' : 'own'} ${fall} fewer keys`
-  if (freed === undefined) return keys
-  return freed < MIN_FALL
-    ? `${keys}; Load lags behind`
-    : `${keys}, and ${isOne ? 'stores' : 'store'} ${formatShare(freed, 0)} less`
+  // No figure for the bytes: a load may be ten seconds old, and may rise before it falls.
+  return before.nodes.some(({ load }) => load !== null) ? `${keys}. Load follows later` : keys
 }
 
 /** Names the few nodes whose ownership has changed most. */

@@ -54,10 +54,6 @@ export interface ChangeSteps {
   /** The last status before any range was handed over. */
   readonly before?: ChangeReport['status'] | undefined
   readonly result?: { readonly epoch: number; readonly nodes: readonly OwnershipChange[] }
-  /** Each node's highest load since the change was first seen, by name. A single one may be stale. */
-  readonly peakLoads: ReadonlyMap<string, number>
-  /** The fraction by which the nodes that handed over ranges are below their highest load. */
-  readonly freed?: number
 }
 
 /** The first word of each label whose change moves ranges. Its form is part of the API. */
@@ -93,16 +89,12 @@ export class StepTracker {
     const reported = listReportedChanges(moves)
     const changes = new Map((previous ? this.changes : []).map((change) => [change.id, change]))
     for (const { id, what } of reported)
-      if (!changes.has(id))
-        changes.set(id, { id, what, phase: 'pending', since: now, peakLoads: new Map() })
+      if (!changes.has(id)) changes.set(id, { id, what, phase: 'pending', since: now })
     this.changes = await Promise.all(
       [...changes.values()].map(async (known) => {
         const voted = addVotes(known, moves, previous)
         const steps = addProgress(voted, report) ?? (await addOutcome(voted, status, fetchOutcome))
-        return addLoads(
-          { ...steps, since: steps.phase === known.phase ? known.since : now },
-          status,
-        )
+        return { ...steps, since: steps.phase === known.phase ? known.since : now }
       }),
     )
     const lastDone = this.visible.find(({ phase }) => phase === 'done')
@@ -226,19 +218,4 @@ export function hasGained({ before, after }: OwnershipChange): boolean {
 
 export function hasHandedOver({ before, after }: OwnershipChange): boolean {
   return (before ?? after) - after > MIN_SHARE_CHANGE
-}
-
-function addLoads(steps: ChangeSteps, { nodes }: ChangeReport['status']): ChangeSteps {
-  const givers = steps.result?.nodes.filter((node) => hasHandedOver(node) && node.after > 0) ?? []
-  const giverNames = new Set(givers.map(({ name }) => name))
-  const peakLoads = new Map<string, number>()
-  const total = { peak: 0, now: 0 }
-  for (const { name, load } of nodes) {
-    const peak = Math.max(load ?? 0, steps.peakLoads.get(name) ?? 0)
-    peakLoads.set(name, peak)
-    if (load === null || !giverNames.has(name)) continue
-    total.peak += peak
-    total.now += load
-  }
-  return { ...steps, peakLoads, ...(total.peak > 0 && { freed: 1 - total.now / total.peak }) }
 }
