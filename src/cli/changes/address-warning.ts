@@ -8,13 +8,15 @@ import { escapeText } from '../../base/escape-text.js'
 import { findMatchingNodes, type NodeIdentifiers } from '../../gossip/member-status.js'
 import { printLine, type CommandContext } from '../command-context.js'
 
+type ListedNode = NodeIdentifiers & { readonly state?: unknown }
+
 const RISK =
   'is an address. Once its node has left, a repeat of this command fails, or means the next node at that address.'
 
 /** @param nodes the nodes that the agent lists */
 export function warnOfAddresses(
   references: readonly string[],
-  nodes: readonly NodeIdentifiers[],
+  nodes: readonly ListedNode[],
   { err }: Pick<CommandContext, 'err'>,
 ): void {
   for (const reference of references) {
@@ -24,11 +26,10 @@ export function warnOfAddresses(
 }
 
 /** A node may be named after its address, and that name is remembered. */
-function adviseOnAddress(
-  reference: string,
-  matches: readonly NodeIdentifiers[],
-): string | undefined {
-  const [node, ...others] = matches
+function adviseOnAddress(reference: string, matches: readonly ListedNode[]): string | undefined {
+  // Gossip lists a node that has left for a while, beside the next one at its address.
+  const present = matches.filter(({ state }) => state !== 'left')
+  const [node, ...others] = present.length > 0 ? present : matches
   if (matches.some(({ name, hostId }) => name === reference || hostId === reference.toLowerCase()))
     return undefined
   if (node !== undefined && others.length === 0) return `Use the host ID ${node.hostId} instead.`
