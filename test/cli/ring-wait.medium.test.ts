@@ -9,7 +9,7 @@ import { AgentUnreachable, EXIT_FAILURE, EXIT_USAGE } from '../../src/cli/failur
 import { runCli } from '../../src/cli/run.js'
 import { confirmVoidRequests } from '../../src/cli/changes/change-outcome.js'
 import { waitForRing } from '../../src/cli/changes/ring-wait.js'
-import { FakeContext, sendJson, withServer } from './fake-context.js'
+import { agentInfo, FakeContext, sendJson, withServer } from './fake-context.js'
 
 /** The state that the stub agent reports at one poll. */
 interface PollState {
@@ -350,6 +350,35 @@ test.each(['has exited', 'is too old to ask'])(
         await expect(confirm(true)).rejects.toMatchObject({ exitCode: EXIT_FAILURE })
         await confirm(false)
         expect(context.err.text).toContain('murmur describecluster')
+      },
+    )
+  },
+)
+
+test.each([
+  ['0.9.0', false],
+  ['0.10.0', true],
+])(
+  'if an agent of %s denies a request without effect, --wait fails: %s',
+  async (release, fails) => {
+    const info = agentInfo({ release })
+    const changes = new ChangeTracker({ epoch: 4, moves: [], intents: [] })
+    changes.add({ kind: 'replace', node: 'n5', by: 's1' }, ['a'])
+    const decided = [{ id: 'a', outcome: 'void' as const, why: 'n5 is not a member' }]
+    changes.handleRecord({ epoch: 5, digest: 'd', why: [], members: [], decided })
+    // 0.9.0 answers this for the second of two identical replacements.
+    const refused = { id: 'a', state: 'refused', epoch: 5, why: [] }
+    await withServer(
+      (request, response) => sendJson(response, request.url === '/v1/info' ? info : refused),
+      async (address) => {
+        const context = new FakeContext()
+        const isRejected = (ifNeeded: boolean) =>
+          confirmVoidRequests(`http://${address}`, changes, ifNeeded, context).then(
+            () => false,
+            () => true,
+          )
+        expect([await isRejected(false), await isRejected(true)]).toEqual([fails, true])
+        expect(context.err.text.includes('murmur describecluster')).toBe(!fails)
       },
     )
   },

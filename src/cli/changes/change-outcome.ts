@@ -33,6 +33,12 @@ function orFailure<T>(call: Promise<T>): Promise<T | CommandFailure> {
   })
 }
 
+/** Before 0.10.0, an agent also denied requests that an identical one had fulfilled. */
+async function judgesVoidRequests(url: string): Promise<boolean> {
+  const info = await orFailure(callAgent(url, 'GET /v1/info', {}))
+  return info instanceof CommandFailure || !/^0\.\d\./.test(info.release)
+}
+
 /**
  * Checks the requests that ended without effect, such as a decommission that a removal overtook.
  *
@@ -49,7 +55,8 @@ export async function confirmVoidRequests(
     const outcome = await askForOutcome(url, id)
     if (!(outcome instanceof CommandFailure)) {
       if (outcome.state === 'done') continue
-      if (outcome.state === 'refused' || outcome.state === 'cancelled')
+      const isDenied = outcome.state === 'refused' || outcome.state === 'cancelled'
+      if (isDenied && (needsAnswer || (await judgesVoidRequests(url))))
         throw notAppliedError(outcome)
     }
     const doubt = `The request ${escapeText(id)} had no effect, and the agent cannot confirm that the ring is as requested.`
