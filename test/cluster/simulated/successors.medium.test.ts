@@ -41,11 +41,16 @@ function createNode(options: NodeOptions, now: number, hasRing = false): Node {
 /** Starts the members n1, n2, … and the standby agents s1, s2, … */
 function createRing(
   size: number,
-  { standbys = 1, hasKeyspace = true, features = MAX_FEATURE_LEVEL } = {},
+  {
+    standbys = 1,
+    hasKeyspace = true,
+    features = MAX_FEATURE_LEVEL,
+    getTokens = (it: NodeOptions) => it.tokens,
+  } = {},
 ) {
   let hasRing = false
   const make = (options: NodeOptions, now: number) =>
-    createNode({ ...options, features }, now, hasRing)
+    createNode({ ...options, features, tokens: getTokens(options) }, now, hasRing)
   const { world, hosts } = bootstrapCluster(size, { seed: 1, keepsData: true, make })
   hasRing = true
   if (hasKeyspace) createShopKeyspace(world, hosts, Math.min(3, size))
@@ -533,4 +538,19 @@ test('the doctor accepts the settings of a reweighted successor of a reweighted 
     world.host('s1').node?.table.identity(0).tokenCount ?? 0,
   )
   expect(diagnoseAt(world, n1).map(({ code }) => code)).not.toContain('settings.differ')
+})
+
+test('the doctor reports a member that restarts with fewer tokens, also after a decommission', () => {
+  let tokens = 8
+  const { world, n1, decommission, restart, finish } = createRing(4, {
+    standbys: 0,
+    getTokens: () => tokens,
+  })
+  decommission('n4')
+  finish()
+  world.crash(world.host('n3'))
+  tokens = 4
+  restart('n3')
+  world.run(10_000)
+  expect(diagnoseAt(world, n1).map(({ code }) => code)).toContain('settings.differ')
 })

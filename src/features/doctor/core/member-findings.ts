@@ -174,6 +174,8 @@ function mayHaveJoinedWith(
   tokenCount: number,
 ): boolean {
   if (matchesTokenSetting(member, tokenCount)) return true
+  // A member that has just the tokens of its weight has inherited none beyond its setting.
+  if (member.tokens.length === weightToTokenCount(member.weight)) return false
   return (
     tokenCount > 0 && tokenCount < member.tokens.length && banned.some(({ as }) => as === 'left')
   )
