@@ -76,10 +76,8 @@ const USES: Readonly<Record<string, readonly [string, keyof typeof ROLES]>> = {
 }
 
 const context = new FakeContext()
-/** Built once, because that costs more than most commands do. */
-const program = buildProgram(context)
 
-function listCommands(parent: Command = program): Command[] {
+function listCommands(parent: Command = buildProgram(context)): Command[] {
   return parent.commands.flatMap((each) => [each, ...listCommands(each)])
 }
 
@@ -137,7 +135,8 @@ async function run(
   cluster = createCluster(changes)
   for (const { chunks } of [context.out, context.err]) chunks.length = 0
   context.env['MURMUR_API'] = apiVariable
-  const parse = () => program.parseAsync(line.split(' '), { from: 'user' })
+  // A program remembers the options that it has parsed, and would warn of them as repeated.
+  const parse = () => buildProgram(context).parseAsync(line.split(' '), { from: 'user' })
   const code = await runToExitCode(parse, context)
   return { code, text: context.out.text + context.err.text, submitted: cluster.submitted }
 }

@@ -490,6 +490,7 @@ describe('Host and Origin checks', () => {
       stop: recordAction,
       log: LOG,
       journal,
+      locks: {},
     } as unknown as FakeSources).then(withFeatures)
     api = await openApi({ host: '0.0.0.0', port: 0 }, sources, { names: ['ok.example'] })
     const postFromHost = async (host: string): Promise<number> =>
