@@ -148,7 +148,8 @@ export class LevelEngine implements Engine {
   }
 
   /** Commits changes that the open scans must not see. */
-  private commitBehindScans(commit: Commit, changes: readonly Change[]): Promise<void> {
+  private async commitBehindScans(commit: Commit, changes: readonly Change[]): Promise<void> {
+    for (const { backlog } of this.scans) if (backlog !== undefined) await backlog
     for (const scan of this.scans) scan.preserve(changes)
     return commit(changes)
   }

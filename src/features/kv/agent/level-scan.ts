@@ -11,8 +11,14 @@ import { compareBytes } from '../../../base/byte-order.js'
 import type { Change, Entry, Span } from '../../../base/storage.js'
 import { toSortableText, type FormerRows } from './former-rows.js'
 
-/** Limits the former values that are read at once, each of which may be large. */
-const KEYS_PER_LOOKUP = 32
+/**
+ * Limits the former values that are read at once. Each may be large, but each lookup also takes a turn
+ * of the event loop, so it has the most keys while the values of the previous one were small.
+ */
+const KEYS_PER_LOOKUP = { large: 32, small: 256 }
+const MAX_SMALL_VALUE_BYTES = 8 * 1024
+/** Bulk writes are faster than the lookups of their former values, and a flush waits for all of those. */
+export const MAX_UNSAVED_KEYS = 2048
 
 /** All current rows of a span. */
 interface CurrentRows {
@@ -28,12 +34,20 @@ export class LevelScan {
   private pending: CurrentRows | undefined
   /** The tail of the queue of calls to `formerRows`. After one has failed, all later reads fail. */
   private lastStep: Promise<unknown> = Promise.resolve()
+  /** The keys whose former values have not been saved yet. */
+  private unsavedKeys = 0
+  private keysPerLookup = KEYS_PER_LOOKUP.large
   private closing: Promise<void> | undefined
 
   constructor(level: LevelReader, span: Span, formerRows: FormerRows) {
     this.level = level
     this.reader = new SpanReader(span)
     this.formerRows = formerRows
+  }
+
+  /** Set while the next write must wait for `preserve`. It never rejects, or waits for the consumer. */
+  get backlog(): Promise<unknown> | undefined {
+    return this.unsavedKeys > MAX_UNSAVED_KEYS ? this.lastStep.catch(() => undefined) : undefined
   }
 
   /**
@@ -43,19 +57,29 @@ export class LevelScan {
   preserve(changes: readonly Change[]): void {
     const { unread } = this.reader
     if (unread === undefined || this.closing !== undefined) return
-    const keys = changes.map(({ key }) => key).filter((key) => isInSpan(key, unread))
+    // The keys are copied, because the writer may reuse their buffers.
+    const keys = changes
+      .filter(({ key }) => isInSpan(key, unread))
+      .map(({ key }) => Buffer.from(key))
     if (keys.length === 0) return
+    this.unsavedKeys += keys.length
     const { lastStep } = this
     this.lastStep = this.level.withSnapshot(async (getMany) => {
       await lastStep
-      for (let from = 0; from < keys.length && !this.closing; from += KEYS_PER_LOOKUP) {
-        const some = keys.slice(from, from + KEYS_PER_LOOKUP)
+      for (let from = 0; from < keys.length && !this.closing;) {
+        const some = keys.slice(from, from + this.keysPerLookup)
+        from += some.length
         const values = await getMany(some)
+        const areSmall = values.every((value) => (value?.length ?? 0) <= MAX_SMALL_VALUE_BYTES)
+        this.keysPerLookup = KEYS_PER_LOOKUP[areSmall ? 'small' : 'large']
         await this.formerRows.add(some.map((key, i) => ({ key, value: values[i] ?? null })))
       }
     })
     // If the database has been closed, `lastStep` was not awaited above.
-    this.lastStep = this.lastStep.finally(() => lastStep)
+    this.lastStep = this.lastStep.finally(() => {
+      this.unsavedKeys -= keys.length
+      return lastStep
+    })
     this.lastStep.catch(() => undefined)
   }
 

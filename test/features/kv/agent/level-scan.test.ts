@@ -6,10 +6,12 @@ import { statSync } from 'node:fs'
 import { cp, mkdtemp, readdir, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { LevelDatabase } from '../../../../src/agent/disk/level-binding.js'
 import { deferred } from '../../../../src/agent/system/deferred.js'
 import { ALL_KEYS, type Entry, type Span } from '../../../../src/base/storage.js'
 import { FORMER_ROWS_PREFIX } from '../../../../src/features/kv/agent/former-rows.js'
+import { MAX_UNSAVED_KEYS } from '../../../../src/features/kv/agent/level-scan.js'
 import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'
 import { until } from '../../../harness/until.js'
 import { mustExist } from './must-exist.js'
@@ -115,6 +117,42 @@ test('a scan that starts during a write neither waits for it nor sees a part of 
     return moved
   })
   expect(rows).toEqual(ROWS.map(summarize))
+})
+
+test('a scan is not affected if a writer reuses the buffer of a key after its write', async () => {
+  await storage.write(ROWS)
+  const rows = await scanRows(ALL_KEYS, async () => {
+    const key = new Uint8Array(1)
+    for (const i of [57, 58, 59]) await storage.write([{ key: key.fill(i), value: null }])
+    key.fill(0)
+  })
+  expect(rows).toEqual(ROWS.map(summarize))
+})
+
+test('writes do not outrun the saving of former rows, for all of which a flush would wait', async () => {
+  await storage.write(ROWS)
+  let unsavedKeys = 0
+  const getMany = Reflect.get(ClassicLevel.prototype, 'getMany') as (...args: unknown[]) => never
+  jest.spyOn(ClassicLevel.prototype, 'getMany').mockImplementation(async function (
+    this: LevelDatabase,
+    keys,
+    options,
+  ) {
+    await sleep(1)
+    if (this.location === directory) unsavedKeys -= keys.length
+    return getMany.call(this, keys, options)
+  })
+  const changes = Array.from({ length: MAX_UNSAVED_KEYS }, (_, i) => ({
+    key: Uint8Array.of(59, i >> 8, i),
+    value: null,
+  }))
+  await scanRows(ALL_KEYS, async () => {
+    for (let i = 0; i < 4; i++) {
+      unsavedKeys += changes.length
+      await storage.write(changes)
+      expect(unsavedKeys).toBeLessThanOrEqual(MAX_UNSAVED_KEYS + changes.length)
+    }
+  })
 })
 
 test('the former rows of a scan count as used space until it is closed', async () => {
