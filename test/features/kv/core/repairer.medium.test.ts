@@ -236,6 +236,30 @@ test('urgent rounds that fail once are repeated without waiting for the steady p
   expect(await countRounds(6)).toBe(2 * countLed())
 })
 
+test('an urgent round does not use up a turn of the steady pace', async () => {
+  const compared = new Set<string>()
+  const { repairer, countRounds, countLed } = startCounting({
+    onRequestToN3: (_, { range }) => Promise.resolve(void compared.add(JSON.stringify(range))),
+    view: CLEANED_VIEW,
+  })
+  await countRounds(5)
+  compared.clear()
+  repairer.onReplicaReturned(hostIdFor('n3'))
+  const { keyspace, range } = assertDefined(
+    repairer.segments.find(({ replicas }) => replicas[0] === hostIdFor('n1')),
+    'a segment that n1 leads',
+  )
+  // This segment is urgent at every poll, and therefore at every turn.
+  for (let turn = 1; turn < countLed(); turn++) {
+    for (let poll = 0; poll < 20; poll++) {
+      repairer.triggerRepair(keyspace, range)
+      await countRounds(0.5)
+    }
+    expect(compared.size).toBe(1 + turn)
+  }
+  expect(compared.size).toBeGreaterThan(2)
+})
+
 test('routine rounds wait for pending cleanups, but only for a minute', async () => {
   const { repairer, countRounds } = startCounting({})
   await countRounds(3)

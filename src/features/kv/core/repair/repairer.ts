@@ -375,7 +375,9 @@ export class Repairer implements RepairControl {
     this.hasJustRestarted = false
     const allowsRoutine = this.steadyPace.takeTurn(this.time.now())
     const segment = this.schedule.takeNext(cluster.time(this.time.now()), allowsRoutine)
-    if (allowsRoutine && segment) this.steadyPace.onTurnUsed(this.time.now(), this.segments.length)
+    if (!allowsRoutine || segment === undefined) return segment
+    if (this.schedule.isUrgent(segment)) this.steadyPace.returnTurn(this.time.now())
+    else this.steadyPace.onTurnUsed(this.time.now(), this.segments.length)
     return segment
   }
 

@@ -156,6 +156,11 @@ export class RepairSchedule {
     }
   }
 
+  /** Whether the round of a segment needs no turn of the steady pace. */
+  isUrgent(segment: RepairSegment): boolean {
+    return this.states.some((state) => state.segment === segment && isUrgent(state))
+  }
+
   /** Whether the next round of a segment must restore lost rows. */
   needsRecovery(segment: RepairSegment): boolean {
     return this.states.some((state) => state.segment === segment && state.isRecovering)

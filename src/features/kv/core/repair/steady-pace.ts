@@ -36,7 +36,12 @@ export class SteadyPace {
     return since === undefined || now - since >= MAX_CLEANUP_WAIT_MS
   }
 
-  /** Records that a round has started in this turn, so that more segments may be due. */
+  /** Gives the turn back because an urgent round goes first, so that routine rounds keep their pace. */
+  returnTurn(now: Millis): void {
+    this.nextTurnAt = now
+  }
+
+  /** Records that a routine round has started in this turn, so that more segments may be due. */
   onTurnUsed(now: Millis, segmentCount: number): void {
     this.nextTurnAt = Math.min(this.nextTurnAt, now + MAX_PASS_MS / segmentCount)
   }
