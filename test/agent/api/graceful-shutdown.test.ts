@@ -22,7 +22,12 @@ beforeEach(async () => {
   commands = []
   const command = (received: NodeCommand): undefined => void commands.push(received)
   const journal = { localNode: { name: 'n1' } }
-  const sources = Promise.resolve({ command, journal, log: silentLog } as unknown as FakeSources)
+  const sources = Promise.resolve({
+    command,
+    journal,
+    log: silentLog,
+    locks: {},
+  } as unknown as FakeSources)
   api = await openApi({ host: '127.0.0.1', port: 0 }, sources.then(withFeatures))
 })
 

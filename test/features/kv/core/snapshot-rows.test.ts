@@ -95,7 +95,12 @@ async function takeSnapshot(
   partial = false,
 ): Promise<[string, string]> {
   const snapshots = createSnapshotService(stores)
-  const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
+  const sources = {
+    snapshots,
+    record: () => ring,
+    ring: () => ({ clusterId: 'ab' }),
+    view: () => ({ cluster: 'blue' }),
+  }
   const response = serveSnapshot(sources as unknown as KvSources, partial, true)
   let text = ''
   for await (const chunk of response.body as AsyncIterable<Uint8Array>)
