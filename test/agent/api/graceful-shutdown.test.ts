@@ -112,7 +112,7 @@ test('shutdown waits for a chunked response to finish', async () => {
   }
   const journal = { localNode: { name: 'n1' } }
   await api.close()
-  const sources = { kv, journal, log: silentLog } as unknown as FakeSources
+  const sources = { kv, journal, log: silentLog, locks: {} } as unknown as FakeSources
   api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(withFeatures(sources)))
   const reader = await openKeepAliveConnection()
   const body = JSON.stringify({ get: Array.from({ length: 5 }, (_, i) => `k${i}`) })

@@ -89,19 +89,18 @@ function createSnapshotService(stores: readonly CorruptibleStorage[]): Snapshots
   return createNode(assertDefined(ids[0], 'a node'), rpc)
 }
 
+function createSources(snapshots: object): KvSources {
+  const status = { ring: () => ({ clusterId: 'ab' }), view: () => ({ cluster: 'blue' }) }
+  return { snapshots, record: () => ring, ...status } as unknown as KvSources
+}
+
 /** Returns the snapshot's sorted row keys, concatenated, and its trailer lines. */
 async function takeSnapshot(
   stores: readonly CorruptibleStorage[],
   partial = false,
 ): Promise<[string, string]> {
   const snapshots = createSnapshotService(stores)
-  const sources = {
-    snapshots,
-    record: () => ring,
-    ring: () => ({ clusterId: 'ab' }),
-    view: () => ({ cluster: 'blue' }),
-  }
-  const response = serveSnapshot(sources as unknown as KvSources, partial, true)
+  const response = serveSnapshot(createSources(snapshots), partial, true)
   let text = ''
   for await (const chunk of response.body as AsyncIterable<Uint8Array>)
     text += Buffer.from(chunk).toString()
@@ -254,8 +253,7 @@ test('the snapshot stream sends keepalives while it scans only tombstones', asyn
   stores[0].onRow = () => Promise.resolve(void (now += 3000))
   const clock = jest.spyOn(performance, 'now').mockImplementation(() => now)
   const snapshots = createSnapshotService(stores)
-  const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
-  const { body } = serveSnapshot(sources as unknown as KvSources, false, false)
+  const { body } = serveSnapshot(createSources(snapshots), false, false)
   let text = ''
   let lastOutputAt = 0
   let longestGapMs = 0
@@ -284,8 +282,7 @@ test('the snapshot stream sends keepalives while it waits for the next row', asy
       yield createRow('a')
     },
   }
-  const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
-  const { body } = serveSnapshot(sources as unknown as KvSources, false, false)
+  const { body } = serveSnapshot(createSources(snapshots), false, false)
   let text = ''
   const read = async (): Promise<void> => {
     for await (const chunk of body as AsyncIterable<Uint8Array>)
