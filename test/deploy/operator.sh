@@ -156,7 +156,7 @@ replace_a_node() {
 decommission_a_node() {
   local preview command
   preview=$(doc_command docs/nodes.md 'murmur decommission db5 --dry-run')
-  command=$(doc_command docs/nodes.md 'murmur decommission db5 --wait')
+  command=$(doc_command docs/nodes.md 'murmur decommission db5 --if-needed')
   on 1 "${preview/db5/db8}; ${command/db5/db8}"
   members=(1 2 3 5 6 7)
 }
