@@ -36,6 +36,7 @@ const requests = [
   v.strictObject({ kind: v.literal('cancel'), node: v.exactOptional(name) }),
   v.strictObject({ kind: v.literal('cancel intent') }),
   v.strictObject({ kind: v.literal('cancel join'), node: name }),
+  v.strictObject({ kind: v.literal('raise floor') }),
   v.strictObject({ kind: v.literal('configure'), name, value: v.string('must be a string') }),
 ] as const
 

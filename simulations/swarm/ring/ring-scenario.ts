@@ -49,6 +49,8 @@ export type OperatorRequest =
   | { readonly kind: 'cancel intent' }
   /** Cancels a node's join while it is still queued. */
   | { readonly kind: 'cancel join'; readonly node: string }
+  /** Raises the fencing floor to the node's cluster time, as a restore does. */
+  | { readonly kind: 'raise floor' }
   | { readonly kind: 'configure'; readonly name: string; readonly value: string }
 
 /**
@@ -343,6 +345,11 @@ function toRingChange(world: World, request: OperatorRequest, by: string): RingC
         ({ change }) => change.kind === 'join' && change.who.hostId === hostId,
       )
       return join && { kind: 'cancel', move: join.id }
+    }
+    case 'raise floor': {
+      const host = world.host(by)
+      const time = host.node?.time(world.readClock(host))
+      return time === undefined ? undefined : { kind: 'raiseFloor', time: Math.floor(time) }
     }
     case 'configure':
       return request

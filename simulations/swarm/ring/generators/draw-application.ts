@@ -44,6 +44,7 @@ export function withApplication(general: RingScenario, random: Random): RingScen
   const nodes = general.nodes.map((node, i) => ({ ...node, startAt: i < initialSize ? 0 : null }))
   const names = nodes.map(({ name }) => name)
   const faultPhase = Math.round(random.between(20_000, 35_000))
+  const restores = drawRestores(random.fork('restores'), names.slice(0, initialSize), faultPhase)
   const state = {
     random: random.fork('steps'),
     members: names.slice(0, initialSize),
@@ -62,7 +63,7 @@ export function withApplication(general: RingScenario, random: Random): RingScen
       answersHang: random.int(2) === 0,
       stopsHang: random.int(3) === 0,
     },
-    steps: drawSteps(state, faultPhase),
+    steps: [...drawSteps(state, faultPhase), ...restores].sort((a, b) => a.at - b.at),
     faultPhase,
   }
 }
@@ -79,7 +80,15 @@ function drawSteps(state: DrawState, faultPhase: Millis): RingStep[] {
     if (first !== undefined) steps.push({ at, action: first })
     if (last !== undefined) steps.push({ at: at + Math.ceil(span / 2), action: last })
   }
-  return steps.sort((a, b) => a.at - b.at)
+  return steps
+}
+
+/** In half of the scenarios, restores raise the fencing floor while the instances hold locks. */
+function drawRestores(random: Random, members: readonly string[], faultPhase: Millis): RingStep[] {
+  return Array.from({ length: random.pick([0, 0, 1, 2]) }, () => ({
+    at: Math.round(random.between(FIRST_FAULT_MS, faultPhase)),
+    action: { kind: 'request', by: random.pick(members), request: { kind: 'raise floor' } },
+  }))
 }
 
 /** @returns an action, and possibly one that follows it after half of the span */
