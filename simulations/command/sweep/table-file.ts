@@ -3,7 +3,7 @@
  * writes only through its own handle. If another sweep takes the name, their rows never mix.
  */
 import { randomUUID } from 'node:crypto'
-import { open, rename, stat, type FileHandle } from 'node:fs/promises'
+import { lstat, open, realpath, rename, stat, type FileHandle } from 'node:fs/promises'
 import { constants } from 'node:os'
 import { errorCodes } from '../../../src/base/error-details.js'
 
@@ -16,12 +16,16 @@ export class TableFile {
     this.handle = handle
   }
 
-  /** Replaces the file at `path` by one that holds only `header`. */
+  /** Replaces the file at `path`, or the target of its link, by one that holds only `header`. */
   static async create(path: string, header: string): Promise<TableFile> {
-    const tempPath = `${path}.${randomUUID()}`
-    const handle = await open(tempPath, 'ax')
+    const target = await realpath(path).catch(() => path)
+    const existing = await lstat(target).catch(() => undefined)
+    // A device such as /dev/null, or a link without a target, must not be replaced.
+    const isInPlace = existing?.isFile() === false
+    const tempPath = `${target}.${randomUUID()}`
+    const handle = await (isInPlace ? open(target, 'a') : open(tempPath, 'ax', existing?.mode))
     try {
-      await rename(tempPath, path)
+      if (!isInPlace) await rename(tempPath, target)
       await handle.appendFile(header)
     } catch (error) {
       await handle.close()

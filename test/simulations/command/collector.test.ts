@@ -1,6 +1,6 @@
 /** A folder stores every finished run, whatever their order, and whichever sweeps share it. */
 import { existsSync } from 'node:fs'
-import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
+import { chmod, mkdtemp, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
@@ -158,6 +158,28 @@ test('jobs that start together each append to a file of their own', async () => 
     (await listStoreFiles(path)).map((file) => readFile(file, 'utf8')),
   )
   expect(files.map((text) => text.split('\n').length - 1)).toEqual(RUNS.map(() => 1))
+})
+
+test.each(['existing', 'missing'])(
+  'a table that is a symbolic link is written to its %s target',
+  async (state) => {
+    const path = join(root, `link-${state}`)
+    await addRuns(path, [0])
+    const link = join(path, 'series.csv')
+    const target = `${path}.csv`
+    await (state === 'existing' ? rename(link, target) : rm(link))
+    await symlink(target, link)
+    await addRuns(path, [1])
+    expect(await readFile(target, 'utf8')).toMatch(/^2,fact known/m)
+  },
+)
+
+test('a table keeps its permissions when a sweep replaces it', async () => {
+  const path = join(root, 'private')
+  await addRuns(path, [0])
+  await chmod(join(path, 'runs.csv'), 0o600)
+  await addRuns(path, [1])
+  expect((await stat(join(path, 'runs.csv'))).mode & 0o777).toBe(0o600)
 })
 
 test('a sweep continues if its backup folder cannot be written', async () => {
