@@ -110,6 +110,12 @@ test('concurrent movements each get only the votes and the cause of their own ep
   ])
 })
 
+test('a voter stays listed after it has restarted, or has voted on later epochs', async () => {
+  const first = createReports('join n6', { verifiedBy: ['n2'], acceptedBy: [] }).streaming
+  const last = createReports('join n6', { verifiedBy: ['n4'], acceptedBy: ['n4'] }).streaming
+  expect(await observe([first, JOIN.streaming, last])).toMatchObject([{ votes: vote }])
+})
+
 test('a change that moves no range has no steps', async () => {
   expect(await observe([createReports('configure rebalancePause').agreed])).toEqual([])
 })

@@ -134,7 +134,9 @@ function addVotes(
       ?.epoch ??
     moves.find((move) => isOwn(move) && move.stage === 'prepare')?.since
   if (epoch === undefined) return steps
-  const votes = all.find((each) => each.epoch === epoch) ?? steps.votes
+  const seen = all.find((each) => each.epoch === epoch)
+  // A voter forgets its vote when it restarts, and after a few more epochs.
+  const votes = countVotes(seen) < countVotes(steps.votes) ? steps.votes : (seen ?? steps.votes)
   const request = votes?.requests?.find(isOwn)
   return {
     ...steps,
@@ -145,6 +147,10 @@ function addVotes(
     views: selectAgreement(steps.views, request && votes?.views),
     before: previous?.epoch === epoch - 1 ? previous : steps.before,
   }
+}
+
+function countVotes(votes: EpochVotes | undefined): number {
+  return votes === undefined ? 0 : votes.verifiedBy.length + votes.acceptedBy.length
 }
 
 /** Returns the count with more agreeing voters, if they are a majority. */
