@@ -55,7 +55,7 @@ export function writeFileOrFail(
   return writeFileAtomically(resolve(cwd, file), content).catch(failToWrite(file))
 }
 
-function failToWrite(file: string): (error: unknown) => never {
+export function failToWrite(file: string): (error: unknown) => never {
   return (error) => {
     throw new CommandFailure(`cannot write ${file}: ${errorMessage(error)}.`)
   }

@@ -5,12 +5,13 @@
  * `series.csv` one per time-series value, and `summary.csv` one per measure and group of runs.
  */
 import { existsSync } from 'node:fs'
-import { mkdir, readFile, rm } from 'node:fs/promises'
+import { access, constants, mkdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { formatList } from '../../../src/base/format-list.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
 import { writeFileAtomically } from '../../../src/cli/text-files.js'
 import { withFileLock } from '../../../src/features/common/cli/file-lock.js'
+import { failToWrite } from '../output-files.js'
 import { formatCsvLine, SERIES_COLUMNS, type SeriesLine } from '../series.js'
 import { COMMAND_FILE, EARLIER_RELEASE_FOLDER, moveEarlierRelease } from './earlier-release.js'
 import { listForeignFiles } from './foreign-files.js'
@@ -64,11 +65,13 @@ export class DataFolder {
 
   /**
    * Opens or creates a folder, and replaces its tables by empty ones. The caller must close it.
-   * @throws {CommandFailure} if the folder holds the data of another scenario, or a file that would be
-   *   overwritten although no sweep wrote it
+   * @throws {CommandFailure} if the folder cannot be written, or holds the data of another scenario or a
+   *   file that would be overwritten although no sweep wrote it
    */
   static async open(path: string, { command, build, columns }: SweepIdentity): Promise<DataFolder> {
     await mkdir(path, { recursive: true })
+      .then(() => access(path, constants.W_OK))
+      .catch(failToWrite(path))
     return withTablesLock(path, async () => {
       const wasMigrated = await prepareFolder(path, command)
       const store = await RunStore.open(path, build)

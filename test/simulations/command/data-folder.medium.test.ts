@@ -156,6 +156,18 @@ test('a folder of another scenario is rejected and left as it is', async () => {
   expect((await simulate('small --seeds 1')).result).toEqual({ ...result, code: 1, out: '' })
 })
 
+test.each(['plain', 'plain/data'])(
+  'the folder %s is rejected in one line if plain is a file',
+  async (folder) => {
+    writeFileSync(join(cwd, 'plain'), 'kept')
+    const context = new FakeContext()
+    context.cwd = cwd
+    expect(await runCli(['simulate', ...SWEEP.split(' '), '--data', folder], context)).toBe(1)
+    expect(context.err.text.trimEnd().split('\n')).toEqual([expect.stringContaining(folder)])
+    expect(read('plain')).toBe('kept')
+  },
+)
+
 test.each([...TABLES, STORE_FILE, 'command.txt'])(
   "the user's own %s is left as it is, in a new folder and in one that a sweep has used",
   async (file) => {
