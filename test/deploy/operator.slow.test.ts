@@ -1,7 +1,9 @@
 /** Runs `operator.sh`, which follows the manual from the installation to a restore. */
-import { expect } from '@jest/globals'
+import { expect, test } from '@jest/globals'
 import { TEST_TIMEOUT_MS } from '../harness/until.js'
-import { runScript, testWithHosts, TOOLS } from './host-scripts.js'
+import { canCreateHosts, runScript, TOOLS } from './host-scripts.js'
+
+const testWithHosts = canCreateHosts ? test : test.skip
 
 testWithHosts(
   `the operator pages work in order on one cluster (needs root, ${TOOLS.join(', ')})`,

@@ -1,7 +1,9 @@
 /** Runs the example playbook on the same kind of hosts as `operator.sh`. */
-import { expect } from '@jest/globals'
+import { expect, test } from '@jest/globals'
 import { TEST_TIMEOUT_MS } from '../harness/until.js'
-import { runScript, testWithAnsible } from './host-scripts.js'
+import { canCreateHosts, hasAnsible, runScript } from './host-scripts.js'
+
+const testWithAnsible = canCreateHosts && hasAnsible ? test : test.skip
 
 testWithAnsible(
   'the example playbook builds a ring, restarts and exchanges hosts, and then changes nothing (needs root, ansible-core)',
