@@ -119,7 +119,8 @@ describe.each(shells)('files written by %s', (_, encode) => {
 })
 
 test.each([
-  ['snapshot save plain/x --api 127.0.0.1:2', 'Cannot reach an agent'],
+  ['snapshot save plain/x --api 127.0.0.1:2', 'ENOTDIR'],
+  ['snapshot save x --api 127.0.0.1:2', 'Cannot reach an agent'],
   ['key new FOLDER', 'is a directory'],
 ])('murmur %s fails with a clear message', async (commandLine, expected) => {
   writeFileSync(file('plain'), '')
