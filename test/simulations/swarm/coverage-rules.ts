@@ -192,11 +192,6 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
   },
   'cluster/changes/proposals/proposals.ts': { completesAllMoves: COSTLY_BATCH },
   [`${KV}/streaming/range-cleaner.ts`]: {
-    compact: ['features/kv/agent/range-cleaner.medium.test.ts', 'with a compaction after each'],
-    compactSmallStore: [
-      'features/kv/agent/range-cleaner.medium.test.ts',
-      'deleting a few rows from two ranges',
-    ],
     // Few seeds drop a keyspace that has rows.
     dropKeyspace: [
       'features/kv/agent/range-cleaner.medium.test.ts',
