@@ -66,12 +66,12 @@ const getApiAddress = (index: number): string => at(agents, index).api
 test('the client has a method for every API route', () => {
   // Unlocking is a method of the object that `lock` returns, and a session only multiplexes locks.
   const internalRoutes = ['writes', 'unlock', 'session']
-  const nonClientRoutes = ['snapshot', 'rights', 'dashboard', 'runbook', 'scrapeTargets']
+  const backupRoutes = ['snapshot', 'raiseFencingFloor']
+  const nonClientRoutes = [...backupRoutes, 'rights', 'dashboard', 'runbook', 'scrapeTargets']
   const names = Object.values(routes).map(({ name }) => name)
-  expect(names.filter((name) => !(name in Client.prototype))).toEqual([
-    ...internalRoutes,
-    ...nonClientRoutes,
-  ])
+  expect(new Set(names.filter((name) => !(name in Client.prototype)))).toEqual(
+    new Set([...internalRoutes, ...nonClientRoutes]),
+  )
 })
 
 test('the client reads and writes rows, singly and in batches', async () => {
