@@ -175,7 +175,14 @@ const scenarios: Readonly<Record<string, RequestScenario>> = {
   },
   'a movement is cancelled': {
     change: leave,
-    onState: { prepare: cancelAt(1) },
+    onState: {
+      prepare: (cluster, id) => {
+        // Until n2 has applied the record, it would cancel a pending request instead.
+        const hasMovement = (): boolean => getRingRecord(nth(cluster.hosts, 1)).moves.length > 0
+        cluster.world.until(hasMovement, 5000, 1)
+        cancelAt(1)(cluster, id)
+      },
+    },
     states: ['submitted', 'stored', 'gossiped', 'prepare', 'cancelled'],
   },
   'a movement that waits for a removed node is rolled back and resubmitted': {
