@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 agent_timeout=300
 for_arm() { sed 's/x64/arm64/; s/amd64/arm64/' <<<"$1"; }
-unpack_archive() { in=/release on "$1" "$(for_arm "$(doc_command docs/install.md 'tar -xzf murmur-0.10.0-linux-x64.tar')"); $(for_arm "$(doc_command docs/install.md 'ln -sf /opt/murmur-0.10.0-linux-x64/')")"; }
+unpack_archive() { in=/release on "$1" "$(for_arm "$(doc_command docs/install.md 'tar -xzf murmur-0.11.0-linux-x64.tar')"); $(for_arm "$(doc_command docs/install.md 'ln -sf /opt/murmur-0.11.0-linux-x64/')")"; }
 
 hosts debian:bookworm-slim --interactive --init
 unpack_archive 1

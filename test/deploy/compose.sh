@@ -26,7 +26,7 @@ within 10 test -S "$WORK/podman.sock"
 # podman relies on systemd timers for health checks. This loop replaces them.
 (while sleep 5; do for each in $(podman ps --quiet); do podman healthcheck run "$each" || true; done; done) >"$WORK/checks.log" 2>&1 &
 checks=$!
-podman tag localhost/murmur:0.10.0 docker.io/library/murmur
+podman tag localhost/murmur:0.11.0 docker.io/library/murmur
 from=$SECONDS
 check 'the services start and become healthy' eval "$(doc_command docs/kubernetes.md 'docker compose --file deploy/compose.yaml up')"
 echo "after $((SECONDS - from)) s"
