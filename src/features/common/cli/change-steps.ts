@@ -218,6 +218,11 @@ function compareOwnership(
   }))
 }
 
+/** While a node is down, a view gives that more room than the steps. One that has left is no failure. */
+export function isAnyNodeDown(nodes: readonly Pick<NodeStatus, 'liveness' | 'state'>[]): boolean {
+  return nodes.some(({ liveness, state }) => liveness === 'down' && state !== 'left')
+}
+
 export function hasGained({ before, after }: OwnershipChange): boolean {
   return after - (before ?? after) > MIN_SHARE_CHANGE
 }

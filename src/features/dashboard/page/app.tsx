@@ -45,7 +45,7 @@ export function App() {
         <RingPanel view={view} pastEntry={pastEntry} selectedHostId={selected} onSelect={toggle} />
         <div>
           <MovesPanel moves={view.moves} />
-          <ChangeStepsPanel changes={changes} events={events} now={view.time} />
+          <ChangeStepsPanel changes={changes} events={events} view={view} />
           <FiguresPanel view={view} />
           <NodesPanel view={view} selectedHostId={selected} onSelect={toggle} />
           <ServicesPanel time={view.time} />

@@ -7,7 +7,12 @@ import { CommandFailure } from '../../../cli/failure.js'
 import type { LivePanel } from '../../../cli/layout/live-view.js'
 import type { ClusterStatus } from '../../../reports/status.js'
 import { describeChange } from '../../common/cli/change-description.js'
-import type { ChangeSteps, StepTracker, OutcomeFetcher } from '../../common/cli/change-steps.js'
+import {
+  isAnyNodeDown,
+  type ChangeSteps,
+  type StepTracker,
+  type OutcomeFetcher,
+} from '../../common/cli/change-steps.js'
 
 /** How long a change that does not move keeps its priority: enough for the cleanup, and to read. */
 const READING_TIME_MS = 60_000
@@ -43,7 +48,7 @@ export function createChangePanel(
   )
   const voters = change.votes ? ` (voters: ${formatList(change.votes.voters)})` : ''
   // While a node is down, the suggested commands say how to bring it back.
-  const isAnyDown = nodes.some(({ liveness, state }) => liveness === 'down' && state !== 'left')
+  const isAnyDown = isAnyNodeDown(nodes)
   return {
     lines: [colours.bold(title + voters), ...lines],
     hasPriority: !isAnyDown && (change.phase === 'moving' || now - change.since < READING_TIME_MS),

@@ -1,10 +1,11 @@
 /** The six steps of the latest ring changes: why each began, and who decided it. */
 import type { DisplayEvent } from '../../../../cli/layout/event-text.js'
 import { describeChange } from '../../../common/cli/change-description.js'
-import type { ChangeSteps } from '../../../common/cli/change-steps.js'
+import { isAnyNodeDown, type ChangeSteps } from '../../../common/cli/change-steps.js'
 import { formatTimeOfDay } from '../format.js'
+import type { DashboardView } from '../live/view.js'
 
-/** After this time, a completed change is folded, so that the nodes stay in view. */
+/** After this time, or while a node is down, a completed change is folded to keep the nodes in view. */
 const READING_TIME_MS = 10 * 60_000
 const MAX_SHOWN = 3
 
@@ -12,19 +13,22 @@ interface ChangeStepsPanelProps {
   /** The running movements first. */
   readonly changes: readonly ChangeSteps[]
   readonly events: readonly DisplayEvent[]
-  readonly now: number
+  readonly view: DashboardView
 }
 
-export function ChangeStepsPanel({ changes, events, now }: ChangeStepsPanelProps) {
+export function ChangeStepsPanel({ changes, events, view }: ChangeStepsPanelProps) {
+  const now = view.time
+  const isAnyDown = isAnyNodeDown(view.status.nodes)
   const shown = changes.filter(({ phase }, i) => i === 0 || phase === 'moving').slice(0, MAX_SHOWN)
   return (
     <>
       {shown.map((change, i) => {
         const { title, steps } = describeChange(change)
         const endedAt = findEndTime(change, events)
-        const isOpen = i === 0 && now - (endedAt ?? now) < READING_TIME_MS
+        const isFolded =
+          change.phase === 'done' && (isAnyDown || now - (endedAt ?? now) >= READING_TIME_MS)
         return (
-          <details key={change.id} class="card change-steps" open={isOpen}>
+          <details key={change.id} class="card change-steps" open={i === 0 && !isFolded}>
             <summary>
               {title}
               {endedAt !== undefined && (
