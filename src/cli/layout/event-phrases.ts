@@ -11,7 +11,7 @@ const PHRASES: Readonly<Record<string, (node: string, event: DisplayEvent) => st
   'member.refuted': (node) => `${node} is responding again`,
   'member.down': (node) => `${node} is down`,
   'member.left': (node) => `${node} has left`,
-  'member.removed': (node) => `${node} was removed`,
+  'member.removed': (node, event) => `${node} was ${describeBan(event)}`,
   'ring.founded': () => 'Ring bootstrapped',
   'ring.changed': () => 'Ring changed',
   'ring.configured': () => 'Cluster settings changed',
@@ -25,13 +25,17 @@ const PHRASES: Readonly<Record<string, (node: string, event: DisplayEvent) => st
   'agent.stopped': (_, { agent }) => `${agent} stopped`,
   'self.reborn': (_, { agent }) => `${agent} rejoined with a new generation`,
   'self.left': (_, { agent }) => `${agent} left`,
-  'self.banned': (_, { agent }) => `${agent} was removed or replaced`,
+  'self.banned': (_, event) => `${event.agent} was ${describeBan(event)}`,
   'lock.lost': () => 'Lock lost',
   'operator.acted': () => 'Operator request',
   'node.stalled': (_, { agent }) => `${agent} stalled`,
   'store.failed': () => 'Disk write failed',
   'service.up': (node, { service }) => `${String(service)} on ${node} is up`,
   'service.down': (node, { service, state }) => `${String(service)} on ${node} is ${String(state)}`,
+}
+
+function describeBan({ as }: DisplayEvent): string {
+  return as === 'replaced' ? 'replaced' : 'removed'
 }
 
 export const DISPLAYED_EVENT_KINDS: readonly string[] = Object.keys(PHRASES)
@@ -45,7 +49,7 @@ export function describeEvent(event: DisplayEvent, agent = 'This agent'): string
 const HIDDEN_FIELDS = new Set([
   ...['digest', 'clusterId', 'generation', 'cut', 'pid', 'millis', 'members', 'moves'],
   // Already part of the entry's phrase.
-  ...['service', 'serviceId', 'state'],
+  ...['service', 'serviceId', 'state', 'as'],
 ])
 
 /** Formats an event's details for display, followed by its reason. */

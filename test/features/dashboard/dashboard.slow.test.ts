@@ -521,6 +521,9 @@ describeWithBrowser(
         .nth(5)
         .getByText(/n5 from [\d.]+% to 0/)
         .waitFor()
+      // A node that has left is not drawn, and so is not in the legend.
+      await waitForFigure('Nodes up', /^4 of 4$/)
+      expect(await page.locator('.legend .node.down').count()).toBe(0)
     }
 
     /** The timeline must go back to when n3 was down and n5 was still a member. */
@@ -546,6 +549,8 @@ describeWithBrowser(
       for (const name of ['n2', 'n3', 'n4']) await cluster.runInProcess('local', 'kill', name)
       await waitForFigure('Unavailable ranges', /^[1-9]\d* of \d+$/)
       await waitForCanStop(page, 'no', 1)
+      // The completed decommission makes room for the table of nodes.
+      expect(await page.locator('.change-steps').getAttribute('open')).toBeNull()
       await clickButton('n3')
       await waitForText(/^n3 has been unavailable since/)
       expect(await page.getByRole('button', { name: /^Remove/ }).count()).toBe(0)

@@ -167,3 +167,13 @@ test('of the events without a sentence, the live view hides routine ones and kee
   expect(format('ring.intended', 'info')).toBeUndefined()
   expect(format('ring.conflict', 'error')).toContain('ring.conflict')
 })
+
+test.each(['member.removed', 'self.banned'])(
+  'the sentence of %s names the kind of ban once',
+  (event) => {
+    for (const as of ['removed', 'replaced']) {
+      const sentence = formatEventSentence({ time: '', event, node: 'n3', as }, NO_COLOURS)
+      expect(sentence?.match(/removed|replaced/g)).toEqual([as])
+    }
+  },
+)

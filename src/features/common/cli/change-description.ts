@@ -61,7 +61,7 @@ function findJoiner(what: string): string | undefined {
 
 function describeRequest({ what, request, autoRebalance }: ChangeSteps): string | undefined {
   if (autoRebalance)
-    return `nobody asked. The voters saw an imbalance above ${autoRebalance.rebalanceAbove}`
+    return `the voters made it, because the imbalance was above ${autoRebalance.rebalanceAbove}`
   if (request === undefined) return undefined
   const joiner = findJoiner(what)
   if (joiner !== undefined) return `${joiner} asked to join, and gossip passed that on`
@@ -102,10 +102,10 @@ function explainPlan({ votes, autoRebalance }: ChangeSteps): string | undefined 
   if (votes === undefined || votes.verifiedBy.length === 0) return undefined
   // The texts of an automatic rebalance go on to repeat step 1.
   const changes = autoRebalance && votes.why.length > 1 ? votes.why.slice(0, -1) : votes.why
-  return (
-    `${formatList(votes.verifiedBy)} computed the plan “${changes.join('; ')}”. ` +
-    'Any voter may propose. It waits only for a majority, so the others may skip this step.'
-  )
+  const plan = `${formatList(votes.verifiedBy)} computed the plan “${changes.join('; ')}”.`
+  return votes.verifiedBy.length < votes.voters.length
+    ? `${plan} Any voter may propose. It waits only for a majority, so the others may skip this step.`
+    : `${plan} Any voter may propose.`
 }
 
 /** The epoch proves a majority, whereas the voters' reports arrive one by one. */

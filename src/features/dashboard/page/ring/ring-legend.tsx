@@ -18,7 +18,8 @@ const NODE_STATES = ['joining', 'leaving', 'moving', 'suspect', 'down']
 const RANGE_STATES = { 'under-replicated': 'under-replicated', unavailable: 'no quorum' }
 
 export function RingLegend({ nodes, arcs, isMoving }: RingLegendProps) {
-  const shown = new Set([...nodes.map(getDrawnState), ...arcs.map(({ state }) => state)])
+  const drawn = nodes.filter(({ state }) => state !== 'left')
+  const shown = new Set([...drawn.map(getDrawnState), ...arcs.map(({ state }) => state)])
   return (
     <ul class="legend" aria-label="Legend of the ring">
       <Entry label="range, in the colour of its primary replica" classes="ranges">
