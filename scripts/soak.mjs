@@ -5,13 +5,14 @@
  */
 import './node-version.mjs'
 import { spawn } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { build } from './build.mjs'
 import { readCommit } from './commit.mjs'
 import { install } from './install.mjs'
 import { root } from './run.mjs'
+import { listParts } from './soak-parts.mjs'
 
 const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fresh]
 
@@ -45,93 +46,20 @@ const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fr
 Without a PART, all parts except deploy run. The first seed depends on the commit, unless
 --seed is given. --fresh discards the saved progress.`
 
-const SEEDS_PER_ROUND = 1000
 const PROGRESS_FILE = join(root, '.murmur/soak.json')
 /** Above CI's seeds, and different for each commit. It stays the same while a soak is resumed. */
 const DEFAULT_SEED = 1_000_000 + (parseInt(readCommit() ?? '0', 16) % 10_000) * 100_000
-const TESTS = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
-  .filter((path) => path.endsWith('.test.ts'))
-  .map((path) => ({ path: `test/${path}`, text: readFileSync(join(root, 'test', path), 'utf8') }))
 /**
- * Property tests, and tests that scale their size with `sample` from test/harness/soak.ts. Decoders, seeds
- * and planted bugs have their own parts.
- */
-const SAMPLED_TESTS = TESTS.filter(
-  ({ path, text }) =>
-    !/swarm\/(seeds|planted)|decoders/.test(path) && /soak\.js|fast-check/.test(text),
-).map(({ path }) => path)
-/** The tests in the folders `simulated`, and the portable tests that import a simulator. */
-const SIMULATED_TESTS = TESTS.filter(
-  ({ path, text }) =>
-    path.includes('/simulated/') ||
-    (!/\.(slow|release)\./.test(path) &&
-      /from '.*\/(simulations|simulated|data-cluster)\b/.test(text)),
-).map(({ path }) => path)
-
-/**
- * @typedef {{ rounds: number, what: (round: number) => string, args: (round: number) => string[], env?: (round: number) => Record<string, string>, needs?: string[], program?: string }} Part
+ * @typedef {import('./soak-parts.mjs').Part} Part
  * @typedef {{ call: string, done: number, failed: string[], seconds: number }} Progress
  */
 
 const { values, positionals } = parseOptions()
-const [runs, seed, rounds] = [values.runs, values.seed, values.rounds].map(Number)
-const JEST = 'node_modules/jest/bin/jest.js'
-const STALLS = './scripts/jest/stalls.mjs'
-const STALLED_TESTS = ['agent', 'cli', 'client', 'compose', 'features', 'membership', 'smoke']
-
-/** @type {Record<string, Part>} */
-const parts = {
-  gossip: swarmPart([]),
-  ring: swarmPart(['--ring']),
-  locks: swarmPart(['--locks']),
-  lives: lifePart(2, 20),
-  months: lifePart(30, 1),
-  planted: {
-    rounds: 1,
-    what: () => 'every bug',
-    args: () => [JEST, 'test/simulations/swarm/planted'],
-  },
-  wiring: singleRunPart('test/wiring/run.ts'),
-  decoders: { rounds: 1, what: () => 'all', args: () => [JEST, 'test/decoders'] },
-  long: { rounds: 1, what: () => 'all', args: () => [JEST, '[.]soak[.]ts$'] },
-  samples: { rounds: 1, what: () => 'all', args: () => [JEST, ...SAMPLED_TESTS] },
-  shifted: shiftedPart(),
-  stalls: {
-    rounds: 1,
-    what: () => 'all',
-    args: () => ['--import', STALLS, 'scripts/test.mjs', '--platform', ...STALLED_TESTS],
-  },
-  processes: seededScriptPart('test/end-to-end/durability.ts'),
-  deployments: seededScriptPart('test/compose/deployments/run.ts'),
-  judge: judgePart(),
-  datacenters: {
-    ...singleRunPart('bench/datacenters/procedures.ts'),
-    needs: ['root', 'ip', 'vde_switch', 'wirefilter'],
-  },
-  ansible: {
-    rounds: 1,
-    what: () => 'test/deploy/ansible.sh',
-    args: () => ['test/deploy/ansible.sh'],
-    needs: ['root', 'ip', 'ansible-playbook'],
-    program: 'bash',
-  },
-  deploy: deployPart(),
-  upgrade: seededScriptPart('test/end-to-end/rolling-upgrade.ts'),
-  deaths: seededScriptPart('test/end-to-end/mixed-version-crashes.ts'),
-  encryption: seededScriptPart('test/end-to-end/encryption-rollout.ts'),
-  exchange: seededScriptPart('test/end-to-end/host-exchange.ts'),
-  missed: singleRunPart('bench/missed-writes.ts'),
-  bytes: singleRunPart('bench/repair-bytes.ts'),
-  hints: singleRunPart('bench/repair.ts', '--what', 'hints'),
-  comparing: singleRunPart('bench/repair.ts', '--what', 'compare'),
-}
+const [runs = 0, seed = 0, rounds = 0] = [values.runs, values.seed, values.rounds].map(Number)
+const parts = listParts({ runs, seed, rounds })
 
 const unknownPart = positionals.find((name) => !(name in parts))
-if (
-  values.help ||
-  unknownPart !== undefined ||
-  [runs, seed, rounds].some((each) => !((each ?? 0) > 0))
-) {
+if (values.help || unknownPart !== undefined || [runs, seed, rounds].some((each) => !(each > 0))) {
   if (unknownPart !== undefined) console.error(`soak: there is no part ${unknownPart}\n`)
   console.log(HELP)
   process.exit(values.help ? 0 : 2)
@@ -184,113 +112,11 @@ async function runPart(name, part) {
   }
 }
 
-/**
- * @param {string} file
- * @returns {Part}
- */
-function seededScriptPart(file) {
-  return {
-    rounds: rounds ?? 0,
-    what: (round) => `seed ${round + 1}`,
-    args: (round) => ['--import', 'tsx', file, '--seed', String(round + 1)],
-  }
-}
-
-/**
- * @returns {Part} every workload at both request rates, --rounds times, with a new seed for each
- *   run
- */
-function judgePart() {
-  const kinds = ['rows', 'locks', 'texts', 'shares']
-  const judgeArgs = (/** @type {number} */ round) => [
-    ...['--kind', kinds[round % 4] ?? '', '--rate', round % 8 < 4 ? '10' : '500'],
-    ...['--seed', String((seed ?? 0) + round)],
-  ]
-  return {
-    rounds: 8 * (rounds ?? 0),
-    what: (round) => judgeArgs(round).join(' '),
-    args: (round) => ['--import', 'tsx', 'test/linearizability/run.ts', ...judgeArgs(round)],
-    needs: ['root', 'go', 'cc', 'ip', 'nft'],
-  }
-}
-
-/** @returns {Part} the simulated tests at the sizes of CI, with another shift in each round */
-function shiftedPart() {
-  const shift = (/** @type {number} */ round) => String((seed ?? 0) + round * SEEDS_PER_ROUND)
-  return {
-    rounds: rounds ?? 0,
-    what: (round) => `TESTS_SEED_SHIFT=${shift(round)}`,
-    args: () => [JEST, '--runTestsByPath', ...SIMULATED_TESTS],
-    env: (round) => ({ MURMUR_SOAK: '0', TESTS_SEED_SHIFT: shift(round) }),
-  }
-}
-
-/** @returns {Part} */
-function deployPart() {
-  const steps = [
-    ...['tools.sh', 'bases.sh', 'release.sh', 'image.sh --build', 'image.sh'],
-    ...['chart.sh', 'cases.sh', 'compose.sh', 'hosts.sh', 'bare.sh bookworm', 'bare.sh trixie'],
-    ...['redhat.sh', 'musl.sh', 'arm64.sh', 'checkout.sh'],
-    ...['postgresql.sh bookworm', 'postgresql.sh trixie'],
-  ]
-  return {
-    rounds: steps.length,
-    what: (round) => steps[round] ?? '',
-    args: (round) => `test/deploy/${steps[round]}`.split(' '),
-    needs: ['root', 'micromamba', 'apt-get'],
-    program: 'bash',
-  }
-}
-
 /** @param {string} tool a command, or 'root' to require root privileges */
 function isInstalled(tool) {
   if (tool === 'root') return process.getuid?.() === 0
   const folders = [...(process.env['PATH'] ?? '').split(delimiter), '/usr/sbin', '/sbin']
   return folders.some((folder) => existsSync(join(folder, tool)))
-}
-
-/**
- * @param {string} file
- * @param {readonly string[]} flags
- * @returns {Part}
- */
-function singleRunPart(file, ...flags) {
-  return { rounds: 1, what: () => 'all', args: () => ['--import', 'tsx', file, ...flags] }
-}
-
-/**
- * @param {readonly string[]} flags
- * @returns {Part}
- */
-function swarmPart(flags) {
-  const first = (/** @type {number} */ round) => (seed ?? 0) + round * SEEDS_PER_ROUND
-  const size = (/** @type {number} */ round) =>
-    Math.min(SEEDS_PER_ROUND, (runs ?? 0) - round * SEEDS_PER_ROUND)
-  return {
-    rounds: Math.ceil((runs ?? 0) / SEEDS_PER_ROUND),
-    what: (round) => `seeds ${first(round)} to ${first(round) + size(round) - 1}`,
-    args: (round) => [
-      ...['dist/murmur.js', 'simulate', 'swarm', ...flags],
-      ...['--runs', String(size(round)), '--seed', String(first(round))],
-    ],
-  }
-}
-
-/**
- * @param {number} days
- * @param {number} size the number of lives in a round
- * @returns {Part}
- */
-function lifePart(days, size) {
-  const first = (/** @type {number} */ round) => (seed ?? 0) + round * size
-  return {
-    rounds: rounds ?? 0,
-    what: (round) => `seeds ${first(round)} to ${first(round) + size - 1}`,
-    args: (round) => [
-      ...['--import', 'tsx', 'test/simulations/life/run.ts', '--days', String(days)],
-      ...['--runs', String(size), '--seed', String(first(round))],
-    ],
-  }
 }
 
 function parseOptions() {

@@ -1,0 +1,194 @@
+/** The parts of `npm run soak`, and the command of each round. */
+import { readFileSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { root } from './run.mjs'
+
+/**
+ * @typedef {{ runs: number, seed: number, rounds: number }} Options
+ * @typedef {{ rounds: number, what: (round: number) => string, args: (round: number) => string[], env?: (round: number) => Record<string, string>, needs?: string[], program?: string }} Part
+ */
+
+const SEEDS_PER_ROUND = 1000
+const JEST = 'node_modules/jest/bin/jest.js'
+const STALLS = './scripts/jest/stalls.mjs'
+const STALLED_TESTS = ['agent', 'cli', 'client', 'compose', 'features', 'membership', 'smoke']
+
+const TESTS = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
+  .filter((path) => path.endsWith('.test.ts'))
+  .map((path) => ({ path: `test/${path}`, text: readFileSync(join(root, 'test', path), 'utf8') }))
+/**
+ * Property tests, and tests that scale their size with `sample` from test/harness/soak.ts. Decoders, seeds
+ * and planted bugs have their own parts.
+ */
+const SAMPLED_TESTS = TESTS.filter(
+  ({ path, text }) =>
+    !/swarm\/(seeds|planted)|decoders/.test(path) && /soak\.js|fast-check/.test(text),
+).map(({ path }) => path)
+/** The tests in the folders `simulated`, and the portable tests that import a simulator. */
+const SIMULATED_TESTS = TESTS.filter(
+  ({ path, text }) =>
+    path.includes('/simulated/') ||
+    (!/\.(slow|release)\./.test(path) &&
+      /from '.*\/(simulations|simulated|data-cluster)\b/.test(text)),
+).map(({ path }) => path)
+
+/**
+ * @param {Options} options
+ * @returns {Record<string, Part>}
+ */
+export function listParts(options) {
+  return {
+    gossip: swarmPart(options, []),
+    ring: swarmPart(options, ['--ring']),
+    locks: swarmPart(options, ['--locks']),
+    lives: lifePart(options, 2, 20),
+    months: lifePart(options, 30, 1),
+    planted: {
+      rounds: 1,
+      what: () => 'every bug',
+      args: () => [JEST, 'test/simulations/swarm/planted'],
+    },
+    wiring: singleRunPart('test/wiring/run.ts'),
+    decoders: { rounds: 1, what: () => 'all', args: () => [JEST, 'test/decoders'] },
+    long: { rounds: 1, what: () => 'all', args: () => [JEST, '[.]soak[.]ts$'] },
+    samples: { rounds: 1, what: () => 'all', args: () => [JEST, ...SAMPLED_TESTS] },
+    shifted: shiftedPart(options),
+    stalls: {
+      rounds: 1,
+      what: () => 'all',
+      args: () => ['--import', STALLS, 'scripts/test.mjs', '--platform', ...STALLED_TESTS],
+    },
+    processes: seededScriptPart(options, 'test/end-to-end/durability.ts'),
+    deployments: seededScriptPart(options, 'test/compose/deployments/run.ts'),
+    judge: judgePart(options),
+    datacenters: {
+      ...singleRunPart('bench/datacenters/procedures.ts'),
+      needs: ['root', 'ip', 'vde_switch', 'wirefilter'],
+    },
+    ansible: {
+      rounds: 1,
+      what: () => 'test/deploy/ansible.sh',
+      args: () => ['test/deploy/ansible.sh'],
+      needs: ['root', 'ip', 'ansible-playbook'],
+      program: 'bash',
+    },
+    deploy: deployPart(),
+    upgrade: seededScriptPart(options, 'test/end-to-end/rolling-upgrade.ts'),
+    deaths: seededScriptPart(options, 'test/end-to-end/mixed-version-crashes.ts'),
+    encryption: seededScriptPart(options, 'test/end-to-end/encryption-rollout.ts'),
+    exchange: seededScriptPart(options, 'test/end-to-end/host-exchange.ts'),
+    missed: singleRunPart('bench/missed-writes.ts'),
+    bytes: singleRunPart('bench/repair-bytes.ts'),
+    hints: singleRunPart('bench/repair.ts', '--what', 'hints'),
+    comparing: singleRunPart('bench/repair.ts', '--what', 'compare'),
+  }
+}
+
+/**
+ * @param {Options} options
+ * @param {string} file
+ * @returns {Part}
+ */
+function seededScriptPart({ rounds }, file) {
+  return {
+    rounds,
+    what: (round) => `seed ${round + 1}`,
+    args: (round) => ['--import', 'tsx', file, '--seed', String(round + 1)],
+  }
+}
+
+/**
+ * @param {Options} options
+ * @returns {Part} every workload at both request rates, --rounds times, with a new seed for each
+ *   run
+ */
+function judgePart({ seed, rounds }) {
+  const kinds = ['rows', 'locks', 'texts', 'shares']
+  const judgeArgs = (/** @type {number} */ round) => [
+    ...['--kind', kinds[round % 4] ?? '', '--rate', round % 8 < 4 ? '10' : '500'],
+    ...['--seed', String(seed + round)],
+  ]
+  return {
+    rounds: 8 * rounds,
+    what: (round) => judgeArgs(round).join(' '),
+    args: (round) => ['--import', 'tsx', 'test/linearizability/run.ts', ...judgeArgs(round)],
+    needs: ['root', 'go', 'cc', 'ip', 'nft'],
+  }
+}
+
+/**
+ * @param {Options} options
+ * @returns {Part} the simulated tests at the sizes of CI, with another shift in each round
+ */
+function shiftedPart({ seed, rounds }) {
+  const shift = (/** @type {number} */ round) => String(seed + round * SEEDS_PER_ROUND)
+  return {
+    rounds,
+    what: (round) => `TESTS_SEED_SHIFT=${shift(round)}`,
+    args: () => [JEST, '--runTestsByPath', ...SIMULATED_TESTS],
+    env: (round) => ({ MURMUR_SOAK: '0', TESTS_SEED_SHIFT: shift(round) }),
+  }
+}
+
+/** @returns {Part} */
+function deployPart() {
+  const steps = [
+    ...['tools.sh', 'bases.sh', 'release.sh', 'image.sh --build', 'image.sh'],
+    ...['chart.sh', 'cases.sh', 'compose.sh', 'hosts.sh', 'bare.sh bookworm', 'bare.sh trixie'],
+    ...['redhat.sh', 'musl.sh', 'arm64.sh', 'checkout.sh'],
+    ...['postgresql.sh bookworm', 'postgresql.sh trixie'],
+  ]
+  return {
+    rounds: steps.length,
+    what: (round) => steps[round] ?? '',
+    args: (round) => `test/deploy/${steps[round]}`.split(' '),
+    needs: ['root', 'micromamba', 'apt-get'],
+    program: 'bash',
+  }
+}
+
+/**
+ * @param {string} file
+ * @param {readonly string[]} flags
+ * @returns {Part}
+ */
+function singleRunPart(file, ...flags) {
+  return { rounds: 1, what: () => 'all', args: () => ['--import', 'tsx', file, ...flags] }
+}
+
+/**
+ * @param {Options} options
+ * @param {readonly string[]} flags
+ * @returns {Part}
+ */
+function swarmPart({ runs, seed }, flags) {
+  const first = (/** @type {number} */ round) => seed + round * SEEDS_PER_ROUND
+  const size = (/** @type {number} */ round) =>
+    Math.min(SEEDS_PER_ROUND, runs - round * SEEDS_PER_ROUND)
+  return {
+    rounds: Math.ceil(runs / SEEDS_PER_ROUND),
+    what: (round) => `seeds ${first(round)} to ${first(round) + size(round) - 1}`,
+    args: (round) => [
+      ...['dist/murmur.js', 'simulate', 'swarm', ...flags],
+      ...['--runs', String(size(round)), '--seed', String(first(round))],
+    ],
+  }
+}
+
+/**
+ * @param {Options} options
+ * @param {number} days
+ * @param {number} size the number of lives in a round
+ * @returns {Part}
+ */
+function lifePart({ seed, rounds }, days, size) {
+  const first = (/** @type {number} */ round) => seed + round * size
+  return {
+    rounds,
+    what: (round) => `seeds ${first(round)} to ${first(round) + size - 1}`,
+    args: (round) => [
+      ...['--import', 'tsx', 'test/simulations/life/run.ts', '--days', String(days)],
+      ...['--runs', String(size), '--seed', String(first(round))],
+    ],
+  }
+}
