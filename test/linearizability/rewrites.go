@@ -50,11 +50,10 @@ const (
 	backupTime = 45 * time.Second
 )
 
-// hasRewrites excludes runs with agents of the last release, because 0.9.0 fails this check, and runs
-// with many agents, whose disks would take too much memory.
+// hasRewrites excludes runs with many agents, whose disks would take too much memory.
 func (c *Cluster) hasRewrites() bool {
 	o := c.options
-	return o.kind == "rows" && !o.mixed && !slices.Contains(o.faults, "release") && !o.resize && c.datacenters == 1
+	return o.kind == "rows" && !o.resize && c.datacenters == 1
 }
 
 func newRewrites(c *Cluster) *Rewrites {
