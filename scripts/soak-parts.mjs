@@ -8,7 +8,8 @@ import { root } from './run.mjs'
  * @typedef {{ rounds: number, what: (round: number) => string, args: (round: number) => string[], env?: (round: number) => Record<string, string>, needs?: string[], program?: string }} Part
  */
 
-const SEEDS_PER_ROUND = 1000
+/** `murmur simulate swarm` requires every kind of event only of a run with this many seeds. */
+const SEEDS_PER_ROUND = 5000
 const JEST = 'node_modules/jest/bin/jest.js'
 const STALLS = './scripts/jest/stalls.mjs'
 const STALLED_TESTS = ['agent', 'cli', 'client', 'compose', 'features', 'membership', 'smoke']
@@ -37,6 +38,7 @@ const SIMULATED_TESTS = TESTS.filter(
  * @returns {Record<string, Part>}
  */
 export function listParts(options) {
+  const env = () => ({ TESTS_PROPERTY_SEED: String(options.seed) })
   return {
     gossip: swarmPart(options, []),
     ring: swarmPart(options, ['--ring']),
@@ -49,14 +51,15 @@ export function listParts(options) {
       args: () => [JEST, 'test/simulations/swarm/planted'],
     },
     wiring: singleRunPart('test/wiring/run.ts'),
-    decoders: { rounds: 1, what: () => 'all', args: () => [JEST, 'test/decoders'] },
+    decoders: { rounds: 1, what: () => 'all', args: () => [JEST, 'test/decoders'], env },
     long: { rounds: 1, what: () => 'all', args: () => [JEST, '[.]soak[.]ts$'] },
-    samples: { rounds: 1, what: () => 'all', args: () => [JEST, ...SAMPLED_TESTS] },
+    samples: { rounds: 1, what: () => 'all', args: () => [JEST, ...SAMPLED_TESTS], env },
     shifted: shiftedPart(options),
     stalls: {
       rounds: 1,
       what: () => 'all',
       args: () => ['--import', STALLS, 'scripts/test.mjs', '--platform', ...STALLED_TESTS],
+      env,
     },
     processes: seededScriptPart(options, 'test/end-to-end/durability.ts'),
     deployments: seededScriptPart(options, 'test/compose/deployments/run.ts'),
@@ -89,11 +92,11 @@ export function listParts(options) {
  * @param {string} file
  * @returns {Part}
  */
-function seededScriptPart({ rounds }, file) {
+function seededScriptPart({ seed, rounds }, file) {
   return {
     rounds,
-    what: (round) => `seed ${round + 1}`,
-    args: (round) => ['--import', 'tsx', file, '--seed', String(round + 1)],
+    what: (round) => `seed ${seed + round}`,
+    args: (round) => ['--import', 'tsx', file, '--seed', String(seed + round)],
   }
 }
 

@@ -44,7 +44,8 @@ const HELP = `npm run soak -- [PART...] [--runs N] [--seed N] [--rounds N] [--fr
   comparing   client latency during repair, in ten pairs of one-minute runs
 
 Without a PART, all parts except deploy run. The first seed depends on the commit, unless
---seed is given. --fresh discards the saved progress.`
+--seed is given. --fresh discards the saved progress. With --runs of 5000 or more, a swarm
+also fails if some kind of event never occurs.`
 
 const PROGRESS_FILE = join(root, '.murmur/soak.json')
 /** Above CI's seeds, and different for each commit. It stays the same while a soak is resumed. */

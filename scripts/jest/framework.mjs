@@ -13,8 +13,8 @@ import { startCpuTimer } from './cpu-time.mjs'
 import { setGlobals } from './globals.mjs'
 
 // Property tests draw the same values in every run, so that a commit passes or fails reproducibly.
-// The soak draws new values each time, and prints the seed of a failure.
-if (process.env['MURMUR_SOAK'] !== '1') fc.configureGlobal({ seed: 1 })
+// The soak passes its own seed.
+fc.configureGlobal({ seed: Number(process.env['TESTS_PROPERTY_SEED'] ?? 1) })
 
 const load = createRequire(import.meta.url)
 /**

@@ -20,7 +20,7 @@ const MAX_SHRUNK_FAILURES = 3
  * From this many runs on, a coverage count of 0 fails the swarm. Fewer runs may miss rare cases:
  * only four in a thousand ring changes are replacements, for example.
  */
-const MIN_RUNS_FOR_COVERAGE = { gossip: 200, ring: 5000, locks: 2000 } as const
+export const MIN_RUNS_FOR_COVERAGE = { gossip: 200, ring: 5000, locks: 2000 } as const
 /** The name prefixes of files with shrunk scenarios. */
 const FILE_PREFIXES = { gossip: 'swarm', ring: 'ring', locks: 'locks' } as const
 

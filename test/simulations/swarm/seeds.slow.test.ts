@@ -1,6 +1,6 @@
 /**
- * Runs each randomized simulation (swarm) and checks all its properties: hundreds of seeds in CI,
- * thousands in the soak. The soak also requires that every monitored kind of event occurred.
+ * Runs each randomized simulation (swarm) and checks all its properties on hundreds of seeds.
+ * These are too few to reach every monitored kind of event, which the soak's swarms require.
  *
  * - gossip: membership under faults.
  * - ring: conflicting operator requests, crashes, lost and stale disks and partitions, while
@@ -28,7 +28,6 @@ import {
   FIRST_EXCHANGE_ROUND,
   getExchangeOfSeed,
 } from '../../../simulations/swarm/ring/generators/draw-exchanges.js'
-import { soaking } from '../../harness/soak.js'
 import { bundleCoveredWorker } from './bundle.js'
 import { formatCoverage, mapCoverageToFiles, requestCoverage } from './coverage.js'
 import { findCoverageGaps, findObsoleteRules, PROTOCOL_FOLDERS } from './coverage-rules.js'
@@ -88,13 +87,11 @@ test.each(EXCHANGE_PROCEDURES)(
 )
 
 test.each(SWARMS)(
-  'all seeds of the %s swarm pass, and the soak covers every kind of event',
+  'all seeds of the %s swarm pass',
   async (swarm) => {
     const runs = SEEDS_PER_SWARM[swarm]
     const survey = await getSurvey(swarm)
     expect(survey.failures).toEqual([])
-    // CI's seeds are too few to cover rare events.
-    if (soaking) expect(survey.idle).toEqual([])
     expect(survey.runs).toBe(runs)
     if (swarm === 'gossip') expect(survey.nodeHours).toBeGreaterThan(runs / 20)
   },
