@@ -218,6 +218,21 @@ test('a voter reports the requests that it knew when it voted, and who agreed on
   })
 })
 
+test('a request that arrives between the two votes of a voter does not change its report', async () => {
+  const cluster = await AssembledCluster.form(3)
+  const voter = cluster.agent('n2')
+  const epoch = (voter.node.record?.record.epoch ?? 0) + 1
+  cluster.agent('n1').command({ kind: 'intend', change: SETTING_CHANGE })
+  const hasVerified = () => voter.sources.getKnownRequests(epoch) !== undefined
+  await cluster.world.runAsyncUntil(hasVerified, 5000, 0.1)
+  voter.command({ kind: 'intend', change: { ...SETTING_CHANGE, name: 'app.size' } })
+  await cluster.world.runAsync(5000)
+  expect(createMovesReport(voter.sources).votes.find((it) => it.epoch === epoch)).toMatchObject({
+    acceptedBy: expect.arrayContaining(['n2']),
+    views: { agreeing: 3, voters: 3 },
+  })
+})
+
 test('the voters of a ring with a committee do not gossip their votes', async () => {
   const names = ['n1', 'n2', 'n3', 'n4']
   const ring = await AssembledRing.start({
