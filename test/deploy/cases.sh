@@ -130,7 +130,7 @@ back() {
   }
   check 'a rollback repairs a halted rollout' no_request_fails roll_back
   from_released() {
-    git -C "$CHECKOUT" archive --prefix released/ e2ec3faa9:deploy/helm | tar -xf - -C "$folder" &&
+    git -C "$CHECKOUT" archive --prefix released/ c387a2ddc:deploy/helm | tar -xf - -C "$folder" &&
       CHART=$folder/released upgrade 'a=2 b=1' --set image=$image:0.11.0 && ready 300 &&
       one_pod_at_a_time run_in_cluster "$(doc_command docs/kubernetes.md 'helm upgrade orders')"
   }

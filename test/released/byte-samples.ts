@@ -1,5 +1,5 @@
 /**
- * Encoded samples of what levels 4 to 11 send or store, and `../decoders/formats.ts` does not
+ * Encoded samples of what levels 4 to 12 send or store, and `../decoders/formats.ts` does not
  * draw. The sample names are the keys of `bytes-*.json`, so they are frozen.
  */
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
@@ -162,6 +162,9 @@ const messages: Readonly<Record<string, Uint8Array | null | undefined>> = {
       force: true,
       to: createJoiningNode('n4@dc2/b', 8, 11),
     }),
+  ]),
+  'rise of the fencing floor': encodeChangeRequests([
+    createChangeRequest(hostA, 300, time, { kind: 'raiseFloor', time }),
   ]),
   'idle standby agent': encodeStandby(true),
   'standby agent that may replace its former instance': encodeStandby(false),

@@ -12,6 +12,7 @@ test.each([
   'd02c54564',
   '23a532577',
   'e2ec3faa9',
+  'c387a2ddc',
 ])('messages, metadata keys and reason codes are encoded as in %s', (build) => {
   const released = JSON.parse(readFixture(`bytes-${build}.json`)) as Record<string, string>
   expect(byteSamples).toMatchObject(released)

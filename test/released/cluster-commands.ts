@@ -22,6 +22,7 @@ const ROW_COMMANDS = [
   'kv import shop rows.csv',
   'snapshot save backup',
   'snapshot restore backup',
+  'snapshot restore backup --partial',
   'repair now shop',
 ]
 const SETTING_COMMANDS = [

@@ -26,6 +26,7 @@ const LEVEL_NAMES: Readonly<Record<number, string>> = {
   9: 'nine',
   10: 'ten',
   11: 'eleven',
+  12: 'twelve',
 }
 /** The longest wait for replicas that the API accepts. */
 const READ_TIMEOUT_MS = 30_000

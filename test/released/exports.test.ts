@@ -6,6 +6,7 @@ import * as level2 from './exports-62f1bdf.js'
 import * as level8 from './exports-691f3849.js'
 import * as level9 from './exports-a37075624.js'
 import * as level5 from './exports-b1117093.js'
+import * as level12 from './exports-c387a2ddc.js'
 import * as level4 from './exports-c9db32be.js'
 import * as version070 from './exports-d02c54564.js'
 import * as level1 from './exports-da68b56.js'
@@ -26,6 +27,7 @@ test.each<[build: string, exports: object]>([
   ['d02c54564', version070],
   ['23a532577', level10],
   ['e2ec3faa9', level11],
+  ['c387a2ddc', level12],
 ])('the package defines every value that %s exported', (_, exports) => {
   const entries = Object.entries(exports)
   expect(entries.length).toBeGreaterThan(40)

@@ -154,7 +154,7 @@ describe.each([
       decoded: translateNames(sample.format, sample.decoded),
     })),
   },
-  ...['b1117093', 'ec7a2f0c', 'ed50286d'].map((build) => ({
+  ...['b1117093', 'ec7a2f0c', 'ed50286d', 'c387a2ddc'].map((build) => ({
     build,
     samples: readJsonLines<MessageSample>(`messages-${build}.jsonl`),
   })),

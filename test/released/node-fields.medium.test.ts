@@ -19,6 +19,7 @@ test('a running Node has every field that it had in the releases from b1117093 o
     'd02c54564',
     '23a532577',
     'e2ec3faa9',
+    'c387a2ddc',
   ]) {
     const released = readPaths(build)
     expect(released).toContain('record.record.locks.since')

@@ -20,8 +20,16 @@ const HOST_ID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/
 
 /** The builds from which each kind of output was recorded. */
 const RECORDED_BUILDS = {
-  offline: ['ed50286d', '691f3849', 'a37075624', 'd02c54564', '23a532577', 'e2ec3faa9'],
-  cluster: ['691f3849', 'a37075624', '23a532577', 'e2ec3faa9'],
+  offline: [
+    'ed50286d',
+    '691f3849',
+    'a37075624',
+    'd02c54564',
+    '23a532577',
+    'e2ec3faa9',
+    'c387a2ddc',
+  ],
+  cluster: ['691f3849', 'a37075624', '23a532577', 'e2ec3faa9', 'c387a2ddc'],
 }
 /** Its successor moved columns, so no later build can match the positions of both. */
 const BUILD_WITH_OTHER_POSITIONS = 'ed50286d'

@@ -32,6 +32,10 @@ const DEPENDENT_SEEDS: Readonly<Partial<Record<string, number>>> = {
   inheritanceByWeight: 48,
   successors: 47,
   leaveAfterJoin: 49,
+  fencingFloor: 53,
+  liveSuccessors: 54,
+  downLeavers: 55,
+  liveLockMajority: 56,
 }
 /** `bytes.test.ts` covers these. */
 const MESSAGE_FEATURES: readonly string[] = [

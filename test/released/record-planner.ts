@@ -23,7 +23,7 @@ import { createAllAcks, hostIdFor, createJoiningNode } from '../cluster/fixture.
 import { toHex, type PlannerCall, type PlannerHistory, type PlannerStep } from './fixtures.js'
 import { replayCall } from './planner-replay.js'
 
-const HISTORIES = 52
+const HISTORIES = 56
 const STEPS_PER_HISTORY = 70
 const MAX_INPUT_BYTES = 65_536
 /** In thousandths. The first is out of range. */
@@ -47,18 +47,24 @@ const SETTINGS = [
 
 /**
  * A request, an online recovery, several requests at once, the cancellation of one node's part of a
- * batch, or a step in which all nodes acknowledge and none requests.
+ * batch, or a step in which all nodes acknowledge and none requests. The nodes in `down` went down
+ * after they had acknowledged.
  */
 type OpeningStep =
   | RingChange
   | { readonly kind: 'recover'; readonly lost: readonly string[] }
   | { readonly kind: 'together'; readonly changes: readonly RingChange[] }
   | { readonly kind: 'withdraw'; readonly name: string }
-  | { readonly kind: 'acknowledge' }
+  | { readonly kind: 'acknowledge'; readonly down?: readonly string[] }
 
 /** Takes a movement through its three stages. */
 const COMPLETION = Array<OpeningStep>(3).fill({ kind: 'acknowledge' })
+const FLOOR = 1_790_000_000_000
 const DC2_MEMBERS = ['n2', 'n4', 'n6'].map(hostIdFor)
+
+function completeWhileDown(...down: readonly string[]): OpeningStep[] {
+  return COMPLETION.map(() => ({ kind: 'acknowledge', down }))
+}
 
 /** The second request finds the ring at its target, or as close to it as a rebalance gets. */
 function rebalanceTwice(bar: number): OpeningStep[] {
@@ -289,6 +295,35 @@ const OPENINGS: Readonly<Record<number, readonly OpeningStep[]>> = {
     exchange('n2', 'n92@dc1/b'),
     ...COMPLETION,
   ],
+  53: [
+    { kind: 'raiseFloor', time: FLOOR },
+    { kind: 'raiseFloor', time: FLOOR + 1 },
+    ...COMPLETION,
+    { kind: 'raiseFloor', time: FLOOR },
+    { kind: 'remove', hostIds: ['n1', 'n2', 'n3'].map(hostIdFor), loseData: true },
+    ...COMPLETION,
+  ],
+  54: [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+    exchange('n1', 'n91@dc1/a'),
+    ...completeWhileDown('n91'),
+    ...COMPLETION,
+    ...COMPLETION,
+  ],
+  55: [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+    { kind: 'leave', hostId: hostIdFor('n6'), force: false },
+    ...completeWhileDown('n6'),
+    ...completeWhileDown('n6'),
+  ],
+  56: [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+    requestTogether(['n91@dc1/a', 'n92@dc1/a'], ['n1', 'n2'], 4),
+    ...completeWhileDown('n3'),
+    { kind: 'remove', hostIds: [hostIdFor('n3')], loseData: false },
+    ...COMPLETION,
+    ...COMPLETION,
+  ],
 }
 
 /** Nodes that acknowledge nothing, by seed: a replaced node and most of the other datacenter. */
@@ -320,6 +355,7 @@ const LAYOUTS: Readonly<Record<number, Readonly<Record<string, number>>>> = {
   50: { 'dc1/a': 3 },
   51: { 'dc1/a': 3 },
   52: { 'dc1/a': 2, 'dc1/b': 2, 'dc1/c': 2 },
+  56: { 'dc1/a': 3 },
 }
 
 /** Draws valid and invalid requests, so that rejections and their reasons are recorded too. */
@@ -367,7 +403,7 @@ class HistoryRecorder {
   private drawStep(parent: EncodedRecord): [PlannerStep, EncodedRecord | undefined] {
     const scripted = this.opening.shift()
     if (scripted?.kind === 'recover') return this.recover(parent, { lost: scripted.lost })
-    if (scripted?.kind === 'acknowledge') return this.planNext(parent, [], [], 1)
+    if (scripted?.kind === 'acknowledge') return this.planNext(parent, [], [], 1, scripted.down)
     if (scripted?.kind === 'together') return this.planNext(parent, scripted.changes, [], 0)
     if (scripted?.kind === 'withdraw') {
       const parts = parent.record.moves.flatMap(({ batch }) => batch?.parts ?? [])
@@ -405,6 +441,7 @@ class HistoryRecorder {
     changes: readonly RingChange[],
     automatic: readonly ChangeRequest[],
     ackRate: number,
+    downNames: readonly string[] = [],
   ): [PlannerStep, EncodedRecord | undefined] {
     const { record } = parent
     const added = changes.map((change) =>
@@ -425,7 +462,8 @@ class HistoryRecorder {
       applied: applied.filter(([hostId]) => acknowledges(hostId)),
       streamed: streamed.filter(([, hostId]) => acknowledges(hostId)),
     }
-    const inputs = withDownMembers(acks, record, (id) => dead.includes(id) || this.chance(0.1))
+    const down = [...dead, ...downNames.map(hostIdFor)]
+    const inputs = withDownMembers(acks, record, (id) => down.includes(id) || this.chance(0.1))
     const planned = computePlan(parent, inputs)
     this.pending = intents.filter(({ id }) => planned.blocked.some((each) => each.id === id))
     const next = planned.kind === 'next' ? encodeRecord(planned.record) : undefined
@@ -514,6 +552,7 @@ class HistoryRecorder {
       () => ({ kind: 'drop', name }),
       () => ({ kind: 'replaceVoters', hostIds }),
       () => ({ kind: 'configure', name: setting, value }),
+      () => ({ kind: 'raiseFloor', time: FLOOR + this.random.int(3) }),
       () => ({ kind: 'upgrade', features }),
       () => ({ kind: 'understand', hostId, features }),
     ])()

@@ -98,6 +98,16 @@ const LEVEL_11_RECORDING = {
   bootstrapStep: 38,
   traceHash: 'e22bc3017c3c934d',
 }
+const LEVEL_12_RECORDING = {
+  file: 'test/released/recording-c387a2ddc.rec',
+  release: '0.10.0',
+  hostId: '391a05f1-8503-4c89-b425-ca295ed4dbcf',
+  began: '2027-01-04T13:25:50.268Z',
+  steps: 79,
+  receivedMessages: 30,
+  bootstrapStep: 36,
+  traceHash: 'ea29feb4d2d3dd1a',
+}
 const RECORDINGS = [
   LEVEL_4_RECORDING,
   LEVEL_5_RECORDING,
@@ -108,6 +118,7 @@ const RECORDINGS = [
   VERSION_0_7_RECORDING,
   LEVEL_10_RECORDING,
   LEVEL_11_RECORDING,
+  LEVEL_12_RECORDING,
 ]
 
 async function replay(

@@ -25,7 +25,8 @@ test.each([
   { ring: 8, peer: 9, warns: true },
   { ring: 9, peer: 9, warns: true },
   { ring: 10, peer: 10, warns: true },
-  { ring: 11, peer: 11, warns: false },
+  { ring: 11, peer: 11, warns: true },
+  { ring: 12, peer: 12, warns: false },
 ])('an upgrade at level $ring beside a peer of level $peer warns: $warns', (each) => {
   const founders = ['n1', 'n2'].map((name) => createJoiningNode(name, 8, each.ring))
   const members = [createMember('n1', MAX_FEATURE_LEVEL), createMember('n2', each.peer)]

@@ -523,7 +523,7 @@ export const RING_FINDINGS = {
     summary: 'a rolling upgrade has started from a feature level that is too old',
     critical: false,
     cause: ({ level }) =>
-      `The ring is at feature level ${level}, but a rolling upgrade is supported only from version 0.9.0 at level ${PREVIOUS_RELEASE_LEVEL}`,
+      `The ring is at feature level ${level}, but a rolling upgrade is supported only from version 0.10.0 at level ${PREVIOUS_RELEASE_LEVEL}`,
     impact: 'Ring changes can stall, and requests can fail, until all agents are upgraded.',
     steps: ({ nodes }) => [
       manualStep(
