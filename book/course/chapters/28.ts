@@ -2,7 +2,8 @@
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type * as solution from '../solution/repair.js'
 import type { Rows } from '../solution/rows.js'
-import { chapterOf, type Check, type Verdict } from '../chapter.js'
+import { chapterOf, type Check, type Draft, type Verdict } from '../chapter.js'
+import { CompareOneHash, SendAllRows, SendSharedRows } from '../drafts/repair.js'
 import type { Cluster, MakeCluster } from '../given/cluster.js'
 import { packed, type Row } from '../given/row.js'
 
@@ -83,7 +84,7 @@ const MAX_IDLE_BYTES = 1500
 const catchesUp: Check = {
   promise:
     'a replica that missed 40 writes has them 5 s after its restart, and then repair is idle',
-  question: 'The coordinators got no acknowledgement from one replica. What could they record?',
+  question: 'Who sends the missing rows? And what is left to send once the replicas are equal?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const workload = new Workload(cluster, seed)
@@ -138,7 +139,7 @@ const STALE_ROW_COUNT = 5
 
 const sendsLittle: Check = {
   promise: 'repairing 5 of 500 rows costs less than a quarter of sending them all',
-  question: 'Two subtrees have the same hash. What do you still send for them?',
+  question: 'Nearly all rows are equal. How can two replicas rule out many of them at once?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const workload = new Workload(cluster, seed)
@@ -181,7 +182,7 @@ const keepsDeletes: Check = {
 
 const respectsPlacement: Check = {
   promise: 'in a ring of five, repair leaves each row on exactly three nodes',
-  question: 'Two nodes share only some of their ranges. Which rows belong in their tree?',
+  question: 'Two nodes share only some of their ranges. Which rows concern both?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const workload = new Workload(cluster, seed, 5)
@@ -231,6 +232,43 @@ function countRepairBytes({ messages }: Cluster): number {
   return messages.reduce((sum, { text }) => sum + (text.startsWith('repair ') ? text.length : 0), 0)
 }
 
+const drafts: readonly Draft<typeof solution>[] = [
+  {
+    bug: 'every row is sent to every member',
+    section: 'Whose rows are they?',
+    breaks: respectsPlacement.promise,
+    sees: /0 of 30 rows are on fewer, 30 on more/,
+    plant: () => ({ Repair: SendAllRows }),
+  },
+  {
+    bug: 'equal replicas exchange their rows',
+    section: 'When there is nothing to repair',
+    breaks: catchesUp.promise,
+    sees: /then 107715 bytes in 5 s/,
+    plant: () => ({ Repair: SendSharedRows }),
+  },
+  {
+    bug: 'one hash covers all shared rows',
+    section: 'Anti-entropy with a Merkle tree',
+    breaks: sendsLittle.promise,
+    sees: /61 kB sent for 40 kB of rows/,
+    plant: () => ({ Repair: CompareOneHash }),
+  },
+  {
+    bug: 'no hints are recorded',
+    section: 'Hinted handoff',
+    breaks: deliversHints.promise,
+    sees: /2 of 2 rows are missing or stale/,
+    plant: ({ Repair }) => ({
+      Repair: class extends Repair {
+        override noticed(): void {
+          // The `missed` events are dropped.
+        }
+      },
+    }),
+  },
+]
+
 export const chapter = chapterOf<typeof solution>({
   number: 28,
   title: 'Repair: hinted handoff, Merkle trees, tombstones',
@@ -263,18 +301,8 @@ export const chapter = chapterOf<typeof solution>({
       },
     }),
   },
+  drafts,
   planted: [
-    {
-      bug: 'no hints are recorded',
-      breaks: 'a hint reaches',
-      plant: ({ Repair }) => ({
-        Repair: class extends Repair {
-          override noticed(): void {
-            // The `missed` events are dropped.
-          }
-        },
-      }),
-    },
     {
       bug: 'there are hints, but no anti-entropy',
       violates: 'Convergence',

@@ -2,8 +2,10 @@
 import type { Millis } from '../../../src/base/machine.js'
 import type * as solution from '../solution/recovery.js'
 import type { Rows } from '../solution/rows.js'
-import { chapterOf, type Check, type Verdict } from '../chapter.js'
+import { chapterOf, type Check, type Draft, type Verdict } from '../chapter.js'
 import { Clients, requestChange } from '../clients.js'
+import { AlwaysRejoin, RejoinUnlessLeft } from '../drafts/recovery.js'
+import { RemoveAfterTimeout, RemoveAtOnce } from '../drafts/recovery.js'
 import type { Cluster, MakeCluster } from '../given/cluster.js'
 import { namesIn } from '../given/ring.js'
 
@@ -73,8 +75,7 @@ function runRecovery(cluster: MakeCluster, count: number, seed: number): Verdict
 function checkRecovery(count: number): Check {
   return {
     promise: `one of ${count} nodes crashes, is removed without data loss, and later rejoins`,
-    question:
-      'Which module detects the crash, which requests the removal, and which streams the rows?',
+    question: 'Who requests the removal of a dead node, and who requests its return?',
     shipped: false,
     run: ({ cluster }, seed) => runRecovery(cluster, count, seed),
   }
@@ -160,6 +161,37 @@ const respectsLeave: Check = {
   },
 }
 
+const drafts: readonly Draft<typeof solution>[] = [
+  {
+    bug: 'a node that is down is removed at once, and for good',
+    section: 'The way back',
+    breaks: 'one of 3 nodes',
+    sees: /it has restarted, and 0 of 3 have it in their ring/,
+    plant: () => ({ Recovery: RemoveAtOnce }),
+  },
+  {
+    bug: 'every node outside the ring asks to join',
+    section: 'A node that wanted to leave',
+    breaks: respectsLeave.promise,
+    sees: /0 of 4 have a ring with n4 and without n5/,
+    plant: () => ({ Recovery: AlwaysRejoin }),
+  },
+  {
+    bug: 'a removal has no timeout of its own',
+    section: 'From failure detection to removal',
+    breaks: waitsOutShortOutage.promise,
+    sees: /the short outage changed the ring/,
+    plant: () => ({ Recovery: RejoinUnlessLeft }),
+  },
+  {
+    bug: 'a node acts on its own timeout alone',
+    section: 'Why a majority must agree',
+    breaks: survivesPartition.promise,
+    sees: /4 of 12 rings lack one of the eight/,
+    plant: () => ({ Recovery: RemoveAfterTimeout }),
+  },
+]
+
 export const chapter = chapterOf<typeof solution>({
   number: 31,
   title: 'Automatic recovery from node loss',
@@ -198,6 +230,7 @@ export const chapter = chapterOf<typeof solution>({
       },
     }),
   },
+  drafts,
   planted: [
     {
       bug: 'a node that left on purpose rejoins',

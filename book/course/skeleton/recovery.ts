@@ -1,4 +1,4 @@
-/** Removes members that a majority has long seen as down, and rejoins after its own removal. */
+/** Removes dead members, and brings its own node back after a removal. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type NodeEvent } from '../given/node.js'
 import type { Rows } from './rows.js'
@@ -16,16 +16,12 @@ export class Recovery extends Part {
   }
 
   override noticed(_event: NodeEvent): void {
-    // 1. Track the `down` and `up` events.
-    // 3. The metadata key `missed` lists the nodes that a member reports as down.
-    // 4. This node's own metadata key `wish` shows whether it left on purpose.
+    // 1. Keep the set of the nodes that are down.
   }
 
   override due(now: Millis): void {
     this.wakeAt = now + 1000
-    // 2. Publish the nodes that have been down for 20 s under the key `missed`.
-    // 3. If a majority agrees with this node: this.pass('joining', ['leave', member], now).
-    // 4. If this node was removed against its will: this.pass('joining', ['join'], now).
+    // 2. Request the removal of each.
   }
 }
 // ANCHOR_END: recovery

@@ -1,7 +1,6 @@
-/** Repair of stale replicas: hinted handoff, and anti-entropy with a Merkle tree. */
+/** Repair: brings replicas that have missed writes up to date. */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Part, type Start, type NodeEvent } from '../given/node.js'
-import type { Row } from '../given/row.js'
 import type { Rows } from './rows.js'
 
 // ANCHOR: repair
@@ -22,24 +21,16 @@ export class Repair extends Part {
   }
 
   override noticed(_event: NodeEvent): void {
-    // 1. Record a hint for each event { kind: 'missed', copy, key }.
+    // The first version needs no events.
   }
 
   override due(now: Millis): void {
     this.wakeAt = now + 1000
-    // 2. Send one hinted row to each replica that has hints.
-    // 6. Send the root hash of the shared rows to the next peer.
+    // 1. Send each row to the next member.
   }
 
   override receive(_from: Address, _words: readonly string[]): void {
-    // 3. Store a row with this.rows.keep, and acknowledge it.
-    // 7, 8. Compare hashes, descend into the subtrees that differ, and exchange rows at a leaf.
-  }
-
-  /** Returns the rows of a subtree for which both this node and the peer are replicas. */
-  protected getSharedRows(_peer: Address, _prefix: string): Row[] {
-    // 4. Filter by the replicas of each key, and by its path.
-    return []
+    // 2. Store the row.
   }
 }
 // ANCHOR_END: repair
