@@ -3,22 +3,28 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { startHost } from './given/host.js'
+import type { NodeEvent } from './given/node.js'
+import { watchRows, type RowsStored } from './row-watch.js'
 import * as solution from './solution/io.js'
 import { subjectCalled, type Written } from './subjects.js'
 
 const [whose = 'mine', dataDir = '', self = '', ...peers] = process.argv.slice(2)
 const written = await subjectCalled(whose)
 const sendCommand = await startHost(
-  { ...loadIoClasses(written), partsOf: written.partsOf },
+  { ...loadIoClasses(written), partsOf: (start) => watchRows(written.partsOf(start), print) },
   {
     self,
     peers,
     dataDir,
     key: readFileSync(join(dataDir, '../key')),
-    onEvent: (event) => process.stdout.write(`${JSON.stringify(event)}\n`),
+    onEvent: print,
   },
 )
 createInterface({ input: process.stdin }).on('line', (line) => sendCommand(line.split(' ')))
+
+function print(event: NodeEvent | RowsStored): void {
+  process.stdout.write(`${JSON.stringify(event)}\n`)
+}
 
 /** Returns the reader's classes of chapter 30, with the book's in place of any that are missing. */
 function loadIoClasses({ file }: Written): typeof solution {

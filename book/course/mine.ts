@@ -35,7 +35,7 @@ import { Processes } from './processes.js'
 import { addDeploymentFiles, getReleaseFolder, writeRelease } from './release.js'
 import { reportOf, SEED } from './report.js'
 import { unseeded } from './seeded.js'
-import { chapters, mine, ours, shownAs, shownFor } from './subjects.js'
+import { chapters, mine, ours, shownAs, shownFor, subjectCalled } from './subjects.js'
 
 const HELP = `npm run mine -- start            create mine/, with one example module
 npm run mine -- start CHAPTER    add the chapter's TypeScript skeleton to mine/
@@ -467,7 +467,7 @@ async function up(count: number, as: string): Promise<number> {
   if (as === 'mine' && !(await isReady())) return 1
   const folder = mkdtempSync(join(tmpdir(), 'mine-'))
   writeFileSync(join(folder, 'key'), randomBytes(32), { mode: 0o600 })
-  const processes = new Processes(count, as, folder)
+  const processes = new Processes(count, as, await subjectCalled(as), folder)
   const typed = createInterface({ input: process.stdin })
   typed.on('line', (line) => print(processes.obey(line)))
   print(

@@ -3,10 +3,13 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { ringFrom } from './given/agreed.js'
+import type { Address } from '../../src/base/machine.js'
+import type { Subject } from './chapter.js'
+import { firstRing, ringFrom, type Ring } from './given/agreed.js'
 import type { NodeEvent } from './given/node.js'
 import { stageIn } from './given/ring.js'
 import { getShares } from './joins.js'
+import { drawRows, type RowsStored } from './row-watch.js'
 import { describeEvent, drawRing } from './terminal.js'
 
 const FIRST_PORT = 7960
@@ -17,36 +20,44 @@ export class Processes {
   /** Resolves when no process is left. */
   readonly ended: Promise<void>
   private readonly as: string
+  private readonly subject: Subject
   private readonly folder: string
   /** By name, `n1` and so on. */
   private readonly addresses: ReadonlyMap<string, string>
   private readonly running = new Map<string, ChildProcess>()
   private readonly from = performance.now()
-  private drawnEpoch = 0
+  /** The nodes that store each key. */
+  private readonly holders = new Map<string, Set<Address>>()
+  /** The latest ring with tokens that any node has adopted. */
+  private ring: Ring
   private finish: () => void = () => undefined
 
-  constructor(count: number, as: string, folder: string) {
+  /** @param subject the code that `as` names */
+  constructor(count: number, as: string, subject: Subject, folder: string) {
     this.as = as
+    this.subject = subject
     this.folder = folder
     this.addresses = new Map(
       Array.from({ length: count }, (_, i) => [`n${i + 1}`, `127.0.0.1:${FIRST_PORT + i}`]),
     )
+    this.ring = firstRing([...this.addresses.values()])
     this.ended = new Promise((resolve) => (this.finish = resolve))
     for (const name of this.addresses.keys()) process.stdout.write(`${this.start(name)}\n`)
   }
 
   /**
-   * Executes `kill n3`, `start n3`, or a module's command such as `n1 rows read 1 breakfast`.
-   * @returns a confirmation, or usage help
+   * Executes `kill n3`, `start n3`, `rows`, or a module's command such as `n1 rows read 1 breakfast`.
+   * @returns a confirmation, the table of rows, or usage help
    */
   obey(line: string): string {
     const [first = '', ...rest] = line.trim().split(/ +/)
     const [name = ''] = rest
+    if (first === 'rows' && rest.length === 0) return this.listRows()
     if (first === 'start' && this.addresses.has(name) && !this.running.has(name))
       return this.start(name)
     const node = this.running.get(first === 'kill' ? name : first)
     if (node === undefined)
-      return 'Type `kill n3`, `start n3`, or a running node, a module and a command: `n1 rows read 1 breakfast`.'
+      return 'Type `kill n3`, `start n3`, `rows`, or a running node, a module and a command: `n1 rows read 1 breakfast`.'
     if (first === 'kill') node.kill('SIGKILL')
     else node.stdin?.write(`${this.replaceNames(rest.join(' '))}\n`)
     return first === 'kill' ? `${name} was killed.` : `Sent to ${first}.`
@@ -54,6 +65,16 @@ export class Processes {
 
   end(): void {
     for (const each of this.running.values()) each.kill()
+  }
+
+  /** It calls the reader's code. An error there must not end the launcher and orphan the nodes. */
+  private listRows(): string {
+    const storage = { nodes: [...this.addresses.values()], ring: this.ring, holders: this.holders }
+    try {
+      return drawRows(this.subject, storage, (address) => this.replaceAddresses(address))
+    } catch (thrown) {
+      return `Your placement or planner has failed: ${String(thrown)}`
+    }
   }
 
   private start(name: string): string {
@@ -67,26 +88,42 @@ export class Processes {
       if (this.running.size === 0) this.finish()
     })
     createInterface({ input: child.stdout }).on('line', (line) => {
-      const event = JSON.parse(line) as NodeEvent
-      // Epoch announcements would only repeat the `ring` events.
-      if (event.kind === 'fact' && event.key === 'ring') return
-      // Each node shows only its own view.
-      if (event.kind === 'fact' && event.key === 'view' && event.of !== address) return
-      const time = ((performance.now() - this.from) / 1000).toFixed(1).padStart(6)
-      const { isTTY } = process.stdout
-      const text = (isTTY ? describeEvent(event) : undefined) ?? formatEvent(event)
-      process.stdout.write(`${time} s  ${name}  ${this.replaceAddresses(text)}\n`)
-      if (isTTY) this.drawNewRing(event)
+      const event = JSON.parse(line) as NodeEvent | RowsStored
+      if (event.kind === 'stored') this.recordRows(address, event)
+      else this.showEvent(address, event)
     })
     return `${name} is process ${child.pid}`
   }
 
+  private recordRows(address: Address, { keys, source }: RowsStored): void {
+    for (const key of keys) this.holders.set(key, (this.holders.get(key) ?? new Set()).add(address))
+    if (source !== undefined && process.stdout.isTTY)
+      this.print(address, `receives ${keys.join(', ')} from ${source}`)
+  }
+
+  private showEvent(address: Address, event: NodeEvent): void {
+    // Epoch announcements would only repeat the `ring` events.
+    if (event.kind === 'fact' && event.key === 'ring') return
+    // Each node shows only its own view.
+    if (event.kind === 'fact' && event.key === 'view' && event.of !== address) return
+    const sentence = process.stdout.isTTY ? describeEvent(event) : undefined
+    this.print(address, sentence ?? formatEvent(event))
+    this.followRing(event)
+  }
+
+  private print(address: Address, text: string): void {
+    const time = ((performance.now() - this.from) / 1000).toFixed(1).padStart(6)
+    process.stdout.write(`${time} s  ${this.replaceAddresses(`${address}  ${text}`)}\n`)
+  }
+
   /** Draws a ring with tokens when the first node adopts it, unless its data is still moving. */
-  private drawNewRing(event: NodeEvent): void {
-    if (event.kind !== 'ring' || event.epoch <= this.drawnEpoch) return
-    if (!event.members.startsWith('{') || stageIn(event.members) !== undefined) return
-    this.drawnEpoch = event.epoch
-    const picture = drawRing(ringFrom(event.members), (address) => this.replaceAddresses(address))
+  private followRing(event: NodeEvent): void {
+    if (event.kind !== 'ring' || event.epoch <= this.ring.epoch) return
+    if (!event.members.startsWith('{')) return
+    // The rings of the legacy layout do not contain their epoch.
+    this.ring = { ...ringFrom(event.members), epoch: event.epoch }
+    if (!process.stdout.isTTY || stageIn(event.members) !== undefined) return
+    const picture = drawRing(this.ring, (address) => this.replaceAddresses(address))
     process.stdout.write(`\n${picture}\n\n`)
   }
 

@@ -11,9 +11,9 @@ const readPage = (name: string): string => readFileSync(`book/src/${name}`, 'utf
 const findAll = (text: string, pattern: RegExp): string[] => [...(text.match(pattern) ?? [])]
 
 const section = /^## The main path$[^]*?^## /m.exec(readPage('introduction.md'))?.[0] ?? ''
-/** The rows of the path's table. `take` is the chapter that a row's command names. */
+/** The rows of the path's table. `take` is the chapter that a row's command names. A link to a section is no page. */
 const stages = findAll(section, /^\|.*\]\(.*/gm).map((row) => ({
-  pages: findAll(row, /(?<=\]\()[^)]+/g),
+  pages: findAll(row, /(?<=\]\()[^)#]+(?=\))/g),
   take: /`npm run mine -- take ([\d.]+)`/.exec(row)?.[1],
 }))
 const pages = stages.flatMap((stage) => stage.pages)
