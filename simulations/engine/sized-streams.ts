@@ -10,7 +10,7 @@ import type { Millis } from '../../src/base/machine.js'
 import { computeMoveTransfers } from '../../src/cluster/plan/affected-ranges.js'
 import { toMoveId } from '../../src/cluster/record/batch.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { streamThroughput } from '../../src/cluster/stream-throughput.js'
+import { SENDER_READS_PER_ROW, streamThroughput } from '../../src/cluster/stream-throughput.js'
 import { aggregateFlows, findBusiestShare } from '../../src/ring/plan.js'
 import type { VirtualHost } from './host.js'
 import type { PlannedRing } from './scenario.js'
@@ -82,7 +82,7 @@ export class SizedStreams {
     const transfers = computeMoveTransfers(record, move, at(record.keyspaces, 0)).filter(
       ({ source, others }) => [source ?? [], others].flat().some((old) => !isDead(old.id)),
     )
-    const bytes = dataBytes * findBusiestShare(aggregateFlows(transfers), isDead)
-    return bytes / (throughput * BYTES_PER_MS_AT_1_MIB_PER_S)
+    const share = findBusiestShare(aggregateFlows(transfers), isDead, SENDER_READS_PER_ROW)
+    return (dataBytes * share) / (throughput * BYTES_PER_MS_AT_1_MIB_PER_S)
   }
 }

@@ -1,6 +1,9 @@
 /** The agent's setting `streamThroughput`, on which predictions and simulations of streaming rest too. */
 import type { NumberSetting } from '../base/settings.js'
 
+/** The built-in store charges a sender for reading a row to send it, and again to verify it. */
+export const SENDER_READS_PER_ROW = 2
+
 export const streamThroughput = {
   kind: 'number',
   unit: 'MiB/s',
@@ -8,6 +11,7 @@ export const streamThroughput = {
   min: 0,
   max: 100000,
   why:
-    'Rate limit for streaming rows to and from this node when ranges move; 0 for none. If ' +
-    'clients need the CPU, the agent throttles further, down to 1/16 of it.',
+    'Rate limit for streaming rows to and from this node when ranges move; 0 for none. The ' +
+    'built-in store reads each row that it sends again to verify it, and both reads count, so ' +
+    'it sends at half this rate. If clients need the CPU, the agent throttles further, down to 1/16 of it.',
 } as const satisfies NumberSetting

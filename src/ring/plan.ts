@@ -237,10 +237,15 @@ export function mergeFlows(all: Iterable<Flow>): Flow[] {
  * each limits both directions, so this determines how long the movement takes.
  *
  * @param isDown whether a source is down. The other replicas then share its work.
+ * @param senderReads how many times a row counts against its sender's limit
  */
-export function findBusiestShare(flows: readonly Flow[], isDown: (id: string) => boolean): number {
+export function findBusiestShare(
+  flows: readonly Flow[],
+  isDown: (id: string) => boolean,
+  senderReads: number,
+): number {
   const { received, sent } = sumByNode(flows)
-  const sentByLive = [...sent].flatMap(([id, share]) => (isDown(id) ? [] : share))
+  const sentByLive = [...sent].flatMap(([id, share]) => (isDown(id) ? [] : senderReads * share))
   return [...received.values(), ...sentByLive].reduce((max, share) => Math.max(max, share), 0)
 }
 

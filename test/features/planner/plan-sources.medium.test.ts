@@ -207,6 +207,48 @@ test("a change names the down nodes that it streams from, and the agents' defaul
   })
 })
 
+const EXTERNAL_STORE = { state: 'up', address: null } as const
+const RING_WITH_EXTERNAL_STORES = {
+  ...RING,
+  nodes: RING.nodes.map((node) => ({ ...node, store: EXTERNAL_STORE })),
+}
+const TOPOLOGY = {
+  strategy: 'SimpleStrategy',
+  replication: 1,
+  nodes: RING.nodes.slice(0, 2).map(({ name, dc, rack, tokens }) => ({ name, dc, rack, tokens })),
+}
+
+test.each([
+  { source: 'a ring of agents', json: RING, flags: [], reads: 2 },
+  { source: 'a topology file', json: TOPOLOGY, flags: [], reads: 2 },
+  { source: 'a ring with external stores', json: RING_WITH_EXTERNAL_STORES, flags: [], reads: 1 },
+  { source: 'a ring with --rate', json: RING, flags: ['--rate', '32MiB/s'], reads: 1 },
+])('in $source, a sender is charged $reads times for a row', async ({ json, flags, reads }) => {
+  const change = ['change', '--remove', 'n1', '--data', '128MiB', ...flags]
+  expect(await runPlan(JSON.stringify(json), change)).toMatchObject({
+    bytes: 96 * 2 ** 20,
+    seconds: 3 * reads,
+    assumptions: [
+      ...(json === TOPOLOGY ? [] : [{ code: 'nodes.down' }]),
+      { code: 'streaming.rate', bytesPerSecond: 32 * 2 ** 20 },
+      ...(reads === 2 ? [{ code: 'streaming.verified' }] : []),
+    ],
+  })
+})
+
+test('a join from many senders takes as long as the new node needs to receive its rows once', async () => {
+  const nodes = [1, 2, 3, 4, 5, 6].map((i) => ({
+    name: `n${i}`,
+    dc: 'dc1',
+    rack: 'r1',
+    tokens: 16,
+  }))
+  const predict = (...flags: string[]) =>
+    runPlan(JSON.stringify({ ...TOPOLOGY, nodes }), ['change', '--add', 'n7:dc1:r1', ...flags])
+  const { seconds } = (await predict('--data', '1TiB', '--rate', '32MiB/s')) as { seconds: number }
+  expect(await predict('--data', '1TiB')).toMatchObject({ seconds })
+})
+
 test('for unknown tokens, the JSON keeps its released figures, names the assumption and advises nothing', async () => {
   const table = formatStatus([1, 1, 1, 1, 1])
   const noVerdict = { warnings: [], assumptions: [{ code: 'tokens.unknown' }] }

@@ -288,11 +288,11 @@ test.each([
   // Each new node receives all data.
   [{ nodes: 1, joins: 2, size: '1TiB' }, 1024],
   [{ nodes: 1, joins: 1, racks: 1, size: '128MiB' }, 1 / 8],
-])('with %j, the only source streams for as long as its limit demands', async (options, size) => {
+])('with %j, the only source sends and verifies its rows at its limit', async (options, size) => {
   const { summary } = await execute(buildScenario({ ...options, tokens: 2 }, 1))
   const instant = await execute(buildScenario({ ...options, tokens: 2, size: 0 }, 1))
   const streamingMs = Number(summary['ringFinalMs']) - Number(instant.summary['ringFinalMs'])
-  expect(Math.abs(streamingMs - (1000 * options.joins * size * 1024) / 32)).toBeLessThan(1000)
+  expect(Math.abs(streamingMs - (1000 * options.joins * 2 * size * 1024) / 32)).toBeLessThan(1000)
 })
 
 test('a rebalance fails if two nodes hold different rings for one epoch', async () => {

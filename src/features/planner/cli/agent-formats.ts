@@ -30,6 +30,7 @@ export const RingJson = v.object({
       ownsEffective: nodeFields.ownsEffective,
       liveness: v.optional(nodeFields.liveness),
       state: v.optional(nodeFields.state),
+      store: nodeFields.store,
     }),
   ),
 })
@@ -53,6 +54,7 @@ export function importRingJson(json: RingJson): ImportedRing {
     members,
     joining: json.nodes.filter(isJoining),
     isProvisional: json.epoch === null,
+    assumesBuiltInStore: json.nodes.every(({ store }) => store === undefined),
     replication: getReplication(json),
     replicationBasis: getReplicationBasis(json),
   }

@@ -9,7 +9,7 @@ import { toSentence } from '../../../base/sentence.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../cli/failure.js'
 import { writeFileAtomically } from '../../../cli/text-files.js'
-import { streamThroughput } from '../../../cluster/stream-throughput.js'
+import { SENDER_READS_PER_ROW, streamThroughput } from '../../../cluster/stream-throughput.js'
 import { createPlacement, findBusiestShare, sumMovements, type Plan } from '../../../ring/plan.js'
 import type { WhatIf } from '../../../ring/what-if.js'
 import { assumeIf, assumeOfNodes, hasInventedTokens, type Assumption } from '../core/assumptions.js'
@@ -36,7 +36,7 @@ import {
   formatWarnings,
 } from './plan-layout.js'
 import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
-import { loadTopology } from './topology-source.js'
+import { loadTopology, type TopologySource } from './topology-source.js'
 
 /** The agents' default limit for streaming, in bytes per second. */
 const DEFAULT_RATE = streamThroughput.default * 1024 * 1024
@@ -108,14 +108,15 @@ export async function planChanges(
       'no change given: use --add, --remove, --replace, --rf, --rack or --rebalance.',
     )
   const { source, input } = await loadRing(options, context)
-  const { data, rate = DEFAULT_RATE } = options
+  const { data } = options
+  const limit = getStreamingLimit(source, options)
   const predicted = computePlan(input, escapeForOutput(changes, options), options.tokens)
   const { plan } = predicted
   const sizes =
     data === undefined
       ? undefined
-      : { data, seconds: (sumBusiestShares(input, predicted) * data) / rate }
-  const assumptions = listChangeAssumptions(input, predicted, sizes && rate)
+      : { data, seconds: (sumBusiestShares(input, predicted, limit) * data) / limit.bytesPerSecond }
+  const assumptions = listChangeAssumptions(input, predicted, sizes && limit)
   const shown = reportForPeople(plan, assumptions)
   const title = escapeForOutput(changes, options).map(describeChange).join(', ')
   await writeDrawings(shown, title, sizes, options, context)
@@ -157,22 +158,40 @@ function computePlan(
   return result
 }
 
+interface StreamingLimit {
+  readonly bytesPerSecond: number
+  /** Whether the rows that a sender reads for their verification count against it too. */
+  readonly includesVerification: boolean
+}
+
+/** `--rate` is the rate at which rows move, whatever else the store reads. */
+function getStreamingLimit(source: TopologySource, { rate }: PlanChangeOptions): StreamingLimit {
+  if (rate !== undefined) return { bytesPerSecond: rate, includesVerification: false }
+  const includesVerification = source.kind === 'file' || source.ring.assumesBuiltInStore === true
+  return { bytesPerSecond: DEFAULT_RATE, includesVerification }
+}
+
 /** The movements run one after another, and each waits for its busiest node. */
-function sumBusiestShares({ members }: PlanInput, { movements }: ChangePlan): number {
+function sumBusiestShares(
+  { members }: PlanInput,
+  { movements }: ChangePlan,
+  limit: StreamingLimit,
+): number {
+  const senderReads = limit.includesVerification ? SENDER_READS_PER_ROW : 1
   const down = new Set(
     members.filter(({ liveness }) => liveness === 'down').map(({ name }) => name),
   )
   return movements.reduce(
-    (sum, flows) => sum + findBusiestShare(flows, (name) => down.has(name)),
+    (sum, flows) => sum + findBusiestShare(flows, (name) => down.has(name), senderReads),
     0,
   )
 }
 
-/** @param rate undefined if the plan has no duration */
+/** @param limit undefined if the plan has no duration */
 function listChangeAssumptions(
   input: PlanInput,
   { plan, isBatched, hasSeveralExchanges }: ChangePlan,
-  rate?: number,
+  limit?: StreamingLimit,
 ): Assumption[] {
   const streaming = new Set(
     plan.nodes.filter(({ sends, receives }) => sends + receives > 0).map(({ member }) => member.id),
@@ -185,7 +204,8 @@ function listChangeAssumptions(
     ...assumeOfNodes('nodes.down', down),
     ...assumeIf(isBatched, 'changes.together'),
     ...assumeIf(hasSeveralExchanges, 'exchanges.together'),
-    ...(rate === undefined ? [] : [{ code: 'streaming.rate', bytesPerSecond: rate } as const]),
+    ...(limit ? [{ code: 'streaming.rate', bytesPerSecond: limit.bytesPerSecond } as const] : []),
+    ...assumeIf(limit?.includesVerification === true, 'streaming.verified'),
   ]
 }
 

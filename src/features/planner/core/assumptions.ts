@@ -13,6 +13,7 @@ type PlainCode =
   | 'voters.predicted'
   | 'changes.together'
   | 'exchanges.together'
+  | 'streaming.verified'
 type NodesCode =
   'nodes.joining' | 'nodes.changing' | 'nodes.down' | 'nodes.suspected' | 'owns.differs'
 
@@ -88,5 +89,7 @@ export function describeAssumption(assumption: Assumption): string {
       )
     case 'streaming.rate':
       return `Data is spread evenly over the ring, and each node sends and receives up to ${formatBytes(assumption.bytesPerSecond)}/s.`
+    case 'streaming.verified':
+      return 'The nodes have the built-in store, so a sender uses half of that rate to verify its rows. Use --rate for another store.'
   }
 }
