@@ -93,6 +93,43 @@ test.each([
   },
 )
 
+/** Like Node's `fetch`, which gives up connecting after 10 s, by a timer that can be a second late. */
+function createFetchWithDeadHost(deadAddress: string) {
+  const isConnecting = deferred<undefined>()
+  const host = { attempts: 0, isConnecting: isConnecting.promise }
+  const fetchWithDeadHost: typeof fetch = (url, init) => {
+    if (typeof url !== 'string' || !url.includes(`//${deadAddress}/`)) return fetch(url, init)
+    host.attempts++
+    isConnecting.resolve(undefined)
+    return new Promise((_, reject) => {
+      const cause = { code: 'UND_ERR_CONNECT_TIMEOUT' }
+      setTimeout(() => reject(new TypeError('fetch failed', { cause })), 11_000)
+      init?.signal?.addEventListener('abort', () => reject(new Error('aborted')))
+    })
+  }
+  return { host, fetch: fetchWithDeadHost }
+}
+
+test('by default, a write fails over from a dead host, which is then tried last', async () => {
+  const rejectAsBusy = (response: ServerResponse): void =>
+    void response.writeHead(503).end(JSON.stringify({ error: { code: 'kv.busy', message: '' } }))
+  let isBusy = false
+  const second = await listen((response) => (isBusy ? rejectAsBusy : acknowledge)(response))
+  const third = await listen()
+  const { host, fetch } = createFetchWithDeadHost('127.0.0.1:1')
+  const client = new Client({ agents: ['127.0.0.1:1', second.address, third.address], fetch })
+  useFakeTimeouts()
+  const written = client.put('k', 'x', 'v')
+  await host.isConnecting
+  jest.advanceTimersByTime(11_000)
+  expect(await written).toEqual(WRITTEN)
+
+  jest.useRealTimers()
+  isBusy = true
+  expect(await client.put('k', 'x', 'v')).toEqual(WRITTEN)
+  expect([host.attempts, second.writes, third.writes]).toEqual([1, 2, 1])
+})
+
 test('an abort while connecting rejects with its reason, and tries no other agent', async () => {
   const healthy = await listen()
   const unreachable = createUnreachableHost()
@@ -117,7 +154,7 @@ test('the timeout for connecting does not end a request that has been sent', asy
 })
 
 const FAULTS: Record<string, (response: ServerResponse) => void> = {
-  'times out': () => jest.advanceTimersByTime(10_000),
+  'times out': () => jest.advanceTimersByTime(12_000),
   'is reset': (response) => void response.socket?.resetAndDestroy(),
   'is cut short': (response) =>
     void response.writeHead(200, { 'content-length': 99 }).write('{', () => response.destroy()),
