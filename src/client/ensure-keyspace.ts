@@ -2,6 +2,7 @@
 import type { AgentRequests } from './agent-requests.js'
 import { ClientError } from './client-error.js'
 import type { ChangeBody } from './request-schemas.js'
+import type { SubmittedDrops } from './submitted-drops.js'
 import { abortableSleep } from './when-aborted.js'
 
 type CreateRequest = Extract<ChangeBody, { readonly kind: 'create' }>
@@ -11,15 +12,22 @@ const POLL_INTERVAL_MS = 100
 /** @see Client.ensureKeyspace */
 export async function ensureKeyspace(
   requests: AgentRequests,
+  drops: SubmittedDrops,
   body: CreateRequest,
   waitMs: number,
 ): Promise<void> {
   const deadline = performance.now() + waitMs
+  const dropEpoch = await waitForDrops(drops, body, deadline)
   /** The outcome of the last request. */
   let outcome: { readonly waitsFor?: string | undefined } | ClientError | undefined
   for (;;) {
     // Checked before a refusal is thrown, because another instance may have been faster.
-    const { keyspaces } = await requests.callAny('GET /v1/cluster', {})
+    const { epoch, keyspaces } = await requests.callAny('GET /v1/cluster', {})
+    // After a failover or behind a load balancer, this agent may still list the dropped keyspace.
+    if (epoch !== null && epoch < dropEpoch) {
+      await sleepWhileDropping(body, deadline)
+      continue
+    }
     if (keyspaces.some(({ name }) => name === body.keyspace)) return
     if (outcome instanceof ClientError && outcome.code !== 'ring.none') throw outcome
     if (outcome !== undefined && !(performance.now() < deadline))
@@ -28,6 +36,32 @@ export async function ensureKeyspace(
       outcome = await requestCreation(requests, body)
     await abortableSleep(POLL_INTERVAL_MS, undefined)
   }
+}
+
+/** @returns the epoch by which the client's drops of the keyspace had ended, or 0 */
+async function waitForDrops(
+  drops: SubmittedDrops,
+  body: CreateRequest,
+  deadline: number,
+): Promise<number> {
+  let lastEpoch = 0
+  for (const drop of drops.list(body.keyspace)) {
+    let epoch: number | undefined
+    while ((epoch = await drops.findEndEpoch(drop)) === undefined)
+      await sleepWhileDropping(body, deadline)
+    lastEpoch = Math.max(lastEpoch, epoch)
+  }
+  return lastEpoch
+}
+
+/** @throws {ClientError} `keyspace.late` after the deadline */
+async function sleepWhileDropping({ keyspace }: CreateRequest, deadline: number): Promise<void> {
+  if (performance.now() < deadline) return abortableSleep(POLL_INTERVAL_MS, undefined)
+  throw new ClientError({
+    code: 'keyspace.late',
+    message: `The keyspace ${keyspace} is still being dropped.`,
+    next: 'Call `ensureKeyspace` again before you write rows. `doctor()` shows what the drop waits for.',
+  })
 }
 
 async function requestCreation(requests: AgentRequests, body: CreateRequest) {

@@ -10,7 +10,7 @@ const NOTES = `
 Rows are stored by agents started with --kv. The keyspace sets the replication factor.
 
 Examples:
-  murmur keyspace create shop --replication dc1=3
+  murmur keyspace create shop --replication dc1=3 --wait
   murmur kv put shop apple 0.80
   murmur kv get shop apple --consistency ALL
   murmur kv replicas shop apple
