@@ -5,11 +5,9 @@
  */
 import { closeSync, openSync, readFileSync, readSync } from 'node:fs'
 import { isIPv4 } from 'node:net'
-import { formatIpv6 } from '../../../base/address.js'
+import { parseProcAddress, PROC_NET_DIR } from '../../../agent/net/proc-net.js'
 import type { Millis } from '../../../base/machine.js'
 
-/** This process's network namespace, which in a container is the container's. */
-const PROC_NET_DIR = '/proc/self/net'
 const STATE_LISTEN = '0A'
 /** Half-open connections are listed among the listening sockets. */
 const STATE_SYN_RECV = '03'
@@ -187,17 +185,4 @@ export function findListeningSockets(
         address === host || address === '::' || (isIPv4(host) && address === '0.0.0.0'),
     )
     .map(([socket]) => socket)
-}
-
-/**
- * The kernel prints an address as 32-bit words in host byte order, which is assumed to be
- * little-endian.
- */
-function parseProcAddress(words: string): string {
-  const bytes = Buffer.from(words, 'hex').swap32()
-  if (bytes.length === 4) return bytes.join('.')
-  if (bytes.every((byte) => byte === 0)) return '::'
-  const isIpv4Mapped = bytes.subarray(0, 10).every((byte) => byte === 0) && bytes[10] === 255
-  if (isIpv4Mapped) return bytes.subarray(12).join('.')
-  return formatIpv6(Array.from({ length: 8 }, (_, i) => bytes.readUInt16BE(2 * i)))
 }
