@@ -42,6 +42,11 @@ export interface NumberSetting extends SettingBase {
   readonly max: number
   /** If set, non-integer values are allowed. */
   readonly fraction?: boolean
+  /**
+   * Validates a value that is within the bounds.
+   * @since 0.11.0
+   */
+  readonly problem?: (value: number) => string | undefined
 }
 
 export interface TextSetting extends SettingBase {
@@ -293,7 +298,9 @@ function parseNumber(setting: NumberSetting, input: unknown): ParsedValue {
   if (typeof value !== 'number' || !Number.isFinite(value)) return rejectValue(setting, input)
   if (setting.fraction !== true && !Number.isInteger(value))
     return rejectValue(setting, input, ', as an integer')
-  return value < setting.min || value > setting.max ? rejectValue(setting, input) : { value }
+  if (value < setting.min || value > setting.max) return rejectValue(setting, input)
+  const problem = setting.problem?.(value)
+  return problem === undefined ? { value } : { value: setting.default, problem }
 }
 
 function parseText(setting: TextSetting, input: unknown): ParsedValue {

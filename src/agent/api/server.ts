@@ -15,6 +15,7 @@ import type { AccessControl, Certificate } from './api-security.js'
 import { KEEP_ALIVE_VALUE } from './http-response.js'
 import type { PermittedHosts } from './origin-check.js'
 import { ConnectionGate } from './connection-gate.js'
+import { trackTcpSockets } from './connection-reset.js'
 import { createErrorBody } from './error-response.js'
 import { createRouter, type RequestHandler } from './router.js'
 import type { AgentSources } from '../feature.js'
@@ -147,6 +148,7 @@ class ApiServer {
   /** Creates the HTTP server for one more address. */
   addServer(): WebServer {
     const server = this.security.certificate?.createServer() ?? createServer()
+    if (this.security.certificate !== undefined) trackTcpSockets(server)
     const handler = (request: IncomingMessage, response: ServerResponse): void =>
       void this.handleRequest(request, response)
     this.servers.set(server, new ConnectionGate(server, handler))

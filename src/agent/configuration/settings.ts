@@ -62,7 +62,7 @@ export const coreAgentSettings = {
   },
   advertiseInternal: {
     ...OPTIONAL_ADDRESS,
-    problem: (value) => (value === '' ? undefined : validateHostAddress(value)),
+    problem: (value: string) => (value === '' ? undefined : validateHostAddress(value)),
     why:
       'Address at which agents of the same datacenter reach this one. Other datacenters use the ' +
       'advertised address.',
@@ -442,6 +442,19 @@ export const coreAgentSettings = {
     why:
       "If the agent's process dies, holds its locks until lockTtl expires instead of releasing " +
       'them at once. For applications whose child processes keep working.',
+  },
+  holderTimeout: {
+    kind: 'number',
+    unit: 'ms',
+    default: 0,
+    min: 0,
+    max: 600_000,
+    rare: true,
+    problem: (value) =>
+      value > 0 && value < 2000 ? `${value} ms is too short; use at least 2000, or 0` : undefined,
+    why:
+      'Releases the locks of an API client on another host once that host has acknowledged no ' +
+      'heartbeat for this long: at least 2000, or 0 for never. Needs Linux. See docs/locks.md.',
   },
   profile: {
     kind: 'choice',

@@ -7,10 +7,11 @@ import { isLockEvent, type LockEvent } from '../../locks/lock-event.js'
 import { createFinding } from '../../reports/finding.js'
 import { collectSelfReportedFindings } from '../../reports/findings-metadata.js'
 import { createFencingFloorHandlers } from './agent/fencing-floor.js'
+import { HolderWatch } from './agent/holder-watch.js'
 import { lead, type LeadOptions, type LeaderRun } from './agent/lead.js'
 import { createLeaseWatch } from './agent/lease-watch.js'
 import { createLostLockError } from './agent/lock-error.js'
-import { createLockHandlers } from './agent/lock-routes.js'
+import { createLockHandlers, type LockRouteDeps } from './agent/lock-routes.js'
 import { createLockReportHandlers } from './agent/lock-reports.js'
 import { AgentLocks, type LockOptions } from './agent/locks.js'
 import type { Lock } from './agent/lock-handle.js'
@@ -52,11 +53,8 @@ export interface LocksFacade {
   lead(name: string, run: LeaderRun, options?: LeadOptions): Promise<void>
 }
 
-interface LocksState extends FeatureState {
+interface LocksState extends FeatureState, LockRouteDeps {
   readonly facade?: LocksFacade
-  readonly locks: AgentLocks
-  /** The address on which the API listens. */
-  readonly api: string
   /** Returns the time by the clocks of most members, in epoch milliseconds. */
   readonly readClusterTime: () => number
 }
@@ -70,9 +68,10 @@ export const feature: Feature<LocksState> = {
   open: openLocks,
 
   routes(sources) {
-    const { locks, api, readClusterTime } = sources.features.get(feature)
+    const state = sources.features.get(feature)
+    const { locks, readClusterTime } = state
     return [
-      createLockHandlers(locks, sources, api),
+      createLockHandlers(state, sources),
       createLockReportHandlers(locks, sources),
       createFencingFloorHandlers(locks.host, sources, readClusterTime),
     ]
@@ -157,6 +156,7 @@ function openLocks(host: Host): LocksState {
   return {
     locks,
     api: host.configuration.api,
+    holderWatch: createHolderWatch(host),
     readClusterTime: () => node.time(clock.now()),
     facade: createFacade(host, locks),
     onEvent(event) {
@@ -171,6 +171,13 @@ function openLocks(host: Host): LocksState {
     drain: () => locks.shutDown(),
     getHeldLocks: () => ({ count: locks.size, names: locks.listHeldNames(MAX_LISTED_LOCKS) }),
   }
+}
+
+function createHolderWatch(host: Host): HolderWatch | undefined {
+  const { scope, log, configuration } = host
+  const timeoutMs = configuration.holderTimeout
+  if (timeoutMs === 0) return undefined
+  return new HolderWatch({ scope, timeoutMs, log, warn: (text) => host.warn(text) })
 }
 
 function createFacade(host: Host, locks: AgentLocks): LocksFacade {

@@ -40,6 +40,10 @@ export class LockClient {
     return this.held.size + this.pendingAcquisitions.size
   }
 
+  get holdsLocks(): boolean {
+    return this.held.size > 0
+  }
+
   /**
    * Whether a heartbeat is safe to send. It lets the client rely on its locks for another second,
    * whatever happens to this agent.

@@ -10,10 +10,12 @@ import { HttpResponse, ALREADY_SENT } from '../../../agent/api/http-response.js'
 import type { Handlers } from '../../../agent/api/route-handler.js'
 import { StreamSet, type StreamFormat } from '../../../agent/api/stream-set.js'
 import { API_IDLE_TIMEOUT_MS } from '../../../agent/api/connection-gate.js'
+import { resetConnection } from '../../../agent/api/connection-reset.js'
 import { errorResponse } from '../../../agent/api/error-response.js'
 import type { ApiSources } from '../../../agent/api/sources.js'
 import { parseSocketPath } from '../../../client/address.js'
 import { CONNECTED_TO_HEADER, formatConnectedTo } from '../../../client/lock-deadline.js'
+import type { HolderWatch } from './holder-watch.js'
 import { LockClient, createDisconnectError } from './lock-clients.js'
 
 /** Limit on locks that are held through a dedicated stream. */
@@ -35,9 +37,16 @@ export const NDJSON_FORMAT: StreamFormat = {
 /** No idle timeout: a child process that inherits the connection holds the lock without reading. */
 const LOCK_STREAM_FORMAT: StreamFormat = { ...NDJSON_FORMAT, ignoresIdleTimeout: true }
 
-/** @param api the address on which the API listens */
-export function createLockHandlers(locks: AgentLocks, sources: ApiSources, api: string) {
-  const routes = new LockRoutes(locks, sources, api)
+export interface LockRouteDeps {
+  readonly locks: AgentLocks
+  /** The address on which the API listens. */
+  readonly api: string
+  /** Undefined if the setting `holderTimeout` is off. */
+  readonly holderWatch: HolderWatch | undefined
+}
+
+export function createLockHandlers(deps: LockRouteDeps, sources: ApiSources) {
+  const routes = new LockRoutes(deps, sources)
   const handlers = {
     'POST /v1/locks/:name': ({ params, query, response }) =>
       routes.acquire(params.name, query, response),
@@ -67,9 +76,11 @@ class LockRoutes {
   private readonly clients = new Map<string | ServerResponse, LockClient>()
   /** What a client names that has connected to this agent's Unix socket, and not to a proxy. */
   private readonly ownSocket: string | undefined
+  private readonly holderWatch: HolderWatch | undefined
 
-  constructor(locks: AgentLocks, { journal, scope }: ApiSources, api: string) {
+  constructor({ locks, api, holderWatch }: LockRouteDeps, { journal, scope }: ApiSources) {
     this.locks = locks
+    this.holderWatch = holderWatch
     this.ownSocket = parseSocketPath(api) === undefined ? undefined : formatConnectedTo(api)
     this.node = journal.localNode.name
     this.streams = new StreamSet(scope, MAX_UNSENT_BYTES, MAX_LOCK_STREAMS, LOCK_STREAM_FORMAT)
@@ -227,7 +238,14 @@ class LockRoutes {
     const connectedTo = request.headers[CONNECTED_TO_HEADER]
     const hasTimes = typeof connectedTo === 'string'
     const isDirect = hasTimes && connectedTo === this.ownSocket
+    const stopWatching = this.holderWatch?.watch(request.socket, () => {
+      // A grant that is still queued must not arrive after the lock has passed on. A client that only
+      // waits gets a normal close, which the kernel keeps trying to deliver.
+      if (client.holdsLocks) resetConnection(request.socket)
+      else request.socket.destroy()
+    })
     const onDisconnect = (): void => {
+      stopWatching?.()
       this.clients.delete(clientKey)
       client.disconnect()
     }
