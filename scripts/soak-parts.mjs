@@ -106,13 +106,13 @@ function seededScriptPart({ seed, rounds }, file) {
  *   run
  */
 function judgePart({ seed, rounds }) {
-  const kinds = ['rows', 'locks', 'texts', 'shares']
+  const kinds = ['rows', 'locks', 'texts', 'shares', 'holders']
   const judgeArgs = (/** @type {number} */ round) => [
-    ...['--kind', kinds[round % 4] ?? '', '--rate', round % 8 < 4 ? '10' : '500'],
+    ...['--kind', kinds[round % 5] ?? '', '--rate', round % 10 < 5 ? '10' : '500'],
     ...['--seed', String(seed + round)],
   ]
   return {
-    rounds: 8 * rounds,
+    rounds: 10 * rounds,
     what: (round) => judgeArgs(round).join(' '),
     args: (round) => ['--import', 'tsx', 'test/linearizability/run.ts', ...judgeArgs(round)],
     needs: ['root', 'go', 'cc', 'ip', 'nft'],

@@ -40,6 +40,21 @@ func TestLocksDetectsOverlapsAndBadTokens(t *testing.T) {
 	expect(t, check(201, 5), "a lock's tokens never repeat")
 }
 
+func TestHoldersDetectsKeptAndLostLocks(t *testing.T) {
+	check := func(fault, outcome string, seconds float64) []Violation {
+		return (&Holders{c: testCluster(t), trials: []Trial{{Fault: fault, Outcome: outcome, Seconds: seconds}}}).check()
+	}
+	expect(t, check("cut", "passed on", 8))
+	expect(t, check("cut", "passed on", 3), "a lock does not pass on before the holder timeout")
+	expect(t, check("cut", "kept", 20), "the lock of a dead host passes on")
+	expect(t, check("cut waiter", "granted late", 13), "no grant arrives after its lock has passed on")
+	expect(t, check("pause", "kept", 30))
+	expect(t, check("pause", "passed on", 30), "a paused holder keeps its lock")
+	expect(t, check("pause", "never full", 120), "every trial reaches its fault")
+	expect(t, check("loss", "silent", 9))
+	expect(t, check("loss", "disconnected", 9), "a holder that receives heartbeats is not disconnected")
+}
+
 func TestRegistersDetectsStaleReadsAndCas(t *testing.T) {
 	check := func(last RegisterOp) []Violation {
 		x := newRegisters(testCluster(t), nil)

@@ -18,8 +18,10 @@ import (
 	"time"
 )
 
+// api is the URL of the agent on a host. --tls changes its scheme.
+var api = "http://127.0.0.1:7980"
+
 const (
-	api      = "http://127.0.0.1:7980"
 	consul   = "http://127.0.0.1:8500"
 	shardAPI = "http://127.0.0.1:9100" // served by share.mjs
 )
@@ -95,6 +97,9 @@ func (c *Cluster) addViolation(guarantee, format string, args ...any) {
 func (c *Cluster) bootstrap(count, all int) {
 	c.began, c.exitTimes = now(), map[int]int64{}
 	c.createNetwork(all)
+	if c.options.tls {
+		c.enableTLS()
+	}
 	diskSize := "size=160m"
 	if c.hasRewrites() {
 		diskSize = "size=768m" // Streaming pauses below 512 MiB once a store has 128 MiB.
@@ -222,8 +227,13 @@ func (c *Cluster) arguments(node *Node) []string {
 		murmur = o.released
 	}
 	args := []string{murmur, "agent", "--name", node.name, "--bind", c.ip(node.i) + ":7946",
-		"--api", strings.TrimPrefix(api, "http://"), "--consul", strings.TrimPrefix(consul, "http://"),
+		"--consul", strings.TrimPrefix(consul, "http://"),
 		"--dc", fmt.Sprintf("dc%d", node.dc), "--lock-ttl", fmt.Sprint(o.ttl)}
+	if o.kind == "holders" {
+		args = append(args, c.remoteAPIArguments(node)...)
+	} else {
+		args = append(args, "--api", strings.TrimPrefix(api, "http://"))
+	}
 	if node.ephemeral {
 		args = append(args, "--ephemeral")
 	} else {

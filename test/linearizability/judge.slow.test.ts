@@ -16,6 +16,8 @@ testAsRoot.each([
   // LevelDB must also compact beside streaming and cleanup.
   { kind: 'rows', seed: 2, flags: ['--faults', 'ring', '--nodes', '3', '--seconds', '40'] },
   { kind: 'locks', seed: 2, flags: [] },
+  { kind: 'holders', seed: 1, flags: ['--seconds', '10'] },
+  { kind: 'holders', seed: 2, flags: ['--seconds', '10', '--tls'] },
   { kind: 'texts', seed: 3, flags: [] },
   { kind: 'shares', seed: 4, flags: [] },
 ])(

@@ -32,6 +32,7 @@ type Options struct {
 	ttl       int
 	ephemeral int // how many of the nodes run with --ephemeral
 	join      bool
+	tls       bool // the API serves HTTPS
 	keep      bool
 	skew      time.Duration
 	murmur    string
@@ -194,7 +195,8 @@ func (o Options) supportsFault(fault string) bool {
 func configureCluster() *Cluster {
 	var o Options
 	flag.Int64Var(&o.seed, "seed", 0, "selects the faults; 0 picks a new seed")
-	flag.StringVar(&o.kind, "kind", "rows", "texts, locks, rows or shares")
+	flag.StringVar(&o.kind, "kind", "rows", "texts, locks, holders, rows or shares")
+	flag.BoolVar(&o.tls, "tls", false, "with --kind holders: the API serves HTTPS")
 	flag.Float64Var(&o.rate, "rate", 10, "requests per second, over all clients")
 	flag.IntVar(&o.seconds, "seconds", 60, "duration of the fault phase")
 	flag.IntVar(&o.nodes, "nodes", 0, "number of agents that bootstrap the ring; 0 lets the seed choose 3 or 5")
@@ -234,6 +236,14 @@ func configureCluster() *Cluster {
 			exitWithUsageError("--resize needs --kind rows, and excludes --nodes, --faults, --mixed and --datacenters")
 		}
 		nodes, o.spares, *given = resizeNodes, resizeNodes, "none"
+	}
+	if o.kind == "holders" {
+		if o.nodes != 0 || *given != "" || o.mixed || hosts.datacenters > 1 {
+			exitWithUsageError("--kind holders excludes --nodes, --faults, --mixed and --datacenters")
+		}
+		nodes, ttl, join, *given = unwatchedAgent, 10_000, false, "none"
+	} else if o.tls {
+		exitWithUsageError("--tls needs --kind holders")
 	}
 	if o.nodes == 0 {
 		o.nodes = nodes
@@ -309,10 +319,11 @@ func absolutePath(path string) string {
 }
 
 var workloads = map[string]func(*Cluster, *Progress) Workload{
-	"texts":  func(c *Cluster, p *Progress) Workload { return newRegisters(c, p) },
-	"locks":  func(c *Cluster, p *Progress) Workload { return newLocks(c, p) },
-	"rows":   func(c *Cluster, p *Progress) Workload { return newRows(c, p) },
-	"shares": func(c *Cluster, p *Progress) Workload { return newShards(c, p) },
+	"texts":   func(c *Cluster, p *Progress) Workload { return newRegisters(c, p) },
+	"locks":   func(c *Cluster, p *Progress) Workload { return newLocks(c, p) },
+	"holders": func(c *Cluster, p *Progress) Workload { return &Holders{c: c, progress: p} },
+	"rows":    func(c *Cluster, p *Progress) Workload { return newRows(c, p) },
+	"shares":  func(c *Cluster, p *Progress) Workload { return newShards(c, p) },
 }
 
 func run(c *Cluster) int {
