@@ -13,7 +13,7 @@ import { msg, setting, type MessageText } from '../../../base/message.js'
 import {
   identifyConnection,
   readRetransmissions,
-  type Connection,
+  type TcpConnection,
   type Retransmissions,
   type SocketEndpoints,
 } from './retransmissions.js'
@@ -40,7 +40,7 @@ interface Stall {
 }
 
 interface WatchedStream {
-  readonly connection: Connection
+  readonly connection: TcpConnection
   readonly onTimeout: () => void
   stall: Stall | undefined
   missedPolls: number
@@ -98,7 +98,7 @@ export class HolderWatch {
     }
   }
 
-  private warnOfMissingRow({ remoteHost, table }: Connection): void {
+  private warnOfMissingRow({ remoteHost, table }: TcpConnection): void {
     if (this.hasWarned) return
     this.hasWarned = true
     this.deps.warn(

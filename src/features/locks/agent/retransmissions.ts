@@ -19,7 +19,7 @@ export interface SocketEndpoints {
   readonly destroyed?: boolean
 }
 
-export interface Connection {
+export interface TcpConnection {
   readonly table: 'tcp' | 'tcp6'
   readonly remoteHost: string
   readonly remotePort: number
@@ -35,7 +35,7 @@ export interface Retransmissions {
 }
 
 /** @returns undefined for a Unix socket, or one that has been closed */
-export function identifyConnection(socket: SocketEndpoints): Connection | undefined {
+export function identifyConnection(socket: SocketEndpoints): TcpConnection | undefined {
   const { localAddress, localPort = 0, remoteAddress, remotePort = 0, remoteFamily } = socket
   if (socket.destroyed === true || localAddress === undefined || remoteAddress === undefined)
     return undefined
@@ -46,7 +46,7 @@ export function identifyConnection(socket: SocketEndpoints): Connection | undefi
 
 /** Returns the rows of these connections by key. A table that cannot be read has no rows. */
 export async function readRetransmissions(
-  connections: readonly Connection[],
+  connections: readonly TcpConnection[],
   readTable = (table: string) => readFile(`${PROC_NET_DIR}/${table}`, 'latin1'),
 ): Promise<ReadonlyMap<string, Retransmissions>> {
   const remotePorts = new Set(connections.map(({ remotePort }) => remotePort))
