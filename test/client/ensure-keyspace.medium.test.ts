@@ -72,6 +72,22 @@ test('a blocked drop makes only its own keyspace late, and a preview none', asyn
   await client.ensureKeyspace('rooms', { dc1: 2 }, { wait: 0 })
 })
 
+test('an agent that lags behind the end of a drop does not vouch for the old keyspace', async () => {
+  const { first, client: other } = await startRingWithKeyspaces()
+  const outdated = await other.cluster()
+  let outdatedResponses = 2
+  const client = new Client({
+    agents: first.api,
+    fetch: async (url, init) =>
+      typeof url === 'string' && url.endsWith('/v1/cluster') && outdatedResponses-- > 0
+        ? Response.json(outdated)
+        : fetch(url, init),
+  })
+  await client.change(DROP)
+  await client.ensureKeyspace('shop', { dc1: 2 })
+  expect((await other.cluster()).keyspaces).toHaveLength(2)
+})
+
 test('a drop that the agent has forgotten delays nothing', async () => {
   const { first } = await startRingWithKeyspaces()
   const client = new Client({
