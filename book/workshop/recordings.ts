@@ -3,6 +3,7 @@
  * commands draw. An experiment is a command for the reader to try, and must change a figure on its
  * page.
  */
+import { drawAllocators, drawRebalance } from '../course/figures/allocation.js'
 import { drawLinks } from '../course/figures/links.js'
 import { SEED } from '../course/report.js'
 import { renderSequence } from '../course/sequences/render.js'
@@ -41,6 +42,13 @@ export async function recordedNow(
     const path = `figures/links-${cause}.svg`
     if (wanted(path) && isShown(book, path))
       made.set(path, drawLinks((await solution(34)).cluster, SEED, cause))
+  }
+  for (const [name, draw] of Object.entries({
+    rebalance: drawRebalance,
+    allocators: drawAllocators,
+  })) {
+    const path = `figures/${name}.svg`
+    if (wanted(path) && isShown(book, path)) made.set(path, draw())
   }
   for (const [path, svg] of [...drawArchitectures(), ...drawIdeas()])
     if (wanted(path) && isShown(book, path)) made.set(path, svg)

@@ -1,5 +1,7 @@
 /** Lists the drawings that explain an idea. Unlike the other figures, they come from no run. */
 import { drawStoppedClock } from '../stopped-clock.js'
+import { drawBoundaries, drawMoveBack, drawMoveForward } from './boundaries.js'
+import { drawCluster } from './cluster.js'
 import { drawAntiEntropy, drawOvertaking, drawRumor } from './gossip.js'
 import { drawMissedWrite, drawOverlap, drawTwoEpochs } from './quorums.js'
 import { drawIncarnations, drawIndirectProbe } from './swim.js'
@@ -7,6 +9,7 @@ import { drawRackWalk, drawTokenCircle, drawTokenJoin } from './tokens.js'
 import { drawDeadline, drawWindow } from './views.js'
 
 const DRAWINGS = {
+  cluster: drawCluster,
   overtaking: drawOvertaking,
   rumor: drawRumor,
   'anti-entropy': drawAntiEntropy,
@@ -16,6 +19,9 @@ const DRAWINGS = {
   'token-circle': drawTokenCircle,
   'token-join': drawTokenJoin,
   'rack-walk': drawRackWalk,
+  boundaries: drawBoundaries,
+  'boundary-back': drawMoveBack,
+  'boundary-forward': drawMoveForward,
   'views-window': drawWindow,
   'views-deadline': drawDeadline,
   'quorum-miss': drawMissedWrite,
