@@ -27,6 +27,8 @@ export interface Turn {
 export interface Lanes {
   readonly title: string
   readonly states: readonly string[]
+  /** The series of each state, if their order would give a misleading colour. */
+  readonly series?: readonly number[]
   readonly lanes: readonly (readonly [name: string, turns: readonly Turn[]])[]
   readonly to: number
   /** The label of the axis, or the names of its columns, each of width 1. */
@@ -41,13 +43,13 @@ const LANE = 24
 const LETTER = 7.5
 const MIDDLE = { 'text-anchor': 'middle' }
 
-export function lanes({ title, states, lanes: all, to, axis, marks = [] }: Lanes): string {
+export function lanes({ title, states, series, lanes: all, to, axis, marks = [] }: Lanes): string {
   const x = (at: number): number =>
     Math.round(LEFT + (Math.min(to, Math.max(0, at)) / to) * (WIDTH - LEFT - RIGHT))
   const top = marks.length > 0 ? 50 : 32
   const bottom = top + all.length * LANE
   const look = (state: string): Record<string, string | number> => ({
-    class: `f${states.indexOf(state)}`,
+    class: `f${series?.[states.indexOf(state)] ?? states.indexOf(state)}`,
     'fill-opacity': 0.45,
   })
   const used = states.filter((state) =>

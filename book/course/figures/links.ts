@@ -2,6 +2,7 @@
 import { observeFault } from '../chapters/34.js'
 import type { MakeCluster } from '../given/cluster.js'
 import { lanes } from './draw.js'
+import { BLUE, ORANGE, PURPLE } from './shapes.js'
 
 const SYMPTOMS = {
   'inbound-blocked': 'nothing reaches n3',
@@ -18,6 +19,7 @@ export function drawLinks(
   return lanes({
     title: `Messages received and sent on each link between six nodes: ${SYMPTOMS[cause]}`,
     states: ['received/sent', 'dead link', 'lossy link'],
+    series: [BLUE, ORANGE, PURPLE],
     lanes: reports.map((from) => [
       from.name,
       reports.map((to, at) => {

@@ -12,6 +12,7 @@ export type Point = readonly [x: number, y: number]
 export const BLUE = 0
 export const ORANGE = 1
 export const GREEN = 2
+export const PURPLE = 3
 
 interface ArrowOptions {
   readonly series?: number
