@@ -43,7 +43,9 @@ async function serve() {
   await bundleFigures()
   await bundleExerciseWorker()
   const args = ['serve', root, '--port', '3000', ...process.argv.slice(3)]
-  return spawnSync(program, args, { stdio: 'inherit' }).status ?? 1
+  // mdBook empties its output folder, and dist/book may hold the EPUB and the PDF.
+  const env = { MDBOOK_BUILD__BUILD_DIR: resolve(root, 'dist/book-preview'), ...process.env }
+  return spawnSync(program, args, { stdio: 'inherit', env }).status ?? 1
 }
 
 if (
