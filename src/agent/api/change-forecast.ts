@@ -148,14 +148,15 @@ function forecastOutcome(
     impairedReplicas,
     steps: outageSteps,
   } = assessOutage(record.record, view, ring)
-  // The planner ignores the quorum, without which no change can begin.
-  if (quorumLoss === 'voters' && (preview.kind === 'done' || preview.kind === 'waits')) {
-    const why = 'it cannot begin, because the ring voters have no quorum'
+  // The planner ignores the quorum, without which no change can begin, not even one that it advises.
+  if (quorumLoss === 'voters') {
     const removal = adviseDatacenterRemoval(record.record, down)
-    return {
-      preview: { kind: 'waits', why },
-      advisedSteps: addClusterFlags([...outageSteps, ...removal], view),
+    const advisedSteps = addClusterFlags([...outageSteps, ...removal], view)
+    if (preview.kind === 'done' || preview.kind === 'waits') {
+      const why = 'it cannot begin, because the ring voters have no quorum'
+      return { preview: { kind: 'waits', why }, advisedSteps }
     }
+    if (preview.reason.code === 'move.no-quorum') return { preview, advisedSteps }
   }
   if (preview.kind === 'done') {
     const started = { ...preview.record, moves: listNewMoves(record.record, preview.record) }

@@ -64,7 +64,7 @@ export async function runChecksAt(
   }
 }
 
-function openApiAt(world: World, host: VirtualHost): ReturnType<typeof openApi> {
+export function openApiAt(world: World, host: VirtualHost): ReturnType<typeof openApi> {
   const sources = Promise.resolve(createVirtualAgentSources(world, host))
   return openApi({ host: '127.0.0.1', port: 0 }, sources)
 }
