@@ -41,3 +41,13 @@ test.each(['name', 'cluster', 'dc', 'rack', 'dataDir'])(
 test('a variable in the command of a health check causes no note', async () => {
   expect((await check({ service: ['web:80 command=test -e ${HOME}'] })).notes).toEqual([])
 })
+
+test.each(['${ZONE}', 'r${ZONE}', '$(ZONE)', '{{ zone }}', '$ZONE', '$_zone', 'eu-$ZONE'])(
+  'the rack %s causes a note',
+  async (rack) => expect((await check({ rack })).notes).toHaveLength(1),
+)
+
+test.each(['a$b', 'é$b', '1$b', 'share$', '$1', '{a}'])(
+  'the rack %s causes no note',
+  async (rack) => expect((await check({ rack })).notes).toEqual([]),
+)
