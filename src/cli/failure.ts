@@ -2,6 +2,7 @@
  * Expected command failures. Each has a message (what failed, why, and what to do next) and an exit
  * code: 1 for a failure, 2 for a usage error.
  */
+import { isLoopback } from '../base/address.js'
 import { command, joinMessages, msg, type MessageText } from '../base/message.js'
 import { redactSecrets } from '../base/secrets.js'
 
@@ -60,8 +61,17 @@ export function codedFailure(
 }
 
 /** The agent may well be running: at another address, or with TLS. */
-const UNREACHABLE_ADVICE = msg`If the agent listens elsewhere, give its address with --api or
+const LOCAL_ADVICE = msg`If the agent listens elsewhere, give its address with --api or
   MURMUR_API. If none is running, start one with ${command('agent')} or ${command('local up')}.`
+
+const REMOTE_ADVICE = msg`Check the address, and that the agent runs. By default its API listens only
+  on loopback, so run the command on that host. To serve other hosts, see docs/security.md.`
+
+function adviseOnUnreachableAgent(url: string): MessageText {
+  const host = URL.canParse(url) ? new URL(url).hostname.replace(/^\[|\]$/g, '') : ''
+  // The address of a Unix socket has no host.
+  return ['', '0.0.0.0', '::'].includes(host) || isLoopback(host) ? LOCAL_ADVICE : REMOTE_ADVICE
+}
 
 /** No connection could be made to the agent's address. */
 export class AgentUnreachable extends CommandFailure {
@@ -69,7 +79,7 @@ export class AgentUnreachable extends CommandFailure {
   private readonly problem: string
 
   /** @param problem which agent is unreachable and why, as a sentence without its full stop */
-  constructor(url: string, problem: string, advice: MessageText = UNREACHABLE_ADVICE) {
+  constructor(url: string, problem: string, advice = adviseOnUnreachableAgent(url)) {
     const details = { code: 'agent.absent', message: `${problem}.`, next: String(advice) }
     super(msg`${problem}. ${advice}`, EXIT_FAILURE, '', details)
     this.url = url
