@@ -4,7 +4,6 @@
  * An advice step's `do` is its action ('mend' is a manual fix), and `when` is the condition under
  * which it applies. See `AdvisedStep`.
  */
-import { formatCount } from '../base/quantity.js'
 import { isLiveMember } from '../gossip/member-status.js'
 import { EPHEMERAL_METADATA_KEY } from '../base/metadata-keys.js'
 import { manualStep, type AdvisedStep } from '../base/advice.js'
@@ -18,6 +17,7 @@ import { createFinding, type Finding } from './finding.js'
 import type { UnresponsiveSeed } from './findings/ring-findings.js'
 import { hasReported } from './findings-metadata.js'
 import type { PeerView, RingView } from './ring-view.js'
+import { adviseOnUnmetExpect, findOtherExpect } from './unmet-expect.js'
 
 export const JOINS_AUTOMATICALLY: AdvisedStep = {
   do: 'wait',
@@ -127,9 +127,14 @@ export function explainMissingRing(
       ...seedSteps,
     ])
   if (bootstrap !== null && bootstrap.present < bootstrap.expected) {
-    const { expected, present } = bootstrap
-    return createFinding('ring.none', { bootstrap, ...(silentSeed && { silentSeed }) }, [
-      msg`Start ${formatCount(expected - present, 'more agent')} with ${setting('expect', expected)}`,
+    const otherExpect = findOtherExpect(view.members, bootstrap.expected)
+    const evidence = {
+      bootstrap,
+      ...(otherExpect.length > 0 && { otherExpect }),
+      ...(silentSeed && { silentSeed }),
+    }
+    return createFinding('ring.none', evidence, [
+      ...adviseOnUnmetExpect(view.members, bootstrap),
       ...seedSteps,
       ...adviseCheckPendingBootstrap(view),
       msg`If the cluster is meant to be smaller and no other agent has a ring, restart with a lower
@@ -147,7 +152,9 @@ export function explainMissingRing(
 export function adviseOnUnresponsiveSeed({ address, leadsTo }: UnresponsiveSeed): MessageText {
   if (leadsTo === 'self') return 'Use the addresses of other agents as seeds, or no seeds.'
   const seeds = msg`${setting('seeds')} or ${setting('join')}`
-  if (leadsTo === undefined) return msg`Start the agent at ${address}, or correct ${seeds}.`
+  if (leadsTo === undefined)
+    return msg`Start the agent at ${address}. If it runs, open that port for UDP and TCP in the
+      firewall of its host, or correct ${seeds}.`
   return msg`Check the log. After \`members.full\`, raise ${setting('maxMembers')}. After
     \`member.refused\`, check the clocks of both hosts. If the seed was removed from the cluster,
     correct ${seeds}.`

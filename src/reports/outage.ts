@@ -17,6 +17,7 @@ import {
   findRingMember,
   getRingVoters,
   type Move,
+  type RecordMember,
   type RingRecord,
 } from '../cluster/record/record.js'
 import {
@@ -57,6 +58,8 @@ export interface Outage extends ImpairedMembers {
   readonly availableVoters: number
   /** Which quorum is lost without the members that are down. */
   readonly quorumLoss: QuorumLoss
+  /** The step for members that only seem down because their keys differ, if there are any. */
+  readonly keyMismatchStep: AdvisedStep | undefined
   /** Steps to recover the members that are down. Empty if none has to come back. */
   readonly steps: readonly AdvisedStep[]
 }
@@ -91,10 +94,12 @@ export function assessOutage(record: RingRecord, view: GossipView, ring: RingVie
   const blockedRemovals =
     quorumLoss === 'voters' ? [] : findBlockedRemovals(record, down, impairedReplicas)
   const availableVoters = countAvailableVoters(record, down, impaired)
+  const keyMismatchStep =
+    down.size === 0 ? undefined : adviseOnKeyMismatch(record, view.members, down, availableVoters)
   const steps =
     down.size === 0
       ? []
-      : (adviseOnKeyMismatch(record, view.members, down, availableVoters) ??
+      : ((keyMismatchStep && [keyMismatchStep]) ??
         adviseOnOtherRing(record, view.members, ring, down) ??
         adviseFullRecovery(record, view, ring, { ...impaired, down, quorumLoss, blockedRemovals }))
   // Fix disks first: a quorum that is lost only to a full disk returns without loss of the ring or
@@ -112,6 +117,7 @@ export function assessOutage(record: RingRecord, view: GossipView, ring: RingVie
     blockedRemovals,
     availableVoters,
     quorumLoss,
+    keyMismatchStep,
     steps: [...diskSteps, ...steps],
   }
 }
@@ -207,8 +213,8 @@ export function adviseOnBlockedChange(
 
 /**
  * Advises on members that seem down but use another encryption key. They are running, so they must
- * not be started or removed. If a majority of the voters is reachable from here, their keyring is
- * the right one.
+ * not be started or removed. If a majority of the voters is reachable from here, their keyring, or
+ * their lack of one, is right.
  *
  * @returns undefined if there are no such members
  */
@@ -217,7 +223,7 @@ function adviseOnKeyMismatch(
   members: readonly MemberView[],
   down: ReadonlySet<HostId>,
   availableVoters: number,
-): AdvisedStep[] | undefined {
+): AdvisedStep | undefined {
   const reported = members
     .filter(isLiveMember)
     .flatMap((member) => decodeMemberFindings(member).filter(({ code }) => code === 'key.unknown'))
@@ -228,19 +234,36 @@ function adviseOnKeyMismatch(
   )
   const live = record.members.filter(({ hostId }) => !down.has(hostId))
   const theirs = mismatched[0]
-  const ours = live[0]
-  if (theirs === undefined || ours === undefined) return undefined
+  if (theirs === undefined || live.length === 0) return undefined
   const hasMajorityHere = availableVoters >= majority(getRingVoters(record).length)
-  const [from, to] = hasMajorityHere ? [ours, mismatched] : [theirs, live]
-  const isFirst = to.every(({ hostId }) => {
+  const lacksKeyring = ({ hostId }: RecordMember): boolean => {
     const known = members.find((each) => each.hostId === hostId)
-    return known !== undefined && findEncryptionState(known.facts).keys.length === 0
-  })
-  const names = to.map(({ name }) => name)
+    return known !== undefined && !hasKeyring(known)
+  }
   // A member that lost its data directory may have bootstrapped a ring with its own key.
   const why = `unless the doctor on the host of ${theirs.name} reports that it bootstrapped a ring alone`
-  const needsSetting = !hasMajorityHere && isFirst
-  return [{ do: 'copy keyring', from: from.name, to: names, why, ...(needsSetting && { isFirst }) }]
+  if (!hasMajorityHere) {
+    const isFirst = live.every(lacksKeyring)
+    const to = live.map(({ name }) => name)
+    return { do: 'copy keyring', from: theirs.name, to, why, ...(isFirst && { isFirst }) }
+  }
+  const from = live.find((each) => !lacksKeyring(each))
+  const to = mismatched.map(({ name }) => name)
+  return from === undefined
+    ? { ...adviseAcceptMode(to), why }
+    : { do: 'copy keyring', from: from.name, to, why }
+}
+
+function hasKeyring({ facts }: MemberView): boolean {
+  return findEncryptionState(facts).keys.length > 0
+}
+
+/** Returns the step for members that encrypt, although the live members have no keyring to copy. */
+function adviseAcceptMode(names: readonly string[]): AdvisedStep {
+  return manualStep(
+    msg`add the line \`encryption accept\` to the keyring file of ${formatList(names)}, because the
+      other members have no keyring. Then turn on encryption as docs/security.md describes`,
+  )
 }
 
 /**
@@ -276,8 +299,8 @@ function adviseOnOutdatedKeyrings(
 ): AdvisedStep[] {
   const known = members.filter(({ hostId }) => findRingMember(record, hostId) !== undefined)
   const live = known.filter(isLiveMember)
-  const [from] = live
-  if (from === undefined) return []
+  if (live.length === 0) return []
+  const from = live.find(hasKeyring)
   const mismatched = known.filter(({ hostId, facts }) => {
     const own = findEncryptionState(facts)
     // No metadata is known of a member that went down before this agent started, which does not
@@ -287,12 +310,11 @@ function adviseOnOutdatedKeyrings(
       isKnown && live.every((each) => areKeyringsIncompatible(own, findEncryptionState(each.facts)))
     )
   })
-  return [true, false].flatMap((isFirst) => {
-    const group = mismatched.filter(
-      ({ facts }) => (findEncryptionState(facts).keys.length === 0) === isFirst,
-    )
+  return [true, false].flatMap((isFirst): AdvisedStep[] => {
+    const group = mismatched.filter((each) => hasKeyring(each) !== isFirst)
     const to = group.map(({ name }) => name)
     if (to.length === 0) return []
+    if (from === undefined) return [{ ...adviseAcceptMode(to), why: 'before the restart' }]
     return [{ do: 'copy keyring', from: from.name, to, ...(isFirst && { isFirst }) }]
   })
 }

@@ -37,6 +37,26 @@ export interface BootstrapProgress {
   readonly present: number
 }
 
+/** The setting `expect` of an agent; 0 if it is not set. */
+export interface ExpectSetting {
+  readonly node: string
+  readonly expect: number
+}
+
+function describeProgress(
+  { expected, present }: BootstrapProgress,
+  otherExpect: readonly ExpectSetting[] = [],
+): string {
+  const running = `${present} of the ${expected} expected nodes ${present === 1 ? 'is' : 'are'} running`
+  if (otherExpect.length === 0) return running
+  const others = withVerb(
+    otherExpect.map(({ node }) => node),
+    'runs',
+    'run',
+  )
+  return `${running} with ${String(setting('expect', expected))}, but ${others} with another value or none`
+}
+
 export interface VoterCount {
   readonly voters: number
   readonly available: number
@@ -100,18 +120,19 @@ const UPGRADE_STEP = {
 export const RING_FINDINGS = {
   'ring.none': defineFinding<{
     readonly bootstrap?: BootstrapProgress
+    /** The running agents that `bootstrap` does not count, because their `expect` differs. */
+    readonly otherExpect?: readonly ExpectSetting[]
     readonly silentSeed?: UnresponsiveSeed
     /** The agent's own address, if its join token names a ring but no other address. */
     readonly selfAddressedToken?: Address
   }>({
     summary: 'the ring has not been bootstrapped',
     critical: false,
-    cause: ({ bootstrap, silentSeed, selfAddressedToken }) => {
+    cause: ({ bootstrap, otherExpect, silentSeed, selfAddressedToken }) => {
       if (selfAddressedToken !== undefined)
         return `This agent cannot find its ring: the join token names only this agent's own address, ${selfAddressedToken}`
       const reasons = [
-        bootstrap &&
-          `${bootstrap.present} of the ${bootstrap.expected} expected nodes ${bootstrap.present === 1 ? 'is' : 'are'} running`,
+        bootstrap && describeProgress(bootstrap, otherExpect),
         silentSeed && `seed ${silentSeed.address} ${describeUnresponsiveSeed(silentSeed)}`,
       ].filter((reason) => reason !== undefined)
       return `There is no ring yet${reasons.length === 0 ? '' : `: ${reasons.join(', and ')}`}`
@@ -124,6 +145,9 @@ export const RING_FINDINGS = {
       fix: [
         'Start the missing agents, including any seed that does not respond. That seed may ' +
           'already have a ring, and a second ring that you bootstrap would never merge with it',
+        'If a seed runs but does not respond, open its [gossip port](production.md#ports) for UDP ' +
+          'and TCP in the firewall of its host',
+        'Give all initial members the same `--expect`. Agents with another value are not counted',
         'If this agent was a member of a ring and has lost its disk, give it a join token so ' +
           'that it rejoins that ring',
         'Only if no agent has ever had a ring, run `murmur cluster bootstrap` once',

@@ -166,7 +166,8 @@ export const SECURITY_FINDINGS = {
       background:
         'Fix the keys before you replace or recover anything. Agents reload the keyring file ' +
         'within seconds. If the isolated node has bootstrapped a ring of its own, see ' +
-        '[ring.foreign](#ringforeign).',
+        '[ring.foreign](#ringforeign). If it is the first with a keyring, see ' +
+        '[Turn on encryption in a running cluster](security.md#turn-on-encryption-in-a-running-cluster).',
       check:
         'Run `murmur key status` on both. Compare the fingerprints too, because two different ' +
         'keys can have the same ID.',

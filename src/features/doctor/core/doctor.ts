@@ -98,9 +98,10 @@ function refineSelfReported(
   if (finding.code === 'rows.old-disk')
     return { ...finding, ...createAdvice(...adviseDiskReplacement(record, outage, finding.hostId)) }
   // A node that receives an unknown key cannot tell which keyring is right.
-  const copyKeyringStep = outage.steps.find((step) => step.do === 'copy keyring')
-  if (finding.code === 'key.unknown' && copyKeyringStep !== undefined)
-    return { ...finding, ...createAdvice(copyKeyringStep) }
+  const keyringStep =
+    outage.keyMismatchStep ?? outage.steps.find((step) => step.do === 'copy keyring')
+  if (finding.code === 'key.unknown' && keyringStep !== undefined)
+    return { ...finding, ...createAdvice(keyringStep) }
   return refineKeyMismatchFinding(record, finding)
 }
 

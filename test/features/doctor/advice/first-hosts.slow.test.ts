@@ -1,6 +1,12 @@
-/** Follows the doctor's advice after two mistakes with `--new` and `--join`, on real agents. */
+/** Follows the doctor's advice after mistakes of a cluster's first day, on real agents. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import * as v from 'valibot'
+import { runCli } from '../../../../src/cli/run.js'
+import type { Agent } from '../../../../src/compose/agent.js'
+import { FakeContext } from '../../../cli/fake-context.js'
+import { nth } from '../../../gossip/simulated/cluster-helpers.js'
 import { freeAddress } from '../../../harness/ports.js'
 import { until } from '../../../harness/until.js'
 import {
@@ -78,4 +84,83 @@ test('a member without a majority is not told to take the key of a ring that was
   await stray.stop('drain')
   await start(1, ['--kv'])
   await waitForRow(db2)
+})
+
+/** Returns a function that starts one of three agents, which have each other as seeds. */
+async function prepareThreeHosts(): Promise<(i: number, ...args: string[]) => Promise<Agent>> {
+  const binds = [await freeAddress(), await freeAddress(), await freeAddress()]
+  return (i, ...args) =>
+    agents.start(`db${i + 1}`, ['--seeds', binds.join(), ...args], { bind: binds[i] })
+}
+
+test('the first agent with a keyring in a running ring returns with the line that the doctor names', async () => {
+  const start = await prepareThreeHosts()
+  const db1 = await start(0, '--expect', '3')
+  const db2 = await start(1, '--expect', '3')
+  const db3 = await start(2, '--expect', '3')
+  for (const member of [db1, db2, db3]) await waitForMembers(member, 3)
+  const keyring = join(agents.folder, 'keyring')
+  const context = new FakeContext()
+  expect(await runCli(['key', 'new', keyring], context)).toBe(0)
+  await db3.stop('drain')
+  await start(2, '--keyring', keyring)
+
+  await waitForFinding(db1, ({ code }) => code === 'key.unknown')
+  const findings = await listFindings(db1)
+  expect(findings.flatMap(({ steps = [] }) => steps.map((step) => step.do))).not.toContain(
+    'copy keyring',
+  )
+  const advice = findings.find(({ code }) => code === 'key.unknown')?.next ?? ''
+  const [line = 'no line'] = /(?<=`)encryption \w+(?=`)/.exec(advice) ?? []
+  expect(context.out.text).toContain(line)
+  writeFileSync(keyring, `${line}\n${readFileSync(keyring, 'utf8')}`)
+  await until(() => db1.node.status(db1.now()).nodes.every(({ liveness }) => liveness === 'up'))
+})
+
+test.each([
+  { values: [3, 0, 0], asked: 0, restarted: ['db2', 'db3'] },
+  { values: [2, 3, 3], asked: 0, restarted: ['db1'] },
+  { values: [2, 3, 3], asked: 1, restarted: ['db1'] },
+])(
+  'with --expect $values, the doctor of agent $asked leads to one ring by raising it on $restarted',
+  async ({ values, asked, restarted }) => {
+    const start = await prepareThreeHosts()
+    const running = await Promise.all(values.map((value, i) => start(i, '--expect', `${value}`)))
+    const agent = nth(running, asked)
+    const present = values.filter((value) => value === values[asked]).length
+    const AllKnown = v.strictObject({
+      bootstrap: v.object({ present: v.literal(present) }),
+      otherExpect: v.pipe(v.array(v.unknown()), v.length(values.length - present)),
+    })
+    const { what, steps = [] } = await waitForFinding(agent, (each) =>
+      v.is(AllKnown, each.evidence),
+    )
+    const status = new FakeContext()
+    expect(await runCli(['status', '--api', agent.api], status)).toBe(0)
+    expect(status.err.text).toContain(what)
+    expect(status.out.text).not.toContain(what)
+
+    const advice = steps[0]?.says ?? ''
+    expect(advice.match(/db\d/g)).toEqual(restarted)
+    const flags = /--expect \d+/.exec(advice)?.[0].split(' ') ?? []
+    for (const [i, old] of running.entries()) {
+      if (!restarted.includes(`db${i + 1}`)) continue
+      await old.stop('drain')
+      running[i] = await start(i, ...flags)
+    }
+    for (const member of running) await waitForMembers(member, 3)
+    const after = new FakeContext()
+    await runCli(['status', '--api', nth(running, 0).api], after)
+    expect(after.err.text).toBe('')
+  },
+)
+
+test('agents that never bootstrap a ring are not told to change --expect', async () => {
+  const start = await prepareThreeHosts()
+  const agent = await start(0, '--expect', '3')
+  await start(1, '--standby')
+  await start(2, '--tokens', '0')
+  await until(() => agent.node.status(agent.now()).nodes.length === 3)
+  const { evidence } = await waitForFinding(agent, ({ code }) => code === 'ring.none')
+  expect(evidence).toEqual({ bootstrap: { expected: 3, present: 1 } })
 })

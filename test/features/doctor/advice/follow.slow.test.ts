@@ -134,7 +134,7 @@ describe.each(STATES)('$title', (state) => {
   const live = scenario.hosts.filter(({ node }) => node !== undefined)
 
   test('reports the expected findings, whose checks run, and advises no harmful step', async () => {
-    const { diagnosedHosts, required, forbidden } = state
+    const { diagnosedHosts, required, named = [], forbidden } = state
     const diagnosed = live.filter(({ name }) => diagnosedHosts?.includes(name) ?? true)
     expect(diagnosed).not.toHaveLength(0)
     for (const host of diagnosed) {
@@ -145,6 +145,7 @@ describe.each(STATES)('$title', (state) => {
         host: host.name,
         codes: expect.arrayContaining([...required]),
       })
+      for (const term of named) expect(findings.map(({ next }) => next).join()).toContain(term)
       expect({
         host: host.name,
         forbidden: [...codes, ...steps].filter((each) => forbidden.some((label) => label === each)),

@@ -22,6 +22,7 @@ import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import type { OperatorSite } from '../../../../simulations/swarm/ring/simulated-parts/advised-operator.js'
 import type { VirtualHost } from '../../../../simulations/engine/host.js'
+import { Node } from '../../../../src/node/node.js'
 import { World } from '../../../../simulations/engine/world.js'
 import {
   bootstrapCluster,
@@ -46,6 +47,8 @@ export interface FailureState {
   /** Names of the hosts to diagnose. Defaults to all running hosts. */
   readonly diagnosedHosts?: readonly string[]
   readonly required: readonly FindingCode[]
+  /** What the advice must name, because the operator could not find the manual fix otherwise. */
+  readonly named?: readonly string[]
   /**
    * Forbidden finding codes and actions. An action is the kind of a step or the prefix of a
    * command.
@@ -65,7 +68,7 @@ export type OperatorAction =
   | 'murmur remove'
   | 'murmur replace'
   | 'murmur cancel'
-  | 'murmur cluster found'
+  | 'murmur cluster bootstrap'
 
 const SEED = 47
 
@@ -128,6 +131,7 @@ function withPartition(
 ): Scenario {
   const { world, hosts } = createClusterWithKeyspace(count)
   const isolated = isolatedIndexes.map((i) => nth(hosts, i))
+  if (hasKeyMismatch) for (const host of hosts) publishEncryption(world, host, 'require 1:aaaa')
   partitionHosts(world, isolated)
   world.run(15_000)
   if (hasKeyMismatch)
@@ -259,6 +263,15 @@ function withLockedOutMember(lastMemberKeyState: string): Scenario {
     for (const host of world.hosts) if (host.node) publishEncryption(world, host, 'require 1:aaaa')
   }
   return { world, hosts, applyManualFix: fix }
+}
+
+function withKeyringOnlyOnDownMember(): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(4)
+  publishEncryption(world, nth(hosts, 3), 'require 1:aaaa')
+  world.run(3000)
+  world.crash(nth(hosts, 3))
+  world.run(10_000)
+  return { world, hosts }
 }
 
 function withDeadSeed(): Scenario {
@@ -610,6 +623,20 @@ function duringLeaseGracePeriod(): Scenario {
   return { world, hosts }
 }
 
+/** The first host has its ring, but its firewall admits no other host. */
+function withClosedPort(): Scenario {
+  const world = new World({
+    seed: SEED,
+    make: (options, now, { name }) => new Node({ ...options, expect: Number(name === 'n1') }, now),
+  })
+  const hosts = [world.add('n1'), world.add('n2')]
+  const first = nth(hosts, 0)
+  partitionHosts(world, [first])
+  for (const host of hosts) world.start(host, host === first ? [] : [first.address])
+  world.run(15_000)
+  return { world, hosts, applyManualFix: () => healPartition(world) }
+}
+
 export const STATES: readonly FailureState[] = [
   {
     title: 'the lock voters wait for old leases to expire after a recovery',
@@ -887,16 +914,31 @@ export const STATES: readonly FailureState[] = [
     forbidden: [],
   },
   {
+    title: 'a down member requires encryption, and no other member has a keyring',
+    build: withKeyringOnlyOnDownMember,
+    required: ['node.down'],
+    named: ['encryption accept'],
+    forbidden: ['copy keyring'],
+  },
+  {
     title: 'the seeds of a joining node are down',
     build: withDeadSeed,
     required: ['ring.none'],
-    forbidden: ['murmur cluster found'],
+    forbidden: ['murmur cluster bootstrap'],
+  },
+  {
+    title: 'the gossip port of the first host is closed',
+    build: withClosedPort,
+    diagnosedHosts: ['n2'],
+    required: ['ring.none'],
+    named: ['firewall', 'UDP', 'TCP'],
+    forbidden: ['murmur cluster bootstrap'],
   },
   {
     title: 'a node died during the bootstrap vote',
     build: withStalledBootstrap,
     required: ['ring.founding'],
-    forbidden: ['murmur cluster found'],
+    forbidden: ['murmur cluster bootstrap'],
   },
   {
     title: 'nodes dropped by a recovery are back, as seen by the survivors',

@@ -1,0 +1,52 @@
+/** Explains why `expect` is not met: agents are missing, or run with another value of it. */
+import { formatList } from '../base/format-list.js'
+import { msg, setting, type MessageText } from '../base/message.js'
+import {
+  BOOTSTRAP_METADATA_KEY,
+  EPHEMERAL_METADATA_KEY,
+  findMetadataValue,
+  STANDBY_METADATA_KEY,
+} from '../base/metadata-keys.js'
+import { formatCount } from '../base/quantity.js'
+import { decodeBootstrapOffer } from '../cluster/changes/wire/ring-metadata.js'
+import { isLiveMember } from '../gossip/member-status.js'
+import type { MemberView } from '../gossip/view.js'
+import type { BootstrapProgress, ExpectSetting } from './findings/ring-findings.js'
+
+/** Returns the agents that could be initial members, but do not count because their `expect` differs. */
+export function findOtherExpect(members: readonly MemberView[], expected: number): ExpectSetting[] {
+  return listCandidates(members).filter(({ expect }) => expect !== expected)
+}
+
+/** Always advises the highest value, because agents with a lower one could bootstrap two rings. */
+export function adviseOnUnmetExpect(
+  members: readonly MemberView[],
+  { expected, present }: BootstrapProgress,
+): MessageText[] {
+  const others = findOtherExpect(members, expected)
+  const highest = Math.max(expected, ...others.map(({ expect }) => expect))
+  const flag = setting('expect', highest)
+  const lower = findOtherExpect(members, highest).map(({ node }) => node)
+  const missing = highest - present - others.length
+  const restart = msg`All initial members need ${flag}. Restart ${formatList(lower)} with it, unless
+    ${lower.length === 1 ? 'that agent is' : 'they are'} meant to join later`
+  return [
+    ...(lower.length > 0 ? [restart] : []),
+    ...(missing > 0 ? [msg`Start ${formatCount(missing, 'more agent')} with ${flag}`] : []),
+  ]
+}
+
+/**
+ * Lists the running agents without a ring. Omits those that are not meant to bootstrap one:
+ * tie-breakers, standby agents, and ephemeral agents without `expect`.
+ */
+function listCandidates(members: readonly MemberView[]): ExpectSetting[] {
+  return members.filter(isLiveMember).flatMap(({ name, facts, tokenCount }) => {
+    const has = (key: string): boolean => findMetadataValue(facts, key) !== undefined
+    const offer = decodeBootstrapOffer(findMetadataValue(facts, BOOTSTRAP_METADATA_KEY) ?? null)
+    if (offer === undefined || tokenCount === 0 || has(STANDBY_METADATA_KEY)) return []
+    return offer.expect === 0 && has(EPHEMERAL_METADATA_KEY)
+      ? []
+      : { node: name, expect: offer.expect }
+  })
+}
