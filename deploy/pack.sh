@@ -5,10 +5,11 @@ set -eu
 mkdir -p "$1"
 folder=$(cd "$1" && pwd)
 cd "$(dirname "$0")/.."
-npm run --silent build
+# With --silent, npm would not say why an installation failed.
+npm run --loglevel=error build
 archive=$(npm pack --silent --ignore-scripts --pack-destination "$folder")
 cp package-lock.json .npmrc "$folder"
 cd "$folder"
 tar -xzf "$archive" --strip-components=1
 rm "$archive"
-npm ci --ignore-scripts --omit=dev --omit=optional --omit=peer --silent
+npm ci --ignore-scripts --omit=dev --omit=optional --omit=peer --loglevel=error
