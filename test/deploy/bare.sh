@@ -4,6 +4,7 @@
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
 suite=$1
+require root "image:debian:$suite-slim" "$CHECKOUT/release/SHA256SUMS"
 
 hosts "debian:$suite-slim" --interactive --init
 check 'there is no Node, npm, Python or compiler' on 1 '! command -v node npm python3 cc'

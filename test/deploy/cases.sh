@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Installs the chart on a real node and runs the procedures of docs/kubernetes.md while a client
-# writes rows. Needs the release image.
-#   cases.sh [changes|wrong|back|sizes|zone|secure|few]...
+# writes rows. Needs the image of image.sh.
+#   cases.sh [changes|wrong|back|sizes|zone|secure|few|backup|lost]...
+# shellcheck disable=SC2016,SC2317 # Quoted scripts and nested functions are run by `check`.
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
 folder=$WORK/orders
@@ -80,7 +81,7 @@ set_up() {
   check 'the chart installs' run_in_cluster "$(doc_command docs/kubernetes.md 'helm install')"
   check 'three agents have one ring' within 120 run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl exec orders-a-0 -- murmur status') | grep '3 up; settled'"
   check 'bootstrap advice in the logs mentions that the chart does it' eval \
-    '! kube logs --selector murmur/rack --container agent --tail -1 | grep "cluster bootstrap" | grep -v "With the Helm chart"'
+    '! kube logs --selector murmur/rack --container agent --tail -1 | grep -w "cluster bootstrap" | grep -v "With the Helm chart"'
   ready 120 >/dev/null
   murmur keyspace create shop --replication dc1=3 --wait >/dev/null 2>&1
   kube create configmap client --from-file="$scripts/client.mjs" >/dev/null
@@ -102,7 +103,7 @@ END
 
 changes() {
   check 'a new image rolls out one pod at a time, and no request fails' no_request_fails one_pod_at_a_time run_in_cluster "$(doc_command docs/kubernetes.md 'helm upgrade orders')"
-  check 'all pods run the new image when Helm exits' eval "[ \$(kube get pods -o wide -o jsonpath='{..spec.containers[*].image}' | grep -o 0.11.1 | wc -l) = 3 ]"
+  check 'all pods run the new image when Helm exits' eval "[ \$(kube get pods --selector app.kubernetes.io/instance=orders -o jsonpath='{..spec.containers[*].image}' | grep -o 0.11.1 | wc -l) = 3 ]"
   one_pod() { kube delete pod orders-a-1 && ready 120; }
   check 'a deleted pod comes back, and no request fails' no_request_fails one_pod
 }
@@ -131,7 +132,7 @@ back() {
   check 'a rollback repairs a halted rollout' no_request_fails roll_back
   from_released() {
     git -C "$CHECKOUT" archive --prefix released/ c387a2ddc:deploy/helm | tar -xf - -C "$folder" &&
-      CHART=$folder/released upgrade 'a=2 b=1' --set image=$image:0.11.0 && ready 300 &&
+      CHART=$folder/released upgrade 'a=2 b=1' --set "image=$image:0.11.0" && ready 300 &&
       one_pod_at_a_time run_in_cluster "$(doc_command docs/kubernetes.md 'helm upgrade orders')"
   }
   check 'a release of the previous chart is upgraded one pod at a time' no_request_fails from_released
@@ -203,9 +204,58 @@ few() {
   check 'racks that an upgrade holds back can be released manually' release_held_racks
 }
 
+backup() {
+  restore_deleted_row() {
+    murmur kv put shop saved yes && run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl exec orders-a-0 -- murmur snapshot save')" &&
+      murmur kv delete shop saved && run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl exec --stdin orders-a-0 -- murmur snapshot restore')" &&
+      murmur kv get shop saved | grep -x yes
+  }
+  check 'a snapshot brings back a deleted row' restore_deleted_row
+}
+
+# Three of five volumes are lost. This part comes last, because the others expect fewer pods.
+lost() {
+  local lost_pods=(orders-a-1 orders-a-2 orders-b-1)
+  scale_as_documented() {
+    racks a=3 b=2 && echo 'storage: { retention: { whenScaled: Delete } }' >>"$folder/racks.yaml" &&
+      run_in_cluster "$(doc_command docs/kubernetes.md 'helm upgrade orders deploy/helm --reuse-values --values')" &&
+      ready 300 && status_shows '5 up; settled'
+  }
+  check 'the documented command adds two pods' scale_as_documented
+  lose_volumes() {
+    murmur keyspace create everywhere --replication dc1=5 --wait && murmur kv put everywhere apple red --consistency ALL &&
+      kube delete pvc "${lost_pods[@]/#/data-}" --wait=false && kube delete pod "${lost_pods[@]}" --grace-period 1 &&
+      within 120 eval 'murmur doctor --json | grep ring.frozen'
+  }
+  check 'doctor reports ring.frozen after most volumes are lost' lose_volumes
+  in_recovery_pod() { # SURVIVOR SCRIPT
+    sed -n '/^```yaml$/,/^```$/{/^```/!p}' "$CHECKOUT/docs/kubernetes.md" | sed "s/data-orders-a-0/data-$1/" >"$folder/recover.yaml"
+    run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl apply --filename recover.yaml')
+      $(doc_command docs/kubernetes.md 'kubectl wait')
+      $(doc_command docs/kubernetes.md 'kubectl exec recover -- tar'); tar -tf orders-a-0.tar node/witness.json
+      $2
+      $(doc_command docs/kubernetes.md 'kubectl delete pod recover')"
+  }
+  recover_ring() {
+    run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl get statefulset --selector')" &&
+      run_in_cluster "$(doc_command docs/kubernetes.md 'kubectl scale statefulset --selector')" && stop_all_pods &&
+      in_recovery_pod orders-a-0 "$(doc_command docs/kubernetes.md 'kubectl exec recover -- murmur cluster recover --data-dir node --survivors')
+        $(doc_command docs/kubernetes.md 'kubectl cp recover:')" &&
+      in_recovery_pod orders-b-0 "$(doc_command docs/kubernetes.md 'kubectl cp ring')
+        $(doc_command docs/kubernetes.md 'kubectl exec recover -- murmur cluster recover --data-dir node --use')"
+  }
+  check 'the ring is recovered on the volumes of two survivors' recover_ring
+  resume() {
+    kube delete pvc "${lost_pods[@]/#/data-}" && kube scale statefulset orders-a --replicas=3 && kube scale statefulset orders-b --replicas=2 &&
+      ready 300 && status_shows '5 up.*settled' && murmur kv get everywhere apple --consistency ALL | grep -x red
+  }
+  check 'all five pods return, with the rows of the survivors' resume
+}
+
+require root helm kubectl "$CHECKOUT/dist/murmur.js" image:localhost/murmur:0.11.0
+[ $# -gt 0 ] || set -- changes wrong back sizes zone secure few backup lost
 trap '"$scripts/cluster.sh" down' EXIT
 set_up
-[ $# -gt 0 ] || set -- changes wrong back sizes zone secure few
 for part; do "$part"; done
 check 'the chart uninstalls' run_in_cluster "$(doc_command docs/kubernetes.md 'helm uninstall')"
 check 'the documented command stops the remaining pods' stop_all_pods

@@ -4,13 +4,14 @@
 # same directories.
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
+require root image:debian:bookworm-slim "$WORK/node" "$CHECKOUT/release/SHA256SUMS"
 folder=$WORK/ways
 rm -rf "$folder"
 mkdir -p "$folder"/{opt,bin,program}
 copy_source "$folder/checkout"
 cp -a "$WORK/node" "$folder/local"
 online() { # IMAGE FOLDER SCRIPT
-  podman run --rm --name "$space-making" --network host "${shared[@]}" --volume "$CHECKOUT/release:/release:ro" --workdir "$2" \
+  podman run --pull=never --rm --name "$space-making" --network host "${shared[@]}" --volume "$CHECKOUT/release:/release:ro" --workdir "$2" \
     --volume /etc/ssl/certs/ca-certificates.crt:/ca.crt:ro --env PIP_CERT=/ca.crt --env 'PIP_*INDEX_URL' "$1" bash -ec "$3"
 }
 

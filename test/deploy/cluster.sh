@@ -177,8 +177,12 @@ start_api() {
 }
 
 # An API server needs neither mounts nor cgroups, so this runs on any Linux.
-api() { exec unshare --net --pid --fork --kill-child "$scripts/cluster.sh" api_inside "$@"; }
+api() {
+  require root openssl etcd kube-apiserver kubectl
+  exec unshare --net --pid --fork --kill-child "$scripts/cluster.sh" api_inside "$@"
+}
 api_inside() {
+  # shellcheck disable=SC2317 # It replaces the function that `daemon` and `kube` call.
   inside() { exec "$@"; }
   # The servers run for only about 30 s, so trade memory for less garbage collection.
   export GOGC=800
@@ -191,6 +195,8 @@ api_inside() {
 }
 
 up() {
+  require root cgroup-v1 openssl etcd kube-{apiserver,controller-manager,scheduler,proxy} kubelet kubectl coredns \
+    containerd podman buildah catatonit nft /usr/lib/cni/bridge "$CONTAINERS_CONF"
   if [ -e "$node/holder" ] && kill -0 "$(cat "$node/holder")" 2>/dev/null; then echo 'the cluster is already running'; return; fi
   credentials
   kubeconfig "$node/kubelet.conf" kubelet >/dev/null

@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
 # Tests the archives without glibc: on the root file system in the tar file $ALPINE if that is set,
 # and otherwise on Debian 13's musl and busybox.
+# shellcheck disable=SC2016 # Quoted scripts are expanded on the hosts.
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
+require root image:debian:trixie-slim "$CHECKOUT/release/SHA256SUMS"
 root=$WORK/musl image=musl
 
 if [ -n "${ALPINE:-}" ]; then
@@ -18,7 +20,7 @@ if ! podman image exists localhost/$image; then
   rm -rf "$root"
   mkdir -p "$root"/{etc,opt,root,tmp,usr/local/bin}
   # Debian 12's musl is too old for binaries built on current Alpine.
-  podman run --rm --network host --volume "$root:/musl" --workdir /tmp debian:trixie-slim bash -ec \
+  podman run --pull=never --rm --network host --volume "$root:/musl" --workdir /tmp debian:trixie-slim bash -ec \
     'apt-get update; apt-get download musl busybox-static; for each in *.deb; do dpkg --extract "$each" /musl; done' >"$WORK/musl.log" 2>&1
   ln -s usr/bin usr/lib "$root"
   chroot "$root" /bin/busybox --install -s /bin

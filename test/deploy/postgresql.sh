@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # Follows docs/postgresql.md on three hosts with systemd and the release's .deb:
 #   postgresql.sh bookworm|trixie
+# shellcheck disable=SC2016 # Quoted scripts are expanded on the hosts.
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
 suite=$1
+require root "image:debian:$suite-slim" "$CHECKOUT/release/SHA256SUMS"
 version=$([ "$suite" = bookworm ] && echo 15 || echo 17)
 control='patronictl -c /etc/patroni/config.yml'
 list() { on 1 "$(doc_command docs/postgresql.md 'patronictl -c /etc/patroni/config.yml list')"; }

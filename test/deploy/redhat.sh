@@ -4,6 +4,7 @@
 # coreutils, tar and rpm. There is no systemd, SELinux or dnf.
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
+require root micromamba podman "$CHECKOUT/release/SHA256SUMS"
 
 build_userland() { # GLIBC LIBSTDC++ PACKAGES...: in $root
   root=$WORK/redhat

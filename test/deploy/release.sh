@@ -2,6 +2,7 @@
 # Checks that the release is reproducible: builds it here, and from a copy in another directory.
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
+require npm git python3 podman rpmbuild "$CHECKOUT/node_modules" image:debian:bookworm-slim
 cd "$CHECKOUT"
 check 'one package for this machine builds' eval "$(doc_command docs/install.md 'npm run package')"
 check 'the release builds' eval "$(doc_command docs/install.md 'npm run release')"
