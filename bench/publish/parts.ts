@@ -40,6 +40,7 @@ export const PARTS = {
     await runScript(run, 'streaming', '300000', '100')
     await runScript(run, 'streaming', '200000', '1000')
   },
+  join: (run) => runScript(run, 'join'),
   'full-ring-small': (run) => runScript(run, 'full-ring', '512'),
   'full-ring': (run) => runScript(run, 'full-ring', '5120'),
   async failover(run) {

@@ -20,6 +20,14 @@ const gossip = v.object({
 
 export const FULL_RING_STEPS = ['idle', 'backup', 'restart', 'join', 'decommission'] as const
 
+/** The `streamThroughput` of both agents, and the clients' load. The first is the baseline. */
+export const JOIN_CASES = [
+  { limitMib: 32, requestsPerSecond: 0 },
+  { limitMib: 32, requestsPerSecond: 20 },
+  { limitMib: 32, requestsPerSecond: 300 },
+  { limitMib: 128, requestsPerSecond: 20 },
+] as const
+
 export const RECORDS = {
   cassandra: v.object({ ...subject, step: v.string(), seconds, error: v.optional(v.string()) }),
   idle: v.object({ ...subject, isEncrypted: v.boolean(), ...cost.entries, privateMib: v.number() }),
@@ -82,6 +90,17 @@ export const RECORDS = {
     receiverCpuSeconds: v.number(),
     /** A plain copy between two LevelDB databases. */
     copy: v.object({ seconds: v.number(), cpuSeconds: v.number() }),
+  }),
+  join: v.object({
+    /** The size of all rows, of which half move. */
+    mib: v.number(),
+    limitMib: v.number(),
+    requestsPerSecond: v.number(),
+    seconds: v.number(),
+    requests: v.number(),
+    failedRequests: v.number(),
+    /** Null without requests. */
+    p99Ms: v.nullable(v.number()),
   }),
   'full-ring': v.object({
     ...subject,

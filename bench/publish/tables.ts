@@ -14,6 +14,7 @@ import {
   type Cell,
 } from './cells.js'
 import { fullRing } from './full-ring-table.js'
+import { joinBesideClients } from './join-table.js'
 import type { PartName } from './parts.js'
 import type { RecordOf } from './records.js'
 import type { Results, SavedPart } from './results.js'
@@ -43,6 +44,7 @@ export const TABLES: Readonly<Record<string, (results: Results) => Table>> = {
   client,
   memory,
   streaming,
+  join: joinBesideClients,
   'full-ring': (results) => fullRing(results, 'full-ring'),
   'full-ring-small': (results) => fullRing(results, 'full-ring-small'),
   failover,
