@@ -24,8 +24,8 @@ export function toStorageError(directory: string, error: unknown): StorageError 
 }
 
 /**
- * Names both causes, because they cannot be told apart safely: a disk may also hang while compaction
- * is behind, and asking LevelDB could then block the main thread.
+ * Names both causes, because LevelDB's statistics cannot tell them apart: a disk may also hang while
+ * compaction is behind.
  */
 export const WRITE_DELAY_ADVICE =
   'During an import or other heavy writing, write more slowly so that compaction catches up. ' +

@@ -8,7 +8,8 @@
  *    deletion, because a scan does not list deleted keys.
  * 3. Compare them for all rows.
  *
- * A forced compaction would not do: it can drop a deletion before the value that it hides.
+ * A forced compaction would not do: it can drop a deletion before the value that it hides. The
+ * lookups do make LevelDB compact by itself, so healing can rewrite about the whole store, once.
  */
 // oxlint-disable-next-line murmur/scoped -- the store is public, and has no scope
 import { setTimeout as sleep } from 'node:timers/promises'
