@@ -93,6 +93,12 @@ export interface Engine {
 // ANCHOR_END: engine
 
 /**
+ * Called once if the scan of a backup goes on with the current entries.
+ * @internal
+ */
+export type OnScanYield = (reason: string) => void
+
+/**
  * An engine as the data plane uses it. Scan batches are never empty, and exceed
  * `MAX_SCAN_BATCH_BYTES` only if they hold a single entry. After `close`, every call rejects with
  * the code `closed`.
@@ -110,6 +116,12 @@ export interface Storage extends Engine {
    * the method or return undefined.
    */
   getEach?(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[] | undefined>
+  /**
+   * Scans the entries as they were when the scan began, for as long as writes do not suffer from that.
+   * Absent if the store has no other scan than `scan`.
+   * @internal
+   */
+  scanForBackup?(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]>
   /** Computes the digest of a span's entries, in key order. */
   digest(span: Span): Promise<Digest>
   /**

@@ -60,6 +60,15 @@ const incompleteKeyspaces = v.looseObject({
   ),
 })
 
+/** Only an agent's stream has this line. `snapshot save` leaves it out of the file. */
+const yieldedNodes = v.looseObject({
+  yielded: described(
+    v.array(v.string()),
+    'The nodes that went on with their current rows, so that a value which moved between keys may ' +
+      'be missing. This line comes last, if you pass `yielded` and there are any.',
+  ),
+})
+
 const row = described(
   v.union([
     v.strictTuple([v.string(), v.string(), v.string()]),
@@ -73,4 +82,5 @@ export const snapshotLines = {
   row,
   trailer,
   incompleteKeyspaces,
+  yieldedNodes,
 } as const

@@ -17,17 +17,32 @@ import { machineClock } from '../system/clock.js'
 import { writeBatch, type LevelDatabase } from './level-binding.js'
 import { listLogs } from './level-logs.js'
 import { readRange, type RangePart, type RangeRequest } from './level-range.js'
+import { WriteHolds } from './write-holds.js'
 
-/** LevelDB reduces a larger write buffer to this. */
+/**
+ * LevelDB reduces a larger write buffer to this. From 2 GiB on, the size overflows instead, and the
+ * buffer can become as small as 64 KiB. This class then misses flushes.
+ */
 const MAX_WRITE_BUFFER_BYTES = 2 ** 30
 /** A flush normally begins at once, but it waits for the previous one. */
 const MAX_FLUSH_POLL_MS = 16
 
-/** Compacting the range that consists of this key only flushes the write buffer. No row has it. */
+/**
+ * No row has this key. Compacting the range that consists of it flushes the write buffer, and merges no
+ * tables. It still awaits its turn on LevelDB's compaction thread, behind an automatic compaction.
+ */
 export const UNUSED_KEY = Uint8Array.of(0xff)
 
 type Value = Uint8Array | undefined
 type GetMany = (keys: readonly Uint8Array[]) => Promise<Value[]>
+
+/** A snapshot whose user can be asked to release it. */
+interface ReleasableSnapshot {
+  /** The number of writes that had ended when it was taken. */
+  readonly writeCount: number
+  readonly ended: Promise<unknown>
+  readonly onOverdue: () => void
+}
 
 export type LevelReader = Omit<GuardedLevel, 'write' | 'startCompaction' | 'close'>
 
@@ -35,6 +50,8 @@ export type LevelReader = Omit<GuardedLevel, 'write' | 'startCompaction' | 'clos
 export class GuardedLevel {
   private readonly level: LevelDatabase
   private readonly writeBufferBytes: number
+  private readonly holds: WriteHolds
+  private readonly snapshots = new Set<ReleasableSnapshot>() // bounded by their users
   private writeCount = 0
   /** The reads in progress that began after the last write had ended. */
   private currentReads = 0
@@ -43,8 +60,9 @@ export class GuardedLevel {
   private onOutdatedReadsEnded: (() => void) | undefined
 
   /** @param writeBufferBytes the size with which the database was opened */
-  constructor(level: LevelDatabase, writeBufferBytes: number) {
+  constructor(level: LevelDatabase, writeBufferBytes: number, holds = new WriteHolds()) {
     this.level = level
+    this.holds = holds
     this.writeBufferBytes = Math.min(writeBufferBytes, MAX_WRITE_BUFFER_BYTES)
   }
 
@@ -71,16 +89,37 @@ export class GuardedLevel {
 
   /**
    * Runs lookups that see the database as it is at this call, and bypass the block cache. Writes may
-   * wait for `use`, so it must not wait for a write or for a client.
+   * wait for `use`, so it must not wait for a write to this database or for a client.
+   *
+   * @param onOverdue called when the snapshot has held a write up for too long. It must make `use`
+   *   end. A `use` that waits for anything but its lookups needs it.
    */
-  withSnapshot<T>(use: (getMany: GetMany) => Promise<T>): Promise<T> {
-    return this.track(async () => {
+  withSnapshot<T>(use: (getMany: GetMany) => Promise<T>, onOverdue?: () => void): Promise<T> {
+    const { writeCount } = this
+    const result = this.track(async () => {
       const snapshot = this.level.snapshot()
       try {
         return await use((keys) => this.level.getMany([...keys], { snapshot, fillCache: false }))
       } finally {
         await snapshot.close()
       }
+    })
+    if (onOverdue !== undefined) {
+      const ended = result.catch(() => undefined).then(() => this.snapshots.delete(releasable))
+      const releasable: ReleasableSnapshot = { writeCount, ended, onOverdue }
+      this.snapshots.add(releasable)
+    }
+    return result
+  }
+
+  /** Holds the running write up until the releasable snapshots from before the last write have ended. */
+  async awaitOutdatedSnapshots(): Promise<void> {
+    const listOutdated = (): ReleasableSnapshot[] =>
+      [...this.snapshots].filter(({ writeCount }) => writeCount < this.writeCount)
+    const ends = listOutdated().map(({ ended }) => ended)
+    if (ends.length === 0) return
+    await this.holds.measure(Promise.all(ends), () => {
+      for (const { onOverdue } of listOutdated()) onOverdue()
     })
   }
 
@@ -135,13 +174,15 @@ export class GuardedLevel {
   }
 
   private async awaitOutdatedReads(): Promise<void> {
+    await this.awaitOutdatedSnapshots()
     if (this.outdatedReads > 0)
       await new Promise<void>((resolve) => (this.onOutdatedReadsEnded = resolve))
   }
 
   /**
    * A write begins a flush if the buffer was too large before it. The property is an upper bound,
-   * because it also counts the block cache and a buffer that is being flushed.
+   * because it also counts the block cache and a buffer that is being flushed. To read it, the main
+   * thread takes LevelDB's mutex, as it does for the snapshot of every read.
    */
   private mayBufferBeFull(): boolean {
     const usedBytes = Number.parseInt(this.level.getProperty('leveldb.approximate-memory-usage'))

@@ -26,6 +26,7 @@ import { lockDatabase, type DatabaseLock } from './level-lock.js'
 import { openVerified, type ZeroTolerance } from './level-recovery.js'
 import { PRIVATE_DIRECTORY_MODE } from './private-files.js'
 import { DISK_STALL_TIMEOUT_MS } from './state-store.js'
+import { WriteHolds } from './write-holds.js'
 
 /** Limits for memory and disk, and callbacks for failures. The field names are public. */
 export interface LevelOptions extends ZeroTolerance {
@@ -51,10 +52,21 @@ export interface LevelOptions extends ZeroTolerance {
    * this resolves; if it rejects, the open fails. Defaults to a process warning.
    */
   readonly onLoss?: (log: string) => Promise<void>
+  /**
+   * The limit of `WriteHolds`, which tests raise so that they do not depend on the machine's speed.
+   * @internal
+   */
+  readonly maxHoldMs?: number
 }
 
 /** LevelDB needs spare space, because compaction writes new files before it deletes old ones. */
 const DEFAULT_RESERVE_BYTES = 64 * 1024 * 1024
+
+/**
+ * Temporary files must stop growing this far above the reserve. Clients keep writing while those files
+ * are deleted, and the free space is checked only every few MiB.
+ */
+const TEMPORARY_FILES_MARGIN_BYTES = 32 * 1024 * 1024
 
 /** For logs, which are read in order. The row store and the state database have their own tuning. */
 const DEFAULT_TUNING: LevelTuning = {
@@ -94,6 +106,7 @@ interface OpenedLevel {
 interface Resources {
   readonly lock: DatabaseLock
   readonly counter: CommitCounter
+  readonly holds: WriteHolds
   readonly openLevel: () => Promise<OpenedLevel>
 }
 
@@ -103,6 +116,7 @@ export class LevelFile {
   readonly hadZerosInLog: boolean
   private readonly options: LevelOptions
   private readonly diskReserve: DiskReserve
+  private readonly temporaryFilesReserve: DiskReserve
   private readonly resources: Resources
   private current: Promise<GuardedLevel>
   /** Tail of the write queue. The next write waits for it. */
@@ -125,11 +139,10 @@ export class LevelFile {
   ) {
     this.directory = directory
     this.options = options
-    this.diskReserve = new DiskReserve(
-      directory,
-      options.reserve ?? DEFAULT_RESERVE_BYTES,
-      options.free,
-    )
+    const { reserve = DEFAULT_RESERVE_BYTES, free } = options
+    this.diskReserve = new DiskReserve(directory, reserve, free)
+    const addMargin = (bytes: number): number => bytes + TEMPORARY_FILES_MARGIN_BYTES
+    this.temporaryFilesReserve = new DiskReserve(directory, reserve, free, addMargin)
     this.resources = resources
     this.hadZerosInLog = hadZerosInLog
     this.current = Promise.resolve(level)
@@ -153,13 +166,19 @@ export class LevelFile {
     await mkdir(directory, { recursive: true, mode: PRIVATE_DIRECTORY_MODE }).catch(fail)
     const lock = await lockDatabase(Level, directory).catch(fail)
     const counter = new CommitCounter(directory)
+    const holds = new WriteHolds(options.maxHoldMs)
     const openLevel = async (): Promise<OpenedLevel> => {
       const request = { ...options, Level, directory, tuning: tuned, counter, onLoss }
       const { level, hadZerosInLog } = await openVerified(request).catch(fail)
-      return { level: new GuardedLevel(level, writeBuffer), hadZerosInLog }
+      return { level: new GuardedLevel(level, writeBuffer, holds), hadZerosInLog }
     }
     try {
-      return new LevelFile(directory, options, { lock, counter, openLevel }, await openLevel())
+      return new LevelFile(
+        directory,
+        options,
+        { lock, counter, holds, openLevel },
+        await openLevel(),
+      )
     } catch (error) {
       await lock.release()
       throw error
@@ -188,18 +207,20 @@ export class LevelFile {
 
   /** Compacts a key range. Writes wait only until its flush has begun, as they do within LevelDB. */
   async compact(from: Uint8Array, to: Uint8Array): Promise<void> {
-    const started = this.lastWrite.then(() => this.use((level) => level.startCompaction(from, to)))
+    const start = () => this.use((level) => level.startCompaction(from, to))
+    const started = this.lastWrite.then(this.resources.holds.track(start))
     this.lastWrite = started.then(ignore, ignore)
     const { end } = await started
     await end
   }
 
   /**
-   * Accounts for temporary files in the directory.
-   * @throws {StorageError} full, if even a write that frees space would be rejected
+   * Accounts for bytes that are written to the disk while the directory has temporary files.
+   * @returns a description of the shortage if those files must go, so that no write is rejected
    */
-  claimSpace(bytes: number): Promise<void> {
-    return this.checkSpace(bytes, true)
+  checkTemporarySpace(bytes: number): Promise<string | undefined> {
+    if (this.diskReserve.isLow) this.temporaryFilesReserve.forceNextCheck()
+    return this.temporaryFilesReserve.checkSpace(bytes)
   }
 
   /** Checks whether a write would succeed now, and reports that through `heard`. */
@@ -257,7 +278,7 @@ export class LevelFile {
   private async runExclusive(operation: () => Promise<void>): Promise<void> {
     this.assertOpen()
     const { heard: onWriteResult, patience: timeoutMs = DISK_STALL_TIMEOUT_MS } = this.options
-    const result = this.lastWrite.then(operation)
+    const result = this.lastWrite.then(this.resources.holds.track(operation))
     this.lastWrite = result.catch(() => undefined)
     const timer =
       onWriteResult &&
@@ -282,14 +303,10 @@ export class LevelFile {
 
   /** Checks the free space and returns the database, reopening it first if necessary. */
   private async prepareForWrite(bytes: number, isFreeing = false): Promise<GuardedLevel> {
-    await this.checkSpace(bytes, isFreeing)
-    if (this.needsReopen || this.reopenFailed) this.reopen()
-    return this.current
-  }
-
-  private async checkSpace(bytes: number, isFreeing: boolean): Promise<void> {
     const reason = await this.diskReserve.checkSpace(bytes, isFreeing)
     if (reason !== undefined) throw createFaultError(this.directory, 'no-space', reason)
+    if (this.needsReopen || this.reopenFailed) this.reopen()
+    return this.current
   }
 
   private async writeNow(level: GuardedLevel, operation: WriteOperation): Promise<void> {

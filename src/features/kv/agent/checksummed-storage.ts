@@ -80,20 +80,8 @@ export class ChecksummedStorage implements Storage {
     this.cache.endWrite(rows, this.pendingDropCount === 0)
   }
 
-  async *scan(span: Span): AsyncIterable<readonly Entry[]> {
-    const { mayHaveLegacyValues } = this
-    for await (const batch of this.engine.scan(span)) {
-      const entries: Entry[] = []
-      for (const { key, value: stored } of batch) {
-        const value = stripValueChecksum(key, stored, mayHaveLegacyValues)
-        if (value === undefined) {
-          if (entries.length > 0) yield entries
-          throw createCorruptRowError(key)
-        }
-        entries.push({ key, value })
-      }
-      yield entries
-    }
+  scan(span: Span): AsyncIterable<readonly Entry[]> {
+    return this.verifyBatches(() => this.engine.scan(span))
   }
 
   /** The digest covers the values without checksums, so it is the same in every engine. */
@@ -120,6 +108,28 @@ export class ChecksummedStorage implements Storage {
   /** Clears the row cache, for use when the engine's contents may have changed. */
   protected clearCache(): void {
     this.cache.clear()
+  }
+
+  /**
+   * Verifies and removes the checksums in a scan of the engine.
+   * @internal
+   */
+  protected async *verifyBatches(
+    scan: () => AsyncIterable<readonly Entry[]>,
+  ): AsyncIterable<readonly Entry[]> {
+    const { mayHaveLegacyValues } = this
+    for await (const batch of scan()) {
+      const entries: Entry[] = []
+      for (const { key, value: stored } of batch) {
+        const value = stripValueChecksum(key, stored, mayHaveLegacyValues)
+        if (value === undefined) {
+          if (entries.length > 0) yield entries
+          throw createCorruptRowError(key)
+        }
+        entries.push({ key, value })
+      }
+      yield entries
+    }
   }
 
   private async read(key: Uint8Array): Promise<Uint8Array | null> {

@@ -21,6 +21,19 @@ const TUNING = { writeBufferSize: WRITE_BUFFER_BYTES, cacheSize: 64 * 1024, maxO
 /** In the database, this byte precedes a value. A row that did not exist has no bytes at all. */
 const PRESENT = Uint8Array.of(1)
 
+/**
+ * The tail of the queue of calls that write to a temporary database or close one. Such a call can wait
+ * for LevelDB's only compaction thread, and occupies a thread of Node's pool meanwhile. Several of them
+ * would leave no thread for reads. Both kinds of thread belong to the process, and so does this queue.
+ */
+let lastBlockingCall: Promise<unknown> = Promise.resolve()
+
+function runBlockingCall(call: () => Promise<void>): Promise<void> {
+  const result = lastBlockingCall.then(call)
+  lastBlockingCall = result.catch(() => undefined)
+  return result
+}
+
 export interface FormerBatch {
   /** By `toSortableText` of the key. The value is null for a row that did not exist. */
   readonly rows: ReadonlyMap<string, Change>
@@ -31,23 +44,36 @@ export interface FormerBatch {
 /** Its calls must not overlap. */
 export class FormerRows {
   private readonly parent: string
-  private readonly claimSpace: (bytes: number) => Promise<void>
+  private readonly checkSpace: (bytes: number) => Promise<string | undefined>
   /** Bounded by `MAX_MEMORY_BYTES`. A key that the database has too was added there earlier. */
   private readonly inMemory = new Map<string, Change>()
   private memoryBytes = 0
   private directory: string | undefined
   private database: GuardedLevel | undefined
 
-  /** @param claimSpace rejects if the disk has no space for these bytes */
-  constructor(parent: string, claimSpace: (bytes: number) => Promise<void>) {
+  /** @param checkSpace accounts for these bytes, and describes a shortage of disk space */
+  constructor(parent: string, checkSpace: FormerRows['checkSpace']) {
     this.parent = parent
-    this.claimSpace = claimSpace
+    this.checkSpace = checkSpace
   }
 
   /** Deletes the databases that a crash has left. The caller must own the store. */
   static async deleteAll(parent: string): Promise<void> {
     for (const name of await readdir(parent))
       if (name.startsWith(FORMER_ROWS_PREFIX)) await rm(join(parent, name), { recursive: true })
+  }
+
+  get isOnDisk(): boolean {
+    return this.directory !== undefined
+  }
+
+  /**
+   * Accounts for bytes that are written to the disk. Unlike the other calls, it may run at any time.
+   * @throws {Error} if the disk has too little space left for former rows
+   */
+  async claimSpace(bytes: number): Promise<void> {
+    const shortage = await this.checkSpace(bytes)
+    if (shortage !== undefined) throw new Error(`the disk is nearly full (${shortage})`)
   }
 
   /** Of several values for one key, the first counts. */
@@ -82,7 +108,8 @@ export class FormerRows {
 
   async delete(): Promise<void> {
     this.inMemory.clear()
-    await this.database?.close()
+    const { database } = this
+    if (database !== undefined) await runBlockingCall(() => database.close())
     if (this.directory !== undefined) await rm(this.directory, { recursive: true, force: true })
   }
 
@@ -91,11 +118,10 @@ export class FormerRows {
     const database = (this.database ??= await this.createDatabase())
     const rows = [...this.inMemory.values()]
     const earlier = await database.getMany(rows.map(({ key }) => key))
-    await database.write(
-      rows
-        .filter((_, i) => earlier[i] === undefined)
-        .map(({ key, value }) => ({ key, value: Buffer.concat(value ? [PRESENT, value] : []) })),
-    )
+    const added = rows
+      .filter((_, i) => earlier[i] === undefined)
+      .map(({ key, value }) => ({ key, value: Buffer.concat(value ? [PRESENT, value] : []) }))
+    await runBlockingCall(() => database.write(added))
     this.inMemory.clear()
     this.memoryBytes = 0
   }

@@ -5,6 +5,7 @@ import {
   type Change,
   type Engine,
   type Entry,
+  type OnScanYield,
   type Span,
 } from '../../../base/storage.js'
 import { isSpaceFreeing } from '../core/space-freeing-writes.js'
@@ -12,6 +13,7 @@ import { startTimer } from '../../../agent/system/clock.js'
 import { UNUSED_KEY, type LevelReader } from '../../../agent/disk/guarded-level.js'
 import { countChangeBytes, type Commit, type LevelFile } from '../../../agent/disk/level-file.js'
 import { toStorageError } from '../../../agent/disk/level-errors.js'
+import { SpanReader } from '../../../agent/disk/span-reader.js'
 import { createCorruptRowError } from './checksummed-storage.js'
 import { FormerRows } from './former-rows.js'
 import { LevelScan } from './level-scan.js'
@@ -40,7 +42,8 @@ export class LevelEngine implements Engine {
   private readonly preallocator: LogPreallocator
   private readonly largeBuffer: LargeWriteBuffer | undefined
   private pendingReads: PendingRead[] = [] // bounded by the waiting callers
-  private readonly scans = new Set<LevelScan>() // bounded by their callers
+  private readonly backupScans = new Set<LevelScan>() // bounded by their callers
+  private otherScanCount = 0
   /** The changes of the write that LevelDB is applying. */
   private pendingChanges: readonly Change[] = []
   /** Compactions run one at a time, because each occupies one of the few threads in Node's pool. */
@@ -59,7 +62,7 @@ export class LevelEngine implements Engine {
 
   /** Whether no scan or requested compaction is in progress. */
   get isIdle(): boolean {
-    return this.scans.size === 0 && this.pendingCompactions === 0
+    return this.backupScans.size + this.otherScanCount === 0 && this.pendingCompactions === 0
   }
 
   /**
@@ -106,14 +109,15 @@ export class LevelEngine implements Engine {
 
   write(changes: readonly Change[]): Promise<void> {
     const bytes = countChangeBytes(changes)
+    for (const scan of this.backupScans) scan.recordWrite(bytes)
     return this.file.write(
       bytes,
-      async (commit) => {
+      async (commit, level) => {
         // An empty batch adds no record, and an extended log without one would look emptied.
         if (changes.length > 0) await this.preallocator.prepareWrite()
         this.pendingChanges = changes
         try {
-          await this.commitBehindScans(commit, changes)
+          await this.commitBehindScans(commit, level, changes)
         } finally {
           this.pendingChanges = []
         }
@@ -123,8 +127,24 @@ export class LevelEngine implements Engine {
     )
   }
 
+  /** Each batch has the rows as they are when it is read. */
   async *scan(span: Span): AsyncIterable<readonly Entry[]> {
-    const scan = await this.file.read((level) => Promise.resolve(this.openScan(level, span)))
+    this.otherScanCount++
+    try {
+      // The scan must fail after a reopen, which may have lost rows.
+      const level = await this.file.read((current) => Promise.resolve(current))
+      for (const reader = new SpanReader(span); reader.unread !== undefined;)
+        yield* splitIntoScanBatches(await this.file.read(() => reader.read(level)))
+    } finally {
+      this.otherScanCount--
+    }
+  }
+
+  /** See `Storage.scanForBackup`. */
+  async *scanForBackup(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
+    const scan = await this.file.read((level) =>
+      Promise.resolve(this.openBackupScan(level, span, onYield)),
+    )
     try {
       for (;;) {
         const entries = await this.file.read(() => scan.read())
@@ -133,24 +153,29 @@ export class LevelEngine implements Engine {
       }
     } finally {
       await scan.close()
-      this.scans.delete(scan)
+      this.backupScans.delete(scan)
     }
   }
 
-  private openScan(level: LevelReader, span: Span): LevelScan {
+  private openBackupScan(level: LevelReader, span: Span, onYield: OnScanYield): LevelScan {
     const { file } = this
-    const formerRows = new FormerRows(file.directory, (bytes) => file.claimSpace(bytes))
-    const scan = new LevelScan(level, span, formerRows)
+    const formerRows = new FormerRows(file.directory, (bytes) => file.checkTemporarySpace(bytes))
+    const scan = new LevelScan(level, span, formerRows, onYield)
     // The scan must see all of this write or none of it, and does not wait for it.
     scan.preserve(this.pendingChanges)
-    this.scans.add(scan)
+    this.backupScans.add(scan)
     return scan
   }
 
-  /** Commits changes that the open scans must not see. */
-  private async commitBehindScans(commit: Commit, changes: readonly Change[]): Promise<void> {
-    for (const { backlog } of this.scans) if (backlog !== undefined) await backlog
-    for (const scan of this.scans) scan.preserve(changes)
+  /** Commits changes that the scans of backups must not see. */
+  private async commitBehindScans(
+    commit: Commit,
+    level: LevelReader,
+    changes: readonly Change[],
+  ): Promise<void> {
+    for (const { hasBacklog } of this.backupScans)
+      if (hasBacklog) await level.awaitOutdatedSnapshots()
+    for (const scan of this.backupScans) scan.preserve(changes)
     return commit(changes)
   }
 
@@ -186,7 +211,10 @@ export class LevelEngine implements Engine {
     await this.file.compact(from, to)
   }
 
-  /** Skipped beside a compaction, because a stop waits for only one call that cannot be cancelled. */
+  /**
+   * Skipped beside a requested compaction, because a stop waits for only one call that cannot be
+   * cancelled. The flush does wait for a compaction that LevelDB has begun by itself.
+   */
   async flushLargeBuffer(): Promise<void> {
     const { file, largeBuffer } = this
     if (largeBuffer === undefined || this.pendingCompactions > 0 || !file.isDiskHealthy) return
@@ -199,13 +227,13 @@ export class LevelEngine implements Engine {
 
   drop(span: Span): Promise<void> {
     const deleteRows = (commit: Commit, level: LevelReader): Promise<void> =>
-      deleteSpan((deletions) => this.commitBehindScans(commit, deletions), level, span)
+      deleteSpan((deletions) => this.commitBehindScans(commit, level, deletions), level, span)
     return this.file.write(0, deleteRows, true)
   }
 
   /** Open scans fail. The parameter is that of `LevelFile.close`. */
   async close(beforeRelease?: () => Promise<void>): Promise<void> {
-    const scansClosed = [...this.scans].map((scan) => scan.close())
+    const scansClosed = [...this.backupScans].map((scan) => scan.close())
     await this.file.close(beforeRelease).finally(() => Promise.all(scansClosed))
   }
 }

@@ -4,7 +4,13 @@ import { readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 // oxlint-disable-next-line murmur/scoped -- public class; its caller awaits the pause
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ALL_KEYS, MAX_SCAN_BATCH_BYTES, type Entry, type Span } from '../../../base/storage.js'
+import {
+  ALL_KEYS,
+  MAX_SCAN_BATCH_BYTES,
+  type Entry,
+  type OnScanYield,
+  type Span,
+} from '../../../base/storage.js'
 import { DOWNGRADE_BLOCKER_FILE } from '../../../agent/disk/log-check.js'
 import { PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.js'
 import { replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.js'
@@ -69,6 +75,12 @@ export interface LevelStorageOptions extends LevelOptions {
    * @internal
    */
   readonly tableBytes?: number
+  /**
+   * Makes `scan` return the current rows, which costs writes nothing. An agent sets it, because it
+   * merges rows by version, and has `scanForBackup`.
+   * @internal
+   */
+  readonly scansCurrentRows?: boolean
 }
 
 /** A `Storage` backed by a LevelDB directory. */
@@ -79,16 +91,19 @@ export class LevelStorage extends ChecksummedStorage {
   private readonly level: LevelEngine
   private readonly manifestGrowth: ManifestGrowth
   private readonly healer: StoreHealer
+  private readonly scansCurrentRows: boolean
 
   private constructor(
     file: LevelFile,
     level: LevelEngine,
     hasLegacyValues: boolean,
     healing: HealingProgress,
+    { scansCurrentRows = false }: LevelStorageOptions,
   ) {
     super(level, hasLegacyValues)
     this.file = file
     this.level = level
+    this.scansCurrentRows = scansCurrentRows
     this.manifestGrowth = new ManifestGrowth(file.directory)
     const isIntact = ({ key, value }: Entry): boolean =>
       stripValueChecksum(key, value, this.mayHaveLegacyValues) !== undefined
@@ -127,7 +142,7 @@ export class LevelStorage extends ChecksummedStorage {
       await writeHealingProgress(directory, healing)
       const hasLegacyValues = !existsSync(join(directory, CHECKSUMS_COMPLETE_FILE))
       const engine = new LevelEngine(file, options.mayPreallocateLog, largeBuffer)
-      storage = new LevelStorage(file, engine, hasLegacyValues, healing)
+      storage = new LevelStorage(file, engine, hasLegacyValues, healing, options)
       return storage
     } catch (error) {
       await file.close()
@@ -141,6 +156,24 @@ export class LevelStorage extends ChecksummedStorage {
    */
   get isHealed(): boolean {
     return this.healer.isHealed
+  }
+
+  /**
+   * Yields the entries as they were when the scan began. For that, it copies the former values of the
+   * entries that are written meanwhile. If copying holds a write up for half a second, fails, or nears
+   * the disk's reserve, the scan emits a process warning and goes on with the current entries.
+   */
+  override scan(span: Span): AsyncIterable<readonly Entry[]> {
+    if (this.scansCurrentRows) return super.scan(span)
+    return this.scanForBackup(span, (reason) => {
+      const text = `A scan of the store ${this.file.directory} goes on with the current entries, because it cannot copy their former values: ${reason}.`
+      process.emitWarning(text, { type: 'MurmurationWarning' })
+    })
+  }
+
+  /** @internal */
+  scanForBackup(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
+    return this.verifyBatches(() => this.level.scanForBackup(span, onYield))
   }
 
   /**

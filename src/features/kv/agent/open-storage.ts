@@ -52,7 +52,11 @@ export async function openStorage(
   const { directory, rebuildSteps } = options
   await checkEngineKind(options, engine !== undefined)
   if (engine === undefined)
-    return LevelStorage.open(directory, { ...options, allowsZeroedRecords: true })
+    return LevelStorage.open(directory, {
+      ...options,
+      allowsZeroedRecords: true,
+      scansCurrentRows: true,
+    })
   const storage = await openEngineStorage(options, engine)
   try {
     const id = await verifyEngineId(directory, storage, engine.name, rebuildSteps)

@@ -17,7 +17,11 @@ export function createKvRoutes(sources: KvSources, throughput: Throughput): Rout
     ...createKvHandlers(sources, throughput),
     'POST /v1/repair': ({ body: { keyspace } }) => triggerRepair(keyspace, sources),
     'GET /v1/snapshot': ({ query }) =>
-      serveSnapshot(sources, query.partial === 'true', query.short === 'true'),
+      serveSnapshot(sources, {
+        partial: query.partial === 'true',
+        listsIncomplete: query.short === 'true',
+        listsYielded: query.yielded === 'true',
+      }),
   }
   return [{ handlers }, createExternalStoreHandlers(sources)]
 }

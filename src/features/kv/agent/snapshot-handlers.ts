@@ -29,15 +29,21 @@ const KEY_DECODER = new TextDecoder('utf-8', { ignoreBOM: true })
  */
 const MAX_SILENCE_MS = 10_000
 
-/**
- * @param partial whether to accept missing rows, due to unavailable nodes or corruption
- * @param allowsTrailer whether a line that lists incomplete keyspaces may follow the row count.
- *   Older CLIs expect the count to be the last line.
- */
+interface SnapshotRequest {
+  /** Whether to accept missing rows, due to unavailable nodes or corruption. */
+  readonly partial?: boolean
+  /**
+   * Whether a line that lists incomplete keyspaces may follow the row count. Older CLIs expect the
+   * count to be the last line.
+   */
+  readonly listsIncomplete?: boolean
+  /** Whether a last line may list the nodes that have yielded. Older CLIs would store it in the file. */
+  readonly listsYielded?: boolean
+}
+
 export function serveSnapshot(
   sources: KvSources,
-  partial: boolean,
-  allowsTrailer: boolean,
+  { partial = false, listsIncomplete = false, listsYielded = false }: SnapshotRequest,
 ): HttpResponse {
   const { snapshots } = sources
   const record = sources.record()?.record
@@ -58,14 +64,21 @@ export function serveSnapshot(
   /** Labels of keyspaces in which some row is readable on too few nodes. */
   const corruptKeyspaces = new Set<string>()
   const markCorrupt = (label: string): void => void corruptKeyspaces.add(label)
-  const rows = snapshots?.mergeRows(readable, partial ? markCorrupt : undefined, markCorrupt) ?? []
+  const yieldedNodes = new Set<string>()
+  const markYielded = (hostId: string): void => void yieldedNodes.add(getNodeName(record, hostId))
+  const rows =
+    snapshots?.mergeRows(readable, partial ? markCorrupt : undefined, markCorrupt, markYielded) ??
+    []
   // Evaluated in strict mode, which also reports keyspaces that this node covers only because the
   // snapshot may be partial.
   const strict = snapshots?.checkCoverage(record, false)
   const short = strict ? [...strict.incompleteKeyspaces, ...strict.locallyIncompleteKeyspaces] : []
   const header = createHeader(sources, record, unavailableNames, short)
   const chunks = withKeepaliveSpaces(
-    streamSnapshot(header, rows, record, allowsTrailer ? corruptKeyspaces : []),
+    streamSnapshot(header, rows, record, {
+      corruptKeyspaces: listsIncomplete ? corruptKeyspaces : [],
+      yieldedNodes: listsYielded ? yieldedNodes : [],
+    }),
   )
   return new HttpResponse(200, chunks, { 'content-type': 'application/x-ndjson' })
 }
@@ -124,11 +137,17 @@ function toReplicationOptions(replication: Replication): Readonly<Record<string,
   )
 }
 
+/** What the lines after the row count report. Both grow while the rows are read. */
+interface ClosingNotes {
+  readonly corruptKeyspaces: Iterable<string>
+  readonly yieldedNodes: Iterable<string>
+}
+
 async function* streamSnapshot(
   header: object,
   rows: AsyncIterable<Entry> | readonly Entry[],
   record: RingRecord,
-  corruptKeyspaces: Iterable<string>,
+  { corruptKeyspaces, yieldedNodes }: ClosingNotes,
 ): AsyncGenerator<Uint8Array> {
   const utf8 = new TextEncoder()
   // Send the header immediately, so that no keepalive space precedes it.
@@ -154,6 +173,8 @@ async function* streamSnapshot(
     )
     text += `${JSON.stringify({ rows: count })}\n`
     if (incomplete.length > 0) text += `${JSON.stringify({ short: incomplete })}\n`
+    const yielded = [...yieldedNodes].sort()
+    if (yielded.length > 0) text += `${JSON.stringify({ yielded })}\n`
   } catch (error) {
     text += `${JSON.stringify({ error: error instanceof Error ? error.message : String(error) })}\n`
   }

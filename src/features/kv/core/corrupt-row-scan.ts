@@ -9,7 +9,7 @@ import {
 
 /** Yields the batches of a span. Yields the error of each corrupt row, and continues after it. */
 export async function* scanPastCorruptRows(
-  storage: Storage,
+  storage: Pick<Storage, 'scan'>,
   span: Span,
 ): AsyncGenerator<readonly Entry[] | CorruptRowError, void> {
   for (let rest = span; ;) {

@@ -163,7 +163,7 @@ export class RowServices {
     this.catchUp = this.createCatchUp(common)
     this.lostRowsRecovery = this.createLostRowsRecovery(common)
     this.repairNow = new RepairNow({ rpc, cluster, repairer: this.repairer })
-    this.snapshots = new Snapshots(common)
+    this.snapshots = new Snapshots({ ...common, warn: (text) => deps.log('warn', text) })
     this.serve('copy', new StreamingSource(common))
     this.serve('prefill', this.streamer)
     this.serve('repair', new RepairService(this.repairReplica))

@@ -211,6 +211,7 @@ test('a snapshot does not discard a corrupt watermark boundary as an unneeded ro
     cluster,
     rpc: {} as Rpc,
     rateLimiter: new AdaptiveRateLimiter(0, machineClock),
+    warn: () => undefined,
   }
   await new Snapshots({ ...deps, storage: selfRepairing }).mergeRows([cluster.self]).next()
   // Without the boundary, the purge watermark would extend over the next keyspace after a restart,

@@ -9,7 +9,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Random } from '../../../../src/base/random.js'
 import type { Entry, Span } from '../../../../src/base/storage.js'
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'
+import {
+  LevelStorage,
+  type LevelStorageOptions,
+} from '../../../../src/features/kv/agent/level-storage.js'
 import { sample } from '../../../harness/soak.js'
 import { readTableBoundaries } from './split-keys.js'
 
@@ -18,6 +21,16 @@ const STEPS = 1200
 const SEEDS = Array.from({ length: sample(40, 2) }, (_, i) => i + 1)
 /** The least sizes that LevelDB accepts are 64 KiB and 1 MiB. */
 const OPTIONS = { reserve: 0, writeBuffer: 256 * 1024, tableBytes: 1024 * 1024 }
+const RESERVE_BYTES = 256 * 1024 * 1024
+const RUNS = [
+  ...SEEDS.map((seed) => ({ seed, scans: 'never yield', limits: { maxHoldMs: Infinity } })),
+  // A scan yields if it holds a write up at all, or needs the disk.
+  ...SEEDS.slice(0, SEEDS.length / 2).map((seed) => ({
+    seed,
+    scans: 'yield',
+    limits: { maxHoldMs: 0, reserve: RESERVE_BYTES, free: () => Promise.resolve(RESERVE_BYTES) },
+  })),
+]
 /** Values are slices of this, which LevelDB cannot compress. */
 const NOISE = randomBytes(64 * 1024)
 
@@ -29,20 +42,25 @@ interface OpenScan {
   readonly batches: AsyncIterator<readonly Entry[]>
   /** The rows that were stored when the scan began, and that it has not returned yet. */
   readonly expected: RowVersion[]
+  /** The newest version when the scan began. */
+  readonly lastVersion: number
+  hasYielded: boolean
 }
 
 const encodeKey = (row: number): Uint8Array => Uint8Array.of(0x31, row >> 8, row & 0xff)
 const decodeVersion = (value?: Uint8Array) => value && Buffer.from(value).readUInt32BE(0)
 const toSpan = ([from, to]: Interval): Span => ({ from: encodeKey(from), to: encodeKey(to) })
 const listRows = ([from, to]: Interval) => Array.from({ length: to - from }, (_, i) => from + i)
-const decodeEntry = ({ key, value }: Entry) => [
+const decodeEntry = ({ key, value }: Entry): RowVersion => [
   Buffer.from(key).readUInt16BE(1),
-  decodeVersion(value),
+  Buffer.from(value).readUInt32BE(0),
 ]
 
 class Model {
   readonly boundaries = { count: 0, splitKeys: new Array<string>() }
+  yieldCount = 0
   private readonly directory: string
+  private readonly options: LevelStorageOptions
   private readonly random: Random
   private storage: LevelStorage
   private readonly versions = new Map<number, number>()
@@ -51,7 +69,13 @@ class Model {
   /** Lookups and compactions that overlap the following steps. */
   private readonly background: Promise<unknown>[] = []
 
-  constructor(directory: string, storage: LevelStorage, random: Random) {
+  constructor(
+    directory: string,
+    options: LevelStorageOptions,
+    storage: LevelStorage,
+    random: Random,
+  ) {
+    this.options = options
     this.directory = directory
     this.storage = storage
     this.random = random
@@ -139,7 +163,17 @@ class Model {
       const version = this.versions.get(row)
       return version === undefined ? [] : [[row, version]]
     })
-    const scan = { batches: this.storage.scan(toSpan(interval))[Symbol.asyncIterator](), expected }
+    const batches = this.storage.scanForBackup(toSpan(interval), () => {
+      scan.hasYielded = true
+      this.yieldCount++
+    })
+    const { lastVersion } = this
+    const scan: OpenScan = {
+      batches: batches[Symbol.asyncIterator](),
+      expected,
+      lastVersion,
+      hasYielded: false,
+    }
     this.scans.add(scan)
     await this.advanceScan(1, scan)
   }
@@ -150,8 +184,19 @@ class Model {
       const batch = await scan.batches.next()
       if (batch.done === true) this.scans.delete(scan)
       const found = batch.done === true ? [] : batch.value.map(decodeEntry)
-      expect(found).toEqual(scan.expected.splice(0, found.length || Infinity))
+      if (scan.hasYielded) this.checkYieldedBatch(scan, found)
+      else expect(found).toEqual(scan.expected.splice(0, found.length || Infinity))
     }
+  }
+
+  /** Rows that were written during the scan may or may not appear. All others must. */
+  private checkYieldedBatch({ expected, lastVersion }: OpenScan, found: RowVersion[]): void {
+    const lastRow = found.at(-1)?.[0] ?? Infinity
+    const due = expected.splice(0, expected.filter(([row]) => row <= lastRow).length)
+    const unchanged = due.filter(([row, version]) => this.versions.get(row) === version)
+    const old = found.filter(([, version]) => version <= lastVersion)
+    expect(old).toEqual(expect.arrayContaining(unchanged))
+    expect(due).toEqual(expect.arrayContaining(old))
   }
 
   private async abandonScan(): Promise<void> {
@@ -166,7 +211,7 @@ class Model {
 
   private async reopen(): Promise<void> {
     await this.close()
-    this.storage = await LevelStorage.open(this.directory, OPTIONS)
+    this.storage = await LevelStorage.open(this.directory, this.options)
   }
 
   private runInBackground(work: Promise<unknown>): void {
@@ -184,14 +229,16 @@ beforeEach(async () => {
 
 afterEach(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }))
 
-test.each(SEEDS)(
-  'lookups and scans of the row store agree with a map, and no table ends inside a key (seed %i)',
-  async (seed) => {
-    const storage = await LevelStorage.open(directory, OPTIONS)
-    const model = new Model(directory, storage, Random.from(seed))
+test.each(RUNS)(
+  'lookups and scans of the row store agree with a map, and no table ends inside a key (seed $seed, scans $scans)',
+  async ({ seed, scans, limits }) => {
+    const options = { ...OPTIONS, ...limits }
+    const storage = await LevelStorage.open(directory, options)
+    const model = new Model(directory, options, storage, Random.from(seed))
     for (let step = 0; step < STEPS; step++) await model.step()
     await model.close()
     expect(model.boundaries.splitKeys).toEqual([])
+    if (scans === 'never yield') expect(model.yieldCount).toBe(0)
     expect(model.boundaries.count).toBeGreaterThan(20)
     const entries = await readdir(directory, { withFileTypes: true })
     expect(entries.filter((each) => each.isDirectory()).map(({ name }) => name)).toEqual(['owner'])

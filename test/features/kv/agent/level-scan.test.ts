@@ -3,16 +3,21 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { ClassicLevel } from 'classic-level'
 import { randomBytes } from 'node:crypto'
 import { statSync } from 'node:fs'
-import { cp, mkdtemp, readdir, rename, rm } from 'node:fs/promises'
+import { cp, mkdtemp, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { LevelDatabase } from '../../../../src/agent/disk/level-binding.js'
 import { deferred } from '../../../../src/agent/system/deferred.js'
+import { ManifestGrowth } from '../../../../src/features/kv/agent/manifest-growth.js'
 import { ALL_KEYS, type Entry, type Span } from '../../../../src/base/storage.js'
 import { FORMER_ROWS_PREFIX } from '../../../../src/features/kv/agent/former-rows.js'
 import { MAX_UNSAVED_KEYS } from '../../../../src/features/kv/agent/level-scan.js'
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'
+import {
+  LevelStorage,
+  type LevelStorageOptions,
+} from '../../../../src/features/kv/agent/level-storage.js'
+import { openStorage } from '../../../../src/features/kv/agent/open-storage.js'
 import { until } from '../../../harness/until.js'
 import { mustExist } from './must-exist.js'
 
@@ -21,16 +26,26 @@ const ROWS = Array.from({ length: 60 }, (_, i) => ({
   key: Uint8Array.of(i),
   value: randomBytes(100_000),
 }))
+const BULK_DELETES = Array.from({ length: MAX_UNSAVED_KEYS }, (_, i) => ({
+  key: Uint8Array.of(59, i >> 8, i),
+  value: null,
+}))
 const END = Uint8Array.of(0xff)
+const MIB = 1024 * 1024
+/** No scan yields just because the machine is slow. */
+const OPTIONS = { reserve: 0, maxHoldMs: Infinity }
 
 let base = ''
 let directory = ''
 let storage: LevelStorage
+let warnings: unknown[] = []
 
 beforeEach(async () => {
   base = await mkdtemp(join(tmpdir(), 'murmur-scan-'))
   directory = join(base, 'rows')
-  storage = await LevelStorage.open(directory, { reserve: 0 })
+  storage = await LevelStorage.open(directory, OPTIONS)
+  warnings = []
+  jest.spyOn(process, 'emitWarning').mockImplementation((warning) => void warnings.push(warning))
 })
 
 afterEach(async () => {
@@ -38,6 +53,40 @@ afterEach(async () => {
   await storage.close()
   await rm(base, { recursive: true, force: true })
 })
+
+async function reopen(options: LevelStorageOptions): Promise<void> {
+  await storage.close()
+  storage = await LevelStorage.open(directory, { ...OPTIONS, ...options })
+}
+
+async function reopenAsAgent(): Promise<void> {
+  await storage.close()
+  const options = { directory, reserve: 0, rebuildSteps: [], heard: () => undefined }
+  storage = (await openStorage(options)) as LevelStorage
+}
+
+/** Runs `before` ahead of each lookup in a temporary database. */
+function interceptTemporaryLookups(before: () => Promise<unknown>): void {
+  const getMany = Reflect.get(ClassicLevel.prototype, 'getMany') as (...args: unknown[]) => never
+  jest.spyOn(ClassicLevel.prototype, 'getMany').mockImplementation(async function (
+    this: LevelDatabase,
+    keys,
+    options,
+  ) {
+    if (this.location !== directory) await before()
+    return getMany.call(this, keys, options)
+  })
+}
+
+/** Stalls the copying of former rows to the disk, until the returned function is called. */
+function stallCopying(): () => void {
+  const mayCopy = deferred<undefined>()
+  interceptTemporaryLookups(() => mayCopy.promise)
+  return () => mayCopy.resolve(undefined)
+}
+
+const deleteRows = (from: number, to?: number): Promise<void> =>
+  storage.write(ROWS.slice(from, to).map(({ key }) => ({ key, value: null })))
 
 async function listTables(): Promise<string[]> {
   return (await readdir(directory)).filter((name) => name.endsWith('.ldb')).sort()
@@ -142,15 +191,11 @@ test('writes do not outrun the saving of former rows, for all of which a flush w
     if (this.location === directory) unsavedKeys -= keys.length
     return getMany.call(this, keys, options)
   })
-  const changes = Array.from({ length: MAX_UNSAVED_KEYS }, (_, i) => ({
-    key: Uint8Array.of(59, i >> 8, i),
-    value: null,
-  }))
   await scanRows(ALL_KEYS, async () => {
     for (let i = 0; i < 4; i++) {
-      unsavedKeys += changes.length
-      await storage.write(changes)
-      expect(unsavedKeys).toBeLessThanOrEqual(MAX_UNSAVED_KEYS + changes.length)
+      unsavedKeys += BULK_DELETES.length
+      await storage.write(BULK_DELETES)
+      expect(unsavedKeys).toBeLessThanOrEqual(MAX_UNSAVED_KEYS + BULK_DELETES.length)
     }
   })
 })
@@ -174,17 +219,115 @@ test('the former rows of a scan are deleted by a close, and by the first open af
   await scan.return?.()
 })
 
-test('a scan fails if its former rows would fill the disk, and the write succeeds', async () => {
-  await storage.close()
-  let freeBytes = 1e9
-  storage = await LevelStorage.open(directory, { free: () => Promise.resolve(freeBytes) })
+test.each([
+  {
+    waiter: 'a write behind many unsaved keys',
+    write: () => storage.write(BULK_DELETES).then(() => storage.write(BULK_DELETES)),
+  },
+  {
+    waiter: 'a write to a full buffer',
+    write: async () => {
+      for (let i = 0; i < 3; i++) await storage.write([{ key: END, value: randomBytes(MIB) }])
+      await storage.write([{ key: END, value: null }])
+    },
+    writeBuffer: MIB,
+  },
+  { waiter: 'a compaction', write: () => storage.compact(END, END) },
+])(
+  'a scan yields with one warning if its stalled copying holds up $waiter',
+  async ({ write, writeBuffer = 16 * MIB }) => {
+    await reopen({ maxHoldMs: 10, writeBuffer })
+    await storage.write(ROWS)
+    const resumeCopying = stallCopying()
+    const scan = storage.scan(ALL_KEYS)[Symbol.asyncIterator]()
+    const readBatch = async () => (await scan.next()).value as readonly Entry[]
+    const rows = [...(await readBatch())]
+    await deleteRows(30)
+    await write()
+    while (rows.length < 30) rows.push(...(await readBatch()))
+    resumeCopying()
+    expect(await scan.next()).toMatchObject({ done: true })
+    expect(rows.map(summarize)).toEqual(ROWS.slice(0, 30).map(summarize))
+    expect([warnings.length, await listTemporaryFolders()]).toEqual([1, []])
+  },
+)
+
+test('a scan does not yield to slow copying for which no write waits', async () => {
+  await reopen({ maxHoldMs: 1, writeBuffer: 64 * MIB })
   await storage.write(ROWS)
-  const scanned = scanRows(ALL_KEYS, async () => {
-    freeBytes = 0
-    await storage.drop({ from: Uint8Array.of(1), to: null })
+  interceptTemporaryLookups(() => sleep(20))
+  const rows = await scanRows(ALL_KEYS, () => deleteRows(30).then(() => deleteRows(20)))
+  expect([rows, warnings]).toEqual([ROWS.map(summarize), []])
+})
+
+test('a scan yields if its copying fails, and the write succeeds', async () => {
+  await storage.write(ROWS)
+  interceptTemporaryLookups(() => Promise.reject(new Error('EIO')))
+  expect(await scanRows(ALL_KEYS, () => deleteRows(30))).toEqual(ROWS.slice(0, 30).map(summarize))
+  expect([warnings.length, await listTemporaryFolders()]).toEqual([1, []])
+})
+
+test.each([
+  { cause: 'its own copying', write: () => deleteRows(5, 48), remaining: 5 },
+  {
+    cause: 'writes that it need not copy',
+    write: () => storage.write(ROWS.map(({ value }) => ({ key: Uint8Array.of(0), value }))),
+    remaining: 48,
+  },
+])(
+  'a paused scan frees its space before $cause can reach the reserve of the disk',
+  async ({ write, remaining }) => {
+    const reserve = 256 * MIB
+    let freeBytes = 2 * reserve
+    await reopen({ reserve, free: () => Promise.resolve(freeBytes) })
+    await storage.write(ROWS)
+    const rows = await scanRows(ALL_KEYS, async () => {
+      await deleteRows(48)
+      await until(async () => (await listTemporaryFolders()).length > 0, 'the former rows')
+      freeBytes = reserve + MIB
+      await write()
+      await until(async () => (await listTemporaryFolders()).length === 0, 'their deletion')
+    })
+    expect([rows, warnings.length]).toEqual([ROWS.slice(0, remaining).map(summarize), 1])
+  },
+)
+
+test("an agent's scan copies nothing, and returns the current rows", async () => {
+  await reopenAsAgent()
+  await storage.write(ROWS)
+  const rows = await scanRows(ALL_KEYS, async () => {
+    await deleteRows(30)
+    // A flush waits for all copying.
+    await storage.compact(END, END)
+    expect(await listTemporaryFolders()).toEqual([])
   })
-  await expect(scanned).rejects.toMatchObject({ kind: 'full' })
-  expect(await scanRows(ALL_KEYS)).toEqual(ROWS.slice(0, 1).map(summarize))
+  expect([rows, warnings]).toEqual([ROWS.slice(0, 30).map(summarize), []])
+})
+
+test.each([
+  { kind: "an agent's scan", start: () => storage.scan(ALL_KEYS) },
+  { kind: "a backup's scan", start: () => storage.scanForBackup(ALL_KEYS, () => undefined) },
+])('$kind postpones a reopen until it is abandoned, and fails after a close', async ({ start }) => {
+  await reopenAsAgent()
+  await storage.write(ROWS)
+  jest.spyOn(ManifestGrowth.prototype, 'isReopenDue').mockResolvedValue(true)
+  const readManifestName = () => readFile(join(directory, 'CURRENT'), 'utf8')
+  const manifest = await readManifestName()
+  const abandoned = start()[Symbol.asyncIterator]()
+  await abandoned.next()
+  await storage.probe()
+  expect(await readManifestName()).toBe(manifest)
+  await abandoned.return?.()
+  await storage.probe()
+  expect(await readManifestName()).not.toBe(manifest)
+
+  const scan = start()[Symbol.asyncIterator]()
+  await scan.next()
+  await storage.close()
+  const readRest = async () => {
+    while ((await scan.next()).done !== true);
+  }
+  await expect(readRest()).rejects.toMatchObject({ kind: 'closed' })
 })
 
 test.each([0, 1, 2])('a scan fails if table %i is unreadable', async (index) => {
@@ -196,15 +339,13 @@ test.each([0, 1, 2])('a scan fails if table %i is unreadable', async (index) => 
     (name) => statSync(join(directory, name)).size > 1e6,
   )
   // LevelDB keeps the tables that it has written open.
-  await storage.close()
-  storage = await LevelStorage.open(directory, { reserve: 0 })
+  await reopen({})
   await rename(join(directory, largeTables[index] ?? ''), join(directory, 'moved'))
   await expect(scanRows(ALL_KEYS)).rejects.toMatchObject({ cause: { code: 'LEVEL_IO_ERROR' } })
 })
 
 test('a paused scan does not keep the tables that compaction has replaced', async () => {
-  await storage.close()
-  storage = await LevelStorage.open(directory, { reserve: 0, writeBuffer: 65_536 })
+  await reopen({ writeBuffer: 65_536 })
   for (const rows of [ROWS.slice(0, 12), [...ROWS.slice(0, 1), ...ROWS.slice(11, 12)]]) {
     await storage.write(rows)
     await storage.compact(END, END)

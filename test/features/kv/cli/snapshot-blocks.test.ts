@@ -89,7 +89,7 @@ test('a snapshot is ordinary gzip of the lines that the agent sent, however they
   for (let seed = 1; seed <= 5; seed++) {
     const output: Buffer[] = []
     const summary = await save(splitIntoChunks(TEXT, Random.from(seed)), output)
-    expect(summary).toEqual({ rows: ROWS.length, short: ['log'] })
+    expect(summary).toEqual({ rows: ROWS.length, short: ['log'], yielded: [] })
     expect(gunzipSync(Buffer.concat(output)).equals(TEXT)).toBe(true)
     expect(output.length).toBeGreaterThan(5)
     expect(await read(Buffer.concat(output))).toEqual({ rows: ROWS, short: ['log'] })

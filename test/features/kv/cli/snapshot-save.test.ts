@@ -73,3 +73,24 @@ test('a snapshot that may be incomplete is saved with a warning, and its keyspac
     },
   )
 })
+
+test.each(['', '{"short":["shop"]}\n'])(
+  'nodes that have yielded are named on standard error, and change neither the file nor the result (%j)',
+  async (shortLine) => {
+    const body = createSnapshotBody('v') + shortLine
+    const saveAs = async (file: string, response: string) => {
+      const context = new FakeContext()
+      context.cwd = folder
+      await withServer(
+        (_, agent) => agent.end(response),
+        async (api) =>
+          expect(await runCli(['snapshot', 'save', file, '--json', '--api', api], context)).toBe(0),
+      )
+      const result = { ...(JSON.parse(context.out.text) as object), file: '' }
+      return { result, bytes: readFileSync(join(folder, file)), err: context.err.text }
+    }
+    const plain = await saveAs('plain', body)
+    const yielded = await saveAs('yielded', `${body}{"yielded":["n1","n3"]}\n`)
+    expect(yielded).toEqual({ ...plain, err: expect.stringContaining('n1, n3') })
+  },
+)

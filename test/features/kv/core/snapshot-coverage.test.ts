@@ -57,6 +57,7 @@ function checkCoverage({
     storage,
     store: new VersionedStore(storage),
     rpc: UNUSED_RPC,
+    warn: () => undefined,
     cluster: new ClusterView(node, n1, 'dc1'),
     rateLimiter: new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() }),
   })

@@ -17,7 +17,12 @@ import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.j
 import { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
 import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
 import { encodeRowEntry, getKeyspaceSpan } from '../../../../src/features/kv/core/row.js'
-import { CorruptRowError, type Entry, type Span } from '../../../../src/base/storage.js'
+import {
+  CorruptRowError,
+  type Entry,
+  type OnScanYield,
+  type Span,
+} from '../../../../src/base/storage.js'
 import {
   NO_WATERMARKS,
   raiseWatermarksTo,
@@ -46,6 +51,15 @@ class CorruptibleStorage extends MemoryStorage {
   corruptKey: Uint8Array | undefined
   /** Called after each row. */
   onRow: () => Promise<void> = () => Promise.resolve()
+
+  mustYield = false
+  /** What the node of this store has logged. */
+  readonly warnings: string[] = []
+
+  scanForBackup(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
+    if (this.mustYield) onYield('the disk is nearly full')
+    return this.scan(span)
+  }
 
   override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
     for await (const batch of super.scan(span))
@@ -78,6 +92,7 @@ function createSnapshotService(stores: readonly CorruptibleStorage[]): Snapshots
       rpc,
       rateLimiter,
       cluster,
+      warn: (text) => storage.warnings.push(text),
     })
   }
   const rpc: Rpc = {
@@ -98,9 +113,14 @@ function createSources(snapshots: object): KvSources {
 async function takeSnapshot(
   stores: readonly CorruptibleStorage[],
   partial = false,
+  listsYielded = true,
 ): Promise<[string, string]> {
   const snapshots = createSnapshotService(stores)
-  const response = serveSnapshot(createSources(snapshots), partial, true)
+  const response = serveSnapshot(createSources(snapshots), {
+    partial,
+    listsIncomplete: true,
+    listsYielded,
+  })
   let text = ''
   for await (const chunk of response.body as AsyncIterable<Uint8Array>)
     text += Buffer.from(chunk).toString()
@@ -141,6 +161,16 @@ test('if a row is corrupt on a majority, the snapshot fails unless it is partial
   stores[1].corruptKey = createRow('b').key
   expect((await takeSnapshot(stores))[1]).toContain('error')
   expect(await takeSnapshot(stores, true)).toEqual(['acd', '{"rows":3}\n{"short":["shop"]}'])
+})
+
+test('each node that yields logs that once, and is named last to a client that asks', async () => {
+  const stores = await createThreeStores('abcd')
+  stores[0].mustYield = stores[2].mustYield = true
+  stores[0].corruptKey = stores[2].corruptKey = createRow('b').key
+  const lines = '{"rows":4}\n{"short":["shop"]}'
+  expect(await takeSnapshot(stores, true)).toEqual(['abcd', `${lines}\n{"yielded":["n1","n3"]}`])
+  expect(stores.map(({ warnings }) => warnings.length)).toEqual([1, 0, 1])
+  expect(await takeSnapshot(stores, true, false)).toEqual(['abcd', lines])
 })
 
 test('a snapshot does not silently omit a lost row that an unreadable replica could confirm', async () => {
@@ -220,7 +250,7 @@ test('cleanup of moved rows waits for a running snapshot', async () => {
   const cluster = new ClusterView({ ...node, addressOf: () => 'there' }, self, 'dc1')
   const rpc = { ask: () => Promise.resolve(new Uint8Array()) } as Partial<Rpc> as Rpc
   const deps = { storage, store: storage.versionedStore, rpc, rateLimiter, cluster }
-  const snapshots = new Snapshots(deps)
+  const snapshots = new Snapshots({ ...deps, warn: () => undefined })
   const time = new VirtualTime()
   const cleaner = new RangeCleaner({
     ...deps,
@@ -253,7 +283,7 @@ test('the snapshot stream sends keepalives while it scans only tombstones', asyn
   stores[0].onRow = () => Promise.resolve(void (now += 3000))
   const clock = jest.spyOn(performance, 'now').mockImplementation(() => now)
   const snapshots = createSnapshotService(stores)
-  const { body } = serveSnapshot(createSources(snapshots), false, false)
+  const { body } = serveSnapshot(createSources(snapshots), {})
   let text = ''
   let lastOutputAt = 0
   let longestGapMs = 0
@@ -282,7 +312,7 @@ test('the snapshot stream sends keepalives while it waits for the next row', asy
       yield createRow('a')
     },
   }
-  const { body } = serveSnapshot(createSources(snapshots), false, false)
+  const { body } = serveSnapshot(createSources(snapshots), {})
   let text = ''
   const read = async (): Promise<void> => {
     for await (const chunk of body as AsyncIterable<Uint8Array>)

@@ -23,6 +23,8 @@ export interface SnapshotSummary {
   readonly rows: number
   /** The keyspaces that may be incomplete. */
   readonly short: readonly string[]
+  /** The nodes that went on with their current rows. */
+  readonly yielded: readonly string[]
 }
 
 /**
@@ -50,7 +52,8 @@ export async function encodeSnapshot(
       else await startBlock(lines)
     }
     const summary = summarize(header, closingLines.toString())
-    await startBlock(closingLines, true)
+    const stored = summary.yielded.length > 0 ? dropLastLine(closingLines) : closingLines
+    await startBlock(stored, true)
     return summary
   } finally {
     await writing
@@ -96,7 +99,11 @@ async function* splitIntoBlocks(chunks: AsyncIterable<Uint8Array>): AsyncGenerat
 
 /** @throws {CommandFailure} unless the closing lines are whole, and begin with the row count */
 function summarize(header: unknown, closingLines: string): SnapshotSummary {
-  const [first, second] = closingLines.split(LINE_END, 2).map((line) => tryParseJson(line))
+  const lines = closingLines
+    .split(LINE_END)
+    .slice(0, -1)
+    .map((line) => tryParseJson(line))
+  const [first, second] = lines
   const trailer = v.safeParse(snapshotLines.trailer, first)
   if (!trailer.success || !closingLines.endsWith(LINE_END))
     throw new CommandFailure(
@@ -109,5 +116,11 @@ function summarize(header: unknown, closingLines: string): SnapshotSummary {
   const short = [header, second].flatMap((line) =>
     v.is(snapshotLines.incompleteKeyspaces, line) ? line.short : [],
   )
-  return { rows: trailer.output.rows, short: [...new Set(short)] }
+  const last = lines.at(-1)
+  const yielded = v.is(snapshotLines.yieldedNodes, last) ? last.yielded : []
+  return { rows: trailer.output.rows, short: [...new Set(short)], yielded }
+}
+
+function dropLastLine(lines: Buffer): Buffer {
+  return lines.subarray(0, lines.lastIndexOf(LINE_END, -1 - LINE_END.length) + LINE_END.length)
 }

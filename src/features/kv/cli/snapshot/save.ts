@@ -51,7 +51,7 @@ export async function saveSnapshot(
   const url = resolveTargetUrl(options.api, context)
   const file = fileName ?? (await createDefaultFileName(url, context))
   const name = output === undefined ? escapeText(file) : 'standard output'
-  const { rows, size, short } = await runAbortable(context, async (stop) => {
+  const { rows, size, short, yielded } = await runAbortable(context, async (stop) => {
     const download: Download = (write) => downloadSnapshot(url, write, options, context, stop)
     try {
       if (output === undefined) return await saveToFile(file, download, context)
@@ -74,6 +74,7 @@ export async function saveSnapshot(
   const messages = output === undefined ? context.out : context.err
   messages.write(`${options.json ? JSON.stringify(result, null, 2) : text}\n`)
   if (short.length > 0) context.err.write(`${formatMissingRows(short, options)}\n`)
+  if (yielded.length > 0) context.err.write(`${formatYieldedNodes(yielded)}\n`)
 }
 
 function getRedirectedOutput(context: CommandContext): Writable {
@@ -130,6 +131,10 @@ function formatMissingRows(keyspaces: readonly string[], { partial }: SaveOption
     : `Warning: rows of ${names} that were written at LOCAL_QUORUM may be missing, because too few replicas in one datacenter could be read. Save another snapshot once they are back.`
 }
 
+function formatYieldedNodes(names: readonly string[]): string {
+  return `Warning: this snapshot may lack a value that a client moved between keys during the save, because it yielded to the writes on ${escapeText(names.join(', '))}. The log there says why. If your application moves values, save another snapshot when it writes less.`
+}
+
 function fileExistsError(file: string): CommandFailure {
   return usageError(`${file} already exists. Choose another file name.`)
 }
@@ -165,7 +170,8 @@ async function downloadSnapshot(
   context: CommandContext,
   signal: AbortSignal,
 ): Promise<SavedSnapshot> {
-  const { path } = buildHttpRequest('GET /v1/snapshot', { partial: partial === true, short: true })
+  const query = { partial: partial === true, short: true, yielded: true }
+  const { path } = buildHttpRequest('GET /v1/snapshot', query)
   const response = await sendAgentRequest(url, path, { signal, timeoutMs: IDLE_TIMEOUT_MS })
   const progress = await createProgress(context, false)
   async function* readChunks(): AsyncGenerator<Uint8Array> {

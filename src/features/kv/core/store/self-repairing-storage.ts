@@ -1,7 +1,7 @@
 /**
  * A store that repairs corrupt rows from other replicas as they are read. Streaming, repair and
- * snapshots use it, because they need every row of a range. After a corrupt row, a scan continues
- * on a newer snapshot of the store. A row that cannot be repaired fails the scan, because the range
+ * snapshots use it, because they need every row of a range. After a corrupt row, a new scan of
+ * the store continues. A row that cannot be repaired fails the scan, because the range
  * would otherwise look complete without it.
  */
 import { compareBytes } from '../../../../base/byte-order.js'
@@ -13,6 +13,7 @@ import {
   type Change,
   type Digest,
   type Entry,
+  type OnScanYield,
   type Span,
   type Storage,
 } from '../../../../base/storage.js'
@@ -42,23 +43,16 @@ export class SelfRepairingStorage implements Storage {
     return this.storage.write(changes)
   }
 
-  async *scan(span: Span): AsyncIterable<readonly Entry[]> {
-    let rest: Span | undefined = span
-    let lastRepairedKey: Uint8Array | undefined
-    while (rest !== undefined) {
-      const current: Span = rest
-      rest = undefined
-      let last: Uint8Array | undefined
-      try {
-        for await (const batch of this.storage.scan(current)) {
-          last = batch[batch.length - 1]?.key
-          yield batch
-        }
-      } catch (error) {
-        lastRepairedKey = await this.repairOrRethrow(error, lastRepairedKey)
-        rest = last === undefined ? current : spanAfter(span, last)
-      }
-    }
+  scan(span: Span): AsyncIterable<readonly Entry[]> {
+    return this.scanAndRepair(span, (rest) => this.storage.scan(rest))
+  }
+
+  scanForBackup(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
+    const { storage } = this
+    return this.scanAndRepair(
+      span,
+      (rest) => storage.scanForBackup?.(rest, onYield) ?? storage.scan(rest),
+    )
   }
 
   async digest(span: Span): Promise<Digest> {
@@ -82,6 +76,25 @@ export class SelfRepairingStorage implements Storage {
 
   close(): Promise<void> {
     return this.storage.close()
+  }
+
+  private async *scanAndRepair(span: Span, scan: Storage['scan']): AsyncIterable<readonly Entry[]> {
+    let rest: Span | undefined = span
+    let lastRepairedKey: Uint8Array | undefined
+    while (rest !== undefined) {
+      const current: Span = rest
+      rest = undefined
+      let last: Uint8Array | undefined
+      try {
+        for await (const batch of scan(current)) {
+          last = batch[batch.length - 1]?.key
+          yield batch
+        }
+      } catch (error) {
+        lastRepairedKey = await this.repairOrRethrow(error, lastRepairedKey)
+        rest = last === undefined ? current : spanAfter(span, last)
+      }
+    }
   }
 
   /**

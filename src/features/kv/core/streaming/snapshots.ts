@@ -25,6 +25,7 @@ import {
   countEntryBytes,
   successorKey,
   type Entry,
+  type Span,
   type Storage,
 } from '../../../../base/storage.js'
 import { getReplicaPlan, type ReplicaSet } from '../../../../cluster/plan/replica-plan.js'
@@ -34,6 +35,7 @@ import {
   AddressedRequest,
   encodeSnapshotChunk,
   decodeSnapshotChunk,
+  SnapshotYieldNotice,
   type PurgedSpan,
   type SnapshotChunk,
 } from './streaming-codec.js'
@@ -44,10 +46,22 @@ import type { AdaptiveRateLimiter } from '../rate-limiter.js'
 const METHOD = 'snapshot/rows'
 /** How long a node may be silent, since it may be waiting for its disk or its rate limiter. */
 const STREAM_OPTIONS = { timeout: 30_000 }
-/** The body of a request. Without it, an agent of an earlier release sends bare row batches. */
-const CHUNKED_FORMAT_FLAG = Uint8Array.of(1)
-/** The body of a request for a partial snapshot, which a node with lost rows serves too. */
-const ACCEPTS_LOST_ROWS_FLAGS = Uint8Array.of(1, 1)
+
+/** The body of a request has a byte for each flag. A node ignores those that it does not know. */
+interface RequestFlags {
+  /** Set for a partial snapshot, which a node with lost rows serves too. */
+  readonly acceptsLostRows: boolean
+  readonly wantsYieldNotice: boolean
+}
+
+/** Without the first byte, an agent of an earlier release sends bare row batches. */
+function encodeRequestFlags({ acceptsLostRows, wantsYieldNotice }: RequestFlags): Uint8Array {
+  return Uint8Array.of(1, Number(acceptsLostRows), Number(wantsYieldNotice))
+}
+
+function decodeRequestFlags(body: Uint8Array): RequestFlags {
+  return { acceptsLostRows: body[1] === 1, wantsYieldNotice: body[2] === 1 }
+}
 
 export interface SnapshotsDeps {
   readonly storage: Storage
@@ -56,6 +70,7 @@ export interface SnapshotsDeps {
   readonly cluster: ClusterView
   /** Limits the rate of all rows that this node streams out. */
   readonly rateLimiter: AdaptiveRateLimiter
+  readonly warn: (text: string) => void
 }
 
 /** Which members can supply rows for a snapshot (`readable`), and which cannot (`unreadable`). */
@@ -111,14 +126,17 @@ export class Snapshots implements Pick<Service, 'stream'> {
       throw new Error('the request is addressed to another node')
     if (from.length > 0)
       throw new Error('the connection was lost, and a snapshot cannot be resumed')
-    const acceptsLostRows = request.body[1] === 1
+    const { acceptsLostRows, wantsYieldNotice } = decodeRequestFlags(request.body)
     const rejection = findSourceRejection(cluster, acceptsLostRows)
     if (rejection !== undefined) throw new Error(rejection)
     let position: Uint8Array = ALL_ROWS.from
-    for await (const chunk of this.readLocal(acceptsLostRows)) {
+    const scan = { hasYielded: false }
+    for await (const chunk of this.readLocal(acceptsLostRows, () => (scan.hasYielded = true))) {
       position = chunk.corruptKeys[0] ?? chunk.rows.at(-1)?.key ?? successorKey(position)
       yield { position, bytes: encodeSnapshotChunk(chunk) }
     }
+    if (scan.hasYielded && wantsYieldNotice)
+      yield { position: successorKey(position), bytes: SnapshotYieldNotice.encode({}) }
   }
 
   /**
@@ -128,19 +146,25 @@ export class Snapshots implements Pick<Service, 'stream'> {
    *   such a row is an error
    * @param onLocallyPartial the same for a row that may lack only a write at LOCAL_QUORUM, which is
    *   never an error
+   * @param onYield called with each member whose rows are not all of one moment, because its scan
+   *   has yielded to writes
    * @throws {Error} if a member's stream fails, or a row is unreadable and `partial` is absent
    */
   async *mergeRows(
     hostIds: readonly HostId[],
     onPartial?: OnPartialKeyspace,
     onLocallyPartial = onPartial,
+    onYield?: (hostId: HostId) => void,
   ): AsyncGenerator<Entry, void> {
     const { self } = this.deps.cluster
     const isPartial = onPartial !== undefined
     const sources = new Map(
       hostIds.map((hostId) => {
+        const reportYield = (): void => onYield?.(hostId)
         const chunks =
-          hostId === self ? this.readLocal(isPartial) : this.readRemote(hostId, isPartial)
+          hostId === self
+            ? this.readLocal(isPartial, reportYield)
+            : this.readRemote(hostId, isPartial, reportYield)
         return [hostId, new SnapshotSource(chunks)] as const
       }),
     )
@@ -239,11 +263,14 @@ export class Snapshots implements Pick<Service, 'stream'> {
   }
 
   /** @throws {Error} if this node loses rows meanwhile, unless that is accepted */
-  private async *readLocal(acceptsLostRows: boolean): AsyncGenerator<SnapshotChunk, void> {
+  private async *readLocal(
+    acceptsLostRows: boolean,
+    onYield: () => void,
+  ): AsyncGenerator<SnapshotChunk, void> {
     const { cluster } = this.deps
     this.readers++
     try {
-      for await (const chunk of this.scanChunks()) {
+      for await (const chunk of this.scanChunks(onYield)) {
         if (!acceptsLostRows && cluster.getReplicaState(cluster.self) === 'lost-rows')
           throw new Error(`${cluster.nameOf(cluster.self)} has lost rows`)
         yield chunk
@@ -257,8 +284,8 @@ export class Snapshots implements Pick<Service, 'stream'> {
    * Scans this node's rows, together with the purge watermarks that held from the start of the scan
    * until each row was read.
    */
-  private async *scanChunks(): AsyncGenerator<SnapshotChunk, void> {
-    const { storage, store, rateLimiter } = this.deps
+  private async *scanChunks(onYield: () => void): AsyncGenerator<SnapshotChunk, void> {
+    const { store, rateLimiter } = this.deps
     let watermarks = await store.readWatermarks()
     let lastMerged = watermarks
     let { from } = ALL_ROWS
@@ -274,7 +301,7 @@ export class Snapshots implements Pick<Service, 'stream'> {
         purgeWatermark > 0 ? [{ ...span, purgeWatermark }] : [],
       )
     }
-    for await (const found of scanPastCorruptRows(storage, ALL_ROWS)) {
+    for await (const found of this.scanRows(onYield)) {
       if (found instanceof CorruptRowError) {
         const purgedSpans = await readWatermarksUpTo(successorKey(found.key))
         yield { purgedSpans, corruptKeys: [found.key], rows: [] }
@@ -289,21 +316,39 @@ export class Snapshots implements Pick<Service, 'stream'> {
     yield { purgedSpans: await readWatermarksUpTo(null), corruptKeys: [], rows: [] }
   }
 
+  private scanRows(onYield: () => void): AsyncIterable<readonly Entry[] | CorruptRowError> {
+    const { storage, warn } = this.deps
+    let hasYielded = false
+    const reportYield = (reason: string): void => {
+      // Each corrupt row begins a new scan.
+      if (hasYielded) return
+      hasYielded = true
+      warn(
+        `A snapshot goes on with the current rows of this node, because it cannot copy their former values: ${reason}. It may lack a value that a client moves between keys meanwhile.`,
+      )
+      onYield()
+    }
+    const scan = (span: Span) => storage.scanForBackup?.(span, reportYield) ?? storage.scan(span)
+    return scanPastCorruptRows({ scan }, ALL_ROWS)
+  }
+
   private async *readRemote(
     hostId: HostId,
     acceptsLostRows: boolean,
+    onYield: () => void,
   ): AsyncGenerator<SnapshotChunk, void> {
     const { rpc, cluster } = this.deps
     const address = cluster.addressOf(hostId)
     const name = cluster.nameOf(hostId)
     if (address === undefined) throw new Error(`the address of ${name} is unknown`)
-    const flags = acceptsLostRows ? ACCEPTS_LOST_ROWS_FLAGS : CHUNKED_FORMAT_FLAG
+    const flags = encodeRequestFlags({ acceptsLostRows, wantsYieldNotice: true })
     const body = AddressedRequest.encode({ recipient: hostId, body: flags })
     try {
       for await (const { bytes } of rpc.open(address, METHOD, body, STREAM_OPTIONS)) {
         const chunk = decodeSnapshotChunk(bytes)
-        if (chunk === undefined) throw new Error('it sent malformed rows')
-        yield chunk
+        if (chunk !== undefined) yield chunk
+        else if (SnapshotYieldNotice.decode(bytes) !== undefined) onYield()
+        else throw new Error('it sent malformed rows')
       }
     } catch (error) {
       throw new Error(`${name}: ${errorMessage(error)}`, { cause: error })

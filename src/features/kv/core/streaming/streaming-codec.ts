@@ -159,6 +159,15 @@ export interface SnapshotChunk {
   readonly rows: readonly Entry[]
 }
 
+/**
+ * Says that the sender's scan has yielded to writes, and goes on with the current rows. It takes the
+ * place of a chunk, and is sent only on request: to a collector of version 0.10.0 it is malformed.
+ */
+export const SnapshotYieldNotice = defineWireFormat(
+  'snapshot yield notice',
+  withHeader([1], struct({})),
+)
+
 export interface PurgedSpan extends Span {
   /** The purge watermark, in epoch milliseconds. */
   readonly purgeWatermark: number

@@ -1,0 +1,40 @@
+/** Tests which waits count towards the time for which a snapshot may hold a write up. */
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
+import { WriteHolds } from '../../../src/agent/disk/write-holds.js'
+import { deferred } from '../../../src/agent/system/deferred.js'
+
+let holds: WriteHolds
+
+beforeEach(() => {
+  jest.useFakeTimers()
+  holds = new WriteHolds()
+})
+
+afterEach(() => void jest.useRealTimers())
+
+/** Holds the running write up, and returns whether it became overdue. */
+async function hold(durationMs: number): Promise<boolean> {
+  const end = deferred<undefined>()
+  let isOverdue = false
+  const measured = holds.measure(end.promise, () => (isOverdue = true))
+  jest.advanceTimersByTime(durationMs)
+  end.resolve(undefined)
+  await measured
+  return isOverdue
+}
+
+const queueWrite = (holdMs: number) => holds.track(() => hold(holdMs))
+
+test('a write is overdue after a hold of half a second, whatever earlier writes have waited', async () => {
+  for (let i = 0; i < 10; i++) expect(await queueWrite(499)()).toBe(false)
+  expect(await queueWrite(500)()).toBe(true)
+})
+
+test('the holds of the writes ahead in the queue count for a write, and other delays do not', async () => {
+  const results: boolean[] = []
+  for (const write of [queueWrite(200), queueWrite(200), queueWrite(200)]) {
+    jest.advanceTimersByTime(10_000)
+    results.push(await write())
+  }
+  expect(results).toEqual([false, false, true])
+})
