@@ -1,17 +1,29 @@
 /**
  * Checks the invariants of `lock-voter-invariants.ts` on random changes, during which members go down
- * and return. It uses none of the planner's predicates to judge a record.
+ * and return, are repaired or removed, and report stale disks.
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined, at } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
-import type { RingChange } from '../../src/cluster/change-request.js'
+import {
+  createChangeRequest,
+  NO_AUTHOR,
+  type ChangeRequest,
+  type RingChange,
+} from '../../src/cluster/change-request.js'
 import { awaitsLockCandidate, cannotCompleteWithout } from '../../src/cluster/plan/barriers.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { indexAcks, withDownMembers } from '../../src/cluster/plan/plan.js'
+import { findBrokenLockInvariants } from '../../src/cluster/plan/lock-voter-invariants.js'
+import {
+  getLockHandoverId,
+  getStaleLockVoterAckId,
+} from '../../src/cluster/plan/lock-voter-reports.js'
+import { LOCK_VOTERS_STAMP } from '../../src/cluster/plan/lock-voters.js'
+import { computePlan, indexAcks, withDownMembers } from '../../src/cluster/plan/plan.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import { encodeRecord } from '../../src/cluster/record/record-codec.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { readReasons } from '../../src/cluster/record/record-reasons.js'
 import { findRingMember, getRingVoters, type RingRecord } from '../../src/cluster/record/record.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import {
@@ -23,7 +35,7 @@ import {
   withKeyspace,
 } from './fixture.js'
 
-const LEVEL = FEATURE_LEVELS.liveLockMajority
+const LEVEL = FEATURE_LEVELS.steadyLockRepair
 const SEEDS = 300
 const STEPS = 14
 
@@ -33,47 +45,19 @@ function isMajority(group: readonly HostId[], counts: (hostId: HostId) => boolea
   return 2 * group.filter(counts).length > group.length
 }
 
-/** Returns the names of the invariants that the step from `parent` to `record` breaks. */
-function findViolations(parent: RingRecord, record: RingRecord, down: Down): string[] {
-  const old = assertDefined(parent.locks ?? undefined, 'lock voters')
-  const next = assertDefined(record.locks ?? undefined, 'lock voters')
-  const getState = (hostId: HostId) => findRingMember(record, hostId)?.state
-  const isUp = (hostId: HostId): boolean => getState(hostId) !== undefined && !down.has(hostId)
-  const isRemoved = (hostId: HostId): boolean =>
-    getState(hostId) === undefined ||
-    record.moves.some(({ kind, nodes }) => kind === 'remove' && nodes.includes(hostId))
-  const isReset = next.resets > old.resets
-  const isHandover = !isReset && next.since !== old.since
-  const hasEndedHandover = old.before.length === 0 || isMajority(old.voters, (id) => !down.has(id))
-  const left = record.banned.filter(({ as, epoch }) => as === 'left' && epoch === record.epoch)
-  const isNamed = old.voters.length === 1 && listMoveParts(record).some(({ by }) => by !== '')
-  const wasJoining = (hostId: HostId): boolean =>
-    findRingMember(parent, hostId)?.state === 'joining'
-  const invariants = {
-    count: [1, 3, 5].includes(new Set(next.voters).size),
-    handover: isHandover
-      ? next.before.join() === old.voters.join() && hasEndedHandover
-      : isReset || next.voters.join() === old.voters.join(),
-    reset:
-      !isReset ||
-      [old.voters, old.before].some(
-        (it) => it.length > 0 && !isMajority(it, (id) => !isRemoved(id)),
-      ),
-    decommission: left.every(({ hostId }) => ![...next.voters, ...next.before].includes(hostId)),
-    joiners: !isHandover || isNamed || !isMajority(next.voters, (id) => getState(id) === 'joining'),
-    'live majority': !isHandover || isMajority(next.voters, isUp) || !isMajority(old.voters, isUp),
-    'live successor': listMoveParts(parent).every(({ id, kind, by, stage }) => {
-      if (kind !== 'leave' || !down.has(by) || !wasJoining(by)) return true
-      const now = listMoveParts(record).find((part) => part.id === id)?.stage
-      return getState(by) !== 'normal' && (now !== 'read-new' || stage === 'read-new')
-    }),
-  }
-  return Object.entries(invariants).flatMap(([name, holds]) => (holds ? [] : name))
+/** Whether an exchange has advanced although its named successor is down. */
+function advancesWithoutSuccessor(parent: RingRecord, record: RingRecord, down: Down): boolean {
+  return listMoveParts(parent).some(({ id, kind, by, stage }) => {
+    if (kind !== 'leave' || !down.has(by)) return false
+    const now = listMoveParts(record).find((part) => part.id === id)?.stage
+    const hasJoined = findRingMember(record, by)?.state === 'normal'
+    return hasJoined || (now === 'read-new' && stage !== 'read-new')
+  })
 }
 
 /** Draws a ring, and decommissions with named successors, with joins, or alone. */
 function drawChanges(random: Random, level: number) {
-  const size = random.pick([1, 2, 3, 3, 3, 4, 5, 6])
+  const size = random.pick([1, 2, 3, 3, 3, 4, 4, 5, 5, 6, 7])
   const datacenters = random.pick([1, 1, 2])
   const createNode = (number: number, i: number) =>
     createJoiningNode(`n${number}@dc${1 + (i % datacenters)}/r`, 2, level)
@@ -96,29 +80,59 @@ function drawDown(random: Random, record: RingRecord): Down {
   return isMajority(voters, (hostId) => !down.has(hostId)) ? down : drawDown(random, record)
 }
 
-/** Returns the broken invariants, and how many nodes the movements have waited for. */
+/** Draws what is requested beside the first changes. Only members that are down are removed. */
+function drawRequests(random: Random, record: RingRecord, down: Down): ChangeRequest[] {
+  const parts = listMoveParts(record)
+  const dead = record.members.filter(({ hostId }) => down.has(hostId)).map(({ hostId }) => hostId)
+  const deadVoters = dead.filter((hostId) => record.locks?.voters.includes(hostId))
+  const changes: RingChange[] = []
+  if (parts.length > 0 && random.int(8) === 0)
+    changes.push({ kind: 'cancel', move: random.pick(parts).id })
+  if (deadVoters.length > 0 && random.int(2) === 0)
+    changes.push({ kind: 'replaceVoters', hostIds: deadVoters })
+  if (dead.length > 0 && random.int(12) === 0)
+    changes.push({ kind: 'remove', hostIds: dead, loseData: true })
+  if (random.int(12) === 0) changes.push({ kind: 'raiseFloor', time: record.epoch })
+  // The timestamp marks a `replaceVoters` request as one for the lock voters.
+  return changes.map((it) => createChangeRequest(NO_AUTHOR, record.epoch, LOCK_VOTERS_STAMP, it))
+}
+
+/** Draws acknowledgements, among them those of slow lock voters and reports of stale disks. */
+function drawAcks(random: Random, ring: EncodedRecord, down: Down) {
+  const { record } = ring
+  const all = createAllAcks(ring)
+  // A node may have streamed before it went down. It cannot have fetched the registers.
+  const streamed = all.streamed.filter(
+    ([id, hostId]) => id !== getLockHandoverId(record) || !down.has(hostId),
+  )
+  const staleId = assertDefined(getStaleLockVoterAckId(record), 'lock voters')
+  const hasStaleDisks = random.int(16) === 0
+  const stale = record.members.filter(() => hasStaleDisks && random.int(2) === 0)
+  const reports = stale.map(({ hostId }) => [staleId, hostId] as const)
+  const acks = { ...all, streamed: [...streamed, ...reports] }
+  return withDownMembers(acks, record, (hostId) => down.has(hostId))
+}
+
+/** Returns the broken invariants, and the kinds of step and wait that the run has reached. */
 function run(seed: number, level: number) {
   const random = Random.from(seed)
   const drawn = drawChanges(random, level)
   let { ring } = drawn
   const violations: string[] = []
-  let awaited = 0
+  const reached = new Set<string>()
   for (let step = 0; step < STEPS; step++) {
     const { record } = ring
     const down = drawDown(random, record)
     const isDown = (hostId: HostId): boolean => down.has(hostId)
-    const all = createAllAcks(ring)
-    // A node may have streamed before it went down. It cannot have fetched the registers.
-    const streamed = all.streamed.filter(([id, host]) => !id.startsWith('locks') || !isDown(host))
-    const acks = withDownMembers({ ...all, streamed }, record, isDown)
-    const parts = listMoveParts(record)
-    const cancels = parts.length > 0 && random.int(8) === 0
-    const cancel = cancels ? [{ kind: 'cancel', move: random.pick(parts).id } as const] : []
-    const plan = planChanges(ring, step === 0 ? drawn.changes : cancel, acks)
+    const acks = drawAcks(random, ring, down)
+    const plan =
+      step === 0
+        ? planChanges(ring, drawn.changes, acks)
+        : computePlan(ring, { ...acks, requests: drawRequests(random, record, down) })
     for (const { id, reason, missing } of plan.blocked) {
+      if (reason !== undefined) reached.add(reason.code)
       const move = record.moves.find((each) => each.id === id)
       if (move === undefined || reason?.code !== 'wait.nodes-down' || plan.kind === 'next') continue
-      awaited += missing.length
       const endsWithout = (gone: Down): boolean =>
         cannotCompleteWithout(record, move, gone, indexAcks(acks)) ||
         awaitsLockCandidate(record, move, gone, isDown)
@@ -126,12 +140,19 @@ function run(seed: number, level: number) {
         violations.push('removal')
     }
     if (plan.kind === 'nothing') continue
-    violations.push(...findViolations(record, plan.record, down))
+    violations.push(
+      ...findBrokenLockInvariants(record, plan.record, { ...indexAcks(acks), isDown }),
+    )
+    if (advancesWithoutSuccessor(record, plan.record, down)) violations.push('live successor')
+    for (const { request, decision } of plan.decided)
+      if (decision.kind === 'done') reached.add(request.change.kind)
+    for (const { reason } of readReasons(plan.record))
+      if (reason?.code === 'lock-voters.reset') reached.add(`reset: ${reason.cause}`)
     ring = assertDefined(encodeRecord(plan.record), 'a record that fits')
   }
   // This throws unless every wait ends once all members are up.
   finishMoves(ring)
-  return { violations, awaited }
+  return { violations, reached }
 }
 
 function runSeeds(level: number) {
@@ -141,12 +162,21 @@ function runSeeds(level: number) {
 test('the lock voters keep their invariants, and removing an awaited node ends a movement', () => {
   const results = runSeeds(LEVEL)
   expect(results.filter(({ violations }) => violations.length > 0)).toEqual([])
-  expect(results.filter(({ awaited }) => awaited > 0).length).toBeGreaterThan(SEEDS / 20)
+  const situations = [
+    ...['replaceVoters', 'remove', 'raiseFloor', 'reset: removed', 'reset: stale-disks'],
+    ...['wait.nodes-down', 'wait.no-voter-candidates'],
+  ]
+  const isRare = (name: string): boolean =>
+    results.filter(({ reached }) => reached.has(name)).length < SEEDS / 100
+  expect(situations.filter(isRare)).toEqual([])
 })
 
-test('feature level 11 breaks only the invariants that level 12 adds', () => {
-  const broken = new Set(runSeeds(LEVEL - 1).flatMap(({ violations }) => violations))
-  expect([...broken].sort()).toEqual(['live majority', 'live successor'])
+test.each([
+  [12, ['joiners']],
+  [11, ['joiners', 'live majority', 'live successor']],
+])('feature level %i breaks only the invariants that later levels add', (level, expected) => {
+  const broken = new Set(runSeeds(level).flatMap(({ violations }) => violations))
+  expect([...broken].sort()).toEqual(expected)
 })
 
 test('a batch that waits for a lock voter names only that node', () => {

@@ -125,13 +125,15 @@ function chooseNextVoters(
   const choices = needsSubstitutes
     ? further.map((_, i) => select([...candidates, ...further.slice(0, i + 1)]))
     : []
-  const established = candidates.filter(
-    (hostId) => findRingMember(record, hostId)?.state !== 'joining',
-  )
+  const established = withoutJoiners(record, candidates)
   return (
     [usual, ...choices].findLast((choice) => mayRelyOnJoiners(record, choice)) ??
     (established.length > 0 ? select(established) : usual)
   )
+}
+
+function withoutJoiners(record: RingRecord, hostIds: readonly HostId[]): HostId[] {
+  return hostIds.filter((hostId) => findRingMember(record, hostId)?.state !== 'joining')
 }
 
 /** Returns the current and previous voters that have reported a stale disk. */
@@ -157,9 +159,17 @@ export function planLockVoterReplacement(
   )
     return noEffect({ code: 'ring-voters.not-voters' })
   const candidates = listEligibleLockVoters(record).filter((hostId) => !hostIds.includes(hostId))
-  const voters = selectLockVoters(record, candidates, locks.voters, context)
-  if (voters.length === 0 || !keepsLiveMajority(record, voters, context))
-    return deferChange({ code: 'wait.no-voter-candidates' })
+  const usual = selectLockVoters(record, candidates, locks.voters, context)
+  const avoidsJoiners =
+    hasFeature(record.features, 'steadyLockRepair') && !mayRelyOnJoiners(record, usual)
+  const voters = avoidsJoiners
+    ? selectLockVoters(record, withoutJoiners(record, candidates), locks.voters, context)
+    : usual
+  if (voters.length === 0 || !keepsLiveMajority(record, voters, context)) {
+    // The joining nodes become candidates once their exchange, which runs alone, has completed.
+    const behind = avoidsJoiners ? record.moves[0]?.id : undefined
+    return deferChange({ code: 'wait.no-voter-candidates' }, behind)
+  }
   const step = startLockHandover(record, locks, voters, record.epoch + 1)
   return acceptChange(step.record, step.reason)
 }

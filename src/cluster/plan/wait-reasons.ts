@@ -52,7 +52,7 @@ export function describeWait(reason: WaitReason): string {
     case 'wait.already-replacing':
       return `${reason.node} is already replacing a node (${reason.id})`
     case 'wait.no-voter-candidates':
-      return 'no other member can become a ring voter'
+      return 'no other member can become a voter'
     case 'wait.lock-handover':
       return 'the lock voters are changing'
     // Released CLIs group these three texts by their first two words.
