@@ -791,7 +791,7 @@ const record = v.looseObject({
   moves: described(
     v.optional(v.array(recordMove)),
     'The running movements. When one is no longer listed, it has completed if its last ' +
-      '`stage` was `read-new`. Otherwise it was cancelled.',
+      '`stage` was `read-new` and `generation` has not risen. Otherwise it was cancelled.',
   ),
   keyspaces: described(v.optional(v.array(keyspace)), 'The keyspaces of the ring.'),
   config: described(

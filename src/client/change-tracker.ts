@@ -78,11 +78,12 @@ export class ChangeTracker {
   handleRecord(record: RingRecordResponse): void {
     const { epoch, why, moves = [], decided = [] } = record
     const isMoving = (id: string): boolean => moves.some((it) => it.id === id || it.batch === id)
+    const isRecovery = (record.generation ?? 0) > (this.lastRecord?.generation ?? Infinity)
     for (const { id, stage, what, batch } of this.lastRecord?.moves ?? []) {
       if (isMoving(id)) continue
       // A movement completes only from this stage. A cancelled one rolls back through a different
-      // stage.
-      const isDone = stage === 'read-new'
+      // stage, whereas a recovery rolls every movement back at once.
+      const isDone = stage === 'read-new' && !isRecovery
       const outcome = isDone ? 'done' : 'cancelled'
       const result = {
         outcome,

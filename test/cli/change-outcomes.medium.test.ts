@@ -1,8 +1,16 @@
 /** `--wait`, `murmur wait` and `--if-needed` agree on what became of a change, and say what it risks. */
 import { afterEach, expect, test } from '@jest/globals'
 import { at } from '../../src/base/assert.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import { bootstrapDatacenters } from '../cluster/simulated/datacenter-helpers.js'
 import { diagnoseAt } from '../cluster/simulated/doctor-helpers.js'
-import { getRingView, startJoiningHost } from '../cluster/simulated/ring-helpers.js'
+import {
+  getRingRecord,
+  getRingView,
+  listRingMembers,
+  startJoiningHost,
+  submitChange,
+} from '../cluster/simulated/ring-helpers.js'
 import { until } from '../harness/until.js'
 import { FakeContext } from './fake-context.js'
 import { ScriptedCluster } from './scripted-cluster.js'
@@ -168,4 +176,49 @@ test('--wait and the doctor name a standby agent that is down, and the command t
   ])
   await cluster.run('n2', `cancel ${id}`)
   expect(await cluster.finish(result)).toMatchObject({ exit: 1, code: 'change.cancelled' })
+})
+
+test.each(['replace n5 --by s1', 'decommission n5 --to s1'])(
+  '--wait names the doctor, and no cancellation, while `%s` waits for a member that is down',
+  async (line) => {
+    cluster = ScriptedCluster.create()
+    cluster.startHosts('s1')
+    await cluster.run('n1', 'config set batchWindow 10')
+    cluster.settle()
+    if (line.startsWith('replace')) cluster.crash('n5')
+    expect(await cluster.run('n1', line)).toMatchObject({ exit: 0 })
+    cluster.crash('n4', 'n5')
+    const { result, context } = await cluster.start('n2', 'config set app.color blue --wait')
+    cluster.advance(5000)
+    await until(() => context.err.text.includes('murmur '))
+    expect(context.err.text).toContain('murmur doctor')
+    expect(context.err.text).not.toContain('murmur cancel')
+    const { world } = cluster
+    world.start(world.host('n4'), world.seedsOf(world.host('n4')))
+    expect(await cluster.finish(result)).toMatchObject({ exit: 0 })
+  },
+)
+
+test('`decommission --wait` fails if a recovery rolls its movement back from the last stage', async () => {
+  const options = { keepsData: true, tokens: 4 }
+  const { world, hostsIn } = bootstrapDatacenters({ dc1: 4, dc2: 4 }, 1, options)
+  cluster = new ScriptedCluster(world)
+  const first = at(hostsIn('dc1'), 0)
+  const leaver = at(hostsIn('dc1'), 3)
+  const replication = networkTopologyStrategy({ dc1: 3, dc2: 3 })
+  submitChange(world, first, { kind: 'create', name: 'shop', replication })
+  cluster.advance(5000)
+  const { result } = await cluster.start(first.name, `decommission ${leaver.name} --wait`)
+  cluster.advanceUntil(() => {
+    for (const host of world.live)
+      for (const { move } of getRingView(host).copies)
+        world.sendCommand(host, { kind: 'copied', move })
+    return getRingRecord(first).moves[0]?.stage === 'read-new'
+  }, 1)
+  cluster.crash(...hostsIn('dc2').map(({ name }) => name))
+  await cluster.run(first.name, 'datacenter remove dc2 --accept-data-loss')
+  cluster.advance(20_000)
+  expect(await cluster.finish(result)).toMatchObject({ exit: 1, code: 'change.cancelled' })
+  expect(getRingRecord(first).generation).toBe(1)
+  expect(listRingMembers(getRingRecord(first))).toContain(leaver.name)
 })

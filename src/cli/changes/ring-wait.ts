@@ -186,8 +186,22 @@ export function describePendingWork(
   const { id, what, why, next } = intent
   const waiting = `${toCommandLabel(what) || 'request'} (${id}) is waiting to start: ${why}`
   if (next === undefined) return waiting
-  return msg`${waiting}. If that stays so, withdraw it with ${command('cancel', id)}.`.text
+  return awaitsStandbyAgent(intent)
+    ? msg`${waiting}. If that stays so, withdraw it with ${command('cancel', id)}.`.text
+    : msg`${waiting}. Run ${command('doctor')} to see what to do.`.text
 }
+
+/**
+ * Whether a request is an exchange whose standby agent is down. Only that is safe to cancel without
+ * knowing more: any other request may be somebody else's response to an outage.
+ */
+function awaitsStandbyAgent({ what, steps = [] }: MovesResponse['intents'][number]): boolean {
+  const isSuccessor = (name: string): boolean =>
+    what.startsWith('leave ') && what.endsWith(` to ${name}`)
+  return steps.some((step) => v.is(StartStep, step) && step.nodes.some(isSuccessor))
+}
+
+const StartStep = v.object({ do: v.literal('start'), nodes: v.array(v.string()) })
 
 const STAGE_DESCRIPTIONS = new Map([
   ['prepare', 'streaming to the new replicas'],
