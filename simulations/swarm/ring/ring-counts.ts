@@ -53,6 +53,10 @@ export const INITIAL_RING_COUNTS = {
   'successors joined': 0,
   /** Disks that a script deleted, because an agent had confirmed that their nodes had left. */
   'disks deleted': 0,
+  /** Decommissions that the tracker of `--wait` has reported as done. */
+  'waits confirmed': 0,
+  /** Records that begin a handover or a reset of the lock voters, and that were judged in full. */
+  'lock voter changes checked': 0,
   /** Completed one-for-one exchanges, whose lock voters or shares were judged. */
   'exchanges among live members': 0,
   'exchanges for another weight': 0,
@@ -178,13 +182,15 @@ export type RingCheckName =
   | 'liveness'
   /** A change moves data in a datacenter that it does not concern. */
   | 'locality'
+  /** A record breaks an invariant of the lock voters. */
+  | 'lock voters'
   /** A lock passes on without notice to its holder, or without a higher token. */
   | 'locks'
   | 'lost'
   /** A current disk was reported as stale, or one that predates a repair was not. */
   | 'old rows'
   | 'missing rows'
-  /** An agent confirms a decommission that has not happened. */
+  /** An agent, or `--wait`, confirms a decommission that has not happened. */
   | 'outcome'
   | 'overlap'
   | 'own disk'

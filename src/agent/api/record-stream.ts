@@ -150,7 +150,7 @@ function listDecisions(record: RingRecord) {
 }
 
 /** Tokens are only counted. `/v1/ring` lists them. */
-function toRecordJson({ record, digest }: EncodedRecord) {
+export function toRecordJson({ record, digest }: EncodedRecord) {
   const { epoch, parent, generation, features, committee, locks } = record
   return {
     epoch,

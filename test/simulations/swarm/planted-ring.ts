@@ -128,6 +128,20 @@ export const ringBugs: readonly PlantedBug[] = [
     wrong: `const substitutes: HostId[] = []`,
   },
   {
+    bug: 'the repair of a dead lock voter leaves a joining node as the only voter',
+    scenarioFilter: exchangesHosts,
+    file: 'cluster/plan/lock-voters.ts',
+    right: `hasFeature(record.features, 'steadyLockRepair')`,
+    wrong: `false`,
+  },
+  {
+    bug: 'a waiting command takes a movement that a recovery rolled back for done',
+    scenarioFilter: ({ removesDatacenter }) => removesDatacenter === true,
+    file: 'client/change-tracker.ts',
+    right: `stage === 'read-new' && !isRecovery`,
+    wrong: `stage === 'read-new'`,
+  },
+  {
     bug: 'a successor inherits the share of a lowered weight',
     scenarioFilter: exchangesHosts,
     file: 'cluster/plan/batches.ts',
@@ -233,10 +247,10 @@ export const ringBugs: readonly PlantedBug[] = [
     bug: 'change requests are planned in arrival order',
     seed: 1,
     file: 'cluster/plan/plan.ts',
-    right: `return [...requests].sort(
+    right: `const sorted = [...requests].sort(
     (a, b) => rank(a) - rank(b) || a.stamp - b.stamp || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0),
   )`,
-    wrong: `  return [...requests].sort((a, b) => rank(a) - rank(b))`,
+    wrong: `const sorted = [...requests].sort((a, b) => rank(a) - rank(b))`,
   },
   {
     bug: 'a cached plan is reused after the acknowledgements have changed',

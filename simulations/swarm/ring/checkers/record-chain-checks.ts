@@ -56,6 +56,8 @@ interface ChainObserver {
    * @returns the violations found in its removals
    */
   onRecordCommitted(encoded: EncodedRecord, parent: EncodedRecord): readonly string[]
+  /** Called when a new record appears in any chain, including the first record of a recovery. */
+  onChainExtended(encoded: EncodedRecord, parent: EncodedRecord): void
   /** Called when the first record of a recovery appears. */
   onRecovery(record: RingRecord): void
 }
@@ -189,6 +191,7 @@ export class RecordChainChecks {
     this.records.push(record)
     if (parent === undefined) return
     this.checkAgreedRecord(host, parent, encoded)
+    this.observer.onChainExtended(encoded, parent)
     this.countMovements(parent.record, record)
     this.accepted.clear()
     if (changesOwnership(parent.record, record)) this.ownershipChangedAt = this.observer.now()
@@ -260,6 +263,7 @@ export class RecordChainChecks {
     chain.push(encoded)
     if (parent?.digest !== record.parent)
       return this.report(host, `epoch ${record.epoch} has another parent`)
+    this.observer.onChainExtended(encoded, parent)
     // A recovery rolls movements back from any stage.
     const isRecovery = record.generation !== parent.record.generation
     const before = isRecovery ? { ...parent.record, moves: [] } : parent.record

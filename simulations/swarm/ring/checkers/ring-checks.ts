@@ -29,6 +29,7 @@ import { CommandEffectChecks } from './command-effect-checks.js'
 import { CombinationTracker } from '../drills/combinations.js'
 import { ExchangeImpactChecks } from './exchange-impact.js'
 import { ExchangePairChecks } from './exchange-pairs.js'
+import { LockVoterChecks } from './lock-voter-checks.js'
 import { LostLogChecks } from './lost-log-checks.js'
 import { RemovalChecks } from './removal-checks.js'
 import { ClientHistory } from './history.js'
@@ -88,6 +89,7 @@ export class RingChecks implements ClientObserver, RingCheckContext {
   private readonly removals = new RemovalChecks(this.exemptions)
   private readonly exchangePairs = new ExchangePairChecks(this)
   private readonly exchangeImpact = new ExchangeImpactChecks(this)
+  private readonly lockVoters = new LockVoterChecks(this)
   private readonly requestChecks = new RequestOutcomeChecks((host) =>
     this.exchangePairs.isExpectedToJoin(host),
   )
@@ -126,6 +128,7 @@ export class RingChecks implements ClientObserver, RingCheckContext {
       outages: this.outages,
       reportViolation: (check, host, what) => this.reportViolation(check, host, what),
       onRecordCommitted: (encoded, parent) => this.onRecordCommitted(encoded, parent),
+      onChainExtended: (encoded, parent) => this.lockVoters.checkRecord(parent.record, encoded),
       onRecovery: (record) => this.serving.restartAt(record),
     })
     this.policies = new PolicyChecks(hosts, (check, host, what) =>
@@ -250,8 +253,10 @@ export class RingChecks implements ClientObserver, RingCheckContext {
     const body = expandPaxosMessage(message.body, parent)
     if (body === undefined)
       return this.reportViolation('chain', host, 'the delta in a Paxos message does not apply')
-    if (body.kind === 'accept')
-      this.chainChecks.requestCheck.recordRequests(body.inputs?.requests ?? [])
+    if (body.kind === 'accept' && body.inputs !== null) {
+      this.chainChecks.requestCheck.recordRequests(body.inputs.requests)
+      this.lockVoters.recordProposal(body.value, body.inputs)
+    }
     const expanded = { head: message.head, body }
     this.removals.observeMessage(host, expanded, parent, this.now())
     const problem = this.replanning.findViolation(expanded, parent)

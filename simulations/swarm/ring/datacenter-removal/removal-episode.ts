@@ -58,6 +58,7 @@ const RETURN_RETRY_MS: Millis = 50
 const RESTART_TIMEOUT_MS: Millis = 30_000
 /** Covers the discovery of new nodes, and the window in which joins are collected into a batch. */
 const JOIN_START_TIMEOUT_MS: Millis = 10_000
+const READ_SWITCH_TIMEOUT_MS: Millis = 15_000
 const REMOVAL_TIMEOUT_MS: Millis = 180_000
 /** On the slowest disks that a scenario draws, the streaming alone can take three minutes. */
 const COMPLETION_TIMEOUT_MS: Millis = 360_000
@@ -353,8 +354,27 @@ class RemovalEpisode {
       this.mayCoordinate = (host) => this.lost.hosts.includes(host)
     }
     await world.runAsync(hasClients ? CLIENT_LEAD_MS : 0)
-    if (situation === 'change') await this.startRingChange()
+    if (situation === 'change' && !(await this.startDecommission())) await this.startRingChange()
     if (situation === 'joins') await this.startJoins()
+  }
+
+  /**
+   * In half of the calls, decommissions a survivor, and lets that run until its reads switch. A
+   * recovery then rolls back a movement that was about to complete.
+   * @returns whether it did
+   */
+  private async startDecommission(): Promise<boolean> {
+    const { world } = this
+    const random = this.random.fork('decommission')
+    const owners = this.survivors.filter(({ isTieBreaker }) => !isTieBreaker)
+    const [leaver, operator] = random.sample(owners, Math.min(2, owners.length))
+    if (random.int(2) === 0 || operator === undefined || leaver?.dc !== operator.dc) return false
+    const change = { kind: 'leave', hostId: leaver.hostId, force: true } as const
+    world.sendCommand(operator, { kind: 'intend', change })
+    const switchesReads = (): boolean =>
+      operator.node?.record?.record.moves[0]?.stage === 'read-new'
+    await world.runAsyncUntil(switchesReads, READ_SWITCH_TIMEOUT_MS, 1)
+    return true
   }
 
   /** Starts a range movement or changes a setting, and lets that run to a random stage. */
@@ -412,7 +432,7 @@ class RemovalEpisode {
     else this.world.after(RETURN_RETRY_MS, () => this.returnLostSide())
   }
 
-  /** A decommission that was requested before the episode may complete in the old ring. */
+  /** A decommission that was requested before the loss may complete in the old ring. */
   private dropDepartedSurvivors(host: VirtualHost): void {
     const record = host.node?.record?.record
     if (record?.generation !== this.initial.generation || record.epoch <= this.initial.epoch) return

@@ -1,0 +1,60 @@
+/**
+ * Checks the six invariants of the lock voters on every agreed record. Three of them depend on what
+ * the record's proposer knew, which is taken from its proposal.
+ */
+import {
+  findBrokenLockInvariants,
+  type LockInvariant,
+} from '../../../../src/cluster/plan/lock-voter-invariants.js'
+import {
+  EMPTY_PLANNER_INPUTS,
+  indexAcks,
+  isReportedDown,
+  type PlannerInputs,
+} from '../../../../src/cluster/plan/plan.js'
+import { digestHex, type RecordDigest } from '../../../../src/cluster/record/digest.js'
+import { hasFeature } from '../../../../src/cluster/record/features.js'
+import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
+import type { RingRecord } from '../../../../src/cluster/record/record.js'
+import type { RingCheckContext } from './ring-check-context.js'
+
+/** The invariants that a record can satisfy because of a voter's report. */
+const NEEDS_REPORTS: readonly LockInvariant[] = ['handover', 'reset']
+
+export class LockVoterChecks {
+  private readonly context: RingCheckContext
+  /** By the digest of the proposed record; bounded by the ballots of the run. */
+  private readonly proposals = new Map<RecordDigest, PlannerInputs>()
+
+  constructor(context: RingCheckContext) {
+    this.context = context
+  }
+
+  recordProposal(value: Uint8Array, inputs: PlannerInputs): void {
+    this.proposals.set(digestHex(value), inputs)
+  }
+
+  checkRecord(parent: RingRecord, { record, digest }: EncodedRecord): void {
+    const { context } = this
+    const inputs = this.proposals.get(digest)
+    const acks = indexAcks(inputs ?? EMPTY_PLANNER_INPUTS)
+    const view = { ...acks, isDown: (hostId: string) => isReportedDown(acks, hostId) }
+    if (inputs !== undefined && record.locks?.since === record.epoch)
+      context.counts['lock voter changes checked']++
+    const violations = findBrokenLockInvariants(parent, record, view)
+      .filter((invariant) => !this.isExempt(invariant, parent, inputs !== undefined))
+      .map((invariant) => `epoch ${record.epoch} breaks the invariant "${invariant}"`)
+    context.reportClusterViolations('lock voters', violations)
+  }
+
+  private isExempt(invariant: LockInvariant, { features }: RingRecord, isSeen: boolean): boolean {
+    const { exemptions } = this.context
+    if (!isSeen && NEEDS_REPORTS.includes(invariant))
+      return exemptions.allow("no proposal shows the lock voters' reports")
+    if (invariant === 'joiners' && !hasFeature(features, 'steadyLockRepair'))
+      return exemptions.allow('below feature level 13, a repair leaves the locks to joining nodes')
+    if (invariant === 'live majority' && !hasFeature(features, 'liveLockMajority'))
+      return exemptions.allow('below feature level 12, the locks pass to voters that are down')
+    return false
+  }
+}
