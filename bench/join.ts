@@ -106,11 +106,14 @@ function startClient(requestsPerSecond: number) {
     await response.catch(() => failedRequests++)
     return performance.now() - sentAt
   }
-  const timer = setInterval(() => {
-    const dueCount = Math.floor(((performance.now() - start) * requestsPerSecond) / 1000)
-    while (latencies.length < dueCount)
-      latencies.push(measureRequest(latencies.length % REQUESTS_PER_WRITE === 0))
-  }, 1000 / Math.max(requestsPerSecond, 1)).unref()
+  const timer = setInterval(
+    () => {
+      const dueCount = Math.floor(((performance.now() - start) * requestsPerSecond) / 1000)
+      while (latencies.length < dueCount)
+        latencies.push(measureRequest(latencies.length % REQUESTS_PER_WRITE === 0))
+    },
+    1000 / Math.max(requestsPerSecond, 1),
+  ).unref()
   return async () => {
     clearInterval(timer)
     const sorted = (await Promise.all(latencies)).sort((a, b) => a - b)

@@ -15,7 +15,8 @@ export function joinBesideClients(results: Results): string[][] {
     const times = runs.map(({ seconds }) => seconds)
     const latencies = runs.flatMap(({ p99Ms }) => p99Ms ?? [])
     const failed = runs.reduce((sum, { failedRequests }) => sum + failedRequests, 0)
-    const clients = latencies.length > 0 ? [formatSamples(latencies, ' ms'), formatCount(failed)] : ['', '']
+    const clients =
+      latencies.length > 0 ? [formatSamples(latencies, ' ms'), formatCount(failed)] : ['', '']
     return [label, formatSamples(times, ' s'), (median(times) / baseSeconds).toFixed(2), ...clients]
   })
   const title = `Limit and load${commit === undefined ? '' : `, commit ${commit}`}`

@@ -8,7 +8,11 @@ import { RECORDS, type RecordKind, type RecordOf } from './records.js'
 
 export const RESULTS_FOLDER = 'bench/results'
 /** These take too long to repeat with every other part, so their tables name their own commit. */
-const SEPARATE_PARTS: readonly string[] = ['full-ring', 'full-ring-small'] satisfies PartName[]
+const SEPARATE_PARTS: readonly string[] = [
+  'full-ring',
+  'full-ring-small',
+  'join',
+] satisfies PartName[]
 
 const SavedPart = v.object({
   ...Provenance.entries,

@@ -13,5 +13,6 @@ export const streamThroughput = {
   why:
     'Rate limit for streaming rows to and from this node when ranges move; 0 for none. The ' +
     'built-in store reads each row that it sends again to verify it, and both reads count, so ' +
-    'it sends at half this rate. If clients need the CPU, the agent throttles further, down to 1/16 of it.',
+    'it sends at half this rate. While it serves clients, the agent throttles further whenever it ' +
+    'has to wait for the CPU, even briefly, down to 1/16 of the limit.',
 } as const satisfies NumberSetting

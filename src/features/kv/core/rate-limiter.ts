@@ -2,12 +2,17 @@
  * Limits background work, such as streaming and repair, to a number of bytes per second. All users
  * of a limiter share its rate, and idle time earns no credit.
  *
- * While clients are being served, the limiter backs off. A timer that fires late shows that the CPU
- * is saturated, so the rate is halved, down to a sixteenth; otherwise it recovers gradually.
+ * While clients are being served, the limiter backs off. A timer that fires late shows that the event
+ * loop had to wait for the CPU, so the rate is halved, down to a sixteenth; otherwise it recovers
+ * gradually.
+ *
+ * That happens on a mostly idle core too, when the store's threads take it for a moment. Requests
+ * wait in those moments as well, and timers are hardly later under a heavy load of clients, so a rule
+ * that overlooks such bursts also protects clients less.
  */
 import type { WorkerClock } from '../../../base/timers.js'
 
-/** A timer that fires more than this late indicates CPU saturation. */
+/** A timer that fires more than this late indicates contention for the CPU. */
 const LATE_WAKEUP_MS = 5
 /** The rate never backs off below this fraction of the configured rate. */
 const MIN_RATE_FRACTION = 1 / 16
