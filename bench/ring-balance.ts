@@ -17,7 +17,7 @@ import { at } from '../src/base/assert.js'
 import { Random } from '../src/base/random.js'
 import type { JoiningNode, RingChange } from '../src/cluster/change-request.js'
 import {
-  AUTO_REBALANCE_MAX_IMBALANCE,
+  getAutoRebalanceChange,
   isWorthRebalancing,
 } from '../src/cluster/changes/rules/auto-rebalance.js'
 import { createFirstRecord } from '../src/cluster/plan/first-record.js'
@@ -111,8 +111,7 @@ function* sweep(layout: Layout, seed: number): Generator<Step> {
   const step = (change: RingChange): Step => {
     const before = findIdealShares(place())
     let moved = apply(change)
-    while (isWorthRebalancing(ring.record))
-      moved += apply({ kind: 'rebalance', bar: AUTO_REBALANCE_MAX_IMBALANCE })
+    while (isWorthRebalancing(ring.record)) moved += apply(getAutoRebalanceChange(ring.record))
     const after = findIdealShares(place())
     const measure = (placement: Placement): number =>
       after.size < MIN_MEASURED_NODES ? 1 : findHighest(measureImbalances(placement, after))

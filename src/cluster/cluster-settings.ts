@@ -6,6 +6,7 @@
 import { memoize } from '../base/cache.js'
 import { command } from '../base/message.js'
 import { resolveSettings, type SettingDeclarations, type SettingValues } from '../base/settings.js'
+import { FEATURE_LEVELS } from './record/features.js'
 import type { ConfigEntry } from './record/record.js'
 
 export const clusterSettings = {
@@ -49,8 +50,20 @@ export const clusterSettings = {
     max: 10,
     fraction: true,
     why:
-      'A pass starts if the fullest node owns more than this multiple of its fair share. A ' +
-      'pass aims for 1.05, so lower values act as 1.05.',
+      'A pass starts if the fullest node owns more than this multiple of its fair share, and the ' +
+      'pass would gain rebalanceGain. A pass stops at rebalanceTarget, so a value below the sum ' +
+      'of those two has little effect.',
+  },
+  rebalanceTarget: {
+    kind: 'number',
+    unit: 'of the fair share',
+    default: 1.05,
+    min: 1.01,
+    max: 10,
+    fraction: true,
+    why:
+      'An automatic pass moves tokens, in every datacenter, until no node owns more than this ' +
+      'multiple of its fair share. Needs feature level 13.',
   },
   rebalanceGain: {
     kind: 'number',
@@ -110,6 +123,17 @@ export function normalizeSettingValue(name: string, value: string): string {
   const input = value === '' ? undefined : value
   const { values } = resolveSettings<SettingDeclarations>(clusterSettings, { [name]: input })
   return String(values[name])
+}
+
+/** The imbalance up to which a ring counts as balanced. No automatic pass starts at or below it. */
+export function getRebalanceThreshold(entries: readonly ConfigEntry[]): number {
+  const { rebalanceAbove, rebalanceTarget } = parseClusterSettings(entries)
+  return Math.max(rebalanceAbove, rebalanceTarget)
+}
+
+/** Returns the feature level that a built-in setting needs, or 0 if every ring has the setting. */
+export function getSettingLevel(name: string): number {
+  return name === 'balanceKeyspace' || name === 'rebalanceTarget' ? FEATURE_LEVELS[name] : 0
 }
 
 // ---- Custom settings ----

@@ -5,9 +5,10 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { openStoppedNode } from '../../src/agent/disk/offline-recovery.js'
 import { Client } from '../../src/client/client.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { ensureBuilt } from '../harness/live-cluster.js'
 import { reserveReleasedPorts } from '../harness/ports.js'
 import { until } from '../harness/until.js'
@@ -149,6 +150,28 @@ describe.each(RELEASES)('the data directories of $build', ({ build, level }) => 
     test('keep the changed weight', async () => {
       const { nodes } = await cluster.status('n1')
       expect(nodes).toContainEqual(expect.objectContaining({ name: 'n4', weight: 0.75 }))
+    })
+
+  if (level === FEATURE_LEVELS.rebalanceTarget - 1)
+    test('take a snapshot that has rebalanceTarget, and warn that this setting is skipped', async () => {
+      const header = {
+        ...{ snapshot: 1, cluster: 'new', at: '2026-03-01T08:32:12Z', epoch: 1, members: 1 },
+        ...{ clusterId: (await client.cluster()).clusterId, away: [], keyspaces: [] },
+        config: { rebalanceAbove: '1.2', rebalanceTarget: '1.01' },
+      }
+      const file = join(cluster.dir, 'new.snapshot')
+      writeFileSync(file, gzipSync(`${JSON.stringify(header)}\n{"rows":0}\n`))
+      const result = await cluster.runInProcess(
+        'snapshot',
+        'restore',
+        file,
+        '--api',
+        cluster.url('n1'),
+      )
+      expect(result).toMatchObject({ code: 0, err: expect.stringContaining('rebalanceTarget') })
+      const { settings } = await client.config()
+      const values = Object.fromEntries(settings.map(({ name, value }) => [name, value]))
+      expect(values).toMatchObject({ rebalanceAbove: 1.2, rebalanceTarget: 1.05 })
     })
 
   if (level < MAX_FEATURE_LEVEL)

@@ -67,11 +67,11 @@ export function getBalanceRules(level: number): BalanceRules {
 
 /**
  * The last passes computed for each ring. The autoRebalance rule evaluates a pass first, and the
- * planner then reuses it. The doctor may compare it with that of a higher feature level, and
- * with that for another keyspace.
+ * planner then reuses it. The doctor may compare it with that of `murmur rebalance`, that of a
+ * higher feature level, and that for another keyspace.
  */
 const passCache = new WeakMap<Ring, BoundedMap<string, Rebalance>>()
-const MAX_CACHED_PASSES = 3
+const MAX_CACHED_PASSES = 4
 
 /**
  * @param maxImbalance the highest ownership allowed for a node, in thousandths of its fair share

@@ -5,6 +5,7 @@
  */
 import { utf8Length } from '../../base/utf8.js'
 import {
+  getSettingLevel,
   normalizeSettingValue,
   validateClusterSetting,
   isCustomSetting,
@@ -51,6 +52,9 @@ export function planSettingChange(
   if (isCustomSetting(name)) return planCustomSettingChange(record, name, value)
   if (validateClusterSetting(name, value) !== undefined)
     return rejectWithReason({ code: 'setting.invalid', setting: name, value }, LIST_SETTINGS_STEP)
+  // Voters of earlier versions do not know the setting, and all must record the same reason.
+  if (record.features < getSettingLevel(name))
+    return rejectWithReason({ code: 'setting.invalid', setting: name, value }, UPGRADE_STEP)
   const problem = name === 'balanceKeyspace' ? checkBalanceKeyspace(record, value) : undefined
   if (problem !== undefined) return problem
   const defaultValue = normalizeSettingValue(name, '')
@@ -67,12 +71,6 @@ export function planSettingChange(
 
 /** @param keyspace '' unsets the setting */
 function checkBalanceKeyspace(record: RingRecord, keyspace: string): RequestDecision | undefined {
-  // Voters of earlier versions do not know the setting, and all must record the same reason.
-  if (!hasFeature(record.features, 'balanceKeyspace'))
-    return rejectWithReason(
-      { code: 'setting.invalid', setting: 'balanceKeyspace', value: keyspace },
-      UPGRADE_STEP,
-    )
   if (keyspace === '' || record.keyspaces.some(({ name }) => name === keyspace)) return undefined
   return rejectWithReason(
     { code: 'keyspace.not-found', keyspace },

@@ -180,6 +180,17 @@ describe('automatic rebalancing after nodes leave', () => {
     expect(getRingEpoch(nth(stay, 0))).toBe(after)
   })
 
+  test('aims for rebalanceTarget, and then leaves the ring alone', () => {
+    const settings = { ...EAGER_REBALANCE, rebalanceTarget: '1.01' }
+    const { world, remainingHosts: stay } = createUnbalancedRing(6, settings)
+    world.run(100_000)
+    const passes = listStartedMovements(world).filter(({ code }) => code === 'rebalance.started')
+    expect(passes).toMatchObject([{ to: 1.01 }])
+    const after = getRingEpoch(nth(stay, 0))
+    world.run(100_000)
+    expect(getRingEpoch(nth(stay, 0))).toBe(after)
+  })
+
   test('waits for rebalancePause again after balanceKeyspace has changed', () => {
     const { world, remainingHosts: stay } = createUnbalancedRing(6, EAGER_REBALANCE)
     const countPasses = (): number =>

@@ -19,20 +19,20 @@ import {
   type Imbalances,
 } from './imbalance.js'
 
-/** The imbalance that an automatic pass aims for. */
-const TARGET = 1.05
 /** Smaller differences in imbalance are rounding errors. */
 const EPSILON = 1e-9
+/** A pass that meets its target may end this far above it. */
+const TARGET_TOLERANCE = 1e-6
 
 /**
- * - `balanced`: no datacenter exceeds `rebalanceAbove`.
+ * - `balanced`: no datacenter exceeds both `rebalanceAbove` and `rebalanceTarget`.
  * - `due`: one does, and a candidate lowers its imbalance by `rebalanceGain`.
  * - `no gain`: one does, but no candidate is better by that much.
  */
 export type Balance = 'balanced' | 'due' | 'no gain'
 
 export function judgeBalance(record: RingRecord): Balance {
-  const { rebalanceAbove, rebalanceGain } = parseClusterSettings(record.config)
+  const { rebalanceAbove, rebalanceGain, rebalanceTarget } = parseClusterSettings(record.config)
   const ring = getTokenRing(record)
   const replication = getAllocationReplication(record, [])
   const idealShares = hasFeature(record.features, 'fairShares')
@@ -43,7 +43,8 @@ export function judgeBalance(record: RingRecord): Balance {
     return measureImbalances(placement, idealShares ?? findRackMeanShares(placement))
   }
   const before = measure(ring)
-  if (findHighest(before) <= Math.max(rebalanceAbove, TARGET)) return 'balanced'
+  if (findHighest(before) <= Math.max(rebalanceAbove, rebalanceTarget + TARGET_TOLERANCE))
+    return 'balanced'
 
   /** @param lowest a gain below this imbalance does not count */
   const isWorthwhile = (candidate: Ring, lowest: number): boolean => {
@@ -58,9 +59,11 @@ export function judgeBalance(record: RingRecord): Balance {
     )
     return isHarmless && gains.some((gain) => gain > EPSILON && gain >= rebalanceGain)
   }
-  if (isWorthwhile(computeRebalancePass(record, TARGET * 1000).ring, 1)) return 'due'
+  if (isWorthwhile(computeRebalancePass(record, Math.round(rebalanceTarget * 1000)).ring, 1))
+    return 'due'
   // A pass need not go below its target, even if that is possible.
-  for (const candidate of shiftEachToken(ring)) if (isWorthwhile(candidate, TARGET)) return 'due'
+  for (const candidate of shiftEachToken(ring))
+    if (isWorthwhile(candidate, rebalanceTarget)) return 'due'
   return 'no gain'
 }
 

@@ -2,7 +2,7 @@
  * Drives a simulated operator who knows only the doctor's findings at one agent, and follows them
  * one at a time.
  */
-import { AUTO_REBALANCE_MAX_IMBALANCE } from '../../../../src/cluster/changes/rules/auto-rebalance.js'
+import { DEFAULT_MAX_IMBALANCE } from '../../../../src/ring/rebalance.js'
 import { diagnose } from '../../../../src/features/doctor/core/doctor.js'
 import type { Finding } from '../../../../src/reports/finding.js'
 import type { RingChange } from '../../../../src/cluster/change-request.js'
@@ -188,7 +188,7 @@ function parseChangeCommand(
       return { kind: 'replace', hostId, by, loseData }
     }
     case 'rebalance':
-      return { kind: 'rebalance', bar: AUTO_REBALANCE_MAX_IMBALANCE }
+      return { kind: 'rebalance', bar: Math.round(DEFAULT_MAX_IMBALANCE * 1000) }
     case 'config':
       return { kind: 'upgrade', features: MAX_FEATURE_LEVEL }
     case 'doctor':

@@ -1,7 +1,6 @@
 /** The conditions under which the voters rebalance the ring automatically. */
 import { memoize } from '../../../base/cache.js'
 import { encodeUtf8 } from '../../../base/utf8.js'
-import { DEFAULT_MAX_IMBALANCE } from '../../../ring/rebalance.js'
 import { createChangeRequest, NO_AUTHOR, type ChangeRequest } from '../../change-request.js'
 import { parseClusterSettings } from '../../cluster-settings.js'
 import { planRebalanceMove, computeRebalancePass } from '../../plan/rebalancing.js'
@@ -10,16 +9,16 @@ import type { EncodedRecord } from '../../record/record-codec.js'
 import type { RecordMember, RingRecord } from '../../record/record.js'
 
 /**
- * The highest ownership that autoRebalance aims to leave on a node, in thousandths of its fair
- * share.
- */
-export const AUTO_REBALANCE_MAX_IMBALANCE = Math.round(DEFAULT_MAX_IMBALANCE * 1000)
-
-/**
  * Hex digits of the hash that serves as a request's timestamp: 48 bits, which a number holds
  * exactly.
  */
 const HASH_HEX_DIGITS = 12
+
+/** Returns the change that autoRebalance requests. A change states its target in thousandths. */
+export function getAutoRebalanceChange({ config }: RingRecord) {
+  const bar = Math.round(parseClusterSettings(config).rebalanceTarget * 1000)
+  return { kind: 'rebalance', bar } as const
+}
 
 /**
  * Creates an authorless request that all voters derive identically. A hash of the record
@@ -28,12 +27,11 @@ const HASH_HEX_DIGITS = 12
 export function createAutoRebalanceRequest({ record, digest }: EncodedRecord): ChangeRequest {
   // The trailing space keeps the IDs equal to those that voters of older versions derive.
   const hash = digestHex(encodeUtf8(`${digest} `))
-  const change = { kind: 'rebalance', bar: AUTO_REBALANCE_MAX_IMBALANCE } as const
   return createChangeRequest(
     NO_AUTHOR,
     record.epoch,
     parseInt(hash.slice(0, HASH_HEX_DIGITS), 16),
-    change,
+    getAutoRebalanceChange(record),
   )
 }
 
@@ -43,14 +41,16 @@ export function createAutoRebalanceRequest({ record, digest }: EncodedRecord): C
  */
 export const isWorthRebalancing = memoize((record: RingRecord): boolean => {
   const { rebalanceAbove, rebalanceGain } = parseClusterSettings(record.config)
-  const pass = computeRebalancePass(record, AUTO_REBALANCE_MAX_IMBALANCE)
+  const { bar } = getAutoRebalanceChange(record)
+  const pass = computeRebalancePass(record, bar)
   const isWorth = pass.evened.some(
     ({ before, after }) => before > rebalanceAbove && before - after >= rebalanceGain,
   )
   if (pass.moves.length === 0 || !isWorth) return false
-  // A pass that does not fit in the record would be rejected, and the rule would request it again
-  // forever.
-  return planRebalanceMove(record, 'autoRebalance', AUTO_REBALANCE_MAX_IMBALANCE).kind !== 'refused'
+  // The rule would request a pass again forever if the planner did not start it: one that does not
+  // fit in the record, or one that only corrects a rounding error.
+  const { kind } = planRebalanceMove(record, 'autoRebalance', bar)
+  return kind !== 'refused' && kind !== 'void'
 })
 
 /**

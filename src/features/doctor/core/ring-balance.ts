@@ -1,12 +1,12 @@
 /** The findings about a ring whose nodes own or store more than their fair shares. */
 import {
-  AUTO_REBALANCE_MAX_IMBALANCE,
+  getAutoRebalanceChange,
   isWorthRebalancing,
 } from '../../../cluster/changes/rules/auto-rebalance.js'
 import { predictChangeRisks } from '../../../cluster/changes/preview/change-risks.js'
 import type { KeyspaceBytes } from '../../../cluster/changes/preview/keyspace-sizes.js'
 import type { MemberLoad } from '../../../cluster/changes/wire/load-metadata.js'
-import { parseClusterSettings } from '../../../cluster/cluster-settings.js'
+import { getRebalanceThreshold, parseClusterSettings } from '../../../cluster/cluster-settings.js'
 import { findHighestFactor } from '../../../cluster/plan/balanced-ownership.js'
 import {
   getAllocationReplication,
@@ -20,9 +20,9 @@ import { getNodeName, type RingRecord } from '../../../cluster/record/record.js'
 import { findFullestByData, findKeyspaceSizes } from '../../../reports/balance.js'
 import { createFinding, type Finding } from '../../../reports/finding.js'
 import type { HostId } from '../../../gossip/identity.js'
+import { findFullestNodes } from '../../../ring/imbalance.js'
 import { findOverloadedNodes } from '../../../ring/overload.js'
 import { getPlacement } from '../../../ring/placement.js'
-import { DEFAULT_MAX_IMBALANCE } from '../../../ring/rebalance.js'
 import { describeReplication } from '../../../ring/replication.js'
 
 /** A smaller fall in the imbalance of the data is not worth changing a setting and streaming. */
@@ -38,7 +38,7 @@ export function checkRingBalance(
   const fullest = sizes && findFullestByData(getTokenRing(record), sizes)
   if (sizes === undefined || fullest === undefined) return checkOwnership(record, loads)
   // A rebalance for the ownership of a small keyspace would make even data uneven.
-  if (fullest.ratio <= getThreshold(record)) return []
+  if (fullest.ratio <= getRebalanceThreshold(record.config)) return []
   const choice = tryLargestKeyspace(record, sizes)
   if (choice === undefined || choice.imbalanceAfter > fullest.ratio - MIN_DATA_GAIN)
     return checkOwnership(record, loads)
@@ -52,10 +52,6 @@ export function checkRingBalance(
       }),
     }),
   ]
-}
-
-function getThreshold({ config }: RingRecord): number {
-  return Math.max(parseClusterSettings(config).rebalanceAbove, DEFAULT_MAX_IMBALANCE)
 }
 
 /**
@@ -88,7 +84,20 @@ function checkOwnership(record: RingRecord, loads: ReadonlyMap<HostId, MemberLoa
   const replications = listReplications(record)
   const ownsData = (dc: string): boolean =>
     replications.length === 0 || findHighestFactor(replications, dc) > 0
-  const [worst] = findOverloadedNodes(placement, getThreshold(record), {
+  const threshold = getRebalanceThreshold(record.config)
+  if (
+    !findFullestNodes(placement).some(
+      ({ fullest, ratio }) => ratio > threshold && ownsData(fullest.dc),
+    )
+  )
+    return []
+  if (autoRebalance && isWorthRebalancing(record)) {
+    const risks = predictChangeRisks(record, [getAutoRebalanceChange(record)], loads)
+    if (risks.length === 0) return []
+    return [createFinding('policy.waits', { policy: 'autoRebalance', nodes: [], risks })]
+  }
+  // The finding advises `murmur rebalance`, so the forecast has that command's target.
+  const [worst] = findOverloadedNodes(placement, threshold, {
     now: () => predictRebalance(record),
     afterUpgrade: hasFeature(record.features, 'fairShares')
       ? undefined
@@ -97,12 +106,6 @@ function checkOwnership(record: RingRecord, loads: ReadonlyMap<HostId, MemberLoa
     .filter(({ fullest, remedy }) => remedy !== 'none' && ownsData(fullest.dc))
     .sort((a, b) => b.ratio - a.ratio)
   if (worst === undefined) return []
-  const pass = { kind: 'rebalance', bar: AUTO_REBALANCE_MAX_IMBALANCE } as const
-  if (autoRebalance && isWorthRebalancing(record)) {
-    const risks = predictChangeRisks(record, [pass], loads)
-    if (risks.length === 0) return []
-    return [createFinding('policy.waits', { policy: 'autoRebalance', nodes: [], risks })]
-  }
   return [
     createFinding('ring.uneven', {
       fullest: getNodeName(record, worst.fullest.id),
