@@ -1,6 +1,7 @@
 /** Turns a seed into a life: a cluster, and the episodes of its routine. */
 import type { Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
+import { drawTightBalance } from '../ring/generators/draw-balance.js'
 
 export const HOUR_MS: Millis = 3_600_000
 export const DAY_MS: Millis = 24 * HOUR_MS
@@ -70,6 +71,8 @@ export interface Life {
   readonly tokens: number
   /** The cluster setting of this name, in milliseconds. */
   readonly autoReplaceAfter: Millis
+  /** Cluster settings of the automatic rebalance, if they are not the defaults. */
+  readonly settings?: Readonly<Record<string, string>>
   /** The duration of both rounds of the routine. The quiet days of a life come on top. */
   readonly days: number
   /** The routine, which runs twice. */
@@ -88,6 +91,7 @@ export function drawLife(seed: number, days: number): Life {
     racks: random.pick([1, 1, 5]),
     tokens: random.pick([2, 2, 4]),
     autoReplaceAfter: random.pick([HOUR_MS / 4, HOUR_MS, HOUR_MS]),
+    ...drawTightBalance(Random.from(seed).fork('tight balance')),
   }
   const roundDays = days / 2
   const kinds = Object.keys(routine)

@@ -240,7 +240,7 @@ function toRingScenario(life: Life): RingScenario {
     ...{ tokens, replicationFactor: 3, maxRowLatency: 1, maxWriteLatency: 0 },
     load: { clients: 2, keys: 32, pause: 1000 },
     policies: {
-      settings: isEphemeral ? {} : settings,
+      settings: { ...(!isEphemeral && settings), ...life.settings },
       joinerTimeout: withDefaults(ringSettings, {}).joiningNodeTimeout,
       ephemeral: isEphemeral,
       within: 0,

@@ -5,6 +5,7 @@
  */
 import type { Millis } from '../../../../src/base/machine.js'
 import { Random } from '../../../../src/base/random.js'
+import { drawTightBalance } from './draw-balance.js'
 import { drawPrelude } from './draw-prelude.js'
 import type { RingAction, RingScenario, RingStep } from '../ring-scenario.js'
 
@@ -53,20 +54,23 @@ export function drawPolicies(seed: number): RingScenario {
   // Without other faults, the victim is the node that does not return from the shutdown.
   const late = steps.length === 0 ? VICTIM : undefined
   const hasPrelude = !ephemeral && (late !== undefined || random.int(3) > 0)
+  const tight = drawTightBalance(Random.from(seed).fork('tight balance'))
   const settings = {
     ...(!ephemeral && { autoReplace: 'true', autoReplaceAfter: '300' }),
     ...{ rebalancePause: '20', rebalanceAbove: '1.05', rebalanceGain: '0.01' },
+    ...tight?.settings,
   }
   return {
     name: `policies-${seed}`,
     initialSize: INITIAL_MEMBERS.length,
     nodes: [...INITIAL_MEMBERS, 'n6', 'n7'].map((name, i) => {
-      const rack = !losesRack ? 'rack1' : name === VICTIM ? 'rack3' : `rack${1 + (i % 2)}`
+      const racks = losesRack ? 2 : (tight?.racks ?? 1)
+      const rack = losesRack && name === VICTIM ? 'rack3' : `rack${1 + (i % racks)}`
       return { name, dc: 'dc1', rack, startAt: INITIAL_MEMBERS.includes(name) ? 0 : null }
     }),
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
     replicationFactor: ephemeral ? random.pick([1, 2, 3]) : 3,
-    ...{ tokens: 4, maxRowLatency: 4, maxWriteLatency: 0 },
+    ...{ tokens: tight?.tokens ?? 4, maxRowLatency: 4, maxWriteLatency: 0 },
     load: { clients: 0, keys: 1, pause: 1000, fencing: false },
     policies: { settings, joinerTimeout: JOINER_TIMEOUT, ephemeral, within: POLICY_DEADLINE },
     ...(hasPrelude && { prelude: drawPrelude(random.fork('prelude'), INITIAL_MEMBERS, late) }),
