@@ -47,6 +47,7 @@ export const PARTS = {
     for (const signal of ['SIGKILL', 'SIGTERM']) await runScript(run, 'failover', signal)
   },
   ring: (run) => runBundled(run, 'ring'),
+  balance: (run) => runScript(run, 'balance'),
   noise: (run) => runScript(run, 'simulated', 'noise'),
   'heavy-loss': (run) => runScript(run, 'simulated', 'heavy-loss'),
   async 'simulator-cost'(run) {

@@ -148,6 +148,16 @@ export const RECORDS = {
     /** The fraction of keys with the same owner on a ring built at once and on one that grew. */
     agree: v.number(),
   }),
+  balance: v.object({
+    settings: v.picklist(['default', 'tight']),
+    changes: v.number(),
+    /** After a change and the automatic passes that follow it. */
+    medianImbalance: v.number(),
+    worstImbalance: v.number(),
+    /** The data that all changes and passes moved, divided by the minimum. */
+    movedRatio: v.number(),
+    passes: v.number(),
+  }),
   noise: v.object({
     noise: v.string(),
     detector: v.picklist(['phi 8', 'phi 12', 'fixed timeout']),

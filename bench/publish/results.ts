@@ -7,11 +7,15 @@ import { Provenance } from './provenance.js'
 import { RECORDS, type RecordKind, type RecordOf } from './records.js'
 
 export const RESULTS_FOLDER = 'bench/results'
-/** These take too long to repeat with every other part, so their tables name their own commit. */
+/**
+ * These take too long to repeat with every other part, or depend only on the planner. Their tables
+ * name their own commit.
+ */
 const SEPARATE_PARTS: readonly string[] = [
   'full-ring',
   'full-ring-small',
   'join',
+  'balance',
 ] satisfies PartName[]
 
 const SavedPart = v.object({

@@ -1,4 +1,5 @@
 /** The rows of each published table, starting with its header. */
+import { balance } from './balance-table.js'
 import {
   detectionTime,
   fleetStart,
@@ -52,6 +53,7 @@ export const TABLES: Readonly<Record<string, (results: Results) => Table>> = {
   'heavy-loss': heavyLoss,
   'simulator-cost': simulatorCost,
   validation,
+  balance,
   ring,
 }
 
