@@ -119,6 +119,10 @@ const node = v.looseObject({
     v.nullish(v.number()),
     "The node's [ownership](balance.md), from 0 to 1. Null if its tokens are unknown.",
   ),
+  fairShare: described(
+    v.nullish(v.number()),
+    'The `ownership` that a perfect balance would give the node. Null without a ring.',
+  ),
   tags: described(
     v.optional(dictionary(v.string(), v.string())),
     'Node metadata whose keys start with `tag.`.',
@@ -141,6 +145,12 @@ const phiThreshold = described(
   'The phi at which the agent marks a suspected node down.',
 )
 
+const rebalanceThreshold = described(
+  v.nullish(v.number()),
+  'The ratio of `ownership` to `fairShare` up to which `autoRebalance` leaves a node alone. Null ' +
+    'if that is off, or with `?keyspace=`.',
+)
+
 const status = v.looseObject({
   ...clusterFields,
   settled: described(v.boolean(), 'Whether all nodes agree and no change is pending.'),
@@ -154,6 +164,7 @@ const status = v.looseObject({
     v.optional(ownershipBasis),
     'The replication that `ownership` assumes.',
   ),
+  rebalanceThreshold,
   next: described(v.nullish(v.string()), 'Advice about nodes that are down.'),
   steps,
   grave: described(v.optional(count), 'The number of critical findings.'),
@@ -195,6 +206,7 @@ const ring = v.looseObject({
     v.optional(ownershipBasis),
     'The replication that `ownership` assumes.',
   ),
+  rebalanceThreshold,
   clashes: described(
     v.array(
       v.looseObject({

@@ -32,6 +32,8 @@ export interface RingStatus {
   readonly nodes: readonly RingNode[]
   /** The replication that each node's `ownership` assumes. Absent from agents before 0.4.0. */
   readonly ownershipBasis?: OwnershipBasis | undefined
+  /** As in `ClusterStatus`. */
+  readonly rebalanceThreshold?: number | null | undefined
   /**
    * Tokens that two nodes published before a ring record existed. The node with the lower host ID
    * wins.
@@ -62,7 +64,12 @@ export function createRingStatus(
   const known = resolveKnownRing(view, current)
   const { ring } = known
   const tokens = formatTokensByHost(known)
-  const { nodes, ownershipBasis } = describeNodes(view, known, keyspace, awaitsRecord)
+  const { nodes, ownershipBasis, rebalanceThreshold } = describeNodes(
+    view,
+    known,
+    keyspace,
+    awaitsRecord,
+  )
   const present = nodes.filter(({ state }) => state !== 'left')
   return {
     cluster: view.cluster,
@@ -74,6 +81,7 @@ export function createRingStatus(
     waitingFor: listNodesMissingTokens(view, known),
     nodes: present.map((node) => ({ ...node, tokens: tokens.get(node.hostId) ?? [] })),
     ownershipBasis,
+    rebalanceThreshold,
     clashes: ring.collisions.map(({ token, winner, loser }) => ({
       token: formatToken(token),
       winner: winner.id,

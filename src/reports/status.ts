@@ -10,10 +10,13 @@ import {
   type Replication,
 } from '../ring/replication.js'
 import type { Ring } from '../ring/ring.js'
-import type { Keyspace } from '../cluster/keyspace.js'
+import { getRebalanceThreshold, parseClusterSettings } from '../cluster/cluster-settings.js'
+import { getKeyspacePlacement, type Keyspace } from '../cluster/keyspace.js'
 import {
+  getBalancedFairShares,
   getBalancedOwnership,
   getKeyspaceOwnership,
+  getMemberFairShares,
   getReplicaShares,
   type OwnershipBasis,
 } from '../cluster/plan/balanced-ownership.js'
@@ -52,6 +55,11 @@ export interface NodeStatus extends NodeDescription {
    * Null if its tokens are not known, and absent from agents before 0.4.0.
    */
   readonly ownership?: number | null | undefined
+  /**
+   * The `ownership` that a perfect balance would give the node. Null without a ring record, and
+   * absent from agents before 0.11.0.
+   */
+  readonly fairShare?: number | null | undefined
 }
 
 /**
@@ -73,6 +81,11 @@ export interface ClusterStatus {
   readonly nodes: readonly NodeStatus[]
   /** The replication that each node's `ownership` assumes. Absent from agents before 0.4.0. */
   readonly ownershipBasis?: OwnershipBasis | undefined
+  /**
+   * The ratio of `ownership` to `fairShare` up to which `autoRebalance` leaves a node alone. Null if
+   * that is off, or if the report is for one keyspace. Absent from agents before 0.11.0.
+   */
+  readonly rebalanceThreshold?: number | null | undefined
   /** Advice about members that are down. Only agents add this field. */
   readonly next?: string | null | undefined
   /** The number of critical findings of the doctor. Only agents add this field. */
@@ -102,7 +115,7 @@ export function createClusterStatus(
     waitingFor.push(...listJoiningNodes(view, ring))
   if (ring !== undefined && waitingFor.length === 0)
     waitingFor.push(...listChangesInFlight(view.self, ring))
-  const { nodes, ownershipBasis } = describeNodes(
+  const { nodes, ownershipBasis, rebalanceThreshold } = describeNodes(
     view,
     resolveKnownRing(view, current),
     keyspace,
@@ -117,6 +130,7 @@ export function createClusterStatus(
     waitingFor,
     nodes,
     ownershipBasis,
+    rebalanceThreshold,
   }
 }
 
@@ -128,13 +142,17 @@ function listGossipWaits(view: GossipView, member: MemberView): Waiting[] {
   return differs ? [{ name, hostId, for: 'to agree on the list of members' }] : []
 }
 
-/** Returns the status of every agent, and the replication by which its ownership is counted. */
+/** Returns the status of every agent, and what its ownership is counted by and compared with. */
 export function describeNodes(
   view: GossipView,
   { ring, current }: KnownRing,
   keyspace?: Keyspace,
   awaitsRecord = false,
-): { readonly nodes: readonly NodeStatus[]; readonly ownershipBasis: OwnershipBasis } {
+): {
+  readonly nodes: readonly NodeStatus[]
+  readonly ownershipBasis: OwnershipBasis
+  readonly rebalanceThreshold: number | null
+} {
   const record = current?.record
   const replications = record === undefined ? [] : listReplications(record)
   const { shares, basis } = keyspace
@@ -151,9 +169,19 @@ export function describeNodes(
   const described = listNodeStatuses(view, record, awaitsRecord)
   // The provisional ring says nothing about the ring that this agent is going to join.
   if (isYetToJoin(view, record, awaitsRecord)) {
-    const nodes = described.map((node) => ({ ...node, owns: null, ownership: null }))
-    return { nodes, ownershipBasis: basis }
+    const nodes = described.map((node) => ({
+      ...node,
+      owns: null,
+      ownership: null,
+      fairShare: null,
+    }))
+    return { nodes, ownershipBasis: basis, rebalanceThreshold: null }
   }
+  const fairShares =
+    record &&
+    (keyspace
+      ? getMemberFairShares(getKeyspacePlacement(ring, keyspace))
+      : getBalancedFairShares(ring, listBalancedReplications(record)))
   const nodes = described.map((node) => ({
     ...node,
     owns: owns.get(node.hostId) ?? missingShare,
@@ -161,8 +189,12 @@ export function describeNodes(
       ownsEffective: effective && (effective.get(node.hostId) ?? 0),
     }),
     ownership: shares.get(node.hostId) ?? missingShare,
+    fairShare: fairShares?.get(node.hostId) ?? missingShare,
   }))
-  return { nodes, ownershipBasis: basis }
+  // The voters balance the ring for another replication than a single keyspace may have.
+  const hasThreshold = record && !keyspace && parseClusterSettings(record.config).autoRebalance
+  const rebalanceThreshold = hasThreshold ? getRebalanceThreshold(record.config) : null
+  return { nodes, ownershipBasis: basis, rebalanceThreshold }
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Checks `ring --draw` by measuring its picture, for rings that the planner has made. */
 import { expect, test } from '@jest/globals'
 import * as v from 'valibot'
+import { countOwnership, findIdealShares } from '../../simulations/swarm/ring/checkers/imbalance.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { assignColours, NODE_COLOURS } from '../../src/cli/layout/node-colours.js'
 import { drawRing, type RingDrawing } from '../../src/cli/layout/ring-drawing.js'
@@ -8,12 +9,21 @@ import type { ColourDepth } from '../../src/cli/terminal/circle.js'
 import { visibleLength } from '../../src/cli/terminal/clip.js'
 import { responseSchemas } from '../../src/client/response-schemas.js'
 import { findKeyspace } from '../../src/cluster/keyspace.js'
+import { getAllocationReplication, getTokenRing } from '../../src/cluster/plan/layout.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { createRangesReport } from '../../src/reports/ranges.js'
 import { createRingStatus } from '../../src/reports/ring-status.js'
-import { applyChanges, createJoiningNode, finishMoves, withKeyspace } from '../cluster/fixture.js'
+import { getPlacement } from '../../src/ring/placement.js'
+import { simpleStrategy } from '../../src/ring/replication.js'
+import {
+  applyChanges,
+  createJoiningNode,
+  finishMoves,
+  hostIdFor,
+  withKeyspace,
+} from '../cluster/fixture.js'
 import { createGossipView, createMember } from '../cluster/views.js'
 
 const CIRCLE_COLUMNS = 34
@@ -150,7 +160,7 @@ test.each([0, 1, 8, 9, 40])(
     const nodes = full.ring.nodes
       .slice(0, size)
       .map((node) => ({ ...node, name: `${node.name}-${'long'.repeat(20)}-${node.name}` }))
-    const drawing = { ...full, ring: { ...full.ring, nodes } }
+    const drawing = { ...full, ring: { ...full.ring, nodes }, wantsBars: true }
     for (const depth of ['none', '256', 'rgb'] satisfies ColourDepth[]) {
       // A watch adds two lines.
       expect(drawRing(drawing, 80, depth).length).toBeLessThanOrEqual(22)
@@ -193,4 +203,92 @@ test('the progress of streaming is shown only in the stage that streams', () => 
       .join()
       .includes('79%')
   expect(['prepare', 'read-new', 'back'].map(showsProgress)).toEqual([true, false, false])
+})
+
+/** Nodes of unequal weight, of which one has left. */
+function createUnevenRing(size: number): EncodedRecord {
+  const nodes = Array.from({ length: size }, (_, i) =>
+    createJoiningNode(`n${i + 1}`, i === 0 ? 6 : 3, MAX_FEATURE_LEVEL),
+  )
+  const leave = { kind: 'leave', hostId: hostIdFor('n2'), force: true } as const
+  return finishMoves(applyChanges(withKeyspace(createFirstRecord(nodes, 0), 3), [leave]))
+}
+
+function drawWithBars(drawing: RingDrawing, columns = 80): string[] {
+  return drawRing({ ...drawing, wantsBars: true }, columns, 'none')
+}
+
+/** Returns the marks of each bar, to the left of the fair share and on both sides of the threshold. */
+function readBars(lines: readonly string[]) {
+  return lines.flatMap((line) => {
+    const [, name, below = '', above = '', beyond] =
+      /\] (\S+) .*?([<=]*)\|([=> ]*)(:[=>]*)?/.exec(line) ?? []
+    if (name === undefined) return []
+    return {
+      name,
+      below: below.length,
+      above: above.trim().length,
+      beyond: beyond?.slice(1).length,
+    }
+  })
+}
+
+test.each([5, 6, 7, 9])(
+  "after one of %i nodes has left, a bar has a mark for each 5 %% from its node's fair share",
+  (size) => {
+    const ring = createUnevenRing(size)
+    const placement = getPlacement(
+      getTokenRing(ring.record),
+      getAllocationReplication(ring.record, []),
+    )
+    const bars = readBars(drawWithBars(createDrawing(ring)))
+    expect(bars).toHaveLength(size - 1)
+    for (const { name, below, above, beyond = NaN } of bars) {
+      const hostId = hostIdFor(name)
+      const ratio =
+        (countOwnership(placement).get(hostId) ?? NaN) /
+        (findIdealShares(placement).get(hostId) ?? NaN)
+      const marks = Math.max(-4, Math.min(4, (ratio - 1) / 0.05))
+      expect(Math.abs(above + beyond - below - marks)).toBeLessThan(1)
+      expect(beyond > 0).toBe(ratio > 1.1)
+    }
+  },
+)
+
+test('bars have a threshold only for the replication that autoRebalance evens out', () => {
+  const ring = createUnevenRing(6)
+  const off = applyChanges(ring, [{ kind: 'configure', name: 'autoRebalance', value: 'false' }])
+  const drawing = createDrawing(ring)
+  const keyspace = {
+    ...assertDefined(findKeyspace(ring.record, 'shop'), 'a keyspace'),
+    replication: simpleStrategy(1),
+  }
+  const view = createGossipView(...ring.record.members.map(({ name }) => createMember(name)))
+  const single = v.parse(responseSchemas.ring, createRingStatus(view, keyspace, ring))
+  expect(single.nodes.reduce((sum, { fairShare }) => sum + (fairShare ?? 0), 0)).toBeCloseTo(1)
+  const hasThreshold = (each: RingDrawing) =>
+    readBars(drawWithBars(each)).map(({ beyond }) => beyond !== undefined)
+  expect([drawing, createDrawing(off), { ...drawing, ring: single }].map(hasThreshold)).toEqual(
+    [true, false, false].map((expected) => Array<boolean>(5).fill(expected)),
+  )
+})
+
+test.each([6, 60])('bars never change the circle of %i nodes, and stay during a join', (size) => {
+  const drawing = createDrawing(join(createUnevenRing(size), 'n99'))
+  const dropLegend = (lines: readonly string[]) =>
+    lines.slice(0, 9).map((line) => line.replace(/ +(\[\w\] |Node |Inner ).*/, ''))
+  for (let columns = 40; columns <= 120; columns += 4)
+    expect(dropLegend(drawWithBars(drawing, columns))).toEqual(
+      dropLegend(drawRing(drawing, columns, 'none')),
+    )
+  // The joining node has no fair share yet.
+  const lines = drawWithBars(drawing, size === 6 ? 80 : 100)
+  expect(readBars(lines)).toHaveLength(readLegend(lines).length - 1)
+})
+
+test('the ring of an agent that reports no fair shares is drawn without bars', () => {
+  const drawing = createDrawing(createUnevenRing(6))
+  const nodes = drawing.ring.nodes.map(({ fairShare: _, ...node }) => node)
+  const older = { ...drawing, ring: { ...drawing.ring, nodes, rebalanceThreshold: undefined } }
+  expect(drawWithBars(older)).toEqual(drawRing(drawing, 80, 'none'))
 })

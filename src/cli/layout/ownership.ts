@@ -27,6 +27,14 @@ export function getShownShare({ owns, ownsEffective, ownership }: NodeShares): n
   return ownsEffective === undefined ? owns : ownsEffective
 }
 
+/** Returns undefined for a node without a fair share, such as a tie-breaker or a joining node. */
+export function getRatioToFairShare({
+  ownership,
+  fairShare,
+}: Pick<NodeStatus, 'ownership' | 'fairShare'>): number | undefined {
+  return typeof ownership === 'number' && fairShare ? ownership / fairShare : undefined
+}
+
 export function formatShare(share: number | null, decimals = 1): string {
   return share === null ? '?' : formatPercent(share, { decimals, compact: true })
 }

@@ -10,9 +10,15 @@ import type { MovesResponse } from '../../client/change-schemas.js'
 import type { RangesResponse, RingResponse } from '../../client/response-schemas.js'
 import { drawCircle, drawSwatch, type Band, type ColourDepth } from '../terminal/circle.js'
 import { clip, padToWidth, visibleLength, wrapParagraph } from '../terminal/clip.js'
+import { drawBalanceBar, explainBalanceBars } from './balance-bars.js'
 import { formatNameList } from './names.js'
 import type { NodeColours } from './node-colours.js'
-import { formatOwnershipNote, formatShare, getShownShare } from './ownership.js'
+import {
+  formatOwnershipNote,
+  formatShare,
+  getRatioToFairShare,
+  getShownShare,
+} from './ownership.js'
 import { computeMovingArcs, findArcAt, tokenToTurn, type MovingArc } from './range-arcs.js'
 import { listRingOwners, type RingOwner } from './ring-owners.js'
 import { formatTable } from './table.js'
@@ -23,6 +29,8 @@ export interface RingDrawing {
   readonly keyspaces: readonly RangesResponse[]
   readonly moves: MovesResponse['moves']
   readonly colours: NodeColours
+  /** Whether to add a bar to each node's ownership, if the circle can keep its size. */
+  readonly wantsBars?: boolean
 }
 
 /** The moving ranges of one keyspace. */
@@ -80,8 +88,15 @@ export function drawRing(drawing: RingDrawing, columns: number, depth: ColourDep
   const circle = drawCircle(rows, [ranges, moving], centre, depth)
   const width = isBeside ? columns - 2 * rows - GAP.length : columns
   const hiddenMoves = drawing.moves.length - MAX_MOVES_SHOWN
+  const withBars = formatLegendTable(owners, depth, ({ nodes }) =>
+    drawBalanceBar(nodes, ring.rebalanceThreshold),
+  )
+  const hasBars =
+    drawing.wantsBars === true &&
+    ring.nodes.some((node) => getRatioToFairShare(node) !== undefined) &&
+    withBars.every((line) => visibleLength(line) <= width)
   const legend = [
-    ...table,
+    ...(hasBars ? withBars : table),
     '',
     ...describeMovement(movement, ring.nodes, depth).flatMap((text) => wrapParagraph(text, width)),
     ...drawing.moves.slice(0, MAX_MOVES_SHOWN).map(formatMove),
@@ -90,6 +105,7 @@ export function drawRing(drawing: RingDrawing, columns: number, depth: ColourDep
   const notes = [
     `Primary: share of the circle. Each range has its first replica's ${depth === 'none' ? 'mark' : 'colour'}.`,
     ...formatOwnershipNote(ring),
+    ...(hasBars ? [explainBalanceBars(ring.rebalanceThreshold)] : []),
   ]
   return [
     ...(isBeside ? placeBeside(circle, legend) : [...circle, '', ...legend]),
@@ -111,15 +127,24 @@ function sumArcs(arcs: readonly MovingArc[]): number {
   return [...lengths.values()].reduce((sum, length) => sum + length, 0)
 }
 
-function formatLegendTable(owners: readonly RingOwner[], depth: ColourDepth): string[] {
+function formatLegendTable(
+  owners: readonly RingOwner[],
+  depth: ColourDepth,
+  drawBar?: (owner: RingOwner) => string,
+): string[] {
   const rows = owners.map((owner) => [
     `${drawSwatch(owner, depth)} ${owner.label}`,
     formatShare(owner.nodes.reduce((sum, { owns }) => sum + (owns ?? 0), 0)),
     formatShareSpread(owner.nodes),
-    formatStates(owner.nodes),
+    ...(drawBar ? [] : [formatStates(owner.nodes)]),
   ])
   const hasGroups = owners.some(({ nodes }) => nodes.length > 1)
-  return formatTable([['    Node', 'Primary', hasGroups ? 'Each owns' : 'Owns'], ...rows])
+  const table = formatTable([['    Node', 'Primary', hasGroups ? 'Each owns' : 'Owns'], ...rows])
+  if (drawBar === undefined) return table
+  // With single spaces, a bar and a state still fit beside the full circle in 80 columns.
+  const width = Math.max(...table.map(visibleLength))
+  const bars = ['', ...owners.map((owner) => `${drawBar(owner)} ${formatStates(owner.nodes)}`)]
+  return table.map((line, i) => `${padToWidth(line, width)} ${bars[i] ?? ''}`.trimEnd())
 }
 
 /** `75.0%`, or `2.9-3.1%` for nodes that own different shares. */

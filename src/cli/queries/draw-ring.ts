@@ -24,7 +24,8 @@ export async function printRingDrawing(
   const load: ViewLoader = async (url, signal) => {
     const { banned, ...responses } = escapeDeep(await fetchRing(url, query, signal))
     colours = assignColours(colours, responses.ring.nodes, banned)
-    return (columns) => drawRing({ ...responses, colours }, columns, depth)
+    return (columns) =>
+      drawRing({ ...responses, colours, wantsBars: context.out.terminal }, columns, depth)
   }
   if (options.watch) return watchView(load, options, context)
   const render = await load(resolveTargetUrl(options.api, context))

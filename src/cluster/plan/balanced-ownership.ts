@@ -91,9 +91,12 @@ export function getBalancedFairShares(
   ring: Ring,
   replications: readonly Replication[],
 ): ReadonlyMap<HostId, number> {
-  const placement = getOwnershipPlacement(ring, replications)
+  return getMemberFairShares(getOwnershipPlacement(ring, replications))
+}
+
+export function getMemberFairShares(placement: Placement): ReadonlyMap<HostId, number> {
   const shares = getFairShares(placement)
-  return new Map(ring.members.map(({ id }, i) => [id, at(shares, i)]))
+  return new Map(placement.ring.members.map(({ id }, i) => [id, at(shares, i)]))
 }
 
 export function getKeyspaceOwnership(ring: Ring, keyspace: Keyspace): ReplicaOwnership {

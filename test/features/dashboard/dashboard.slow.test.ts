@@ -517,10 +517,10 @@ describeWithBrowser(
         .nth(3)
         .getByText(/epoch \d+/)
         .waitFor()
-      await steps
-        .nth(5)
-        .getByText(/n5 from [\d.]+% to 0/)
-        .waitFor()
+      // All five had a bar before the change, and the four that remain have one after it.
+      const change = page.locator('.ownership-change')
+      await change.getByRole('row', { name: /^n5 [\d.]+ % .* 0\.0 %$/ }).waitFor()
+      expect(await change.getByRole('img').count()).toBe(9)
       // A node that has left is not drawn, and so is not in the legend.
       await waitForFigure('Nodes up', /^4 of 4$/)
       expect(await page.locator('.legend .node.down').count()).toBe(0)
@@ -589,12 +589,23 @@ describeWithBrowser(
       const tab = await openPage(`http://${api.address}/`, PHONE)
       await tab.locator('.ring .received').waitFor({ state: 'attached' })
       const { nodes } = createClusterStatus(sources.view(), undefined, sources.ring())
-      const shares = await tab
-        .locator('[aria-labelledby=nodes-title] td.number:not(.wide)')
-        .allTextContents()
+      const shares = await tab.locator('[aria-labelledby=nodes-title] td .share').allTextContents()
       expect(shares.map(parseFloat)).toEqual(
         nodes.map(({ ownership }) => Number(((ownership ?? NaN) * 100).toFixed(1))),
       )
+      // The joining node has no fair share yet. Each other bar ends at its ratio to the line.
+      const bars = await tab.locator('[aria-labelledby=nodes-title] td .share-bar').all()
+      expect(bars).toHaveLength(5)
+      for (const [i, bar] of bars.entries()) {
+        const read = async (selector: string, name: string): Promise<number> =>
+          parseFloat((await bar.locator(selector).getAttribute(name)) ?? '')
+        const fair = await read('.fair', 'x1')
+        const isAbove = (await bar.locator('.missing').count()) === 0
+        const end =
+          (await read('.owned', 'width')) + (isAbove ? await read('.surplus, .excess', 'width') : 0)
+        expect(end / fair).toBeCloseTo((nodes[i]?.ownership ?? NaN) / 0.6, 2)
+        expect((await read('.threshold', 'x1')) / fair).toBeCloseTo(1.1, 2)
+      }
 
       const lit = tab.locator('.ring .node.lit text')
       await tab.locator('.ring .node', { hasText: 'n2' }).click()

@@ -23,8 +23,6 @@ interface StepDescription {
   readonly details: string | undefined
 }
 
-const MAX_LISTED_NODES = 4
-
 export function describeChange(change: ChangeSteps): ChangeDescription {
   const steps = [
     [REBALANCE_STEPS.request, describeRequest(change), explainAutoRebalance(change)],
@@ -32,7 +30,7 @@ export function describeChange(change: ChangeSteps): ChangeDescription {
     [REBALANCE_STEPS.plan, describePlan(change), explainPlan(change)],
     [REBALANCE_STEPS.ratification, describeRatification(change), explainRatification(change)],
     [REBALANCE_STEPS.streaming, describeStreaming(change)],
-    [REBALANCE_STEPS.load, describeLoad(change), listOwnershipChanges(change)],
+    [REBALANCE_STEPS.load, describeLoad(change)],
   ] as const
   const lastObserved = steps.findLastIndex(([, text]) => text !== undefined)
   // A movement is past the first four steps, whether they were observed or not.
@@ -160,20 +158,6 @@ function describeLoad({ what, before, result }: ChangeSteps): string | undefined
   const keys = `${who} ${isOne ? 'owns' : 'own'} ${fall} fewer keys`
   // No figure for the bytes: a load may be ten seconds old, and may rise before it falls.
   return before.nodes.some(({ load }) => load !== null) ? `${keys}. Load follows later` : keys
-}
-
-/** Names the few nodes whose ownership has changed most. */
-function listOwnershipChanges({ result }: ChangeSteps): string | undefined {
-  const size = ({ before = 0, after }: OwnershipChange): number => Math.abs(after - before)
-  const texts = (result?.nodes ?? [])
-    .filter((node) => hasGained(node) || hasHandedOver(node))
-    .sort((a, b) => size(b) - size(a))
-    .slice(0, MAX_LISTED_NODES)
-    .map(
-      ({ name, before = 0, after }) =>
-        `${name} from ${formatShare(before)} to ${formatShare(after)}`,
-    )
-  return texts.length === 0 ? undefined : `Largest changes in ownership: ${texts.join(', ')}.`
 }
 
 function toName({ name }: OwnershipChange): string {

@@ -10,12 +10,12 @@ import type { ClusterStatus, NodeStatus } from '../../../reports/status.js'
 type EpochVotes = NonNullable<MovesResponse['votes']>[number]
 type ReportedNode = Pick<
   NodeStatus,
-  'hostId' | 'name' | 'load' | 'owns' | 'ownsEffective' | 'ownership'
+  'hostId' | 'name' | 'load' | 'owns' | 'ownsEffective' | 'ownership' | 'fairShare'
 >
 
 /** What an agent reports at one moment. */
 export interface ChangeReport {
-  readonly status: Pick<ClusterStatus, 'clusterId' | 'epoch' | 'balance'> & {
+  readonly status: Pick<ClusterStatus, 'clusterId' | 'epoch' | 'balance' | 'rebalanceThreshold'> & {
     readonly nodes: readonly ReportedNode[]
   }
   readonly moves: Pick<MovesResponse, 'epoch' | 'moves' | 'intents' | 'views' | 'votes'>
@@ -32,6 +32,9 @@ export interface OwnershipChange {
   /** Undefined if no report from before the change was seen. */
   readonly before: number | undefined
   readonly after: number
+  /** The node's fair share on each side, if it has one. */
+  readonly fairBefore: number | undefined
+  readonly fairAfter: number | undefined
 }
 
 /** An optional field is undefined until its step has been observed. */
@@ -207,14 +210,18 @@ function compareOwnership(
   after: readonly ReportedNode[],
 ): OwnershipChange[] {
   const toShares = (nodes: readonly ReportedNode[]) =>
-    new Map(nodes.map((node) => [node.hostId, getShownShare(node) ?? 0]))
+    new Map(
+      nodes.map((node) => [node.hostId, { share: getShownShare(node), fair: node.fairShare }]),
+    )
   const earlier = toShares(before ?? [])
   const later = toShares(after)
   const names = new Map([...(before ?? []), ...after].map(({ hostId, name }) => [hostId, name]))
   return [...names].map(([hostId, name]) => ({
     name,
-    before: before && (earlier.get(hostId) ?? 0),
-    after: later.get(hostId) ?? 0,
+    before: before && (earlier.get(hostId)?.share ?? 0),
+    after: later.get(hostId)?.share ?? 0,
+    fairBefore: earlier.get(hostId)?.fair ?? undefined,
+    fairAfter: later.get(hostId)?.fair ?? undefined,
   }))
 }
 

@@ -3,12 +3,17 @@
  * whether it is safe to stop.
  */
 import { useState } from 'preact/hooks'
-import { formatOwnershipNote, getShownShare } from '../../../../cli/layout/ownership.js'
+import {
+  formatOwnershipNote,
+  getRatioToFairShare,
+  getShownShare,
+} from '../../../../cli/layout/ownership.js'
 import { formatPhi } from '../../../../cli/layout/phi.js'
 import { describeBuild, formatCoarseDuration, formatOptionalBytes, formatShare } from '../format.js'
 import { storesData, type ViewNode, type DashboardView } from '../live/view.js'
 import { groupByRack, type Rack } from '../ring/node-layout.js'
 import { NodeDetail } from './node-detail.js'
+import { ShareBar, ShareBarLegend } from './share-bar.js'
 import { Table, type TableColumn } from '../table.js'
 import { getReplicaLiveness, isStoreDown } from '../../../../base/store-status.js'
 
@@ -24,6 +29,12 @@ interface NodesPanelProps {
  */
 const COLLAPSE_THRESHOLD = 60
 
+/**
+ * The multiple of its fair share that fills a node's bar, unless a node owns more. It is fixed, so
+ * that bars can be compared over time.
+ */
+const MIN_FULL_RATIO = 1.35
+
 /** Phones hide the columns of class `wide`; the details of a node repeat their content. */
 function listColumns(view: DashboardView): TableColumn[] {
   return [
@@ -32,7 +43,7 @@ function listColumns(view: DashboardView): TableColumn[] {
     ['Address', 'wide'],
     ['Version', 'wide'],
     ...(storesData(view) ? [['Load', 'number wide'] as const] : []),
-    ['Owns', 'number'],
+    ['Owns', 'owns'],
     'Can stop',
   ]
 }
@@ -44,6 +55,8 @@ export function NodesPanel({ view, selectedHostId, onSelect }: NodesPanelProps) 
   const count = racks.reduce((sum, { nodes }) => sum + nodes.length, 0)
   // With fewer nodes the search field is hidden, so a leftover query could not be cleared.
   const query = count > COLLAPSE_THRESHOLD ? searchInput : ''
+  const ratios = view.status.nodes.flatMap((node) => getRatioToFairShare(node) ?? [])
+  const fullRatio = Math.max(MIN_FULL_RATIO, ...ratios)
   return (
     <section aria-labelledby="nodes-title" class="card">
       <h2 id="nodes-title">Nodes</h2>
@@ -61,12 +74,13 @@ export function NodesPanel({ view, selectedHostId, onSelect }: NodesPanelProps) 
         groups={racks.map((rack) => (
           <RackRows
             key={`${rack.dc} ${rack.rack}`}
-            {...{ rack, view, unsafeToStop, selectedHostId, onSelect, query }}
+            {...{ rack, view, unsafeToStop, selectedHostId, onSelect, query, fullRatio }}
             showsRackName={racks.length > 1}
             isCollapsible={count > COLLAPSE_THRESHOLD}
           />
         ))}
       />
+      {ratios.length > 0 && <ShareBarLegend threshold={view.status.rebalanceThreshold} />}
       <p class="soft">{formatOwnershipNote(view.status)}</p>
     </section>
   )
@@ -78,12 +92,14 @@ interface RackRowsProps extends NodesPanelProps {
   readonly unsafeToStop: ReadonlySet<string>
   /** Filters nodes by part of a name or the start of an address; '' for no filter. */
   readonly query: string
+  /** The multiple of its fair share that fills a node's bar. */
+  readonly fullRatio: number
   readonly showsRackName: boolean
   readonly isCollapsible: boolean
 }
 
 function RackRows({ query, showsRackName, isCollapsible, ...rest }: RackRowsProps) {
-  const { rack, view, unsafeToStop, selectedHostId, onSelect } = rest
+  const { rack, view, unsafeToStop, selectedHostId, onSelect, fullRatio } = rest
   const [isOpen, setOpen] = useState(false)
   const isShown = ({ name, address, state, hostId, ...replica }: ViewNode): boolean =>
     query === ''
@@ -110,7 +126,7 @@ function RackRows({ query, showsRackName, isCollapsible, ...rest }: RackRowsProp
       {rack.nodes.filter(isShown).map((node) => (
         <NodeRow
           key={node.hostId}
-          {...{ node, view, onSelect }}
+          {...{ node, view, onSelect, fullRatio }}
           isUnsafeToStop={unsafeToStop.has(node.hostId)}
           isSelected={node.hostId === selectedHostId}
         />
@@ -144,7 +160,11 @@ function RackSummary({ rack, view, unsafeToStop, isOpen, onToggle }: RackSummary
       {storesData(view) && (
         <td class="number wide">{formatOptionalBytes(sumKnown(nodes.map(({ load }) => load)))}</td>
       )}
-      <td class="number">{formatShare(sumKnown(nodes.map(getShownShare)))}</td>
+      <td>
+        <div class="share">
+          <span>{formatShare(sumKnown(nodes.map(getShownShare)))}</span>
+        </div>
+      </td>
       <td>
         {stoppable.length === nodes.length ? 'yes' : `${stoppable.length} of ${nodes.length}`}
       </td>
@@ -180,13 +200,16 @@ function formatUpCount({ nodes }: Rack): string {
 interface NodeRowProps {
   readonly node: ViewNode
   readonly view: DashboardView
+  readonly fullRatio: number
   readonly isUnsafeToStop: boolean
   readonly isSelected: boolean
   readonly onSelect: (hostId: string) => void
 }
 
-function NodeRow({ node, view, isUnsafeToStop, isSelected, onSelect }: NodeRowProps) {
+function NodeRow({ node, view, fullRatio, isUnsafeToStop, isSelected, onSelect }: NodeRowProps) {
   const { hostId, name, liveness, state, since, load, address } = node
+  const share = getShownShare(node)
+  const fairShare = node.fairShare ?? 0
   const canStop = liveness === 'down' ? '' : isUnsafeToStop ? 'no' : 'yes'
   const health = isStoreDown(node) ? `store ${node.store?.state}` : getReplicaLiveness(node)
   // `since` concerns the agent, not its store.
@@ -223,7 +246,18 @@ function NodeRow({ node, view, isUnsafeToStop, isSelected, onSelect }: NodeRowPr
           {formatVersion(node, view)}
         </td>
         {storesData(view) && <td class="number wide">{formatOptionalBytes(load)}</td>}
-        <td class="number">{formatShare(getShownShare(node))}</td>
+        <td>
+          <div class="share">
+            <span>{formatShare(share)}</span>
+            {share !== null && fairShare > 0 && (
+              <ShareBar
+                {...{ share, fairShare }}
+                threshold={view.status.rebalanceThreshold}
+                fullShare={fairShare * fullRatio}
+              />
+            )}
+          </div>
+        </td>
         <td class={canStop === 'no' ? 'warn' : ''}>{canStop}</td>
       </tr>
       {isSelected && (

@@ -1,0 +1,47 @@
+/**
+ * Draws how far ownership is from the fair share, for the legend of `ring --draw`. A bar starts at
+ * the fair share, because a terminal has too few columns to show a few percent of a whole share.
+ *
+ *      ==|  :      10 % below the fair share
+ *        |==:=     15 % above it, and beyond the threshold
+ */
+import type { NodeStatus } from '../../reports/status.js'
+import { formatShare, getRatioToFairShare } from './ownership.js'
+
+type Threshold = number | null | undefined
+type BarNode = Pick<NodeStatus, 'ownership' | 'fairShare'>
+
+const MARKS_PER_SIDE = 4
+const MARKS_TO_THRESHOLD = 2
+/** The fraction of the fair share that a mark stands for if there is no threshold. */
+const DEFAULT_STEP = 0.05
+/** A pass that meets its target may end this far above it. */
+const ROUNDING_ERROR = 1e-6
+
+function getStep(threshold: Threshold): number {
+  return typeof threshold === 'number' ? (threshold - 1) / MARKS_TO_THRESHOLD : DEFAULT_STEP
+}
+
+/** A group's bar reaches from its emptiest to its fullest node. Blank if none has a fair share. */
+export function drawBalanceBar(nodes: readonly BarNode[], threshold: Threshold): string {
+  const ratios = nodes.flatMap((node) => getRatioToFairShare(node) ?? [])
+  const hasThreshold = typeof threshold === 'number'
+  if (ratios.length === 0) return ' '.repeat(2 * MARKS_PER_SIDE + (hasThreshold ? 2 : 1))
+  const step = getStep(threshold)
+  const highest = Math.max(1, ...ratios)
+  // Rounding must not hide that a node is beyond the threshold.
+  const isBeyond = hasThreshold && highest > threshold + ROUNDING_ERROR
+  const above = Math.max(Math.round((highest - 1) / step), isBeyond ? MARKS_TO_THRESHOLD + 1 : 0)
+  const below = Math.round((1 - Math.min(1, ...ratios)) / step)
+  const overflow = '='.repeat(MARKS_PER_SIDE - 1)
+  const left = below > MARKS_PER_SIDE ? `<${overflow}` : '='.repeat(below).padStart(MARKS_PER_SIDE)
+  const right = above > MARKS_PER_SIDE ? `${overflow}>` : '='.repeat(above).padEnd(MARKS_PER_SIDE)
+  if (!hasThreshold) return `${left}|${right}`
+  return `${left}|${right.slice(0, MARKS_TO_THRESHOLD)}:${right.slice(MARKS_TO_THRESHOLD)}`
+}
+
+export function explainBalanceBars(threshold: Threshold): string {
+  const step = formatShare(getStep(threshold)).replace('.0%', '%')
+  const limit = typeof threshold === 'number' ? ', and : the rebalance threshold' : ''
+  return `Bars: | is the fair share, each = is ${step} of it${limit}.`
+}
