@@ -554,3 +554,49 @@ test('the doctor reports a member that restarts with fewer tokens, also after a 
   world.run(10_000)
   expect(diagnoseAt(world, n1).map(({ code }) => code)).toContain('settings.differ')
 })
+
+describe('the repair of a dead lock voter whose only candidate is a joining node', () => {
+  /** j3 is down when reads switch, so only j2 gets a lock vote. Then n1, which alone stays, dies. */
+  function createWait() {
+    const ring = createRing(3, { standbys: 0 })
+    const { world, n1, getRecord, decommission, restart, runUntil } = ring
+    submitChange(world, n1, { kind: 'configure', name: 'batchWindow', value: '5' })
+    world.run(3000)
+    startJoiningHost(world, 'j2')
+    const j3 = startJoiningHost(world, 'j3')
+    world.run(2000)
+    for (const name of ['n2', 'n3']) decommission(name)
+    world.run(10_000)
+    for (const { move } of getRingView(j3).copies) world.sendCommand(j3, { kind: 'copied', move })
+    world.run(2000)
+    world.crash(j3)
+    world.run(8000)
+    runUntil(({ moves }) => moves[0]?.stage === 'read-new')
+    world.run(2000)
+    world.crash(n1)
+    world.run(8000)
+    restart('j3')
+    world.run(70_000)
+    const { locks, moves } = getRecord()
+    expect(locks?.voters).toHaveLength(3)
+    expect(getRingView(world.host('n2')).blockedChanges).toMatchObject([
+      { reason: { code: 'wait.nodes-down', nodes: ['n1'] } },
+      { reason: { code: 'wait.no-voter-candidates' }, behind: at(moves, 0).id },
+    ])
+    return ring
+  }
+
+  test('waits behind the batch, which completes once that voter is back', () => {
+    const { restart, finish } = createWait()
+    restart('n1')
+    expect(finish()).toEqual(['j2', 'j3', 'n1'])
+  })
+
+  test('does not hold up the removal of that voter', () => {
+    const { world, n1, getRecord, finish } = createWait()
+    submitChange(world, world.host('n2'), { kind: 'remove', hostIds: [n1.hostId], loseData: false })
+    world.run(5000)
+    expect(finish()).not.toContain('n1')
+    expect(getRecord().locks?.resets).toBe(0)
+  })
+})
