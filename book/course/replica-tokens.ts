@@ -19,7 +19,7 @@ export function getLoads(members: readonly Member[]): Map<string, number> {
   return loads
 }
 
-/** Allocates tokens for a joining node, each where it makes the loads most even. */
+/** Allocates tokens for a joining node, each where it lowers the largest load the most. */
 export function tokensForReplicas(members: readonly Member[]): Token[] {
   if (members.length === 0) return tokensFor(members)
   const withJoiner = (tokens: Token[]): Member[] => [...members, { name: '', rack: '', tokens }]
@@ -27,10 +27,10 @@ export function tokensForReplicas(members: readonly Member[]): Token[] {
   while (tokens.length < TOKENS_PER_NODE) {
     const candidates = rangesOf(withJoiner(tokens)).map(({ start, width }) => {
       const token = (start + Math.floor(width / 2)) % RING_SIZE
-      const loads = [...getLoads(withJoiner([...tokens, token])).values()]
-      return { token, width, cost: loads.reduce((sum, load) => sum + load * load, 0) }
+      const loads = getLoads(withJoiner([...tokens, token]))
+      return { token, width, largest: Math.max(...loads.values()) }
     })
-    const [best] = candidates.sort((a, b) => a.cost - b.cost || b.width - a.width)
+    const [best] = candidates.sort((a, b) => a.largest - b.largest || b.width - a.width)
     tokens.push(best?.token ?? 0)
   }
   return tokens

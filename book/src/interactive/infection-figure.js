@@ -2358,7 +2358,9 @@
     if (typeof value !== "number" || !Number.isFinite(value)) return rejectValue(setting, input);
     if (setting.fraction !== true && !Number.isInteger(value))
       return rejectValue(setting, input, ", as an integer");
-    return value < setting.min || value > setting.max ? rejectValue(setting, input) : { value };
+    if (value < setting.min || value > setting.max) return rejectValue(setting, input);
+    const problem = setting.problem?.(value);
+    return problem === void 0 ? { value } : { value: setting.default, problem };
   }
   function parseText(setting, input) {
     const value = typeof input === "number" ? String(input) : input;
