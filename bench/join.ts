@@ -4,11 +4,13 @@
  *
  *   node --import tsx bench/join.ts [MIB] [ROUNDS]
  */
+import { execFile } from 'node:child_process'
 import { randomBytes, randomInt } from 'node:crypto'
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import * as v from 'valibot'
 import { freeBasePort } from '../test/harness/ports.js'
 import { until } from '../test/harness/until.js'
@@ -16,6 +18,7 @@ import { sendRequest } from './full-ring/client.js'
 import { Processes } from './processes.js'
 import { JOIN_CASES, printRecord } from './publish/records.js'
 
+const CLI_PATH = 'dist/murmur.js'
 const AGENTS = ['sender', 'receiver'] as const
 type AgentName = (typeof AGENTS)[number]
 
@@ -29,6 +32,7 @@ const SETTLING_MS = 3000
 /** Values are slices of this text, which does not compress. */
 const TEXT = randomBytes(MIB).toString('base64url')
 
+const BootstrappedRing = v.object({ epoch: v.number() })
 const Status = v.object({ nodes: v.array(v.object({ state: v.string() })) })
 
 const [mib = 400, rounds = 3] = process.argv.slice(2).map(Number)
@@ -38,7 +42,8 @@ const dataFolder = join(folder, 'data')
 const filledFolder = join(folder, 'filled')
 const processes = new Processes<AgentName>(folder)
 const port = await freeBasePort()
-const senderApi = `http://127.0.0.1:${port + AGENTS.length}/v1`
+const senderAddress = `127.0.0.1:${port + AGENTS.length}`
+const senderApi = `http://${senderAddress}/v1`
 try {
   await fillSender()
   for (let round = 0; round < rounds; round++)
@@ -52,9 +57,12 @@ try {
 /** Writes all rows to the first agent, and keeps its data directory for every join. */
 async function fillSender(): Promise<void> {
   startAgent('sender', '--expect', '1')
-  const keyspace = { kind: 'create', keyspace: 'bench', replication: { dc1: 1 } }
-  await retryRequest('changes', 'POST', JSON.stringify(keyspace))
-  await retryRequest('kv/bench/k0', 'PUT', createValue())
+  await until(async () => {
+    const response = await sendRequest(`${senderApi}/ring`).catch(() => undefined)
+    return response !== undefined && v.is(BootstrappedRing, JSON.parse(response))
+  }, 'a ring')
+  const create = ['keyspace', 'create', 'bench', '--replication', '1', '--wait']
+  await promisify(execFile)(process.execPath, [CLI_PATH, ...create, '--api', senderAddress])
   let written = 0
   const writeBatches = async (): Promise<void> => {
     while (written < rowCount) {
@@ -127,7 +135,7 @@ function startAgent(name: AgentName, ...flags: readonly string[]): void {
   const index = AGENTS.indexOf(name)
   processes.start(name, [
     'taskset',
-    ...['--cpu-list', String(index), process.execPath, 'dist/murmur.js', 'agent', '--kv'],
+    ...['--cpu-list', String(index), process.execPath, CLI_PATH, 'agent', '--kv'],
     ...['--name', name, '--data-dir', join(dataFolder, name), ...flags],
     ...['--bind', `127.0.0.1:${port + index}`],
     ...['--api', `127.0.0.1:${port + AGENTS.length + index}`],
