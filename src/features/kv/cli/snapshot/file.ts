@@ -45,6 +45,8 @@ export interface Snapshot {
 const newerHeaderSchema = v.looseObject({ snapshot: v.pipe(v.number(), v.minValue(2)) })
 
 const SNAPSHOT_PREFIX = '{"snapshot":'
+/** How gzip's magic and compression method read as UTF-8, in which the second byte is invalid. */
+const GZIP_PREFIX = '\x1f\ufffd\x08'
 
 /** What a truncated or corrupt file lacks. --json prints this, so the field names are frozen. */
 export interface MissingRows {
@@ -103,6 +105,11 @@ export async function openSnapshot(
     if (first === CORRUPT) throw corruptionError(name, 'Its header is lost. Use another snapshot.')
     if (json === undefined && SNAPSHOT_PREFIX.startsWith(first.slice(0, SNAPSHOT_PREFIX.length)))
       throw new IncompleteSnapshot(describeTruncation(name, 0), { rows: null, keyspaces: [] })
+    if (first.startsWith(GZIP_PREFIX))
+      throw usageError(
+        msg`${name} is compressed twice. If it holds a snapshot, pipe it through zcat into
+          ${command('snapshot list -')} or ${command('snapshot restore -')}.`,
+      )
     throw usageError(
       v.is(newerHeaderSchema, json)
         ? `${name} was saved by a newer version of murmur. Restore it with that version.`
