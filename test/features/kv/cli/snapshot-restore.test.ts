@@ -145,6 +145,22 @@ test('an older snapshot raises the fencing floor if it creates a keyspace, or th
   expect(await isRaised(['shop', 'cart'])).toBe(true)
 })
 
+test("a restore warns if the cluster's clock is behind the snapshot's time, and still raises the floor", async () => {
+  const agent = await startRing()
+  const early = await agent.lock('early')
+  const restoreFrom = async (at: string) => {
+    const file = createOlderFile([], { at })
+    const { out, err } = await murmur(agent, ['snapshot', 'restore', '-', '--json'], file)
+    expect(JSON.parse(out.text)).toMatchObject({ fencingFloor: { heldBelow: ['early'] } })
+    return err.text.includes(at)
+  }
+  const inHours = (hours: number): string => new Date(Date.now() + hours * 3_600_000).toISOString()
+  expect(await restoreFrom(inHours(-1))).toBe(false)
+  expect(await restoreFrom(inHours(1))).toBe(true)
+  expect(await restoreFrom('not a time')).toBe(false)
+  await early.release()
+})
+
 test('a restore that is refused leaves the fencing floor alone', async () => {
   const agent = await startRing()
   const file = createOlderFile(['shop'], { config: { balanceKeyspace: 'other' } })

@@ -6,6 +6,7 @@ import { printLine, type CommandContext } from '../../../../cli/command-context.
 import { CommandFailure } from '../../../../cli/failure.js'
 import type { ClusterResponse } from '../../../../client/change-schemas.js'
 import type { LockPage } from '../../../../client/lock-schemas.js'
+import { toClockBallot } from '../../../../locks/clock-ballot.js'
 import type { SnapshotHeader } from './file.js'
 
 /** Longer than the agent waits for the lock voters. */
@@ -54,7 +55,7 @@ export async function raiseFloorIfNeeded(
     return null
   }
   const token = response.floor
-  printLine(err, `New fencing tokens are above ${token}, and so above those of the saved cluster.`)
+  printLine(err, describeFloor(token, header))
   const heldBelow = await listLocksBelow(url, token).catch(keepFailure)
   if (heldBelow instanceof CommandFailure) {
     printLine(err, msg`Warning: the held locks could not be listed. ${heldBelow.unrendered}`)
@@ -62,6 +63,13 @@ export async function raiseFloorIfNeeded(
   }
   if (heldBelow.length > 0) printLine(err, formatHeldLocks(heldBelow))
   return { token, heldBelow }
+}
+
+/** The floor derives from the new cluster's clocks, so one below the snapshot's time disproves them. */
+function describeFloor(token: number, { at }: SnapshotHeader): string {
+  return token < toClockBallot(Date.parse(at))
+    ? `Warning: the clocks of this cluster are behind the time of the snapshot (${escapeText(at)}), so new fencing tokens may be below those of the saved cluster. Before you start lock holders, correct the clocks, and raise the tokens with ${FLOOR_ADVICE}.`
+    : `New fencing tokens are above ${token}, and so above those of the saved cluster.`
 }
 
 /** Whether the cluster has keyspaces, and all those of the snapshot, as the saved one has. */
