@@ -15,6 +15,7 @@ import {
   readHealingProgress,
   writeHealingProgress,
 } from '../../../../src/features/kv/agent/healing-record.js'
+import { planHealing } from '../../../../src/features/kv/agent/healing-steps.js'
 import {
   LevelStorage,
   type LevelStorageOptions,
@@ -140,6 +141,19 @@ test('healing continues after a stop, and starts over only after an earlier buil
   await useLevel(readKey)
   expect((await open()).isHealed).toBe(false)
 })
+
+test.each(FIXTURES)(
+  'healing of the %s resumes at any step with that step and all later ones',
+  async (fixture) => {
+    unpack(fixture)
+    const steps = await planHealing(directory, { phase: 'split-keys', from: '', crashes: 0 })
+    expect(steps.map(({ phase }) => phase)).toEqual(
+      expect.arrayContaining(['table-bounds', 'rows']),
+    )
+    for (const [i, { phase, from }] of steps.entries())
+      expect(await planHealing(directory, { phase, from, crashes: 0 })).toEqual(steps.slice(i))
+  },
+)
 
 test('a new store needs no healing', async () => {
   expect((await open()).isHealed).toBe(true)

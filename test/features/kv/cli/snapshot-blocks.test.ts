@@ -101,6 +101,14 @@ test('a recompressed snapshot, and one with padding after its end, are read comp
     expect(await read(bytes)).toEqual({ rows: ROWS, short: ['log'] })
 })
 
+test('a snapshot that is compressed twice is a usage error that names zcat', async () => {
+  for (const saved of [file, gzipSync(TEXT)]) {
+    const { failure } = await read(gzipSync(saved))
+    expect(failure).toMatchObject({ exitCode: 2, message: expect.stringContaining('zcat') })
+  }
+  expect((await read(gzipSync('key,value\n'))).failure?.message).not.toContain('zcat')
+})
+
 test('no flipped bit in a snapshot yields a row that was not saved', async () => {
   const random = Random.from(2)
   for (const at of drawPositions(random, sample(20_000, 120))) {
@@ -153,6 +161,20 @@ test('the output of a save whose stream breaks never passes for a complete snaps
     await expect(save(breakOff(), output)).rejects.toThrow('the connection broke')
     expect((await read(Buffer.concat(output))).failure).toBeInstanceOf(IncompleteSnapshot)
     expect(output.map((block) => gunzipSync(block).toString()).join()).not.toContain('{"rows"')
+  }
+})
+
+test('a save fails if its stream ends anywhere within a line after the rows', async () => {
+  const start = `${JSON.stringify(HEADER)}\n["shop","k","v"]\n`
+  const closingLines = '{"rows":1}\n{"short":["shop"]}\n{"yielded":["n1"]}\n'
+  for (let length = 1; length < closingLines.length; length++) {
+    const text = start + closingLines.slice(0, length)
+    if (text.endsWith('\n')) continue
+    const output: Buffer[] = []
+    await expect(save(Readable.from([Buffer.from(text)]), output)).rejects.toMatchObject({
+      exitCode: 1,
+    })
+    expect(gunzipSync(Buffer.concat(output)).toString()).toBe(start)
   }
 })
 
