@@ -159,12 +159,15 @@ test('the nightly script deletes nothing after a snapshot that may lack rows', a
   expect(readdirSync(backups).filter((name) => name.startsWith('unverified-'))).toHaveLength(1)
 })
 
-test("after the loss of every host, the nightly script leaves the lost ring's snapshots alone", async () => {
+test("after the loss of every host, the nightly script saves the new ring, and leaves the lost ring's snapshots alone", async () => {
   for (const name of ['n1', 'n2']) process.kill(lost.pid(name), 'SIGKILL')
   await start(restored, 2)
+  // Today's snapshot of another ring is no reason to skip this one.
+  const today = `${new Date().toISOString().slice(0, 10)}.snapshot`
+  writeFileSync(join(backups, lostRing, today), '')
   expect(await runNightly(restored)).toMatchObject({ code: 0 })
   expect(listBackups(await readRingId(restored))).toHaveLength(1)
-  expect(listBackups(lostRing)).toEqual(OLD_DAYS)
+  expect(listBackups(lostRing)).toEqual([...OLD_DAYS, today])
 })
 
 test('a corrupt snapshot changes nothing, and with --partial restores only saved rows', async () => {
