@@ -114,7 +114,13 @@ export class AgentRequests {
     validatePathParams(route, input)
     const replicaTimeoutMs = ('timeout' in input && Number(input.timeout)) || 0
     const timeoutMs = Math.min(this.timeout ?? DEFAULT_TIMEOUT_MS + replicaTimeoutMs, MAX_TIMER_MS)
-    return { timeoutMs, readWholeBody: true, ...buildHttpRequest(route, input) } as const
+    const hasDefaultTimeout = this.timeout === undefined && replicaTimeoutMs === 0
+    return {
+      timeoutMs,
+      hasDefaultTimeout,
+      readWholeBody: true,
+      ...buildHttpRequest(route, input),
+    } as const
   }
 }
 

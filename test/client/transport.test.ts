@@ -130,6 +130,23 @@ test('by default, a write fails over from a dead host, which is then tried last'
   expect([host.attempts, second.writes, third.writes]).toEqual([1, 2, 1])
 })
 
+test.each([
+  { call: 'put', timeout: undefined, attempts: 2 },
+  { call: 'put', timeout: 30_000, attempts: 5 },
+  { call: 'get', timeout: undefined, attempts: 5 },
+])(
+  'a $call of a cut-off client with the timeout $timeout tries $attempts of five hosts',
+  async ({ call, timeout, attempts }) => {
+    const cause = { code: 'UND_ERR_CONNECT_TIMEOUT' }
+    const fetch = jest.fn(() => Promise.reject(new TypeError('fetch failed', { cause })))
+    const agents = [1, 2, 3, 4, 5].map((port) => `127.0.0.1:${port}`)
+    const client = new Client({ agents, fetch, timeout })
+    const result = call === 'put' ? client.put('k', 'x', 'v') : client.get('k', 'x')
+    await expect(result).rejects.toMatchObject({ code: 'agent.absent' })
+    expect(fetch).toHaveBeenCalledTimes(attempts)
+  },
+)
+
 test('an abort while connecting rejects with its reason, and tries no other agent', async () => {
   const healthy = await listen()
   const unreachable = createUnreachableHost()
