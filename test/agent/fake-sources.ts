@@ -45,7 +45,12 @@ export function withFeatures(fake: FakeSources): AgentSources {
     FEATURES.filter(({ name }) => name === 'consul'),
   )
   features.setState(kv, { stores: fake })
-  features.setState(locks, { locks: fake.locks, readClusterTime: () => 0, api: '127.0.0.1:0' })
+  features.setState(locks, {
+    locks: fake.locks,
+    readClusterTime: () => 0,
+    api: '127.0.0.1:0',
+    holderWatch: undefined,
+  })
   features.setState(services, { services: fake.services })
   features.setState(sharding, { getGroups: () => [] })
   return {

@@ -19,9 +19,10 @@ export class ChainCheck implements Check {
       outages: new OutageLog(),
       now: () => this.now,
       reportViolation: (_, host, what) => report(host, what),
-      // These serve the swarm's statistics and its checks of rows.
+      // These serve the swarm's statistics and its checks of rows and lock voters.
       count: () => undefined,
       onRecordCommitted: () => [],
+      onChainExtended: () => undefined,
       onRecovery: () => undefined,
     })
   }

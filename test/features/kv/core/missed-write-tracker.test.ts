@@ -43,6 +43,7 @@ const NO_OUTAGES: Outage = {
   blockedRemovals: [],
   availableVoters: 4,
   quorumLoss: 'nothing',
+  keyMismatchStep: undefined,
   steps: [],
 }
 
