@@ -273,6 +273,15 @@ test('bars have a threshold only for the replication that autoRebalance evens ou
   )
 })
 
+test.each(['1.5', '10'])('with rebalanceAbove %s, the bars are as fine as by default', (value) => {
+  const ring = createUnevenRing(6)
+  const tolerant = applyChanges(ring, [{ kind: 'configure', name: 'rebalanceAbove', value }])
+  const countMissing = (each: EncodedRecord) =>
+    readBars(drawWithBars(createDrawing(each))).map(({ below }) => below)
+  expect(Math.max(...countMissing(ring))).toBeGreaterThan(0)
+  expect(countMissing(tolerant)).toEqual(countMissing(ring))
+})
+
 test.each([6, 60])('bars never change the circle of %i nodes, and stay during a join', (size) => {
   const drawing = createDrawing(join(createUnevenRing(size), 'n99'))
   const dropLegend = (lines: readonly string[]) =>

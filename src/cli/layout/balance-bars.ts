@@ -13,19 +13,25 @@ type BarNode = Pick<NodeStatus, 'ownership' | 'fairShare'>
 
 const MARKS_PER_SIDE = 4
 const MARKS_TO_THRESHOLD = 2
-/** The fraction of the fair share that a mark stands for if there is no threshold. */
+/** The fraction of the fair share that a mark stands for if no threshold is drawn. */
 const DEFAULT_STEP = 0.05
 /** A pass that meets its target may end this far above it. */
 const ROUNDING_ERROR = 1e-6
+/** A higher threshold would make the marks too coarse to show an uneven ring. */
+const MAX_DRAWN_THRESHOLD = 1.2
+
+function isDrawn(threshold: Threshold): threshold is number {
+  return typeof threshold === 'number' && threshold <= MAX_DRAWN_THRESHOLD
+}
 
 function getStep(threshold: Threshold): number {
-  return typeof threshold === 'number' ? (threshold - 1) / MARKS_TO_THRESHOLD : DEFAULT_STEP
+  return isDrawn(threshold) ? (threshold - 1) / MARKS_TO_THRESHOLD : DEFAULT_STEP
 }
 
 /** A group's bar reaches from its emptiest to its fullest node. Blank if none has a fair share. */
 export function drawBalanceBar(nodes: readonly BarNode[], threshold: Threshold): string {
   const ratios = nodes.flatMap((node) => getRatioToFairShare(node) ?? [])
-  const hasThreshold = typeof threshold === 'number'
+  const hasThreshold = isDrawn(threshold)
   if (ratios.length === 0) return ' '.repeat(2 * MARKS_PER_SIDE + (hasThreshold ? 2 : 1))
   const step = getStep(threshold)
   const highest = Math.max(1, ...ratios)
@@ -42,6 +48,6 @@ export function drawBalanceBar(nodes: readonly BarNode[], threshold: Threshold):
 
 export function explainBalanceBars(threshold: Threshold): string {
   const step = formatShare(getStep(threshold)).replace('.0%', '%')
-  const limit = typeof threshold === 'number' ? ', and : the rebalance threshold' : ''
+  const limit = isDrawn(threshold) ? ', and : the rebalance threshold' : ''
   return `Bars: | is the fair share, each = is ${step} of it${limit}.`
 }
