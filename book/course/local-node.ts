@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { startHost } from './given/host.js'
 import type { NodeEvent } from './given/node.js'
+import { EVENT_PREFIX } from './processes.js'
 import { watchRows, type RowsStored } from './row-watch.js'
 import * as solution from './solution/io.js'
 import { subjectCalled, type Written } from './subjects.js'
@@ -23,7 +24,7 @@ const sendCommand = await startHost(
 createInterface({ input: process.stdin }).on('line', (line) => sendCommand(line.split(' ')))
 
 function print(event: NodeEvent | RowsStored): void {
-  process.stdout.write(`${JSON.stringify(event)}\n`)
+  process.stdout.write(`${EVENT_PREFIX}${JSON.stringify(event)}\n`)
 }
 
 /** Returns the reader's classes of chapter 30, with the book's in place of any that are missing. */

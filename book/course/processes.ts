@@ -12,6 +12,9 @@ import { getShares } from './joins.js'
 import { drawRows, type RowsStored } from './row-watch.js'
 import { describeEvent, drawRing } from './terminal.js'
 
+/** Begins each line in which a node reports an event to the launcher. */
+export const EVENT_PREFIX = '\u001e'
+
 const FIRST_PORT = 7960
 const HOST = fileURLToPath(new URL('local-node.ts', import.meta.url))
 const LOADER = new URL('../../node_modules/tsx/dist/loader.mjs', import.meta.url).href
@@ -88,8 +91,9 @@ export class Processes {
       if (this.running.size === 0) this.finish()
     })
     createInterface({ input: child.stdout }).on('line', (line) => {
-      const event = JSON.parse(line) as NodeEvent | RowsStored
-      if (event.kind === 'stored') this.recordRows(address, event)
+      const event = parseEvent(line)
+      if (event === undefined) this.print(address, line)
+      else if (event.kind === 'stored') this.recordRows(address, event)
       else this.showEvent(address, event)
     })
     return `${name} is process ${child.pid}`
@@ -139,6 +143,13 @@ export class Processes {
       text,
     )
   }
+}
+
+/** Returns undefined for any other line, such as the output of the reader's `console.log`. */
+function parseEvent(line: string): NodeEvent | RowsStored | undefined {
+  return line.startsWith(EVENT_PREFIX)
+    ? (JSON.parse(line.slice(EVENT_PREFIX.length)) as NodeEvent | RowsStored)
+    : undefined
 }
 
 /** Formats a `ring` event as its members with their shares and its stage, and others as JSON. */
