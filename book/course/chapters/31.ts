@@ -25,6 +25,25 @@ function countNodesWithRing(
   return { count: right.length, at: Math.max(...right) }
 }
 
+/** The time that a change usually needs, and the most that it may take. */
+type Allowance = Readonly<Record<'usual' | 'limit', Millis>>
+
+/** Detection takes up to 11 s, the timeout and two ticks 22 s, and gossip and Paxos 7 s. */
+const REMOVAL: Allowance = { usual: 34_000, limit: 40_000 }
+/** In a large cluster, the node may learn of its removal after 13 s. Gossip and Paxos add 7 s. */
+const REJOIN: Allowance = { usual: 12_000, limit: 20_000 }
+
+/** Runs for the usual time, and on to the limit if a member still lacks the ring. */
+function awaitRing(
+  nodes: Cluster,
+  members: readonly string[],
+  { usual, limit }: Allowance,
+): { count: number; at: Millis } {
+  nodes.run(usual)
+  if (countNodesWithRing(nodes, members).count < members.length) nodes.run(limit - usual)
+  return countNodesWithRing(nodes, members)
+}
+
 /** Measures the bytes per second that an idle node sends. Chapter 11 sets an SLO for it. */
 function measureIdleTraffic(nodes: Cluster): number {
   nodes.run(15_000)
@@ -52,16 +71,14 @@ function runRecovery(cluster: MakeCluster, count: number, seed: number): Verdict
   nodes.fault({ kind: 'crash', nodes: ['n2'] })
   const dead = nodes.now
   const others = nodes.names.filter((name) => name !== 'n2')
-  nodes.run(34_000)
-  const without = countNodesWithRing(nodes, others)
+  const without = awaitRing(nodes, others, REMOVAL)
   const found = clients.verdict(others, 0.8)
   if (!found.ok) return found
   if (without.count < others.length)
     return { ok: false, saw: `${without.count} of ${others.length} have a ring without it` }
   nodes.fault({ kind: 'start', nodes: ['n2'] })
   const back = nodes.now
-  nodes.run(12_000)
-  const again = countNodesWithRing(nodes, nodes.names)
+  const again = awaitRing(nodes, nodes.names, REJOIN)
   const seconds = (from: Millis, to: Millis): string => `${((to - from) / 1000).toFixed(0)} s`
   const bytes = measureIdleTraffic(nodes)
   const saw = `removed after ${seconds(dead, without.at)}, all ${clients.count} rows intact, rejoined after ${seconds(back, again.at)}; idle traffic ${bytes.toFixed(0)} B/s`
@@ -89,7 +106,7 @@ const STAGES = 3
 const survivesPartition: Check = {
   promise: 'two of ten nodes return from a one-minute partition without removing a healthy node',
   question:
-    'A node has seen eight members as down for a minute. Did they fail, or was it isolated?',
+    'If healthy nodes were removed: did they fail, or was the observer isolated? If one was removed twice: when did its timer last start?',
   shipped: false,
   run: ({ cluster }, seed) => {
     const nodes = cluster(10, seed)
