@@ -161,13 +161,14 @@ export class LevelStorage extends ChecksummedStorage {
   /**
    * Yields the entries as they were when the scan began. For that, it copies the former values of the
    * entries that are written meanwhile. If copying holds a write up for half a second, fails, or nears
-   * the disk's reserve, the scan emits a process warning and goes on with the current entries.
+   * the disk's reserve, the scan goes on with the current entries, and emits a process warning with the
+   * code `scan.yielded`.
    */
   override scan(span: Span): AsyncIterable<readonly Entry[]> {
     if (this.scansCurrentRows) return super.scan(span)
     return this.scanForBackup(span, (reason) => {
       const text = `A scan of the store ${this.file.directory} goes on with the current entries, because it cannot copy their former values: ${reason}.`
-      process.emitWarning(text, { type: 'MurmurationWarning' })
+      process.emitWarning(text, { type: 'MurmurationWarning', code: 'scan.yielded' })
     })
   }
 

@@ -45,7 +45,7 @@ beforeEach(async () => {
   directory = join(base, 'rows')
   storage = await LevelStorage.open(directory, OPTIONS)
   warnings = []
-  jest.spyOn(process, 'emitWarning').mockImplementation((warning) => void warnings.push(warning))
+  jest.spyOn(process, 'emitWarning').mockImplementation((_, options) => void warnings.push(options))
 })
 
 afterEach(async () => {
@@ -248,7 +248,7 @@ test.each([
     resumeCopying()
     expect(await scan.next()).toMatchObject({ done: true })
     expect(rows.map(summarize)).toEqual(ROWS.slice(0, 30).map(summarize))
-    expect([warnings.length, await listTemporaryFolders()]).toEqual([1, []])
+    expect([warnings, await listTemporaryFolders()]).toMatchObject([[{ code: 'scan.yielded' }], []])
   },
 )
 
