@@ -49,12 +49,16 @@ function describeProgress(
 ): string {
   const running = `${present} of the ${expected} expected nodes ${present === 1 ? 'is' : 'are'} running`
   if (otherExpect.length === 0) return running
-  const others = withVerb(
-    otherExpect.map(({ node }) => node),
-    'runs',
-    'run',
-  )
-  return `${running} with ${String(setting('expect', expected))}, but ${others} with another value or none`
+  const groups = [...new Set(otherExpect.map(({ expect }) => expect))].map((value) => {
+    const nodes = otherExpect.filter(({ expect }) => expect === value).map(({ node }) => node)
+    return `${withVerb(nodes, 'runs', 'run')} ${describeExpect(value)}`
+  })
+  return `${running} ${describeExpect(expected)}, but ${groups.join(', and ')}`
+}
+
+function describeExpect(value: number): string {
+  return (value === 0 ? msg`without ${setting('expect')}` : msg`with ${setting('expect', value)}`)
+    .text
 }
 
 export interface VoterCount {

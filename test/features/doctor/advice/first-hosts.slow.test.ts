@@ -135,6 +135,7 @@ test.each([
     const { what, steps = [] } = await waitForFinding(agent, (each) =>
       v.is(AllKnown, each.evidence),
     )
+    for (const value of values.filter(Boolean)) expect(what).toContain(`--expect ${value}`)
     const status = new FakeContext()
     expect(await runCli(['status', '--api', agent.api], status)).toBe(0)
     expect(status.err.text).toContain(what)
