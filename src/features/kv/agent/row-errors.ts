@@ -147,7 +147,7 @@ export function rejectUnknownKeyspace(
       waiting for.`,
     )
   const message = `Unknown keyspace ${keyspace}.`
-  const next = msg`Create it with ${command('keyspace create NAME --replication dc1=3')}.`
+  const next = msg`Create it with ${command('keyspace create NAME --replication dc1=3 --wait')}.`
   return errorResponse(404, 'kv.no-keyspace', message, next)
 }
 
