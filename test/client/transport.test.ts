@@ -131,19 +131,30 @@ test('by default, a write fails over from a dead host, which is then tried last'
 })
 
 test.each([
-  { call: 'put', timeout: undefined, attempts: 2 },
-  { call: 'put', timeout: 30_000, attempts: 5 },
-  { call: 'get', timeout: undefined, attempts: 5 },
+  { call: 'put', timeout: undefined, connectMs: 10_000, attempts: 2 },
+  { call: 'put', timeout: undefined, connectMs: 5000, attempts: 5 },
+  { call: 'put', timeout: 30_000, connectMs: 10_000, attempts: 5 },
+  { call: 'get', timeout: undefined, connectMs: 10_000, attempts: 5 },
 ])(
-  'a $call of a cut-off client with the timeout $timeout tries $attempts of five hosts',
-  async ({ call, timeout, attempts }) => {
-    const cause = { code: 'UND_ERR_CONNECT_TIMEOUT' }
-    const fetch = jest.fn(() => Promise.reject(new TypeError('fetch failed', { cause })))
+  'a $call with the timeout $timeout tries $attempts of five dead hosts that take $connectMs ms each',
+  async ({ call, timeout, connectMs, attempts }) => {
+    let now = 0
+    jest.spyOn(performance, 'now').mockImplementation(() => now)
+    const inits: object[] = []
+    const fetch = (_: unknown, init = {}) => {
+      inits.push(init)
+      now += connectMs
+      const cause = { code: 'UND_ERR_CONNECT_TIMEOUT' }
+      return Promise.reject(new TypeError('fetch failed', { cause }))
+    }
     const agents = [1, 2, 3, 4, 5].map((port) => `127.0.0.1:${port}`)
     const client = new Client({ agents, fetch, timeout })
     const result = call === 'put' ? client.put('k', 'x', 'v') : client.get('k', 'x')
     await expect(result).rejects.toMatchObject({ code: 'agent.absent' })
-    expect(fetch).toHaveBeenCalledTimes(attempts)
+    expect(inits).toHaveLength(attempts)
+    expect(['method', 'body', 'headers', 'signal']).toEqual(
+      expect.arrayContaining(inits.flatMap(Object.keys)),
+    )
   },
 )
 
