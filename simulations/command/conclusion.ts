@@ -123,9 +123,9 @@ export function describeStreamingTime(scenarios: readonly Scenario[]): string[] 
   )
   const rates = [...new Set(limits)].filter((limit) => limit > 0)
   const limited =
-    'The time is a lower bound: it assumes that nodes stream at their rate limit of ' +
-    `${rates.join(' or ')} ${streamThroughput.unit} (streamThroughput), and that a sender uses ` +
-    'half of that to verify its rows, as the built-in store does. Real nodes may be slower.'
+    'The time assumes that nodes stream at their rate limit of ' +
+    `${rates.join(' or ')} ${streamThroughput.unit} (streamThroughput), and that each sender then ` +
+    'reads its rows again to verify them, as the built-in store does. Real nodes may be slower.'
   const unlimited =
     'Without a rate limit (streamThroughput 0), streaming was instant, so the time leaves it out.'
   return [...(rates.length > 0 ? [limited] : []), ...(limits.includes(0) ? [unlimited] : [])]

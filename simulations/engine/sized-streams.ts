@@ -1,6 +1,6 @@
 /**
  * The data plane of a scenario whose nodes hold data. It has no rows: the streams of a movement take
- * as long as its busiest node needs, which is also what `murmur plan change` predicts.
+ * as long as its busiest nodes need to stream and verify, which `murmur plan change` predicts too.
  *
  * That can be hours, in which the nodes only probe. They therefore run for the first seconds, and
  * the rest is added to the times that the run reports.
@@ -10,7 +10,7 @@ import type { Millis } from '../../src/base/machine.js'
 import { computeMoveTransfers } from '../../src/cluster/plan/affected-ranges.js'
 import { toMoveId } from '../../src/cluster/record/batch.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { SENDER_READS_PER_ROW, streamThroughput } from '../../src/cluster/stream-throughput.js'
+import { streamThroughput } from '../../src/cluster/stream-throughput.js'
 import { aggregateFlows, findBusiestShare } from '../../src/ring/plan.js'
 import type { VirtualHost } from './host.js'
 import type { PlannedRing } from './scenario.js'
@@ -82,7 +82,7 @@ export class SizedStreams {
     const transfers = computeMoveTransfers(record, move, at(record.keyspaces, 0)).filter(
       ({ source, others }) => [source ?? [], others].flat().some((old) => !isDead(old.id)),
     )
-    const share = findBusiestShare(aggregateFlows(transfers), isDead, SENDER_READS_PER_ROW)
+    const share = findBusiestShare(aggregateFlows(transfers), isDead, true)
     return (dataBytes * share) / (throughput * BYTES_PER_MS_AT_1_MIB_PER_S)
   }
 }

@@ -1,9 +1,6 @@
 /** The agent's setting `streamThroughput`, on which predictions and simulations of streaming rest too. */
 import type { NumberSetting } from '../base/settings.js'
 
-/** The built-in store charges a sender for reading a row to send it, and again to verify it. */
-export const SENDER_READS_PER_ROW = 2
-
 export const streamThroughput = {
   kind: 'number',
   unit: 'MiB/s',

@@ -237,16 +237,19 @@ export function mergeFlows(all: Iterable<Flow>): Flow[] {
  * each limits both directions, so this determines how long the movement takes.
  *
  * @param isDown whether a source is down. The other replicas then share its work.
- * @param senderReads how many times a row counts against its sender's limit
+ * @param isVerified whether senders read their rows again, as the built-in store does. That adds the
+ *   busiest sender's share, because a receiver waits while its ranges are verified.
  */
 export function findBusiestShare(
   flows: readonly Flow[],
   isDown: (id: string) => boolean,
-  senderReads: number,
+  isVerified: boolean,
 ): number {
   const { received, sent } = sumByNode(flows)
-  const sentByLive = [...sent].flatMap(([id, share]) => (isDown(id) ? [] : senderReads * share))
-  return [...received.values(), ...sentByLive].reduce((max, share) => Math.max(max, share), 0)
+  const sentByLive = [...sent].flatMap(([id, share]) => (isDown(id) ? [] : share))
+  const mostSent = sentByLive.reduce((max, share) => Math.max(max, share), 0)
+  const busiest = [...received.values()].reduce((max, share) => Math.max(max, share), mostSent)
+  return isVerified ? busiest + mostSent : busiest
 }
 
 function sumByNode(flows: readonly Flow[]): Record<'received' | 'sent', Map<string, number>> {

@@ -236,7 +236,7 @@ test.each([
   })
 })
 
-test('a join from many senders takes as long as the new node needs to receive its rows once', async () => {
+test('a join from six senders takes longer than with --rate by the share that the busiest one verifies', async () => {
   const nodes = [1, 2, 3, 4, 5, 6].map((i) => ({
     name: `n${i}`,
     dc: 'dc1',
@@ -245,8 +245,14 @@ test('a join from many senders takes as long as the new node needs to receive it
   }))
   const predict = (...flags: string[]) =>
     runPlan(JSON.stringify({ ...TOPOLOGY, nodes }), ['change', '--add', 'n7:dc1:r1', ...flags])
-  const { seconds } = (await predict('--data', '1TiB', '--rate', '32MiB/s')) as { seconds: number }
-  expect(await predict('--data', '1TiB')).toMatchObject({ seconds })
+  const { seconds, nodes: planned } = (await predict('--data', '1TiB', '--rate', '32MiB/s')) as {
+    seconds: number
+    nodes: { sends: number; receives: number }[]
+  }
+  const findMost = (key: 'sends' | 'receives') => Math.max(...planned.map((node) => node[key]))
+  expect(await predict('--data', '1TiB')).toMatchObject({
+    seconds: expect.closeTo(seconds * (1 + findMost('sends') / findMost('receives')), 0),
+  })
 })
 
 test('for unknown tokens, the JSON keeps its released figures, names the assumption and advises nothing', async () => {

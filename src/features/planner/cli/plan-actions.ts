@@ -9,7 +9,7 @@ import { toSentence } from '../../../base/sentence.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../cli/failure.js'
 import { writeFileAtomically } from '../../../cli/text-files.js'
-import { SENDER_READS_PER_ROW, streamThroughput } from '../../../cluster/stream-throughput.js'
+import { streamThroughput } from '../../../cluster/stream-throughput.js'
 import { createPlacement, findBusiestShare, sumMovements, type Plan } from '../../../ring/plan.js'
 import type { WhatIf } from '../../../ring/what-if.js'
 import { assumeIf, assumeOfNodes, hasInventedTokens, type Assumption } from '../core/assumptions.js'
@@ -175,14 +175,13 @@ function getStreamingLimit(source: TopologySource, { rate }: PlanChangeOptions):
 function sumBusiestShares(
   { members }: PlanInput,
   { movements }: ChangePlan,
-  limit: StreamingLimit,
+  { includesVerification }: StreamingLimit,
 ): number {
-  const senderReads = limit.includesVerification ? SENDER_READS_PER_ROW : 1
   const down = new Set(
     members.filter(({ liveness }) => liveness === 'down').map(({ name }) => name),
   )
   return movements.reduce(
-    (sum, flows) => sum + findBusiestShare(flows, (name) => down.has(name), senderReads),
+    (sum, flows) => sum + findBusiestShare(flows, (name) => down.has(name), includesVerification),
     0,
   )
 }
