@@ -250,9 +250,9 @@ test('a join from six senders takes longer than with --rate by the share that th
     nodes: { sends: number; receives: number }[]
   }
   const findMost = (key: 'sends' | 'receives') => Math.max(...planned.map((node) => node[key]))
-  expect(await predict('--data', '1TiB')).toMatchObject({
-    seconds: expect.closeTo(seconds * (1 + findMost('sends') / findMost('receives')), 0),
-  })
+  const verified = (await predict('--data', '1TiB')) as { seconds: number }
+  // A plan has whole seconds.
+  expect(verified.seconds / seconds).toBeCloseTo(1 + findMost('sends') / findMost('receives'), 3)
 })
 
 test('for unknown tokens, the JSON keeps its released figures, names the assumption and advises nothing', async () => {
