@@ -223,7 +223,7 @@ class TrackedChange {
     const endedIds = this.ids.filter((id) => !isPending(id) && results.get(id)?.outcome !== 'done')
     const isVoid = endedIds.some((id) => results.get(id)?.outcome === 'void')
     const successors = [
-      ...intents.filter(({ stamp }) => stamp !== undefined && this.timestamps.has(stamp)),
+      ...intents.filter((request) => this.isReissue(request)),
       // Another client's movement does the same thing and may still be cancelled, so track that
       // instead.
       ...moves.filter(({ what }) => isVoid && this.descriptions.has(what)),
@@ -232,6 +232,19 @@ class TrackedChange {
       this.ids = [...this.ids.filter((id) => !endedIds.includes(id)), ...successors]
     this.missingPolls = isCaughtUp && !this.ids.some(isPending) ? this.missingPolls + 1 : 0
     this.epoch = response.epoch ?? 0
+  }
+
+  /**
+   * Whether a request takes the place of one of this change's. The timestamp does not suffice, because
+   * an agent gives the same one to all that it accepts in one millisecond. The request must also name
+   * all that the original named. It can name more, because removals are merged.
+   */
+  private isReissue({ stamp, what }: MovesResponse['intents'][number]): boolean {
+    if (stamp === undefined || !this.timestamps.has(stamp)) return false
+    const words = splitDescription(what)
+    return [...this.descriptions].some((own) =>
+      splitDescription(own).every((word) => words.includes(word)),
+    )
   }
 
   /**
@@ -245,6 +258,10 @@ class TrackedChange {
     if (failed !== undefined) return failed.epoch <= this.epoch ? failed : undefined
     return found.includes(undefined) ? undefined : found.at(-1)
   }
+}
+
+function splitDescription(what: string): string[] {
+  return what.split(/,? /)
 }
 
 function isExpectedResult({ change }: TrackedChange, result: ChangeResult): boolean {
