@@ -947,3 +947,50 @@ test('repair is judged with a majority of correct clocks, also if a decommission
   expect(violations).toEqual([])
   expect(counts['repair deadlines']).toBe(1)
 })
+
+/** The disk of n2 is full and unconfirmed, so its replica holds the failure while n1 acknowledges. */
+test('a coordinator names itself as having missed a write that its unconfirmed disk failed, seed 1900115', async () => {
+  const alter = (replicationFactor: number) =>
+    ({ kind: 'request', by: 'n1', request: { kind: 'alter', replicationFactor } }) as const
+  const scenario: RingScenario = {
+    name: 'ring-1900115',
+    initialSize: 2,
+    nodes: listNodeNames(9).map((name, i) =>
+      i < 2 ? createNodeSpec(name) : createSpareSpec(name),
+    ),
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    tokens: 4,
+    replicationFactor: 3,
+    load: {
+      clients: 6,
+      keys: 4,
+      pause: 20,
+      fencing: true,
+      bursts: true,
+      burstsAtRingChanges: true,
+    },
+    maxRowLatency: 4,
+    maxWriteLatency: 0,
+    steps: [
+      { at: 0, action: { kind: 'clock offset', nodes: ['n1'], offset: 13 } },
+      { at: 0, action: { kind: 'slow disk', nodes: ['n1'], maxLatency: 500, span: 8406 } },
+      { at: 1630, action: alter(1) },
+      { at: 2477, action: { kind: 'disk full', nodes: ['n1', 'n2'], span: 300 } },
+      { at: 2790, action: { kind: 'disk', nodes: ['n1'], storing: 'fails', span: 1500 } },
+      { at: 3241, action: alter(2) },
+      {
+        at: 3581,
+        action: { kind: 'disk', nodes: ['n3', 'n2', 'n1', 'n4'], storing: 'fails', span: 12_000 },
+      },
+      { at: 4185, action: { kind: 'restart', nodes: ['n1'], disk: 'kept' } },
+      { at: 6189, action: { kind: 'stall', nodes: ['n1', 'n2'], span: 3000 } },
+      { at: 8278, action: { kind: 'disk full', nodes: ['n2'], span: 5000 } },
+    ],
+    faultPhase: 9278,
+    gossipOnlyMembers: 10,
+    usesDefaults: true,
+  }
+  const { violations, counts } = await runRing(scenario, 1_900_115)
+  expect(violations).toEqual([])
+  expect(counts['writes on a full disk']).toBeGreaterThan(0)
+})

@@ -27,6 +27,11 @@ export class WaitingClients {
   private readonly localKeys = new Set<Uint8Array | undefined>()
   /** Written rows that wait for those; bounded by the rows. */
   private readonly delayed: DoneEffect[] = []
+  /**
+   * The versions that the local store has failed, with this node's ID; bounded by the rows. A replica
+   * whose disk is unconfirmed holds such a write, so the coordinator does not see a rejection.
+   */
+  private failedVersions: WeakMap<Uint8Array, HostId> | undefined
   private cancelTimer: (() => void) | undefined
 
   /**
@@ -47,7 +52,10 @@ export class WaitingClients {
 
   beginWrite(entries: readonly Entry[]): void {
     this.pendingWriteCount++
-    for (const { key } of entries) this.localKeys.add(key)
+    for (const { key, value } of entries) {
+      this.localKeys.add(key)
+      this.failedVersions?.delete(value)
+    }
   }
 
   endWrite(): void {
@@ -55,21 +63,26 @@ export class WaitingClients {
     if (this.pendingWriteCount === 0) this.resolveDelayed()
   }
 
-  /** Adds this node to `missed` in the delayed responses for entries that its store has failed. */
+  /** Adds this node to `missed` in delayed and later responses for entries that its store failed. */
   recordFailedWrite(self: HostId, entries: readonly Entry[]): void {
-    const versions = new Set(entries.map(({ value }) => value))
-    for (const [index, done] of this.delayed.entries()) {
-      const { outcome } = done
-      if (outcome.kind !== 'written' || !versions.has(outcome.version)) continue
-      const missed = [...new Set([...outcome.missed, self])]
-      this.delayed[index] = { ...done, outcome: { ...outcome, missed } }
-    }
+    this.failedVersions ??= new WeakMap()
+    for (const { value } of entries) this.failedVersions.set(value, self)
+    for (const [index, done] of this.delayed.entries())
+      this.delayed[index] = this.withLocalMiss(done)
   }
 
   respond(done: DoneEffect): void {
     const mayBeInStore = this.pendingWriteCount > 0 && this.localKeys.has(done.tried?.key)
-    if (done.outcome.kind === 'written' && mayBeInStore) this.delay(done)
-    else this.resolve(done)
+    if (done.outcome.kind === 'written' && mayBeInStore) this.delay(this.withLocalMiss(done))
+    else this.resolve(this.withLocalMiss(done))
+  }
+
+  private withLocalMiss(done: DoneEffect): DoneEffect {
+    const { outcome } = done
+    if (outcome.kind !== 'written') return done
+    const self = this.failedVersions?.get(outcome.version)
+    if (self === undefined || outcome.missed.includes(self)) return done
+    return { ...done, outcome: { ...outcome, missed: [...outcome.missed, self] } }
   }
 
   private delay(done: DoneEffect): void {
