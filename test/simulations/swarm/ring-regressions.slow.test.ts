@@ -994,3 +994,37 @@ test('a coordinator names itself as having missed a write that its unconfirmed d
   expect(violations).toEqual([])
   expect(counts['writes on a full disk']).toBeGreaterThan(0)
 })
+
+test('an automatic rebalance that a decommission overtakes waits for rebalancePause again', async () => {
+  const request = { kind: 'decommission', node: 'n3', force: false } as const
+  const scenario: RingScenario = {
+    name: 'a rebalance is requested beside a decommission',
+    thresholds: {
+      membersWithoutCommittee: 3,
+      committeeSize: 5,
+      groupSize: 2,
+      summarizedMoves: 0,
+      chunkBytes: 128,
+    },
+    initialSize: 4,
+    nodes: listNodeNames(9).map((name, i) => ({
+      ...createNodeSpec(name),
+      startAt: i < 4 ? 0 : null,
+    })),
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    tokens: 1,
+    replicationFactor: 3,
+    maxRowLatency: 4,
+    maxWriteLatency: 0,
+    load: { clients: 4, keys: 40, pause: 50, fencing: false, mustSucceed: true },
+    steps: [
+      { at: 4291, action: { kind: 'disk full', nodes: ['n9'], span: 12_000 } },
+      { at: 4291, action: { kind: 'start', nodes: ['n9'] } },
+    ],
+    faultPhase: 18_291,
+    prelude: { moved: ['n2', 'n3', 'n4'] },
+    // The pause ends for n9 while the others are down, so it requests a rebalance on their return.
+    longSpans: [{ kind: 'crash', nodes: ['n2', 'n3', 'n4', 'n1'], span: 395_798_106, request }],
+  }
+  expect((await runRing(scenario, 1_900_286)).violations).toEqual([])
+})

@@ -497,7 +497,9 @@ export class AutomaticRules {
       `${fingerprintOwnership(record)} ${cancelled}`,
       now,
     )
-    const existing = this.listStillValidRequests('autoRebalance', context)
+    const at = since + rebalancePause * SECOND_MS
+    // A request that another change of ownership has overtaken must wait for the pause again.
+    const existing = now < at ? [] : this.listStillValidRequests('autoRebalance', context)
     // Ignore the requests of dead joining nodes, which would stay pending forever.
     const isViable = ({ change }: ChangeRequest): boolean => {
       const joiner = getJoiningNode(change)
@@ -510,7 +512,6 @@ export class AutomaticRules {
     )
       return existing
     if (peers.hasAbsentMember(record, this.self)) return []
-    const at = since + rebalancePause * SECOND_MS
     if (now < at) {
       this.scheduleEvaluation(at, now)
       return []
