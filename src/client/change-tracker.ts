@@ -236,14 +236,15 @@ class TrackedChange {
 
   /**
    * Whether a request takes the place of one of this change's. The timestamp does not suffice, because
-   * an agent gives the same one to all that it accepts in one millisecond. The request must also name
-   * all that the original named. It can name more, because removals are merged.
+   * an agent gives the same one to all that it accepts in one millisecond. The request must also have
+   * the same description, or be a merged removal of one of the same nodes.
    */
   private isReissue({ stamp, what }: MovesResponse['intents'][number]): boolean {
     if (stamp === undefined || !this.timestamps.has(stamp)) return false
-    const words = splitDescription(what)
-    return [...this.descriptions].some((own) =>
-      splitDescription(own).every((word) => words.includes(word)),
+    const ownRemoved = [...this.descriptions].flatMap(listRemovedNodes)
+    return (
+      this.descriptions.has(what) ||
+      listRemovedNodes(what).some((node) => ownRemoved.includes(node))
     )
   }
 
@@ -260,8 +261,9 @@ class TrackedChange {
   }
 }
 
-function splitDescription(what: string): string[] {
-  return what.split(/,? /)
+function listRemovedNodes(what: string): string[] {
+  const [kind, ...nodes] = what.split(/,? /)
+  return kind === 'remove' ? nodes : []
 }
 
 function isExpectedResult({ change }: TrackedChange, result: ChangeResult): boolean {

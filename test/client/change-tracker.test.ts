@@ -7,6 +7,7 @@ const STAMP = 1_790_000_000_000
 test.each([
   { own: 'leave n5 to n8', later: 'leave n5 to n8', outcome: 'done' },
   { own: 'remove n2', later: 'remove n1, n2', outcome: 'done' },
+  { own: 'remove n4, n5', later: 'remove n5, n6', outcome: 'done' },
   { own: 'leave n5 to n8', later: 'leave n3 to n9', outcome: undefined },
   { own: 'leave n1', later: 'leave n12', outcome: undefined },
   { own: 'remove n2', later: 'remove n1, n3', outcome: undefined },
