@@ -20,7 +20,7 @@ import type { Route } from './routes.js'
 
 /**
  * The time within which a response must begin, in addition to the request's own timeout for
- * replicas. It outlasts the 10 s after which `fetch` gives up connecting, because only that error
+ * replicas. It outlasts the 10 s after which `fetch` stops connecting, because only that error
  * proves that a write was not sent, and may go to another agent.
  */
 const DEFAULT_TIMEOUT_MS = 12_000

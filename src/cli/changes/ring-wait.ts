@@ -193,7 +193,7 @@ export function describePendingWork(
 
 /**
  * Whether a request is an exchange whose standby agent is down. Only that is safe to cancel without
- * knowing more: any other request may be somebody else's response to an outage.
+ * knowing more: any other request may be another operator's response to an outage.
  */
 function awaitsStandbyAgent({ what, steps = [] }: MovesResponse['intents'][number]): boolean {
   const isSuccessor = (name: string): boolean =>

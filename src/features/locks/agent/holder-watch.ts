@@ -1,6 +1,6 @@
 /**
  * Implements the setting `holderTimeout`: finds the lock streams whose client's host has stopped
- * acknowledging heartbeats. The kernel itself gives up on them only after about 15 minutes.
+ * acknowledging heartbeats. The kernel itself closes their connections only after about 15 minutes.
  *
  * The host of a paused client acknowledges until its buffer is full, and then advertises a zero
  * window. Neither counts as a retransmission, so that client keeps its locks.
