@@ -20,10 +20,15 @@ import type { Route } from './routes.js'
 
 /**
  * The time within which a response must begin, in addition to the request's own timeout for
- * replicas. It outlasts the 10 s after which `fetch` stops connecting, because only that error
- * proves that a write was not sent, and may go to another agent.
+ * replicas.
  */
-const DEFAULT_TIMEOUT_MS = 12_000
+const DEFAULT_TIMEOUT_MS = 10_000
+/**
+ * The least default for the first attempt of a write. It outlasts the 10 s after which `fetch` stops
+ * connecting, because only that error proves that the write was not sent, and may go to another agent.
+ * If later attempts did so too, a client that is cut off would need 10 s for each agent to fail.
+ */
+const FIRST_WRITE_TIMEOUT_MS = 12_000
 
 const BATCH_ROUTE = 'POST /v1/kv/:keyspace'
 type BatchRoute = typeof BATCH_ROUTE
@@ -51,10 +56,17 @@ export class AgentRequests {
     { signal, getBody }: AgentCallOptions = {},
   ): Promise<RouteResponse<R>> {
     const { path, ...options } = this.buildRequest(route, input)
+    const isIdempotent = route.startsWith('GET ')
+    let attempt = 0
     const { response } = await this.agents.requestAny(
       path,
-      () => ({ ...options, signal, ...(getBody && { body: JSON.stringify(getBody()) }) }),
-      route.startsWith('GET '),
+      () => ({
+        ...options,
+        timeoutMs: this.getAttemptTimeout(options.timeoutMs, isIdempotent, attempt++),
+        signal,
+        ...(getBody && { body: JSON.stringify(getBody()) }),
+      }),
+      isIdempotent,
     )
     return assertResponse(
       getResponseSchema(route, response.status),
@@ -75,10 +87,15 @@ export class AgentRequests {
     const isIdempotent = 'get' in input.body
     /** Bounded by the known agents. */
     const tried = new Set<string>()
+    let attempt = 0
     for (let preferredUrl: string | undefined; ;) {
       const { url, response } = await this.agents.requestAny(
         path,
-        () => ({ ...options, signal }),
+        () => ({
+          ...options,
+          timeoutMs: this.getAttemptTimeout(options.timeoutMs, isIdempotent, attempt++),
+          signal,
+        }),
         isIdempotent,
         preferredUrl,
       )
@@ -110,17 +127,16 @@ export class AgentRequests {
     return readTextBody((await this.agents.requestFirst(path, () => options)).response)
   }
 
+  private getAttemptTimeout(timeoutMs: number, isIdempotent: boolean, attempt: number): number {
+    const isFirstDefaultWrite = attempt === 0 && !isIdempotent && this.timeout === undefined
+    return isFirstDefaultWrite ? Math.max(timeoutMs, FIRST_WRITE_TIMEOUT_MS) : timeoutMs
+  }
+
   private buildRequest<R extends Route>(route: R, input: RouteInput<R>) {
     validatePathParams(route, input)
     const replicaTimeoutMs = ('timeout' in input && Number(input.timeout)) || 0
     const timeoutMs = Math.min(this.timeout ?? DEFAULT_TIMEOUT_MS + replicaTimeoutMs, MAX_TIMER_MS)
-    const hasDefaultTimeout = this.timeout === undefined && replicaTimeoutMs === 0
-    return {
-      timeoutMs,
-      hasDefaultTimeout,
-      readWholeBody: true,
-      ...buildHttpRequest(route, input),
-    } as const
+    return { timeoutMs, readWholeBody: true, ...buildHttpRequest(route, input) } as const
   }
 }
 

@@ -284,6 +284,26 @@ test.each<{ scenario: string; setup: Partial<StubCluster>; writerPort: number }>
   expect(stubs.writers).toEqual([writerPort])
 })
 
+test('a write with an API token passes over every discovered host that is dead', async () => {
+  const stubs = new StubCluster()
+  stubs.behaviours = ['is healthy', 'is healthy', 'is healthy', 'is healthy']
+  let now = 0
+  const clock = jest.spyOn(performance, 'now').mockImplementation(() => now)
+  const withDeadHosts: typeof fetch = (url, init) => {
+    if (!['2', '3'].includes(new URL(url instanceof Request ? url.url : url).port))
+      return stubs.fetch(url, init)
+    now += 10_000
+    const cause = { code: 'UND_ERR_CONNECT_TIMEOUT' }
+    return Promise.reject(new TypeError('fetch failed', { cause }))
+  }
+  const client = new Client({ agents: '127.0.0.1:1', token: 'secret', fetch: withDeadHosts })
+  await client.put('k', 'x', 'v')
+  await new Promise(setImmediate)
+  stubs.behaviours = ['is down', 'is healthy', 'is healthy', 'is healthy']
+  await client.put('k', 'x', 'v').finally(() => clock.mockRestore())
+  expect(stubs.writers).toEqual([1, 4])
+})
+
 test('a client also discovers the agents that its first agent sees as down', async () => {
   const stubs = new StubCluster()
   stubs.behaviours = ['is healthy', 'is healthy', 'is healthy', 'is healthy']

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { createServer, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { deferred } from '../../src/agent/system/deferred.js'
-import { Client, type ClientOptions } from '../../src/client/index.js'
+import { Client, type ClientError, type ClientOptions } from '../../src/client/index.js'
 import { freeAddress } from '../harness/ports.js'
 
 const WRITTEN = { keyspace: 'k', key: 'x', level: 'ONE', stamp: '1.0@a', seen: '1.0', missed: [] }
@@ -18,14 +18,16 @@ afterEach(() => {
 })
 
 const acknowledge = (response: ServerResponse): void => void response.end(JSON.stringify(WRITTEN))
+const rejectAsBusy = (response: ServerResponse): void =>
+  void response.writeHead(503).end(JSON.stringify({ error: { code: 'kv.busy', message: '' } }))
 
 /** Starts a server that counts the writes that it receives. */
 async function listen(onWrite = acknowledge) {
-  const stub = { address: '', writes: 0 }
+  const stub = { address: '', writes: 0, isBusy: false }
   const server = createServer((request, response) => {
     if (request.method !== 'PUT') return void response.writeHead(404).end()
     stub.writes++
-    request.resume().on('end', () => onWrite(response))
+    request.resume().on('end', () => (stub.isBusy ? rejectAsBusy : onWrite)(response))
   })
   servers.push(server.listen(0, '127.0.0.1'))
   await once(server, 'listening')
@@ -93,28 +95,33 @@ test.each([
   },
 )
 
-/** Like Node's `fetch`, which gives up connecting after 10 s, by a timer that can be a second late. */
+/** Like Node's `fetch`, which stops connecting after 10 s, by a timer that can be a second late. */
+function connectInVain(init: RequestInit | undefined): Promise<never> {
+  return new Promise((_, reject) => {
+    const cause = { code: 'UND_ERR_CONNECT_TIMEOUT' }
+    setTimeout(() => reject(new TypeError('fetch failed', { cause })), 11_000)
+    init?.signal?.addEventListener('abort', () => reject(new Error('aborted')))
+  })
+}
+
+function isAt(url: unknown, address: string): boolean {
+  return typeof url === 'string' && url.includes(`//${address}/`)
+}
+
 function createFetchWithDeadHost(deadAddress: string) {
   const isConnecting = deferred<undefined>()
   const host = { attempts: 0, isConnecting: isConnecting.promise }
   const fetchWithDeadHost: typeof fetch = (url, init) => {
-    if (typeof url !== 'string' || !url.includes(`//${deadAddress}/`)) return fetch(url, init)
+    if (!isAt(url, deadAddress)) return fetch(url, init)
     host.attempts++
     isConnecting.resolve(undefined)
-    return new Promise((_, reject) => {
-      const cause = { code: 'UND_ERR_CONNECT_TIMEOUT' }
-      setTimeout(() => reject(new TypeError('fetch failed', { cause })), 11_000)
-      init?.signal?.addEventListener('abort', () => reject(new Error('aborted')))
-    })
+    return connectInVain(init)
   }
   return { host, fetch: fetchWithDeadHost }
 }
 
 test('by default, a write fails over from a dead host, which is then tried last', async () => {
-  const rejectAsBusy = (response: ServerResponse): void =>
-    void response.writeHead(503).end(JSON.stringify({ error: { code: 'kv.busy', message: '' } }))
-  let isBusy = false
-  const second = await listen((response) => (isBusy ? rejectAsBusy : acknowledge)(response))
+  const second = await listen()
   const third = await listen()
   const { host, fetch } = createFetchWithDeadHost('127.0.0.1:1')
   const client = new Client({ agents: ['127.0.0.1:1', second.address, third.address], fetch })
@@ -125,38 +132,77 @@ test('by default, a write fails over from a dead host, which is then tried last'
   expect(await written).toEqual(WRITTEN)
 
   jest.useRealTimers()
-  isBusy = true
+  second.isBusy = true
   expect(await client.put('k', 'x', 'v')).toEqual(WRITTEN)
   expect([host.attempts, second.writes, third.writes]).toEqual([1, 2, 1])
 })
 
-test.each([
-  { call: 'put', timeout: undefined, connectMs: 10_000, attempts: 2 },
-  { call: 'put', timeout: undefined, connectMs: 5000, attempts: 5 },
-  { call: 'put', timeout: 30_000, connectMs: 10_000, attempts: 5 },
-  { call: 'get', timeout: undefined, connectMs: 10_000, attempts: 5 },
-])(
-  'a $call with the timeout $timeout tries $attempts of five dead hosts that take $connectMs ms each',
-  async ({ call, timeout, connectMs, attempts }) => {
-    let now = 0
-    jest.spyOn(performance, 'now').mockImplementation(() => now)
-    const inits: object[] = []
-    const fetch = (_: unknown, init = {}) => {
-      inits.push(init)
-      now += connectMs
-      const cause = { code: 'UND_ERR_CONNECT_TIMEOUT' }
-      return Promise.reject(new TypeError('fetch failed', { cause }))
-    }
-    const agents = [1, 2, 3, 4, 5].map((port) => `127.0.0.1:${port}`)
-    const client = new Client({ agents, fetch, timeout })
-    const result = call === 'put' ? client.put('k', 'x', 'v') : client.get('k', 'x')
-    await expect(result).rejects.toMatchObject({ code: 'agent.absent' })
-    expect(inits).toHaveLength(attempts)
-    expect(['method', 'body', 'headers', 'signal']).toEqual(
-      expect.arrayContaining(inits.flatMap(Object.keys)),
+/** Makes a call whose first agents are on dead hosts, and returns its outcome and the time that it took. */
+async function callBesideDeadHosts(
+  deadHosts: number,
+  options: ClientOptions,
+  call: (client: Client) => Promise<unknown>,
+) {
+  const dead = Array.from({ length: deadHosts }, (_, i) => `127.0.0.1:${i + 1}`)
+  const fetch: typeof globalThis.fetch = (url, init) =>
+    dead.some((address) => isAt(url, address))
+      ? connectInVain(init)
+      : Promise.resolve(Response.json(WRITTEN))
+  useFakeTimeouts()
+  const client = new Client({ ...options, agents: [...dead, '127.0.0.1:99'], fetch })
+  const start = Date.now()
+  const ended = call(client)
+    .then(
+      () => 'written',
+      (error: ClientError) => error.code,
     )
+    .then((outcome) => ({ outcome, seconds: Math.round((Date.now() - start) / 1000) }))
+  for (let i = 0; i < 600; i++) {
+    await new Promise(setImmediate)
+    jest.advanceTimersByTime(100)
+  }
+  return ended
+}
+
+test.each([
+  [1, {}, {}, 'written', 11],
+  [5, {}, {}, 'agent.silent', 21],
+  [1, {}, { timeout: 200 }, 'written', 11],
+  [5, {}, { timeout: 200 }, 'agent.silent', 21],
+  [5, {}, { timeout: 2000 }, 'written', 55],
+  [1, { timeout: 5000 }, {}, 'agent.silent', 5],
+  [5, { timeout: 12_000 }, {}, 'written', 55],
+])(
+  'beside %d dead hosts, a client with the options %j ends a write with %j as %s after %d s',
+  async (deadHosts, options, writeOptions, outcome, seconds) => {
+    const put = (client: Client) => client.put('k', 'x', 'v', writeOptions)
+    expect(await callBesideDeadHosts(deadHosts, options, put)).toEqual({ outcome, seconds })
   },
 )
+
+test('a read waits 10 s for each dead host', async () => {
+  const { seconds } = await callBesideDeadHosts(3, {}, (client) => client.get('k', 'x'))
+  expect(seconds).toBe(30)
+})
+
+test('with node:http, a listed agent keeps its place after its host was unreachable', async () => {
+  const [first, second, third] = [await listen(), await listen(), await listen()]
+  const { isConnecting } = createUnreachableHost()
+  const byName = first.address.replace('127.0.0.1', 'localhost')
+  const client = connect([byName, second.address, third.address], 2000)
+  useFakeTimeouts()
+  const written = client.put('k', 'x', 'v')
+  await isConnecting
+  await new Promise(setImmediate)
+  jest.advanceTimersByTime(2000)
+  await written
+
+  jest.useRealTimers()
+  jest.restoreAllMocks()
+  second.isBusy = true
+  await client.put('k', 'x', 'v')
+  expect([first.writes, third.writes]).toEqual([1, 0])
+})
 
 test('an abort while connecting rejects with its reason, and tries no other agent', async () => {
   const healthy = await listen()
