@@ -12,6 +12,7 @@ const CHANGES = {
   join: { kind: 'join', who: createJoiningNode('n5') },
   leave: { kind: 'leave', hostId: hostIdFor('n2'), force: false },
   remove: { kind: 'remove', hostIds: [hostIdFor('n3')], loseData: false },
+  removeLeaving: { kind: 'remove', hostIds: [hostIdFor('n2')], loseData: false },
   replace: {
     kind: 'replace',
     hostId: hostIdFor('n4'),
@@ -46,4 +47,8 @@ test('a removal does not change the order of the other requests', () => {
 test('a removal stays behind the requests that precede every join and decommission', () => {
   expect(sort(['drop', 'remove'])).toEqual(['drop', 'remove'])
   expect(sort(['drop', 'join', 'remove'])).toEqual(['drop', 'remove', 'join'])
+})
+
+test("a removal stays behind its node's decommission, and the joins that it may share a movement with", () => {
+  expect(sort(['join', 'leave', 'removeLeaving'])).toEqual(['join', 'leave', 'remove'])
 })

@@ -104,6 +104,21 @@ describe('two of three hosts are exchanged in a batch, and the third dies', () =
   })
 })
 
+test('a waiting decommission of a dead node completes before the later removal of that node', () => {
+  const { world, getRecord, remove } = createRing(6)
+  startJoiningHost(world, 'j1')
+  world.run(5000)
+  world.crash(world.host('n6'))
+  const { hostId } = world.host('n6')
+  startJoiningHost(world, 'j2')
+  submitChange(world, world.host('n2'), { kind: 'leave', hostId, force: false })
+  world.run(10_000)
+  remove('n6')
+  world.run(SETTLE_MS)
+  expect(getRecord().banned).toMatchObject([{ name: 'n6', as: 'left' }])
+  expect(listRingMembers(getRecord())).toEqual(['j1', 'j2', 'n1', 'n2', 'n3', 'n4', 'n5'])
+})
+
 describe('a join completes beside a removal that cannot start', () => {
   test('because its node is up', () => {
     const { world, getRecord, remove } = createRing(4)

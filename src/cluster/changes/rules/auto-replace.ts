@@ -25,7 +25,7 @@ import { createVoterRollback } from '../requests/cancel-requests.js'
 import type { MemberLoad } from '../wire/load-metadata.js'
 import { findSafelyRemovable } from './safe-removal.js'
 
-/** Later than any operator's timestamp, so that the planner decides their requests first. */
+/** Later than any operator's timestamp, so that the planner decides their removals first. */
 const AUTO_REMOVAL_STAMP = 2 ** 48 - 1
 /** A request expires after `MAX_RECORDED_DECISIONS` others, each of which takes a few epochs. */
 const MAX_REQUEST_AGE_EPOCHS = 4 * MAX_RECORDED_DECISIONS
