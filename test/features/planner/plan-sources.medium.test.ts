@@ -236,6 +236,14 @@ test.each([
   })
 })
 
+test('a node that is replaced verifies nothing, even if the topology does not show it as down', async () => {
+  const change = ['change', '--replace', 'n1=n9', '--data', '128MiB']
+  expect(await runPlan(JSON.stringify(TOPOLOGY), change)).toMatchObject({
+    bytes: 96 * 2 ** 20,
+    seconds: 3,
+  })
+})
+
 test('a join from six senders takes longer than with --rate by the share that the busiest one verifies', async () => {
   const nodes = [1, 2, 3, 4, 5, 6].map((i) => ({
     name: `n${i}`,

@@ -110,15 +110,20 @@ export async function planChanges(
   const { source, input } = await loadRing(options, context)
   const { data } = options
   const limit = getStreamingLimit(source, options)
-  const predicted = computePlan(input, escapeForOutput(changes, options), options.tokens)
+  const escaped = escapeForOutput(changes, options)
+  const predicted = computePlan(input, escaped, options.tokens)
   const { plan } = predicted
   const sizes =
     data === undefined
       ? undefined
-      : { data, seconds: (sumBusiestShares(input, predicted, limit) * data) / limit.bytesPerSecond }
+      : {
+          data,
+          seconds:
+            (sumBusiestShares(input, escaped, predicted, limit) * data) / limit.bytesPerSecond,
+        }
   const assumptions = listChangeAssumptions(input, predicted, sizes && limit)
   const shown = reportForPeople(plan, assumptions)
-  const title = escapeForOutput(changes, options).map(describeChange).join(', ')
+  const title = escaped.map(describeChange).join(', ')
   await writeDrawings(shown, title, sizes, options, context)
   if (options.write !== undefined) {
     // The file gets the exact names, even if the text output escapes invisible characters in them.
@@ -171,15 +176,17 @@ function getStreamingLimit(source: TopologySource, { rate }: PlanChangeOptions):
   return { bytesPerSecond: DEFAULT_RATE, includesVerification }
 }
 
-/** The movements run one after another, and each waits for its busiest node. */
+/** The movements run one after another, and each waits for its busiest node. Only dead nodes are replaced. */
 function sumBusiestShares(
   { members }: PlanInput,
+  changes: readonly WhatIf[],
   { movements }: ChangePlan,
   { includesVerification }: StreamingLimit,
 ): number {
-  const down = new Set(
-    members.filter(({ liveness }) => liveness === 'down').map(({ name }) => name),
-  )
+  const down = new Set([
+    ...members.filter(({ liveness }) => liveness === 'down').map(({ name }) => name),
+    ...changes.flatMap((change) => (change.kind === 'replace' ? change.name : [])),
+  ])
   return movements.reduce(
     (sum, flows) => sum + findBusiestShare(flows, (name) => down.has(name), includesVerification),
     0,
