@@ -3,9 +3,13 @@
  * them.
  */
 import { expect, jest, test } from '@jest/globals'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { compareBytes } from '../../../../src/base/byte-order.js'
 import { Random } from '../../../../src/base/random.js'
+import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
 import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
 import {
@@ -14,7 +18,7 @@ import {
   getRangeSpans,
   decodeRowToken,
 } from '../../../../src/features/kv/core/row.js'
-import type { Entry, Span } from '../../../../src/base/storage.js'
+import type { Entry, Span, Storage } from '../../../../src/base/storage.js'
 import { decodeRowVersion } from '../../../../src/features/kv/core/version.js'
 import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.js'
 import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
@@ -47,7 +51,7 @@ const NAMES = ['n1', 'n2', 'n3']
 const NOW = 1_000_000
 
 class TestReplica {
-  storage = new MemoryStorage()
+  storage: Storage = new MemoryStorage()
   store = new VersionedStore(this.storage)
   /** Set when the replica detects that its store was restored from an older backup. */
   reportedStaleDisk = false
@@ -199,6 +203,34 @@ test.each(seeds(1, 2, 3, 4))('random replicas are equal after a round, seed %i',
   for (const { store } of replicas.values())
     for (const span of spans)
       expect((await store.readWatermarks()).lowestIn(span).purgeWatermark).toBe(NOW)
+})
+
+test("overwrites during a sketch of an agent's store do not make the round read rows again", async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'murmur-repair-'))
+  const replicas = createReplicas()
+  const slow = assertDefined(replicas.get(hostIdFor('n2')), 'n2')
+  const options = { reserve: 0, maxHoldMs: Infinity, scansCurrentRows: true }
+  slow.storage = await LevelStorage.open(directory, options)
+  slow.store = new VersionedStore(slow.storage)
+  const writeRows = ({ store }: TestReplica, millis: number) =>
+    Promise.all(
+      Array.from({ length: 60 }, (_, key) =>
+        store.put(createRow(key, millis, 'x'.repeat(100_000))),
+      ),
+    )
+  try {
+    for (const replica of replicas.values()) await writeRows(replica, 1)
+    jest
+      .spyOn(slow.rateLimiter, 'acquire')
+      .mockImplementationOnce(async () => void (await writeRows(slow, NOW + 1)))
+    const kinds = new Set<string>()
+    const shouldRespond = ({ operation }: RepairRoundRequest) => kinds.add(operation.kind).size > 0
+    expect(await runRound(replicas, WHOLE_RING, { shouldRespond })).toMatchObject({ isEqual: true })
+    expect([...kinds]).toEqual(['sketch', 'raiseWatermark'])
+  } finally {
+    await slow.storage.close()
+    await rm(directory, { recursive: true })
+  }
 })
 
 test('with one replica down, the others converge but the purge watermark does not rise', async () => {

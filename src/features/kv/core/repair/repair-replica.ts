@@ -205,7 +205,8 @@ export class RepairReplica implements RepairResponder {
 
   /**
    * Passes the rows of the ranges to a callback in order, under the rate limit. Each span is read
-   * by one scan.
+   * by one scan, as it was at the start. Otherwise a row that is overwritten meanwhile would be seen
+   * by only the faster replicas, and the round would read its bucket again to find that difference.
    */
   private async scan(
     { keyspace }: RepairRoundRequest,
@@ -213,8 +214,9 @@ export class RepairReplica implements RepairResponder {
     visit: (entry: Entry) => void,
   ): Promise<void> {
     const { storage, rateLimiter, timeSlicer } = this.deps
+    const ignoreYield = (): void => undefined
     for (const span of ranges.flatMap((range) => getRangeSpans(keyspace, range)))
-      for await (const batch of storage.scan(span)) {
+      for await (const batch of storage.scanForBackup?.(span, ignoreYield) ?? storage.scan(span)) {
         await rateLimiter.acquire(countEntryBytes(batch))
         await timeSlicer.forEach(batch, visit)
       }
