@@ -21,7 +21,7 @@ const KEYRING_HEADER = `# murmur keyring: use the same file for all agents of a 
 
 const NEW_KEYRING_ADVICE =
   'Copy the file to every host and start each agent with --keyring FILE. If the cluster already ' +
-  'runs, first add the line `encryption accept` to the file, and follow docs/security.md'
+  'runs without encryption, first add the line `encryption accept` to the file, and follow docs/security.md'
 const ADDED_KEY_ADVICE =
   'Copy the file to every host. Once murmur key status shows the key on all agents, move ' +
   'it above the other keys'
