@@ -18,7 +18,7 @@ export function findOtherExpect(members: readonly MemberView[], expected: number
   return listCandidates(members).filter(({ expect }) => expect !== expected)
 }
 
-/** Always advises the highest value, because agents with a lower one could bootstrap two rings. */
+/** Advises a restart only with the highest value, because agents with a lower one could bootstrap two rings. */
 export function adviseOnUnmetExpect(
   members: readonly MemberView[],
   { expected, present }: BootstrapProgress,
@@ -30,9 +30,13 @@ export function adviseOnUnmetExpect(
   const missing = highest - present - others.length
   const restart = msg`All initial members need ${flag}. Restart ${formatList(lower)} with it, unless
     ${lower.length === 1 ? 'that agent is' : 'they are'} meant to join later`
+  const startWithoutOthers = msg`If only the agents with ${setting('expect', expected)} are meant to be
+    initial members, start ${formatCount(expected - present, 'more agent')} with
+    ${setting('expect', expected)} instead`
   return [
     ...(lower.length > 0 ? [restart] : []),
     ...(missing > 0 ? [msg`Start ${formatCount(missing, 'more agent')} with ${flag}`] : []),
+    ...(others.length > 0 ? [startWithoutOthers] : []),
   ]
 }
 

@@ -156,6 +156,23 @@ test.each([
   },
 )
 
+test.each([0, 30])(
+  'beside an agent with --expect %d, the doctor also offers to start the missing initial member',
+  async (other) => {
+    const start = await prepareThreeHosts()
+    const agent = await start(0, '--expect', '2')
+    await start(1, '--expect', `${other}`)
+    const HasOther = v.object({ otherExpect: v.array(v.unknown()) })
+    const { steps = [] } = await waitForFinding(agent, ({ evidence }) => v.is(HasOther, evidence))
+    const offers = steps.flatMap(
+      ({ says }) => /(\d+) more .* (--expect \d+)/.exec(says)?.slice(1).join(' ') ?? [],
+    )
+    expect(offers).toContain('1 --expect 2')
+    await start(2, '--expect', '2')
+    await waitForMembers(agent, 3)
+  },
+)
+
 test('agents that never bootstrap a ring are not told to change --expect', async () => {
   const start = await prepareThreeHosts()
   const agent = await start(0, '--expect', '3')
