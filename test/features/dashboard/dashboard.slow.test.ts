@@ -372,6 +372,18 @@ describeWithBrowser(
           await tab.close()
         },
       )
+
+      test("on a phone, the table of nodes fits with a cloud host's default name", async () => {
+        const tab = await openPage(cluster.url('n1'), PHONE)
+        const name = tab.getByRole('button', { name: 'n2', exact: true }).first()
+        await name.evaluate((button) => (button.textContent = 'ip-172-31-20-154'))
+        const hidden = await tab.evaluate(`{
+          const { scrollWidth, clientWidth } = document.querySelector('table:has(.owns)').parentElement
+          scrollWidth - clientWidth
+        }`)
+        expect(hidden).toBe(0)
+        await tab.close()
+      })
     })
 
     /** Writes a row. The page must show the version on each replica. */
