@@ -533,6 +533,17 @@ describeWithBrowser(
       const change = page.locator('.ownership-change')
       await change.getByRole('row', { name: /^n5 [\d.]+ % .* 0\.0 %$/ }).waitFor()
       expect(await change.getByRole('img').count()).toBe(9)
+      // They stay in view in a narrow column, even beside a long name.
+      const hiddenWidth = await page.evaluate(`{
+        const copy = document.querySelector('.ownership-change').cloneNode(true)
+        copy.style.width = '330px'
+        copy.querySelector('tbody th').textContent = 'n'.repeat(36)
+        document.body.append(copy)
+        const hidden = copy.firstChild.scrollWidth - copy.firstChild.clientWidth
+        copy.remove()
+        hidden
+      }`)
+      expect(hiddenWidth).toBe(0)
       // A node that has left is not drawn, and so is not in the legend.
       await waitForFigure('Nodes up', /^4 of 4$/)
       expect(await page.locator('.legend .node.down').count()).toBe(0)

@@ -1,6 +1,11 @@
 /** What the nodes owned before and after a change, as bars on one scale. */
 import { compareNatural } from '../../../../base/natural-order.js'
-import type { ChangeSteps, OwnershipChange } from '../../../common/cli/change-steps.js'
+import {
+  hasGained,
+  hasHandedOver,
+  type ChangeSteps,
+  type OwnershipChange,
+} from '../../../common/cli/change-steps.js'
 import { formatShare } from '../format.js'
 import { Table } from '../table.js'
 import { ShareBar, ShareBarLegend } from './share-bar.js'
@@ -17,7 +22,7 @@ export function OwnershipChangeBars({ change }: { readonly change: ChangeSteps }
     .toSorted((a, b) => getSize(b) - getSize(a))
     .slice(0, MAX_NODES_SHOWN)
     .sort((a, b) => compareNatural(a.name, b.name))
-  if (shown.length === 0) return null
+  if (!shown.some((node) => hasGained(node) || hasHandedOver(node))) return null
   const threshold = before.rebalanceThreshold
   const getExtent = (share = 0, fairShare = 0): number =>
     Math.max(share, fairShare * Math.min(threshold ?? 1, 2))

@@ -111,7 +111,7 @@ export function RingPanel({ view, pastEntry, selectedHostId, onSelect }: RingPan
             : ranges && formatRingCaption({ ranges, nodes, moving, selectedHostId, pointedArc })}
         </p>
         <RingLegend nodes={nodes} arcs={arcs} isMoving={moving.length > 0} />
-        <p class="legend">For the balance, see the bars of Owns: they count all replicas.</p>
+        <p class="legend">For the balance, see Owns: it counts all replicas.</p>
       </KeyForm>
       {cluster.epoch !== null && (
         <p class="buttons">
