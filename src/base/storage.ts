@@ -93,7 +93,7 @@ export interface Engine {
 // ANCHOR_END: engine
 
 /**
- * Called once if the scan of a backup goes on with the current entries.
+ * Called once if `scanAsOfStart` goes on with the current entries.
  * @internal
  */
 export type OnScanYield = (reason: string) => void
@@ -121,7 +121,7 @@ export interface Storage extends Engine {
    * Absent if the store has no other scan than `scan`.
    * @internal
    */
-  scanForBackup?(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]>
+  scanAsOfStart?(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]>
   /** Computes the digest of a span's entries, in key order. */
   digest(span: Span): Promise<Digest>
   /**

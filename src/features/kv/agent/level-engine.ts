@@ -42,7 +42,7 @@ export class LevelEngine implements Engine {
   private readonly preallocator: LogPreallocator
   private readonly largeBuffer: LargeWriteBuffer | undefined
   private pendingReads: PendingRead[] = [] // bounded by the waiting callers
-  private readonly backupScans = new Set<LevelScan>() // bounded by their callers
+  private readonly copyingScans = new Set<LevelScan>() // bounded by their callers
   private otherScanCount = 0
   /** The changes of the write that LevelDB is applying. */
   private pendingChanges: readonly Change[] = []
@@ -62,7 +62,7 @@ export class LevelEngine implements Engine {
 
   /** Whether no scan or requested compaction is in progress. */
   get isIdle(): boolean {
-    return this.backupScans.size + this.otherScanCount === 0 && this.pendingCompactions === 0
+    return this.copyingScans.size + this.otherScanCount === 0 && this.pendingCompactions === 0
   }
 
   /**
@@ -109,7 +109,7 @@ export class LevelEngine implements Engine {
 
   write(changes: readonly Change[]): Promise<void> {
     const bytes = countChangeBytes(changes)
-    for (const scan of this.backupScans) scan.recordWrite(bytes)
+    for (const scan of this.copyingScans) scan.recordWrite(bytes)
     return this.file.write(
       bytes,
       async (commit, level) => {
@@ -140,10 +140,10 @@ export class LevelEngine implements Engine {
     }
   }
 
-  /** See `Storage.scanForBackup`. */
-  async *scanForBackup(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
+  /** See `Storage.scanAsOfStart`. */
+  async *scanAsOfStart(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
     const scan = await this.file.read((level) =>
-      Promise.resolve(this.openBackupScan(level, span, onYield)),
+      Promise.resolve(this.openCopyingScan(level, span, onYield)),
     )
     try {
       for (;;) {
@@ -153,29 +153,29 @@ export class LevelEngine implements Engine {
       }
     } finally {
       await scan.close()
-      this.backupScans.delete(scan)
+      this.copyingScans.delete(scan)
     }
   }
 
-  private openBackupScan(level: LevelReader, span: Span, onYield: OnScanYield): LevelScan {
+  private openCopyingScan(level: LevelReader, span: Span, onYield: OnScanYield): LevelScan {
     const { file } = this
     const formerRows = new FormerRows(file.directory, (bytes) => file.checkTemporarySpace(bytes))
     const scan = new LevelScan(level, span, formerRows, onYield)
     // The scan must see all of this write or none of it, and does not wait for it.
     scan.preserve(this.pendingChanges)
-    this.backupScans.add(scan)
+    this.copyingScans.add(scan)
     return scan
   }
 
-  /** Commits changes that the scans of backups must not see. */
+  /** Commits changes that the copying scans must not see. */
   private async commitBehindScans(
     commit: Commit,
     level: LevelReader,
     changes: readonly Change[],
   ): Promise<void> {
-    for (const { hasBacklog } of this.backupScans)
+    for (const { hasBacklog } of this.copyingScans)
       if (hasBacklog) await level.awaitOutdatedSnapshots()
-    for (const scan of this.backupScans) scan.preserve(changes)
+    for (const scan of this.copyingScans) scan.preserve(changes)
     return commit(changes)
   }
 
@@ -233,7 +233,7 @@ export class LevelEngine implements Engine {
 
   /** Open scans fail. The parameter is that of `LevelFile.close`. */
   async close(beforeRelease?: () => Promise<void>): Promise<void> {
-    const scansClosed = [...this.backupScans].map((scan) => scan.close())
+    const scansClosed = [...this.copyingScans].map((scan) => scan.close())
     await this.file.close(beforeRelease).finally(() => Promise.all(scansClosed))
   }
 }

@@ -77,7 +77,7 @@ export interface LevelStorageOptions extends LevelOptions {
   readonly tableBytes?: number
   /**
    * Makes `scan` return the current rows, which costs writes nothing. An agent sets it, because it
-   * merges rows by version, and has `scanForBackup`.
+   * merges rows by version, and has `scanAsOfStart`.
    * @internal
    */
   readonly scansCurrentRows?: boolean
@@ -166,15 +166,15 @@ export class LevelStorage extends ChecksummedStorage {
    */
   override scan(span: Span): AsyncIterable<readonly Entry[]> {
     if (this.scansCurrentRows) return super.scan(span)
-    return this.scanForBackup(span, (reason) => {
+    return this.scanAsOfStart(span, (reason) => {
       const text = `A scan of the store ${this.file.directory} goes on with the current entries, because it cannot copy their former values: ${reason}.`
       process.emitWarning(text, { type: 'MurmurationWarning', code: 'scan.yielded' })
     })
   }
 
   /** @internal */
-  scanForBackup(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
-    return this.verifyBatches(() => this.level.scanForBackup(span, onYield))
+  scanAsOfStart(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
+    return this.verifyBatches(() => this.level.scanAsOfStart(span, onYield))
   }
 
   /**

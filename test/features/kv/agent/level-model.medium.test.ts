@@ -163,7 +163,7 @@ class Model {
       const version = this.versions.get(row)
       return version === undefined ? [] : [[row, version]]
     })
-    const batches = this.storage.scanForBackup(toSpan(interval), () => {
+    const batches = this.storage.scanAsOfStart(toSpan(interval), () => {
       scan.hasYielded = true
       this.yieldCount++
     })

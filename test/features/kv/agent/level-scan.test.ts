@@ -306,7 +306,7 @@ test("an agent's scan copies nothing, and returns the current rows", async () =>
 
 test.each([
   { kind: "an agent's scan", start: () => storage.scan(ALL_KEYS) },
-  { kind: "a backup's scan", start: () => storage.scanForBackup(ALL_KEYS, () => undefined) },
+  { kind: "a backup's scan", start: () => storage.scanAsOfStart(ALL_KEYS, () => undefined) },
 ])('$kind postpones a reopen until it is abandoned, and fails after a close', async ({ start }) => {
   await reopenAsAgent()
   await storage.write(ROWS)

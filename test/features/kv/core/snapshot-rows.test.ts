@@ -56,7 +56,7 @@ class CorruptibleStorage extends MemoryStorage {
   /** What the node of this store has logged. */
   readonly warnings: string[] = []
 
-  scanForBackup(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
+  scanAsOfStart(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
     if (this.mustYield) onYield('the disk is nearly full')
     return this.scan(span)
   }

@@ -47,11 +47,11 @@ export class SelfRepairingStorage implements Storage {
     return this.scanAndRepair(span, (rest) => this.storage.scan(rest))
   }
 
-  scanForBackup(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
+  scanAsOfStart(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
     const { storage } = this
     return this.scanAndRepair(
       span,
-      (rest) => storage.scanForBackup?.(rest, onYield) ?? storage.scan(rest),
+      (rest) => storage.scanAsOfStart?.(rest, onYield) ?? storage.scan(rest),
     )
   }
 

@@ -328,7 +328,7 @@ export class Snapshots implements Pick<Service, 'stream'> {
       )
       onYield()
     }
-    const scan = (span: Span) => storage.scanForBackup?.(span, reportYield) ?? storage.scan(span)
+    const scan = (span: Span) => storage.scanAsOfStart?.(span, reportYield) ?? storage.scan(span)
     return scanPastCorruptRows({ scan }, ALL_ROWS)
   }
 
