@@ -536,14 +536,19 @@ describeWithBrowser(
       // They stay in view in a narrow column, even beside a long name.
       const hiddenWidth = await page.evaluate(`{
         const copy = document.querySelector('.ownership-change').cloneNode(true)
-        copy.style.width = '330px'
+        copy.style.width = '366px'
         copy.querySelector('tbody th').textContent = 'n'.repeat(36)
         document.body.append(copy)
-        const hidden = copy.firstChild.scrollWidth - copy.firstChild.clientWidth
+        const { scrollWidth, clientWidth } = copy.querySelector('.table')
         copy.remove()
-        hidden
+        scrollWidth - clientWidth
       }`)
       expect(hiddenWidth).toBe(0)
+      // They do not push the table of nodes down.
+      const boxes = await Promise.all(
+        [page.locator('#nodes-title'), change].map((each) => each.boundingBox()),
+      )
+      expect(boxes[0]?.y).toBeLessThan(boxes[1]?.y ?? 0)
       // A node that has left is not drawn, and so is not in the legend.
       await waitForFigure('Nodes up', /^4 of 4$/)
       expect(await page.locator('.legend .node.down').count()).toBe(0)

@@ -17,6 +17,7 @@ import { HeadlinePanel, getBannerState } from './panels/headline-panel.js'
 import { LocksPanel } from './panels/locks-panel.js'
 import { MovesPanel } from './panels/moves-panel.js'
 import { NodesPanel } from './panels/nodes-panel.js'
+import { OwnershipChangePanel } from './panels/ownership-change.js'
 import { SettingsPanel } from './panels/settings-panel.js'
 import { ServicesPanel } from './panels/services-panel.js'
 import { SignIn } from './panels/sign-in.js'
@@ -48,6 +49,7 @@ export function App() {
           <ChangeStepsPanel changes={changes} events={events} view={view} />
           <FiguresPanel view={view} />
           <NodesPanel view={view} selectedHostId={selected} onSelect={toggle} />
+          <OwnershipChangePanel change={changes[0]} />
           <ServicesPanel time={view.time} />
           <KeyspacesPanel view={view} />
           <DatabasesPanel time={view.time} />

@@ -4,7 +4,6 @@ import { describeChange } from '../../../common/cli/change-description.js'
 import { isAnyNodeDown, type ChangeSteps } from '../../../common/cli/change-steps.js'
 import { formatTimeOfDay } from '../format.js'
 import type { DashboardView } from '../live/view.js'
-import { OwnershipChangeBars } from './ownership-change.js'
 
 /** After this time, or while a node is down, a completed change is folded to keep the nodes in view. */
 const READING_TIME_MS = 10 * 60_000
@@ -44,7 +43,6 @@ export function ChangeStepsPanel({ changes, events, view }: ChangeStepsPanelProp
                 </li>
               ))}
             </ol>
-            <OwnershipChangeBars change={change} />
           </details>
         )
       })}

@@ -1,28 +1,15 @@
 /** What the nodes owned before and after a change, as bars on one scale. */
-import { compareNatural } from '../../../../base/natural-order.js'
-import {
-  hasGained,
-  hasHandedOver,
-  type ChangeSteps,
-  type OwnershipChange,
-} from '../../../common/cli/change-steps.js'
+import type { ChangeSteps } from '../../../common/cli/change-steps.js'
 import { formatShare } from '../format.js'
 import { Table } from '../table.js'
+import { selectChangedOwners } from './changed-owners.js'
 import { ShareBar, ShareBarLegend } from './share-bar.js'
 
-/** Of a larger ring, only the nodes whose ownership has changed most are shown. */
-const MAX_NODES_SHOWN = 8
-
-export function OwnershipChangeBars({ change }: { readonly change: ChangeSteps }) {
-  const { before, result } = change
-  if (before === undefined || result === undefined) return null
-  const getSize = (node: OwnershipChange): number => Math.abs(node.after - (node.before ?? 0))
-  const owners = result.nodes.filter((node) => (node.before ?? 0) + node.after > 0)
-  const shown = owners
-    .toSorted((a, b) => getSize(b) - getSize(a))
-    .slice(0, MAX_NODES_SHOWN)
-    .sort((a, b) => compareNatural(a.name, b.name))
-  if (!shown.some((node) => hasGained(node) || hasHandedOver(node))) return null
+export function OwnershipChangePanel({ change }: { readonly change: ChangeSteps | undefined }) {
+  const { before, result } = change ?? {}
+  const owners = result && selectChangedOwners(result.nodes)
+  if (before === undefined || owners === undefined) return null
+  const { shown, more } = owners
   const threshold = before.rebalanceThreshold
   const getExtent = (share = 0, fairShare = 0): number =>
     Math.max(share, fairShare * Math.min(threshold ?? 1, 2))
@@ -38,9 +25,9 @@ export function OwnershipChangeBars({ change }: { readonly change: ChangeSteps }
       </div>
     </td>
   )
-  const more = owners.length - shown.length
   return (
-    <div class="ownership-change">
+    <section aria-labelledby="ownership-change-title" class="card ownership-change">
+      <h2 id="ownership-change-title">Before and after the latest change</h2>
       <Table columns={['Node', 'Owned before', 'Owns after']}>
         {shown.map((node, i) => (
           <tr key={i}>
@@ -54,6 +41,6 @@ export function OwnershipChangeBars({ change }: { readonly change: ChangeSteps }
         <div class="soft">and {more} more, whose ownership changed no more than this</div>
       )}
       <ShareBarLegend threshold={threshold} />
-    </div>
+    </section>
   )
 }
