@@ -154,7 +154,7 @@ async function callBesideDeadHosts(
   const ended = call(client)
     .then(
       () => 'written',
-      (error: ClientError) => error.code,
+      (error: unknown) => (error as ClientError).code,
     )
     .then((outcome) => ({ outcome, seconds: Math.round((Date.now() - start) / 1000) }))
   for (let i = 0; i < 600; i++) {
@@ -186,7 +186,7 @@ test('a read waits 10 s for each dead host', async () => {
 })
 
 test('with node:http, a listed agent keeps its place after its host was unreachable', async () => {
-  const [first, second, third] = [await listen(), await listen(), await listen()]
+  const [first, second, third] = await Promise.all([listen(), listen(), listen()])
   const { isConnecting } = createUnreachableHost()
   const byName = first.address.replace('127.0.0.1', 'localhost')
   const client = connect([byName, second.address, third.address], 2000)

@@ -376,7 +376,9 @@ describeWithBrowser(
       test("on a phone, the table of nodes fits with a cloud host's default name", async () => {
         const tab = await openPage(cluster.url('n1'), PHONE)
         const name = tab.getByRole('button', { name: 'n2', exact: true }).first()
-        await name.evaluate((button) => (button.textContent = 'ip-172-31-20-154'))
+        await name.evaluate((button: { textContent: string }) => {
+          button.textContent = 'ip-172-31-20-154'
+        })
         const hidden = await tab.evaluate(`{
           const { scrollWidth, clientWidth } = document.querySelector('table:has(.owns)').parentElement
           scrollWidth - clientWidth

@@ -220,9 +220,9 @@ test("overwrites during a sketch of an agent's store do not make the round read 
     )
   try {
     for (const replica of replicas.values()) await writeRows(replica, 1)
-    jest
-      .spyOn(slow.rateLimiter, 'acquire')
-      .mockImplementationOnce(async () => void (await writeRows(slow, NOW + 1)))
+    jest.spyOn(slow.rateLimiter, 'acquire').mockImplementationOnce(async () => {
+      await writeRows(slow, NOW + 1)
+    })
     const kinds = new Set<string>()
     const shouldRespond = ({ operation }: RepairRoundRequest) => kinds.add(operation.kind).size > 0
     expect(await runRound(replicas, WHOLE_RING, { shouldRespond })).toMatchObject({ isEqual: true })
