@@ -535,17 +535,18 @@ describeWithBrowser(
       const change = page.locator('.ownership-change')
       await change.getByRole('row', { name: /^n5 [\d.]+ % .* 0\.0 %$/ }).waitFor()
       expect(await change.getByRole('img').count()).toBe(9)
-      // They stay in view in a narrow column, even beside a long name.
+      // They stay in view on a phone, even beside a long name.
+      const desktop = page.viewportSize() ?? PHONE.viewport
+      await page.setViewportSize(PHONE.viewport)
       const hiddenWidth = await page.evaluate(`{
-        const copy = document.querySelector('.ownership-change').cloneNode(true)
-        copy.style.width = '366px'
-        copy.querySelector('tbody th').textContent = 'n'.repeat(36)
-        document.body.append(copy)
-        const { scrollWidth, clientWidth } = copy.querySelector('.table')
-        copy.remove()
+        const table = document.querySelector('.ownership-change .table')
+        const name = table.querySelector('tbody th').appendChild(new Text('n'.repeat(34)))
+        const { scrollWidth, clientWidth } = table
+        name.remove()
         scrollWidth - clientWidth
       }`)
       expect(hiddenWidth).toBe(0)
+      await page.setViewportSize(desktop)
       // They do not push the table of nodes down.
       const boxes = await Promise.all(
         [page.locator('#nodes-title'), change].map((each) => each.boundingBox()),
