@@ -121,7 +121,7 @@ export interface Storage extends Engine {
    * Absent if the store has no other scan than `scan`.
    * @internal
    */
-  scanAsOfStart?(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]>
+  scanAsOfStart?(span: Span, onYield?: OnScanYield): AsyncIterable<readonly Entry[]>
   /** Computes the digest of a span's entries, in key order. */
   digest(span: Span): Promise<Digest>
   /**

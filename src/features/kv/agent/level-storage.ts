@@ -173,7 +173,10 @@ export class LevelStorage extends ChecksummedStorage {
   }
 
   /** @internal */
-  scanAsOfStart(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
+  scanAsOfStart(
+    span: Span,
+    onYield: OnScanYield = () => undefined,
+  ): AsyncIterable<readonly Entry[]> {
     return this.verifyBatches(() => this.level.scanAsOfStart(span, onYield))
   }
 

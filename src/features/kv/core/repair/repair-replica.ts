@@ -214,9 +214,8 @@ export class RepairReplica implements RepairResponder {
     visit: (entry: Entry) => void,
   ): Promise<void> {
     const { storage, rateLimiter, timeSlicer } = this.deps
-    const ignoreYield = (): void => undefined
     for (const span of ranges.flatMap((range) => getRangeSpans(keyspace, range)))
-      for await (const batch of storage.scanAsOfStart?.(span, ignoreYield) ?? storage.scan(span)) {
+      for await (const batch of storage.scanAsOfStart?.(span) ?? storage.scan(span)) {
         await rateLimiter.acquire(countEntryBytes(batch))
         await timeSlicer.forEach(batch, visit)
       }

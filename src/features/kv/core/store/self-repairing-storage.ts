@@ -47,7 +47,7 @@ export class SelfRepairingStorage implements Storage {
     return this.scanAndRepair(span, (rest) => this.storage.scan(rest))
   }
 
-  scanAsOfStart(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
+  scanAsOfStart(span: Span, onYield?: OnScanYield): AsyncIterable<readonly Entry[]> {
     const { storage } = this
     return this.scanAndRepair(
       span,
