@@ -48,9 +48,15 @@ export function detectionTime(part: 'crash' | 'dead-host', format = formatSample
   }
 }
 
+/** The kernel rounds a process's user and system time down to ticks of 10 ms each. */
+const UNCOUNTED_CPU_SECONDS = 0.02
+
 export function fleetStart(field: 'seconds' | 'cpuSeconds'): Cell {
   return (results, system) => {
-    const start = results.find('fleet', 'fleet', { system })?.events['cold start']
+    const run = results.find('fleet', 'fleet', { system })
+    const start = run?.events['cold start']
+    if (run !== undefined && field === 'cpuSeconds' && start?.cpuSeconds === 0)
+      return `under ${formatNumber(run.agents * UNCOUNTED_CPU_SECONDS, ' s')}`
     return formatNumber(start?.seconds === null ? null : start?.[field], ' s')
   }
 }
