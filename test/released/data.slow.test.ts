@@ -28,6 +28,7 @@ const LEVEL_NAMES: Readonly<Record<number, string>> = {
   10: 'ten',
   11: 'eleven',
   12: 'twelve',
+  13: 'thirteen',
 }
 /** The longest wait for replicas that the API accepts. */
 const READ_TIMEOUT_MS = 30_000

@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import type { JoiningNode } from '../../src/cluster/change-request.js'
 
-/** Version 0.10.0. Checks of mixed-version clusters run it beside this build. */
-export const LAST_RELEASE = 'c387a2ddc'
+/** Version 0.11.0. Checks of mixed-version clusters run it beside this build. */
+export const LAST_RELEASE = '635e3acf7'
 
 /** The releases, oldest first, each with the highest feature level that it supports. */
 export const RELEASES = [
@@ -21,6 +21,7 @@ export const RELEASES = [
   { build: '23a532577', level: 10 },
   { build: 'e2ec3faa9', level: 11 },
   { build: 'c387a2ddc', level: 12 },
+  { build: '635e3acf7', level: 13 },
 ] as const
 
 export const RELEASED_BUILDS = RELEASES.map(({ build }) => build)
@@ -103,4 +104,5 @@ export const INTERRUPTED_MOVEMENTS = [
   { build: '23a532577', command: ['local', 'add'], stage: 'read-new' },
   { build: 'e2ec3faa9', command: ['local', 'add'], stage: 'prepare' },
   { build: 'c387a2ddc', command: ['local', 'add'], stage: 'read-new' },
+  { build: '635e3acf7', command: ['local', 'add'], stage: 'prepare' },
 ] as const

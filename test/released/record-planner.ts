@@ -23,7 +23,7 @@ import { createAllAcks, hostIdFor, createJoiningNode } from '../cluster/fixture.
 import { toHex, type PlannerCall, type PlannerHistory, type PlannerStep } from './fixtures.js'
 import { replayCall } from './planner-replay.js'
 
-const HISTORIES = 56
+const HISTORIES = 61
 const STEPS_PER_HISTORY = 70
 const MAX_INPUT_BYTES = 65_536
 /** In thousandths. The first is out of range. */
@@ -38,6 +38,8 @@ const SETTINGS = [
   ['balanceKeyspace', 'shop'],
   ['balanceKeyspace', 'logs'],
   ['balanceKeyspace', ''],
+  ['rebalanceTarget', '1.02'],
+  ['rebalanceTarget', '0.5'],
   ['noSuchSetting', '1'],
   ['app.schema', '7'],
   ['app.schema', ''],
@@ -47,7 +49,8 @@ const SETTINGS = [
 
 /**
  * A request, an online recovery, several requests at once, the cancellation of one node's part of a
- * batch, or a step in which all nodes acknowledge and none requests. The nodes in `down` went down
+ * batch, the end of a handover of the lock voters alone, the voters' request to replace a dead lock
+ * voter, or a step in which all nodes acknowledge and none requests. The nodes in `down` went down
  * after they had acknowledged.
  */
 type OpeningStep =
@@ -55,6 +58,8 @@ type OpeningStep =
   | { readonly kind: 'recover'; readonly lost: readonly string[] }
   | { readonly kind: 'together'; readonly changes: readonly RingChange[] }
   | { readonly kind: 'withdraw'; readonly name: string }
+  | { readonly kind: 'handOver' }
+  | { readonly kind: 'replaceLockVoter'; readonly name: string }
   | { readonly kind: 'acknowledge'; readonly down?: readonly string[] }
 
 /** Takes a movement through its three stages. */
@@ -106,6 +111,38 @@ function withdrawFromExchange(name: string): OpeningStep[] {
     requestTogether(['n91@dc1/a', 'n92@dc1/a'], ['n1', 'n3'], 4),
     { kind: 'withdraw', name },
     ...COMPLETION,
+    ...COMPLETION,
+  ]
+}
+
+/** Requests joins, a decommission and a removal at once. */
+function removeBesideJoin(...joiners: readonly string[]): OpeningStep[] {
+  const changes: RingChange[] = [
+    ...joiners.map((name): RingChange => ({
+      kind: 'join',
+      who: createJoiningNode(name, 4, MAX_FEATURE_LEVEL),
+    })),
+    { kind: 'leave', hostId: hostIdFor('n3'), force: false },
+    { kind: 'remove', hostIds: [hostIdFor('n2')], loseData: false },
+  ]
+  return [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+    { kind: 'together', changes },
+    ...COMPLETION,
+    ...COMPLETION,
+  ]
+}
+
+/** The lock voter n1 dies in an exchange of other members, whose joining nodes serve reads. */
+function loseLockVoterInExchange(...leavers: readonly string[]): OpeningStep[] {
+  const joiners = leavers.map((name) => `${name}0@dc1/a`)
+  return [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+    requestTogether(joiners, leavers, 4),
+    { kind: 'acknowledge' },
+    { kind: 'handOver' },
+    { kind: 'replaceLockVoter', name: 'n1' },
+    ...completeWhileDown('n1'),
     ...COMPLETION,
   ]
 }
@@ -324,6 +361,15 @@ const OPENINGS: Readonly<Record<number, readonly OpeningStep[]>> = {
     ...COMPLETION,
     ...COMPLETION,
   ],
+  57: removeBesideJoin('n91@dc1/a', 'n92@dc1/a', 'n93@dc1/a'),
+  58: removeBesideJoin('n91@dc2/a', 'n92@dc1/a'),
+  59: loseLockVoterInExchange('n2', 'n3'),
+  60: loseLockVoterInExchange('n2'),
+  61: [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+    { kind: 'configure', name: 'rebalanceTarget', value: '1.02' },
+    { kind: 'configure', name: 'rebalanceTarget', value: '' },
+  ],
 }
 
 /** Nodes that acknowledge nothing, by seed: a replaced node and most of the other datacenter. */
@@ -356,6 +402,12 @@ const LAYOUTS: Readonly<Record<number, Readonly<Record<string, number>>>> = {
   51: { 'dc1/a': 3 },
   52: { 'dc1/a': 2, 'dc1/b': 2, 'dc1/c': 2 },
   56: { 'dc1/a': 3 },
+  59: { 'dc1/a': 4 },
+  60: { 'dc1/a': 3 },
+}
+
+function encodeInputs(inputs: PlannerInputs): string {
+  return toHex(encodeToBytes(PlannerInputs, inputs, MAX_INPUT_BYTES))
 }
 
 /** Draws valid and invalid requests, so that rejections and their reasons are recorded too. */
@@ -402,7 +454,7 @@ class HistoryRecorder {
 
   private drawStep(parent: EncodedRecord): [PlannerStep, EncodedRecord | undefined] {
     const scripted = this.opening.shift()
-    if (scripted?.kind === 'recover') return this.recover(parent, { lost: scripted.lost })
+    if (scripted?.kind === 'recover') return this.call(parent, { lost: scripted.lost })
     if (scripted?.kind === 'acknowledge') return this.planNext(parent, [], [], 1, scripted.down)
     if (scripted?.kind === 'together') return this.planNext(parent, scripted.changes, [], 0)
     if (scripted?.kind === 'withdraw') {
@@ -411,9 +463,18 @@ class HistoryRecorder {
       const move = assertDefined(part, `the part of ${scripted.name}`).id
       return this.planNext(parent, [{ kind: 'cancel', move }], [], 0)
     }
+    if (scripted?.kind === 'handOver') {
+      const inputs = { ...createAllAcks(parent), requests: [], applied: [] }
+      return this.call(parent, { inputs: encodeInputs(inputs) })
+    }
+    if (scripted?.kind === 'replaceLockVoter') {
+      const change = { kind: 'replaceVoters', hostIds: [hostIdFor(scripted.name)] } as const
+      const request = createChangeRequest(NO_AUTHOR, parent.record.epoch, LOCK_VOTERS_STAMP, change)
+      return this.planNext(parent, [], [request], 0, [scripted.name])
+    }
     if (scripted !== undefined) return this.planNext(parent, [scripted], [], 0)
     const { record } = parent
-    if (this.chance(0.03)) return this.recover(parent, this.drawRecovery(record))
+    if (this.chance(0.03)) return this.call(parent, this.drawRecovery(record))
     const changes = Array.from({ length: this.pick([0, 1, 1, 2, 4]) }, () =>
       this.drawChange(record),
     )
@@ -428,10 +489,7 @@ class HistoryRecorder {
       : { lost: this.drawDatacenterMembers(record, this.pick(members).dc) }
   }
 
-  private recover(
-    parent: EncodedRecord,
-    call: PlannerCall,
-  ): [PlannerStep, EncodedRecord | undefined] {
+  private call(parent: EncodedRecord, call: PlannerCall): [PlannerStep, EncodedRecord | undefined] {
     const next = replayCall(parent, call)
     return [{ ...call, digest: next?.digest ?? null }, next]
   }
@@ -469,7 +527,7 @@ class HistoryRecorder {
     const next = planned.kind === 'next' ? encodeRecord(planned.record) : undefined
     return [
       {
-        inputs: toHex(encodeToBytes(PlannerInputs, inputs, MAX_INPUT_BYTES)),
+        inputs: encodeInputs(inputs),
         digest: next?.digest ?? null,
       },
       next,

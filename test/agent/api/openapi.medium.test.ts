@@ -230,6 +230,7 @@ test.each([
   '23a532577',
   'e2ec3faa9',
   'c387a2ddc',
+  '635e3acf7',
 ])('the API has every route, parameter and field of %s', async (build) => {
   const text = await readFile(`test/released/openapi-${build}.json`, 'utf8')
   const released = narrowSuccesses(JSON.parse(text) as typeof document)
