@@ -1,0 +1,40 @@
+/** The directory in which the agents of one user on this machine keep what they share. */
+import { access, constants, lstat, mkdir, stat } from 'node:fs/promises'
+import { homedir, tmpdir } from 'node:os'
+import { isAbsolute, join } from 'node:path'
+import { PRIVATE_DIRECTORY_MODE } from './private-files.js'
+
+/**
+ * Returns `~/.murmur`, or for a user without a writable home `murmur-UID` in the temporary
+ * directory, and creates it. Returns undefined if neither can be used. Never rejects.
+ */
+export async function openUserDirectory(): Promise<string | undefined> {
+  for (const open of [openInHome, openInTemporaryDirectory]) {
+    const path = await open().catch(() => undefined)
+    if (path !== undefined) return path
+  }
+  return undefined
+}
+
+async function openInHome(): Promise<string | undefined> {
+  const path = join(homedir(), '.murmur')
+  if (!isAbsolute(path)) return undefined
+  await createWritable(path)
+  // The home is another user's after `sudo -E`.
+  return (await stat(path)).uid === process.geteuid?.() ? path : undefined
+}
+
+/** Any user can take the name first, so the directory must be a real one, our own, and private. */
+async function openInTemporaryDirectory(): Promise<string | undefined> {
+  const user = process.geteuid?.()
+  const path = join(tmpdir(), `murmur-${user}`)
+  await createWritable(path)
+  const stats = await lstat(path)
+  const isPrivate = stats.uid === user && (stats.mode & 0o777) === PRIVATE_DIRECTORY_MODE
+  return stats.isDirectory() && isPrivate ? path : undefined
+}
+
+async function createWritable(path: string): Promise<void> {
+  await mkdir(path, { recursive: true, mode: PRIVATE_DIRECTORY_MODE })
+  await access(path, constants.W_OK | constants.X_OK)
+}
