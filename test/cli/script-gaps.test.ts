@@ -6,10 +6,10 @@ import { createMove } from '../../src/cluster/plan/membership.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { findChangeState } from '../../src/reports/change-state.js'
 import type { RingView } from '../../src/reports/ring-view.js'
-import { bootstrapBatchingRing, hostIdFor } from '../cluster/fixture.js'
+import { bootstrapRing, hostIdFor } from '../cluster/fixture.js'
 import { ScriptedCluster } from './scripted-cluster.js'
 
-const ring = bootstrapBatchingRing('n1', 'n2', 'n3')
+const ring = bootstrapRing('n1', 'n2', 'n3')
 
 test('--if-needed does not follow a waiting request that a later one undoes', () => {
   const set = (value: string): RingChange => ({ kind: 'configure', name: 'app.schema', value })

@@ -12,14 +12,13 @@ import {
 } from '../../src/cluster/change-request.js'
 import type { PlannerInputs } from '../../src/cluster/plan/plan.js'
 import type { RingMessageBody, RingMessage } from '../../src/cluster/changes/wire/message.js'
-import { hasFeature } from '../../src/cluster/record/features.js'
-import {
-  type BannedNode,
-  type RecordKeyspace,
-  type LockVoters,
-  type Move,
-  type RecordMember,
-  type RingRecord,
+import type {
+  BannedNode,
+  RecordKeyspace,
+  LockVoters,
+  Move,
+  RecordMember,
+  RingRecord,
 } from '../../src/cluster/record/record.js'
 import { hostIdFromWords, MAX_NAME_BYTES } from '../../src/gossip/identity.js'
 import type { Replication } from '../../src/ring/replication.js'
@@ -131,7 +130,8 @@ export const record: fc.Arbitrary<RingRecord> = fc
     generated.epoch === 1 ? { ...generated, parent: '', clusterId: '' } : generated,
   )
   .map((generated) =>
-    hasFeature(generated.features, 'locks') ? generated : { ...generated, locks: null },
+    // The format of level 1 has no lock voters.
+    generated.features >= 2 ? generated : { ...generated, locks: null },
   )
 
 const joiningNode: fc.Arbitrary<JoiningNode> = fc.record({

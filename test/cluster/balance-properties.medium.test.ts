@@ -12,7 +12,6 @@ import { Random } from '../../src/base/random.js'
 import { isWorthRebalancing } from '../../src/cluster/changes/rules/auto-rebalance.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getAllocationReplication, getTokenRing } from '../../src/cluster/plan/layout.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { checkRingBalance } from '../../src/features/doctor/core/ring-balance.js'
 import { getFairShares, getImbalance } from '../../src/ring/imbalance.js'
@@ -21,7 +20,6 @@ import { sample } from '../harness/soak.js'
 import { createJoiningNode, hostIdFor, planOutcome, withKeyspace } from './fixture.js'
 import { completeChange, drawRing, listOwners } from './random-rings.js'
 
-const LEVEL = FEATURE_LEVELS.fairShares
 const SEEDS = Array.from({ length: sample(1000, 50) }, (_, i) => i + 1)
 const REBALANCE = { kind: 'rebalance', bar: 1050 } as const
 const MAX_PASSES = 10
@@ -44,7 +42,7 @@ describe.each(SEEDS)('in the random ring of seed %i', (seed) => {
   let drawn: EncodedRecord
 
   beforeAll(() => {
-    drawn = drawRing(random, LEVEL)
+    drawn = drawRing(random)
   })
 
   test('autoRebalance evens out the shares', () => {
@@ -82,31 +80,24 @@ describe.each(SEEDS)('in the random ring of seed %i', (seed) => {
   })
 })
 
-test.each(SEEDS)(
-  "the doctor's steps even out the ring of seed %i at the previous level",
-  (seed) => {
-    let ring = drawRing(Random.from(seed), LEVEL - 1)
-    ring = completeChange(ring, { kind: 'configure', name: 'autoRebalance', value: 'false' })
-    const members = ring.record.members.map((member) => ({ ...member, features: LEVEL }))
-    ring = { ...ring, record: { ...ring.record, members } }
-    for (let pass = 0; pass < MAX_PASSES; pass++) {
-      const [finding] = checkRingBalance(ring.record, new Map())
-      if (finding === undefined) break
-      const before = measureImbalances(place(ring))
-      for (const step of finding.steps) {
-        const isUpgrade = step.do === 'run' && step.argv.includes('upgrade')
-        ring = completeChange(ring, isUpgrade ? { kind: 'upgrade', features: LEVEL } : REBALANCE)
-      }
-      const after = measureImbalances(place(ring))
-      expect([...before].some(([dc, ratio]) => (after.get(dc) ?? 1) < ratio)).toBe(true)
-    }
-    expect(checkRingBalance(ring.record, new Map())).toEqual([])
-    if (hasEnoughTokens(ring)) expect(measure(ring)).toBeLessThanOrEqual(1.1)
-  },
-)
+test.each(SEEDS)("the doctor's steps even out the ring of seed %i", (seed) => {
+  let ring = drawRing(Random.from(seed))
+  ring = completeChange(ring, { kind: 'configure', name: 'autoRebalance', value: 'false' })
+  for (let pass = 0; pass < MAX_PASSES; pass++) {
+    const [finding] = checkRingBalance(ring.record, new Map())
+    if (finding === undefined) break
+    const before = measureImbalances(place(ring))
+    expect(finding.steps).toMatchObject([{ argv: ['murmur', 'rebalance'] }])
+    ring = completeChange(ring, REBALANCE)
+    const after = measureImbalances(place(ring))
+    expect([...before].some(([dc, ratio]) => (after.get(dc) ?? 1) < ratio)).toBe(true)
+  }
+  expect(checkRingBalance(ring.record, new Map())).toEqual([])
+  if (hasEnoughTokens(ring)) expect(measure(ring)).toBeLessThanOrEqual(1.1)
+})
 
 test('the doctor reports an uneven ring that autoRebalance leaves alone for lack of disk space', () => {
-  const nodes = [1, 2, 3, 4, 5, 6].map((number) => createJoiningNode(`n${number}`, 1, LEVEL))
+  const nodes = [1, 2, 3, 4, 5, 6].map((number) => createJoiningNode(`n${number}`, 1))
   const leave = { kind: 'leave', hostId: hostIdFor('n2'), force: true } as const
   const { record } = completeChange(withKeyspace(createFirstRecord(nodes, 0), 1), leave)
   const listCodes = (streamingSpace: number): string[] => {

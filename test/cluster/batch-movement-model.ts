@@ -17,7 +17,6 @@ import { getReplicaPlan, type ReplicaSet } from '../../src/cluster/plan/replica-
 import { checkBarrier } from '../../src/cluster/plan/barriers.js'
 import { NO_ABANDONED_NODES } from '../../src/cluster/plan/step.js'
 import { listMoveParts, listStreamIds } from '../../src/cluster/record/batch.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/record/record.js'
 import type { RangeStreamTask } from '../../src/cluster/ring-event.js'
@@ -25,7 +24,6 @@ import { hasPlanChangedSince } from '../../src/features/kv/core/requests/epoch-f
 import { rangeContains } from '../../src/ring/range.js'
 import {
   applyChanges,
-  BATCHING_LEVEL,
   createAllAcks,
   createJoiningNode,
   hostIdFor,
@@ -76,15 +74,14 @@ function buildRecords({ kind, nodeCount, batchSize, replicationFactor, path }: B
   const batch = names.slice(0, batchSize)
   const joiners: string[] = { join: batch, leave: [], exchange: names.slice(-batchSize) }[kind]
   const leavers = kind === 'join' ? [] : batch
-  const level = kind === 'exchange' ? FEATURE_LEVELS.exchanges : BATCHING_LEVEL
   const initialMembers = names.filter((name) => !joiners.includes(name))
   const bootstrapped = createFirstRecord(
-    initialMembers.map((name) => createJoiningNode(name, 1, level)),
+    initialMembers.map((name) => createJoiningNode(name, 1)),
     0,
   )
   const first = placeTokens(withKeyspace(bootstrapped, replicationFactor))
   const started = applyChanges(first, [
-    ...joiners.map((name) => ({ kind: 'join', who: createJoiningNode(name, 1, level) }) as const),
+    ...joiners.map((name) => ({ kind: 'join', who: createJoiningNode(name, 1) }) as const),
     ...leavers.map((name) => ({ kind: 'leave', hostId: hostIdFor(name), force: true }) as const),
   ])
   const records = [first, kind === 'exchange' ? started : placeTokens(started)]

@@ -12,7 +12,7 @@ import { listMoveParts } from '../../src/cluster/record/batch.js'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import {
   applyChanges,
-  bootstrapBatchingRing,
+  bootstrapRing,
   createAllAcks,
   createJoiningNode,
   finishMoves,
@@ -37,7 +37,7 @@ const leave = (name: string, force = false): RingChange => ({
   force,
 })
 
-const six = withKeyspace(bootstrapBatchingRing(...listNames(1, 6)))
+const six = withKeyspace(bootstrapRing(...listNames(1, 6)))
 const growing = applyChanges(six, joins(7, 12))
 
 function cancelPart({ record }: EncodedRecord, name: string): RingChange {

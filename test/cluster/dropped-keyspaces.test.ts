@@ -7,9 +7,9 @@ import { computeEffect } from '../../src/cluster/plan/supersession.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import type { ChangeRequest, RingChange } from '../../src/cluster/change-request.js'
-import { applyChanges, bootstrapBatchingRing, hostIdFor, withKeyspace } from './fixture.js'
+import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from './fixture.js'
 
-const first = withKeyspace(bootstrapBatchingRing('n1'), 1)
+const first = withKeyspace(bootstrapRing('n1'), 1)
 const { replication } = at(first.record.keyspaces, 0)
 const listLabels = ({ record }: EncodedRecord): string[] => record.keyspaces.map(getKeyspaceLabel)
 

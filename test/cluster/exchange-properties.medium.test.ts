@@ -1,11 +1,10 @@
 /** Joins and leaves that are requested together move little more data than they must. */
 import { expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { drawMixedChange, measureMixedChange, type Mix } from './mixed-changes.js'
 
-function measure(mix: Mix, seed: number, level: number = FEATURE_LEVELS.exchanges) {
-  return measureMixedChange(drawMixedChange(Random.from(seed).fork(mix), mix, level))
+function measure(mix: Mix, seed: number, isInTurn = false) {
+  return measureMixedChange(drawMixedChange(Random.from(seed).fork(mix), mix), isInTurn)
 }
 
 const listSeeds = (length: number): number[] => Array.from({ length }, (_, seed) => seed)
@@ -36,7 +35,7 @@ test.each<Mix>([
 // A node cannot take over the ranges of which its rack has a replica, so the minimum is out of reach.
 test('an exchange between racks moves less than a join and a leave in turn', () => {
   for (const seed of listSeeds(3)) {
-    const separate = measure('exchange between racks', seed, FEATURE_LEVELS.exchanges - 1)
+    const separate = measure('exchange between racks', seed, true)
     expect(measure('exchange between racks', seed).ratio).toBeLessThanOrEqual(separate.ratio + 1e-9)
   }
 })

@@ -6,13 +6,12 @@ import { planStreams } from '../../src/cluster/changes/streaming/batch-streams.j
 import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { findRingMember } from '../../src/cluster/record/record.js'
 import { getTaskKey } from '../../src/cluster/ring-event.js'
 import { applyChanges, createJoiningNode, finishMoves, hostIdFor, withKeyspace } from './fixture.js'
 
-const createNode = (spec: string) => createJoiningNode(spec, 8, FEATURE_LEVELS.exchanges)
+const createNode = (spec: string) => createJoiningNode(spec)
 const createRing = (specs: string[]) => withKeyspace(createFirstRecord(specs.map(createNode), 0))
 const join = (spec: string): RingChange => ({ kind: 'join', who: createNode(spec) })
 const leave = (name: string): RingChange => {

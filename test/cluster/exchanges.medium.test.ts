@@ -1,13 +1,11 @@
 /** Tests how the planner starts an exchange, and what remains of one after a cancellation. */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined, at } from '../../src/base/assert.js'
-import { createChangeRequest, type RingChange } from '../../src/cluster/change-request.js'
+import type { RingChange } from '../../src/cluster/change-request.js'
 import { findChangeRisks } from '../../src/cluster/changes/preview/change-risks.js'
-import { adviseOnExchangeLevel } from '../../src/cluster/changes/preview/preview.js'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { findRingMember, listNodeNames } from '../../src/cluster/record/record.js'
 import {
@@ -21,18 +19,17 @@ import {
   withKeyspace,
 } from './fixture.js'
 
-const LEVEL = FEATURE_LEVELS.exchanges
 const THREE = ['n1', 'n2', 'n3']
 const FIVE = [...THREE, 'n4', 'n5']
 const THREE_RACKS = ['n1@a', 'n2@b', 'n3@c']
 
-function createRing(specs: readonly string[], level: number = LEVEL): EncodedRecord {
-  const initialMembers = specs.map((spec) => createJoiningNode(spec, 8, level))
+function createRing(specs: readonly string[]): EncodedRecord {
+  const initialMembers = specs.map((spec) => createJoiningNode(spec))
   return withKeyspace(createFirstRecord(initialMembers, 0))
 }
 
 function join(spec: string, tokens = 8): RingChange {
-  return { kind: 'join', who: createJoiningNode(spec, tokens, LEVEL) }
+  return { kind: 'join', who: createJoiningNode(spec, tokens) }
 }
 
 function leave(name: string): RingChange {
@@ -79,23 +76,6 @@ test('one of three nodes is exchanged in one movement, in which only the new nod
   expect(getTokens(after, 'n4')).toEqual(getTokens(before, 'n3'))
 })
 
-test('below the level of exchanges, the same decommission is refused', () => {
-  expect(listOutcomes(createRing(THREE, LEVEL - 1), [join('n4'), leave('n3')])).toEqual([
-    'join.started',
-    'leave.too-few-nodes',
-  ])
-})
-
-test.each([
-  [LEVEL - 1, [join('n4')], [['murmur', 'config', 'upgrade']]],
-  [LEVEL - 1, [], []],
-  [LEVEL, [join('n4')], []],
-])('an upgrade is advised only if it allows an exchange (%#)', (level, joins, commands) => {
-  const pending = joins.map((change) => createChangeRequest(hostIdFor('n4'), 1, 0, change))
-  const steps = adviseOnExchangeLevel([leave('n3')], createRing(THREE, level).record, pending)
-  expect(steps).toMatchObject(commands.map((argv) => ({ argv })))
-})
-
 test.each([
   [THREE, [join('n4'), leave('n2'), leave('n3')], 'leave.too-few-nodes'],
   [THREE_RACKS, [join('n4@a'), join('n5@b'), leave('n2'), leave('n3')], 'leave.too-few-racks'],
@@ -110,10 +90,8 @@ test.each<[string, RingChange[]]>([
   ['of a tie-breaker', [join('n8'), leave('n7')]],
   ['in another datacenter', [leave('n5'), join('n8@dc2/rack1')]],
 ])('a decommission %s does not wait for a join', (_, changes) => {
-  const initialMembers = [...FIVE, 'n6@dc2/rack1'].map((spec) => createJoiningNode(spec, 8, LEVEL))
-  const ring = withKeyspace(
-    createFirstRecord([...initialMembers, createJoiningNode('n7', 0, LEVEL)], 0),
-  )
+  const initialMembers = [...FIVE, 'n6@dc2/rack1'].map((spec) => createJoiningNode(spec))
+  const ring = withKeyspace(createFirstRecord([...initialMembers, createJoiningNode('n7', 0)], 0))
   const plan = planChanges(ring, changes)
   expect(listOutcomes(ring, changes)).toContain('leave.started')
   expect(plan.kind === 'next' && plan.record.moves.map(({ kind }) => kind)).not.toContain(

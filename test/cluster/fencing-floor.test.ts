@@ -1,18 +1,12 @@
 /** Tests how the planner raises the fencing floor, and that no later record loses it. */
 import { expect, test } from '@jest/globals'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { planFencingFloor } from '../../src/cluster/plan/fencing-floor.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { applyChanges, createAllAcks, createJoiningNode, hostIdFor } from './fixture.js'
+import { bootstrapRing, applyChanges, createAllAcks, hostIdFor } from './fixture.js'
 
 const TIME = Date.UTC(2026, 2, 1)
 
-const bootstrap = (level = FEATURE_LEVELS.fencingFloor): EncodedRecord =>
-  createFirstRecord(
-    ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 8, level)),
-    0,
-  )
+const bootstrap = (): EncodedRecord => bootstrapRing('n1', 'n2', 'n3')
 const raise = (ring: EncodedRecord): EncodedRecord =>
   applyChanges(ring, [{ kind: 'raiseFloor', time: TIME }])
 const acknowledge = (ring: EncodedRecord): EncodedRecord =>
@@ -33,13 +27,6 @@ test('the fencing floor never falls, and a further rise waits for the handover',
     [TIME - 1, TIME, TIME + 1].map((time) => planFencingFloor(ring.record, time).kind)
   expect(decide(raised)).toEqual(['void', 'void', 'waits'])
   expect(decide(acknowledge(raised))).toEqual(['void', 'void', 'done'])
-})
-
-test('a ring at feature level 11 rejects a fencing floor', () => {
-  expect(planFencingFloor(bootstrap(11).record, TIME)).toMatchObject({
-    kind: 'refused',
-    reason: { code: 'fencing-floor.needs-level', required: 12, level: 11 },
-  })
 })
 
 test.each([

@@ -23,6 +23,7 @@ import type {
   PlannerResult,
 } from '../../src/cluster/plan/planner-result.js'
 import { getLastStreamId } from '../../src/cluster/record/batch.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
@@ -31,7 +32,11 @@ import { networkTopologyStrategy } from '../../src/ring/replication.js'
  * Creates a node from `NAME[@[DC/]RACK]`. `n7` has the host ID ...0007, `n7@rack2` is in rack2, and
  * `n7@dc2/rack2` is in dc2.
  */
-export function createJoiningNode(spec: string, tokens = 8, features = 1): JoiningNode {
+export function createJoiningNode(
+  spec: string,
+  tokens = 8,
+  features = MAX_FEATURE_LEVEL,
+): JoiningNode {
   const [name = '', location = 'rack1'] = spec.split('@')
   const [rack = '', dc = 'dc1'] = location.split('/').reverse()
   const hostId = hostIdFor(name)
@@ -47,17 +52,6 @@ export function hostIdFor(name: string): string {
 export function bootstrapRing(...spec: string[]): EncodedRecord {
   return createFirstRecord(
     spec.map((each) => createJoiningNode(each)),
-    0,
-  )
-}
-
-/** The feature level that introduced joining and leaving in batches. */
-export const BATCHING_LEVEL = 5
-
-/** Like `bootstrapRing`, at `BATCHING_LEVEL`. */
-export function bootstrapBatchingRing(...spec: string[]): EncodedRecord {
-  return createFirstRecord(
-    spec.map((each) => createJoiningNode(each, 8, BATCHING_LEVEL)),
     0,
   )
 }

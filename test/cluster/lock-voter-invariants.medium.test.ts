@@ -21,7 +21,6 @@ import {
 import { LOCK_VOTERS_STAMP } from '../../src/cluster/plan/lock-voters.js'
 import { computePlan, indexAcks, withDownMembers } from '../../src/cluster/plan/plan.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { readReasons } from '../../src/cluster/record/record-reasons.js'
 import { findRingMember, getRingVoters, type RingRecord } from '../../src/cluster/record/record.js'
@@ -35,7 +34,6 @@ import {
   withKeyspace,
 } from './fixture.js'
 
-const LEVEL = FEATURE_LEVELS.steadyLockRepair
 const SEEDS = 300
 const STEPS = 14
 
@@ -56,11 +54,11 @@ function advancesWithoutSuccessor(parent: RingRecord, record: RingRecord, down: 
 }
 
 /** Draws a ring, and decommissions with named successors, with joins, or alone. */
-function drawChanges(random: Random, level: number) {
+function drawChanges(random: Random) {
   const size = random.pick([1, 2, 3, 3, 3, 4, 4, 5, 5, 6, 7])
   const datacenters = random.pick([1, 1, 2])
   const createNode = (number: number, i: number) =>
-    createJoiningNode(`n${number}@dc${1 + (i % datacenters)}/r`, 2, level)
+    createJoiningNode(`n${number}@dc${1 + (i % datacenters)}/r`, 2)
   const members = Array.from({ length: size }, (_, i) => createNode(i + 1, i))
   const procedure = random.pick(['successor', 'batch', 'batch', 'shrink'])
   const leavers = random.sample([...members.entries()], 1 + random.int(size))
@@ -114,9 +112,9 @@ function drawAcks(random: Random, ring: EncodedRecord, down: Down) {
 }
 
 /** Returns the broken invariants, and the kinds of step and wait that the run has reached. */
-function run(seed: number, level: number) {
+function run(seed: number) {
   const random = Random.from(seed)
-  const drawn = drawChanges(random, level)
+  const drawn = drawChanges(random)
   let { ring } = drawn
   const violations: string[] = []
   const reached = new Set<string>()
@@ -155,12 +153,8 @@ function run(seed: number, level: number) {
   return { violations, reached }
 }
 
-function runSeeds(level: number) {
-  return Array.from({ length: SEEDS }, (_, seed) => ({ seed, ...run(seed, level) }))
-}
-
 test('the lock voters keep their invariants, and removing an awaited node ends a movement', () => {
-  const results = runSeeds(LEVEL)
+  const results = Array.from({ length: SEEDS }, (_, seed) => ({ seed, ...run(seed) }))
   expect(results.filter(({ violations }) => violations.length > 0)).toEqual([])
   const situations = [
     ...['replaceVoters', 'remove', 'raiseFloor', 'reset: removed', 'reset: stale-disks'],
@@ -171,20 +165,12 @@ test('the lock voters keep their invariants, and removing an awaited node ends a
   expect(situations.filter(isRare)).toEqual([])
 })
 
-test.each([
-  [12, ['joiners']],
-  [11, ['joiners', 'live majority', 'live successor']],
-])('feature level %i breaks only the invariants that later levels add', (level, expected) => {
-  const broken = new Set(runSeeds(level).flatMap(({ violations }) => violations))
-  expect([...broken].sort()).toEqual(expected)
-})
-
 test('a batch that waits for a lock voter names only that node', () => {
-  const members = ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 2, LEVEL))
+  const members = ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 2))
   let ring = withKeyspace(createFirstRecord(members, 0))
   const batch = [2, 3].flatMap((i): RingChange[] => [
     { kind: 'leave', hostId: at(members, i - 1).hostId, force: false },
-    { kind: 'join', who: createJoiningNode(`n${i + 10}`, 2, LEVEL) },
+    { kind: 'join', who: createJoiningNode(`n${i + 10}`, 2) },
   ])
   const plan = (changes: readonly RingChange[]) =>
     planChanges(

@@ -3,7 +3,6 @@ import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { planLockVoterReplacement } from '../../src/cluster/plan/lock-voters.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { listNodeNames, type RingRecord } from '../../src/cluster/record/record.js'
 import {
   applyChanges,
@@ -13,17 +12,16 @@ import {
   withKeyspace,
 } from './fixture.js'
 
-const LEVEL = FEATURE_LEVELS.steadyLockRepair
 const WAIT = 'wait.no-voter-candidates'
 
 /** Returns a record in which these members of n1 to n4 are exchanged, and their joiners serve reads. */
-function createExchange(leavers: readonly string[], level = LEVEL): RingRecord {
-  const members = ['n1', 'n2', 'n3', 'n4'].map((name) => createJoiningNode(name, 2, level))
+function createExchange(leavers: readonly string[]): RingRecord {
+  const members = ['n1', 'n2', 'n3', 'n4'].map((name) => createJoiningNode(name, 2))
   const started = applyChanges(
     withKeyspace(createFirstRecord(members, 0)),
     leavers.flatMap((name) => [
       { kind: 'leave', hostId: hostIdFor(name), force: false },
-      { kind: 'join', who: createJoiningNode(`${name}0`, 2, level) },
+      { kind: 'join', who: createJoiningNode(`${name}0`, 2) },
     ]),
   )
   return applyChanges(started, [], createAllAcks(started)).record
@@ -47,9 +45,8 @@ test('the repair of a lock voter waits while its only candidate is down', () => 
   expect(repair(record, ['n1', 'n2', 'n3'], ['n1', 'n4'])).toBe(WAIT)
 })
 
-test('from feature level 13, the repair of a lock voter does not leave a joining node as the only voter', () => {
+test('the repair of a lock voter does not leave a joining node as the only voter', () => {
   const voters = ['n1', 'n2', 'n20']
-  expect(repair(createExchange(['n2', 'n3'], LEVEL - 1), voters, ['n1'])).toEqual(['n20'])
   expect(repair(createExchange(['n2', 'n3']), voters, ['n1'])).toEqual(['n4'])
   expect(repair(createExchange(['n2', 'n3']), voters, ['n1', 'n4'])).toBe(WAIT)
   expect(repair(createExchange(['n2', 'n3', 'n4']), voters, ['n1'])).toBe(WAIT)

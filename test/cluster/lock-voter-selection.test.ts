@@ -6,10 +6,10 @@ import { describe, expect, test } from '@jest/globals'
 import { readReasons } from '../../src/cluster/record/record-reasons.js'
 import { recoverRing } from '../../src/cluster/changes/recovery/recovery.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { findRingMember, getNodeName, type LockVoters } from '../../src/cluster/record/record.js'
 import {
-  BATCHING_LEVEL,
   applyChanges,
   createAllAcks,
   hostIdFor,
@@ -188,7 +188,7 @@ describe('a leaving node', () => {
 })
 
 describe('a lock voter with a stale disk', () => {
-  const features = BATCHING_LEVEL
+  const features = MAX_FEATURE_LEVEL
   const ring = (count: number, level = features): EncodedRecord =>
     createFirstRecord(
       Array.from({ length: count }, (_, i) => createNode(`n${i + 1}`, level)),

@@ -38,7 +38,7 @@ interface MixedChange {
   readonly leavers: readonly JoiningNode[]
 }
 
-export function drawMixedChange(random: Random, mix: Mix, level: number): MixedChange {
+export function drawMixedChange(random: Random, mix: Mix, level?: number): MixedChange {
   const isCrossRack = mix === 'exchange between racks'
   const racks = random.pick(isCrossRack ? [2, 3, 4] : [1, 2, 3, 4])
   const shrinks = isCrossRack || mix === 'leaves' || mix === 'more leaves than joins'
@@ -65,8 +65,14 @@ export function drawMixedChange(random: Random, mix: Mix, level: number): MixedC
   }
 }
 
-/** Runs the requests to their end. Returns the data moved over the minimum, and the imbalance. */
-export function measureMixedChange({ members, grown, joiners, leavers }: MixedChange) {
+/**
+ * Runs the requests to their end. Returns the data moved over the minimum, and the imbalance.
+ * @param isInTurn whether the leaves are requested only once the joins have ended
+ */
+export function measureMixedChange(
+  { members, grown, joiners, leavers }: MixedChange,
+  isInTurn = false,
+) {
   const bootstrapped = withKeyspace(createFirstRecord(members.slice(0, members.length - grown), 0))
   const before = members
     .slice(members.length - grown)
@@ -79,7 +85,8 @@ export function measureMixedChange({ members, grown, joiners, leavers }: MixedCh
   let moved = 0
   let movements = 0
   for (; pending.length > 0 && movements < 9; movements++) {
-    const { record } = (ring = applyChanges(ring, pending))
+    const joins = pending.filter(({ kind }) => kind === 'join')
+    const { record } = (ring = applyChanges(ring, isInTurn && joins.length > 0 ? joins : pending))
     for (const move of record.moves) moved += getAffectedReplicas(record, move).streamedFraction
     ring = finishMoves(ring)
     const hostIds = ring.record.members.map(({ hostId }) => hostId)

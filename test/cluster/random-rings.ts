@@ -21,7 +21,7 @@ export function listOwners({ record }: EncodedRecord): RecordMember[] {
  * 1 to 256 tokens, a tie-breaker, and one or two keyspaces. Some nodes have left, so most rings are
  * uneven.
  */
-export function drawRing(random: Random, level: number): EncodedRecord {
+export function drawRing(random: Random): EncodedRecord {
   const tokens = random.pick([1, 2, 4, 8, 16, 16, 16, 16, 32, 256])
   const dcs = random.pick([['dc1'], ['dc1'], ['dc1', 'dc2']])
   const size = dcs.length * random.pick(tokens > 32 ? [4, 6] : [4, 6, 9, 12, 16])
@@ -35,10 +35,10 @@ export function drawRing(random: Random, level: number): EncodedRecord {
       ? at(racks, Math.floor(i / dcs.length) % rackCount)
       : random.pick(racks)
     const count = Math.ceil(tokens * random.pick(weights))
-    const node = createJoiningNode(`n${i + 1}@${at(dcs, i % dcs.length)}/${rack}`, count, level)
+    const node = createJoiningNode(`n${i + 1}@${at(dcs, i % dcs.length)}/${rack}`, count)
     return { ...node, name: `n${size - i}` }
   })
-  const tieBreakers = random.pick([[], [], [createJoiningNode('n99@dc3/r0', 0, level)]])
+  const tieBreakers = random.pick([[], [], [createJoiningNode('n99@dc3/r0', 0)]])
   let ring = createFirstRecord([...nodes.slice(0, -2), ...tieBreakers], 0)
   for (const name of random.pick([['shop'], ['shop', 'logs']])) {
     const drawFactor = (): number => random.pick([1, 2, 3, 3, 3, 5])

@@ -4,13 +4,14 @@ import fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
 import { utf8Length } from '../../src/base/utf8.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { decodeReason, encodeReason, type PlanReason } from '../../src/cluster/record/reason.js'
 import { decodeRecord } from '../../src/cluster/record/record-codec.js'
 import { describeReasons, toReasonsJson } from '../../src/cluster/record/record-reasons.js'
 import { MAX_ENCODED_REASON_BYTES } from '../../src/cluster/record/record.js'
-import { BATCHING_LEVEL, applyChanges, createJoiningNode, withKeyspace } from './fixture.js'
+import { applyChanges, createJoiningNode, withKeyspace } from './fixture.js'
 
-const LEVEL = BATCHING_LEVEL
+const LEVEL = MAX_FEATURE_LEVEL
 
 function createRingAtLevel(level: number) {
   return createFirstRecord(

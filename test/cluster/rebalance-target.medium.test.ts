@@ -11,7 +11,6 @@ import {
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getAllocationReplication, getTokenRing } from '../../src/cluster/plan/layout.js'
 import { predictRebalance } from '../../src/cluster/plan/rebalancing.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { checkRingBalance } from '../../src/features/doctor/core/ring-balance.js'
 import { getPlacement } from '../../src/ring/placement.js'
@@ -22,7 +21,6 @@ import { completeChange, drawRing, listOwners } from './random-rings.js'
 
 type Settings = Readonly<Record<string, string>>
 
-const LEVEL = FEATURE_LEVELS.rebalanceTarget
 const SEEDS = Array.from({ length: sample(300, 12) }, (_, i) => i + 1)
 const MANUAL_REBALANCE = { kind: 'rebalance', bar: 1050 } as const
 /** The settings of docs/balance.md. */
@@ -53,25 +51,18 @@ function settle(start: EncodedRecord): EncodedRecord {
 }
 
 /** Six nodes, of which one has left. */
-function createUnevenRing(level: number): EncodedRecord {
-  const nodes = [1, 2, 3, 4, 5, 6].map((number) => createJoiningNode(`n${number}`, 4, level))
+function createUnevenRing(): EncodedRecord {
+  const nodes = [1, 2, 3, 4, 5, 6].map((number) => createJoiningNode(`n${number}`, 4))
   const leave = { kind: 'leave', hostId: hostIdFor('n2'), force: true } as const
   return completeChange(withKeyspace(createFirstRecord(nodes, 0), 1), leave)
 }
 
-test.each(SEEDS)(
-  'with default settings, the ring of seed %i gets the passes of the level before rebalanceTarget',
-  (seed) => {
-    const ring = drawRing(Random.from(seed), LEVEL)
-    const older = { ...ring, record: { ...ring.record, features: LEVEL - 1 } }
-    expect(createAutoRebalanceRequest(ring).change).toEqual(MANUAL_REBALANCE)
-    expect(createAutoRebalanceRequest(ring)).toEqual(createAutoRebalanceRequest(older))
-    expect(listOwners(settle(ring))).toEqual(listOwners(settle(older)))
-  },
-)
+test('with default settings, an automatic pass has the target of a manual one', () => {
+  expect(createAutoRebalanceRequest(createUnevenRing()).change).toEqual(MANUAL_REBALANCE)
+})
 
 test.each(SEEDS)("with the manual's settings, the ring of seed %i settles within 2 %%", (seed) => {
-  const ring = settle(configure(drawRing(Random.from(seed), LEVEL), TIGHT))
+  const ring = settle(configure(drawRing(Random.from(seed)), TIGHT))
   expect(judgeBalance(ring.record)).not.toBe('due')
   // With fewer tokens or more replicas, the order of the racks can put the fair shares out of reach.
   const factors = listReplicationFactors(getAllocationReplication(ring.record, []))
@@ -86,13 +77,13 @@ test.each(SEEDS)("with the manual's settings, the ring of seed %i settles within
 test.each([...new Set([...SEEDS, 197])])(
   'with the lowest valid settings, the ring of seed %i stops moving data',
   (seed) => {
-    const ring = settle(configure(drawRing(Random.from(seed), LEVEL), TIGHTEST))
+    const ring = settle(configure(drawRing(Random.from(seed)), TIGHTEST))
     expect(judgeBalance(ring.record)).not.toBe('due')
   },
 )
 
 test.each(SEEDS)("the doctor's advice ends its finding at a low threshold, seed %i", (seed) => {
-  let ring = configure(drawRing(Random.from(seed), LEVEL), { ...TIGHT, autoRebalance: 'false' })
+  let ring = configure(drawRing(Random.from(seed)), { ...TIGHT, autoRebalance: 'false' })
   for (let pass = 0; checkRingBalance(ring.record, new Map()).length > 0; pass++) {
     expect(pass).toBeLessThan(MAX_PASSES)
     expect(planOutcome(ring, MANUAL_REBALANCE).reason?.code).toBe('rebalance.started')
@@ -101,7 +92,7 @@ test.each(SEEDS)("the doctor's advice ends its finding at a low threshold, seed 
 })
 
 test('the doctor reports a pass that lacks disk space, although only the lower target calls for it', () => {
-  const { record } = configure(completeChange(createUnevenRing(LEVEL), MANUAL_REBALANCE), TIGHT)
+  const { record } = configure(completeChange(createUnevenRing(), MANUAL_REBALANCE), TIGHT)
   const listCodes = (streamingSpace: number): string[] => {
     const loads = record.members.map(
       ({ hostId }) => [hostId, { bytes: 1e9, streamingSpace }] as const,
@@ -112,14 +103,14 @@ test('the doctor reports a pass that lacks disk space, although only the lower t
 })
 
 test('a ring within a high rebalanceTarget is neither rebalanced nor reported', () => {
-  const uneven = createUnevenRing(LEVEL)
+  const uneven = createUnevenRing()
   const { record } = configure(uneven, { rebalanceTarget: '2' })
   expect([uneven.record, record].map(isWorthRebalancing)).toEqual([true, false])
   expect(checkRingBalance(record, new Map())).toEqual([])
 })
 
 test('rebalanceTarget changes neither a predicted rebalance nor a change of weight', () => {
-  const ring = createUnevenRing(LEVEL)
+  const ring = createUnevenRing()
   const reweight = {
     kind: 'reweight',
     hostId: hostIdFor('n1'),
@@ -131,15 +122,3 @@ test('rebalanceTarget changes neither a predicted rebalance nor a change of weig
   ]
   expect(plan(configure(ring, TIGHT))).toEqual(plan(ring))
 })
-
-test.each(['1.01', '1.05', '', '1'])(
-  'below its feature level, rebalanceTarget "%s" is rejected with the reason of an unknown setting',
-  (value) => {
-    const change = { kind: 'configure', name: 'rebalanceTarget', value } as const
-    expect(planOutcome(createUnevenRing(LEVEL - 1), change).reason).toEqual({
-      code: 'setting.invalid',
-      setting: 'rebalanceTarget',
-      value,
-    })
-  },
-)

@@ -13,11 +13,11 @@ import { createChangeRequest } from '../../src/cluster/change-request.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { getClusterId, getRingVoters } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import {
-  BATCHING_LEVEL,
   applyChanges,
   finishMoves,
   bootstrapRing,
@@ -162,7 +162,7 @@ describe('recovery is rejected, with advice,', () => {
 
 test('two survivors that are removed at once are not streaming targets, whichever request was planned first', () => {
   const all = Array.from({ length: 11 }, (_, i) =>
-    createJoiningNode(`n${i + 1}`, 8, BATCHING_LEVEL),
+    createJoiningNode(`n${i + 1}`, 8, MAX_FEATURE_LEVEL),
   )
   const recovery = recoverWith(
     withKeyspace(createFirstRecord(all, 0)),

@@ -1,12 +1,8 @@
 /** Tests the order in which the planner decides the requests of one plan. */
 import { expect, test } from '@jest/globals'
 import { createChangeRequest, type RingChange } from '../../src/cluster/change-request.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { sortRequests } from '../../src/cluster/plan/plan.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { createJoiningNode, hostIdFor } from './fixture.js'
-
-const LEVEL = FEATURE_LEVELS.removalsFirst
 
 const CHANGES = {
   join: { kind: 'join', who: createJoiningNode('n5') },
@@ -26,18 +22,16 @@ const CHANGES = {
 type Kind = keyof typeof CHANGES
 
 /** @param submitted in the order of submission */
-function sort(submitted: readonly Kind[], level = LEVEL): string[] {
-  const { record } = createFirstRecord([createJoiningNode('n1', 1, level)], 0)
+function sort(submitted: readonly Kind[]): string[] {
   const requests = submitted.map((kind, i) =>
     createChangeRequest(hostIdFor('n1'), 1, i, CHANGES[kind]),
   )
-  return sortRequests(requests.toReversed(), record).map(({ change }) => change.kind)
+  return sortRequests(requests.toReversed()).map(({ change }) => change.kind)
 }
 
-test('from feature level 13, removals and replacements precede earlier joins and decommissions', () => {
+test('removals and replacements precede earlier joins and decommissions', () => {
   const submitted = ['leave', 'replace', 'join', 'remove'] as const
   expect(sort(submitted)).toEqual(['replace', 'remove', 'leave', 'join'])
-  expect(sort(submitted, LEVEL - 1)).toEqual(submitted)
 })
 
 test('a removal does not change the order of the other requests', () => {

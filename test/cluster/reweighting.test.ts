@@ -6,7 +6,6 @@ import { createChangeRequest, type RingChange } from '../../src/cluster/change-r
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { computePlan, EMPTY_PLANNER_INPUTS } from '../../src/cluster/plan/plan.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { findRingMember } from '../../src/cluster/record/record.js'
 import { getOwnership } from '../../src/ring/ownership.js'
@@ -21,12 +20,10 @@ import {
   withKeyspace,
 } from './fixture.js'
 
-const LEVEL = FEATURE_LEVELS.fairShares
-
-function createRing(specs: number | readonly string[], replicas = 3, level: number = LEVEL) {
+function createRing(specs: number | readonly string[], replicas = 3) {
   const names =
     typeof specs === 'number' ? Array.from({ length: specs }, (_, i) => `n${i + 1}`) : specs
-  const nodes = names.map((name) => createJoiningNode(name, 16, level))
+  const nodes = names.map((name) => createJoiningNode(name, 16))
   return withKeyspace(createFirstRecord(nodes, 0), replicas)
 }
 
@@ -114,18 +111,14 @@ test('a delayed request does not undo a later one for the same node', () => {
 })
 
 test.each<[string, () => EncodedRecord, RingChange]>([
-  ['setting.needs-level', () => createRing(5, 3, 5), reweight(0.5)],
-  ['setting.needs-level', () => createRing(5, 3, 4), reweight(0.5)],
   ['node.not-member', () => fiveNodes, reweight(0.5, 'n9')],
   ['reweight.out-of-range', () => fiveNodes, reweight(0)],
   ['reweight.out-of-range', () => fiveNodes, reweight(65)],
   ['reweight.no-moves', () => createRing(3), reweight(0.5)],
-  ['reweight.no-moves', () => createRing(3, 3, 6), reweight(0.5)],
-  ['reweight.alone-in-rack', () => createRing(RACK_PER_NODE, 3, 6), reweight(0.5)],
   ['reweight.alone-in-rack', () => createRing(['n1@a', 'n2@b', 'n3@c', 'n4@c']), reweight(0.5)],
   [
     'reweight.tie-breaker',
-    () => applyChanges(fiveNodes, [{ kind: 'join', who: createJoiningNode('n6', 0, LEVEL) }]),
+    () => applyChanges(fiveNodes, [{ kind: 'join', who: createJoiningNode('n6', 0) }]),
     reweight(1, 'n6'),
   ],
 ])('a weight that cannot take effect is rejected with %s (case %#)', (code, create, change) => {

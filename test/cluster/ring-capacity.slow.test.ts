@@ -32,23 +32,18 @@ import {
 } from '../../src/cluster/plan/record-size.js'
 import { createMove } from '../../src/cluster/plan/membership.js'
 import { digestHex, setSha256Implementation } from '../../src/cluster/record/digest.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { MAX_RECORD_MEMBERS, type RingRecord } from '../../src/cluster/record/record.js'
 import { hostIdFromWords } from '../../src/gossip/identity.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { compareTokens, type Token } from '../../src/ring/token.js'
 import { createTestScope } from '../agent/test-scope.js'
-import {
-  BATCHING_LEVEL,
-  applyChanges,
-  createAllAcks,
-  createJoiningNode,
-  planOutcome,
-} from './fixture.js'
+import { applyChanges, createAllAcks, createJoiningNode, planOutcome } from './fixture.js'
 
 setSha256Implementation((bytes) => createHash('sha256').update(bytes).digest())
 
-const LEVEL = BATCHING_LEVEL
+const LEVEL = MAX_FEATURE_LEVEL
 const random = Random.from(1)
 
 function drawTokens(count: number): Token[] {

@@ -16,7 +16,6 @@ import {
   applyChanges,
   createAllAcks,
   finishMoves,
-  bootstrapBatchingRing,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
@@ -106,7 +105,7 @@ test('acknowledgements do not accumulate while nodes are withdrawn from a batch'
   const joins = ['n2', 'n3', 'n4', 'n5', 'n6', 'n7'].map(
     (name) => ({ kind: 'join', who: createJoiningNode(name, 8, 5) }) as const,
   )
-  let current = applyChanges(withKeyspace(bootstrapBatchingRing('n1')), joins)
+  let current = applyChanges(withKeyspace(bootstrapRing('n1')), joins)
   const peers = createPeers()
   const upToDate = { ring: { clusterId: '' }, appliedEpoch: Infinity } as RingPeer
   jest.spyOn(peers, 'get').mockReturnValue(upToDate)

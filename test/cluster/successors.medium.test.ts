@@ -9,7 +9,7 @@ import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { EMPTY_PLANNER_INPUTS, withDownMembers } from '../../src/cluster/plan/plan.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { findRingMember, listNodeNames } from '../../src/cluster/record/record.js'
 import { getPlacement } from '../../src/ring/placement.js'
@@ -25,16 +25,12 @@ import {
   withKeyspace,
 } from './fixture.js'
 
-const LEVEL = FEATURE_LEVELS.successors
 const THREE = ['n1', 'n2', 'n3']
 const EIGHT = [...THREE, 'n4', 'n5', 'n6', 'n7', 'n8']
 
-function createRing(
-  specs: readonly string[],
-  { level = LEVEL, tokens = 4, hasKeyspace = true } = {},
-) {
+function createRing(specs: readonly string[], { tokens = 4, hasKeyspace = true } = {}) {
   const first = createFirstRecord(
-    specs.map((spec) => createJoiningNode(spec, tokens, level)),
+    specs.map((spec) => createJoiningNode(spec, tokens)),
     0,
   )
   return hasKeyspace ? withKeyspace(first) : first
@@ -42,7 +38,7 @@ function createRing(
 
 const leave = (name: string) => ({ kind: 'leave', hostId: hostIdFor(name), force: false }) as const
 const join = (spec: string, tokens = 4) =>
-  ({ kind: 'join', who: createJoiningNode(spec, tokens, LEVEL) }) as const
+  ({ kind: 'join', who: createJoiningNode(spec, tokens) }) as const
 const pair = (name: string, spec: string, tokens = 4) => ({
   ...leave(name),
   to: join(spec, tokens).who,
@@ -252,7 +248,7 @@ test.each([
   ['node.already-member', pair('n3', 'n2@b')],
   ['node.not-member', pair('n7', 'n4@c')],
   ['leave.too-few-racks', pair('n3', 'n4@a')],
-  ['level.node-too-old', { ...leave('n3'), to: createJoiningNode('n4@c', 4, LEVEL - 1) }],
+  ['level.node-too-old', { ...leave('n3'), to: createJoiningNode('n4@c', 4, BASE_FEATURE_LEVEL) }],
 ])('a decommission with a successor is refused for %s', (code, change) => {
   expect(planOutcome(createRing(['n1@a', 'n2@b', 'n3@c']), change)).toMatchObject({
     kind: 'refused',
@@ -301,10 +297,4 @@ test('a decommission does not wait for a join that cannot make it possible', () 
     'waits',
     'refused',
   ])
-})
-
-test('level 10 refuses a successor, and a decommission that needs a running join', () => {
-  const joining = applyChanges(createRing(THREE, { level: 10 }), [join('n4')])
-  const codes = [pair('n3', 'n5'), leave('n3')].map((it) => planOutcome(joining, it).reason?.code)
-  expect(codes).toEqual(['exchange.needs-level', 'leave.too-few-nodes'])
 })

@@ -8,21 +8,16 @@ import {
 } from '../../src/cluster/change-request.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import {
   decodeRecord,
   encodeRecord,
   type EncodedRecord,
 } from '../../src/cluster/record/record-codec.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import {
-  BATCHING_LEVEL,
-  finishMoves,
-  hostIdFor,
-  createJoiningNode,
-  withKeyspace,
-} from './fixture.js'
+import { finishMoves, hostIdFor, createJoiningNode, withKeyspace } from './fixture.js'
 
-const LEVEL = BATCHING_LEVEL
+const LEVEL = MAX_FEATURE_LEVEL
 
 function createRingAtLevel(level: number): EncodedRecord {
   const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => createJoiningNode(name, 2, level))

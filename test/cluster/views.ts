@@ -4,7 +4,6 @@ import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import type { FindingCode } from '../../src/reports/finding.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { getClusterId } from '../../src/cluster/record/record.js'
 import { encodeFindings } from '../../src/reports/findings-metadata.js'
 import type { PeerView, RingView } from '../../src/reports/ring-view.js'
@@ -100,12 +99,10 @@ export const KV_STORE_METADATA = {
   value: encodeUtf8('kv'),
   version: 1,
 }
+
 /** Returns the same ring with its first three members as lock voters. */
 export function withLockVoters({ record }: EncodedRecord): EncodedRecord {
   const voters = record.members.slice(0, 3).map(({ hostId }) => hostId)
   const locks = { since: 1, voters, before: [], began: 1, resets: 0 }
-  return assertDefined(
-    encodeRecord({ ...record, features: FEATURE_LEVELS.locks, locks }),
-    'a record that fits',
-  )
+  return assertDefined(encodeRecord({ ...record, locks }), 'a record that fits')
 }

@@ -7,11 +7,10 @@ import { previewChange } from '../../src/cluster/changes/preview/preview.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, withDownMembers } from '../../src/cluster/plan/plan.js'
 import { placeVoters } from '../../src/cluster/plan/voter-placement.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { getRingVoters, majority, type RecordMember } from '../../src/cluster/record/record.js'
 import {
-  BATCHING_LEVEL,
   applyChanges,
   createAllAcks,
   createJoiningNode,
@@ -20,8 +19,6 @@ import {
   planOutcome,
 } from './fixture.js'
 import { createJoiningMember } from '../../src/cluster/plan/membership.js'
-
-const LEVEL = BATCHING_LEVEL
 
 /** Returns node specs such as `n4@dc2/rack1`, with `sizes[i]` nodes in datacenter i + 1. */
 function listNodeSpecs(sizes: readonly number[], racks = 1): string[] {
@@ -121,7 +118,7 @@ describe('placeVoters', () => {
 })
 
 describe('the planner', () => {
-  const createNode = (spec: string) => createJoiningNode(spec, 1, LEVEL)
+  const createNode = (spec: string) => createJoiningNode(spec, 1)
 
   /** Commits records until nothing is left to do, while the members in `down` are down. */
   function planToCompletion(ring: EncodedRecord, down: readonly string[] = []): EncodedRecord {
@@ -174,11 +171,10 @@ describe('the planner', () => {
     { large: 12, small: 3 },
     { large: 60, small: 5 },
   ])('$large members in one rack outvote $small in several racks', ({ large, small }) => {
-    const level = FEATURE_LEVELS.largerDatacenterMajority
     // The names change the record's digest, which breaks ties.
     for (let offset = 1; offset <= 10; offset++) {
       const nodes = Array.from({ length: large + small }, (_, i) =>
-        createJoiningNode(`n${offset + i}@${i < large ? 'main/r' : `standby/r${i}`}`, 1, level),
+        createJoiningNode(`n${offset + i}@${i < large ? 'main/r' : `standby/r${i}`}`, 1),
       )
       const { record } = createFirstRecord(nodes, 0)
       const lockVoters = nodes.filter(({ hostId }) => record.locks?.voters.includes(hostId))
@@ -187,13 +183,10 @@ describe('the planner', () => {
     }
   })
 
-  test('a dead voter without a successor is dropped from a large committee, from level 6', () => {
-    const replaceAt = (level: number) => {
-      const nodes = listNodeSpecs([56, 2, 2]).map((spec) => createJoiningNode(spec, 1, level))
-      const change = { kind: 'replaceVoters', hostIds: [hostIdFor('n57')] } as const
-      return planOutcome(createFirstRecord(nodes, 0), change).kind
-    }
-    expect([replaceAt(5), replaceAt(6)]).toEqual(['waits', 'done'])
+  test('a dead voter without a successor is dropped from a large committee', () => {
+    const ring = createFirstRecord(listNodeSpecs([56, 2, 2]).map(createNode), 0)
+    const change = { kind: 'replaceVoters', hostIds: [hostIdFor('n57')] } as const
+    expect(planOutcome(ring, change).kind).toBe('done')
   })
 
   test('chooses a committee from the members that are up, and moves it when the rest return', () => {
@@ -216,10 +209,14 @@ describe('the planner', () => {
   })
 
   test('the first change of a stored level 4 ring makes no member that is down a new voter', () => {
-    const nodes = listNodeSpecs([5, 1, 1]).map((spec) => createJoiningNode(spec, 1, LEVEL - 1))
+    const nodes = listNodeSpecs([5, 1, 1]).map((spec) => createJoiningNode(spec, 1, 4))
     const stored = { ...createFirstRecord(nodes, 0).record, committee: [] }
     const ready = assertDefined(encodeRecord(stored), 'a record')
-    const report = { kind: 'understand', hostId: hostIdFor('n7'), features: LEVEL } as const
+    const report = {
+      kind: 'understand',
+      hostId: hostIdFor('n7'),
+      features: MAX_FEATURE_LEVEL,
+    } as const
     for (const { hostId: downInFirstDatacenter } of nodes.slice(0, 5)) {
       const down = [downInFirstDatacenter, hostIdFor('n6')]
       const result = previewChange(ready, report, hostIdFor('n7'), (id) => down.includes(id))

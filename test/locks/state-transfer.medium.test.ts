@@ -35,7 +35,7 @@ function createStateWithLocks(): RestoredLocks {
 test.each([20, 100, 700])(
   'state transfer sends each page once if a disk write takes %i ms',
   (writeMs) => {
-    const members = { time: (now: number) => now, isForgetful: () => false }
+    const members = { time: (now: number) => now, hasEphemeralMembers: () => false }
     const voters = new Map(
       [A, B, C, D].map((self) => {
         const outbox = new LockOutbox()

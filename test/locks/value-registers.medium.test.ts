@@ -10,9 +10,7 @@ import {
   MAX_REGISTER_VALUE_BYTES,
   VALUE_REGISTER_PREFIX,
 } from '../../src/locks/lock.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { ENCRYPTION_OVERHEAD_BYTES } from '../../src/gossip/dissemination/message-sender.js'
-import { Node } from '../../src/node/node.js'
 import { bootstrapCluster } from '../cluster/simulated/ring-helpers.js'
 import { nth } from '../gossip/simulated/cluster-helpers.js'
 import { LockCluster, type LockEventOfKind } from './lock-cluster.js'
@@ -203,20 +201,10 @@ test('without a majority, reads and writes fail with the reason "majority"', () 
     expect(cluster.findResponse(query)).toMatchObject({ kind: 'lock.unanswered', why: 'majority' })
 })
 
-test('a register write fails at once, with no other effect, below the required feature level', () => {
-  const { world, hosts } = bootstrapCluster(3, {
-    seed: 3,
-    make: (options, now, { name }) =>
-      new Node(
-        {
-          ...options,
-          features:
-            name === 'n2' ? FEATURE_LEVELS.valueRegisters - 1 : FEATURE_LEVELS.valueRegisters,
-        },
-        now,
-      ),
-  })
-  const first = nth(hosts, 0)
+test('a register write fails at once, with no other effect, on a node without a ring', () => {
+  const { world } = bootstrapCluster(3, { seed: 3 })
+  const first = world.add('outsider')
+  world.start(first, [])
   const results = first.node?.command(
     { kind: 'lock.write', query: 1, name: NAME, after: 0, text: 'one' },
     world.now,

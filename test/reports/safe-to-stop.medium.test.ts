@@ -32,7 +32,6 @@ import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { encodeServices, encodeServiceHealth } from '../../src/reports/service-metadata.js'
 import {
   applyChanges,
-  bootstrapBatchingRing,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
@@ -181,7 +180,7 @@ test('no node may stop while the ring has no quorum, because a restarted node wo
 })
 
 test('without a ring quorum, a node may stop if a majority of its datacenter would confirm its disk', () => {
-  const ring = bootstrapBatchingRing('n1', 'n2', 'n3', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
+  const ring = bootstrapRing('n1', 'n2', 'n3', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
   const getCodes = (store: string, liveness: Conditions['liveness']): string[] => {
     const [view, ringView] = createViews(
       { ...ring, record: { ...ring.record, locks: null } },

@@ -8,12 +8,11 @@ import fc from 'fast-check'
 import { at } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import { allocateTokens, allocateTokensForAll, randomTokens } from '../../src/ring/allocate.js'
-import { RACK_MEAN_RULES } from '../../src/ring/balance-rules.js'
 import type { Member } from '../../src/ring/member.js'
 import { getImbalance } from '../../src/ring/imbalance.js'
 import { getRackOwnership, getOwnership } from '../../src/ring/ownership.js'
 import { Placement } from '../../src/ring/placement.js'
-import { rebalance, rebalanceToward, searchMoves } from '../../src/ring/rebalance.js'
+import { rebalance } from '../../src/ring/rebalance.js'
 import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
 import { Ring } from '../../src/ring/ring.js'
 import { allocateSortedTokens } from '../../src/ring/sorted-tokens.js'
@@ -240,15 +239,6 @@ describe('a ring whose fullest node gains data when the total excess falls', () 
   const ring = Ring.of(
     tokens.map((nodeTokens, n) => ({ ...createMember(n, 1), tokens: nodeTokens.map(token) })),
   )
-
-  test('is left alone by the rules below feature level 7', () => {
-    const goal = { maxImbalance: 1.05, rules: RACK_MEAN_RULES }
-    const search = searchMoves(ring, simpleStrategy(2), goal)
-    expect(search.after).toBeGreaterThan(search.before)
-    const plan = rebalanceToward(ring, simpleStrategy(2), goal)
-    expect([plan.ring, plan.moves, plan.moved, plan.after]).toEqual([ring, [], 0, search.before])
-    expect(plan.reason).toMatch(/^no token moves/)
-  })
 
   test('is improved by relieving that node', () => {
     const plan = rebalance(ring, simpleStrategy(2))

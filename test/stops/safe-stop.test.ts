@@ -1,12 +1,7 @@
 /** Tests which evidence a safe stop needs from the other nodes. */
 import { expect, test } from '@jest/globals'
-import {
-  BUILD_METADATA_KEY,
-  FINDINGS_METADATA_KEY,
-  REPLICA_STATE_METADATA_KEY,
-} from '../../src/base/metadata-keys.js'
+import { FINDINGS_METADATA_KEY, REPLICA_STATE_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { Random } from '../../src/base/random.js'
-import { encodeBuild } from '../../src/reports/build-info.js'
 import { createFinding } from '../../src/reports/finding.js'
 import { encodeFindings } from '../../src/reports/findings-metadata.js'
 import { encodeReplicaState } from '../../src/reports/replica-state.js'
@@ -21,10 +16,6 @@ const CRASH_LOOP = ['up', 'suspect', 'down', 'up', 'suspect', 'down', 'up', 'sus
 const publishing = (key: string, value: Uint8Array | null) => ({
   facts: value === null ? [] : [{ key, value, version: 1 }],
 })
-const OLD_BUILD = publishing(
-  BUILD_METADATA_KEY,
-  encodeBuild({ version: '0.5.0', commit: null, featureLevel: 8 }),
-)
 
 const requestStop = (cluster: StopCluster, name: string) =>
   cluster.settle(Random.from(1), cluster.requestStop(name))
@@ -153,17 +144,7 @@ test.each([
   },
 )
 
-test('an agent of version 0.5.0 gets no request, and counts by gossip', async () => {
-  const cluster = new StopCluster(threeReplicas)
-  cluster.getGossip = (_, member) => (member === 'n3' ? { ...OLD_BUILD, liveness: 'suspect' } : {})
-  expect(await requestStop(cluster, 'n1')).toContain('rows.unavailable')
-  cluster.getGossip = (_, member) => (member === 'n3' ? OLD_BUILD : {})
-  expect(await requestStop(cluster, 'n1')).toEqual([])
-  expect(await requestStop(cluster, 'n2')).toContain('rows.unavailable')
-  expect(cluster.calls.filter(({ to }) => to === 'n3')).toEqual([])
-})
-
-test('a stop fails if an agent of version 0.5.0 reports that it cannot connect to a replica', async () => {
+test('a stop fails if an agent gossips that it cannot connect to a replica', async () => {
   const cluster = new StopCluster(threeReplicas)
   const link = {
     name: 'n2',
@@ -171,8 +152,8 @@ test('a stop fails if an agent of version 0.5.0 reports that it cannot connect t
     address: '10.0.0.2:7946',
     connection: 'silent',
   } as const
-  const findings = encodeFindings([createFinding('tcp.blocked', { links: [link] })], 8)
-  const facts = [...OLD_BUILD.facts, ...publishing(FINDINGS_METADATA_KEY, findings).facts]
+  const findings = encodeFindings([createFinding('tcp.blocked', { links: [link] })])
+  const { facts } = publishing(FINDINGS_METADATA_KEY, findings)
   cluster.getGossip = (_, member) => (member === 'n3' ? { facts } : {})
   expect(await requestStop(cluster, 'n1')).toContain('rows.unavailable')
 })

@@ -4,7 +4,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { withDefaults } from '../../../src/base/settings.js'
 import { Node } from '../../../src/node/node.js'
-import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
+import { ringSettings } from '../../../src/cluster/ring-settings.js'
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { World } from '../../../simulations/engine/world.js'
 import {
@@ -30,7 +30,7 @@ const AUTO_REPLACE = { autoReplace: 'true', autoReplaceAfter: '300' }
 
 /** Four nodes and a keyspace with three replicas. Nodes in `slow` never finish streaming. */
 function createRing(settings: Readonly<Record<string, string>> = {}) {
-  const timeouts = withDefaults(releasedRingSettings, { joiningNodeTimeout: JOINER_TIMEOUT_MS })
+  const timeouts = withDefaults(ringSettings, { joiningNodeTimeout: JOINER_TIMEOUT_MS })
   const { world, hosts } = bootstrapCluster(4, {
     seed: 1,
     keepsData: true,

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { withDefaults } from '../../../src/base/settings.js'
 import { Node } from '../../../src/node/node.js'
-import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
+import { ringSettings } from '../../../src/cluster/ring-settings.js'
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
 import {
@@ -17,7 +17,7 @@ import {
   waitForRingRecord,
 } from './ring-helpers.js'
 
-const SETTINGS = withDefaults(releasedRingSettings, { joiningNodeTimeout: 8000 })
+const SETTINGS = withDefaults(ringSettings, { joiningNodeTimeout: 8000 })
 
 /** Starts three joining nodes three seconds apart, and runs until they stream. */
 function startBatch() {

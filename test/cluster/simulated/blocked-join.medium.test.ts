@@ -91,7 +91,7 @@ test.each(['to', 'from'])('doctor names a blocked TCP link %s a node that cannot
   expect(diagnoseAt(world, n1).map(({ code }) => code)).toContain('intent.waits')
   const links = [{ name, hostId, address, connection: 'silent' as const }]
   const finding = createFinding('tcp.blocked', { links })
-  const value = encodeFindings([finding], getRingRecord(n1).features)
+  const value = encodeFindings([finding])
   world.sendCommand(reporter, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
   world.run(3000)
   expect(getAdvice()).toMatchObject([{ do: 'mend' }, ...finding.steps])

@@ -3,19 +3,16 @@ import { expect, test } from '@jest/globals'
 import { removeDatacenter } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.js'
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import type { World } from '../../../simulations/engine/world.js'
-import { serveDatacenterRemoval } from '../../../src/agent/api/datacenter-removal.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.js'
 import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
 import { Node } from '../../../src/node/node.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
 import { nth } from '../../gossip/simulated/cluster-helpers.js'
 import { bootstrapDatacenters, type DatacenterCluster } from './datacenter-helpers.js'
 import {
   getRingRecord,
-  getRingView,
   healPartition,
   listRingMembers,
   partitionHosts,
@@ -253,34 +250,6 @@ test.each([1, 2])(
   },
 )
 
-test.each([1, 2])('at level 6, one request removes %i nodes and changes the keyspace', (lost) => {
-  const { world, hostsIn } = createCluster({ dc1: 2, dc2: lost }, 6)
-  const first = world.host('n1')
-  const request = { datacenters: ['dc2'], alsoRemove: [], acceptDataLoss: true, dry: false }
-  crashAll(world, hostsIn('dc2'))
-  const { body } = serveDatacenterRemoval(request, createVirtualAgentSources(world, first))
-  expect(body).toMatchObject({ steps: [] })
-  world.run(3 * STREAMING_MS)
-  expect(getRingRecord(first).members).toHaveLength(2)
-  expect(getReplication(first)).toBe('dc1=2')
-})
-
-test('at level 6, a removal does not supersede an alter that its agent has not heard of', () => {
-  const { world, hostsIn } = createCluster({ dc1: 5, dc2: 1 }, 6)
-  const first = world.host('n1')
-  const other = world.host('n5')
-  crashAll(world, hostsIn('dc2'))
-  submitChange(world, first, { kind: 'remove', hostIds: [world.host('n6').hostId], loseData: true })
-  world.run(3 * STREAMING_MS)
-  world.sendCommand(first, { kind: 'omitDatacenters', datacenters: ['dc2'] })
-  const [followUp] = getRingView(first).localRequests
-  const replication = networkTopologyStrategy({ dc1: 2 })
-  submitChange(world, other, { kind: 'alter', name: 'shop', replication })
-  expect(followUp?.stamp).toBeLessThan(nth(getRingView(other).localRequests, 0).stamp)
-  world.run(3 * STREAMING_MS)
-  expect(getReplication(first)).toBe('dc1=2')
-})
-
 test('an agent completes the removal that it had begun with version 0.3.0', () => {
   const { world, hostsIn } = createCluster({ dc1: 2, dc2: 1 }, 6)
   const first = world.host('n1')
@@ -288,11 +257,11 @@ test('an agent completes the removal that it had begun with version 0.3.0', () =
   submitChange(world, first, { kind: 'remove', hostIds: [world.host('n3').hostId], loseData: true })
   world.until(() => getRingRecord(first).moves.length > 0, DETECTION_MS)
   world.crash(first)
-  first.disk.set(ringKeys.removedDatacenters, Uint8Array.of(1, 3, ...Buffer.from('dc2')))
+  first.disk.set('ring/removed-datacenters', Uint8Array.of(1, 3, ...Buffer.from('dc2')))
   startAll(world, [first])
   world.run(3 * STREAMING_MS)
   expect(getReplication(first)).toBe('dc1=2')
-  expect(first.disk.has(ringKeys.removedDatacenters)).toBe(false)
+  expect(first.disk.has('ring/removed-datacenters')).toBe(false)
 })
 
 test.each([

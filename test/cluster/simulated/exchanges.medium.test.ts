@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { withDefaults } from '../../../src/base/settings.js'
 import { listMoveParts } from '../../../src/cluster/record/batch.js'
-import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
+import { ringSettings } from '../../../src/cluster/ring-settings.js'
 import { Node } from '../../../src/node/node.js'
 import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
 import { diagnoseAt } from './doctor-helpers.js'
@@ -17,7 +17,7 @@ import {
   waitForRingRecord,
 } from './ring-helpers.js'
 
-const SETTINGS = withDefaults(releasedRingSettings, { joiningNodeTimeout: 30_000 })
+const SETTINGS = withDefaults(ringSettings, { joiningNodeTimeout: 30_000 })
 
 /** Runs until n4 streams the rows of n3. */
 function startExchange() {

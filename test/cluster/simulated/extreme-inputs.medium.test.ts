@@ -23,7 +23,7 @@ import {
 import { decodeRingMessage, encodeRingMessage } from '../../../src/cluster/changes/wire/message.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { decodeRecord, encodeRecord } from '../../../src/cluster/record/record-codec.js'
-import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
+import { ringSettings } from '../../../src/cluster/ring-settings.js'
 import { fromReleasedPhi, PHI_CRASH_PROOF } from '../../../src/gossip/accusation.js'
 import { createIdentity } from '../../../src/gossip/identity.js'
 import { MEMBER_STATES } from '../../../src/gossip/precedence.js'
@@ -158,7 +158,7 @@ test('no combination of the lowest and highest settings makes a node throw', () 
   let rings = 0
   expectNoFailure(sample(600, 15), (seed, random) => {
     const extra = {
-      ringSettings: withDefaults(releasedRingSettings, drawSettings(releasedRingSettings, random)),
+      ringSettings: withDefaults(ringSettings, drawSettings(ringSettings, random)),
       lockTtl: random.pick([2000, 60_000]),
     }
     const world = new World({

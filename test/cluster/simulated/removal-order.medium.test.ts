@@ -3,8 +3,6 @@
  * settings. A batch that was rolled back for a dead node otherwise starts again before its removal.
  */
 import { describe, expect, test } from '@jest/globals'
-import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
-import { Node } from '../../../src/node/node.js'
 import { findEvents } from '../../gossip/simulated/cluster-helpers.js'
 import {
   bootstrapCluster,
@@ -24,7 +22,6 @@ function createRing(size: number) {
     seed: 1,
     tokens: 4,
     keepsData: true,
-    make: (options, now) => new Node({ ...options, features: FEATURE_LEVELS.removalsFirst }, now),
   })
   createShopKeyspace(world, hosts)
   const { onEvent } = world

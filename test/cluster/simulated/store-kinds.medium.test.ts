@@ -7,7 +7,7 @@ import { STORE_KIND_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { withDefaults } from '../../../src/base/settings.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { Node } from '../../../src/node/node.js'
-import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
+import { ringSettings } from '../../../src/cluster/ring-settings.js'
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import type { World } from '../../../simulations/engine/world.js'
 import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
@@ -118,7 +118,7 @@ test('a node stopped with Ctrl-C and restarted with an empty disk replaces its f
 })
 
 test('a joining node stopped with Ctrl-C while streaming does not block the next join', () => {
-  const settings = withDefaults(releasedRingSettings, { joiningNodeTimeout: 1000 })
+  const settings = withDefaults(ringSettings, { joiningNodeTimeout: 1000 })
   const { world, hosts } = bootstrapCluster(3, {
     seed: 3,
     keepsData: true,

@@ -6,7 +6,7 @@ import { createJoiningNode } from '../../../src/cluster/change-request.js'
 import { listMoveParts } from '../../../src/cluster/record/batch.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { findRingMember, type RingRecord } from '../../../src/cluster/record/record.js'
-import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
+import { ringSettings } from '../../../src/cluster/ring-settings.js'
 import { Node } from '../../../src/node/node.js'
 import { findChangeState } from '../../../src/reports/change-state.js'
 import { listNodeStatuses } from '../../../src/reports/cluster-description.js'
@@ -30,12 +30,12 @@ import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
 import type { NodeOptions } from '../../../src/node/node-components.js'
 import { leaveRing } from '../../../src/agent/runtime/ring-departures.js'
 
-const ringSettings = withDefaults(releasedRingSettings, { joiningNodeTimeout: 30_000 })
+const SETTINGS = withDefaults(ringSettings, { joiningNodeTimeout: 30_000 })
 
 /** The names of standby agents begin with `s`. Once a ring exists, its members have the setting too. */
 function createNode(options: NodeOptions, now: number, hasRing = false): Node {
   const standby = options.name.startsWith('s') || (hasRing && options.name.startsWith('n'))
-  return new Node({ ...options, ringSettings, standby }, now)
+  return new Node({ ...options, ringSettings: SETTINGS, standby }, now)
 }
 
 /** Starts the members n1, n2, … and the standby agents s1, s2, … */

@@ -15,10 +15,6 @@ import {
   createRelayService,
   RELAY_SERVICE_PREFIX,
 } from '../../../src/features/channels/agent/channel-relay.js'
-import {
-  encodeMessageChunks,
-  SEND_METHOD_PREFIX,
-} from '../../../src/features/channels/agent/channel-codec.js'
 import { Channels, type ChannelOptions } from '../../../src/features/channels/agent/channels.js'
 
 const RELAYS = ['relay1', 'relay2']
@@ -167,30 +163,6 @@ test('the chunks of two processes of a sender never form one message', async () 
     await network.deliver(pickFirst)
   }
   expect(received).toEqual([])
-})
-
-test('the messages of 0.7.0 are delivered, and a late one does not block the upgraded sender', async () => {
-  const network = new Network()
-  const received: number[] = []
-  network.openChannel('recipient', { answer: (bytes) => void received.push(...bytes) })
-  const released = network.connect('sender')
-  const sendBare = (messageId: number): void => {
-    const message = { channel: 'news', from: 'sender', messageId, bytes: Uint8Array.of(messageId) }
-    for (const chunk of encodeMessageChunks(message))
-      released
-        .ask('recipient', `${SEND_METHOD_PREFIX}recipient`, chunk, { timeout: 1 })
-        .catch(() => undefined)
-  }
-  // It restarts before gossip reports that.
-  for (const messageId of [7, 1]) sendBare(messageId)
-  await network.deliver(pickFirst)
-  network.senderGeneration++
-  sendBare(100)
-  void network.openChannel('sender').send('recipient', Uint8Array.of(200))
-  await network.deliver(pickFirst)
-  sendBare(101)
-  await network.deliver(pickFirst)
-  expect(received).toEqual([7, 1, 100, 200])
 })
 
 test.each([

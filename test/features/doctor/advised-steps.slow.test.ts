@@ -394,7 +394,6 @@ const CASES_BY_FINDING: Readonly<
   'rows.old-disk': 'voter.mute',
   'database.unwritable': 'manual',
   'databases.full': 'manual',
-  'upgrade.unsupported': 'manual',
   'locks.resting': 'manual',
   'data.mixed': 'manual',
   'store.behind': 'manual',

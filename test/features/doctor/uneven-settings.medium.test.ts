@@ -7,13 +7,12 @@ import {
   uniformSettings,
 } from '../../../src/agent/configuration/uniform-settings.js'
 import { SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { documentedName, findKey, flagName, type Setting } from '../../../src/base/settings.js'
+import { flagName, type Setting } from '../../../src/base/settings.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { runCli } from '../../../src/cli/run.js'
 import { clusterSettings } from '../../../src/cluster/cluster-settings.js'
-import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
+import { ringSettings } from '../../../src/cluster/ring-settings.js'
 import { checkUnevenSettings } from '../../../src/features/doctor/agent/uneven-settings.js'
-import { retiredSettings } from '../../../src/gossip/protocol-settings.js'
 import { gossipSettings } from '../../../src/gossip/settings.js'
 import type { MemberView } from '../../../src/gossip/view.js'
 import { FakeContext } from '../../cli/fake-context.js'
@@ -46,14 +45,13 @@ function chooseOtherValue(setting: Setting): unknown {
 }
 
 test('the profile and all protocol settings are gossiped', () => {
-  const keys = ['profile', ...Object.keys(gossipSettings), ...Object.keys(releasedRingSettings)]
+  const keys = ['profile', ...Object.keys(gossipSettings), ...Object.keys(ringSettings)]
   expect(Object.keys(uniformSettings).sort()).toEqual(keys.sort())
 })
 
 test('each setting that is wrong or missing on one node is named, with the value that fixes it', () => {
-  for (const [key, declaration] of Object.entries(uniformSettings)) {
-    const setting = documentedName(key, declaration)
-    if (LOCAL_LIMITS.includes(setting) || setting in retiredSettings) continue
+  for (const [setting, declaration] of Object.entries(uniformSettings)) {
+    if (LOCAL_LIMITS.includes(setting)) continue
     const values = [declaration.default, chooseOtherValue(declaration)]
     for (const [usual, odd] of [values, values.toReversed()]) {
       const common = { [setting]: usual }
@@ -76,7 +74,7 @@ test.each<[Settings, string]>([
   [{ phiThreshold: 8, name: 'n1', lockTtl: 9000 }, ''],
   [{ profile: 'wan', gossipPeriod: 400 }, 'profile=wan'],
   [
-    { profile: 'wan', gossipPeriod: 200, phiPause: 9 },
+    { profile: 'wan', gossipPeriod: 200, phiAcceptablePause: 9 },
     'profile=wan phiAcceptablePause=9 gossipPeriod=200',
   ],
 ])('an agent with %j gossips "%s"', (settings, text) => {
@@ -137,5 +135,5 @@ test('`config set` explains that a protocol setting is a flag of each agent', as
   const context = new FakeContext()
   expect(await runCli(['config', 'set', 'phiThreshold', '12'], context)).toBe(2)
   expect(context.err.text).toContain('--phi-threshold')
-  expect(Object.keys(clusterSettings).filter((name) => findKey(uniformSettings, name))).toEqual([])
+  expect(Object.keys(clusterSettings).filter((name) => name in uniformSettings)).toEqual([])
 })

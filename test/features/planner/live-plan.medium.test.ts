@@ -10,7 +10,6 @@ import { predictAfterPending } from '../../../src/cluster/changes/proposals/pred
 import { previewChange } from '../../../src/cluster/changes/preview/preview.js'
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
 import { getTokenRing } from '../../../src/cluster/plan/layout.js'
-import { FEATURE_LEVELS, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { findKeyspace } from '../../../src/cluster/keyspace.js'
 import { createRingStatus } from '../../../src/reports/ring-status.js'
@@ -63,9 +62,9 @@ async function runPlan(ring: EncodedRecord, args: readonly string[]): Promise<Pl
   return JSON.parse(context.out.text) as PlanJson
 }
 
-/** Draws a ring at either level with its own rules of balance, in which a weight may have changed. */
+/** Draws a ring in which a weight may have changed. */
 function drawCluster(random: Random): EncodedRecord {
-  const ring = drawRing(random, FEATURE_LEVELS.fairShares - random.pick([0, 1]))
+  const ring = drawRing(random)
   const { hostId, weight } = random.pick(listOwners(ring))
   const factor = random.pick([1, 0.5, 1.25])
   return completeChange(ring, { kind: 'reweight', hostId, weight: Math.round(weight * factor) })
@@ -161,73 +160,57 @@ describe.each(SEEDS)('in the cluster of seed %i', (seed) => {
   })
 })
 
-test.each([FEATURE_LEVELS.exchanges - 1, FEATURE_LEVELS.exchanges])(
-  'at level %i, a plan and a dry run add up the movements of a join and a decommission',
-  async (level) => {
-    const createNode = (i: number) => createJoiningNode(`n${i}@dc1/r1`, 16, level)
-    const keyspace = { name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) }
-    const first = createFirstRecord([1, 2, 3, 4].map(createNode), 0)
-    const ring = completeChange(first, { kind: 'create', ...keyspace })
-    const join = { kind: 'join', who: createNode(5) } as const
-    const leave = { kind: 'leave', hostId: createNode(1).hostId, force: false } as const
-    const listRings = (): EncodedRecord[] => {
-      if (level >= FEATURE_LEVELS.exchanges)
-        return [ring, finishMoves(applyChanges(ring, [join, leave]))]
-      const joined = completeChange(ring, join)
-      return [ring, joined, completeChange(joined, leave)]
-    }
-    const placements = listRings().map(({ record }) =>
-      getPlacement(getTokenRing(record), keyspace.replication),
-    )
-    const transfers = placements
-      .slice(1)
-      .flatMap((next, i) => computeTransfers(at(placements, i), next))
+test('a plan and a dry run add up the movements of a join and a decommission', async () => {
+  const createNode = (i: number) => createJoiningNode(`n${i}@dc1/r1`, 16)
+  const keyspace = { name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) }
+  const first = createFirstRecord([1, 2, 3, 4].map(createNode), 0)
+  const ring = completeChange(first, { kind: 'create', ...keyspace })
+  const join = { kind: 'join', who: createNode(5) } as const
+  const leave = { kind: 'leave', hostId: createNode(1).hostId, force: false } as const
+  const placements = [ring, finishMoves(applyChanges(ring, [join, leave]))].map(({ record }) =>
+    getPlacement(getTokenRing(record), keyspace.replication),
+  )
+  const transfers = placements
+    .slice(1)
+    .flatMap((next, i) => computeTransfers(at(placements, i), next))
 
-    const pending = [createChangeRequest(join.who.hostId, ring.record.epoch, 1, join)]
-    const steps = predictAfterPending(ring, [leave], pending, () => false)
-    const [step, ...later] = Array.isArray(steps) ? steps : []
-    const dryRun = createChangePreview(
-      ring.record,
-      assertDefined(step, 'a step').after,
-      new Map(),
-      later,
-    )
-    expect(dryRun.commits).toBe(3 * (placements.length - 1))
-    const plan = await runPlan(ring, ['change', '--add', 'n5:dc1:r1', '--remove', 'n1'])
-    expect(plan.assumptions).toMatchObject([{ code: 'changes.together' }])
-    for (const { name, hostId } of [1, 2, 3, 4, 5].map(createNode)) {
-      const expected = totalTransferFraction(transfers.filter(({ target }) => target.id === hostId))
-      const flows = at(dryRun.copies, 0).flows.filter(({ to }) => to === name)
-      expect(flows.reduce((sum, { share }) => sum + share, 0)).toBeCloseTo(expected, 9)
-      expect(plan.nodes.find((node) => node.name === name)?.receives).toBeCloseTo(expected, 9)
-    }
-  },
-)
+  const pending = [createChangeRequest(join.who.hostId, ring.record.epoch, 1, join)]
+  const steps = predictAfterPending(ring, [leave], pending, () => false)
+  const [step, ...later] = Array.isArray(steps) ? steps : []
+  const dryRun = createChangePreview(
+    ring.record,
+    assertDefined(step, 'a step').after,
+    new Map(),
+    later,
+  )
+  expect(dryRun.commits).toBe(3 * (placements.length - 1))
+  const plan = await runPlan(ring, ['change', '--add', 'n5:dc1:r1', '--remove', 'n1'])
+  expect(plan.assumptions).toMatchObject([{ code: 'changes.together' }])
+  for (const { name, hostId } of [1, 2, 3, 4, 5].map(createNode)) {
+    const expected = totalTransferFraction(transfers.filter(({ target }) => target.id === hostId))
+    const flows = at(dryRun.copies, 0).flows.filter(({ to }) => to === name)
+    expect(flows.reduce((sum, { share }) => sum + share, 0)).toBeCloseTo(expected, 9)
+    expect(plan.nodes.find((node) => node.name === name)?.receives).toBeCloseTo(expected, 9)
+  }
+})
 
-test.each([FEATURE_LEVELS.exchanges, MAX_FEATURE_LEVEL])(
-  'at level %i, a plan for new hosts in place of all three streams each replica once, in two movements',
-  async (level) => {
-    const nodes = [1, 2, 3].map((i) => createJoiningNode(`n${i}@dc1/r1`, 16, level))
-    const keyspace = { name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) }
-    const ring = completeChange(createFirstRecord(nodes, 0), { kind: 'create', ...keyspace })
-    const adds = [4, 5, 6].flatMap((i) => ['--add', `n${i}:dc1:r1`])
-    const removes = nodes.flatMap(({ name }) => ['--remove', name])
-    const predict = (...flags: string[]) => runPlan(ring, ['change', ...flags, '--data', '1TiB'])
-    const one = await predict('--add', 'n4:dc1:r1', '--remove', 'n1')
-    for (const all of [await predict(...adds, ...removes), await predict(...removes, ...adds)]) {
-      expect(all.moved).toBeCloseTo(3, 6)
-      expect(all.seconds).toBeLessThanOrEqual(2 * one.seconds)
-    }
-  },
-)
+test('a plan for new hosts in place of all three streams each replica once, in two movements', async () => {
+  const nodes = [1, 2, 3].map((i) => createJoiningNode(`n${i}@dc1/r1`, 16))
+  const keyspace = { name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) }
+  const ring = completeChange(createFirstRecord(nodes, 0), { kind: 'create', ...keyspace })
+  const adds = [4, 5, 6].flatMap((i) => ['--add', `n${i}:dc1:r1`])
+  const removes = nodes.flatMap(({ name }) => ['--remove', name])
+  const predict = (...flags: string[]) => runPlan(ring, ['change', ...flags, '--data', '1TiB'])
+  const one = await predict('--add', 'n4:dc1:r1', '--remove', 'n1')
+  for (const all of [await predict(...adds, ...removes), await predict(...removes, ...adds)]) {
+    expect(all.moved).toBeCloseTo(3, 6)
+    expect(all.seconds).toBeLessThanOrEqual(2 * one.seconds)
+  }
+})
 
 test('neither the doctor nor a plan calls a datacenter without replicas uneven', async () => {
   const nodes = [1, 2, 3, 4, 5, 6, 7].map((number) =>
-    createJoiningNode(
-      `n${number}@${number === 1 ? 'dc1' : 'dc2'}/r1`,
-      8,
-      FEATURE_LEVELS.fairShares,
-    ),
+    createJoiningNode(`n${number}@${number === 1 ? 'dc1' : 'dc2'}/r1`, 8),
   )
   const changes: RingChange[] = [
     { kind: 'configure', name: 'autoRebalance', value: 'false' },
@@ -248,7 +231,7 @@ test('neither the doctor nor a plan calls a datacenter without replicas uneven',
 test.each([[[]], [['--keyspace', 'shop']], [['--keyspace', 'auth']]])(
   'plan change %j predicts a join to a ring that is balanced for one keyspace',
   async (flags) => {
-    const createNode = (i: number) => createJoiningNode(`n${i + 1}@dc1/r${i % 4}`, 16, 8)
+    const createNode = (i: number) => createJoiningNode(`n${i + 1}@dc1/r${i % 4}`, 16)
     const changes: RingChange[] = [
       { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) },
       { kind: 'create', name: 'auth', replication: networkTopologyStrategy({ dc1: 5 }) },
@@ -274,9 +257,7 @@ test.each([[[]], [['--keyspace', 'shop']], [['--keyspace', 'auth']]])(
 )
 
 test('a plan names a keyspace whose replication is changing, for as long as it rests on it', async () => {
-  const nodes = ['n1', 'n2', 'n3'].map((name) =>
-    createJoiningNode(`${name}@dc1/r1`, 4, FEATURE_LEVELS.fairShares),
-  )
+  const nodes = ['n1', 'n2', 'n3'].map((name) => createJoiningNode(`${name}@dc1/r1`, 4))
   const replication = simpleStrategy(1)
   const settled = ['shop', 'logs']
     .map((name): RingChange => ({ kind: 'create', name, replication }))
@@ -294,9 +275,7 @@ test('a plan names a keyspace whose replication is changing, for as long as it r
 })
 
 test('a plan of several exchanges names the batch as an assumption', async () => {
-  const nodes = [1, 2, 3, 4].map((i) =>
-    createJoiningNode(`n${i}@dc1/r1`, 4, FEATURE_LEVELS.successors),
-  )
+  const nodes = [1, 2, 3, 4].map((i) => createJoiningNode(`n${i}@dc1/r1`, 4))
   const replication = networkTopologyStrategy({ dc1: 3 })
   const ring = completeChange(createFirstRecord(nodes, 0), {
     kind: 'create',

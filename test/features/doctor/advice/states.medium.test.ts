@@ -49,7 +49,6 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
   'test/features/doctor/data-balance.medium.test.ts': ['data.uneven'],
   'test/features/doctor/uneven-settings.medium.test.ts': ['settings.uneven'],
   'test/features/doctor/overload.medium.test.ts': ['cluster.overloaded'],
-  'test/reports/upgrade-path.test.ts': ['upgrade.unsupported'],
   'test/gossip/simulated/clocks.medium.test.ts': ['clock.differs'],
   'test/features/kv/agent/corrupt-rows.medium.test.ts': ['copy.waits'],
   'test/reports/repair-status.test.ts': ['copies.unproved'],

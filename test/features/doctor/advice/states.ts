@@ -15,7 +15,6 @@ import { recoverRing } from '../../../../src/cluster/changes/recovery/recovery.j
 import { RingConsensus } from '../../../../src/cluster/changes/ring-consensus.js'
 import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.js'
 import { encodeFindings } from '../../../../src/reports/findings-metadata.js'
-import { FEATURE_LEVELS } from '../../../../src/cluster/record/features.js'
 import { encodeMissedWrites } from '../../../../src/reports/missed-writes-metadata.js'
 import { createFinding, type Finding, type FindingCode } from '../../../../src/reports/finding.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
@@ -434,7 +433,7 @@ function withPendingReplacement(): Scenario {
   const publish = (value: Uint8Array | null): void =>
     world.sendCommand(replacement, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
   const findings = {
-    report: (finding: Finding) => publish(encodeFindings([finding], FEATURE_LEVELS.findingSteps)),
+    report: (finding: Finding) => publish(encodeFindings([finding])),
     clear: () => publish(null),
   }
   world.onEvent = (emitted) => {
@@ -616,7 +615,7 @@ function duringLeaseGracePeriod(): Scenario {
   for (const host of hosts) {
     const resetAt = 1_700_000_000_000 + world.now
     const findings = [createFinding('locks.resting', { resetAt, until: resetAt + 60_000 })]
-    const value = encodeFindings(findings, FEATURE_LEVELS.findingSteps)
+    const value = encodeFindings(findings)
     world.sendCommand(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
   }
   world.run(3000)

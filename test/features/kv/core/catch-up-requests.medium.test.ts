@@ -12,7 +12,6 @@ import {
 import { assertDefined } from '../../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import type { NodeEvent } from '../../../../src/node/node.js'
-import { FEATURE_LEVELS } from '../../../../src/cluster/record/features.js'
 import { hostIdFor } from '../../../cluster/fixture.js'
 import type { DataCluster } from './data-cluster/data-cluster.js'
 import { nameOf } from './data-cluster/gossip.js'
@@ -35,8 +34,8 @@ async function startProcess(cluster: DataCluster, name: string): Promise<void> {
   cluster.gossip.publish(hostIdFor(name), CAUGHT_UP_METADATA_KEY, null)
   const node = cluster.getNode(name)
   Object.assign(node.membership, {
-    keeps: () => 'kv',
-    isCurrent: (hostId: string) => isCaughtUp(cluster, nameOf(hostId)),
+    getStoreKind: () => 'kv',
+    isUpToDate: (hostId: string) => isCaughtUp(cluster, nameOf(hostId)),
   })
   await node.startRowServices()
   node.services.handleEvent(GOSSIP_STARTED)
@@ -162,15 +161,3 @@ test.each(['its metadata arrives', 'it goes down'])(
     expect(isCaughtUp(cluster, 'n1')).toBe(true)
   },
 )
-
-test('an agent below the feature level of hint notices gets no notice', async () => {
-  const cluster = await startCluster(5)
-  const { target, holder } = await missWrite(cluster)
-  const { record } = cluster.ring
-  const features = FEATURE_LEVELS.hintNotices - 1
-  const members = record.members.map((each) => ({ ...each, features }))
-  cluster.setRecords({ ...cluster.ring, record: { ...record, members } })
-  cluster.getNode(holder).services.handleEvent(createEvent('member.up', target))
-  await cluster.advance(1000)
-  expect(listHintCalls(cluster).filter(({ from }) => from === holder)).toEqual([])
-})

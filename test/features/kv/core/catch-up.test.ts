@@ -17,7 +17,6 @@ import { assertDefined } from '../../../../src/base/assert.js'
 import type { WorkerClock } from '../../../../src/base/timers.js'
 import { encodeNumberMetadata } from '../../../../src/features/kv/core/repair/cleanup-metadata.js'
 import { computeRepairSegments } from '../../../../src/features/kv/core/repair/segment.js'
-import { FEATURE_LEVELS } from '../../../../src/cluster/record/features.js'
 import { CatchUp } from '../../../../src/features/kv/core/repair/catch-up.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
 import { RpcError, UNKNOWN_SERVICE_CODE } from '../../../../src/base/rpc.js'
@@ -291,7 +290,7 @@ async function createRowServices(sleep: () => Promise<void>, clock?: WorkerClock
 
 test('a repair round that started before data loss does not raise the purge watermark', async () => {
   const { services, cluster } = await createRowServices(yieldToEventLoop)
-  const record = { ...withKeyspace(ringWithoutKeyspace).record, features: FEATURE_LEVELS.repair }
+  const record = withKeyspace(ringWithoutKeyspace).record
   jest.spyOn(cluster, 'record', 'get').mockReturnValue(record)
   const { keyspace, range } = assertDefined(
     computeRepairSegments(record, hostIdFor('n1'), 1)[0],
@@ -345,7 +344,7 @@ test('recovery from data loss waits for range movements that were in flight', as
 test('recovery from data loss also requires repair of the ranges gained in a movement', async () => {
   const time = new VirtualTime()
   const { services, cluster } = await createRowServices(yieldToEventLoop, time.clock())
-  const before = { ...withKeyspace(ringWithoutKeyspace, 1).record, features: FEATURE_LEVELS.repair }
+  const before = withKeyspace(ringWithoutKeyspace, 1).record
   const moves = [{ id: 'in progress' }] as unknown as typeof before.moves
   const record = jest.spyOn(cluster, 'record', 'get').mockReturnValue({ ...before, moves })
   const isMoveInProgress = jest.spyOn(cluster, 'isMoveInProgress').mockReturnValue(true)
@@ -364,7 +363,6 @@ test('recovery from data loss also requires repair of the ranges gained in a mov
   record.mockReturnValue({
     ...withKeyspace(ringWithoutKeyspace, 3).record,
     epoch: before.epoch + 1,
-    features: FEATURE_LEVELS.repair,
   })
   isMoveInProgress.mockReturnValue(false)
   await time.until(() => isRecovered, 10_000)

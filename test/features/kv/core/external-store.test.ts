@@ -24,7 +24,7 @@ test('a reconnected store must report again that it has cleaned up and is up to 
   const self = hostIdFor('n1')
   const other = hostIdFor('n2')
   const { record: shop } = withKeyspace(bootstrapRing('n1', 'n2'), 2)
-  const encoded = assertDefined(encodeRecord({ ...shop, features: 2 }), 'a record')
+  const encoded = assertDefined(encodeRecord(shop), 'a record')
   const metadata = new Map<string, Uint8Array>()
   const node = {
     records: [encoded],
@@ -32,7 +32,7 @@ test('a reconnected store must report again that it has cleaned up and is up to 
     isPresent: () => true,
     addressOf: () => undefined,
     time: () => NOW,
-    said: (key: string) =>
+    getMetadata: (key: string) =>
       new Map([...metadata].flatMap(([k, v]) => (k === key ? [[self, v]] : []))),
   }
   const publish = (command: NodeCommand): void => {
@@ -111,7 +111,7 @@ test.each(['n1', 'n2'])(
     const self = hostIdFor('n1')
     const sender = hostIdFor('n3')
     const { record: shop } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
-    const encoded = assertDefined(encodeRecord({ ...shop, features: 2 }), 'a record')
+    const encoded = assertDefined(encodeRecord(shop), 'a record')
     const gossip = new Gossip()
     const segments = computeRepairSegments(encoded.record, self, 1)
     const onReconnected = jest.fn<(hostId: string) => void>()

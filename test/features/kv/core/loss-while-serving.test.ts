@@ -1,7 +1,6 @@
 /** Tests work that began on an intact replica, and must not succeed once that is no longer intact. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../../src/base/assert.js'
-import { FEATURE_LEVELS } from '../../../../src/cluster/record/features.js'
 import { REPLICA_RULES } from '../../../../src/reports/replica-state.js'
 import { findSourceRejection } from '../../../../src/features/kv/core/local-state.js'
 import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
@@ -45,7 +44,7 @@ function createSource({ storage, store, view, clock }: DataNode): StreamingSourc
 test.each(['stalled', 'rejecting-writes', 'slow'] as const)(
   'a replica with lost rows is no source while its disk is %s too',
   (fault) => {
-    const history = [{ ...bootstrapRing('n1', 'n2').record, features: FEATURE_LEVELS.repair }]
+    const history = [bootstrapRing('n1', 'n2').record]
     const conditions = { history, trusted: true, hasLostRows: true, getDiskFault: () => fault }
     expect(findSourceRejection(conditions)).toBe(LOST_ROWS)
   },

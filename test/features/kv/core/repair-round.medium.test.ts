@@ -105,7 +105,7 @@ class TestReplica {
 }
 
 const { record: shop } = withKeyspace(bootstrapRing(...NAMES), 3)
-const record = { ...shop, features: 2 }
+const record = shop
 const label = getKeyspaceLabel(assertDefined(record.keyspaces[0], 'a keyspace'))
 
 /** A single segment can cover the whole ring, because all three nodes replicate every key. */

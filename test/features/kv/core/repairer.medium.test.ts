@@ -50,7 +50,7 @@ function startRepairer({
   view,
 }: RepairerOptions) {
   const time = new VirtualTime()
-  const record = { ...shop.record, features: 2 }
+  const record = shop.record
   const createSketches = (to: string) =>
     isRowMissingOnN3
       ? [to === hostIdFor('n3') ? EMPTY_SKETCH : { ...EMPTY_SKETCH, entries: 1 }]
@@ -318,7 +318,7 @@ test('repair progress names a member only after its cleanup has been pending for
 })
 
 test('the repairer checks only the replicas of its own segments for missed writes', async () => {
-  const record = { ...withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 1).record, features: 2 }
+  const record = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 1).record
   const checked = new Set<string>()
   const isBehind = (hostId: string): boolean => {
     checked.add(hostId)

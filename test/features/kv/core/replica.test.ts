@@ -8,7 +8,6 @@ import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.
 import { Replica, type ReplicaEffect } from '../../../../src/features/kv/core/requests/replica.js'
 import type { ReplicaRowRequest } from '../../../../src/features/kv/core/requests/request.js'
 import { encodeRowKey } from '../../../../src/features/kv/core/row.js'
-import { FEATURE_LEVELS } from '../../../../src/cluster/record/features.js'
 import type { RingRecord } from '../../../../src/cluster/record/record.js'
 import {
   applyChanges,
@@ -150,7 +149,7 @@ test('a write from a coordinator that a recovery removes is rejected without bei
 })
 
 test('a replica that has lost rows accepts only repairs, and drops the result of an earlier read', () => {
-  const { ringView, replica } = createReplica([{ ...beforeMove, features: FEATURE_LEVELS.repair }])
+  const { ringView, replica } = createReplica([beforeMove])
   const write = createWriteRequest(beforeMove.epoch)
   const read = { ...write, ask: { kind: 'read', key } } as const
   const refused = [['c', { kind: 'refused', why: expect.any(String) }]]
@@ -171,7 +170,7 @@ test.each([
   { trusted: true, hasLostRows: true },
   { trusted: false, hasLostRows: false },
 ])('a hanging disk is given no write, and opens no replica to reads (%j)', (conditions) => {
-  const history = [{ ...beforeMove, features: FEATURE_LEVELS.repair }]
+  const history = [beforeMove]
   const ringView = { history, ...conditions, getDiskFault: () => 'stalled' as const }
   const replica = new Replica<string>(hostIdFor('n1'), ringView)
   const write = createWriteRequest(beforeMove.epoch)

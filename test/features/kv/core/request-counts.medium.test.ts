@@ -1,10 +1,9 @@
 /** Tests that the requests between nodes grow with the nodes, not with their replica sets. */
 import { expect, test } from '@jest/globals'
-import { FEATURE_LEVELS } from '../../../../src/cluster/record/features.js'
 import { bootstrapRing } from '../../../cluster/fixture.js'
 import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
 import { DataCluster } from './data-cluster/data-cluster.js'
-import { atLevel, withReplication } from './data-cluster/layouts.js'
+import { withReplication } from './data-cluster/layouts.js'
 import { countRequests } from './request-counts.js'
 
 test.each([
@@ -23,31 +22,24 @@ test.each([
   },
 )
 
-test.each([
-  { features: FEATURE_LEVELS.splitBatches, maxCrossings: 1 },
-  // One for each set of three among six nodes.
-  { features: FEATURE_LEVELS.splitBatches - 1, maxCrossings: 20 },
-])(
-  'at feature level $features, each row of a batch crosses the link to six remote nodes once, in at most $maxCrossings requests',
-  async ({ features, maxCrossings }) => {
-    const remote = ['n2', 'n3', 'n4', 'n5', 'n6', 'n7']
-    const members = bootstrapRing('n1', ...remote.map((name) => `${name}@dc2/rack1`))
-    const ring = atLevel(withReplication(members, { dc1: 1, dc2: 3 }), features)
-    const cluster = new DataCluster(ring, new RandomConditions(1, NO_LOSS))
-    cluster.network.getDelay = () => 1
-    const keys = Array.from({ length: 100 }, (_, i) => `row ${i}`)
-    const valueOf = (key: string): string => key.padEnd(1000)
-    for (const key of keys)
-      cluster.clients.submit({ key, value: valueOf(key), level: 'LOCAL_QUORUM', via: 'n1' })
-    await cluster.advance(1000)
-    const crossings = cluster.network.calls.filter(({ from }) => from === 'n1')
-    expect(crossings.length).toBeLessThanOrEqual(maxCrossings)
-    expect(crossings.reduce((sum, { bytes }) => sum + bytes, 0)).toBeLessThan(keys.length * 1200)
-    // Reads at ALL would send repairs if any replica lacked its row.
-    const reads = keys.map((key) => cluster.clients.submit({ key, level: 'ALL', via: 'n2' }))
-    await cluster.clients.runUntilIdle()
-    expect(reads).toMatchObject(
-      keys.map((key) => ({ valueRead: valueOf(key), outcome: { repaired: [] } })),
-    )
-  },
-)
+test('each row of a batch crosses the link to six remote nodes once, in one request', async () => {
+  const remote = ['n2', 'n3', 'n4', 'n5', 'n6', 'n7']
+  const members = bootstrapRing('n1', ...remote.map((name) => `${name}@dc2/rack1`))
+  const ring = withReplication(members, { dc1: 1, dc2: 3 })
+  const cluster = new DataCluster(ring, new RandomConditions(1, NO_LOSS))
+  cluster.network.getDelay = () => 1
+  const keys = Array.from({ length: 100 }, (_, i) => `row ${i}`)
+  const valueOf = (key: string): string => key.padEnd(1000)
+  for (const key of keys)
+    cluster.clients.submit({ key, value: valueOf(key), level: 'LOCAL_QUORUM', via: 'n1' })
+  await cluster.advance(1000)
+  const crossings = cluster.network.calls.filter(({ from }) => from === 'n1')
+  expect(crossings).toHaveLength(1)
+  expect(crossings.reduce((sum, { bytes }) => sum + bytes, 0)).toBeLessThan(keys.length * 1200)
+  // Reads at ALL would send repairs if any replica lacked its row.
+  const reads = keys.map((key) => cluster.clients.submit({ key, level: 'ALL', via: 'n2' }))
+  await cluster.clients.runUntilIdle()
+  expect(reads).toMatchObject(
+    keys.map((key) => ({ valueRead: valueOf(key), outcome: { repaired: [] } })),
+  )
+})

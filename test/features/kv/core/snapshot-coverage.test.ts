@@ -48,7 +48,7 @@ function checkCoverage({
     records: [ring],
     trusted: !isLocalDiskStale,
     isPresent: (hostId: string) => hostId !== down,
-    isMute: (hostId: string) => hostId === unusableDisk,
+    hasUnusableDisk: (hostId: string) => hostId === unusableDisk,
     addressOf: () => undefined,
     time: () => 0,
   }

@@ -23,7 +23,7 @@ import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture
 const NOW = 1_000_000
 const NAMES = ['n1', 'n2', 'n3']
 const { record: shop } = withKeyspace(bootstrapRing(...NAMES), 3)
-const record = { ...shop, features: 2 }
+const record = shop
 const segments = computeRepairSegments(record, hostIdFor('n1'), 1)
 const firstSegment = assertDefined(segments[0], 'a segment')
 

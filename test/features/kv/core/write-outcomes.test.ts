@@ -28,7 +28,7 @@ import { describeResult } from './data-cluster/clients.js'
 import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.js'
 import { DataCluster } from './data-cluster/data-cluster.js'
 import { START_TIME } from './data-cluster/gossip.js'
-import { atLevel, startWithRowServices } from './data-cluster/layouts.js'
+import { startWithRowServices } from './data-cluster/layouts.js'
 
 const APPLE = {
   keyspace: 'shop',
@@ -38,9 +38,9 @@ const APPLE = {
   seen: MIN_HLC_TIME,
 } as const
 
-/** Creates a cluster at feature level 4, and returns it with the parts of its coordinator. */
+/** Creates a cluster, and returns it with the parts of its coordinator. */
 function createCluster(ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))) {
-  const cluster = new DataCluster(atLevel(ring, 4))
+  const cluster = new DataCluster(ring)
   const { kv, storage } = cluster.getNode('n1')
   const countRows = async () => (await storage.digest({ from: encodeUtf8('0'), to: null })).entries
   /** Returns each row's outcome 100 ms after the 2000 ms timeout. */

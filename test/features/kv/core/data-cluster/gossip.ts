@@ -40,14 +40,14 @@ export class Gossip {
       trusted: true,
       addressOf: nameOf,
       isPresent: (hostId: string) => !this.isDown(self, nameOf(hostId)),
-      isCurrent: (hostId: string) => !this.behind.has(nameOf(hostId)),
+      isUpToDate: (hostId: string) => !this.behind.has(nameOf(hostId)),
       findRelays: (hostId: string) => {
         const to = nameOf(hostId)
         if (!this.usesRelays(self, to)) return undefined
         const others = listNames().filter((name) => name !== self && name !== to)
         return others.slice(0, 2).map(hostIdFor)
       },
-      said: (key: string) => new Map(this.spreadsMetadata ? this.metadata.get(key) : []),
+      getMetadata: (key: string) => new Map(this.spreadsMetadata ? this.metadata.get(key) : []),
       time: (now: Millis) => Math.round(START_TIME + now + (this.clockOffsets.get(self) ?? 0)),
     }
   }

@@ -30,7 +30,7 @@ interface ThreeReplicaOptions {
  */
 export function createThreeReplicas({
   layout = THREE_NODES,
-  features = 4,
+  features,
   delay,
 }: ThreeReplicaOptions = {}) {
   const cluster = new DataCluster(atLevel(layout, features))
