@@ -3,7 +3,7 @@
  * `RingScenario` explains the fields.
  */
 import * as v from 'valibot'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { MOVEMENTS, REPLICA_FAULTS } from '../swarm/ring/drills/combinations.js'
 import { DRILL_EPISODES } from '../swarm/ring/drills/drill-plan.js'
 import { cores, links, name, names, scenarioName, span, integerInRange } from './common-schema.js'
@@ -204,7 +204,7 @@ export const ringScenarioSchema = v.strictObject({
       ),
     }),
   ),
-  features: v.exactOptional(integerInRange(1, MAX_FEATURE_LEVEL)),
+  features: v.exactOptional(integerInRange(BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL)),
   /** No operator intervenes after the faults, and the automatic policies must finish in time. */
   policies: v.exactOptional(
     v.strictObject({
@@ -283,7 +283,7 @@ export const ringScenarioSchema = v.strictObject({
   finalRowFaults: v.exactOptional(
     v.array(v.variant('kind', rowFaults), 'must be a list of faults'),
   ),
-  /** Nodes that start on an older build, and when each is upgraded. */
+  /** Nodes that start at the previous release's feature level, and when each is upgraded. */
   olderBuilds: v.exactOptional(
     v.array(v.strictObject({ name, until: span }), 'must be a list of nodes'),
   ),

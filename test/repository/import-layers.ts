@@ -179,7 +179,7 @@ const isCore = (path: string): boolean =>
 const isBundledOnly = (path: string): boolean =>
   /^src[/](cli[/]|features[/]([^/]+[/](cli|page)[/]|commands[.]ts$))/.test(path)
 const isPublicEntryPoint = (path: string): boolean =>
-  /^src[/]((client[/])?(index|deprecated)[.]ts$|entry[/])/.test(path)
+  /^src[/]((client[/])?index[.]ts$|entry[/])/.test(path)
 
 const rules: readonly Rule[] = [
   ...Object.entries(allowedImportsByLayer).map(([layer, allowed]): Rule => ({

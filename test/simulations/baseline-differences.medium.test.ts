@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import type { BaselineSwitches } from '../../src/gossip/baseline.js'
-import { createProtocolSettings } from '../../src/gossip/settings.js'
+import { createGossipSettings } from '../../src/gossip/settings.js'
 import { applyVariant, protocolVariants } from '../../simulations/protocols/configurations.js'
 import type { Fault } from '../../simulations/engine/fault.js'
 import type { MeasureName } from '../../simulations/scenarios/measures/declarations.js'
@@ -149,7 +149,7 @@ const SETTINGS: Record<string, ScenarioName> = {
 }
 
 test('every setting in which plain SWIM differs from murmur has a scenario', () => {
-  const defaults = createProtocolSettings('lan')
+  const defaults = createGossipSettings('lan')
   const differing = Object.entries(plainSwim).filter(
     ([key, value]) => Reflect.get(defaults, key) !== value,
   )

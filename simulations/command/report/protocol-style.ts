@@ -1,5 +1,4 @@
 /** The colour and marker of each protocol, which are the same in every figure. */
-import { findVariant } from '../../protocols/configurations.js'
 import { palette, type CurveStyle } from './drawing.js'
 
 export const SHAPES = ['circle', 'square', 'triangle', 'diamond', 'cross', 'star', 'wye'] as const
@@ -25,12 +24,12 @@ const STYLES: ReadonlyMap<string, CurveStyle> = new Map([
 ])
 
 /**
- * Settings and released names do not change the style. Custom protocols have the text colour, and a
+ * Settings do not change the style. Custom protocols have the text colour, and a
  * shape that depends on their name.
  */
 export function getProtocolStyle(protocol: string): CurveStyle {
   const [name = ''] = protocol.split(':')
-  const style = STYLES.get(findVariant(name)?.currentName ?? name)
+  const style = STYLES.get(name)
   const sum = new TextEncoder().encode(name).reduce((total, byte) => total + byte, 0)
   return style ?? { colour: palette.text, shape: SHAPES[sum % SHAPES.length] ?? 'circle' }
 }

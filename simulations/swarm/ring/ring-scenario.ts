@@ -199,8 +199,7 @@ export interface RingScenario {
   readonly drill?: Drill
   /**
    * The highest feature level of the nodes; by default the current one. The level is part of every
-   * record's digest, which seeds tokens and turns, so a stored scenario needs it to stay the same
-   * run.
+   * record's digest, which seeds tokens and turns, so another level gives another run.
    */
   readonly features?: number
   /** In chronological order. */
@@ -240,7 +239,7 @@ export interface RingScenario {
    * with the next fault.
    */
   readonly finalRowFaults?: readonly RowFault[]
-  /** Initial members that do not support the highest feature level until the given time. */
+  /** Initial members that support only the previous release's feature level until the given time. */
   readonly olderBuilds?: readonly { readonly name: string; readonly until: Millis }[]
 }
 

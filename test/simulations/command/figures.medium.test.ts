@@ -56,11 +56,11 @@ test.each([
   )
 })
 
-test('every protocol has a colour of its own, which no setting or released name changes', () => {
+test('every protocol has a colour of its own, which no setting changes', () => {
   const names = [...protocolVariants, ...builtInProtocols, { name: 'custom' }].map(
     ({ name }) => name,
   )
   expect(new Set(names.map((name) => getProtocolStyle(name).colour)).size).toBe(names.length)
-  for (const { name, releasedName = name } of protocolVariants)
-    expect(getProtocolStyle(`${releasedName}:gossipFanout=2`)).toEqual(getProtocolStyle(name))
+  for (const { name } of protocolVariants)
+    expect(getProtocolStyle(`${name}:gossipFanout=2`)).toEqual(getProtocolStyle(name))
 })

@@ -10,9 +10,12 @@ import * as v from 'valibot'
 import { parse } from 'yaml'
 import { assertDefined } from '../../../src/base/assert.js'
 import { runCli } from '../../../src/cli/run.js'
+import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { delays } from '../../../simulations/command/common-schema.js'
 import { parseGossipScenario } from '../../../simulations/command/gossip-file.js'
 import { listIdleLinkSettings } from '../../../simulations/command/idle-links.js'
+import { parseLockScenario } from '../../../simulations/command/lock-file.js'
+import { parseRingScenario } from '../../../simulations/command/ring-file.js'
 import { stepSchemas } from '../../../simulations/command/scenario-schema.js'
 import { scenarioSchema } from '../../../simulations/command/schema.js'
 import type { Scenario } from '../../../simulations/engine/scenario.js'
@@ -128,12 +131,40 @@ test('an unknown node in a link is rejected', () => {
   expect(parsed).toMatchObject({ kind: 'invalid', problems: [{ path: 'links.0.from.0' }] })
 })
 
-test('an unknown datacenter in a link is only a warning, since earlier releases accepted it', () => {
+test('an unknown datacenter in a link is only a warning', () => {
   const links = [{ between: ['east', 'wesst'], link: { loss: 0.1 } }]
   const parsed = parseGossipScenario({ nodes: { count: 4, dcs: ['east', 'west'] }, links }, 'mine')
   expect(parsed.kind === 'scenario' && listIdleLinkSettings(parsed.network)).toEqual([
     { path: 'links.0', message: expect.stringMatching(/ wesst, did you mean west\?$/) },
   ])
+})
+
+test.each([
+  ['calm', parseGossipScenario, { nodes: 3, calm: 7000 }],
+  ['settings.secondChance', parseGossipScenario, { nodes: 3, settings: { secondChance: true } }],
+  [
+    'steps.0.fault.kind',
+    parseGossipScenario,
+    { nodes: 3, steps: [{ at: 0, fault: { kind: 'wall' } }] },
+  ],
+  ['copies', parseRingScenario, { initialSize: 3, copies: 2 }],
+  ['load.guards', parseRingScenario, { initialSize: 3, load: { guards: true } }],
+  ['features', parseRingScenario, { initialSize: 3, features: BASE_FEATURE_LEVEL - 1 }],
+  ['isWild', parseLockScenario, { agents: ['n1'], isWild: true }],
+])('a file with an unknown name or level is refused at %s', (path, parseFile, file) => {
+  expect(parseFile(file, 'mine')).toMatchObject({
+    kind: 'invalid',
+    problems: expect.arrayContaining([expect.objectContaining({ path })]),
+  })
+})
+
+test.each([
+  ['secondChance', 'simulate detection --set secondChance=true,false --seeds 1-2'],
+  ['no-lines', 'simulate detection --compare no-lines --seeds 1-2'],
+])('a sweep refuses the unknown name %s', async (name, commandLine) => {
+  const context = new FakeContext()
+  expect(await runCli(commandLine.split(' '), context)).toBe(2)
+  expect(context.err.text).toContain(name)
 })
 
 test('--dry-run prints the plan and runs nothing', async () => {

@@ -7,7 +7,6 @@ import { overrideSettings } from '../../../simulations/command/setting-overrides
 import { GossipRun } from '../../../simulations/scenarios/run.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { parseClusterSettings } from '../../../src/cluster/cluster-settings.js'
-import { toRingSettings } from '../../../src/cluster/released-ring-settings.js'
 import { ringSettings } from '../../../src/cluster/ring-settings.js'
 import type { NodeOptions } from '../../../src/node/node-components.js'
 
@@ -27,7 +26,7 @@ test('every ring setting, and batchWindow, reaches every node from the command a
   for (const host of run.world.hosts) {
     const node = assertDefined(host.node, 'a running node')
     const options = Reflect.get(node, 'options') as NodeOptions
-    expect(toRingSettings(options.ringSettings)).toEqual(changed)
+    expect(options.ringSettings).toEqual(changed)
     expect(parseClusterSettings(node.record?.record.config ?? []).batchWindow).toBe(2)
   }
 })

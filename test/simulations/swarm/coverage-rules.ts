@@ -11,11 +11,7 @@ const KV = 'features/kv/core'
 
 /** The files that no seed needs to reach, by reason. A path that ends with `/` is a folder. */
 const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
-  'They format messages for people': [
-    'gossip/wire/format-message.ts',
-    'reports/message-format.ts',
-    'reports/released-labels.ts',
-  ],
+  'They format messages for people': ['gossip/wire/format-message.ts', 'reports/message-format.ts'],
   'They report to operators through the API, and decide nothing': [
     'cluster/changes/preview/dry-run.ts',
     'cluster/changes/preview/keyspace-sizes.ts',
@@ -34,7 +30,6 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
   ],
   'They are for users of the library, and an agent does not run them': [
     `${KV}/contract/`,
-    `${KV}/deprecated-members.ts`,
     `${KV}/memory-storage.ts`,
     `${KV}/requests/hosted-plane.ts`,
   ],
@@ -44,7 +39,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
   ],
   'Only simulated baselines run it': ['gossip/dissemination/periodic-sync.ts'],
   'The swarm forms its clusters by gossip': ['gossip/membership/preset-members.ts'],
-  'Drawn rings are not at feature levels 1 to 4': ['cluster/record/legacy-reason-text.ts'],
+  'Only the stored records of old rings need it': ['cluster/record/legacy-reason-text.ts'],
   'A full simulated disk has no reserve': [
     `${KV}/space-freeing-writes.ts`,
     'cluster/changes/streaming/streaming-space.ts',

@@ -14,8 +14,3 @@ test.each([
 ])('$what', async ({ seed }) => {
   expect((await tryRingScenario(drawDeadNodes(seed), seed)).violation).toBeNull()
 })
-
-test('at level 5 too, a voter with a successor is replaced although another has none', async () => {
-  const { violation } = await tryRingScenario({ ...drawDeadNodes(179), features: 5 }, 179)
-  expect(violation).toBeNull()
-})

@@ -131,8 +131,8 @@ export const ringBugs: readonly PlantedBug[] = [
     bug: 'the repair of a dead lock voter leaves a joining node as the only voter',
     scenarioFilter: exchangesHosts,
     file: 'cluster/plan/lock-voters.ts',
-    right: `hasFeature(record.features, 'steadyLockRepair')`,
-    wrong: `false`,
+    right: `const avoidsJoiners = !mayRelyOnJoiners(record, usual)`,
+    wrong: `const avoidsJoiners = false`,
   },
   {
     bug: 'a waiting command takes a movement that a recovery rolled back for done',
@@ -144,9 +144,9 @@ export const ringBugs: readonly PlantedBug[] = [
   {
     bug: 'a successor inherits the share of a lowered weight',
     scenarioFilter: exchangesHosts,
-    file: 'cluster/plan/batches.ts',
-    right: `hasFeature(record.features, 'inheritanceByWeight')`,
-    wrong: `false`,
+    file: 'ring/inherit.ts',
+    right: `Math.max(count, MAX_HEIR_TOKENS)`,
+    wrong: `count`,
   },
   {
     bug: 'a cancel in the read-new stage skips the rollback stage',

@@ -381,7 +381,6 @@ test('a write whose hint is lost in a crash of its coordinator may wait for repa
 test('a node whose decommission completes just before a recovery is not a survivor', async () => {
   const scenario: RingScenario = {
     name: 'decommission before a recovery',
-    features: 5,
     initialSize: 4,
     tokens: 1,
     replicationFactor: 3,
@@ -524,7 +523,6 @@ test('the operator forgets a node whose host has only the data directory of a re
   // the first host ID is cancelled, so n7 exits whenever the operator starts it.
   const scenario: RingScenario = {
     name: 'two host IDs, one removed',
-    features: 5,
     initialSize: 3,
     nodes: [...listNodeNames(3).map(createNodeSpec), { ...createNodeSpec('n7'), startAt: null }],
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
@@ -664,7 +662,6 @@ test.each([
     const scenario: RingScenario = {
       ...ephemeralRing,
       name: 'ephemeral voters killed',
-      features: 5,
       faultPhase: 4000,
       steps: [{ at: 3000, action: { kind: 'crash', nodes: killed } }],
     }
@@ -680,7 +677,6 @@ test('an ephemeral node whose join is rolled back joins under a new host ID', as
   const scenario: RingScenario = {
     ...ephemeralRing,
     name: 'ephemeral joiner banned',
-    features: 5,
     replicationFactor: 2,
     nodes: [...ephemeralRing.nodes, { ...createNodeSpec('n6'), startAt: null }],
     faultPhase: 60_000,

@@ -5,7 +5,6 @@
  */
 import { existsSync, writeFileSync } from 'node:fs'
 import { readScenarioFile } from '../../../simulations/command/scenario-file.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import type { SwarmRun } from './planted-task.js'
 import type { PlantedBug } from './planted.js'
 
@@ -32,9 +31,7 @@ function withSeedFromName<S extends { readonly name: string }>(scenario: S) {
 
 /** Writes one line for each field and each step. */
 export function saveRun(bug: PlantedBug, { swarm, scenario, seed }: SwarmRun): void {
-  // A new feature level would otherwise change the run.
-  const level = swarm === 'ring' && { features: scenario.features ?? MAX_FEATURE_LEVEL }
-  const { steps, ...rest } = { ...scenario, ...level, name: `${swarm}-${seed}` }
+  const { steps, ...rest } = { ...scenario, name: `${swarm}-${seed}` }
   const fields = JSON.parse(JSON.stringify(rest)) as object
   const lines = Object.entries(fields).map(
     ([key, value]) => `  "${key}": ${JSON.stringify(value)},`,

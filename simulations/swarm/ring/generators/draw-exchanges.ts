@@ -115,7 +115,6 @@ export function drawExchanges(seed: number): RingScenario {
 function withSomeRepair(scenario: RingScenario, random: Random, exchange: Exchange): RingScenario {
   if (exchange.incident.kind === 'none' || random.fork('has repair').int(5) > 0) return scenario
   const repaired = withRepairFaults(scenario, random.fork('repair'))
-  // Beside an older build, agents refuse a successor.
   return exchange.procedure === 'successor' ? { ...repaired, olderBuilds: [] } : repaired
 }
 

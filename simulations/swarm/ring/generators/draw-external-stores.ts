@@ -1,6 +1,6 @@
 /**
  * Switches a fraction of the scenarios to external stores. These have no corrupt or stale disks,
- * which an external store must handle itself, and no nodes of an older build, which do not repair.
+ * which an external store must handle itself. All their nodes run the same build.
  */
 import type { Random } from '../../../../src/base/random.js'
 import { hasRedundantReplicas } from './draw-row-faults.js'
