@@ -3,6 +3,7 @@ import { describe, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { listInputs } from '../../simulations/replay/input-list.js'
 import { RecordedSegment } from '../../src/features/recording/agent/recording.js'
+import { parseNodeCommand } from '../../src/features/recording/agent/node-command.js'
 import { getVersion } from '../../src/agent/system/release.js'
 import { runCli } from '../../src/cli/run.js'
 import { FakeContext } from '../cli/fake-context.js'
@@ -108,6 +109,16 @@ const LEVEL_12_RECORDING = {
   bootstrapStep: 36,
   traceHash: 'ea29feb4d2d3dd1a',
 }
+const LEVEL_13_RECORDING = {
+  file: 'test/released/recording-635e3acf7.rec',
+  release: '0.11.0',
+  hostId: '9821d3df-f85f-4b6d-86e4-004c4f576d64',
+  began: '2027-01-04T22:20:43.480Z',
+  steps: 159,
+  receivedMessages: 64,
+  bootstrapStep: 34,
+  traceHash: 'a871d3446b396aa8',
+}
 const RECORDINGS = [
   LEVEL_4_RECORDING,
   LEVEL_5_RECORDING,
@@ -119,6 +130,7 @@ const RECORDINGS = [
   LEVEL_10_RECORDING,
   LEVEL_11_RECORDING,
   LEVEL_12_RECORDING,
+  LEVEL_13_RECORDING,
 ]
 
 async function replay(
@@ -179,5 +191,18 @@ test('replay --until lists the decoded inputs of a 0.1.0 recording up to that ti
   const { file, bootstrapStep } = LEVEL_4_RECORDING
   const steps = findSteps((await replay(file, '--until', '+1.783')).out)
   expect(steps).toHaveLength(bootstrapStep - 1)
-  expect(steps.at(-1)).toContain('pledged')
+  expect(steps.at(-1)).toContain('bootstrapVote')
+})
+
+test.each([
+  {
+    recorded: { kind: 'intend', wish: { kind: 'drop', name: 'shop' } },
+    change: { kind: 'drop', name: 'shop' },
+  },
+  {
+    recorded: { kind: 'omitDatacenters', datacenters: ['dc2'] },
+    change: { kind: 'remove', hostIds: [], loseData: true, datacenters: ['dc2'] },
+  },
+])('the former command $recorded.kind is read as its successor', ({ recorded, change }) => {
+  expect(parseNodeCommand(recorded)).toEqual({ kind: 'intend', change })
 })

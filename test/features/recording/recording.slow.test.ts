@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { deflateSync } from 'node:zlib'
 import { listSegmentNumbers, RecordingFiles } from '../../../src/features/recording/agent/files.js'
-import { isNodeCommand } from '../../../src/features/recording/agent/node-command.js'
+import { parseNodeCommand } from '../../../src/features/recording/agent/node-command.js'
 import { Recording } from '../../../src/features/recording/agent/recording.js'
 import {
   Replayer,
@@ -338,7 +338,6 @@ test('every command of a node can be recorded', () => {
       kind: 'intend',
       change: { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) },
     },
-    omitDatacenters: { kind: 'omitDatacenters', datacenters: ['dc2'] },
     recover: { kind: 'recover', lost: ['x'], datacenters: ['dc2'] },
     withdraw: { kind: 'withdraw', id: 'x' },
     copied: { kind: 'copied', move: 'x' },
@@ -352,9 +351,9 @@ test('every command of a node can be recorded', () => {
     'lock.write': { kind: 'lock.write', query: 4, name: 'x', after: 0, text: '{}' },
     'lock.end': { kind: 'lock.end' },
   } satisfies Record<NodeCommand['kind'], NodeCommand>
-  for (const command of Object.values(commands)) expect(isNodeCommand(command)).toBe(true)
-  expect(isNodeCommand({ kind: 'publish', key: 1, value: null })).toBe(false)
-  expect(isNodeCommand(undefined)).toBe(false)
+  for (const command of Object.values(commands)) expect(parseNodeCommand(command)).toBe(command)
+  expect(parseNodeCommand({ kind: 'publish', key: 1, value: null })).toBeUndefined()
+  expect(parseNodeCommand(undefined)).toBeUndefined()
 })
 
 function createStartup(record: string, log: Log): StartupContext {

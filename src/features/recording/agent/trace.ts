@@ -16,7 +16,7 @@ import { readSnapshot } from '../core/snapshot-reader.js'
 import { writeSnapshot } from '../core/snapshot-writer.js'
 import { errorMessage } from '../../../base/error-details.js'
 import type { NodeCommand } from '../../../node/node.js'
-import { isNodeCommand } from './node-command.js'
+import { parseNodeCommand } from './node-command.js'
 
 /** One input to the state machine. */
 export type Input =
@@ -184,8 +184,8 @@ export class TraceReader {
       }
       case 'command': {
         const decoded = readSnapshot(reader.blob(MAX_STEP_BYTES))
-        const command = decoded.kind === 'decoded' ? decoded.root : undefined
-        return isNodeCommand(command) ? { kind: 'command', command } : undefined
+        const command = decoded.kind === 'decoded' ? parseNodeCommand(decoded.root) : undefined
+        return command && { kind: 'command', command }
       }
       case 'stored':
       case 'failed':
