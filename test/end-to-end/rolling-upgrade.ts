@@ -2,13 +2,14 @@
  * Rolling upgrade test with real processes. A cluster of a released build is upgraded one agent at
  * a time while clients read and write. While both builds are running, nodes join, leave and are
  * removed, each through an old and a new agent, and a node changes its weight. At the end the feature
- * level is raised, if this build has a higher one. Exits with 1 if a row is lost or stale, a healthy
+ * level is raised. Exits with 1 if a row is lost or stale, a healthy
  * node is marked down, a QUORUM request is rejected, or an agent reports an unexpected version or level.
  *
- *   node --import tsx test/end-to-end/rolling-upgrade.ts [--released FILE] [--rows 3000] [--pause 20] [--base-port PORT] [--seed 1]
+ *   node --import tsx test/end-to-end/rolling-upgrade.ts [--released FILE] [--founder COMMIT] [--rows 3000] [--pause 20] [--base-port PORT] [--seed 1]
  *
  * FILE is the released build's dist/murmur.js; by default the last release is built from the git
- * history. Each client waits `--pause` milliseconds between its requests.
+ * history. With `--founder`, that earlier release bootstraps the ring, which then starts at its
+ * level, and has to rise to the last release's by itself. Each client waits `--pause` milliseconds between its requests.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -17,17 +18,19 @@ import { getVersion } from '../../src/agent/system/release.js'
 import { Random } from '../../src/base/random.js'
 import { callAgent } from '../../src/cli/client/api.js'
 import { listLocalAgents } from '../../src/cli/client/local-agents.js'
-import { MAX_FEATURE_LEVEL, PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL, BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
 import { WorkloadClient } from '../harness/consistency/client.js'
 import { until } from '../harness/consistency/topology-steps.js'
 import { Ledger } from '../harness/consistency/ledger.js'
 import { readValuesAtAll } from '../harness/consistency/consistency-run.js'
 import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
+import { RELEASES } from '../released/fixtures.js'
 
 const { values } = parseArgs({
   options: {
     released: { type: 'string' },
+    founder: { type: 'string' },
     rows: { type: 'string', default: '3000' },
     pause: { type: 'string', default: '20' },
     'base-port': { type: 'string' },
@@ -46,7 +49,8 @@ const READ_BATCH_ROWS = 500
 await ensureBuilt()
 const released = values.released ?? buildCommit(LAST_RELEASE)
 const cluster = new LiveCluster(COMMAND_TIMEOUT_MS)
-const builds = { old: resolve(released), new: cluster.program }
+const founder = values.founder === undefined ? released : buildCommit(values.founder)
+const builds = { founder: resolve(founder), old: resolve(released), new: cluster.program }
 type Build = keyof typeof builds
 
 const ledger = new Ledger(Number(values.rows), 200)
@@ -55,8 +59,9 @@ const violations = ledger.violations
 const members = new Map<string, Build>()
 /** The agents that clients may send requests to. */
 const availableAgents = new Set<string>()
-/** The feature level that the ring should have. */
-let ringLevel: number = PREVIOUS_RELEASE_LEVEL
+const foundedLevel = RELEASES.find(({ build }) => build === values.founder)?.level
+/** The feature levels that the ring may have. */
+let ringLevels: readonly number[] = [foundedLevel ?? BASE_FEATURE_LEVEL]
 const killed = new Set<string>()
 const random = Random.from(Number(values.seed))
 const clients = Array.from({ length: CLIENTS }, (_, clientIndex) => {
@@ -93,8 +98,8 @@ async function verifyVersions(): Promise<void> {
       violations.push(`${name} (${build}) reports the version ${version}`)
     const options = { timeoutMs: COMMAND_TIMEOUT_MS }
     const { features } = await callAgent(cluster.url(name), 'GET /v1/cluster', {}, options)
-    if (features !== ringLevel)
-      violations.push(`${name} (${build}) reports the feature level ${features}, not ${ringLevel}`)
+    if (!ringLevels.includes(features ?? 0))
+      violations.push(`${name} (${build}) reports the level ${features}, not ${ringLevels.join()}`)
   }
 }
 
@@ -210,24 +215,39 @@ function reweightNode(name: string, weight: number, coordinator: string): Promis
   )
 }
 
-/** Raises the feature level, unless the release already had the highest one. */
 async function raiseFeatureLevel(): Promise<void> {
-  if (ringLevel === MAX_FEATURE_LEVEL) return
+  ringLevels = [BASE_FEATURE_LEVEL]
+  await verifyVersions()
   await runStep('the feature level rises', async () => {
     await runCommand('new', 'config', 'upgrade', '--api', cluster.url('n1'))
-    ringLevel = MAX_FEATURE_LEVEL
+    ringLevels = [MAX_FEATURE_LEVEL]
   })
 }
 
 async function bootstrapCluster(): Promise<void> {
   const port = values['base-port'] ?? String(await freeBasePort())
   const flags = ['--expect', '5', '--base-port', port, '--detach']
-  await runCommand('old', 'local', 'up', '-n', '5', ...flags, '--', '--kv', '--data-reserve', '1')
+  await runCommand(
+    'founder',
+    'local',
+    'up',
+    '-n',
+    '5',
+    ...flags,
+    '--',
+    '--kv',
+    '--data-reserve',
+    '1',
+  )
   for (const name of ['n1', 'n2', 'n3', 'n4', 'n5']) {
     members.set(name, 'old')
     availableAgents.add(name)
   }
   await waitForStableRing()
+  if (values.founder !== undefined) {
+    await runCommand('old', 'local', 'restart', ...members.keys())
+    await waitForStableRing()
+  }
   await runCommand('old', 'keyspace', 'create', 'shop', '--replication', 'dc1=3')
   const lines = ledger.keys.map(
     (key, row) => `${key},${ledger.formatValue(row, ledger.beginWrite(row))}`,
@@ -272,6 +292,7 @@ async function readAll(): Promise<void> {
 try {
   await runStep('five agents of the released build', bootstrapCluster)
   const running = clients.map((client) => client.run())
+  ringLevels = [...ringLevels, BASE_FEATURE_LEVEL]
   await upgrade('n1')
   await upgrade('n2')
   await addNode('new')
