@@ -2,7 +2,7 @@
  * One encoded sample of each kind of gossip metadata, data-plane message and stored value. Ring
  * records, ballots and lock messages are not included.
  *
- * The sample names are the keys of `test/released/bytes-62f1bdf.json`, so they are frozen.
+ * The sample names are the keys of `test/released/values-*.json`, so they are frozen.
  */
 import * as copies from '../../src/features/kv/core/streaming/streaming-codec.js'
 import { encodeJournalRecord } from '../../src/features/kv/core/streaming/streaming-journal.js'

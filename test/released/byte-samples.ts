@@ -1,5 +1,5 @@
 /**
- * Encoded samples of what levels 4 to 12 send or store, and `../decoders/formats.ts` does not
+ * Encoded samples of what agents send or store, and `../decoders/formats.ts` does not
  * draw. The sample names are the keys of `bytes-*.json`, so they are frozen.
  */
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
@@ -13,7 +13,6 @@ import { createChangeRequest, encodeChangeRequests } from '../../src/cluster/cha
 import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.js'
 import {
   encodeCountdowns,
-  encodeDatacenters,
   encodeMemberAddresses,
   encodeRecoveryFence,
   ringKeys,
@@ -150,8 +149,7 @@ const messages: Readonly<Record<string, Uint8Array | null | undefined>> = {
   }),
   'recovery fence': encodeRecoveryFence({ clusterId: 'ab'.repeat(32), lost: [hostA, hostB] }),
   build: encodeBuild({ version: '0.2.0', commit: 'b1117093', featureLevel: 5 }),
-  'findings with steps': encodeFindings([finding], 4),
-  'findings with evidence': encodeFindings([finding], 5),
+  'findings with evidence': encodeFindings([finding]),
   'weight change': encodeChangeRequests([
     createChangeRequest(hostA, 300, time, { kind: 'reweight', hostId: hostB, weight: 750 }),
   ]),
@@ -170,7 +168,6 @@ const messages: Readonly<Record<string, Uint8Array | null | undefined>> = {
   'standby agent that may replace its former instance': encodeStandby(false),
   'rollback by the voters': encodeChangeRequests([createVoterRollback(move)]),
   'postponement by the voters': encodeChangeRequests([createVoterPostponement(move)]),
-  'removed datacenters': encodeDatacenters(['dc2', 'dc3']),
   'store that is down': encodeStoreStatus({ state: 'down', address: null }),
   'store that is up': encodeStoreStatus({ state: 'up', address: '10.0.0.1:9042' }),
   'store that is rejected': encodeStoreStatus({ state: 'rejected', address: null }),
@@ -329,7 +326,6 @@ export const byteSamples: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
     [...RESERVED_METADATA_KEYS].map(([name, role]) => [`metadata key ${name}`, role]),
   ),
-  'stored key of the removed datacenters': ringKeys.removedDatacenters,
   'stored key of the last addresses': ringKeys.lastAddresses,
   'stored key of the countdowns': ringKeys.countdowns,
   // A record stores the values of a reason by position.

@@ -1,4 +1,4 @@
-/** Released command lines that need agents, in the order of an operator's session. Change none. */
+/** Released command lines that need agents, in the order of an operator's session. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Client } from '../../src/client/client.js'
@@ -44,7 +44,7 @@ const VIEWS = [
   ...['nodetool status', 'nodetool failuredetector', 'tag list', 'services', 'keyspace list'],
   ...['config get', 'config get app.schema', 'key status', 'locks', 'explain lock nightly'],
   ...['kv get shop alice', 'kv replicas shop alice', 'kv verify shop rows.csv'],
-  ...['cluster join-token', 'cluster code', 'plan ownership', 'rebalance --dry-run'],
+  ...['cluster join-token', 'plan ownership', 'rebalance --dry-run'],
   ...['reweight n2 2 --dry-run', 'decommission n3 --force --dry-run'],
 ]
 

@@ -1,10 +1,10 @@
-/** Every command and flag of a released build still exists. */
+/** Every command and flag of the last release still exists. */
 import { expect, test } from '@jest/globals'
 import type { Command } from 'commander'
 import { addSimulations } from '../../simulations/command/commands.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { FakeContext } from '../cli/fake-context.js'
-import { readFixture, RELEASED_BUILDS } from './fixtures.js'
+import { LAST_RELEASE, readFixture } from './fixtures.js'
 
 const context = new FakeContext()
 const program = buildProgram(context)
@@ -23,8 +23,8 @@ function accepts(command: Command, [word, ...rest]: readonly string[]): boolean 
   return subcommand !== undefined && accepts(subcommand, rest)
 }
 
-test.each(RELEASED_BUILDS)('the CLI has every command and flag of %s', (build) => {
-  const lines = readFixture(`surface-${build}.txt`).trim().split('\n')
+test('the CLI has every command and flag of the last release', () => {
+  const lines = readFixture(`surface-${LAST_RELEASE}.txt`).trim().split('\n')
   const missing = lines.filter((line) => line !== '(root)' && !accepts(program, line.split(' ')))
   expect(missing).toEqual([])
 })

@@ -5,10 +5,9 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { gzipSync } from 'node:zlib'
 import { openStoppedNode } from '../../src/agent/disk/offline-recovery.js'
 import { Client } from '../../src/client/client.js'
-import { FEATURE_LEVELS, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { ensureBuilt } from '../harness/live-cluster.js'
 import { reserveReleasedPorts } from '../harness/ports.js'
 import { until } from '../harness/until.js'
@@ -62,6 +61,11 @@ async function expectAllRows(
   )
 }
 
+/** The voters raise a ring that was stored at a lower level without a command. */
+function waitForBaseLevel(client: Client): Promise<void> {
+  return until(async () => ((await client.cluster()).features ?? 0) >= BASE_FEATURE_LEVEL)
+}
+
 async function raiseFeatureLevel(cluster: ArchivedCluster, client: Client): Promise<void> {
   // The members first have to record that they support the level.
   await until(async () =>
@@ -91,13 +95,14 @@ describe.each(RELEASES)('the data directories of $build', ({ build, level }) => 
         return settled && nodes.filter(({ liveness }) => liveness === 'up').length === 3
       })
     })
+    await waitForBaseLevel(client)
   })
 
   afterAll(() => cluster.close())
 
-  test('keep their members, bans, keyspace, settings and feature level', async () => {
+  test("keep their members, bans, keyspace and settings, at the last release's level", async () => {
     expect(await client.cluster()).toMatchObject({
-      features: level,
+      features: BASE_FEATURE_LEVEL,
       members: 3,
       banned: [{ name: 'n2' }],
       keyspaces: [{ name: 'shop' }],
@@ -153,35 +158,12 @@ describe.each(RELEASES)('the data directories of $build', ({ build, level }) => 
       expect(nodes).toContainEqual(expect.objectContaining({ name: 'n4', weight: 0.75 }))
     })
 
-  if (level === FEATURE_LEVELS.rebalanceTarget - 1)
-    test('take a snapshot that has rebalanceTarget, and warn that this setting is skipped', async () => {
-      const header = {
-        ...{ snapshot: 1, cluster: 'new', at: '2026-03-01T08:32:12Z', epoch: 1, members: 1 },
-        ...{ clusterId: (await client.cluster()).clusterId, away: [], keyspaces: [] },
-        config: { rebalanceAbove: '1.2', rebalanceTarget: '1.01' },
-      }
-      const file = join(cluster.dir, 'new.snapshot')
-      writeFileSync(file, gzipSync(`${JSON.stringify(header)}\n{"rows":0}\n`))
-      const result = await cluster.runInProcess(
-        'snapshot',
-        'restore',
-        file,
-        '--api',
-        cluster.url('n1'),
-      )
-      expect(result).toMatchObject({ code: 0, err: expect.stringContaining('rebalanceTarget') })
-      const { settings } = await client.config()
-      const values = Object.fromEntries(settings.map(({ name, value }) => [name, value]))
-      expect(values).toMatchObject({ rebalanceAbove: 1.2, rebalanceTarget: 1.05 })
-    })
-
-  if (level < MAX_FEATURE_LEVEL)
-    test('upgrade to the current feature level and keep their rows', async () => {
-      await raiseFeatureLevel(cluster, client)
-      await until(async () => (await client.cluster()).features === MAX_FEATURE_LEVEL)
-      await expectAllRows(cluster, client, 'QUORUM')
-      expect(await readValues(client, ['special'])).toEqual([expect.any(String)])
-    })
+  test('upgrade to the current feature level and keep their rows', async () => {
+    await raiseFeatureLevel(cluster, client)
+    await until(async () => (await client.cluster()).features === MAX_FEATURE_LEVEL)
+    await expectAllRows(cluster, client, 'QUORUM')
+    expect(await readValues(client, ['special'])).toEqual([expect.any(String)])
+  })
 })
 
 test.each(INTERRUPTED_MOVEMENTS)(
@@ -203,12 +185,15 @@ test.each(INTERRUPTED_MOVEMENTS)(
         return statuses.every(({ settled }) => settled) && (await client.moves()).moves.length === 0
       })
       const { keyspaces, ...ring } = await client.cluster()
-      expect(ring).toMatchObject({ members: members.length, banned: [{ name: 'n2' }] })
+      expect(ring).toMatchObject({
+        features: BASE_FEATURE_LEVEL,
+        members: members.length,
+        banned: [{ name: 'n2' }],
+      })
       if (!isJoin)
         expect(keyspaces).toMatchObject([{ replication: 'NetworkTopologyStrategy {dc1=2}' }])
 
-      if (stopped.record.record.features < MAX_FEATURE_LEVEL)
-        await raiseFeatureLevel(cluster, client)
+      await raiseFeatureLevel(cluster, client)
       await until(async () => (await client.cluster()).features === MAX_FEATURE_LEVEL)
 
       // At ONE, the other replicas cannot make up for rows that were not streamed.

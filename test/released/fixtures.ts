@@ -24,8 +24,6 @@ export const RELEASES = [
   { build: '635e3acf7', level: 13 },
 ] as const
 
-export const RELEASED_BUILDS = RELEASES.map(({ build }) => build)
-
 export function readFixture(name: string): string {
   const bytes = readFileSync(`test/released/${name}`)
   return (name.endsWith('.gz') ? gunzipSync(bytes) : bytes).toString()
@@ -43,7 +41,7 @@ export interface MessageSample {
   readonly hex: string
   /** What the released build decoded, as `toPlainJson` returns it. */
   readonly decoded: object
-  /** Whether the released build encoded the decoded value to the same bytes. */
+  /** Whether the released build, at its highest level, encoded the decoded value to the same bytes. */
   readonly roundTrips: boolean
 }
 

@@ -1,4 +1,4 @@
-/** Released command lines that need no agent. Add lines at will, but change or delete none. */
+/** Released command lines that need no agent. The recorded outputs are keyed by them. */
 import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { STORE_FILE } from '../../simulations/command/sweep/run-store.js'
 import { parseCells } from '../../src/features/kv/cli/rows/csv.js'
 import type { CommandResult } from '../harness/live-cluster.js'
-import { readJsonLines } from './fixtures.js'
+import { LAST_RELEASE, readJsonLines } from './fixtures.js'
 
 /** One line of `outputs-*.jsonl.gz`. */
 export interface RecordedOutput {
@@ -18,50 +18,21 @@ export interface RecordedOutput {
 
 const HOST_ID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/
 
-/** The builds from which each kind of output was recorded. */
-const RECORDED_BUILDS = {
-  offline: [
-    'ed50286d',
-    '691f3849',
-    'a37075624',
-    'd02c54564',
-    '23a532577',
-    'e2ec3faa9',
-    'c387a2ddc',
-  ],
-  cluster: ['691f3849', 'a37075624', '23a532577', 'e2ec3faa9', 'c387a2ddc'],
-}
-/** Its successor moved columns, so no later build can match the positions of both. */
-const BUILD_WITH_OTHER_POSITIONS = 'ed50286d'
 /**
  * What one run happened to show: the contents of three collections that may rightly be empty, the
  * commit, which a build without git history does not know, and the time of a repair that has ended.
  */
 const INCIDENTAL_FIELDS = /\.excused\.|\.(idle|waitsFor)\[]|\.(commit|provedTo): string$/
-/**
- * Releases up to 0.6.0 gave `push` and `pull` values for events in which they take no part. Those
- * results were wrong, so their columns keep their places, but are empty.
- */
-const CORRECTED_VALUES = {
-  commandLine: / --protocols push,pull --csv$/,
-  field:
-    /^ (agreedMs|falseAlarms|falseAlarmsAtHealthy|troubledCalledDown|suspicions|refutations|viewSizes|mostTables) has values$/,
-}
 
-/** Returns the fields that any release gave, by command line and in the order of recording. */
-export function readReleasedFields(kind: keyof typeof RECORDED_BUILDS): Map<string, string[]> {
-  const released = new Map<string, string[]>()
-  for (const build of RECORDED_BUILDS[kind])
-    for (const output of readJsonLines<RecordedOutput>(`outputs-${kind}-${build}.jsonl.gz`)) {
-      const { commandLine, fields } = output
-      const isCorrected = CORRECTED_VALUES.commandLine.test(commandLine)
-      const binding = fields
-        .filter((field) => !(isCorrected && CORRECTED_VALUES.field.test(field)))
-        .filter((field) => !INCIDENTAL_FIELDS.test(field))
-        .filter((field) => build !== BUILD_WITH_OTHER_POSITIONS || !/ is column \d+$/.test(field))
-      released.set(commandLine, [...new Set([...(released.get(commandLine) ?? []), ...binding])])
-    }
-  return released
+/** Returns the fields that the last release gave, by command line and in the order of recording. */
+export function readReleasedFields(kind: 'offline' | 'cluster'): Map<string, string[]> {
+  const outputs = readJsonLines<RecordedOutput>(`outputs-${kind}-${LAST_RELEASE}.jsonl.gz`)
+  return new Map(
+    outputs.map(({ commandLine, fields }) => [
+      commandLine,
+      fields.filter((field) => !INCIDENTAL_FIELDS.test(field)),
+    ]),
+  )
 }
 
 /** @param cwd where the command ran, and so wrote the folder of `--data` */

@@ -13,8 +13,6 @@ const NOT_REPLAYED = [
   ...['join', 'replace', 'forget', 'datacenter remove', 'cancel', 'config upgrade'],
   // They take long, or need a file of the same build.
   ...['contract', 'simulate paper', 'replay'],
-  // An alias of `cluster bootstrap`.
-  'cluster found',
 ]
 /** These resolve files from the process's directory, or start the built command's worker threads. */
 const NEEDS_OWN_PROCESS = /^(key|access|simulate swarm) /

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js'
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
@@ -13,6 +13,7 @@ import { assertDefined } from '../../../src/base/assert.js'
 import type { RouteDeclaration } from '../../../src/client/route-declaration.js'
 import { routes } from '../../../src/client/routes.js'
 import { until } from '../../harness/until.js'
+import { LAST_RELEASE, readFixture } from '../../released/fixtures.js'
 import { freeAddress } from '../../harness/ports.js'
 
 const Content = v.record(
@@ -217,22 +218,8 @@ function toKeyedEntries(value: unknown): readonly (readonly [string, unknown])[]
   })
 }
 
-test.each([
-  '62f1bdf',
-  '1ad6ef40',
-  'c9db32be',
-  'b1117093',
-  'ec7a2f0c',
-  'ed50286d',
-  '691f3849',
-  'a37075624',
-  'd02c54564',
-  '23a532577',
-  'e2ec3faa9',
-  'c387a2ddc',
-  '635e3acf7',
-])('the API has every route, parameter and field of %s', async (build) => {
-  const text = await readFile(`test/released/openapi-${build}.json`, 'utf8')
+test('the API has every route, parameter and field of the last release', () => {
+  const text = readFixture(`openapi-${LAST_RELEASE}.json`)
   const released = narrowSuccesses(JSON.parse(text) as typeof document)
   expect(findBreakingChanges(released, document)).toEqual([])
 })

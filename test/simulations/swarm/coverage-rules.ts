@@ -131,7 +131,7 @@ const LATE_RETRY: DirectedTest = [
   'a late retry does not resurrect a row',
 ]
 const HOSTED_PLANE: DirectedTest = [
-  'released/data-plane-host.test.ts',
+  `${KV}/hosted-plane.test.ts`,
   'a read returns the last write despite clock skew',
 ]
 const CAN_SERVE: DirectedTest = [`${KV}/replica.test.ts`, 'a data plane can serve only']
