@@ -98,7 +98,7 @@ async function verifyVersions(): Promise<void> {
       violations.push(`${name} (${build}) reports the version ${version}`)
     const options = { timeoutMs: COMMAND_TIMEOUT_MS }
     const { features } = await callAgent(cluster.url(name), 'GET /v1/cluster', {}, options)
-    if (!ringLevels.includes(features ?? 0))
+    if (!ringLevels.includes(features))
       violations.push(`${name} (${build}) reports the level ${features}, not ${ringLevels.join()}`)
   }
 }

@@ -63,7 +63,7 @@ async function expectAllRows(
 
 /** The voters raise a ring that was stored at a lower level without a command. */
 function waitForBaseLevel(client: Client): Promise<void> {
-  return until(async () => ((await client.cluster()).features ?? 0) >= BASE_FEATURE_LEVEL)
+  return until(async () => (await client.cluster()).features >= BASE_FEATURE_LEVEL)
 }
 
 async function raiseFeatureLevel(cluster: ArchivedCluster, client: Client): Promise<void> {
