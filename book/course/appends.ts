@@ -59,7 +59,7 @@ class Caller {
   }
 }
 
-/** Skips the check for a module without `list`, such as one from an edition without this exercise. */
+/** Skips the check for a module without `list`, which the reader adds later in the chapter. */
 function withCaller(run: (caller: Caller) => Verdict): Check['run'] {
   return ({ cluster }, seed) => {
     const caller = new Caller(cluster(3, seed))

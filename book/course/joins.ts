@@ -23,7 +23,7 @@ interface Outcome {
   readonly took: Millis
 }
 
-/** From chapter 27 on, proposals go to `moving`. The legacy layout has no method `propose`. */
+/** From chapter 27 on, proposals go to `moving`. */
 export function findProposer(parts: Parts): (Part & Partial<Proposer>) | undefined {
   return parts['moving'] ?? parts['ballot']
 }

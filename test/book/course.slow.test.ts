@@ -6,21 +6,14 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { readdirSync, readFileSync } from 'node:fs'
-import type { AnyCheck, Chapter, Subject } from '../../book/course/chapter.js'
-import { FILES, inEarlierForm } from '../../book/course/earlier/form.js'
+import type { AnyCheck, Subject } from '../../book/course/chapter.js'
 import { figureOf } from '../../book/course/figure.js'
 import { Journal } from '../../book/course/given/journal.js'
 import { judge, type Judged } from '../../book/course/judge.js'
 import { reportOf, SEED } from '../../book/course/report.js'
-import {
-  isLacking,
-  isReplaced,
-  unusedIn,
-  withoutParts,
-  withPart,
-} from '../../book/course/node-text.js'
+import { isLacking, isReplaced, unusedIn, withPart } from '../../book/course/node-text.js'
 import { Log } from '../../book/course/solution/interfaces.js'
-import { drafted, earlier, ours, planted } from '../../book/course/subjects.js'
+import { drafted, ours, planted } from '../../book/course/subjects.js'
 import { shownFor, skeleton, solution } from '../../book/course/subjects.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { sample } from '../harness/soak.js'
@@ -52,30 +45,17 @@ test('the journal restores all saved values after its log is trimmed', async () 
 const STARTER_NODE_SOURCE = readFileSync('book/course/start/node.ts', 'utf8')
 
 /** Returns the source of `mine/node.ts` as the `take` command would leave it after a chapter. */
-function addPartsUpTo(
-  text: string,
-  lastChapter: number,
-  layout: readonly Chapter[] = allChapters,
-): string {
-  return layout
+function addPartsUpTo(text: string, lastChapter: number): string {
+  return allChapters
     .filter(({ number }) => number <= lastChapter)
     .reduce(
       (source, chapter) =>
-        chapter.part && isLacking(source, chapter, layout)
+        chapter.part && isLacking(source, chapter, allChapters)
           ? withPart(source, chapter.file, chapter.part)
           : source,
       text,
     )
 }
-
-test('a part list in the legacy layout is accepted, and is upgraded when regenerated', () => {
-  const layout = inEarlierForm(allChapters)
-  const old = addPartsUpTo(STARTER_NODE_SOURCE, 35, layout)
-  expect(old).toContain('    ballot: new Moving(start),')
-  expect(unusedIn(old, layout, layout)).toEqual([])
-  const removed = layout.filter(({ file }) => FILES.includes(file))
-  expect(addPartsUpTo(withoutParts(old, removed), 35)).toBe(addPartsUpTo(STARTER_NODE_SOURCE, 35))
-})
 
 test('the part list grows with each chapter and never restores a replaced part', () => {
   const complete = addPartsUpTo(STARTER_NODE_SOURCE, 35)
@@ -180,12 +160,6 @@ describe.each(
     const recorded = readFileSync(`book/src/figures/mine-${number}.svg`, 'utf8')
     expect(await figureOf(chapter, await solution(number))).toBe(recorded)
   })
-
-  if (number >= 23 && usesNode)
-    test('a solution in the legacy layout passes', async () => {
-      const kept = inEarlierForm([{ ...chapter, checks: currentChecks }])[0]?.checks ?? []
-      expect(await findFailedChecks(await earlier(number), kept)).toEqual([])
-    })
 
   // The recorded output of a replaced module comes from this same node, as does the last chapter's.
   const isRecorded = !usesNode || isReplaced(chapter, allChapters) || chapter === allChapters.at(-1)

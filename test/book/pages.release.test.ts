@@ -171,10 +171,6 @@ describeIfAvailable(
       expect(findBrokenLinks(folder)).toEqual([])
     })
 
-    test("a chapter's old address redirects to its page", () => {
-      expect(read('18-one-ping-a-second.html')).toContain('URL=18-swim.html')
-    })
-
     test('a source file named in a code tour links to a copy of that file', () => {
       const path = 'src/gossip/probes/prober.ts'
       expect(read('18-swim.html')).toContain(`<a href="source/${path}.txt">`)

@@ -1,4 +1,4 @@
-/** Chapter 13 leaves the design of `append` to the reader, and earlier editions did not have it. */
+/** Chapter 13 leaves the design of `append` to the reader. */
 import { expect, test } from '@jest/globals'
 import * as appends from '../../book/course/appends.js'
 import { judge } from '../../book/course/judge.js'

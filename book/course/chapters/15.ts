@@ -8,6 +8,7 @@ import {
 } from '../../../src/cluster/change-request.js'
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
 import { computePlan } from '../../../src/cluster/plan/plan.js'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { getKeyspaceLabel } from '../../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
@@ -87,7 +88,7 @@ function deriveReferenceStages(): Table {
     dc: 'dc1',
     rack: 'rack1',
     tokens: 8,
-    features: 1,
+    features: MAX_FEATURE_LEVEL,
   })) as [JoiningNode, JoiningNode, JoiningNode, JoiningNode]
   const after = (held: EncodedRecord, ...changes: readonly RingChange[]): EncodedRecord => {
     const { epoch, moves } = held.record

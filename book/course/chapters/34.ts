@@ -46,20 +46,6 @@ const FAULT_PLANS: Readonly<Record<Cause, FaultPlan>> = {
   ],
 }
 
-/** The names of earlier editions, which a reader's `doctor.ts` may still return. */
-const FORMER_CAUSES: Readonly<Record<string, Cause>> = {
-  ended: 'exited',
-  off: 'host-down',
-  restarts: 'crash-loop',
-  stalls: 'pauses',
-  clock: 'clock-drift',
-  deaf: 'inbound-blocked',
-  mute: 'outbound-blocked',
-  lossy: 'packet-loss',
-  wire: 'link-down',
-  parted: 'partition',
-}
-
 function collectReports(nodes: Cluster, faults: readonly Disturbance[]): readonly Report[] {
   nodes.run(2 * STEP_MS)
   nodes.reports()
@@ -77,9 +63,7 @@ export function observeFault(cluster: MakeCluster, seed: number, cause: Cause): 
 }
 
 const formatDiagnosis = (found: solution.Diagnosis | undefined): string =>
-  found === undefined
-    ? 'nothing'
-    : `${FORMER_CAUSES[found.cause] ?? found.cause} ${found.nodes.join(' ')}`
+  found === undefined ? 'nothing' : `${found.cause} ${found.nodes.join(' ')}`
 
 /** Tests the diagnosis on a healthy cluster, and on one cluster for each cause. */
 function checkCauses(causes: readonly Cause[]): Check['run'] {

@@ -51,7 +51,7 @@ function parseEntries(words: readonly string[]): RingEntry[] | undefined {
   return entries
 }
 
-/** A tuple, so that the stub can export `rebalance` under its former name. */
+/** The exports of `mine/balance.ts`, in the order in which its stub names them. */
 export type BalanceFile = readonly [
   tokensFor: (members: readonly Member[]) => Token[],
   rebalance: (members: readonly Member[]) => readonly Member[],

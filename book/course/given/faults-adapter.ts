@@ -7,7 +7,7 @@ const FAULTS_FORM =
   '`return FAULT...`, where a FAULT is `cut NODES SPAN FROM`, `lag NODES SPAN FROM BY`, `stall NODES SPAN STOP RUN`, `drift NODES SPAN RATE` or `duplicate NODES SPAN SHARE LATE`, with names of this cluster and positive numbers'
 const VIOLATION_FORM = '`return TEXT`, or only `return`'
 
-/** Returns the exports of `mine/faults.ts`, in a tuple so that the stub can use their former names. */
+/** Returns the exports of `mine/faults.ts`, in the order in which its stub names them. */
 export function faultsProgram(
   recipe: Recipe,
 ): readonly [typeof solution.injectFault, typeof solution.findViolation] {

@@ -37,7 +37,6 @@ export function reporting(
         late,
         sent: named(sent),
         received: named(received),
-        heard: named(received),
       }
     })
   }

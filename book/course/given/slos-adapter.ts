@@ -4,7 +4,7 @@ import { register, type Recipe } from './program.js'
 
 const NAMES = ['notice', 'alarms', 'back', 'bytes', 'growth', 'balance'] as const
 
-/** Returns the export of `mine/slos.ts`, in a tuple so that the stub can use its former name. */
+/** Returns the export of `mine/slos.ts`, in the tuple that its stub expects. */
 export function slosProgram(recipe: Recipe): readonly [Slos] {
   const running = register(recipe)
   // Each objective is a getter, because the program is built only after this file has been loaded.
