@@ -11,10 +11,7 @@ test.each([
     'phi-accrual:threshold=1,2.5,swim',
     ['phi-accrual:threshold=1', 'phi-accrual:threshold=2.5', 'swim'],
   ],
-  [
-    'murmur:streamPing=true,false,pull',
-    ['murmur:streamPing=true', 'murmur:streamPing=false', 'pull'],
-  ],
+  ['murmur:tcpPing=true,false,pull', ['murmur:tcpPing=true', 'murmur:tcpPing=false', 'pull']],
   ['push:fanout=2,2', ['push:fanout=2']],
   [
     'swim:k=1,2,alpha=3,4',
