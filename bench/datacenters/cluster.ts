@@ -126,7 +126,9 @@ export class LabCluster {
       this.spawnAgent(agent, [...(isFirst ? ['--new'] : ['--join', JOIN_TOKEN_FILE]), ...flags])
       if (!isFirst) continue
       await this.waitUntilSettled()
-      writeFileSync(JOIN_TOKEN_FILE, await this.run(agent, 'cluster code --quiet'), { mode: 0o600 })
+      writeFileSync(JOIN_TOKEN_FILE, await this.run(agent, 'cluster join-token --quiet'), {
+        mode: 0o600,
+      })
     }
     await this.waitUntilSettled()
   }

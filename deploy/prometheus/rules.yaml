@@ -607,16 +607,6 @@ groups:
           runbook: docs/runbook.md#featuresunused
           agents: '{{ $value }}'
 
-      - alert: upgrade.unsupported
-        expr: count by (cluster, node, grave) (murmur_findings{code="upgrade.unsupported"})
-        for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a rolling upgrade has started from a feature level that is too old'
-          runbook: docs/runbook.md#upgradeunsupported
-          agents: '{{ $value }}'
-
       - alert: intent.waits
         expr: count by (cluster, node, grave) (murmur_findings{code="intent.waits"})
         for: 1h

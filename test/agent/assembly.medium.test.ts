@@ -17,7 +17,6 @@ import {
   SETTINGS_METADATA_KEY,
   VOTES_METADATA_KEY,
 } from '../../src/base/metadata-keys.js'
-import { PREVIOUS_RELEASE_LEVEL } from '../../src/cluster/record/features.js'
 import { createMovesReport } from '../../src/agent/api/moves-report.js'
 import { findBuild } from '../../src/reports/build-info.js'
 import { createFinding } from '../../src/reports/finding.js'
@@ -362,18 +361,6 @@ test('advice to start an agent names the current members as seeds, in events and
   await cluster.world.runAsync(1000)
   const finding = await cluster.waitForFinding('n1', 'rows.old-disk')
   expect(finding.steps).toMatchObject([{ do: 'join', seeds: listAddresses() }])
-})
-
-test('an agent warns once if it starts in, or joins, a ring that is too old to upgrade from', async () => {
-  const cluster = await AssembledCluster.form(2, { featureLevel: PREVIOUS_RELEASE_LEVEL - 1 })
-  cluster.world.crash(cluster.world.host('n2'))
-  const upgraded = cluster.start('n2')
-  await cluster.waitFor(() => upgraded.calls.includes('gossip.started'))
-  expect(upgraded.log.levels).toEqual(['warn'])
-
-  const joiner = cluster.start('n3', { expect: 0 })
-  await cluster.waitForRing(3)
-  expect([upgraded.log.levels, joiner.log.levels]).toEqual([['warn'], ['warn']])
 })
 
 test('of three agents, one may stop safely, and no second while the first is stopping', async () => {

@@ -10,7 +10,6 @@ import {
   createCommandStyle,
 } from '../../src/cli/client/command-style.js'
 import { liveSettings } from '../../src/agent/configuration/live-settings.js'
-import { documentedNames } from '../../src/base/settings.js'
 import { apiOption } from '../../src/cli/query-options.js'
 import { createAdvice, formatSteps, toApiStep } from '../../src/base/advice.js'
 import { resolveTargetUrl } from '../../src/cli/client/target.js'
@@ -53,7 +52,7 @@ test.each(listLeafCommands(program))(
 )
 
 test.each([
-  ['cluster code', true],
+  ['cluster join-token', true],
   ['cluster recover', false],
   ['kv', true],
   ['local', false],
@@ -103,9 +102,9 @@ test('commands meant for another host get no --api', () => {
 
 test("commands that already have --api, or need the keyring's host, are unchanged", () => {
   for (const text of [
-    'with the CODE that `murmur cluster code` shows on another host.',
-    'Start it again: `murmur cluster code` shows the CODE on another host.',
-    'It needs a new one: `murmur cluster code` shows it on those hosts.',
+    'with the CODE that `murmur cluster join-token` shows on another host.',
+    'Start it again: `murmur cluster join-token` shows the CODE on another host.',
+    'It needs a new one: `murmur cluster join-token` shows it on those hosts.',
     'Run `murmur status --api n2`.',
     'See `murmur --help`.',
   ])
@@ -238,7 +237,7 @@ describe('--api in command output', () => {
 })
 
 test.each([
-  ...documentedNames(liveSettings).flatMap((name) => [
+  ...Object.keys(liveSettings).flatMap((name) => [
     `config get ${name} --node n2`,
     `config set ${name} 1 --node n2`,
     `config reset ${name} --node n2`,

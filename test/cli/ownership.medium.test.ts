@@ -21,7 +21,7 @@ import type { RingChange } from '../../src/cluster/change-request.js'
 import { createChangePreview } from '../../src/cluster/changes/preview/dry-run.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getAllocationReplication, getTokenRing } from '../../src/cluster/plan/layout.js'
-import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RecordMember, RingRecord } from '../../src/cluster/record/record.js'
 import { createRingStatus } from '../../src/reports/ring-status.js'
@@ -224,7 +224,7 @@ const anyStep = fc.record({
 type Step = typeof anyStep extends fc.Arbitrary<infer T> ? T : never
 
 const createNode = (number: number, location: string) =>
-  createJoiningNode(`n${number}@${location}`, 8, FEATURE_LEVELS.fairShares)
+  createJoiningNode(`n${number}@${location}`, 8, MAX_FEATURE_LEVEL)
 
 function toChange(step: Step, { members, epoch }: RingRecord): RingChange {
   const { kind, keyspace: name, replication, weight } = step

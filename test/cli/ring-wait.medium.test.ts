@@ -280,7 +280,7 @@ test.each([
   expect(ended).toEqual({ error: expect.any(AgentUnreachable), failure: undefined })
 })
 
-/** Runs `cluster found --wait` against an agent that bootstraps after the given number of polls. */
+/** Runs `cluster bootstrap --wait` against an agent that bootstraps after the given number of polls. */
 async function runBootstrapWait(polls: number) {
   const context = new FakeContext()
   let pollCount = 0
@@ -295,14 +295,14 @@ async function runBootstrapWait(polls: number) {
       )
     },
     async (api) => {
-      const code = await runCli(['cluster', 'found', '--wait', '--json', '--api', api], context)
+      const code = await runCli(['cluster', 'bootstrap', '--wait', '--json', '--api', api], context)
       expect([code, context.err.text]).toEqual([0, ''])
     },
   )
   return JSON.parse(context.out.text) as unknown
 }
 
-test('`cluster found --wait` returns once the ring is bootstrapped', async () => {
+test('`cluster bootstrap --wait` returns once the ring is bootstrapped', async () => {
   expect(await runBootstrapWait(2)).toMatchObject({ epoch: 1 })
 })
 

@@ -251,7 +251,7 @@ describe('usage errors', () => {
     ['an invalid count', ['local', 'up', '-n', '0'], 'from 1 to 200'],
     ['an invalid port', ['local', 'up', '--base-port', '80'], 'from 1024 to 65535'],
     ['an invalid time', ['local', 'up', '--for', 'soon'], 'seconds from'],
-    ['an invalid ratio', ['rebalance', '--bar', '1,1'], 'from 1.001 to 10'],
+    ['an invalid ratio', ['rebalance', '--max-imbalance', '1,1'], 'from 1.001 to 10'],
     ['a base port that is too high', ['local', 'up', '--base-port', '65530'], '65497'],
   ]
   test.each(cases)('print one line and exit with 2 for %s', async (_, args, expected) => {

@@ -31,7 +31,7 @@ start_agents() {
   for i in 2 3; do on 1 'cat join' | on $i 'cat >join'; done
   on_all "echo '$(doc_command docs/postgresql.md 'consul: ')' >>/etc/murmur/agent.yaml
     $(doc_command docs/install.md 'install -D -m 600'); $(doc_command docs/install.md 'systemctl enable')" || return
-  within 120 on 1 'murmur status | grep "3 up"' && on 1 'murmur cluster found --wait'
+  within 120 on 1 'murmur status | grep "3 up"' && on 1 'murmur cluster bootstrap --wait'
 }
 check 'three agents form a ring' start_agents
 install_config() { # FILE

@@ -99,7 +99,7 @@ describeIfAvailable('a .deb on a bare Debian 12', () => {
         runOnHost(`systemd-run --same-dir --unit n${i} murmur agent --name n${i} --join join --data-dir n${i} \
         --bind 127.0.0.1:800${i} --api 127.0.0.1:810${i}`)
       await until(() => runOnHost('murmur status').includes('3 up'))
-      runOnHost('murmur cluster found')
+      runOnHost('murmur cluster bootstrap')
       await until(() => runOnHost('murmur status').includes('3 up; settled'))
     },
     5 * MINUTE_MS,

@@ -4,7 +4,7 @@
  * stale or on the wrong node. The test suite runs a smaller version.
  *
  *   node --import tsx test/end-to-end/durability.ts [--agents 8] [--rows 100000] [--bytes 200] [--clients 6]
- *     [--pause 5] [--rounds 1] [--copy-rate 2] [--seed 1] [--storage MODULE]
+ *     [--pause 5] [--rounds 1] [--stream-throughput 2] [--seed 1] [--storage MODULE]
  */
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -24,7 +24,7 @@ const { values } = parseArgs({
     clients: { type: 'string', default: '6' },
     pause: { type: 'string', default: '5' },
     rounds: { type: 'string', default: '1' },
-    'copy-rate': { type: 'string', default: '2' },
+    'stream-throughput': { type: 'string', default: '2' },
     seed: { type: 'string', default: '1' },
     storage: { type: 'string' },
   },
@@ -58,7 +58,7 @@ const proof = await runConsistencyCheck(
     pause: Number(values.pause),
     steps: Array.from({ length: Number(values.rounds) }, () => stepNames).flat(),
     seed: Number(values.seed),
-    flags: ['--copy-rate', values['copy-rate']],
+    flags: ['--stream-throughput', values['stream-throughput']],
     ...(values.storage !== undefined && { engine: resolve(values.storage) }),
   },
   printStep,

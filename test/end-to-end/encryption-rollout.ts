@@ -136,7 +136,7 @@ async function runStep(what: string, work: () => Promise<unknown>): Promise<void
 async function bootstrapCluster(): Promise<void> {
   const port = values['base-port'] ?? String(await freeBasePort())
   const flags = ['--expect', '5', '--base-port', port, '--detach']
-  await driver.runCommand('local', 'up', '-n', '5', ...flags, '--', '--kv', '--data-reserve', '1')
+  await driver.runCommand('local', 'up', '-n', '5', ...flags, '--', '--kv', '--min-free-disk', '1')
   await driver.waitUntilSettled()
   await driver.runCommand('keyspace', 'create', 'shop', '--replication', 'dc1=3')
   const lines = ledger.keys.map(

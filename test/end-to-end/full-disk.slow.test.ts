@@ -18,8 +18,15 @@ import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.
 import { awaitWithTimeout } from '../harness/until.js'
 import { until } from '../harness/consistency/topology-steps.js'
 
-const FAST_TIMING_FLAGS = ['--probe-period', '300', '--gossip-period', '60', '--rank-delay', '100']
-const FLAGS = ['--kv', '--data-reserve', '1', ...FAST_TIMING_FLAGS]
+const FAST_TIMING_FLAGS = [
+  '--probe-period',
+  '300',
+  '--gossip-period',
+  '60',
+  '--proposer-delay',
+  '100',
+]
+const FLAGS = ['--kv', '--min-free-disk', '1', ...FAST_TIMING_FLAGS]
 const ROWS = 1500
 /**
  * Large values make most ranges stream full batches, which exceed the file size limit. Small
@@ -116,7 +123,7 @@ testWithMounts(
     const lines = Array.from({ length: 50 }, (_, i) => `small ${i},row`)
     writeFileSync(join(cluster.folder, 'small.csv'), lines.join('\n'))
     expect(
-      await cluster.murmur('kv', 'import', 'shop', 'small.csv', '--level', 'ALL'),
+      await cluster.murmur('kv', 'import', 'shop', 'small.csv', '--consistency', 'ALL'),
     ).toMatchObject({ code: 0 })
 
     const steps = (await diagnose()).flatMap((finding) => finding.steps ?? [])
@@ -157,7 +164,7 @@ test('a joining node with a full disk reports the problem and resumes once space
     )
   })
   const { out } = await cluster.murmur(
-    ...['kv', 'verify', 'shop', 'rows.csv', '--level', 'ALL', '--json'],
+    ...['kv', 'verify', 'shop', 'rows.csv', '--consistency', 'ALL', '--json'],
   )
   expect(JSON.parse(out)).toMatchObject({ rows: ROWS, found: ROWS, missing: [], different: [] })
   joiningAgent.kill('SIGTERM')

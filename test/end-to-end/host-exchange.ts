@@ -73,7 +73,7 @@ class Exchange {
       '--detach',
       '--',
       '--kv',
-      '--data-reserve',
+      '--min-free-disk',
       '1',
     )
     for (let i = RACK_SIZE; i < this.size; i++)

@@ -239,7 +239,7 @@ const changes = {
     }
   },
   rebalance: async () => {
-    await submitChange('rebalance', '--bar', '1.001')
+    await submitChange('rebalance', '--max-imbalance', '1.001')
     return { what: 'the ring is rebalanced' }
   },
   keyspace: async () => {
@@ -311,9 +311,9 @@ async function bootstrapCluster(): Promise<void> {
     '--expect',
     String(2 * AGENTS_PER_BUILD),
     '--kv',
-    '--data-reserve',
+    '--min-free-disk',
     '1',
-    '--copy-rate',
+    '--stream-throughput',
     '1',
   ]
   await runCommandOrThrow(

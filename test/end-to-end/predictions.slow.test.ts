@@ -73,7 +73,7 @@ beforeAll(async () => {
   await run('keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait')
   const rows = KEYS.map((key) => `${key},${'x'.repeat(VALUE_BYTES)}\n`)
   writeFileSync(join(cluster.folder, 'rows.csv'), rows.join(''))
-  await run('kv', 'import', 'shop', 'rows.csv', '--level', 'ALL')
+  await run('kv', 'import', 'shop', 'rows.csv', '--consistency', 'ALL')
 })
 afterAll(() => cluster.close())
 

@@ -13,7 +13,14 @@ import { runConsistencyCheck } from '../harness/consistency/consistency-run.js'
 const ROW_COUNT = 500
 /** Minimum number of each kind of operation. A busy machine might otherwise complete fewer. */
 const MIN_OPERATIONS = 21
-const FAST_TIMING_FLAGS = ['--probe-period', '300', '--gossip-period', '60', '--rank-delay', '100']
+const FAST_TIMING_FLAGS = [
+  '--probe-period',
+  '300',
+  '--gossip-period',
+  '60',
+  '--proposer-delay',
+  '100',
+]
 
 let cluster: LiveCluster
 beforeAll(async () => {
@@ -27,7 +34,7 @@ test('rows survive crashes and a replacement, and no quorum read is stale', asyn
     ...{ agents: 4, rows: ROW_COUNT, bytes: 1500, clients: 2, pause: 30, seed: 1 },
     steps: ['source dies', 'replace'],
     least: MIN_OPERATIONS,
-    flags: [...FAST_TIMING_FLAGS, '--drop-grace', '300', '--copy-rate', '1'],
+    flags: [...FAST_TIMING_FLAGS, '--cleanup-delay', '300', '--stream-throughput', '1'],
   })
   expect(report.wrong).toEqual([])
   const { reads, writes, writesAtAll, whole, partly, verified } = report.counts
@@ -37,7 +44,7 @@ test('rows survive crashes and a replacement, and no quorum read is stale', asyn
 
   const kept = readFileSync(join(cluster.folder, 'kept.csv'), 'utf8').split('\n')
   const last = kept.at(-1)?.split(',')[0] ?? ''
-  const deleted = await cluster.runInProcess('kv', 'delete', 'shop', last, '--level', 'ALL')
+  const deleted = await cluster.runInProcess('kv', 'delete', 'shop', last, '--consistency', 'ALL')
   expect(deleted).toMatchObject({ code: 0 })
   const verification = await cluster.runInProcess('kv', 'verify', 'shop', 'kept.csv')
   expect(verification).toMatchObject({ code: 1, out: expect.stringContaining(`missing: ${last}`) })

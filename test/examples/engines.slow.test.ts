@@ -150,9 +150,9 @@ test('a cluster with mixed engines streams all rows to a replacement node', asyn
   expect(created).toMatch(/0$/)
   const keys = Array.from({ length: 10 }, (_, i) => `key ${i}`)
   for (const key of keys)
-    expect(await runCli('kv', 'put', 'shop', key, `value of ${key}`, '--level', 'ALL')).toMatch(
-      /0$/,
-    )
+    expect(
+      await runCli('kv', 'put', 'shop', key, `value of ${key}`, '--consistency', 'ALL'),
+    ).toMatch(/0$/)
   await crashed.stop('now')
   await start('n4', '', { replace: 'n3' })
   const isReplaced = (): boolean => {
@@ -168,5 +168,7 @@ test('a cluster with mixed engines streams all rows to a replacement node', asyn
   }
   await until(isReplaced, 'replaced')
   for (const key of keys)
-    expect(await runCli('kv', 'get', 'shop', key, '--level', 'ALL')).toContain(`value of ${key}`)
+    expect(await runCli('kv', 'get', 'shop', key, '--consistency', 'ALL')).toContain(
+      `value of ${key}`,
+    )
 })

@@ -4,7 +4,6 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import {
-  DEPRECATED_METRIC_NAMES,
   findGossipMetric,
   formatMetricName,
   METRIC_SECTIONS,
@@ -61,14 +60,11 @@ test('the gossip metrics are exactly the counters that src/gossip increments', (
   }
   const literals = [...source.matchAll(/counters\.add\('([^']+)'/g)].map(([, name = '']) => name)
   // Its mechanism is gone. The name stays declared, because it was released.
-  const retired = 'verdicts.postponed'
-  const counted = [...literals, ...Object.values(decodeErrors), retired]
+  const counted = [...literals, ...Object.values(decodeErrors)]
   expect(new Set(counted.map((name) => findGossipMetric(name) ?? `undeclared: ${name}`))).toEqual(
     new Set(Object.keys(METRICS).filter((name) => name.startsWith('gossip_'))),
   )
 })
-
-const OLD_NAMES = new Map(Object.entries(DEPRECATED_METRIC_NAMES))
 
 const { start } = setUpAgentFixture({ api: '127.0.0.1:0' })
 
@@ -80,27 +76,8 @@ test('an agent with a key-value store and a keyring exports every declared metri
   const declared = Object.entries(METRICS)
     // Gossip counters appear when first incremented, and the certificate's expiry needs HTTPS.
     .filter(([name]) => !/^(gossip|api_certificate)_/.test(name))
-    .flatMap(([name, definition]) =>
-      [name, OLD_NAMES.get(name) ?? name].map(
-        (each) => `${formatMetricName(each, definition)} ${definition.type}`,
-      ),
-    )
+    .map(([name, definition]) => `${formatMetricName(name, definition)} ${definition.type}`)
   expect(new Set(exported)).toEqual(new Set(declared))
-})
-
-test('a renamed metric has the same samples under its released name', async () => {
-  const agent = await start('n1', { kv: true, expect: 1 })
-  const share = await agent.share('rooms', { parts: 4 })
-  await until(() => share.own.length === 4, 'four owned shards')
-  const lines = (await agent.metrics()).split('\n')
-  const listSamples = (name: string): string[] => {
-    const pattern = new RegExp(`^murmur_${name}((?:_total)?[{ ].*)`)
-    return lines.flatMap((line) => pattern.exec(line)?.[1] ?? [])
-  }
-  expect(listSamples('parts_owned')).toEqual(['{group="rooms"} 4'])
-  expect(listSamples('rows_given')).toEqual(['_total 0'])
-  for (const [name, oldName] of OLD_NAMES)
-    expect([name, listSamples(oldName)]).toEqual([name, listSamples(name)])
 })
 
 test.each(['deploy/grafana/murmuration.json', 'deploy/prometheus/rules.yaml'])(

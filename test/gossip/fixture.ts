@@ -6,7 +6,7 @@ import { MemberTable } from '../../src/gossip/table/members.js'
 import type { Outbox } from '../../src/gossip/outbox.js'
 import type { GossipEvent } from '../../src/gossip/event.js'
 import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
-import { createGossipSettings, toProtocolSettings } from '../../src/gossip/settings.js'
+import { createGossipSettings } from '../../src/gossip/settings.js'
 
 type Attributes = Partial<Omit<Identity, 'tag' | 'hostId'>>
 
@@ -51,5 +51,5 @@ export function drainEvents(outbox: Outbox): GossipEvent[] {
 export function createProtocolSettings(
   overrides: Partial<ProtocolSettings> = {},
 ): ProtocolSettings {
-  return toProtocolSettings(createGossipSettings('lan', overrides))
+  return createGossipSettings('lan', overrides)
 }

@@ -1,13 +1,8 @@
 /** Tests that the default gossip settings and every profile are valid and consistent. */
 import { describe, expect, test } from '@jest/globals'
-import { documentedName, resolveSettings } from '../../src/base/settings.js'
-import { retiredSettings } from '../../src/gossip/protocol-settings.js'
+import { resolveSettings } from '../../src/base/settings.js'
 import { findSettingConflicts } from '../../src/gossip/setting-conflicts.js'
-import {
-  gossipSettings,
-  createGossipSettings,
-  toProtocolSettings,
-} from '../../src/gossip/settings.js'
+import { gossipSettings, createGossipSettings } from '../../src/gossip/settings.js'
 
 const declared = Object.entries(gossipSettings)
 
@@ -23,18 +18,6 @@ describe('gossip settings', () => {
       expect(declaration.why).toMatch(/^[A-Z0-9].*\.$/)
     },
   )
-
-  test.each(declared.filter(([key, each]) => !(documentedName(key, each) in retiredSettings)))(
-    '%s reaches the protocol if a program replaces it by that key',
-    (key, declaration) => {
-      const value = declaration.kind === 'number' ? declaration.default + 1 : !declaration.default
-      const defaults = createGossipSettings('lan')
-      expect(toProtocolSettings({ ...defaults, [key]: value })).toEqual({
-        ...toProtocolSettings(defaults),
-        [documentedName(key, declaration)]: value,
-      })
-    },
-  )
 })
 
 describe('gossip profiles', () => {
@@ -45,7 +28,7 @@ describe('gossip profiles', () => {
   })
 
   test.each(['lan', 'calm', 'wan'] as const)('%s has mutually consistent timeouts', (profile) => {
-    const settings = toProtocolSettings(createGossipSettings(profile))
+    const settings = createGossipSettings(profile)
     expect(settings.minProbeTimeout).toBeLessThanOrEqual(settings.initialProbeTimeout)
     expect(settings.initialProbeTimeout).toBeLessThanOrEqual(settings.maxProbeTimeout)
     expect(2 * settings.verifyTimeout).toBeLessThan(settings.suspicionFactor * 1000)
@@ -55,12 +38,12 @@ describe('gossip profiles', () => {
   })
 
   test('accept overrides and report every invalid one', () => {
-    expect(createGossipSettings('calm', { edges: 2 })).toMatchObject({
-      edges: 2,
+    expect(createGossipSettings('calm', { monitoredPeers: 2 })).toMatchObject({
+      monitoredPeers: 2,
       suspicionFactor: 2,
     })
-    expect(() => createGossipSettings('lan', { edges: 99, relays: -1 })).toThrow(
-      /edges: 99.*relays: -1/,
+    expect(() => createGossipSettings('lan', { monitoredPeers: 99, indirectProbes: -1 })).toThrow(
+      /monitoredPeers: 99.*indirectProbes: -1/,
     )
   })
 })

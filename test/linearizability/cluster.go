@@ -141,7 +141,7 @@ func (c *Cluster) refreshJoinToken() {
 	}
 	c.joinTokenPath = filepath.Join(c.dir, "join")
 	for _, node := range c.up() {
-		if out, err := c.cli(node, "cluster", "code", "--quiet"); err == nil {
+		if out, err := c.cli(node, "cluster", "join-token", "--quiet"); err == nil {
 			must(os.WriteFile(c.joinTokenPath, []byte(out), 0o600))
 			return
 		}
@@ -237,7 +237,7 @@ func (c *Cluster) arguments(node *Node) []string {
 	if node.ephemeral {
 		args = append(args, "--ephemeral")
 	} else {
-		args = append(args, "--data-dir", node.dataDir(), "--data-reserve", "16")
+		args = append(args, "--data-dir", node.dataDir(), "--min-free-disk", "16")
 	}
 	if c.hasRows() {
 		args = append(args, "--kv")

@@ -39,7 +39,7 @@ test('members join, update, leave and fail in a ring of a released agent', async
     // A synchronous call would pause the members, which run in this process.
     const runCli = async (...args: readonly string[]): Promise<string> =>
       (await promisify(execFile)(process.execPath, [cli, ...args, '--api', api])).stdout
-    const token = /murmur1-\S+/.exec(await runCli('cluster', 'code'))?.[0] ?? ''
+    const token = /murmur1-\S+/.exec(await runCli('cluster', 'join-token'))?.[0] ?? ''
 
     // The second member has no seed but the agent, so it finds the first through the agent.
     const a = await startMember('a', { join: token, metadata: { role: 'cache' } })

@@ -14,7 +14,7 @@ import {
 import { findMisspelledVariables } from '../../../src/agent/configuration/environment.js'
 import { agentSettings } from '../../../src/agent/configuration/settings.js'
 import { STRICT_VARIABLES } from '../../../src/agent/configuration/strict-variables.js'
-import { acceptedNames, getEnvironmentVariable, type Setting } from '../../../src/base/settings.js'
+import { getEnvironmentVariable, type Setting } from '../../../src/base/settings.js'
 
 interface ConfigSources {
   readonly flags?: Record<string, unknown>
@@ -76,8 +76,8 @@ test('the configuration is frozen', () => {
 })
 
 test('a profile does not override explicit settings', () => {
-  const { gossip } = configurationOf({ profile: 'wan', ackCap: '900' })
-  expect(gossip).toMatchObject({ suspicionFactor: 4, ackFloor: 400, ackCap: 900 })
+  const { gossip } = configurationOf({ profile: 'wan', maxProbeTimeout: '900' })
+  expect(gossip).toMatchObject({ suspicionFactor: 4, minProbeTimeout: 400, maxProbeTimeout: 900 })
 })
 
 test('all errors are reported together, each with its origin and the valid values', async () => {
@@ -105,18 +105,16 @@ test('all errors are reported together, each with its origin and the valid value
   ])
 })
 
-test('a variable that released builds ignored gives only a warning if it resembles a newer setting', async () => {
+test('an unknown variable gives only a warning if the setting that it resembles is not strict', async () => {
   expect(await load({ env: { MURMUR_NS: 'prod' } })).toMatchObject({
     kind: 'settled',
     warnings: ['MURMUR_NS: unknown variable, did you mean MURMUR_DNS?'],
   })
 })
 
-test('a misspelled variable stops the agent only if it resembles one of the 93 frozen names', () => {
-  const names = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
-    acceptedNames(key, setting).map((name) =>
-      getEnvironmentVariable(name, setting).replace('MURMUR_', ''),
-    ),
+test('a misspelled variable stops the agent only if it resembles a strict one', () => {
+  const names = Object.entries<Setting>(agentSettings).map(([key, setting]) =>
+    getEnvironmentVariable(key, setting).replace('MURMUR_', ''),
   )
   const strict = names.filter((name) => {
     // In lower case, a name is closest to its own variable, whichever other settings exist.
@@ -125,7 +123,7 @@ test('a misspelled variable stops the agent only if it resembles one of the 93 f
     return refused.length > 0
   })
   expect(new Set(strict)).toEqual(new Set(STRICT_VARIABLES))
-  expect(STRICT_VARIABLES).toHaveLength(93)
+  expect(STRICT_VARIABLES).toHaveLength(92)
 })
 
 test('an unknown flag is rejected with a suggestion', async () => {

@@ -20,7 +20,7 @@ test.each([
       streamThroughput: 1,
       streamPeerThroughput: 1,
       streamInterDcThroughput: 1,
-      copyParallel: 4,
+      streamConcurrency: 4,
       minFreeDisk: 1,
     },
     ['streamPeerThroughput', 'streamInterDcThroughput', 'streamConcurrency', 'minFreeDisk'],

@@ -57,7 +57,7 @@ testWithLoopMount('acknowledged writes survive a power failure on all agents', a
     expect(mount(disk, cluster.folder)).toBe(true)
     const basePort = String(await freeBasePort())
     const up = ['local', 'up', '-n', '3', '--expect', '3', '--base-port', basePort, '--detach']
-    await runCli(...up, '--', '--kv', '--data-reserve', '1')
+    await runCli(...up, '--', '--kv', '--min-free-disk', '1')
     await runCli('keyspace', 'create', 'shop', '--replication', 'dc1=3')
     const getRowUrl = (name: string, key: string): string =>
       `${cluster.url(name)}/v1/kv/shop/${key}`

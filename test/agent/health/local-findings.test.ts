@@ -3,7 +3,6 @@ import { FINDINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { createAdvice, type AdvisedStep } from '../../../src/base/advice.js'
 import { expect, jest, test } from '@jest/globals'
 import { decodeAdviceSteps } from '../../../src/base/advice-json.js'
-import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { reportRejection } from '../../../src/agent/joining/rejection.js'
 import { LocalFindings } from '../../../src/agent/health/local-findings.js'
@@ -118,7 +117,7 @@ test('a command at the end of long advice is not truncated', () => {
   expect(decodeFindings(bytes)).toMatchObject([{ next }])
 })
 
-test('steps are gossiped as structured data from their feature level, and as text below it', () => {
+test('steps are gossiped as structured data', () => {
   const steps: readonly AdvisedStep[] = [
     { do: 'start', nodes: ['n2'] },
     { do: 'replace', node: 'n2', tokens: 8, seeds: ['10.0.0.1:7946'], when: 'gone' },
@@ -129,26 +128,14 @@ test('steps are gossiped as structured data from their feature level, and as tex
     what: '',
     ...createAdvice(...steps),
   } as const
-  const roundTripAtLevel = (features: number) =>
-    decodeFindings(assertDefined(encodeFindings([finding], features), 'bytes'))
-  expect(roundTripAtLevel(FEATURE_LEVELS.findingSteps)).toMatchObject([
-    { next: finding.next, steps },
-  ])
-  expect(roundTripAtLevel(FEATURE_LEVELS.findingSteps - 1)).toMatchObject([
-    { next: finding.next, steps: [{ do: 'mend' }] },
-  ])
+  expect(decodeFindings(encodeFindings([finding]))).toMatchObject([{ next: finding.next, steps }])
 })
 
-test('evidence, commands and settings are gossiped from feature level 5, and version 0.1.0 can skip them', () => {
+test('evidence, commands and settings are gossiped', () => {
   const finding = createFinding('bind.loopback', { bind: '127.0.0.1:7946', seed: '10.0.0.2:7946' })
-  const encode = (features: number) => assertDefined(encodeFindings([finding], features), 'bytes')
-  const withoutEvidence = encode(FEATURE_LEVELS.findingSteps)
-  const withEvidence = encode(FEATURE_LEVELS.findingEvidence)
-  expect(decodeFindings(withEvidence)).toEqual([
+  expect(decodeFindings(encodeFindings([finding]))).toEqual([
     { ...finding, node: 'n3', what: `n3: ${finding.what}` },
   ])
-  expect(decodeFindings(withoutEvidence)[0]?.evidence).toEqual({})
-  expect(withEvidence.slice(0, withoutEvidence.length)).toEqual(withoutEvidence)
 })
 
 test('findings too large for their evidence are gossiped without it', () => {
@@ -157,27 +144,22 @@ test('findings too large for their evidence are gossiped without it', () => {
   const findings = Array.from({ length: 12 }, () =>
     createFinding('address.shut', { failures }, steps),
   )
-  const decoded = decodeFindings(
-    assertDefined(encodeFindings(findings, FEATURE_LEVELS.findingEvidence), 'bytes'),
-  )
+  const decoded = decodeFindings(assertDefined(encodeFindings(findings), 'bytes'))
   expect(decoded.map(({ code, evidence }) => [code, evidence])).toEqual(
     findings.map(({ code }) => [code, {}]),
   )
 })
 
-test.each([FEATURE_LEVELS.findingSteps, FEATURE_LEVELS.findingEvidence])(
-  'the addresses of peers with other keys are known at feature level %i',
-  (features) => {
-    const addresses = ['10.0.0.2:7946', '[fd00::3]:7946']
-    const peers = addresses.map((address) => ({
-      address,
-      problem: 'unknown-key' as const,
-      keyId: 2,
-    }))
-    const bytes = encodeFindings([createFinding('key.unknown', { peers })], features)
-    expect(decodeFindings(bytes).flatMap(getMismatchedAddresses)).toEqual(addresses)
-  },
-)
+test('the addresses of peers with other keys are known', () => {
+  const addresses = ['10.0.0.2:7946', '[fd00::3]:7946']
+  const peers = addresses.map((address) => ({
+    address,
+    problem: 'unknown-key' as const,
+    keyId: 2,
+  }))
+  const bytes = encodeFindings([createFinding('key.unknown', { peers })])
+  expect(decodeFindings(bytes).flatMap(getMismatchedAddresses)).toEqual(addresses)
+})
 
 test.each([
   ['of a later release', [{ do: 'teleport', node: 'n2' }]],

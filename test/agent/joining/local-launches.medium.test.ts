@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { toConfiguration } from '../../../src/agent/configuration/public-configuration.js'
+import { toConfiguration } from '../../../src/agent/configuration/configuration.js'
 import { openEphemeralState } from '../../../src/agent/disk/data-directory.js'
 import {
   isUncertainJoin,

@@ -1,5 +1,5 @@
 import { expect, jest, test } from '@jest/globals'
-import { toConfiguration } from '../../../src/agent/configuration/public-configuration.js'
+import { toConfiguration } from '../../../src/agent/configuration/configuration.js'
 import { startAfterReload } from '../../../src/agent/process/module-reloads.js'
 
 test('reloads of a module that replace its agent cause one warning', async () => {

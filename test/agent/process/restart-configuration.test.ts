@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals'
 import { isExplicitlySet } from '../../../src/agent/configuration/origins.js'
-import { toConfiguration } from '../../../src/agent/configuration/public-configuration.js'
+import { toConfiguration } from '../../../src/agent/configuration/configuration.js'
 import { getRestartConfiguration } from '../../../src/agent/process/restart-configuration.js'
 
 const PEER = '10.0.0.2:7946'

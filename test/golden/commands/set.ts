@@ -1,5 +1,4 @@
 /** Overrides a gossip setting. Must precede the first node. Example: `set indirectProbeTimeout 8000`. */
-import { findKey } from '../../../src/base/settings.js'
 import { gossipSettings, createGossipSettings } from '../../../src/gossip/settings.js'
 import { requireArgument, type Command } from '../command.js'
 
@@ -8,8 +7,8 @@ export const set: Command = {
   usage: 'set SETTING VALUE',
   description: 'overrides a setting on all nodes; must precede the first node',
   run(scene, [name, value]) {
-    const key = findKey(gossipSettings, requireArgument(name, 'a setting'))
-    if (key === undefined) throw new Error(`there is no setting ${name}`)
+    const key = requireArgument(name, 'a setting')
+    if (!Object.hasOwn(gossipSettings, key)) throw new Error(`there is no setting ${name}`)
     scene.settings = {
       ...scene.settings,
       ...createGossipSettings('lan', { ...scene.settings, [key]: Number(value) }),

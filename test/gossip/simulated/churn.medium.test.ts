@@ -10,7 +10,7 @@ import { assertDefined } from '../../../src/base/assert.js'
 import { BoundedMap } from '../../../src/base/bounded-map.js'
 import { withDefaults } from '../../../src/base/settings.js'
 import { Node } from '../../../src/node/node.js'
-import { releasedRingSettings } from '../../../src/cluster/released-ring-settings.js'
+import { ringSettings } from '../../../src/cluster/ring-settings.js'
 import { sample, seeds } from '../../harness/soak.js'
 import { nth } from './cluster-helpers.js'
 import { LockClients } from '../../cluster/simulated/lock-clients.js'
@@ -101,7 +101,7 @@ const cases = seeds(1, 2, 3).flatMap((seed) =>
 test.each(cases)(
   'the collections of a node stop growing while members join and are $departure (seed $seed)',
   ({ seed, departure }) => {
-    const shortHistory = withDefaults(releasedRingSettings, { historyEpochs: 2 })
+    const shortHistory = withDefaults(ringSettings, { historyEpochs: 2 })
     const { world, hosts } = bootstrapCluster(3, {
       seed,
       tokens: 1,

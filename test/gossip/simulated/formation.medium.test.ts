@@ -117,7 +117,9 @@ test("a node with a small datagram limit still accepts its peers' larger datagra
   const make: WorldOptions['make'] = (options, now, host) => {
     const { settings } = options
     return new Node(
-      host.name === 'small' ? { ...options, settings: { ...settings, datagram: 512 } } : options,
+      host.name === 'small'
+        ? { ...options, settings: { ...settings, maxDatagramBytes: 512 } }
+        : options,
       now,
     )
   }

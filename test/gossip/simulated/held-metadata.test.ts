@@ -8,8 +8,6 @@ import { createFinding } from '../../../src/reports/finding.js'
 import { encodeFindings } from '../../../src/reports/findings-metadata.js'
 import { nth } from './cluster-helpers.js'
 
-const FEATURE_LEVEL = 8
-
 test('a held report does not overwrite a critical finding that was published after it (seed 1)', () => {
   const world = new World({ seed: 1 })
   world.settle(Array.from({ length: 12 }, (_, i) => world.add(`n${i + 1}`)))
@@ -22,10 +20,10 @@ test('a held report does not overwrite a critical finding that was published aft
 
   for (let load = 0; load < 20; load++) publish('load', encodeLoad(load))
   const stalled = createFinding('node.stalled', { pauses: 3, longestMs: 2000 })
-  publish('findings', encodeFindings([stalled], FEATURE_LEVEL))
+  publish('findings', encodeFindings([stalled]))
   expect(readFindings(owner)).toBeUndefined()
 
-  const critical = encodeFindings([createFinding('disk.failing', { error: 'EIO' })], FEATURE_LEVEL)
+  const critical = encodeFindings([createFinding('disk.failing', { error: 'EIO' })])
   publish('findings', critical)
   world.run(20_000)
   expect(world.hosts.map(readFindings)).toEqual(world.hosts.map(() => critical))

@@ -15,7 +15,6 @@ import { findMemberView, nth, sumCounter } from './cluster-helpers.js'
 
 type Entry = readonly [key: string, value: Uint8Array | null]
 
-const FEATURE_LEVEL = 8
 const CHANGE_INTERVAL_MS = 2000
 /** Longer than any informing update may take in these clusters. */
 const LONGEST_DELAY_MS = 45_000
@@ -28,7 +27,7 @@ function createInformingEntries({ hostId }: VirtualHost, count: number): Entry[]
   const progress = { keyspace: 'shop', upTo: null, since: 0, marks: count, waitsFor: [] }
   const vote = { epoch: count, digestPrefix: 0, proposer: hostId, isVerified: true }
   return [
-    ['findings', encodeFindings([stalled], FEATURE_LEVEL)],
+    ['findings', encodeFindings([stalled])],
     ['load', encodeLoad(count)],
     ['repair', encodeRepairMetadata({ keyspaces: [progress], hints: [] })],
     ['copying', encodeStreamProgress([{ ...STREAM, ...NO_ESTIMATE, bytes: count }])],
@@ -148,8 +147,8 @@ describe('while the budget for informing updates is exhausted', () => {
   const stalledStream = { ...STREAM, ...NO_ESTIMATE, waitsFor: ['space'] }
 
   test.each<[string, Entry]>([
-    ['a blocked link', ['findings', encodeFindings([blocked], FEATURE_LEVEL)]],
-    ['a failing disk', ['findings', encodeFindings([failing], FEATURE_LEVEL)]],
+    ['a blocked link', ['findings', encodeFindings([blocked])]],
+    ['a failing disk', ['findings', encodeFindings([failing])]],
     ['a member with hints', ['repair', encodeRepairMetadata({ keyspaces: [], hints })]],
     ['a lack of space', ['load', encodeLoad(1, new Map(), 1000)]],
     [

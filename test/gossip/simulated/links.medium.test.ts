@@ -4,7 +4,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { VOTES_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { Random } from '../../../src/base/random.js'
-import { createProtocolSettings } from '../../../src/gossip/settings.js'
+import { createGossipSettings } from '../../../src/gossip/settings.js'
 import type { World } from '../../../simulations/engine/world.js'
 import {
   listMarkedDown,
@@ -21,7 +21,7 @@ import {
  * 30 % loss. The unused rounds exceed the random variation of the probes several times.
  */
 function computeMessageLimit(loss: number): number {
-  const settings = createProtocolSettings('lan')
+  const settings = createGossipSettings('lan')
   const delivered = 1 - loss
   const probes =
     1000 / settings.probePeriod + (1000 * settings.monitoredPeers) / settings.monitorPeriod

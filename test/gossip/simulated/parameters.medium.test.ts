@@ -4,14 +4,14 @@ import { Writer } from '../../../src/base/bytes.js'
 import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
 import { countHashRings } from '../../../src/gossip/probes/monitored-peers.js'
 import { RUMOR_CONTENT, RumorQueue } from '../../../src/gossip/dissemination/rumors.js'
-import { createProtocolSettings } from '../../../src/gossip/settings.js'
+import { createGossipSettings } from '../../../src/gossip/settings.js'
 import {
   expectedConfirmations,
   suspicionTimeout,
 } from '../../../src/gossip/detector/silence-estimate.js'
 import { formCluster, getGossipView } from './cluster-helpers.js'
 
-const settings = createProtocolSettings('lan')
+const settings = createGossipSettings('lan')
 
 /**
  * Suspicion timeouts in milliseconds: `shortest` with all confirmations, `confirmed` with one,

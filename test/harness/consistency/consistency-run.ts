@@ -144,7 +144,7 @@ class ConsistencyRun {
     const count = String(agents)
     const basePort = String(await freeBasePort())
     const up = ['local', 'up', '-n', count, '--expect', count, '--base-port', basePort, '--detach']
-    await this.topology.runCommand(...up, '--', '--kv', '--data-reserve', '1', ...flags)
+    await this.topology.runCommand(...up, '--', '--kv', '--min-free-disk', '1', ...flags)
     await this.topology.waitUntilSettled()
     await this.topology.runCommand(
       'keyspace',
@@ -162,7 +162,7 @@ class ConsistencyRun {
       (row % ALL_IMPORT_STRIDE === 0) === (level === 'ALL') ? [row] : [],
     )
     const file = this.writeCsv(level, new Map(rows.map((row) => [row, ledger.beginWrite(row)])))
-    await this.topology.runCommand('kv', 'import', 'shop', file, '--level', level)
+    await this.topology.runCommand('kv', 'import', 'shop', file, '--consistency', level)
     for (const row of rows) ledger.recordAck(row, 1, level)
     return `${rows.length} rows are imported at ${level}`
   }
@@ -227,7 +227,7 @@ class ConsistencyRun {
       'kept',
       new Map(liveRows.map((row) => [row, ledger.minVersion(row)])),
     )
-    const result = await this.cluster.murmur('kv', 'verify', 'shop', file, '--level', 'ALL')
+    const result = await this.cluster.murmur('kv', 'verify', 'shop', file, '--consistency', 'ALL')
     if (result.code !== 0) ledger.violations.push(`kv verify: ${result.out}${result.err}`)
     return {
       description: `kv verify at ALL: ${result.out.split('\n')[0] ?? ''}`,

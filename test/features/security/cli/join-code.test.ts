@@ -1,4 +1,4 @@
-/** Tests `murmur cluster code` against a stub agent whose keyring file is on this host. */
+/** Tests `murmur cluster join-token` against a stub agent whose keyring file is on this host. */
 import { afterAll, expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -69,7 +69,7 @@ test.each([
       await createStubAgent(join(folder, String(ownKeys)), { ownKeys }),
       async (api) => {
         const context = new FakeContext()
-        expect(await runCli(['cluster', 'code', '--exchange', '--api', api], context)).toBe(0)
+        expect(await runCli(['cluster', 'join-token', '--exchange', '--api', api], context)).toBe(0)
         expect(context.out.text + context.err.text).toMatch(new RegExp(`^${expected}`))
         expect(context.out.text + context.err.text).not.toMatch(/`murmur [a-z ]+`/)
       },
@@ -87,7 +87,7 @@ test.each([
       await createStubAgent(join(folder, `line-${hasKeys}`), { ownKeys: true, hasKeys }),
       async (api) => {
         const context = new FakeContext()
-        await runCli(['cluster', 'code', '--api', api], context)
+        await runCli(['cluster', 'join-token', '--api', api], context)
         expect(context.out.text + context.err.text).toMatch(line)
       },
     )
@@ -99,7 +99,7 @@ test('the printed command includes --encryption accept while the cluster is in t
     await createStubAgent(join(folder, 'accept'), { ownKeys: true, mode: 'accept' }),
     async (api) => {
       const context = new FakeContext()
-      await runCli(['cluster', 'code', '--api', api], context)
+      await runCli(['cluster', 'join-token', '--api', api], context)
       expect(context.out.text).toMatch(/murmur agent --join \S+ --encryption accept --kv\n/)
     },
   )
@@ -110,7 +110,10 @@ test('--json prints JSON, with a null code after --exchange', async () => {
   await withServer(await createStubAgent(keyring), async (api) => {
     const fetchToken = async (...flags: readonly string[]): Promise<unknown> => {
       const context = new FakeContext()
-      const status = await runCli(['cluster', 'code', '--json', '--api', api, ...flags], context)
+      const status = await runCli(
+        ['cluster', 'join-token', '--json', '--api', api, ...flags],
+        context,
+      )
       expect([status, context.err.text]).toEqual([0, ''])
       return JSON.parse(context.out.text)
     }
