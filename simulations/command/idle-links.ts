@@ -1,6 +1,6 @@
 /**
- * Finds the entries of `links` and the network faults that have no effect on any link. Released
- * versions accept such files, so these cause warnings instead of errors.
+ * Finds the entries of `links` and the network faults that have no effect on any link. The run is
+ * still valid, so these cause warnings instead of errors.
  */
 import { findClosestName } from '../../src/base/closest-name.js'
 import type { Millis } from '../../src/base/machine.js'

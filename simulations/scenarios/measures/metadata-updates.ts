@@ -1,6 +1,6 @@
 /**
  * Decides which metadata updates a receipt is for. A receipt names its update by the time of its
- * publication. One that does not, as in protocols written before 0.7.0, can be attributed only if
+ * publication. One that does not, which a custom protocol may send, can be attributed only if
  * the receiver lacks a single update of that publisher.
  */
 import type { Millis } from '../../../src/base/machine.js'

@@ -140,7 +140,7 @@ describe('simulate input validation', () => {
     expect(await runExpectingUsageError('convergance')).toContain('did you mean convergence?')
     expect(await runExpectingUsageError('detection --crush one')).toContain('did you mean --crash?')
     expect(await runExpectingUsageError('detection --compare swin')).toContain('did you mean swim?')
-    expect(await runExpectingUsageError('detection --set relay=2')).toContain(
+    expect(await runExpectingUsageError('detection --set indirectProbe=2')).toContain(
       'did you mean indirectProbes?',
     )
   })
@@ -251,7 +251,7 @@ describe('a scenario file', () => {
     const parsed = parseGossipScenario(
       {
         nodes: 3,
-        settings: { profile: 'lam', relais: 3 },
+        settings: { profile: 'lam', indirectProbs: 3 },
         steps: [{ at: 1, fault: { kind: 'crash', nodes: ['n4'] } }],
       },
       'mine',
@@ -259,7 +259,7 @@ describe('a scenario file', () => {
     expect(parsed.kind === 'invalid' ? parsed.problems : parsed).toEqual([
       { path: 'steps.0.fault.nodes.0', message: expect.stringContaining('unknown node n4') },
       { path: 'settings.profile', message: 'must be one of lan, calm, wan' },
-      { path: 'settings.relais', message: expect.stringContaining('did you mean indirectProbes?') },
+      { path: 'settings.indirectProbs', message: expect.stringContaining('did you mean indirectProbes?') },
     ])
   })
 

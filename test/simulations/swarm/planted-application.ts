@@ -121,7 +121,6 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a handover waits for ever for a stop',
-    seed: 164,
     scenarioFilter: hasHangingStops,
     file: SHARD,
     right: `(getLimitStart?.() ?? calledAt) + CALLBACK_TIMEOUT_MS`,
