@@ -59,7 +59,6 @@ test('the gossip metrics are exactly the counters that src/gossip increments', (
     oversized: 'junk.oversized',
   }
   const literals = [...source.matchAll(/counters\.add\('([^']+)'/g)].map(([, name = '']) => name)
-  // Its mechanism is gone. The name stays declared, because it was released.
   const counted = [...literals, ...Object.values(decodeErrors)]
   expect(new Set(counted.map((name) => findGossipMetric(name) ?? `undeclared: ${name}`))).toEqual(
     new Set(Object.keys(METRICS).filter((name) => name.startsWith('gossip_'))),
