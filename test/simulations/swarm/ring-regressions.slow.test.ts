@@ -654,18 +654,24 @@ const ephemeralRing: Omit<RingScenario, 'name' | 'steps' | 'faultPhase'> = {
 }
 
 test.each([
-  { killed: ['n5'], excusedRuns: 0, members: 4 },
-  { killed: ['n4', 'n5'], excusedRuns: 1, members: 5 },
+  { killed: 1, excusedRuns: 0, members: 4 },
+  { killed: 2, excusedRuns: 1, members: 5 },
 ])(
-  'killed ephemeral voters $killed must be removed only if their committee keeps its quorum',
+  '$killed killed ephemeral voters must be removed only if their committee keeps its quorum',
   async ({ killed, excusedRuns, members }) => {
-    const scenario: RingScenario = {
-      ...ephemeralRing,
-      name: 'ephemeral voters killed',
-      faultPhase: 4000,
-      steps: [{ at: 3000, action: { kind: 'crash', nodes: killed } }],
-    }
-    const run = new RingRun(scenario, 320)
+    const quiet = { ...ephemeralRing, name: 'ephemeral voters killed', faultPhase: 4000, steps: [] }
+    // The same seed forms the same ring, so a run without faults shows who votes.
+    const preview = new RingCluster(quiet, 320)
+    await setUpRing(preview)
+    const voters = preview.world.hosts.filter(({ hostId }) =>
+      preview.checks.newest?.committee.includes(hostId),
+    )
+    expect(voters).toHaveLength(3)
+    const nodes = voters.slice(-killed).map(({ name }) => name)
+    const run = new RingRun(
+      { ...quiet, steps: [{ at: 3000, action: { kind: 'crash', nodes } }] },
+      320,
+    )
     const { violations, excused } = await run.run(true)
     expect(violations).toEqual([])
     expect(excused['no liveness without a quorum of voters'] ?? 0).toBe(excusedRuns)
@@ -673,7 +679,7 @@ test.each([
   },
 )
 
-test('an ephemeral node whose join is rolled back joins under a new host ID', async () => {
+test('an ephemeral node whose join is cancelled joins under a new host ID', async () => {
   const scenario: RingScenario = {
     ...ephemeralRing,
     name: 'ephemeral joiner banned',
@@ -684,15 +690,15 @@ test('an ephemeral node whose join is rolled back joins under a new host ID', as
       { at: 0, action: { kind: 'start', nodes: ['n6'] } },
       // An ephemeral node streams nothing, so only its late confirmations keep the join pending.
       { at: 100, action: { kind: 'slow disk', nodes: ['n6'], maxLatency: 20_000, span: 15_000 } },
-      { at: 5000, action: { kind: 'crash', nodes: ['n4'] } },
+      { at: 5000, action: { kind: 'request', by: 'n2', request: { kind: 'cancel' } } },
     ],
   }
   const run = new RingRun(scenario, 627)
   const { violations } = await run.run(true)
   expect(violations).toEqual([])
   const { members = [], banned = [] } = run.cluster.checks.newest ?? {}
-  expect(members.map(({ name }) => name).sort()).toEqual(['n1', 'n2', 'n3', 'n5', 'n6'])
-  expect(banned.map(({ name }) => name).sort()).toEqual(['n4', 'n6'])
+  expect(members.map(({ name }) => name).sort()).toEqual(listNodeNames(6))
+  expect(banned.map(({ name }) => name)).toEqual(['n6'])
 })
 
 /** Shrunk from seed 11152: the join request outlives the disk of the node that made it. */
