@@ -47,9 +47,7 @@ resources:
   limits: { memory: 1Gi }
 
 # Timeout in seconds for a terminating pod to wait until it can stop without breaking a quorum.
-# stopTimeout: 600
-# Deprecated name of stopTimeout. It applies if stopTimeout is not set.
-patience: 600
+stopTimeout: 600
 
 # Upgrade one rack at a time. The chart then creates Roles that let its Jobs patch its StatefulSets.
 # If false, all racks start upgrading at once, and only the wait set by `stopTimeout` keeps pods from stopping together.

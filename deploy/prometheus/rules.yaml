@@ -28,880 +28,704 @@ groups:
           runbook: docs/monitoring.md#failing-requests
 
       - alert: node.down
-        expr: count by (cluster, node, grave) (murmur_findings{code="node.down"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="node.down"})
         for: 2m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a member is down'
           runbook: docs/runbook.md#nodedown
           agents: '{{ $value }}'
 
       - alert: datacenter.down
-        expr: count by (cluster, node, grave) (murmur_findings{code="datacenter.down"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="datacenter.down"})
         for: 2m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}all members of a datacenter are down'
           runbook: docs/runbook.md#datacenterdown
           agents: '{{ $value }}'
 
       - alert: node.expiring
-        expr: count by (cluster, node, grave) (murmur_findings{code="node.expiring"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="node.expiring"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a member that is down will soon be removed by autoReplace'
           runbook: docs/runbook.md#nodeexpiring
           agents: '{{ $value }}'
 
       - alert: node.behind
-        expr: count by (cluster, node, grave) (murmur_findings{code="node.behind"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="node.behind"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node has an outdated ring record'
           runbook: docs/runbook.md#nodebehind
           agents: '{{ $value }}'
 
       - alert: node.outside
-        expr: count by (cluster, node, grave) (murmur_findings{code="node.outside"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="node.outside"})
         for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node is not a member of the ring'
           runbook: docs/runbook.md#nodeoutside
           agents: '{{ $value }}'
 
       - alert: node.banned
-        expr: count by (cluster, node, grave) (murmur_findings{code="node.banned"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="node.banned"})
         for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a decommissioned or removed node is still running or still listed'
           runbook: docs/runbook.md#nodebanned
           agents: '{{ $value }}'
 
       - alert: node.stalled
-        expr: count by (cluster, node, grave) (murmur_findings{code="node.stalled"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="node.stalled"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the process of a node pauses repeatedly'
           runbook: docs/runbook.md#nodestalled
           agents: '{{ $value }}'
 
       - alert: node.unstable
-        expr: count by (cluster, node, grave) (murmur_findings{code="node.unstable"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="node.unstable"})
         for: 0s
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a member fails repeatedly, as in a crash loop'
           runbook: docs/runbook.md#nodeunstable
           agents: '{{ $value }}'
 
       - alert: log.unwritable
-        expr: count by (cluster, node, grave) (murmur_findings{code="log.unwritable"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="log.unwritable"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node cannot write or rotate its log file'
           runbook: docs/runbook.md#logunwritable
           agents: '{{ $value }}'
 
       - alert: settings.conflict
-        expr: count by (cluster, node, grave) (murmur_findings{code="settings.conflict"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="settings.conflict"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the settings of a node contradict each other'
           runbook: docs/runbook.md#settingsconflict
           agents: '{{ $value }}'
 
       - alert: default.taken
-        expr: count by (cluster, node, grave) (murmur_findings{code="default.taken"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="default.taken"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}an agent has met no peer, and its default port or data directory was taken'
           runbook: docs/runbook.md#defaulttaken
           agents: '{{ $value }}'
 
       - alert: name.shared
-        expr: count by (cluster, node, grave) (murmur_findings{code="name.shared"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="name.shared"})
         for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}several members have the same name'
           runbook: docs/runbook.md#nameshared
           agents: '{{ $value }}'
 
       - alert: datacenter.case
-        expr: count by (cluster, node, grave) (murmur_findings{code="datacenter.case"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="datacenter.case"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the names of two datacenters differ only in case'
           runbook: docs/runbook.md#datacentercase
           agents: '{{ $value }}'
 
       - alert: datacenter.unused
-        expr: count by (cluster, node, grave) (murmur_findings{code="datacenter.unused"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="datacenter.unused"})
         for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a datacenter has nodes with tokens, but no keyspace has replicas there'
           runbook: docs/runbook.md#datacenterunused
           agents: '{{ $value }}'
 
       - alert: settings.differ
-        expr: count by (cluster, node, grave) (murmur_findings{code="settings.differ"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="settings.differ"})
         for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the datacenter, rack or token count of a member differs from the ring record'
           runbook: docs/runbook.md#settingsdiffer
           agents: '{{ $value }}'
 
       - alert: settings.uneven
-        expr: count by (cluster, node, grave) (murmur_findings{code="settings.uneven"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="settings.uneven"})
         for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}agents differ in a setting that they should all share'
           runbook: docs/runbook.md#settingsuneven
           agents: '{{ $value }}'
 
       - alert: clock.differs
-        expr: count by (cluster, node, grave) (murmur_findings{code="clock.differs"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="clock.differs"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the clock of a node differs from most others by more than a minute'
           runbook: docs/runbook.md#clockdiffers
           agents: '{{ $value }}'
 
       - alert: clock.refused
-        expr: count by (cluster, node, grave) (murmur_findings{code="clock.refused"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="clock.refused"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node is ignored because it started with a clock more than a year ahead'
           runbook: docs/runbook.md#clockrefused
           agents: '{{ $value }}'
 
       - alert: members.full
-        expr: count by (cluster, node, grave) (murmur_findings{code="members.full"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="members.full"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the member table of a node is full'
           runbook: docs/runbook.md#membersfull
           agents: '{{ $value }}'
 
       - alert: program.too-old
-        expr: count by (cluster, agent, grave) (murmur_findings{code="program.too-old"})
+        expr: count by (cluster, agent, severity) (murmur_findings{code="program.too-old"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.agent }}{{ . }}: {{ end }}the agent does not support the feature level of the ring'
           runbook: docs/runbook.md#programtoo-old
           agents: '{{ $value }}'
 
       - alert: service.failing
-        expr: count by (cluster, node, grave) (murmur_findings{code="service.failing"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="service.failing"})
         for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a service instance fails its health check'
           runbook: docs/runbook.md#servicefailing
           agents: '{{ $value }}'
 
       - alert: store.down
-        expr: count by (cluster, node, grave) (murmur_findings{code="store.down"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="store.down"})
         for: 2m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store is not connected to its agent'
           runbook: docs/runbook.md#storedown
           agents: '{{ $value }}'
 
       - alert: store.silent
-        expr: count by (cluster, node, grave) (murmur_findings{code="store.silent"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="store.silent"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store has stopped answering its agent'
           runbook: docs/runbook.md#storesilent
           agents: '{{ $value }}'
 
       - alert: store.ahead
-        expr: count by (cluster, node, grave) (murmur_findings{code="store.ahead"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="store.ahead"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store has served a later epoch than its agent knows'
           runbook: docs/runbook.md#storeahead
           agents: '{{ $value }}'
 
       - alert: keyspace.unlisted
-        expr: count by (cluster, node, grave) (murmur_findings{code="keyspace.unlisted"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="keyspace.unlisted"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a store keeps the rows of a keyspace that the ring does not list'
           runbook: docs/runbook.md#keyspaceunlisted
           agents: '{{ $value }}'
 
       - alert: store.changed
-        expr: count by (cluster, node, grave) (murmur_findings{code="store.changed"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="store.changed"})
         for: 0s
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store has reported another ID than before'
           runbook: docs/runbook.md#storechanged
           agents: '{{ $value }}'
 
       - alert: store.behind
-        expr: count by (cluster, node, grave) (murmur_findings{code="store.behind"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="store.behind"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store serves an older epoch than its agent'
           runbook: docs/runbook.md#storebehind
           agents: '{{ $value }}'
 
       - alert: store.no-epoch
-        expr: count by (cluster, node, grave) (murmur_findings{code="store.no-epoch"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="store.no-epoch"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store reports no epoch'
           runbook: docs/runbook.md#storeno-epoch
           agents: '{{ $value }}'
 
       - alert: store.no-repair
-        expr: count by (cluster, node, grave) (murmur_findings{code="store.no-repair"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="store.no-repair"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store takes no part in repair'
           runbook: docs/runbook.md#storeno-repair
           agents: '{{ $value }}'
 
       - alert: store.stale
-        expr: count by (cluster, node, grave) (murmur_findings{code="store.stale"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="store.stale"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store may have missed writes, and has not caught up'
           runbook: docs/runbook.md#storestale
           agents: '{{ $value }}'
 
       - alert: bind.loopback
-        expr: count by (cluster, node, grave) (murmur_findings{code="bind.loopback"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="bind.loopback"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}an agent listens on loopback, but its seeds are on other hosts'
           runbook: docs/runbook.md#bindloopback
           agents: '{{ $value }}'
 
       - alert: udp.blocked
-        expr: count by (cluster, node, grave) (murmur_findings{code="udp.blocked"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="udp.blocked"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a seed accepts TCP connections but does not respond over UDP'
           runbook: docs/runbook.md#udpblocked
           agents: '{{ $value }}'
 
       - alert: seed.http
-        expr: count by (cluster, node, grave) (murmur_findings{code="seed.http"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="seed.http"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a seed has the port of an HTTP API instead of a gossip port'
           runbook: docs/runbook.md#seedhttp
           agents: '{{ $value }}'
 
       - alert: tcp.blocked
-        expr: count by (cluster, node, grave) (murmur_findings{code="tcp.blocked"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="tcp.blocked"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}an agent cannot exchange data over TCP with a member that is up'
           runbook: docs/runbook.md#tcpblocked
           agents: '{{ $value }}'
 
       - alert: seed.foreign
-        expr: count by (cluster, agent, grave) (murmur_findings{code="seed.foreign"})
+        expr: count by (cluster, agent, severity) (murmur_findings{code="seed.foreign"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.agent }}{{ . }}: {{ end }}a seed belongs to a different cluster'
           runbook: docs/runbook.md#seedforeign
           agents: '{{ $value }}'
 
       - alert: member.unreached
-        expr: count by (cluster, node, grave) (murmur_findings{code="member.unreached"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="member.unreached"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a member is suspected repeatedly because messages do not reach it'
           runbook: docs/runbook.md#memberunreached
           agents: '{{ $value }}'
 
       - alert: cluster.overloaded
-        expr: count by (cluster, node, grave) (murmur_findings{code="cluster.overloaded"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="cluster.overloaded"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}several members keep responding later than usual'
           runbook: docs/runbook.md#clusteroverloaded
           agents: '{{ $value }}'
 
       - alert: member.suspected
-        expr: count by (cluster, node, grave) (murmur_findings{code="member.suspected"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="member.suspected"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a member is suspected repeatedly and refutes each suspicion'
           runbook: docs/runbook.md#membersuspected
           agents: '{{ $value }}'
 
       - alert: link.broken
-        expr: count by (cluster, node, grave) (murmur_findings{code="link.broken"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="link.broken"})
         for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}some members reach each other only through a third'
           runbook: docs/runbook.md#linkbroken
           agents: '{{ $value }}'
 
       - alert: address.lost
-        expr: count by (cluster, node, grave) (murmur_findings{code="address.lost"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="address.lost"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the address that an agent advertises does not lead to it'
           runbook: docs/runbook.md#addresslost
           agents: '{{ $value }}'
 
       - alert: address.conflict
-        expr: count by (cluster, node, grave) (murmur_findings{code="address.conflict"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="address.conflict"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}several running nodes advertise the same address'
           runbook: docs/runbook.md#addressconflict
           agents: '{{ $value }}'
 
       - alert: address.family
-        expr: count by (cluster, node, grave) (murmur_findings{code="address.family"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="address.family"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}an IPv4-only agent cannot reach a member that advertises an IPv6 address'
           runbook: docs/runbook.md#addressfamily
           agents: '{{ $value }}'
 
       - alert: address.shut
-        expr: count by (cluster, node, grave) (murmur_findings{code="address.shut"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="address.shut"})
         for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node has stopped listening on one of its addresses'
           runbook: docs/runbook.md#addressshut
           agents: '{{ $value }}'
 
       - alert: ring.none
-        expr: count by (cluster, agent, grave) (murmur_findings{code="ring.none"})
+        expr: count by (cluster, agent, severity) (murmur_findings{code="ring.none"})
         for: 15m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.agent }}{{ . }}: {{ end }}the ring has not been bootstrapped'
           runbook: docs/runbook.md#ringnone
           agents: '{{ $value }}'
 
       - alert: ring.several
-        expr: count by (cluster, agent, grave) (murmur_findings{code="ring.several"})
+        expr: count by (cluster, agent, severity) (murmur_findings{code="ring.several"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.agent }}{{ . }}: {{ end }}a joining agent reaches two rings with the same name'
           runbook: docs/runbook.md#ringseveral
           agents: '{{ $value }}'
 
       - alert: ring.founding
-        expr: count by (cluster, agent, grave) (murmur_findings{code="ring.founding"})
+        expr: count by (cluster, agent, severity) (murmur_findings{code="ring.founding"})
         for: 15m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.agent }}{{ . }}: {{ end }}the bootstrap is waiting for the other initial members'
           runbook: docs/runbook.md#ringfounding
           agents: '{{ $value }}'
 
       - alert: ring.too-large
-        expr: count by (cluster, agent, grave) (murmur_findings{code="ring.too-large"})
+        expr: count by (cluster, agent, severity) (murmur_findings{code="ring.too-large"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.agent }}{{ . }}: {{ end }}the initial members request more tokens than the ring record can hold'
           runbook: docs/runbook.md#ringtoo-large
           agents: '{{ $value }}'
 
       - alert: ring.foreign
-        expr: count by (cluster, node, grave) (murmur_findings{code="ring.foreign"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="ring.foreign"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node belongs to a different ring with the same name'
           runbook: docs/runbook.md#ringforeign
           agents: '{{ $value }}'
 
       - alert: ring.frozen
-        expr: count by (cluster, node, grave) (murmur_findings{code="ring.frozen"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="ring.frozen"})
         for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the ring cannot change because its voters have no quorum'
           runbook: docs/runbook.md#ringfrozen
           agents: '{{ $value }}'
 
       - alert: ring.recovering
-        expr: count by (cluster, node, grave) (murmur_findings{code="ring.recovering"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="ring.recovering"})
         for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the recovery after the loss of a datacenter is waiting for survivors'
           runbook: docs/runbook.md#ringrecovering
           agents: '{{ $value }}'
 
       - alert: voters.few
-        expr: count by (cluster, node, grave) (murmur_findings{code="voters.few"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="voters.few"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the ring loses its quorum if one more voter fails'
           runbook: docs/runbook.md#votersfew
           agents: '{{ $value }}'
 
       - alert: voter.mute
-        expr: count by (cluster, node, grave) (murmur_findings{code="voter.mute"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="voter.mute"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a ring voter has stopped voting because its disk is stale or failing'
           runbook: docs/runbook.md#votermute
           agents: '{{ $value }}'
 
       - alert: record.doubted
-        expr: count by (cluster, node, grave) (murmur_findings{code="record.doubted"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="record.doubted"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node has a ring record that its voters do not confirm'
           runbook: docs/runbook.md#recorddoubted
           agents: '{{ $value }}'
 
       - alert: policy.waits
-        expr: count by (cluster, node, grave) (murmur_findings{code="policy.waits"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="policy.waits"})
         for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a warning holds back a change by autoReplace or autoRebalance'
           runbook: docs/runbook.md#policywaits
           agents: '{{ $value }}'
 
       - alert: ring.uneven
-        expr: count by (cluster, node, grave) (murmur_findings{code="ring.uneven"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="ring.uneven"})
         for: 1d
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node owns much more than its fair share'
           runbook: docs/runbook.md#ringuneven
           agents: '{{ $value }}'
 
       - alert: data.uneven
-        expr: count by (cluster, node, grave) (murmur_findings{code="data.uneven"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="data.uneven"})
         for: 1d
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the ring is not balanced for the keyspace that has the most data'
           runbook: docs/runbook.md#datauneven
           agents: '{{ $value }}'
 
       - alert: rack.small
-        expr: count by (cluster, node, grave) (murmur_findings{code="rack.small"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="rack.small"})
         for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a rack has far fewer nodes than another, so they own much more'
           runbook: docs/runbook.md#racksmall
           agents: '{{ $value }}'
 
       - alert: features.unused
-        expr: count by (cluster, node, grave) (murmur_findings{code="features.unused"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="features.unused"})
         for: 24h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}all members support a higher feature level than the ring uses'
           runbook: docs/runbook.md#featuresunused
           agents: '{{ $value }}'
 
       - alert: intent.waits
-        expr: count by (cluster, node, grave) (murmur_findings{code="intent.waits"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="intent.waits"})
         for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a requested ring change is blocked'
           runbook: docs/runbook.md#intentwaits
           agents: '{{ $value }}'
 
       - alert: movement.waits
-        expr: count by (cluster, node, grave) (murmur_findings{code="movement.waits"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="movement.waits"})
         for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a range movement is blocked'
           runbook: docs/runbook.md#movementwaits
           agents: '{{ $value }}'
 
       - alert: copy.waits
-        expr: count by (cluster, node, grave) (murmur_findings{code="copy.waits"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="copy.waits"})
         for: 15m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}streaming for a range movement is blocked'
           runbook: docs/runbook.md#copywaits
           agents: '{{ $value }}'
 
       - alert: ranges.degraded
-        expr: count by (cluster, node, grave) (murmur_findings{code="ranges.degraded"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="ranges.degraded"})
         for: 10m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}some ranges are under-replicated but still have a quorum'
           runbook: docs/runbook.md#rangesdegraded
           agents: '{{ $value }}'
 
       - alert: ranges.unavailable
-        expr: count by (cluster, node, grave) (murmur_findings{code="ranges.unavailable"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="ranges.unavailable"})
         for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}some ranges have no quorum of replicas'
           runbook: docs/runbook.md#rangesunavailable
           agents: '{{ $value }}'
 
       - alert: keyspace.few-nodes
-        expr: count by (cluster, node, grave) (murmur_findings{code="keyspace.few-nodes"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="keyspace.few-nodes"})
         for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the replication factor of a keyspace exceeds the number of nodes'
           runbook: docs/runbook.md#keyspacefew-nodes
           agents: '{{ $value }}'
 
       - alert: replica.behind
-        expr: count by (cluster, node, grave) (murmur_findings{code="replica.behind"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="replica.behind"})
         for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a replica has missed writes'
           runbook: docs/runbook.md#replicabehind
           agents: '{{ $value }}'
 
       - alert: copies.unproved
-        expr: count by (cluster, node, grave) (murmur_findings{code="copies.unproved"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="copies.unproved"})
         for: 1h
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}no full repair of a keyspace has completed for a day'
           runbook: docs/runbook.md#copiesunproved
           agents: '{{ $value }}'
 
       - alert: rows.refused
-        expr: count by (cluster, node, grave) (murmur_findings{code="rows.refused"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="rows.refused"})
         for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node rejects writes because its disk is full or hangs, or its store fails'
           runbook: docs/runbook.md#rowsrefused
           agents: '{{ $value }}'
 
       - alert: disk.low
-        expr: count by (cluster, node, grave) (murmur_findings{code="disk.low"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="disk.low"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the disk of a node is nearly full'
           runbook: docs/runbook.md#disklow
           agents: '{{ $value }}'
 
       - alert: rows.engine
-        expr: count by (cluster, node, grave) (murmur_findings{code="rows.engine"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="rows.engine"})
         for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a storage engine violates its contract'
           runbook: docs/runbook.md#rowsengine
           agents: '{{ $value }}'
 
       - alert: rows.damaged
-        expr: count by (cluster, node, grave) (murmur_findings{code="rows.damaged"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="rows.damaged"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node found corrupt rows on its disk'
           runbook: docs/runbook.md#rowsdamaged
           agents: '{{ $value }}'
 
       - alert: rows.lost
-        expr: count by (cluster, node, grave) (murmur_findings{code="rows.lost"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="rows.lost"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a replica has lost rows'
           runbook: docs/runbook.md#rowslost
           agents: '{{ $value }}'
 
       - alert: rows.old-disk
-        expr: count by (cluster, node, grave) (murmur_findings{code="rows.old-disk"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="rows.old-disk"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a replica restarted with a stale disk'
           runbook: docs/runbook.md#rowsold-disk
           agents: '{{ $value }}'
 
       - alert: rows.unconfirmed
-        expr: count by (cluster, node, grave) (murmur_findings{code="rows.unconfirmed"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="rows.unconfirmed"})
         for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a restarted node serves no rows because too few peers can confirm its disk'
           runbook: docs/runbook.md#rowsunconfirmed
           agents: '{{ $value }}'
 
       - alert: data.mixed
-        expr: count by (cluster, node, grave) (murmur_findings{code="data.mixed"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="data.mixed"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the members do not all use the same kind of store'
           runbook: docs/runbook.md#datamixed
           agents: '{{ $value }}'
 
       - alert: disk.failing
-        expr: count by (cluster, node, grave) (murmur_findings{code="disk.failing"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="disk.failing"})
         for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node cannot write its state to disk'
           runbook: docs/runbook.md#diskfailing
           agents: '{{ $value }}'
 
       - alert: state.lost
-        expr: count by (cluster, node, grave) (murmur_findings{code="state.lost"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="state.lost"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the disk of a node has lost writes to its state database'
           runbook: docs/runbook.md#statelost
           agents: '{{ $value }}'
 
       - alert: locks.frozen
-        expr: count by (cluster, node, grave) (murmur_findings{code="locks.frozen"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="locks.frozen"})
         for: 1m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}no lock can be granted because the lock voters have no quorum'
           runbook: docs/runbook.md#locksfrozen
           agents: '{{ $value }}'
 
       - alert: locks.resting
-        expr: count by (cluster, node, grave) (murmur_findings{code="locks.resting"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="locks.resting"})
         for: 0s
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the lock voters are waiting for earlier leases to expire'
           runbook: docs/runbook.md#locksresting
           agents: '{{ $value }}'
 
       - alert: database.unwritable
-        expr: count by (cluster, database, grave) (murmur_findings{code="database.unwritable"})
+        expr: count by (cluster, database, severity) (murmur_findings{code="database.unwritable"})
         for: 30s
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.database }}{{ . }}: {{ end }}a Patroni database accepts no writes'
           runbook: docs/runbook.md#databaseunwritable
           agents: '{{ $value }}'
 
       - alert: databases.full
-        expr: count by (cluster, node, grave) (murmur_findings{code="databases.full"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="databases.full"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}Patroni''s store is nearly full'
           runbook: docs/runbook.md#databasesfull
           agents: '{{ $value }}'
 
       - alert: api.open
-        expr: count by (cluster, node, grave) (murmur_findings{code="api.open"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="api.open"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the API of a node is reachable from other hosts without authentication'
           runbook: docs/runbook.md#apiopen
           agents: '{{ $value }}'
 
       - alert: encryption.partial
-        expr: count by (cluster, node, grave) (murmur_findings{code="encryption.partial"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="encryption.partial"})
         for: 1d
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}some agents still send or accept unencrypted messages'
           runbook: docs/runbook.md#encryptionpartial
           agents: '{{ $value }}'
 
       - alert: key.rotation
-        expr: count by (cluster, node, grave) (murmur_findings{code="key.rotation"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="key.rotation"})
         for: 1d
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a key rotation is not finished'
           runbook: docs/runbook.md#keyrotation
           agents: '{{ $value }}'
 
       - alert: key.unknown
-        expr: count by (cluster, node, grave) (murmur_findings{code="key.unknown"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="key.unknown"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}two nodes cannot communicate because their keyrings differ'
           runbook: docs/runbook.md#keyunknown
           agents: '{{ $value }}'
 
       - alert: keyring.refused
-        expr: count by (cluster, node, grave) (murmur_findings{code="keyring.refused"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="keyring.refused"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node cannot use its keyring file and keeps its previous keys'
           runbook: docs/runbook.md#keyringrefused
           agents: '{{ $value }}'
 
       - alert: certificate.ends
-        expr: count by (cluster, node, grave) (murmur_findings{code="certificate.ends"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="certificate.ends"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}the API certificate of a node expires soon or has expired'
           runbook: docs/runbook.md#certificateends
           agents: '{{ $value }}'
 
       - alert: certificate.refused
-        expr: count by (cluster, node, grave) (murmur_findings{code="certificate.refused"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="certificate.refused"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node cannot load its new API certificate'
           runbook: docs/runbook.md#certificaterefused
           agents: '{{ $value }}'
 
       - alert: tokens.refused
-        expr: count by (cluster, node, grave) (murmur_findings{code="tokens.refused"})
+        expr: count by (cluster, node, severity) (murmur_findings{code="tokens.refused"})
         for: 5m
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '{{ with $labels.node }}{{ . }}: {{ end }}a node cannot read its tokens file, or a line of it'
           runbook: docs/runbook.md#tokensrefused

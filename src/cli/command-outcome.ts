@@ -4,6 +4,7 @@ import { command, joinMessages, msg, renderMessage } from '../base/message.js'
 import { redactSecrets } from '../base/secrets.js'
 import { OperatorError } from '../agent/failure.js'
 import { AgentUnreachable, CommandFailure, EXIT_USAGE, usageError } from './failure.js'
+import { describeFormerFlags } from './former-flags.js'
 import { printLine, type CommandContext } from './command-context.js'
 
 /**
@@ -74,6 +75,8 @@ function convertCommanderError(error: CommanderError): CommandFailure {
   if (error.code === 'commander.help')
     return new CommandFailure('', error.exitCode === 0 ? 0 : EXIT_USAGE)
   const message = error.message.replace(/^error: (command-argument )?/, '').replaceAll('\n', ' ')
+  const [renaming] = describeFormerFlags(/^unknown option '([^']*)/.exec(message)?.slice(1) ?? [])
+  if (renaming !== undefined) return usageError(renaming)
   const suggestion = /\(Did you mean (.*)\?\)/.exec(message)
   const problem = message.replace(/ *\(Did you mean .*\?\)/, '').replace(/\.$/, '')
   const next =

@@ -33,9 +33,9 @@ test("the chart's schema lists exactly the keys of values.yaml", () => {
   const values = v.parse(Keys, parse(readFileSync('deploy/helm/values.yaml', 'utf8')))
   const schema: unknown = parse(readFileSync('deploy/helm/values.schema.json', 'utf8'))
   const { properties } = v.parse(v.object({ properties: Keys }), schema)
-  // values.yaml has `stopTimeout` only as a comment, so that its deprecated name can still apply.
+  // `helm upgrade --reuse-values` brings `patience` from the defaults of chart 0.11.0.
   expect(Object.keys(properties).sort()).toEqual(
-    [...Object.keys(values), 'stopTimeout', 'global'].sort(),
+    [...Object.keys(values), 'patience', 'global'].sort(),
   )
 })
 

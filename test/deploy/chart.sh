@@ -30,6 +30,8 @@ check 'valid with pull secrets, tolerations and annotations' accepted --set 'ima
 check 'valid without Roles' accepted --set inTurn=false
 no_operator() { local out; ! out=$(accepted --set 'tolerations[0].operator=Sometimes') && grep 'Unsupported value' <<<"$out"; }
 check 'the API server rejects an invalid toleration' no_operator
-check 'a value of the wrong type is rejected' rejected --set patience=soon
+check 'a value of the wrong type is rejected' rejected --set stopTimeout=soon
+check 'the former name of stopTimeout is rejected' rejected --set patience=30
+check 'valid with the defaults of chart 0.11.0' accepted --set patience=600,stopTimeout=null
 check 'an unknown value is rejected' rejected --set replicas=3
 print_summary

@@ -26,7 +26,7 @@ const BUILD_INPUTS = [
   ...['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'],
 ]
 /** The files outside a feature's folder that may import it. */
-const FACADE_FILES = ['src/index.ts', 'src/deprecated.ts', 'src/compose/agent.ts']
+const FACADE_FILES = ['src/index.ts', 'src/compose/agent.ts']
 
 const { start } = setUpAgentFixture({ api: 'off' })
 /** Not the fixture's folder, because it can be removed only after the child process has ended. */

@@ -99,18 +99,12 @@ function chooseSubjectLabel(code: string): string {
   return LOCAL_FINDINGS.has(code) ? 'agent' : 'node'
 }
 
-/**
- * The alert keeps the deprecated label `grave`, because Alertmanager routes may match on it. It
- * derives `severity` from that label, because agents of version 0.2.0 serve no other.
- */
 function formatAlert([code, summary]: readonly [string, string]): string {
   const subject = chooseSubjectLabel(code)
   const text = `{{ with $labels.${subject} }}{{ . }}: {{ end }}${summary}`
   return `      - alert: ${code}
-        expr: count by (cluster, ${subject}, grave) (murmur_findings{code="${code}"})
+        expr: count by (cluster, ${subject}, severity) (murmur_findings{code="${code}"})
         for: ${DELAYS.get(code) ?? DEFAULT_DELAY}
-        labels:
-          severity: '{{ if eq $labels.grave "true" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: '${text.replaceAll("'", "''")}'
           runbook: docs/runbook.md#${code.replaceAll('.', '')}

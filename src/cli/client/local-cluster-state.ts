@@ -8,6 +8,7 @@ import * as v from 'valibot'
 import { tryParseJson } from '../../base/json.js'
 import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { CommandFailure } from '../failure.js'
+import { translateFormerFlags } from '../former-flags.js'
 import { replaceFileSync } from '../replace-file-sync.js'
 
 const FORMAT_VERSION = 1
@@ -15,6 +16,11 @@ const FORMAT_VERSION = 1
 export const statePath = (dir: string): string => join(dir, 'cluster.json')
 
 const portSchema = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65535))
+/** A cluster that an earlier release created may have flags under their former names. */
+const flagsSchema = v.pipe(
+  v.array(v.string()),
+  v.transform((words) => translateFormerFlags(words)),
+)
 const localAgentSchema = v.object({
   name: v.pipe(v.string(), v.regex(/^n[1-9]\d*$/)),
   /** The PID of the agent's latest process. Null before the first start and after a stop. */
@@ -22,13 +28,13 @@ const localAgentSchema = v.object({
   bind: v.string(),
   api: v.string(),
   /** Flags for this agent only, appended after the shared flags. */
-  flags: v.optional(v.array(v.string())),
+  flags: v.optional(flagsSchema),
 })
 const stateSchema = v.object({
   format: v.literal(FORMAT_VERSION),
   basePort: portSchema,
   /** Flags of every agent, such as --profile calm. */
-  flags: v.array(v.string()),
+  flags: flagsSchema,
   /** Set if the cluster was created with --sample. `pending` until all rows are written. */
   sample: v.optional(v.picklist(['pending', 'written'])),
   /** The tokens of each agent, unless a flag says otherwise. Absent for the agent's default. */

@@ -797,7 +797,7 @@ describe('API for an external data plane', () => {
       cluster: {
         self: hostIdFor('n1'),
         dc: 'dc1',
-        record: { ...record, features: 2 },
+        record,
         trusted: true,
       },
       ...{ onSessionChange: () => undefined, onCompared: () => undefined },
@@ -936,7 +936,7 @@ describe('API for an external data plane', () => {
   })
 
   test('an external store can take part in repair and acknowledge dropped ranges', async () => {
-    const [segment] = computeRepairSegments({ ...record, features: 2 }, hostIdFor('n1'), 1)
+    const [segment] = computeRepairSegments(record, hostIdFor('n1'), 1)
     const { keyspace, range } = assertDefined(segment, 'a repair segment')
     const cleaned: number[] = []
     const replica = createStoreReplica(cleaned)

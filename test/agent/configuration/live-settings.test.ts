@@ -63,7 +63,7 @@ test('logLevel debug logs requests with their IDs until the setting is reset', a
 
 test('an invalid setting or value is rejected with the valid choices', async () => {
   expect(await runCli('config set logLevel loud --node n1')).toContain('one of error, warn, info')
-  expect(await runCli('config set copyRate 5 --node n1')).toContain('only logLevel')
-  expect(await runCli('config set copyRate 5')).toContain('--node NODE')
+  expect(await runCli('config set streamThroughput 5 --node n1')).toContain('only logLevel')
+  expect(await runCli('config set streamThroughput 5')).toContain('--node NODE')
   expect(await runCli('config get --node n1')).toContain('logLevel is info (one of')
 })

@@ -166,7 +166,6 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
               {
                 exp_labels: {
                   severity: 'critical',
-                  grave: 'true',
                   cluster: 'blue',
                   ...expectedSubjectLabels(code),
                 },

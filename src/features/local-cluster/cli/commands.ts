@@ -3,6 +3,7 @@ import { relative, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { withFileLock } from '../../common/cli/file-lock.js'
 import { formatTable } from '../../../cli/layout/table.js'
+import { rejectFormerFlags } from '../../../cli/former-flags.js'
 import { wrapParagraph } from '../../../cli/terminal/clip.js'
 import { runAbortable, type CommandContext, printLine } from '../../../cli/command-context.js'
 import {
@@ -116,6 +117,7 @@ export class LocalCommands {
   }
 
   async add(flags: readonly string[]): Promise<void> {
+    rejectFormerFlags(flags)
     const before = await fetchLocalStatus(this.dir)
     const agent = await withFileLock(this.dir, () => addAgent(this.dir, flags))
     await this.waitUntilSeenByAll([agent], 'is up').catch(async (error: unknown) => {

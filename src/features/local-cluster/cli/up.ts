@@ -9,6 +9,7 @@ import type { MessageStyle } from '../../../base/message.js'
 import type { ClusterStatus } from '../../../reports/status.js'
 import { withFileLock } from '../../common/cli/file-lock.js'
 import { parseApiUrl } from '../../../cli/client/api.js'
+import { rejectFormerFlags } from '../../../cli/former-flags.js'
 import { createCommandStyle, renderEventAdvice } from '../../../cli/client/command-style.js'
 import { ensureKeyring } from '../../security/cli/keyring-commands.js'
 import { formatEventLine } from '../../../cli/layout/event.js'
@@ -67,7 +68,7 @@ export interface UpOptions {
 
 /** Agent flags with which the user decides how the ring is created, or which one is joined. */
 const RING_FLAGS = /^--(expect|new|join|seeds)(=|$)/
-const EXTERNAL_STORE_FLAGS = /^--(external|own)-data(=|$)/
+const EXTERNAL_STORE_FLAGS = /^--external-data(=|$)/
 
 export class LocalUp {
   private readonly dir: string
@@ -100,6 +101,7 @@ export class LocalUp {
 
   /** @param flags `murmur agent` flags for every agent */
   async run(options: UpOptions, flags: readonly string[]): Promise<void> {
+    rejectFormerFlags(flags)
     const { nodes: count, basePort, expect } = options
     if (options.detach && options.for !== undefined)
       this.context.err.write(
