@@ -97,8 +97,8 @@ export type VoterLockReport = Infer<typeof VoterLockReport>
 
 /**
  * Why a request is waiting. `held`: another caller holds the lock. `majority`: too few voters
- * respond. `ring`: there are no lock voters yet, because the cluster has no ring or its feature
- * level is too low.
+ * respond. `ring`: there are no lock voters yet, because the cluster has no ring or has not
+ * chosen any.
  */
 export type AcquireWaitReason = 'held' | 'majority' | 'ring'
 

@@ -6,6 +6,7 @@ import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { at, assertDefined } from '../../src/base/assert.js'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import {
   majority,
   type RecordKeyspace,
@@ -95,7 +96,7 @@ function removeDuplicateTokens(claims: readonly TokenAssignment[]): TokenAssignm
 
 function createMember({ id, dc, rack, tokens }: TokenAssignment, isJoining: boolean): RecordMember {
   const state = isJoining ? 'joining' : 'normal'
-  const identity = { hostId: id, name: id, address: '10.0.0.1:7946', features: 1 }
+  const identity = { hostId: id, name: id, address: '10.0.0.1:7946', features: MAX_FEATURE_LEVEL }
   return { ...identity, dc, rack, weight: 1000, state, tokens: isJoining ? [] : tokens }
 }
 

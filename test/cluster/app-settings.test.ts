@@ -5,10 +5,10 @@ import { diffCustomSettings, getCustomSettings } from '../../src/cluster/cluster
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { decodeRecord } from '../../src/cluster/record/record-codec.js'
-import { applyChanges, bootstrapRing, createJoiningNode, planOutcome } from './fixture.js'
+import { applyChanges, createJoiningNode, planOutcome } from './fixture.js'
 
 const ring = createFirstRecord(
-  ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 8, 2)),
+  ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 8)),
   0,
 )
 const configure = (name: string, value: string) => ({ kind: 'configure', name, value }) as const
@@ -52,14 +52,6 @@ describe('an app setting is rejected, with advice,', () => {
     })
     expect(outcome.why).not.toContain('\u001b')
     expect('next' in outcome && outcome.next.length > 8).toBe(true)
-  })
-
-  test('below feature level 2, with the command that raises it', () => {
-    expect(planOutcome(bootstrapRing('n1', 'n2'), configure('app.schema', '7'))).toMatchObject({
-      kind: 'refused',
-      reason: { code: 'app-setting.needs-level', required: 2, level: 1 },
-      next: expect.stringContaining('murmur config upgrade'),
-    })
   })
 
   test('if all app settings together would exceed 64 KiB', () => {

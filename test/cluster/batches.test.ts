@@ -9,6 +9,7 @@ import { previewChange } from '../../src/cluster/changes/preview/preview.js'
 import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { listMoveParts } from '../../src/cluster/record/batch.js'
+import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import {
   applyChanges,
@@ -27,7 +28,7 @@ const listNames = (from: number, to: number): string[] =>
   Array.from({ length: to - from + 1 }, (_, i) => `n${from + i}`)
 const join = (spec: string, tokens = 8): RingChange => ({
   kind: 'join',
-  who: createJoiningNode(spec, tokens, 5),
+  who: createJoiningNode(spec, tokens),
 })
 const joins = (from: number, to: number): RingChange[] =>
   listNames(from, to).map((name) => join(name))
@@ -74,7 +75,7 @@ describe('starting a batch', () => {
   })
 
   test('a tie-breaker and a node that is too old stay out of the batch', () => {
-    const tooOld = { kind: 'join', who: createJoiningNode('n9', 8, 4) } as const
+    const tooOld = { kind: 'join', who: createJoiningNode('n9', 8, BASE_FEATURE_LEVEL) } as const
     const { record } = applyChanges(six, [join('n7'), join('n10', 0), tooOld, join('n8')])
     expect(listMemberStates(record).slice(6)).toEqual(['n7 joining', 'n8 joining', 'n10'])
   })

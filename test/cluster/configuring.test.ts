@@ -3,6 +3,7 @@ import { describe, expect, test } from '@jest/globals'
 import { readReasons } from '../../src/cluster/record/record-reasons.js'
 import { parseClusterSettings } from '../../src/cluster/cluster-settings.js'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { Placement } from '../../src/ring/placement.js'
 import { networkTopologyStrategy, describeReplication } from '../../src/ring/replication.js'
@@ -170,55 +171,60 @@ test('a repeated request for a movement in progress is void and points to `murmu
   expect(planOutcome(leaving, leave)).toMatchObject(expected)
 })
 
+const olderRing = createFirstRecord(
+  ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 8, 13)),
+  0,
+)
+
 test('the feature level can only be raised to a level that every member supports', () => {
-  const upgrade = { kind: 'upgrade', features: 2 } as const
-  expect(planOutcome(threeNodeRing, upgrade)).toMatchObject({
+  const upgrade = { kind: 'upgrade', features: 14 } as const
+  expect(planOutcome(olderRing, upgrade)).toMatchObject({
     kind: 'refused',
-    reason: { code: 'level.unsupported', node: 'n1', supported: 1, requested: 2 },
+    reason: { code: 'level.unsupported', node: 'n1', supported: 13, requested: 14 },
     next: expect.stringContaining('n1'),
   })
-  expect(planOutcome(threeNodeRing, { kind: 'upgrade', features: 1 })).toMatchObject({
+  expect(planOutcome(olderRing, { kind: 'upgrade', features: 13 })).toMatchObject({
     kind: 'void',
   })
-  const { record } = threeNodeRing
-  const members = record.members.map((member) => ({ ...member, features: 2 }))
-  const upgradable = { ...threeNodeRing, record: { ...record, members } }
+  const { record } = olderRing
+  const members = record.members.map((member) => ({ ...member, features: 14 }))
+  const upgradable = { ...olderRing, record: { ...record, members } }
   const raised = applyChanges(upgradable, [upgrade])
-  expect(raised.record.features).toBe(2)
-  expect(planOutcome(raised, { kind: 'join', who: createJoiningNode('n4') })).toMatchObject({
+  expect(raised.record.features).toBe(14)
+  expect(planOutcome(raised, { kind: 'join', who: createJoiningNode('n4', 8, 13) })).toMatchObject({
     kind: 'refused',
-    reason: { code: 'level.node-too-old', node: 'n4', supported: 1, level: 2 },
+    reason: { code: 'level.node-too-old', node: 'n4', supported: 13, level: 14 },
   })
 })
 
 test('the feature level can be raised once every upgraded member has reported its supported level', () => {
-  const features = 2
+  const features = 14
   const upgraded = ['n1', 'n2', 'n3'].reduce(
     (record, name) =>
       applyChanges(record, [{ kind: 'understand', hostId: hostIdFor(name), features }]),
-    threeNodeRing,
+    olderRing,
   )
-  expect(upgraded.record.members.map((member) => member.features)).toEqual([2, 2, 2])
+  expect(upgraded.record.members.map((member) => member.features)).toEqual([14, 14, 14])
   expect(readReasons(upgraded.record)).toMatchObject([
-    { reason: { code: 'level.reported', node: 'n3', supported: 2 } },
+    { reason: { code: 'level.reported', node: 'n3', supported: 14 } },
   ])
   const raised = applyChanges(upgraded, [{ kind: 'upgrade', features }])
-  expect(raised.record.features).toBe(2)
-  const older = { kind: 'understand', hostId: hostIdFor('n2'), features: 1 } as const
+  expect(raised.record.features).toBe(14)
+  const older = { kind: 'understand', hostId: hostIdFor('n2'), features: 13 } as const
   expect(applyChanges(upgraded, [older]).record.members.map((each) => each.features)).toEqual([
-    2, 1, 2,
+    14, 13, 14,
   ])
   expect(planOutcome(raised, older)).toMatchObject({
     kind: 'refused',
-    reason: { code: 'level.node-too-old', node: 'n2', supported: 1, level: 2 },
+    reason: { code: 'level.node-too-old', node: 'n2', supported: 13, level: 14 },
   })
   expect(planOutcome(raised, { ...older, features })).toMatchObject({ kind: 'void' })
-  expect(planOutcome(threeNodeRing, { ...older, hostId: hostIdFor('n9') })).toMatchObject({
+  expect(planOutcome(olderRing, { ...older, hostId: hostIdFor('n9') })).toMatchObject({
     kind: 'void',
   })
 })
 
-function formatReplication({ record }: typeof threeNodeRing): string {
+function formatReplication({ record }: typeof olderRing): string {
   return record.keyspaces.map(({ replication }) => describeReplication(replication)).join()
 }
 

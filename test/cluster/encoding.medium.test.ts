@@ -42,8 +42,7 @@ describe('ring record encoding', () => {
       value: 'x'.repeat(16_000),
     }))
     const large = (attempt: number): Uint8Array =>
-      assertDefined(encodeRecord({ ...first, features: 2, config, attempt }), 'a record that fits')
-        .bytes
+      assertDefined(encodeRecord({ ...first, config, attempt }), 'a record that fits').bytes
     const bytes = large(0)
     const decoded = decodeRecord(bytes)
     expect(decodeRecord(bytes) === decoded).toBe(true)

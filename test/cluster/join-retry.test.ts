@@ -20,9 +20,9 @@ import {
   withKeyspace,
 } from './fixture.js'
 
-function startJoin(stage: string, level = 6) {
-  const founders = ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 4, level))
-  const join = { kind: 'join', who: createJoiningNode('n4', 4, level) } as const
+function startJoin(stage: string) {
+  const founders = ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 4))
+  const join = { kind: 'join', who: createJoiningNode('n4', 4) } as const
   const started = applyChanges(withKeyspace(createFirstRecord(founders, 0)), [join])
   const ring = stage === 'prepare' ? started : applyChanges(started, [], createAllAcks(started))
   const { id } = assertDefined(ring.record.moves[0], 'the join')
@@ -40,12 +40,9 @@ function listBans(ring: EncodedRecord): string[] {
 }
 
 describe.each(['prepare', 'read-new'])('a join in the stage %s', (stage) => {
-  test('ends without a ban if the voters postpone it, from level 6', () => {
-    const bansAt = (level: number): string[] => {
-      const { ring, id } = startJoin(stage, level)
-      return listBans(decide(ring, [createVoterPostponement(id)]))
-    }
-    expect([bansAt(5), bansAt(6)]).toEqual([['n4'], []])
+  test('ends without a ban if the voters postpone it', () => {
+    const { ring, id } = startJoin(stage)
+    expect(listBans(decide(ring, [createVoterPostponement(id)]))).toEqual([])
   })
 
   test('ends with a ban if the voters give its node up', () => {

@@ -5,11 +5,11 @@
 import { describe, expect, test } from '@jest/globals'
 import { readReasons } from '../../src/cluster/record/record-reasons.js'
 import { recoverRing } from '../../src/cluster/changes/recovery/recovery.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { findRingMember, getNodeName, type LockVoters } from '../../src/cluster/record/record.js'
+import { storeAtLevel } from './stored-rings.js'
 import {
+  bootstrapRing,
   applyChanges,
   createAllAcks,
   hostIdFor,
@@ -20,13 +20,7 @@ import {
   withKeyspace,
 } from './fixture.js'
 
-const createNode = (spec: string, features = 2) => createJoiningNode(spec, 8, features)
-const bootstrapWithLocks = (...specs: string[]): EncodedRecord =>
-  createFirstRecord(
-    specs.map((each) => createNode(each)),
-    0,
-  )
-const join = (spec: string) => ({ kind: 'join', who: createNode(spec) }) as const
+const join = (spec: string) => ({ kind: 'join', who: createJoiningNode(spec) }) as const
 const leave = (name: string) => ({ kind: 'leave', hostId: hostIdFor(name), force: false }) as const
 const remove = (...nodeNames: string[]) =>
   ({ kind: 'remove', hostIds: nodeNames.map(hostIdFor), loseData: false }) as const
@@ -55,31 +49,11 @@ function finishHandovers(encoded: EncodedRecord): EncodedRecord {
   return isInProgress ? finishHandovers(applyChanges(encoded, [], createAllAcks(encoded))) : encoded
 }
 
-test('a ring bootstrapped with a node at feature level 1 has no lock voters', () => {
-  const { record } = createFirstRecord([createNode('n1'), createNode('n2'), createNode('n3', 1)], 0)
-  expect(record).toMatchObject({ features: 1, locks: null })
-  expect(record.members.map(({ features }) => features)).toEqual([2, 2, 1])
-})
-
-test('raising the feature level to 2 selects lock voters with empty state', () => {
-  const staleDiskAcks = createFirstRecord(
-    [createNode('n1'), createNode('n2'), createNode('n3', 1)],
-    0,
-  )
-  const reported = applyChanges(staleDiskAcks, [
-    { kind: 'understand', hostId: hostIdFor('n3'), features: 2 },
-  ])
-  expect(reported.record.locks).toBeNull()
-  const raised = applyChanges(reported, [{ kind: 'upgrade', features: 2 }])
-  expect(getLockVoters(raised)).toMatchObject({
-    since: 3,
-    began: 3,
-    before: [],
-    resets: 0,
-  })
-  expect(getVoterNames(raised)).toEqual(['n1', 'n2', 'n3'])
+test('a ring that was stored at feature level 1 selects lock voters with empty state', () => {
+  const raised = applyChanges(storeAtLevel(bootstrapRing('n1', 'n2', 'n3'), 1), [])
+  expect(getLockVoters(raised)).toMatchObject({ since: 2, began: 2, before: [], resets: 0 })
   expect(readReasons(raised.record)).toMatchObject([
-    { reason: { code: 'level.raised', from: 1, to: 2 } },
+    { reason: { code: 'level.raised', from: 1, to: 13 } },
     { reason: { code: 'lock-voters.chosen', voters: ['n1', 'n2', 'n3'] } },
   ])
 })
@@ -93,13 +67,13 @@ describe('lock voter selection', () => {
     [5, 5],
     [9, 5],
   ])('a ring of %i members has %i voters', (members, voters) => {
-    const ring = bootstrapWithLocks(...Array.from({ length: members }, (_, i) => `n${i + 1}`))
+    const ring = bootstrapRing(...Array.from({ length: members }, (_, i) => `n${i + 1}`))
     expect(getVoterNames(ring)).toHaveLength(voters)
   })
 
   test('puts no two voters in one rack while another rack has none', () => {
     const specs = ['n1@a', 'n2@a', 'n3@a', 'n4@a', 'n5@b', 'n6@b', 'n7@c', 'n8@d', 'n9@e']
-    const ring = bootstrapWithLocks(...specs)
+    const ring = bootstrapRing(...specs)
     const racks = getLockVoters(ring).voters.map(
       (hostId) => findRingMember(ring.record, hostId)?.rack,
     )
@@ -108,7 +82,7 @@ describe('lock voter selection', () => {
 })
 
 describe('a lock voter handover', () => {
-  const fourNodeRing = bootstrapWithLocks('n1', 'n2', 'n3', 'n4')
+  const fourNodeRing = bootstrapRing('n1', 'n2', 'n3', 'n4')
   const fiveNodeRing = applyChanges(fourNodeRing, [join('n5')])
 
   test('lists the previous voters until a majority of the new ones has copied the registers', () => {
@@ -133,7 +107,7 @@ describe('a lock voter handover', () => {
   })
 
   test('completes before the voters change again', () => {
-    const sevenNodeRing = addNodes(bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5'), 'n6', 'n7')
+    const sevenNodeRing = addNodes(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'), 'n6', 'n7')
     const [first = '', second = ''] = getVoterNames(sevenNodeRing)
     const one = applyChanges(sevenNodeRing, [remove(first)])
     const twoNodeRing = applyChanges(one, [remove(second)])
@@ -148,10 +122,7 @@ describe('a lock voter handover', () => {
   })
 
   test('replaces only the leaving voter, even during a range movement', () => {
-    const sixNodeRing = addNodes(
-      withKeyspace(bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5')),
-      'n6',
-    )
+    const sixNodeRing = addNodes(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5')), 'n6')
     const [first = ''] = getVoterNames(sixNodeRing)
     const kept = getVoterNames(sixNodeRing).slice(1)
     const leaving = applyChanges(sixNodeRing, [leave(first)])
@@ -162,7 +133,7 @@ describe('a lock voter handover', () => {
 
 describe('a leaving node', () => {
   test('stays until its lock registers are transferred, even if it stores no rows', () => {
-    const twoNodeRing = bootstrapWithLocks('n1', 'n2')
+    const twoNodeRing = bootstrapRing('n1', 'n2')
     const [only = ''] = getVoterNames(twoNodeRing)
     const [other = ''] = listMemberStates(twoNodeRing.record).filter((name) => name !== only)
     const leaving = applyChanges(twoNodeRing, [leave(only)])
@@ -182,18 +153,14 @@ describe('a leaving node', () => {
   })
 
   test('is removed immediately if it has no rows and is not a lock voter', () => {
-    const sixNodeRing = addNodes(bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5'), 'n6')
+    const sixNodeRing = addNodes(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'), 'n6')
     expect(listMemberStates(applyChanges(sixNodeRing, [leave('n6')]).record)).toHaveLength(5)
   })
 })
 
 describe('a lock voter with a stale disk', () => {
-  const features = MAX_FEATURE_LEVEL
-  const ring = (count: number, level = features): EncodedRecord =>
-    createFirstRecord(
-      Array.from({ length: count }, (_, i) => createNode(`n${i + 1}`, level)),
-      0,
-    )
+  const ring = (count: number): EncodedRecord =>
+    bootstrapRing(...Array.from({ length: count }, (_, i) => `n${i + 1}`))
   const staleDiskAcks = (epoch: number, ...names: string[]) => ({
     streamed: names.map((name) => [`old-locks@${epoch}`, hostIdFor(name)] as const),
   })
@@ -244,7 +211,7 @@ describe('a lock voter with a stale disk', () => {
 
 describe('lock state is reset, with a new start epoch,', () => {
   test('if a majority of the lock voters is removed', () => {
-    const fiveNodeRing = bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5')
+    const fiveNodeRing = bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5')
     expect(getLockVoters(applyChanges(fiveNodeRing, [remove('n1', 'n2')]))).toMatchObject({
       began: 1,
       resets: 0,
@@ -263,7 +230,7 @@ describe('lock state is reset, with a new start epoch,', () => {
   })
 
   test('if the previous voters are removed during a handover', () => {
-    const one = bootstrapWithLocks('n1')
+    const one = bootstrapRing('n1')
     const threeNodeRing = applyChanges(one, [join('n2'), join('n3')])
     expect(getLockVoters(threeNodeRing)).toMatchObject({
       since: 2,
@@ -277,7 +244,7 @@ describe('lock state is reset, with a new start epoch,', () => {
   })
 
   test('after a recovery', () => {
-    const fiveNodeRing = bootstrapWithLocks('n1', 'n2', 'n3', 'n4', 'n5')
+    const fiveNodeRing = bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5')
     const recovery = recoverRing(fiveNodeRing, ['n1', 'n2'].map(hostIdFor))
     if (recovery.kind === 'refused') throw new Error(recovery.why)
     const { epoch } = recovery.encoded.record

@@ -64,7 +64,7 @@ function setUpBootstrap(tokens: number) {
       {
         key: BOOTSTRAP_METADATA_KEY,
         version: 1,
-        value: encodeBootstrapOffer({ expect: NODE_COUNT, features: 1 }),
+        value: encodeBootstrapOffer({ expect: NODE_COUNT, features: MAX_FEATURE_LEVEL }),
       },
     ],
     untilForgotten: new MemberLifetime<string>(),

@@ -324,7 +324,7 @@ test('an agent with a full request list accepts a new value for a pending settin
 test('requesting the same value twice is one request, unless another value came between', () => {
   const set = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
   const { requests } = createRequests([])
-  const current = createFirstRecord([createJoiningNode('n1', 8, 2)], 0)
+  const current = createFirstRecord([createJoiningNode('n1', 8)], 0)
   const first = requests.submit(set('7'), current, 1, 0)
   expect(requests.submit(set('7'), current, 2, 0)).toEqual(first)
   expect(requests.history.ended).toEqual([])

@@ -18,6 +18,7 @@ import { VoterHighWaterMarks } from '../../src/cluster/changes/stale-disks/high-
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
 import type { BlockedChange } from '../../src/cluster/plan/planner-result.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord } from '../../src/cluster/record/record-codec.js'
 import {
   applyChanges,
@@ -43,7 +44,7 @@ function createMemberEntry(name: string, downSince?: number): MemberEntry {
 const JOINER_TIMEOUT_MS = 600_000
 
 /**
- * Sets up the automatic rules of a node that supports feature level 2.
+ * Sets up the automatic rules of a node that supports a higher feature level than the ring's.
  * @param others the other members that it knows from gossip
  */
 function createRules(name: string, replaces = '', others: readonly MemberEntry[] = []) {
@@ -62,7 +63,7 @@ function createRules(name: string, replaces = '', others: readonly MemberEntry[]
   const peers = new Peers(membership, new VoterHighWaterMarks(outbox, []))
   const requests = new ChangeRequests(hostId, { outbox, peers }, [])
   const timings = { minDowntime: 0, joiningNodeTimeout: JOINER_TIMEOUT_MS, lockTtl: 0 }
-  const settings = { replaces, expect: 0, features: 2, ...timings }
+  const settings = { replaces, expect: 0, features: MAX_FEATURE_LEVEL + 1, ...timings }
   const rules = new AutomaticRules(hostId, { outbox, peers, requests }, settings)
   const localAcks = { hostId, clusterId: '', epoch: 0, streamedMoves: [] }
   const runRules = (

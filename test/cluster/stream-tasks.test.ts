@@ -103,7 +103,7 @@ test('the deletion grace period continues across records that change no range, a
 
 test('acknowledgements do not accumulate while nodes are withdrawn from a batch', () => {
   const joins = ['n2', 'n3', 'n4', 'n5', 'n6', 'n7'].map(
-    (name) => ({ kind: 'join', who: createJoiningNode(name, 8, 5) }) as const,
+    (name) => ({ kind: 'join', who: createJoiningNode(name, 8) }) as const,
   )
   let current = applyChanges(withKeyspace(bootstrapRing('n1')), joins)
   const peers = createPeers()

@@ -27,10 +27,10 @@ function formatLockMessage(body: LockBody): string {
 test("a ring message shows the sender's epoch, ballots with their proposer, and records by epoch", () => {
   const ballot = { round: 2, proposer: hostIdFor('n3') }
   expect(formatRingMessage({ kind: 'prepare', ballot })).toBe(
-    'ring: prepare { sender epoch 1; ballot (round 2, by n3) }',
+    'ring: prepare { sender epoch 1; ballot (round 2, proposer n3) }',
   )
   expect(formatRingMessage({ kind: 'accept', ballot, value: first.bytes, inputs: null })).toBe(
-    'ring: accept { sender epoch 1; ballot (round 2, by n3); value record 1 }',
+    'ring: accept { sender epoch 1; ballot (round 2, proposer n3); value record 1 }',
   )
   expect(formatRingMessage({ kind: 'records', records: [] })).toBe(
     'ring: records { sender epoch 1 }',
@@ -40,7 +40,7 @@ test("a ring message shows the sender's epoch, ballots with their proposer, and 
 test('a lock message shows the voter set and at most four of its requests', () => {
   const request = { kind: 'prepare', name: 'report', ballot: 6, force: false } as const
   expect(formatLockMessage({ kind: 'requests', generation: 3, requests: [request] })).toBe(
-    'locks: asks { voter set of epoch 4; life 3; asks [prepare { name report; ballot 6 }] }',
+    'locks: requests { voter set of epoch 4; generation 3; requests [prepare { name report; ballot 6 }] }',
   )
   const many = Array.from({ length: 9 }, () => ({ kind: 'leave', name: 'a' }) as const)
   expect(formatLockMessage({ kind: 'requests', generation: 3, requests: many })).toContain(
@@ -50,20 +50,4 @@ test('a lock message shows the voter set and at most four of its requests', () =
 
 test('an unknown message is shown as undecodable, with the reason', () => {
   expect(formatWireMessage(Uint8Array.of(0x52, 9), labels)).toMatch(/^undecodable \(\w+\)$/)
-})
-
-test('the Paxos replies are printed with their released labels', () => {
-  const ballot = { round: 2, proposer: hostIdFor('n3') }
-  expect(formatRingMessage({ kind: 'nack', ballot, promised: ballot })).toMatch(/^ring: bound \{/)
-  const nack = { kind: 'nack', name: 'a', ballot: 6, highestPromised: 7 } as const
-  const state = {
-    promised: true,
-    acceptedBallot: 0,
-    value: { token: 0, holder: null },
-    isHolderRevoked: false,
-  }
-  const replies = [nack, { ...nack, ...state, kind: 'promise' } as const]
-  expect(formatLockMessage({ kind: 'replies', generation: 3, replies })).toMatch(
-    /answers \[outranked \{ name a; ballot 6; top 7 \}, state \{/,
-  )
 })

@@ -30,7 +30,7 @@ import { encodeStoreStatus } from '../../src/reports/store-metadata.js'
 const names = ['n1', 'n2', 'n3'] as const
 const { record } = withKeyspace(
   createFirstRecord(
-    names.map((name) => createJoiningNode(name, 8, 2)),
+    names.map((name) => createJoiningNode(name, 8)),
     0,
   ),
 )
@@ -176,7 +176,7 @@ test('a replica that is down is unknown, unless it is listed as behind', () => {
 })
 
 test('an external store with ranges is behind from the moment it connects until it has caught up', () => {
-  const nodes = ['n1', 'n2', 'n3', 'n4@dc2/rack1'].map((spec) => createJoiningNode(spec, 8, 2))
+  const nodes = ['n1', 'n2', 'n3', 'n4@dc2/rack1'].map((spec) => createJoiningNode(spec, 8))
   const ring = withKeyspace(createFirstRecord(nodes, 0)).record
   const up = { [STORE_STATUS_METADATA_KEY]: encodeStoreStatus({ state: 'up', address: 'a' }) }
   const inRepair = { ...up, [EXTERNAL_STORE_METADATA_KEY]: Uint8Array.of(1) }

@@ -2,6 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { FINDINGS_METADATA_KEY, REPLICA_STATE_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { Random } from '../../src/base/random.js'
+import { getNodeName } from '../../src/cluster/record/record.js'
 import { createFinding } from '../../src/reports/finding.js'
 import { encodeFindings } from '../../src/reports/findings-metadata.js'
 import { encodeReplicaState } from '../../src/reports/replica-state.js'
@@ -138,9 +139,15 @@ test.each([
   '$voters voters test $tests links, because only those could cost the majority',
   async ({ voters, tests }) => {
     const names = Array.from({ length: voters }, (_, i) => `n${i + 1}`)
-    const cluster = new StopCluster(bootstrapRing(...names))
-    expect(await requestStop(cluster, 'n1')).toEqual([])
-    expect(cluster.calls.filter(({ from }) => from !== 'n1')).toHaveLength(tests)
+    const ring = bootstrapRing(...names)
+    // A lock voter would test the links of that group too.
+    const name = getNodeName(
+      ring.record,
+      names.map(hostIdFor).find((id) => !ring.record.locks?.voters.includes(id)) ?? '',
+    )
+    const cluster = new StopCluster(ring)
+    expect(await requestStop(cluster, name)).toEqual([])
+    expect(cluster.calls.filter(({ from }) => from !== name)).toHaveLength(tests)
   },
 )
 

@@ -16,7 +16,7 @@ import {
   type JoiningNode,
   type RingChange,
 } from '../../cluster/change-request.js'
-import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'
+import { getPlannedLevel, MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'
 import { addClusterFlags } from '../../reports/start-flags.js'
 import { findNamedNode, findRingMember, type RingRecord } from '../../cluster/record/record.js'
 import { withoutGossipOnly } from '../../gossip/gossip-only.js'
@@ -168,7 +168,7 @@ function resolveSuccessor(
   // The planner has the more precise reason for a member or a banned node.
   if (findNamedNode(record, hostId) === undefined && !isStandby(node, record))
     return rejectChange(`${name} is not a standby agent.`, start)
-  const features = findBuild(node)?.featureLevel ?? record.features
+  const features = findBuild(node)?.featureLevel ?? getPlannedLevel(record.features)
   return (
     rejectStorageMismatch(node, sources.view(), record) ?? {
       hostId,
@@ -206,9 +206,8 @@ function resolveReplacementNode(
   const mismatch = rejectStorageMismatch(replacement, sources.view(), record)
   if (mismatch !== undefined) return mismatch
   const { hostId, name, address, dc, rack, tokenCount } = replacement
-  // Start from the ring's feature level. Once it is a member, the node announces any higher level
-  // itself.
-  const { features } = record
+  // Once it is a member, the node announces any higher level itself.
+  const features = getPlannedLevel(record.features)
   return { hostId, name, address, dc, rack, tokens: tokenCount, features }
 }
 

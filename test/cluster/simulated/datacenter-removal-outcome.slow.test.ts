@@ -6,8 +6,6 @@ import type { World } from '../../../simulations/engine/world.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.js'
 import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { Node } from '../../../src/node/node.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { nth } from '../../gossip/simulated/cluster-helpers.js'
 import { bootstrapDatacenters, type DatacenterCluster } from './datacenter-helpers.js'
@@ -24,14 +22,10 @@ const DETECTION_MS = 15_000
 const STREAMING_MS = 20_000
 
 /** Creates a ring whose streams take `STREAMING_MS`, with all nodes as replicas of `shop`. */
-function createCluster(
-  sizes: Readonly<Record<string, number>>,
-  features = MAX_FEATURE_LEVEL,
-): DatacenterCluster {
+function createCluster(sizes: Readonly<Record<string, number>>): DatacenterCluster {
   const cluster = bootstrapDatacenters(sizes, 1, {
     keepsData: true,
     tokens: 2,
-    make: (options, now) => new Node({ ...options, features }, now),
   })
   const { world } = cluster
   world.onEvent = ({ by, event }) => {
@@ -250,38 +244,46 @@ test.each([1, 2])(
   },
 )
 
-test('an agent completes the removal that it had begun with version 0.3.0', () => {
-  const { world, hostsIn } = createCluster({ dc1: 2, dc2: 1 }, 6)
-  const first = world.host('n1')
-  crashAll(world, hostsIn('dc2'))
-  submitChange(world, first, { kind: 'remove', hostIds: [world.host('n3').hostId], loseData: true })
-  world.until(() => getRingRecord(first).moves.length > 0, DETECTION_MS)
-  world.crash(first)
-  first.disk.set('ring/removed-datacenters', Uint8Array.of(1, 3, ...Buffer.from('dc2')))
-  startAll(world, [first])
-  world.run(3 * STREAMING_MS)
-  expect(getReplication(first)).toBe('dc1=2')
-  expect(first.disk.has('ring/removed-datacenters')).toBe(false)
-})
-
 test.each([
-  { features: 5, cancelledJoins: ['new'], members: ['n1', 'n2', 'n3'] },
-  { features: 6, cancelledJoins: [], members: ['n1', 'n2', 'n3', 'new'] },
+  { state: 'is streaming', delay: 0, isCancelled: false, replication: 'dc1=2' },
+  { state: 'has ended', delay: 3 * STREAMING_MS, isCancelled: false, replication: 'dc1=2' },
+  { state: 'is cancelled', delay: 0, isCancelled: true, replication: 'dc1=2,dc2=1' },
 ])(
-  'at level $features, the dry run of a removal with a quorum tells the fate of a joining node',
-  ({ features, cancelledJoins, members }) => {
-    const { world, hostsIn } = createCluster({ dc1: 3, dc2: 2 }, features)
+  'a datacenter that was stored below level 7 for a removal that $state gives $replication',
+  ({ delay, isCancelled, replication }) => {
+    const { world, hostsIn } = createCluster({ dc1: 2, dc2: 1 })
     const first = world.host('n1')
-    startAll(world, [world.add('new', { dc: 'dc1' })])
-    world.until(() => getRingRecord(first).moves.length === 1, DETECTION_MS)
     crashAll(world, hostsIn('dc2'))
-
-    expect(removeDatacenter(world, first, 'dc2')?.preview).toMatchObject({
-      recovery: false,
-      rolledBack: ['join new'],
-      cancelledJoins,
+    submitChange(world, first, {
+      kind: 'remove',
+      hostIds: [world.host('n3').hostId],
+      loseData: true,
     })
-    world.run(4 * STREAMING_MS)
-    expect(listRingMembers(getRingRecord(first))).toEqual(members)
+    world.until(() => getRingRecord(first).moves.length > 0, DETECTION_MS)
+    const { id } = nth(getRingRecord(first).moves, 0)
+    world.run(delay)
+    world.crash(first)
+    first.disk.set(ringKeys.removedDatacenters, Uint8Array.of(1, 3, ...Buffer.from('dc2')))
+    startAll(world, [first])
+    if (isCancelled) submitChange(world, world.host('n2'), { kind: 'cancel', move: id })
+    world.run(3 * STREAMING_MS)
+    expect(getReplication(first)).toBe(replication)
+    expect(first.disk.has(ringKeys.removedDatacenters)).toBe(false)
   },
 )
+
+test('the dry run of a removal with a quorum tells the fate of a joining node', () => {
+  const { world, hostsIn } = createCluster({ dc1: 3, dc2: 2 })
+  const first = world.host('n1')
+  startAll(world, [world.add('new', { dc: 'dc1' })])
+  world.until(() => getRingRecord(first).moves.length === 1, DETECTION_MS)
+  crashAll(world, hostsIn('dc2'))
+
+  expect(removeDatacenter(world, first, 'dc2')?.preview).toMatchObject({
+    recovery: false,
+    rolledBack: ['join new'],
+    cancelledJoins: [],
+  })
+  world.run(4 * STREAMING_MS)
+  expect(listRingMembers(getRingRecord(first))).toEqual(['n1', 'n2', 'n3', 'new'])
+})

@@ -202,7 +202,7 @@ describe('the setting balanceKeyspace', () => {
   )
 
   test('leaves a datacenter without replicas of the keyspace to the other keyspaces', () => {
-    const nodes = ['n1@dc1/r', 'n2@dc2/r', 'n3@dc3/r'].map((it) => createJoiningNode(it, 16, 8))
+    const nodes = ['n1@dc1/r', 'n2@dc2/r', 'n3@dc3/r'].map((it) => createJoiningNode(it, 16))
     const ring = applyAll(
       createFirstRecord(nodes, 0),
       create('shop', { dc1: 2 }),

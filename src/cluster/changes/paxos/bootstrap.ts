@@ -11,7 +11,7 @@
  */
 import { NEVER, type Millis, type Ticket } from '../../../base/machine.js'
 import { getBackoffFactor } from '../../../base/timers.js'
-import { type HostId } from '../../../gossip/identity.js'
+import type { HostId } from '../../../gossip/identity.js'
 import {
   encodeBootstrapVote,
   MAX_REJECTED_BOOTSTRAPS,
@@ -26,6 +26,7 @@ import type { RecordMember } from '../../record/record.js'
 import { decodeRecord, type EncodedRecord } from '../../record/record-codec.js'
 import { nextCount, sameBytes } from '../../record/fields.js'
 import type { RecordDigest } from '../../record/digest.js'
+import { BASE_FEATURE_LEVEL } from '../../record/features.js'
 import type { RingOutbox } from '../state/ring-outbox.js'
 import type { RingEvidence } from './ring-evidence.js'
 
@@ -392,8 +393,8 @@ export class RingBootstrap {
     return hostIds.flatMap((hostId) => {
       const identity = this.peers.identity(hostId)
       if (identity === undefined) return []
-      // Agents at feature level 1 do not publish their level.
-      return [createJoiningNode(identity, this.peers.get(hostId)?.bootstrapOffer?.features ?? 1)]
+      const features = this.peers.get(hostId)?.bootstrapOffer?.features ?? BASE_FEATURE_LEVEL
+      return [createJoiningNode(identity, features)]
     })
   }
 

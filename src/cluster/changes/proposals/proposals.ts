@@ -26,6 +26,7 @@ import { canImproveVoters } from '../../plan/plan.js'
 import { getPlan, withDownMembers, type PlannerInputs } from '../../plan/plan.js'
 import type { BlockedChange } from '../../plan/planner-result.js'
 import { createCommandStep } from '../../plan/step.js'
+import { BASE_FEATURE_LEVEL } from '../../record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../record/record-codec.js'
 import { describeReasons } from '../../record/record-reasons.js'
 import {
@@ -47,7 +48,7 @@ import { findAutoRemovalToRollBack } from '../rules/auto-replace.js'
 import type { RingAcceptor } from '../paxos/ring-acceptor.js'
 import type { RingDeps } from '../state/ring-deps.js'
 import type { RingProposer } from '../paxos/ring-proposer.js'
-import { type Proposal, type LostBallot } from '../paxos/ring-proposer.js'
+import type { Proposal, LostBallot } from '../paxos/ring-proposer.js'
 import {
   getQuorumStatus,
   measureAgreement,
@@ -224,6 +225,7 @@ export class Proposals {
     const hasOtherWork =
       received.streamed.length > 0 ||
       hasMovesInFlight(current.record) ||
+      current.record.features < BASE_FEATURE_LEVEL ||
       canImproveVoters(current.record)
     if (pending.length === 0 && !hasOtherWork) return this.tickIdle(current, mayPropose, now)
     if (usesMemberGroups(current.record))

@@ -96,8 +96,8 @@ export function decodeEpoch(bytes: Uint8Array): number | undefined {
 const BootstrapOffer = struct({
   /** How many nodes must be up to bootstrap the cluster; 0 if this node only joins. */
   expect: count,
-  /** The highest feature level that the node supports. Level 1 agents omit this field. */
-  features: { ...count, read: (from) => (from.remaining === 0 ? 1 : count.read(from)) },
+  /** The highest feature level that the node supports. */
+  features: count,
 })
 export type BootstrapOffer = Infer<typeof BootstrapOffer>
 

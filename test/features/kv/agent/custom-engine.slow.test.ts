@@ -120,7 +120,7 @@ test.each<{ call: string; overrides: object; expectedMessage: string }>([
         ? storage.get(entry.key)
         : storage.scan(ALL_KEYS)[Symbol.asyncIterator]().next()
     const message = expect.stringContaining(expectedMessage)
-    await expect(result).rejects.toMatchObject({ trouble: 'failed', message })
+    await expect(result).rejects.toMatchObject({ kind: 'failed', message })
   },
 )
 
@@ -175,9 +175,9 @@ test('engine errors are reported with the module name, and so is recovery', asyn
     })(),
   )
   failure = new Error('engine failure')
-  await expect(storage.write([entry])).rejects.toMatchObject({ trouble: 'failed' })
+  await expect(storage.write([entry])).rejects.toMatchObject({ kind: 'failed' })
   failure = Object.assign(new Error('quota'), { trouble: 'full' })
-  await expect(storage.write([entry])).rejects.toMatchObject({ trouble: 'full' })
+  await expect(storage.write([entry])).rejects.toMatchObject({ kind: 'full' })
   failure = undefined
   await storage.write([entry])
   expect(reportedErrors).toEqual([
@@ -186,7 +186,7 @@ test('engine errors are reported with the module name, and so is recovery', asyn
     undefined,
   ])
   await expect(wrapEngine(new MemoryStorage(), 2 ** 60).write([entry])).rejects.toMatchObject({
-    trouble: 'full',
+    kind: 'full',
   })
 })
 

@@ -274,7 +274,7 @@ describe('reading and writing rows', () => {
   test('a write wins over an earlier one whose clock was minutes ahead, also after a restart', async () => {
     const level3 = withKeyspace(
       createFirstRecord(
-        NAMES.map((name) => createJoiningNode(name, 8, 3)),
+        NAMES.map((name) => createJoiningNode(name, 8)),
         0,
       ),
     )
@@ -483,7 +483,7 @@ describe('batch writes', () => {
 
 describe('fenced rows', () => {
   const fencedQuery = (fence: string): RowQuery => createQuery({ fence, level: 'ONE' })
-  const initialNodes = NAMES.map((name) => createJoiningNode(name, 8, 2))
+  const initialNodes = NAMES.map((name) => createJoiningNode(name, 8))
   const level2Record = withKeyspace(createFirstRecord(initialNodes, 0))
   beforeEach(() => {
     for (const name of NAMES) services.set(name, createService(name, [level2Record]))

@@ -97,7 +97,7 @@ async function recover(
   const opening = LevelStorage.open(directory, { onLoss, allowsZeroedRecords: true })
   const storage = await opening.catch(() => undefined)
   if (storage === undefined) {
-    await expect(opening).rejects.toMatchObject({ trouble: 'damaged' })
+    await expect(opening).rejects.toMatchObject({ kind: 'damaged' })
     return 'damaged'
   }
   const entries = await readEntries(storage, ALL_KEYS)

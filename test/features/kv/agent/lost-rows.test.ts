@@ -65,7 +65,7 @@ test('a cached row that a reopen has lost is stored again when repair sends it',
     throw new Error('IO error: Input/output error')
   })
   const other = { key: Uint8Array.of(1), value }
-  await expect(storage.write([other])).rejects.toMatchObject({ trouble: 'failed' })
+  await expect(storage.write([other])).rejects.toMatchObject({ kind: 'failed' })
   expect(await readEntries(storage, ALL_ROWS)).toEqual([])
   await store.put(row)
   const repaired = await readEntries(storage, ALL_ROWS)
@@ -87,7 +87,7 @@ test('an engine emptied at run time rejects reads and writes until it is restore
   const later = { key: Uint8Array.of(0x32), value: Uint8Array.of(2) }
   await storage.write([later])
   await engine.drop(ALL_KEYS)
-  const emptyError = { trouble: 'damaged', message: expect.stringContaining('now is empty') }
+  const emptyError = { kind: 'damaged', message: expect.stringContaining('now is empty') }
   await expect(readEntries(storage, ALL_ROWS)).rejects.toMatchObject(emptyError)
   await expect(storage.get(Uint8Array.of(0x31))).rejects.toMatchObject(emptyError)
   await expect(storage.write([row])).rejects.toMatchObject(emptyError)

@@ -66,7 +66,7 @@ test('a write that fails while the source is idle fails the stream without an un
     spanId: 'all',
     source: 'c',
   })
-  await expect(streaming).rejects.toMatchObject({ trouble: 'full' })
+  await expect(streaming).rejects.toMatchObject({ kind: 'full' })
   expect(unhandled).toEqual([])
   process.off('unhandledRejection', onUnhandled)
 })

@@ -45,7 +45,7 @@ test('a corrupt streaming log is discarded with a warning', async () => {
 
 test('a streaming log that is locked by another process is not discarded', async () => {
   const lockedWal = await LevelWal.open(directory)
-  await expect(openLog()).rejects.toMatchObject({ trouble: 'locked' })
+  await expect(openLog()).rejects.toMatchObject({ kind: 'locked' })
   await lockedWal.close()
   expect(warnings).toEqual([])
 })

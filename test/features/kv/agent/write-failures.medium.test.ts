@@ -66,7 +66,7 @@ test('low disk space is reported once, before any write, and clears when space i
   await storage.probe()
   free = 999
   await expect(storage.write([{ key: Buffer.from('a'), value: null }])).rejects.toMatchObject({
-    trouble: 'full',
+    kind: 'full',
   })
   expect(activeFindings).toMatchObject([
     { code: 'rows.refused', grave: true, what: expect.stringContaining('0 MiB free') },
@@ -114,9 +114,9 @@ test.each(['LevelDB', 'an engine'])(
     cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, ...DROP_SHOP })
     await until(() => cleaner.counts.dropped === 10, 'rows to be dropped')
     expect(activeFindings.map(({ code }) => code)).toEqual(['rows.refused'])
-    await expect(store.put(createRow('late', 9, 'x'))).rejects.toMatchObject({ trouble: 'full' })
+    await expect(store.put(createRow('late', 9, 'x'))).rejects.toMatchObject({ kind: 'full' })
     freeBytes--
-    await expect(storage.write([NO_OP_CHANGE])).rejects.toMatchObject({ trouble: 'full' })
+    await expect(storage.write([NO_OP_CHANGE])).rejects.toMatchObject({ kind: 'full' })
     await cluster.close()
     await storage.close()
   },

@@ -6,7 +6,6 @@ import { expect, test } from '@jest/globals'
 import { Random } from '../../../../src/base/random.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { MAX_CLOCK_AHEAD_MS } from '../../../../src/features/kv/core/hybrid-clock.js'
-import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.js'
 import {
   decodeRowVersion,
   encodeRowVersion,
@@ -134,20 +133,4 @@ test("an unfenced write inherits the row's guard, so a write with an older token
     return history.checkNotShadowed('row', lowerBound, storedVersion)
   })
   expect(violations).toEqual([undefined, expect.stringContaining('hidden')])
-})
-
-test('a fenced read fails below feature level 2', () => {
-  const levelOneRecord = { ...record, features: 1 }
-  const cluster = {
-    self: hostIdFor('n1'),
-    dc: 'dc1',
-    record: levelOneRecord,
-    history: [levelOneRecord],
-    trusted: true,
-    isPresent: () => true,
-  }
-  const plane = new DataPlane<string>(cluster, { at: (now) => now })
-  const fence = { lock: 'a', token: 1 }
-  const { effects } = plane.get({ keyspace: 'shop', key, level: 'QUORUM', fence }, 9, 0)
-  expect(effects).toMatchObject([{ kind: 'done', outcome: { trouble: 'level' } }])
 })

@@ -17,8 +17,8 @@ const stableRing = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
 const label = getKeyspaceLabel(assertDefined(stableRing.record.keyspaces[0], 'a keyspace'))
 const movingRing = applyChanges(stableRing, [{ kind: 'join', who: createJoiningNode('n4') }])
 
-function getRejectionReasons(record: RingRecord, features = 2): readonly (string | undefined)[] {
-  const cluster = { self: hostIdFor('n2'), record: { ...record, features }, trusted: true }
+function getRejectionReasons(record: RingRecord): readonly (string | undefined)[] {
+  const cluster = { self: hostIdFor('n2'), record, trusted: true }
   return computeRepairSegments(stableRing.record, hostIdFor('n1'), 1).map(({ range }) => {
     const watermarks = { writeBarrier: 5, upTo: 5, purgeWatermark: 0 }
     const header = {
@@ -36,13 +36,10 @@ function getRejectionReasons(record: RingRecord, features = 2): readonly (string
   })
 }
 
-test('a replica rejects repair of a moving range, and all repair below feature level 2', () => {
+test('a replica rejects repair of a moving range', () => {
   expect(new Set(getRejectionReasons(stableRing.record))).toEqual(new Set([undefined]))
   expect(new Set(getRejectionReasons(movingRing.record))).toEqual(
     new Set(['the range is moving', undefined]),
   )
   expect(getRejectionReasons(finishMoves(movingRing).record)).not.toContain('the range is moving')
-  expect(new Set(getRejectionReasons(stableRing.record, 1))).toEqual(
-    new Set(['repair needs feature level 2']),
-  )
 })

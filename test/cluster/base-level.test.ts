@@ -1,0 +1,69 @@
+/** Tests the records that follow one below the base level, and those that both releases build. */
+import { expect, test } from '@jest/globals'
+import { listOmittedByRecovery } from '../../src/cluster/changes/recovery/online-recovery.js'
+import { buildRecovery } from '../../src/cluster/changes/recovery/recovery.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { readReasons } from '../../src/cluster/record/record-reasons.js'
+import { applyChanges, createJoiningNode, hostIdFor, planChanges, planOutcome } from './fixture.js'
+import { STORED_LEVELS, storeAtLevel } from './stored-rings.js'
+
+const SPECS = ['n1@dc1/a', 'n2@dc1/b', 'n3@dc2/a', 'n4@dc2/b', 'n5@dc2/c']
+const ring = createFirstRecord(
+  SPECS.map((spec) => createJoiningNode(spec, 2, 13)),
+  0,
+)
+
+/** Continues without dc2, as each survivor of an online recovery does. */
+function recover(parent: EncodedRecord): EncodedRecord {
+  const datacenters = listOmittedByRecovery(parent.record, ['n3', 'n4', 'n5'].map(hostIdFor))
+  const recovery = buildRecovery(parent, ['n1', 'n2'].map(hostIdFor), datacenters)
+  if (recovery.kind !== 'recovered') throw new Error(recovery.why)
+  return recovery.encoded
+}
+
+test.each(STORED_LEVELS)('the record after one of level %i has level 13, and no more', (level) => {
+  const { record } = storeAtLevel(ring, level)
+  const members = record.members.map((member) => ({ ...member, features: MAX_FEATURE_LEVEL }))
+  const raised = applyChanges({ ...ring, record: { ...record, members } }, [])
+  expect(raised.record.features).toBe(13)
+  expect(raised.record.locks?.voters).toHaveLength(5)
+  expect(readReasons(raised.record)[0]?.reason).toEqual({
+    code: 'level.raised',
+    from: level,
+    to: 13,
+  })
+  expect(decodeRecord(raised.bytes.slice())?.record).toEqual(raised.record)
+  expect(planChanges(raised, []).kind).toBe('nothing')
+})
+
+test('a member that has not reported since the rise keeps the ring from level 14', () => {
+  const raised = applyChanges(storeAtLevel(ring, 12), [])
+  expect(planOutcome(raised, { kind: 'upgrade', features: 14 }).reason).toMatchObject({
+    code: 'level.unsupported',
+    supported: 12,
+  })
+})
+
+test.each(STORED_LEVELS)('a recovery keeps level %i, and the next record raises it', (level) => {
+  const recovered = recover(storeAtLevel(ring, level))
+  expect(recovered.record.features).toBe(level)
+  expect(decodeRecord(recovered.bytes.slice())?.record).toEqual(recovered.record)
+  const { record } = applyChanges(recovered, [])
+  expect(record.features).toBe(13)
+  expect(record.locks?.voters).toHaveLength(1)
+})
+
+// No ballot compares these records, so two digests would be two rings.
+test.each([
+  [12, 'd07db68b5b0ff4881977657516c338ecf49caa5c27f5405c5ed22a54e981bec0'],
+  [13, '98b9ca456cc898d5e71685ebfc732ba9afb7c59dba784ea7070df380f75de853'],
+])('a recovery at level %i builds the record that 0.11.0 builds', (level, digest) => {
+  expect(recover(storeAtLevel(ring, level)).digest).toBe(digest)
+})
+
+test('nodes of both releases bootstrap the record that 0.11.0 builds', () => {
+  const nodes = SPECS.map((spec, i) => createJoiningNode(spec, 2, i < 2 ? 13 : 14))
+  expect(createFirstRecord(nodes, 0).digest).toBe('53da095070b372974a1d2e8bff7ecf6b074a422145f61cce5b649b5d6765066e')
+})

@@ -1,0 +1,85 @@
+/** Tests agents that start with a ring that was stored below the base level. */
+import { expect, test } from '@jest/globals'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { createInitialRecord } from '../../../simulations/engine/preloaded-ring.js'
+import { World } from '../../../simulations/engine/world.js'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import { explainUnavailableLocks } from '../../../src/features/locks/agent/lock-error.js'
+import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
+import { STORED_LEVELS, storeAtLevel } from '../stored-rings.js'
+import { getRingRecord, submitChange, waitForRingRecord } from './ring-helpers.js'
+
+/** Stores a ring of three members, and starts the first `running` of them. */
+function startStoredRing(level: number, running: number) {
+  const world = new World({ seed: level, tokens: 2 })
+  const hosts = ['n1', 'n2', 'n3'].map((name) => world.add(name))
+  const members = hosts.map(({ name, hostId, address, dc, rack }) => {
+    return { hostId, name, address, dc, rack, tokens: 2, features: MAX_FEATURE_LEVEL }
+  })
+  const { bytes } = storeAtLevel(createInitialRecord(members), level)
+  for (const host of hosts) host.disk.set(ringKeys.record, bytes)
+  const start = (host: VirtualHost) => world.start(host, world.seedsOf(host))
+  hosts.slice(0, running).forEach(start)
+  return { world, hosts, first: nth(hosts, 0), start }
+}
+
+test.each(STORED_LEVELS.flatMap((level) => [3, 2].map((running) => [level, running])))(
+  'a ring of level %i rises to 13 in its first record, and stays there, if %i of 3 members run',
+  (level, running) => {
+    const { world, hosts, first } = startStoredRing(level, running)
+    const live = hosts.slice(0, running)
+    const levels = new Set<number>()
+    world.until(() => getRingRecord(first).epoch > 1, 60_000)
+    expect(getRingRecord(first)).toMatchObject({ epoch: 2, features: 13 })
+    waitForRingRecord(world, live, ({ features, members }) => {
+      levels.add(features)
+      return members.filter((each) => each.features === MAX_FEATURE_LEVEL).length === running
+    })
+    world.run(10_000)
+    expect(live.map((host) => getRingRecord(host).features)).toEqual(live.map(() => 13))
+    expect(Math.max(...levels)).toBe(13)
+    expect(getRingRecord(first).locks).not.toBeNull()
+  },
+)
+
+test('the member that was down during the rise follows, and only then can level 14 be chosen', () => {
+  const { world, hosts, first, start } = startStoredRing(12, 2)
+  waitForRingRecord(world, hosts.slice(0, 2), ({ features }) => features === 13)
+  start(nth(hosts, 2))
+  waitForRingRecord(world, hosts, ({ members }) => members.every(({ features }) => features === 14))
+  submitChange(world, first, { kind: 'upgrade', features: 14 })
+  waitForRingRecord(world, hosts, ({ features }) => features === 14)
+  expect(findEvents(world, 'ring.outgrown')).toEqual([])
+})
+
+test('without a quorum, a ring of level 1 has no lock voters and says so, until a member returns', () => {
+  const { world, hosts, first, start } = startStoredRing(1, 1)
+  const ring = { record: () => getRingRecord(first), explainNotJoined: () => undefined }
+  world.run(60_000)
+  expect(getRingRecord(first)).toMatchObject({ epoch: 1, features: 1, locks: null })
+  expect(explainUnavailableLocks(ring)).toMatchObject({ code: 'lock.ring' })
+  world.sendCommand(first, { kind: 'lock.look', query: 1, name: 'a' })
+  world.sendCommand(first, { kind: 'lock.write', query: 2, name: 'a', after: 0, text: 'one' })
+  world.run(10_000)
+  expect(findEvents(world, 'lock.unanswered').map(({ event }) => event)).toMatchObject([
+    { query: 1, why: 'ring' },
+    { query: 2, why: 'ring' },
+  ])
+  start(nth(hosts, 1))
+  waitForRingRecord(world, hosts.slice(0, 2), ({ features }) => features === 13)
+  expect(explainUnavailableLocks(ring)).toBeUndefined()
+})
+
+test.each([1, 12])('the only survivor recovers a ring of level %i, which then rises', (level) => {
+  const { world, hosts, first } = startStoredRing(level, 1)
+  world.run(60_000)
+  const lost = hosts.slice(1).map(({ hostId }) => hostId)
+  world.sendCommand(first, { kind: 'recover', lost: lost.sort(), datacenters: [] })
+  waitForRingRecord(world, [first], ({ members }) => members.length === 1)
+  expect(getRingRecord(first)).toMatchObject({
+    generation: 1,
+    features: 13,
+    locks: { voters: [first.hostId] },
+  })
+})

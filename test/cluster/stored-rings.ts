@@ -1,0 +1,13 @@
+/** Builds the ring records that releases before 0.11.0 left on disk. */
+import { assertDefined } from '../../src/base/assert.js'
+import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
+
+export const STORED_LEVELS = Array.from({ length: BASE_FEATURE_LEVEL - 1 }, (_, i) => i + 1)
+
+/** Returns the ring as members that support no higher level would have stored it. */
+export function storeAtLevel({ record }: EncodedRecord, features: number): EncodedRecord {
+  const members = record.members.map((member) => ({ ...member, features }))
+  const locks = features === 1 ? null : record.locks
+  return assertDefined(encodeRecord({ ...record, features, members, locks }), 'a record that fits')
+}
