@@ -23,7 +23,6 @@ import {
 } from '../../src/cluster/changes/requests/cancel-requests.js'
 import { ChangeRequests } from '../../src/cluster/changes/requests/requests.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { MAX_RECORDED_DECISIONS } from '../../src/cluster/record/record.js'
 import { RingOutbox, type RingTask } from '../../src/cluster/changes/state/ring-outbox.js'
@@ -45,8 +44,8 @@ import {
 const n1 = hostIdFor('n1')
 const n4 = hostIdFor('n4')
 
-/** Returns the ring at the given feature level, with its history of decided requests full. */
-function withFullHistory(parent: EncodedRecord, features: number): EncodedRecord {
+/** Returns the ring with its history of decided requests full. */
+function withFullHistory(parent: EncodedRecord): EncodedRecord {
   const { epoch } = parent.record
   const settled = Array.from({ length: MAX_RECORDED_DECISIONS }, (_, i) => {
     return { id: `old ${i}`, epoch: epoch + i + 1, outcome: 'done' } as const
@@ -55,7 +54,6 @@ function withFullHistory(parent: EncodedRecord, features: number): EncodedRecord
   const record = {
     ...parent.record,
     ...chained,
-    features,
     epoch: epoch + MAX_RECORDED_DECISIONS,
     settled,
   }
@@ -80,7 +78,7 @@ function applyUnrelatedChanges(parent: EncodedRecord, changes: number): EncodedR
 
 describe('a node whose automatic removal was cancelled is exempt from autoReplace', () => {
   const fourNodeRing = bootstrapRing('n1', 'n2', 'n3', 'n4')
-  const ring = applyUnrelatedChanges(withFullHistory(fourNodeRing, MAX_FEATURE_LEVEL), 3)
+  const ring = applyUnrelatedChanges(withFullHistory(fourNodeRing), 3)
 
   test('until 256 further requests are decided, and again after the exemption is renewed', () => {
     const exemption = createAutoReplaceExemption(n4, 1)
@@ -178,11 +176,8 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
    * Submits a change on n1, by default the decommission of n4, and commits the record that starts
    * its movement.
    */
-  function startMovement(
-    features: number,
-    change: RingChange = { kind: 'leave', hostId: n4, force: false },
-  ) {
-    const ring = applyUnrelatedChanges(withFullHistory(fiveNodeRing, features), 1)
+  function startMovement(change: RingChange = { kind: 'leave', hostId: n4, force: false }) {
+    const ring = applyUnrelatedChanges(withFullHistory(fiveNodeRing), 1)
     const leave = createChangeRequest(n1, ring.record.epoch, 7, change)
     const { requests, ...asked } = createAgent(ring)
     requests.local.add(leave, 0)
@@ -200,21 +195,21 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
     return last === null ? [] : assertDefined(decodeChangeRequests(last), 'requests')
   }
 
-  test.each([2, 3])('at feature level %i', (features) => {
-    const { moving, leave, applyRecord, listPendingChanges } = startMovement(features)
+  test('if the requesting agent applies every record', () => {
+    const { moving, leave, applyRecord, listPendingChanges } = startMovement()
     applyRecord(moving)
     applyRecord(decide(applyUnrelatedChanges(moving, 1), createVoterRollback(leave.id)))
     expect(listPendingChanges()).toEqual([leave.change])
   })
 
   test('even if the requesting agent missed the intermediate records', () => {
-    const { moving, leave, applyRecord, listPendingChanges } = startMovement(3)
+    const { moving, leave, applyRecord, listPendingChanges } = startMovement()
     applyRecord(decide(moving, createVoterRollback(leave.id)))
     expect(listPendingChanges()).toEqual([leave.change])
   })
 
   test('even if the cancellation is evicted from the history before the rollback completes', () => {
-    const { moving, leave, applyRecord, listPendingChanges } = startMovement(3)
+    const { moving, leave, applyRecord, listPendingChanges } = startMovement()
     applyRecord(moving)
     const read = applyChanges(moving, [], createAllAcks(moving))
     const rollingBack = decide(read, createVoterRollback(leave.id))
@@ -231,7 +226,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
     removal,
     { kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 4 }) },
   ])('even if the agent was restarted meanwhile: $kind', (change) => {
-    const { moving, leave, applyRecord, tasks } = startMovement(3, change)
+    const { moving, leave, applyRecord, tasks } = startMovement(change)
     applyRecord(moving)
     const later = createAgent(moving, decodePersistedRequests(tasks()))
     expect(later.listPendingChanges()).toEqual([])
@@ -241,7 +236,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
   })
 
   test('even if the agent crashed after persisting the last record and before acting on it', () => {
-    const { moving, leave } = startMovement(3)
+    const { moving, leave } = startMovement()
     const back = decide(moving, createVoterRollback(leave.id))
     const { chain } = restartConsensus(back, [leave])
     chain.tick(0)
@@ -249,7 +244,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
   })
 
   test('and stays persisted if the agent receives another change right after startup', () => {
-    const { moving, leave } = startMovement(3)
+    const { moving, leave } = startMovement()
     const { chain, outbox } = restartConsensus(moving, [leave])
     const change = { kind: 'configure', name: 'autoReplace', value: 'true' } as const
     expect(chain.requestChange(change, 8, 0)).toMatchObject({ requests: [{ change }] })
@@ -257,7 +252,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
   })
 
   test('except for the removal of a node that is up again', () => {
-    const { moving, leave, applyRecord, tasks } = startMovement(3, removal)
+    const { moving, leave, applyRecord, tasks } = startMovement(removal)
     applyRecord(moving)
     const later = createAgent(moving, decodePersistedRequests(tasks()), [n4])
     later.applyRecord(decide(moving, createVoterRollback(leave.id)))
@@ -271,7 +266,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
   })
 
   test('and is deleted from disk once the movement has finished', () => {
-    const { moving, leave, applyRecord, tasks } = startMovement(3)
+    const { moving, leave, applyRecord, tasks } = startMovement()
     applyRecord(moving)
     expect(decodePersistedRequests(tasks())).toEqual([leave])
     applyRecord(finishMoves(moving))
@@ -279,7 +274,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
   })
 
   test('unless an operator cancelled it at the same time', () => {
-    const { moving, leave, applyRecord, listPendingChanges } = startMovement(MAX_FEATURE_LEVEL)
+    const { moving, leave, applyRecord, listPendingChanges } = startMovement()
     applyRecord(moving)
     const cancel = { kind: 'cancel', move: leave.id } as const
     const operatorCancel = createChangeRequest(hostIdFor('n2'), moving.record.epoch, 8, cancel)
@@ -290,7 +285,7 @@ describe('a decommission that was rolled back for a removal is resubmitted', () 
 
 describe('a change request that is pending while more than 256 others are decided', () => {
   const ring = applyUnrelatedChanges(
-    withFullHistory(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5')), 3),
+    withFullHistory(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'))),
     1,
   )
   const leave = { kind: 'leave', hostId: n4, force: false } as const

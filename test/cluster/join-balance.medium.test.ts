@@ -6,10 +6,14 @@ import { createHash } from 'node:crypto'
 import { expect, test } from '@jest/globals'
 import { findHighest, measureImbalances } from '../../simulations/swarm/ring/checkers/imbalance.js'
 import { at } from '../../src/base/assert.js'
+import type { JoiningNode } from '../../src/cluster/change-request.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { getTokenRing } from '../../src/cluster/plan/layout.js'
+import { toRingMember, getTokenRing } from '../../src/cluster/plan/layout.js'
+import { createJoiningMember } from '../../src/cluster/plan/membership.js'
+import { allocateTokens, allocateTokensForAll } from '../../src/ring/allocate.js'
 import { Placement } from '../../src/ring/placement.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import { Ring } from '../../src/ring/ring.js'
 import { formatToken } from '../../src/ring/token.js'
 import { sample } from '../harness/soak.js'
 import { applyChanges, createJoiningNode, finishMoves } from './fixture.js'
@@ -31,13 +35,17 @@ interface Layout {
 const MIN_MEASURED_NODES = 9
 const SEEDS = sample([1, 2, 3, 4], [1, 2])
 
-/** Returns the placement after the first record and after each join. */
-function grow(layout: Layout, level: number, seed: number): Placement[] {
-  const { racks, initial, size = 16, replicas = 3, tokens = [16], batch = 1 } = layout
-  const nodes = Array.from({ length: size }, (_, i) => {
+function listNodes({ racks, size = 16, tokens = [16] }: Layout): JoiningNode[] {
+  return Array.from({ length: size }, (_, i) => {
     const rack = typeof racks === 'number' ? i % racks : at(racks, i % racks.length)
-    return createJoiningNode(`n${i + 1}@r${rack}`, at(tokens, i % tokens.length), level)
+    return createJoiningNode(`n${i + 1}@r${rack}`, at(tokens, i % tokens.length))
   })
+}
+
+/** Returns the placement after the first record and after each join. */
+function grow(layout: Layout, seed: number): Placement[] {
+  const { initial, size = 16, replicas = 3, batch = 1 } = layout
+  const nodes = listNodes(layout)
   const replication = networkTopologyStrategy({ dc1: replicas })
   let ring = createFirstRecord(nodes.slice(0, initial), seed)
   ring = completeChange(ring, { kind: 'create', name: 'shop', replication })
@@ -51,15 +59,41 @@ function grow(layout: Layout, level: number, seed: number): Placement[] {
   return rings.map(({ record }) => new Placement(getTokenRing(record), replication))
 }
 
-function measureWorst(layout: Layout, level: number): number {
-  const imbalances = SEEDS.flatMap((seed) => grow(layout, level, seed))
+/** Like `grow`, with the allocator alone, which can also leave the racks unmixed. */
+function allocate(layout: Layout, seed: number, mixesRacks: boolean): Placement[] {
+  const { initial, replicas = 3 } = layout
+  const replication = networkTopologyStrategy({ dc1: replicas })
+  const rules = { mixesRacks }
+  const requests = listNodes(layout).map((node) => {
+    return { joiner: toRingMember(createJoiningMember(node)), count: node.tokens }
+  })
+  const first = requests.slice(0, initial)
+  const claims = allocateTokensForAll(
+    Ring.of([]),
+    networkTopologyStrategy({ dc1: 3 }),
+    first,
+    `founding ${seed}`,
+    rules,
+  )
+  const rings = [Ring.of(claims)]
+  for (const request of requests.slice(initial)) {
+    const joinSeed = `${seed} ${request.joiner.id}`
+    const tokens = allocateTokens(Ring.of(claims), replication, request, joinSeed, true, rules)
+    claims.push({ ...request.joiner, tokens })
+    rings.push(Ring.of(claims))
+  }
+  return rings.map((ring) => new Placement(ring, replication))
+}
+
+function measureWorst(place: (seed: number) => Placement[]): number {
+  const imbalances = SEEDS.flatMap(place)
     .filter(({ ring }) => ring.members.length >= MIN_MEASURED_NODES)
     .map((placement) => findHighest(measureImbalances(placement)))
   return Math.max(...imbalances)
 }
 
-function digestTokens(layout: Layout, level: number): string {
-  const tokens = grow(layout, level, 1).map(({ ring }) =>
+function digestTokens(placements: readonly Placement[]): string {
+  const tokens = placements.map(({ ring }) =>
     ring.claims().map((claim) => claim.tokens.map(formatToken)),
   )
   return createHash('sha256').update(JSON.stringify(tokens)).digest('hex').slice(0, 16)
@@ -75,7 +109,7 @@ test.each<Layout>([
   { racks: 4, initial: 12, size: 20 },
   { racks: 3, initial: 3, replicas: 2 },
 ])('joins keep every node within 1.07 times its fair share from nine nodes on: %j', (layout) => {
-  expect(measureWorst(layout, 8)).toBeLessThanOrEqual(1.07)
+  expect(measureWorst((seed) => grow(layout, seed))).toBeLessThanOrEqual(1.07)
 })
 
 test.each<Layout>([
@@ -89,8 +123,10 @@ test.each<Layout>([
   { racks: 4, initial: 4, tokens: [16, 16, 16, 32, 8] },
   { racks: 6, initial: 6, replicas: 5 },
   { racks: [0, 0, 1, 2, 3], initial: 3 },
-])('joins balance at least as well at feature level 8 as at level 7: %j', (layout) => {
-  expect(measureWorst(layout, 8)).toBeLessThanOrEqual(measureWorst(layout, 7) + 1e-9)
+])('joins balance at least as well with rack mixing as without: %j', (layout) => {
+  const measure = (mixesRacks: boolean) =>
+    measureWorst((seed) => allocate(layout, seed, mixesRacks))
+  expect(measure(true)).toBeLessThanOrEqual(measure(false) + 1e-9)
 })
 
 test.each<Layout>([
@@ -108,22 +144,19 @@ test.each<Layout>([
   { racks: 4, initial: 3, size: 10, replicas: 5 },
   { racks: 4, initial: 4, size: 10, tokens: [1] },
   { racks: 4, initial: 52, size: 54 },
-])('a ring that needs no rack mixing gets the same tokens at levels 7 and 8: %j', (layout) => {
-  expect(digestTokens(layout, 8)).toBe(digestTokens(layout, 7))
+])('a ring that needs no rack mixing gets the same tokens with and without it: %j', (layout) => {
+  expect(digestTokens(allocate(layout, 1, true))).toBe(digestTokens(allocate(layout, 1, false)))
 })
 
 test('the first record on four racks is exactly balanced from 7 nodes on', () => {
   for (let size = 7; size <= 20; size++)
     for (const seed of SEEDS) {
-      const first = at(grow({ racks: 4, initial: size, size }, 8, seed), 0)
+      const first = at(grow({ racks: 4, initial: size, size }, seed), 0)
       expect([size, findHighest(measureImbalances(first))]).toEqual([size, expect.closeTo(1, 6)])
     }
 })
 
 // Voters recompute each other's tokens, on any machine and version of Node.
-test.each([
-  [7, '8f0c66c80f514f70'],
-  [8, '9d523421f1a0405f'],
-])('the tokens on four racks at feature level %i have the digest %s', (level, digest) => {
-  expect(digestTokens({ racks: 4, initial: 4, size: 12 }, level)).toBe(digest)
+test('the tokens on four racks have a fixed digest', () => {
+  expect(digestTokens(grow({ racks: 4, initial: 4, size: 12 }, 1))).toBe('9d523421f1a0405f')
 })

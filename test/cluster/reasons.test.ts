@@ -3,30 +3,22 @@ import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
 import { utf8Length } from '../../src/base/utf8.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { decodeReason, encodeReason, type PlanReason } from '../../src/cluster/record/reason.js'
 import { decodeRecord } from '../../src/cluster/record/record-codec.js'
 import { describeReasons, toReasonsJson } from '../../src/cluster/record/record-reasons.js'
 import { MAX_ENCODED_REASON_BYTES } from '../../src/cluster/record/record.js'
-import { applyChanges, createJoiningNode, withKeyspace } from './fixture.js'
+import { storeAtLevel } from './stored-rings.js'
+import { bootstrapRing, applyChanges, withKeyspace } from './fixture.js'
 
-const LEVEL = MAX_FEATURE_LEVEL
-
-function createRingAtLevel(level: number) {
-  return createFirstRecord(
-    ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 4, level)),
-    0,
-  )
-}
+const ring = bootstrapRing('n1', 'n2', 'n3')
 
 const dropBoth = [
   { kind: 'drop', name: 'shop' },
   { kind: 'drop', name: 'other' },
 ] as const
 
-test('a level 5 record stores codes and values, which survive encoding', () => {
-  const { record, bytes } = applyChanges(withKeyspace(createRingAtLevel(LEVEL)), dropBoth)
+test('a record stores codes and values, which survive encoding', () => {
+  const { record, bytes } = applyChanges(withKeyspace(ring), dropBoth)
   expect(record.why).toEqual([
     '["done","keyspace.dropped","shop"]',
     '["void","keyspace.not-found","other"]',
@@ -39,16 +31,12 @@ test('a level 5 record stores codes and values, which survive encoding', () => {
 
 test('the sentences in a stored level 4 record are displayed as they are', () => {
   const why = ['keyspace shop dropped', 'void: there is no keyspace other']
-  const record = { ...createRingAtLevel(4).record, why }
+  const record = { ...storeAtLevel(ring, 4).record, why }
   expect(describeReasons(record)).toEqual(record.why)
   expect(toReasonsJson(record)).toEqual([
     { outcome: 'done', code: null, values: null },
     { outcome: 'void', code: null, values: null },
   ])
-})
-
-test('a level 5 record keeps the layout of level 4, so an older agent can read its level', () => {
-  expect(createRingAtLevel(LEVEL).bytes[0]).toBe(createRingAtLevel(LEVEL - 1).bytes[0])
 })
 
 test('an encoded reason fits into a record, whatever its names contain', () => {
@@ -89,5 +77,5 @@ test.each([
   '["maybe","keyspace.dropped","shop"]',
   'not JSON',
 ])('the unknown reason %s is displayed as it is stored', (stored) => {
-  expect(describeReasons({ ...createRingAtLevel(LEVEL).record, why: [stored] })).toEqual([stored])
+  expect(describeReasons({ ...ring.record, why: [stored] })).toEqual([stored])
 })

@@ -1,13 +1,13 @@
 /** Tests rebalancing with very unequal node weights, and with keyspaces that ignore datacenters. */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
+import { at, assertDefined } from '../../src/base/assert.js'
 import { isWorthRebalancing } from '../../src/cluster/changes/rules/auto-rebalance.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { getImbalance } from '../../src/ring/imbalance.js'
 import { getPlacement } from '../../src/ring/placement.js'
-import { simpleStrategy } from '../../src/ring/replication.js'
+import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
 import { parseToken } from '../../src/ring/token.js'
 import {
   applyChanges,
@@ -19,7 +19,7 @@ import {
 } from './fixture.js'
 
 /**
- * Weights are in thousandths. Rebalancing this ring would quadruple the load of the fullest node.
+ * Weights are in thousandths. Lowering the total excess would burden the fullest node.
  */
 const WEIGHTS_AND_TOKENS: readonly (readonly [weight: number, ...tokens: string[]])[] = [
   [250, '-1909238011628938425'],
@@ -31,7 +31,7 @@ const WEIGHTS_AND_TOKENS: readonly (readonly [weight: number, ...tokens: string[
   [4000, '-5506353106002300675'],
 ]
 
-test('a rebalance that would make the ring less even has no effect', () => {
+test('a rebalance does not make a ring with very unequal weights less even', () => {
   const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 2)
   const members = record.members.map((member, i) => {
     const [weight, ...tokens] = assertDefined(WEIGHTS_AND_TOKENS[i], 'a weight and tokens')
@@ -42,18 +42,31 @@ test('a rebalance that would make the ring less even has no effect', () => {
     }
   })
   const uneven = assertDefined(encodeRecord({ ...record, members }), 'a record that fits')
-  expect(planOutcome(uneven, { kind: 'rebalance', bar: 1050 }).kind).toBe('void')
+  const measure = ({ record: each }: EncodedRecord): number =>
+    getImbalance(getPlacement(getTokenRing(each), at(each.keyspaces, 0).replication))
+  const after = finishMoves(applyChanges(uneven, [{ kind: 'rebalance', bar: 1050 }]))
+  expect(measure(after)).toBeLessThan(measure(uneven))
 })
 
+/** Four nodes with one token each, of which the last has four times the weight. No move helps it. */
+function createStuckRing(...others: string[]): EncodedRecord {
+  const nodes = ['n1', 'n2', 'n3', 'n4', ...others].map((spec) => createJoiningNode(spec, 1))
+  const { record } = withKeyspace(createFirstRecord(nodes, 0), 2)
+  const members = record.members.map((member, i) => ({ ...member, weight: i === 3 ? 4000 : 1000 }))
+  return assertDefined(encodeRecord({ ...record, members }), 'a record that fits')
+}
+
 test('one datacenter is rebalanced even if another, less even one cannot be', () => {
-  // Each of the three nodes in dc1 replicates all rows, whatever its weight.
-  const heavy = [1, 1, 4].map((tokens, i) => createJoiningNode(`n${i + 1}`, tokens))
-  const others = [4, 5, 6, 7, 8].map((n) => createJoiningNode(`n${n}@dc2/rack1`, 1))
-  const { record } = createFirstRecord([...heavy, ...others], 0)
+  const { record } = createStuckRing(...[5, 6, 7, 8, 9].map((n) => `n${n}@dc2/rack1`))
+  const replication = networkTopologyStrategy({ dc1: 2, dc2: 3 })
+  const keyspaces = record.keyspaces.map((keyspace) => ({ ...keyspace, replication }))
   const members = record.members.map((member, i) =>
     member.dc === 'dc1' ? member : { ...member, tokens: [{ hi: i * 2 ** 28, lo: 7 }] },
   )
-  const uneven = assertDefined(encodeRecord({ ...record, members }), 'a record that fits')
+  const uneven = assertDefined(
+    encodeRecord({ ...record, members, keyspaces }),
+    'a record that fits',
+  )
   expect(planOutcome(uneven, { kind: 'rebalance', bar: 1050 }).kind).toBe('done')
   expect(isWorthRebalancing(uneven.record)).toBe(true)
 })
@@ -97,9 +110,7 @@ describe('if all keyspaces use SimpleStrategy', () => {
 })
 
 test('a rebalance that finds no token move reports no improvement', () => {
-  const heavy = [1, 1, 4].map((tokens, i) => createJoiningNode(`n${i + 1}`, tokens))
-  const current = withKeyspace(createFirstRecord(heavy, 0))
-  expect(planOutcome(current, { kind: 'rebalance', bar: 1050 }).reason?.code).toBe(
+  expect(planOutcome(createStuckRing(), { kind: 'rebalance', bar: 1050 }).reason?.code).toBe(
     'rebalance.no-improvement',
   )
 })

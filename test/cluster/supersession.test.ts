@@ -8,7 +8,6 @@ import {
 } from '../../src/cluster/change-request.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import {
   decodeRecord,
   encodeRecord,
@@ -17,14 +16,12 @@ import {
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { finishMoves, hostIdFor, createJoiningNode, withKeyspace } from './fixture.js'
 
-const LEVEL = MAX_FEATURE_LEVEL
-
-function createRingAtLevel(level: number): EncodedRecord {
-  const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => createJoiningNode(name, 2, level))
+function createRing(): EncodedRecord {
+  const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => createJoiningNode(name, 2))
   return withKeyspace(createFirstRecord(nodes, 0))
 }
 
-const ring = createRingAtLevel(LEVEL)
+const ring = createRing()
 const drop = { kind: 'drop', name: 'shop' } as const
 const create = {
   kind: 'create',

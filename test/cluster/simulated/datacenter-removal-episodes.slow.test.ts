@@ -2,8 +2,6 @@
 import { expect, test } from '@jest/globals'
 import { runRemovalEpisode } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.js'
 import { Random } from '../../../src/base/random.js'
-import { Node } from '../../../src/node/node.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { seeds } from '../../harness/soak.js'
 import { nth } from '../../gossip/simulated/cluster-helpers.js'
@@ -24,11 +22,7 @@ test.each([...SEEDS.slice(0, 39), ...seeds(...SEEDS.slice(39))])(
   'a lost datacenter is removed despite concurrent operators, crashes and its return (seed %i)',
   async (seed) => {
     const sizes = nth(TOPOLOGIES, seed % TOPOLOGIES.length)
-    // At level 6, the keyspaces change in a second step.
-    const features = seed % 3 === 0 ? 6 : MAX_FEATURE_LEVEL
-    const { world } = bootstrapDatacenters(sizes, seed, {
-      make: (options, now) => new Node({ ...options, features }, now),
-    })
+    const { world } = bootstrapDatacenters(sizes, seed)
     const replication = networkTopologyStrategy(sizes)
     submitChange(world, nth(world.hosts, 0), { kind: 'create', name: 'shop', replication })
     waitForRingRecord(world, world.hosts, ({ keyspaces }) => keyspaces.length === 1)

@@ -10,13 +10,10 @@ import { previewChange } from '../../../src/cluster/changes/preview/preview.js'
 import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.js'
 import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
 import type { RingChange } from '../../../src/cluster/change-request.js'
-import { Node } from '../../../src/node/node.js'
-import type { NodeOptions } from '../../../src/node/node-components.js'
 import { listRecoverySteps } from '../../../src/cluster/recovery-advice.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import type { World } from '../../../simulations/engine/world.js'
-import { sample } from '../../harness/soak.js'
 import {
   bootstrapCluster,
   submitChange,
@@ -34,14 +31,13 @@ import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
 const DETECTION_MS = 8000
 
 /**
- * Bootstraps a ring with data at the given feature level. Streaming does not finish until
+ * Bootstraps a ring with data. Streaming does not finish until
  * `completeStreams` is called.
  */
-function bootstrapWithData(count: number, features: number, replicas = 3): BootstrappedCluster {
+function bootstrapWithData(count: number, replicas = 3): BootstrappedCluster {
   const { world, hosts } = bootstrapCluster(count, {
     seed: 1,
     keepsData: true,
-    make: (options, now) => new Node({ ...options, features }, now),
   })
   createShopKeyspace(world, hosts, replicas)
   return { world, hosts }
@@ -73,248 +69,246 @@ function listMovementKinds(world: World): string[] {
   return world.live.flatMap(({ node }) => node?.record?.record.moves ?? []).map(({ kind }) => kind)
 }
 
-describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
-  describe('with one node dead', () => {
-    test.each<{
-      change: string
-      createChange: (hosts: readonly VirtualHost[]) => RingChange
-      remainingNames: string[]
-    }>([
-      {
-        change: 'a decommission',
-        createChange: (hosts) => leaveChange(nth(hosts, 3)),
-        remainingNames: ['n1', 'n2', 'n3'],
-      },
-      {
-        change: 'a higher replication factor',
-        createChange: () => ({
-          kind: 'alter',
-          name: 'shop',
-          replication: networkTopologyStrategy({ dc1: 4 }),
-        }),
-        remainingNames: ['n1', 'n2', 'n3', 'n4'],
-      },
-    ])(
-      '$change reports the blocker and waits until the dead node is removed',
-      ({ createChange, remainingNames }) => {
-        const { world, hosts } = bootstrapWithData(5, features)
-        completeStreams(world)
-        const n1 = nth(hosts, 0)
-        const n5 = nth(hosts, 4)
-        crashAndDetect(world, n5)
-        const change = createChange(hosts)
-        const current = assertDefined(n1.node?.record, 'a record')
-        const isDown = (hostId: string): boolean => hostId === n5.hostId
-        expect(previewChange(current, change, n1.hostId, isDown)).toEqual({
-          kind: 'waits',
-          reason: { code: 'wait.nodes-down', nodes: ['n5'] },
-          why: expect.stringContaining('n5'),
-          missing: [n5.hostId],
-          ...createAdvice(...listRecoverySteps(current.record, [n5.hostId])),
-        })
-        submitChange(world, n1, change)
-        world.run(30_000)
-        expect(listMovementKinds(world)).toEqual([])
-        expect(getRingView(n1).blockedChanges).toMatchObject([
-          {
-            reason: { code: 'wait.nodes-down', nodes: ['n5'] },
-            next: expect.stringMatching(/murmur remove n5/),
-          },
-        ])
-        submitChange(world, n1, removeChange(n5))
-        const remainingHosts = hosts.filter(({ name }) => remainingNames.includes(name))
-        waitForRingRecord(
-          world,
-          remainingHosts,
-          (record) => listRingMembers(record).join() === remainingNames.join(),
-          60_000,
-        )
-      },
-    )
-
-    test('a join that does not need the dead node proceeds at once', () => {
-      const { world, hosts } = bootstrapWithData(4, features)
-      completeStreams(world)
-      crashAndDetect(world, nth(hosts, 3))
-      startJoiningHost(world, 'n5')
-      waitForRingRecord(world, world.live, ({ members }) => members.length === 5)
-      submitChange(world, nth(hosts, 0), removeChange(nth(hosts, 3)))
-      waitForRingRecord(
-        world,
-        world.live,
-        (record) => listRingMembers(record).join() === 'n1,n2,n3,n5',
-      )
-    })
-  })
-
-  test('no range is assigned to a node with a stale disk', () => {
-    const { world, hosts } = bootstrapCluster(4, { seed: 1, keepsData: true })
-    const n1 = nth(hosts, 0)
-    const n4 = nth(hosts, 3)
-    const backup = new Map(n4.disk)
-    createShopKeyspace(world, hosts, 3)
-    completeStreams(world)
-    crashAndDetect(world, n4)
-    n4.disk = backup
-    world.start(n4, world.seedsOf(n4))
-    world.run(DETECTION_MS)
-    const change = {
-      kind: 'alter',
-      name: 'shop',
-      replication: networkTopologyStrategy({ dc1: 1 }),
-    } as const
-    const reason = { code: 'wait.unusable-disks', nodes: ['n4'] }
-    const isNonVoting = (hostId: string): boolean =>
-      getRingView(n1).peers.some((peer) => peer.hostId === hostId && !peer.votes)
-    const current = assertDefined(n1.node?.record, 'a record')
-    const preview = previewChange(current, change, n1.hostId, () => false, isNonVoting)
-    const steps = [{ do: 'run', argv: ['murmur', 'doctor'] }]
-    expect(preview).toMatchObject({ kind: 'waits', reason, steps })
-    submitChange(world, n1, change)
-    world.run(20_000)
-    expect(listMovementKinds(world)).toEqual([])
-    expect(getRingView(n1).blockedChanges).toMatchObject([{ reason, steps, missing: [n4.hostId] }])
-  })
-
-  test.each([
-    { titleSuffix: '', restarted: false },
-    { titleSuffix: ' by an agent that was restarted meanwhile', restarted: true },
+describe('with one node dead', () => {
+  test.each<{
+    change: string
+    createChange: (hosts: readonly VirtualHost[]) => RingChange
+    remainingNames: string[]
+  }>([
+    {
+      change: 'a decommission',
+      createChange: (hosts) => leaveChange(nth(hosts, 3)),
+      remainingNames: ['n1', 'n2', 'n3'],
+    },
+    {
+      change: 'a higher replication factor',
+      createChange: () => ({
+        kind: 'alter',
+        name: 'shop',
+        replication: networkTopologyStrategy({ dc1: 4 }),
+      }),
+      remainingNames: ['n1', 'n2', 'n3', 'n4'],
+    },
   ])(
-    'removing a dead node rolls back a decommission that waits for it, which is then resubmitted$titleSuffix',
-    ({ restarted }) => {
-      const { world, hosts } = bootstrapWithData(5, features)
-      const n1 = nth(hosts, 0)
-      const n2 = nth(hosts, 1)
-      const n4 = nth(hosts, 3)
-      const n5 = nth(hosts, 4)
-      submitChange(world, n1, leaveChange(n4))
-      world.run(5000)
-      expect(listMovementKinds(world)).toContain('leave')
-      if (restarted) {
-        crashAndDetect(world, n1)
-        world.start(n1, world.seedsOf(n1))
-      }
-      crashAndDetect(world, n5)
+    '$change reports the blocker and waits until the dead node is removed',
+    ({ createChange, remainingNames }) => {
+      const { world, hosts } = bootstrapWithData(5)
       completeStreams(world)
-      world.run(20_000)
-      const [blockedChange] = getRingView(n2).blockedChanges
-      expect(blockedChange).toMatchObject({
+      const n1 = nth(hosts, 0)
+      const n5 = nth(hosts, 4)
+      crashAndDetect(world, n5)
+      const change = createChange(hosts)
+      const current = assertDefined(n1.node?.record, 'a record')
+      const isDown = (hostId: string): boolean => hostId === n5.hostId
+      expect(previewChange(current, change, n1.hostId, isDown)).toEqual({
+        kind: 'waits',
+        reason: { code: 'wait.nodes-down', nodes: ['n5'] },
+        why: expect.stringContaining('n5'),
         missing: [n5.hostId],
-        next: expect.stringMatching(/murmur remove n5/),
+        ...createAdvice(...listRecoverySteps(current.record, [n5.hostId])),
       })
-      submitChange(world, n2, removeChange(n5))
+      submitChange(world, n1, change)
+      world.run(30_000)
+      expect(listMovementKinds(world)).toEqual([])
+      expect(getRingView(n1).blockedChanges).toMatchObject([
+        {
+          reason: { code: 'wait.nodes-down', nodes: ['n5'] },
+          next: expect.stringMatching(/murmur remove n5/),
+        },
+      ])
+      submitChange(world, n1, removeChange(n5))
+      const remainingHosts = hosts.filter(({ name }) => remainingNames.includes(name))
       waitForRingRecord(
         world,
-        hosts.slice(0, 3),
-        (record) => listRingMembers(record).join() === 'n1,n2,n3',
+        remainingHosts,
+        (record) => listRingMembers(record).join() === remainingNames.join(),
         60_000,
       )
-      const [withdrawal] = findEvents(world, 'ring.withdrawn')
-      expect(withdrawal).toMatchObject({
-        by: 'n1',
-        event: {
-          wish: 'leave',
-          code: 'rolled-back-resubmitted',
-        },
-      })
     },
   )
 
-  test('two dead nodes are both removed if requested through different agents', () => {
-    const { world, hosts } = bootstrapWithData(7, features)
+  test('a join that does not need the dead node proceeds at once', () => {
+    const { world, hosts } = bootstrapWithData(4)
     completeStreams(world)
+    crashAndDetect(world, nth(hosts, 3))
+    startJoiningHost(world, 'n5')
+    waitForRingRecord(world, world.live, ({ members }) => members.length === 5)
+    submitChange(world, nth(hosts, 0), removeChange(nth(hosts, 3)))
+    waitForRingRecord(
+      world,
+      world.live,
+      (record) => listRingMembers(record).join() === 'n1,n2,n3,n5',
+    )
+  })
+})
+
+test('no range is assigned to a node with a stale disk', () => {
+  const { world, hosts } = bootstrapCluster(4, { seed: 1, keepsData: true })
+  const n1 = nth(hosts, 0)
+  const n4 = nth(hosts, 3)
+  const backup = new Map(n4.disk)
+  createShopKeyspace(world, hosts, 3)
+  completeStreams(world)
+  crashAndDetect(world, n4)
+  n4.disk = backup
+  world.start(n4, world.seedsOf(n4))
+  world.run(DETECTION_MS)
+  const change = {
+    kind: 'alter',
+    name: 'shop',
+    replication: networkTopologyStrategy({ dc1: 1 }),
+  } as const
+  const reason = { code: 'wait.unusable-disks', nodes: ['n4'] }
+  const isNonVoting = (hostId: string): boolean =>
+    getRingView(n1).peers.some((peer) => peer.hostId === hostId && !peer.votes)
+  const current = assertDefined(n1.node?.record, 'a record')
+  const preview = previewChange(current, change, n1.hostId, () => false, isNonVoting)
+  const steps = [{ do: 'run', argv: ['murmur', 'doctor'] }]
+  expect(preview).toMatchObject({ kind: 'waits', reason, steps })
+  submitChange(world, n1, change)
+  world.run(20_000)
+  expect(listMovementKinds(world)).toEqual([])
+  expect(getRingView(n1).blockedChanges).toMatchObject([{ reason, steps, missing: [n4.hostId] }])
+})
+
+test.each([
+  { titleSuffix: '', restarted: false },
+  { titleSuffix: ' by an agent that was restarted meanwhile', restarted: true },
+])(
+  'removing a dead node rolls back a decommission that waits for it, which is then resubmitted$titleSuffix',
+  ({ restarted }) => {
+    const { world, hosts } = bootstrapWithData(5)
     const n1 = nth(hosts, 0)
     const n2 = nth(hosts, 1)
-    const n6 = nth(hosts, 5)
-    const n7 = nth(hosts, 6)
-    // With five replicas, the two dead nodes are not a majority of any range.
-    submitChange(world, n1, {
-      kind: 'alter',
-      name: 'shop',
-      replication: networkTopologyStrategy({ dc1: 5 }),
-    })
-    waitForRingRecord(world, hosts, ({ settled }) => settled.length === 2)
-    world.crash(n6)
-    crashAndDetect(world, n7)
-    submitChange(world, n1, removeChange(n6))
-    submitChange(world, n2, removeChange(n7))
-    const survivors = hosts.slice(0, 5)
-    waitForRingRecord(world, survivors, ({ members }) => members.length === 5, 60_000)
-  })
-
-  describe('a joining node that dies while streaming', () => {
-    function crashWhileStreaming(): BootstrappedCluster & { readonly deadJoiner: VirtualHost } {
-      const { world, hosts } = bootstrapWithData(3, features)
-      const deadJoiner = startJoiningHost(world, 'n4')
-      world.run(5000)
-      expect(listMovementKinds(world)).toContain('join')
-      crashAndDetect(world, deadJoiner)
-      return { world, hosts, deadJoiner }
-    }
-
-    test('can be removed, which cancels its join', () => {
-      const { world, hosts, deadJoiner } = crashWhileStreaming()
-      completeStreams(world)
-      submitChange(world, nth(hosts, 0), removeChange(deadJoiner))
-      waitForRingRecord(world, hosts, (record) => listRingMembers(record).join() === 'n1,n2,n3')
-      expect(getRingRecord(nth(hosts, 0)).banned).toMatchObject([{ name: 'n4', as: 'cancelled' }])
-      startJoiningHost(world, 'n5')
-      waitForRingRecord(
-        world,
-        world.live,
-        (record) => listRingMembers(record).join() === 'n1,n2,n3,n5',
-      )
-    })
-
-    test('can be replaced by a new node', () => {
-      const { world, deadJoiner } = crashWhileStreaming()
-      completeStreams(world)
-      const replacement = world.add('n5')
-      replacement.replaces = deadJoiner.name
-      world.start(replacement, world.seedsOf(replacement))
-      waitForRingRecord(
-        world,
-        world.live,
-        (record) => listRingMembers(record).join() === 'n1,n2,n3,n5',
-        60_000,
-      )
-    })
-
-    test('is cancelled after ten minutes, and no sooner, if another join is waiting', () => {
-      const { world } = crashWhileStreaming()
-      completeStreams(world)
-      startJoiningHost(world, 'n5')
-      world.run(540_000)
-      expect(listMovementKinds(world)).toContain('join')
-      waitForRingRecord(
-        world,
-        world.live,
-        (record) => listRingMembers(record).join() === 'n1,n2,n3,n5',
-        120_000,
-      )
-    })
-  })
-
-  test('a replacement that dies while streaming can itself be replaced', () => {
-    const { world, hosts } = bootstrapWithData(4, features)
-    crashAndDetect(world, nth(hosts, 3))
-    const deadJoiner = world.add('n5')
-    const replacement = world.add('n6')
-    deadJoiner.replaces = 'n4'
-    world.start(deadJoiner, world.seedsOf(deadJoiner))
+    const n4 = nth(hosts, 3)
+    const n5 = nth(hosts, 4)
+    submitChange(world, n1, leaveChange(n4))
     world.run(5000)
-    expect(listMovementKinds(world)).toContain('replace')
-    crashAndDetect(world, deadJoiner)
+    expect(listMovementKinds(world)).toContain('leave')
+    if (restarted) {
+      crashAndDetect(world, n1)
+      world.start(n1, world.seedsOf(n1))
+    }
+    crashAndDetect(world, n5)
     completeStreams(world)
-    replacement.replaces = 'n5'
+    world.run(20_000)
+    const [blockedChange] = getRingView(n2).blockedChanges
+    expect(blockedChange).toMatchObject({
+      missing: [n5.hostId],
+      next: expect.stringMatching(/murmur remove n5/),
+    })
+    submitChange(world, n2, removeChange(n5))
+    waitForRingRecord(
+      world,
+      hosts.slice(0, 3),
+      (record) => listRingMembers(record).join() === 'n1,n2,n3',
+      60_000,
+    )
+    const [withdrawal] = findEvents(world, 'ring.withdrawn')
+    expect(withdrawal).toMatchObject({
+      by: 'n1',
+      event: {
+        wish: 'leave',
+        code: 'rolled-back-resubmitted',
+      },
+    })
+  },
+)
+
+test('two dead nodes are both removed if requested through different agents', () => {
+  const { world, hosts } = bootstrapWithData(7)
+  completeStreams(world)
+  const n1 = nth(hosts, 0)
+  const n2 = nth(hosts, 1)
+  const n6 = nth(hosts, 5)
+  const n7 = nth(hosts, 6)
+  // With five replicas, the two dead nodes are not a majority of any range.
+  submitChange(world, n1, {
+    kind: 'alter',
+    name: 'shop',
+    replication: networkTopologyStrategy({ dc1: 5 }),
+  })
+  waitForRingRecord(world, hosts, ({ settled }) => settled.length === 2)
+  world.crash(n6)
+  crashAndDetect(world, n7)
+  submitChange(world, n1, removeChange(n6))
+  submitChange(world, n2, removeChange(n7))
+  const survivors = hosts.slice(0, 5)
+  waitForRingRecord(world, survivors, ({ members }) => members.length === 5, 60_000)
+})
+
+describe('a joining node that dies while streaming', () => {
+  function crashWhileStreaming(): BootstrappedCluster & { readonly deadJoiner: VirtualHost } {
+    const { world, hosts } = bootstrapWithData(3)
+    const deadJoiner = startJoiningHost(world, 'n4')
+    world.run(5000)
+    expect(listMovementKinds(world)).toContain('join')
+    crashAndDetect(world, deadJoiner)
+    return { world, hosts, deadJoiner }
+  }
+
+  test('can be removed, which cancels its join', () => {
+    const { world, hosts, deadJoiner } = crashWhileStreaming()
+    completeStreams(world)
+    submitChange(world, nth(hosts, 0), removeChange(deadJoiner))
+    waitForRingRecord(world, hosts, (record) => listRingMembers(record).join() === 'n1,n2,n3')
+    expect(getRingRecord(nth(hosts, 0)).banned).toMatchObject([{ name: 'n4', as: 'cancelled' }])
+    startJoiningHost(world, 'n5')
+    waitForRingRecord(
+      world,
+      world.live,
+      (record) => listRingMembers(record).join() === 'n1,n2,n3,n5',
+    )
+  })
+
+  test('can be replaced by a new node', () => {
+    const { world, deadJoiner } = crashWhileStreaming()
+    completeStreams(world)
+    const replacement = world.add('n5')
+    replacement.replaces = deadJoiner.name
     world.start(replacement, world.seedsOf(replacement))
     waitForRingRecord(
       world,
       world.live,
-      (record) => listRingMembers(record).join() === 'n1,n2,n3,n6',
+      (record) => listRingMembers(record).join() === 'n1,n2,n3,n5',
       60_000,
     )
   })
+
+  test('is cancelled after ten minutes, and no sooner, if another join is waiting', () => {
+    const { world } = crashWhileStreaming()
+    completeStreams(world)
+    startJoiningHost(world, 'n5')
+    world.run(540_000)
+    expect(listMovementKinds(world)).toContain('join')
+    waitForRingRecord(
+      world,
+      world.live,
+      (record) => listRingMembers(record).join() === 'n1,n2,n3,n5',
+      120_000,
+    )
+  })
+})
+
+test('a replacement that dies while streaming can itself be replaced', () => {
+  const { world, hosts } = bootstrapWithData(4)
+  crashAndDetect(world, nth(hosts, 3))
+  const deadJoiner = world.add('n5')
+  const replacement = world.add('n6')
+  deadJoiner.replaces = 'n4'
+  world.start(deadJoiner, world.seedsOf(deadJoiner))
+  world.run(5000)
+  expect(listMovementKinds(world)).toContain('replace')
+  crashAndDetect(world, deadJoiner)
+  completeStreams(world)
+  replacement.replaces = 'n5'
+  world.start(replacement, world.seedsOf(replacement))
+  waitForRingRecord(
+    world,
+    world.live,
+    (record) => listRingMembers(record).join() === 'n1,n2,n3,n6',
+    60_000,
+  )
 })
 
 /**
@@ -324,7 +318,7 @@ describe.each(sample([2, 3], [3]))('at feature level %i', (features) => {
 function crashInReadStage(
   replicas: number,
 ): BootstrappedCluster & { readonly deadJoiner: VirtualHost } {
-  const { world, hosts } = bootstrapWithData(1, 3, replicas)
+  const { world, hosts } = bootstrapWithData(1, replicas)
   const deadJoiner = startJoiningHost(world, 'n2')
   completeStreams(world)
   waitForReadStage(world)
@@ -387,7 +381,7 @@ function waitForReadStage(world: World): void {
 }
 
 test('a rollback proceeds without a dead old replica once data loss is accepted', () => {
-  const { world, hosts } = bootstrapWithData(5, 4, 2)
+  const { world, hosts } = bootstrapWithData(5, 2)
   const n1 = nth(hosts, 0)
   const n2 = nth(hosts, 1)
   completeStreams(world)
@@ -414,7 +408,7 @@ test('a rollback proceeds without a dead old replica once data loss is accepted'
 
 describe('a survivor that dies during recovery streaming can be removed', () => {
   function startRecovery(replicas: number): BootstrappedCluster {
-    const { world, hosts } = bootstrapWithData(7, 4, replicas)
+    const { world, hosts } = bootstrapWithData(7, replicas)
     world.run(3000)
     const current = assertDefined(nth(hosts, 0).node?.record, 'a record')
     const survivors = hosts.slice(0, 3)
@@ -458,7 +452,7 @@ describe('a survivor that dies during recovery streaming can be removed', () => 
 })
 
 test('a keyspace that would use a node being removed is created after the removal', () => {
-  const { world, hosts } = bootstrapWithData(5, 4)
+  const { world, hosts } = bootstrapWithData(5)
   const n1 = nth(hosts, 0)
   const n5 = nth(hosts, 4)
   crashAndDetect(world, n5)
@@ -475,10 +469,8 @@ test('a keyspace that would use a node being removed is created after the remova
 })
 
 test('a decommission that would cost the ring its quorum waits until the dead voter is removed', () => {
-  // The record's digest picks the remaining lock voter, which must not be n3. Level 4 fixes it.
-  const make = (options: NodeOptions, now: number): Node =>
-    new Node({ ...options, features: 4 }, now)
-  const { world, hosts } = bootstrapCluster(3, { seed: 1, make })
+  // The record's digest picks the remaining lock voter, which must not be n3.
+  const { world, hosts } = bootstrapCluster(3, { seed: 1 })
   const n1 = nth(hosts, 0)
   const n2 = nth(hosts, 1)
   const n3 = nth(hosts, 2)

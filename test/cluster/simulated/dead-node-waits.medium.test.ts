@@ -19,9 +19,8 @@ import {
 } from './ring-helpers.js'
 
 /** Streams never finish by themselves here: n5 is still joining when n3 dies. */
-function createJoinThatNeedsDeadNode(features?: number) {
-  const options = { seed: 1, keepsData: true, ...(features !== undefined && { features }) }
-  const { world, hosts } = bootstrapCluster(4, options)
+function createJoinThatNeedsDeadNode() {
+  const { world, hosts } = bootstrapCluster(4, { seed: 1, keepsData: true })
   createShopKeyspace(world, hosts, 2)
   const n1 = nth(hosts, 0)
   const n3 = nth(hosts, 2)
@@ -45,8 +44,8 @@ function runWithStreaming(world: World, seconds: number): void {
   }
 }
 
-test.each([5, 6])('a refused replacement leaves a join alone at level %i', (features) => {
-  const { world, n1, n3 } = createJoinThatNeedsDeadNode(features)
+test('a refused replacement leaves a join alone', () => {
+  const { world, n1, n3 } = createJoinThatNeedsDeadNode()
   const before = getRingRecord(n1)
   const n6 = world.add('n6')
   n6.replaces = n3.hostId

@@ -1,9 +1,10 @@
-/** Tests the upgrade to level 6 and the online recovery of rings that use relays or chunks. */
+/** Tests the upgrade of the feature level and the online recovery of rings that use relays or chunks. */
 import { createHash } from 'node:crypto'
 import { expect, test } from '@jest/globals'
 import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
 import type { World } from '../../../simulations/engine/world.js'
 import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { isVoter } from '../../../src/cluster/record/record.js'
 import { nth } from '../../gossip/simulated/cluster-helpers.js'
 import {
@@ -28,8 +29,8 @@ function findWrongEpochs({ live }: World): string[] {
   })
 }
 
-test('a large ring changes at level 5, and a member that missed its upgrade catches up', () => {
-  const world = createWorldWithRing({ nodes: 52, tokens: 1, features: 5 })
+test('a large ring changes at the base level, and a member that missed its upgrade catches up', () => {
+  const world = createWorldWithRing({ nodes: 52, tokens: 1, features: BASE_FEATURE_LEVEL })
   // Preloaded metadata raises no events, so no voter sees the level that a member reported before
   // the preload, until that member's metadata changes.
   for (const host of world.hosts)
@@ -40,7 +41,7 @@ test('a large ring changes at level 5, and a member that missed its upgrade catc
     world,
     world.hosts,
     ({ members, config }) => {
-      return config.length === 1 && members.every(({ features }) => features >= 6)
+      return config.length === 1 && members.every(({ features }) => features === MAX_FEATURE_LEVEL)
     },
     60_000,
   )
@@ -48,10 +49,10 @@ test('a large ring changes at level 5, and a member that missed its upgrade catc
   const absent = nth(nonVoters, 5)
   const others = world.hosts.filter((host) => host !== absent)
   partitionHosts(world, [absent])
-  submitChange(world, first, { kind: 'upgrade', features: 6 })
-  waitForRingRecord(world, others, ({ features }) => features === 6)
+  submitChange(world, first, { kind: 'upgrade', features: MAX_FEATURE_LEVEL })
+  waitForRingRecord(world, others, ({ features }) => features === MAX_FEATURE_LEVEL)
   healPartition(world)
-  waitForRingRecord(world, world.hosts, ({ features }) => features === 6)
+  waitForRingRecord(world, world.hosts, ({ features }) => features === MAX_FEATURE_LEVEL)
   world.run(25_000)
   expect(findWrongEpochs(world)).toEqual([])
 }, 300_000)

@@ -1,7 +1,7 @@
 /** Tests how lock voters are chosen at bootstrap and reconfigured as members join and leave. */
 import { expect, test } from '@jest/globals'
 import { Node } from '../../../src/node/node.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import type { RingRecord } from '../../../src/cluster/record/record.js'
 import { World } from '../../../simulations/engine/world.js'
 import {
@@ -21,7 +21,7 @@ function isReconfigurationDone({ locks }: RingRecord): boolean {
   return locks?.before.length === 0
 }
 
-test('a ring bootstraps with locks enabled, unless one node is at feature level 1', () => {
+test('a ring bootstraps with lock voters, at the level of its oldest node', () => {
   const { hosts } = bootstrapCluster(3, { seed: SEED })
   expect(getRingRecord(nth(hosts, 0))).toMatchObject({
     features: MAX_FEATURE_LEVEL,
@@ -30,9 +30,15 @@ test('a ring bootstraps with locks enabled, unless one node is at feature level 
   const mixed = bootstrapCluster(3, {
     seed: SEED,
     make: (options, now, { name }) =>
-      new Node({ ...options, features: name === 'n2' ? 1 : MAX_FEATURE_LEVEL }, now),
+      new Node(
+        { ...options, features: name === 'n2' ? BASE_FEATURE_LEVEL : MAX_FEATURE_LEVEL },
+        now,
+      ),
   })
-  expect(getRingRecord(nth(mixed.hosts, 0))).toMatchObject({ features: 1, locks: null })
+  expect(getRingRecord(nth(mixed.hosts, 0))).toMatchObject({
+    features: BASE_FEATURE_LEVEL,
+    locks: { since: 1, began: 1 },
+  })
 })
 
 test('a ring bootstrapped by an operator also starts at the current feature level', () => {

@@ -41,16 +41,11 @@ function createNode(options: NodeOptions, now: number, hasRing = false): Node {
 /** Starts the members n1, n2, … and the standby agents s1, s2, … */
 function createRing(
   size: number,
-  {
-    standbys = 1,
-    hasKeyspace = true,
-    features = MAX_FEATURE_LEVEL,
-    getTokens = (it: NodeOptions) => it.tokens,
-  } = {},
+  { standbys = 1, hasKeyspace = true, getTokens = (it: NodeOptions) => it.tokens } = {},
 ) {
   let hasRing = false
   const make = (options: NodeOptions, now: number) =>
-    createNode({ ...options, features, tokens: getTokens(options) }, now, hasRing)
+    createNode({ ...options, tokens: getTokens(options) }, now, hasRing)
   const { world, hosts } = bootstrapCluster(size, { seed: 1, keepsData: true, make })
   hasRing = true
   if (hasKeyspace) createShopKeyspace(world, hosts, Math.min(3, size))
@@ -371,54 +366,50 @@ describe('the accepting agent reports a decommission', () => {
   })
 })
 
-describe.each([11, 12])(
-  'a decommission that waits for a dead joining node, at level %i',
-  (features) => {
-    function createWait() {
-      const ring = createRing(3, { standbys: 0, features })
-      const { world } = ring
-      const joiner = startJoiningHost(world, 'joiner')
-      world.run(8000)
-      world.crash(joiner)
-      ring.decommission('n3')
-      world.run(20_000)
-      expect(ring.getRecord().features).toBe(features)
-      expect(getRingView(ring.n1).pendingRequests).toHaveLength(1)
-      return ring
-    }
+describe('a decommission that waits for a dead joining node', () => {
+  function createWait() {
+    const ring = createRing(3, { standbys: 0 })
+    const { world } = ring
+    const joiner = startJoiningHost(world, 'joiner')
+    world.run(8000)
+    world.crash(joiner)
+    ring.decommission('n3')
+    world.run(20_000)
+    expect(getRingView(ring.n1).pendingRequests).toHaveLength(1)
+    return ring
+  }
 
-    test('starts if that node returns in time', () => {
-      const { restart, finish, listRefusals } = createWait()
-      restart('joiner')
-      expect(finish()).toEqual(['joiner', 'n1', 'n2'])
-      expect(listRefusals()).toEqual([])
-    })
+  test('starts if that node returns in time', () => {
+    const { restart, finish, listRefusals } = createWait()
+    restart('joiner')
+    expect(finish()).toEqual(['joiner', 'n1', 'n2'])
+    expect(listRefusals()).toEqual([])
+  })
 
-    test.each(['n1', 'n2'])(
-      'is refused by %s after the timeout, and the join resumes',
-      (reporter) => {
-        const { world, n1, getRecord, restart, finish } = createWait()
-        const { id } = at(getRingView(n1).pendingRequests, 0)
-        if (reporter !== 'n1') world.crash(n1)
-        world.run(40_000)
-        const view = getRingView(world.host(reporter))
-        expect(view.refused).toMatchObject([{ id, code: 'leave.too-few-nodes' }])
-        expect(findChangeState(id, view)?.state).toBe('refused')
-        expect(getRecord()).toMatchObject({ banned: [], moves: [{ kind: 'join' }] })
-        for (const name of reporter === 'n1' ? ['joiner'] : ['joiner', 'n1']) restart(name)
-        expect(finish()).toEqual(['joiner', 'n1', 'n2', 'n3'])
-      },
-    )
+  test.each(['n1', 'n2'])(
+    'is refused by %s after the timeout, and the join resumes',
+    (reporter) => {
+      const { world, n1, getRecord, restart, finish } = createWait()
+      const { id } = at(getRingView(n1).pendingRequests, 0)
+      if (reporter !== 'n1') world.crash(n1)
+      world.run(40_000)
+      const view = getRingView(world.host(reporter))
+      expect(view.refused).toMatchObject([{ id, code: 'leave.too-few-nodes' }])
+      expect(findChangeState(id, view)?.state).toBe('refused')
+      expect(getRecord()).toMatchObject({ banned: [], moves: [{ kind: 'join' }] })
+      for (const name of reporter === 'n1' ? ['joiner'] : ['joiner', 'n1']) restart(name)
+      expect(finish()).toEqual(['joiner', 'n1', 'n2', 'n3'])
+    },
+  )
 
-    test('is not refused if another node waits to join, which cancels the dead one', () => {
-      const { world, finish, listRefusals } = createWait()
-      startJoiningHost(world, 'other')
-      world.run(5000)
-      expect(finish()).toEqual(['n1', 'n2', 'other'])
-      expect(listRefusals()).toEqual([])
-    })
-  },
-)
+  test('is not refused if another node waits to join, which cancels the dead one', () => {
+    const { world, finish, listRefusals } = createWait()
+    startJoiningHost(world, 'other')
+    world.run(5000)
+    expect(finish()).toEqual(['n1', 'n2', 'other'])
+    expect(listRefusals()).toEqual([])
+  })
+})
 
 describe('if a successor dies after it has streamed', () => {
   function createDeadSuccessor() {

@@ -11,7 +11,7 @@ import { openApi } from '../../../src/agent/api/server.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { runCli } from '../../../src/cli/run.js'
 import { Node } from '../../../src/node/node.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { diagnose } from '../../../src/features/doctor/core/doctor.js'
 import { FINDINGS, type Finding, type FindingCode } from '../../../src/reports/finding.js'
 import { simpleStrategy } from '../../../src/ring/replication.js'
@@ -186,9 +186,9 @@ function clusterAwaitingAutoReplace(): BootstrappedCluster {
   return { world, hosts }
 }
 
-/** All agents were upgraded to this version, but the ring is still at `featureLevel`. */
-function upgradedCluster(featureLevel = MAX_FEATURE_LEVEL - 1): BootstrappedCluster {
-  let features = featureLevel
+/** All agents were upgraded to this version, but the ring is still at the previous level. */
+function upgradedCluster(): BootstrappedCluster {
+  let features = BASE_FEATURE_LEVEL
   const { world, hosts } = bootstrapCluster(3, {
     ...{ seed: SEED, keepsData: true },
     make: (options, now, { name }) => {
@@ -546,7 +546,6 @@ const REJECTED_COMMANDS: readonly (readonly [
   ['murmur decommission n9', clusterWithDeadJoiningNode, CANCEL],
   ['murmur keyspace drop shops', () => clusterWithNodesDown(5, 1), /^murmur keyspace list$/],
   ['murmur cancel abc', () => clusterWithNodesDown(5, 1), /^murmur moves$/],
-  ['murmur config set app.schema 7', () => upgradedCluster(1), /^murmur config upgrade$/],
 ]
 
 test.each(REJECTED_COMMANDS)(

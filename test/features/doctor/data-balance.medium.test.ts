@@ -39,10 +39,10 @@ const applyAll = (ring: EncodedRecord, ...changes: RingChange[]): EncodedRecord 
 const grownRings = new Map<string, EncodedRecord>()
 
 /** Grows a ring on three racks from 6 to 15 nodes. */
-function growRing(level: number, chosen = ''): EncodedRecord {
-  return getOrCompute(grownRings, `${level} ${chosen}`, () => {
+function growRing(chosen = ''): EncodedRecord {
+  return getOrCompute(grownRings, chosen, () => {
     const nodes = Array.from({ length: 15 }, (_, i) => {
-      return createJoiningNode(`n${i + 1}@r${i % 3}`, 16, level)
+      return createJoiningNode(`n${i + 1}@r${i % 3}`, 16)
     })
     return applyAll(
       createFirstRecord(nodes.slice(0, 6), 0),
@@ -83,7 +83,7 @@ describe('the reported balance', () => {
   test.each([DATA_IN_SHOP, { shop: GIB, auth: GIB }, { shop: 0, auth: GIB }])(
     'is that of the stored bytes for the sizes %j',
     (sizes) => {
-      const ring = growRing(8)
+      const ring = growRing()
       expect(describeBalance(ring.record, computeLoads(ring, sizes))).toMatchObject({
         measure: 'data',
         imbalance: expect.closeTo(measureData(ring, sizes), 6),
@@ -91,15 +91,15 @@ describe('the reported balance', () => {
     },
   )
 
-  const exactLoads = () => [...computeLoads(growRing(8), DATA_IN_SHOP)]
+  const exactLoads = () => [...computeLoads(growRing(), DATA_IN_SHOP)]
   test.each<[string, () => Iterable<[string, MemberLoad]>]>([
-    ['there is little data', () => computeLoads(growRing(8), { shop: 100_000 })],
-    ['the data fits in write buffers', () => computeLoads(growRing(8), { shop: 75 * 2 ** 20 })],
+    ['there is little data', () => computeLoads(growRing(), { shop: 100_000 })],
+    ['the data fits in write buffers', () => computeLoads(growRing(), { shop: 75 * 2 ** 20 })],
     ['no node reports a load', () => []],
     ['few nodes report a load', () => exactLoads().slice(0, 3)],
     ['nodes report only totals', () => exactLoads().map(([id, { bytes }]) => [id, { bytes }])],
   ])('is that of the ownership if %s', (_, getLoads) => {
-    const { record } = growRing(8)
+    const { record } = growRing()
     const loads = new Map(getLoads())
     const balance = describeBalance(record, loads)
     expect(balance?.measure).toBe('ownership')
@@ -108,7 +108,7 @@ describe('the reported balance', () => {
   })
 
   test('is printed by status, unless the agent is too old to report it', () => {
-    const ring = growRing(8)
+    const ring = growRing()
     const loads = computeLoads(ring, DATA_IN_SHOP)
     const members = ring.record.members.map(({ name, hostId }) => createMember(name, { hostId }))
     const status = createClusterStatus(
@@ -124,8 +124,8 @@ describe('the reported balance', () => {
   })
 
   test('follows a rebalance although the nodes still report their earlier sizes', () => {
-    const staleLoads = computeLoads(growRing(8), DATA_IN_SHOP)
-    const after = applyAll(growRing(8), choose('shop'), REBALANCE)
+    const staleLoads = computeLoads(growRing(), DATA_IN_SHOP)
+    const after = applyAll(growRing(), choose('shop'), REBALANCE)
     expect(describeBalance(after.record, staleLoads)?.imbalance).toBeCloseTo(measureData(after), 6)
     expect(checkRingBalance(after.record, staleLoads)).toEqual([])
   })
@@ -133,7 +133,7 @@ describe('the reported balance', () => {
 
 describe('the doctor', () => {
   test('gives advice that evens out the data as it predicts, for good', () => {
-    const before = growRing(8)
+    const before = growRing()
     expect(measureData(before)).toBeGreaterThan(1.15)
     const findings = diagnose(before)
     expect(findings).toHaveLength(1)
@@ -154,18 +154,12 @@ describe('the doctor', () => {
     expect(isWorthRebalancing(after.record)).toBe(false)
   })
 
-  test('advises an upgrade first at feature level 7', () => {
-    const finding = at(diagnose(growRing(7)), 0)
-    expect(finding).toMatchObject({ code: 'data.uneven', evidence: { requiredLevel: 8 } })
-    expect(finding.steps[0]).toMatchObject({ argv: ['murmur', 'config', 'upgrade'] })
-  })
-
   test('is silent if the keyspace with the most replicas has the data', () => {
-    expect(diagnose(growRing(8), { auth: GIB })).toEqual([])
+    expect(diagnose(growRing(), { auth: GIB })).toEqual([])
   })
 
   test('advises another keyspace if the chosen one has no data', () => {
-    expect(diagnose(growRing(8, 'auth'))).toMatchObject([
+    expect(diagnose(growRing('auth'))).toMatchObject([
       { code: 'data.uneven', evidence: { keyspace: 'shop' } },
     ])
   })
@@ -175,7 +169,7 @@ describe('the setting balanceKeyspace', () => {
   const getBalanced = ({ record }: EncodedRecord) => getAllocationReplication(record, [])
 
   test('keeps the keyspace even through joins', () => {
-    expect(measureData(growRing(8, 'shop'))).toBeLessThan(1.051)
+    expect(measureData(growRing('shop'))).toBeLessThan(1.051)
   })
 
   test.each<[string, RingChange[]]>([
@@ -183,20 +177,20 @@ describe('the setting balanceKeyspace', () => {
     ['the keyspace is dropped', [{ kind: 'drop', name: 'shop' }]],
     ['the name is reused', [{ kind: 'drop', name: 'shop' }, create('shop', { dc1: 2 })]],
   ])('yields to the highest factor if %s', (_, changes) => {
-    const after = applyAll(growRing(8, 'shop'), ...changes)
+    const after = applyAll(growRing('shop'), ...changes)
     expect(after.record.config).toEqual([])
     expect(getBalanced(after)).toEqual(networkTopologyStrategy({ dc1: 5 }))
   })
 
   test('stays if another keyspace is dropped', () => {
-    const ring = growRing(8, 'shop')
+    const ring = growRing('shop')
     expect(applyAll(ring, { kind: 'drop', name: 'auth' }).record.config).toEqual(ring.record.config)
   })
 
   test.each([networkTopologyStrategy({ dc1: 2 }), simpleStrategy(2)])(
     'follows the keyspace when it is altered to the strategy $kind',
     (replication) => {
-      const after = applyAll(growRing(8, 'shop'), { kind: 'alter', name: 'shop', replication })
+      const after = applyAll(growRing('shop'), { kind: 'alter', name: 'shop', replication })
       expect(getBalanced(after)).toEqual(replication)
     },
   )

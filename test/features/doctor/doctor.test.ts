@@ -3,6 +3,7 @@
  * right remediation steps.
  */
 import {
+  REPLICA_STATE_METADATA_KEY,
   ENCRYPTION_METADATA_KEY,
   MISSED_WRITES_METADATA_KEY,
   STREAMING_METADATA_KEY,
@@ -20,6 +21,7 @@ import { encodeMissedWrites } from '../../../src/reports/missed-writes-metadata.
 import type { RingView } from '../../../src/reports/ring-view.js'
 import type { GossipView, MemberView } from '../../../src/gossip/view.js'
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
+import { encodeReplicaState } from '../../../src/reports/replica-state.js'
 import {
   applyChanges,
   finishMoves,
@@ -62,6 +64,17 @@ interface DoctorCase {
 
 test('a healthy ring has no findings', () => {
   expect(diagnose(createGossipView(...allMembers), createRingView(fourNodeRing), NOW)).toEqual([])
+})
+
+const rejectingN3 = createMember('n3', {
+  facts: [
+    ...createMemberWithFinding('n3').facts,
+    {
+      key: REPLICA_STATE_METADATA_KEY,
+      value: assertDefined(encodeReplicaState('rejecting-writes') ?? undefined, 'a state'),
+      version: 1,
+    },
+  ],
 })
 
 test.each<DoctorCase>([
@@ -128,7 +141,7 @@ test.each<DoctorCase>([
     code: 'ranges.unavailable',
     view: createGossipView(
       ...membersWithDown('n4').slice(0, 2),
-      createMemberWithFinding('n3'),
+      rejectingN3,
       ...membersWithDown('n4').slice(3),
     ),
     ringView: createRingView(fourNodeRing),
@@ -139,11 +152,7 @@ test.each<DoctorCase>([
   {
     condition: 'ranges that are degraded only because a replica rejects writes',
     code: 'ranges.degraded',
-    view: createGossipView(
-      ...allMembers.slice(0, 2),
-      createMemberWithFinding('n3'),
-      ...allMembers.slice(3),
-    ),
+    view: createGossipView(...allMembers.slice(0, 2), rejectingN3, ...allMembers.slice(3)),
     ringView: createRingView(fourNodeRing),
     isCritical: false,
     evidence: { down: [], rejectingWrites: ['n3'], unavailable: 0 },

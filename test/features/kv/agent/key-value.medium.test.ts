@@ -540,14 +540,7 @@ describe('fenced rows', () => {
     expect(read.body).toMatchObject({ found: false, value: null })
   })
 
-  test('require feature level 2 and a well-formed fencing token', async () => {
-    const old = withKeyspace(bootstrapRing('n1'), 1)
-    services.set('n1', createService('n1', [old]))
-    const response = await putRow(getService('n1'), fencedQuery('till:1'), 'apple', APPLE_VALUE)
-    expect(response).toMatchObject({ status: 409, body: { error: { code: 'kv.level' } } })
-    expect(await getRow(getService('n1'), createQuery(), 'apple')).toMatchObject({
-      body: { found: false },
-    })
+  test('require a well-formed fencing token', async () => {
     for (const fence of [
       'till',
       'till:',

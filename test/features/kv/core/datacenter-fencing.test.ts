@@ -3,7 +3,6 @@
  * is `test/cluster/fencing-model.slow.test.ts`. Replicas a and b are in dc1, and c alone is in dc2.
  */
 import { expect, test } from '@jest/globals'
-import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
 import { hasGuardOrToken } from '../../../../src/features/kv/core/version.js'
 import { bootstrapRing } from '../../../cluster/fixture.js'
 import { START_TIME } from './data-cluster/gossip.js'
@@ -16,8 +15,8 @@ const nextFence = { ...fence, token: 8 }
 const { key } = createRow(0, null)
 const IN_DC2 = { via: 'n3', level: 'LOCAL_QUORUM' } as const
 
-function createCluster(features = MAX_FEATURE_LEVEL) {
-  const cluster = createThreeReplicas({ layout, features })
+function createCluster() {
+  const cluster = createThreeReplicas({ layout })
   return {
     ...cluster,
     putInDc2: (text: string) => cluster.put(text, IN_DC2),

@@ -125,8 +125,8 @@ test('a late response to one step does not count for the next step', async () =>
   expect(await get({ fence })).toBe('timeout')
 })
 
-test('at feature level 3, writes succeed when two replicas have write barriers minutes ahead', async () => {
-  const { a, b, put, get } = createThreeReplicas({ features: 3 })
+test('writes succeed when two replicas have write barriers minutes ahead', async () => {
+  const { a, b, put, get } = createThreeReplicas()
   const raiseBarrier = raiseWatermarksTo({ writeBarrier: START_TIME + MAX_CLOCK_AHEAD_MS / 2 })
   for (const { store } of [a, b]) await store.updateWatermarks([ALL_ROWS], raiseBarrier)
   expect([await put('0.80'), await get()]).toEqual(['written', '0.80'])
@@ -160,7 +160,6 @@ test.each([
   'a fencing token alone does not replace a lost row when its write $name',
   async ({ writeDelayMs, expected }) => {
     const { a, b, c, put, get } = createThreeReplicas({
-      features: 3,
       delay: (_to, command) =>
         command.kind === 'write' && command.repairs !== true ? writeDelayMs : undefined,
     })

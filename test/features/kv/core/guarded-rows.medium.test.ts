@@ -18,7 +18,6 @@ import type { ClientOperation } from './data-cluster/clients.js'
 import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
 import { DataCluster } from './data-cluster/data-cluster.js'
 import { START_TIME } from './data-cluster/gossip.js'
-import { atLevel } from './data-cluster/layouts.js'
 
 const NAMES = ['n1', 'n2', 'n3'] as const
 const ring = withKeyspace(bootstrapRing(...NAMES))
@@ -27,7 +26,7 @@ const key = encodeUtf8('row')
 const RUNS = sample(300, 30)
 
 function createCluster(seed: number, options?: typeof NO_LOSS): DataCluster {
-  return new DataCluster(atLevel(ring), new RandomConditions(seed, options))
+  return new DataCluster(ring, new RandomConditions(seed, options))
 }
 
 /** Returns a description of the first fencing violation in the client history, or undefined. */

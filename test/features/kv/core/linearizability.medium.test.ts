@@ -1,35 +1,30 @@
 /** Checks that a write which is sent again keeps a row at QUORUM linearizable. */
 import { expect, test } from '@jest/globals'
-import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
 import { bootstrapRing, withKeyspace } from '../../../cluster/fixture.js'
 import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
 import { DataCluster } from './data-cluster/data-cluster.js'
 import { START_TIME } from './data-cluster/gossip.js'
-import { atLevel } from './data-cluster/layouts.js'
 import { findViolation, raiseWriteBarrier } from './random-history.js'
 
 const threeNodes = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
 const fiveNodes = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'), 3)
 
-test.each([3, 4, MAX_FEATURE_LEVEL])(
-  'retrying a write with its original timestamp does not undo a later write at feature level %i',
-  async (features) => {
-    const cluster = new DataCluster(atLevel(fiveNodes, features), new RandomConditions(1, NO_LOSS))
-    const first = await cluster.clients.run({ value: 'first' })
-    await cluster.advance(90_000)
-    await cluster.clients.run({ value: 'second' })
-    cluster.clients.retry(first)
-    await cluster.clients.runUntilIdle()
-    expect(first.outcome?.kind).toBe('written')
-    expect((await cluster.clients.run()).valueRead).toBe('second')
-  },
-)
+test('retrying a write with its original timestamp does not undo a later write', async () => {
+  const cluster = new DataCluster(fiveNodes, new RandomConditions(1, NO_LOSS))
+  const first = await cluster.clients.run({ value: 'first' })
+  await cluster.advance(90_000)
+  await cluster.clients.run({ value: 'second' })
+  cluster.clients.retry(first)
+  await cluster.clients.runUntilIdle()
+  expect(first.outcome?.kind).toBe('written')
+  expect((await cluster.clients.run()).valueRead).toBe('second')
+})
 
 test.each(['batch', 'import', 'client retry'] as const)(
   'a write that an unreachable replica has stored does not return after a later write: %s',
   async (resentBy) => {
     const cluster = new DataCluster(
-      atLevel(threeNodes),
+      threeNodes,
       new RandomConditions(1, { ...NO_LOSS, maxEngineDelay: 0 }),
     )
     cluster.network.getDelay = () => 1

@@ -17,7 +17,7 @@ import {
   withKeyspace,
 } from '../../../cluster/fixture.js'
 import { sample } from '../../../harness/soak.js'
-import { atLevel, withReplication } from './data-cluster/layouts.js'
+import { withReplication } from './data-cluster/layouts.js'
 import { findViolation, runBurstHistory, runRandomHistory } from './random-history.js'
 
 const RUNS = sample(300, 150)
@@ -39,13 +39,9 @@ const largeDatacenters = withReplication(
 const BATCH_METHODS = [BATCH_READ_METHOD, BATCH_WRITE_METHOD]
 
 test.each([
-  [
-    'with three replicas',
-    atLevel(fiveNodes),
-    [...BATCH_METHODS, FORWARD_METHOD, REPLICA_REQUEST_METHOD],
-  ],
-  ['with one replica', atLevel(singleReplica), BATCH_METHODS],
-  ['in two datacenters', atLevel(twoDatacenters), [FORWARD_METHOD, DIGEST_READ_METHOD]],
+  ['with three replicas', fiveNodes, [...BATCH_METHODS, FORWARD_METHOD, REPLICA_REQUEST_METHOD]],
+  ['with one replica', singleReplica, BATCH_METHODS],
+  ['in two datacenters', twoDatacenters, [FORWARD_METHOD, DIGEST_READ_METHOD]],
 ])('random histories are linearizable %s', async (_, ring, expectedMethods) => {
   let completedCount = 0
   const methods = new Set<string>()
@@ -68,7 +64,7 @@ test.each([
   const burstRuns = Math.ceil(RUNS / 4)
   let completedCount = 0
   for (let seed = 1; seed <= burstRuns; seed++) {
-    const operations = await runBurstHistory(seed, atLevel(ring), atLevel(joining))
+    const operations = await runBurstHistory(seed, ring, joining)
     expect([seed, findViolation(operations)]).toEqual([seed, undefined])
     completedCount += operations.filter(({ completedAt }) => completedAt !== undefined).length
   }

@@ -30,7 +30,6 @@ import {
 import { DEFAULT_KEY } from './data-cluster/clients.js'
 import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
 import { DataCluster } from './data-cluster/data-cluster.js'
-import { atLevel } from './data-cluster/layouts.js'
 import { sample } from '../../../harness/soak.js'
 
 const NAMES = ['n1', 'n2', 'n3', 'n4'] as const
@@ -188,7 +187,7 @@ async function readVersion(
   readLevel: ConsistencyLevel,
   behaviors: Readonly<Record<string, ReplicaBehavior>>,
 ): Promise<number | undefined> {
-  cluster.setRecords(atLevel(records[stage]))
+  cluster.setRecords(records[stage])
   cluster.network.drops = (_, to) => behaviors[to] === 'silent' && to !== 'n1'
   for (const [name, disk] of disks) disk.diskFullFaults = behaviors[name] === 'healthy' ? 0 : 1
   const { valueRead } = await cluster.clients.run({ via: 'n1', level: readLevel })
@@ -207,7 +206,7 @@ test('a read never returns an older version than the previous read, at any movem
         [stages, firstLevel, secondLevel],
       ) => {
         const conditions = new RandomConditions(seed, NO_LOSS)
-        const cluster = new DataCluster(atLevel(records.prepared), conditions)
+        const cluster = new DataCluster(records.prepared, conditions)
         for (const [name, n] of Object.entries(stored)) {
           const stamp = { millis: 1 + n, counter: 0, hostId: hostIdFor('n1') }
           void cluster.storeVersion([name], DEFAULT_KEY, `${n}`, { stamp })

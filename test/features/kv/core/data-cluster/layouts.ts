@@ -1,7 +1,6 @@
 /** The layouts of a `DataCluster` that several test files use. */
 import type { Configuration } from '../../../../../src/agent/configuration/configuration.js'
 import { createFirstRecord } from '../../../../../src/cluster/plan/first-record.js'
-import { MAX_FEATURE_LEVEL } from '../../../../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../../../../src/cluster/record/record-codec.js'
 import { networkTopologyStrategy } from '../../../../../src/ring/replication.js'
 import { applyChanges, bootstrapRing, createJoiningNode } from '../../../../cluster/fixture.js'
@@ -12,10 +11,6 @@ import { DataCluster } from './data-cluster.js'
 export const TOKENS_PER_NODE = 2
 
 export type CountByDatacenter = Readonly<Record<string, number>>
-
-export function atLevel(ring: EncodedRecord, features = MAX_FEATURE_LEVEL): EncodedRecord {
-  return { ...ring, record: { ...ring.record, features } }
-}
 
 export function withReplication(ring: EncodedRecord, factors: CountByDatacenter): EncodedRecord {
   const replication = networkTopologyStrategy(factors)
@@ -38,13 +33,10 @@ function createFullyReplicatedRing(sizes: readonly number[]): EncodedRecord {
  * latest timestamp. Node n23 is the third node of dc2. Requests go through n11 by default.
  * @param sizes the number of nodes in each datacenter
  */
-export async function startDatacenters(
-  sizes: readonly number[],
-  features?: number,
-): Promise<DataCluster> {
+export async function startDatacenters(sizes: readonly number[]): Promise<DataCluster> {
   const ring = fullyReplicatedRings.get(sizes.join()) ?? createFullyReplicatedRing(sizes)
   fullyReplicatedRings.set(sizes.join(), ring)
-  const cluster = new DataCluster(atLevel(ring, features))
+  const cluster = new DataCluster(ring)
   for (const name of cluster.names) await cluster.getNode(name).store.getLatestTimestamp()
   await cluster.advance(0)
   return cluster
@@ -59,7 +51,7 @@ export async function startWithRowServices(
 ): Promise<DataCluster> {
   const members = Object.entries(sizes)
     .flatMap(([dc, size]) => Array.from({ length: size }, () => dc))
-    .map((dc, i) => createJoiningNode(`n${i + 1}@${dc}/rack1`, TOKENS_PER_NODE, MAX_FEATURE_LEVEL))
+    .map((dc, i) => createJoiningNode(`n${i + 1}@${dc}/rack1`, TOKENS_PER_NODE))
   const cluster = new DataCluster(
     withReplication(createFirstRecord(members, 0), factors),
     conditions,

@@ -12,14 +12,12 @@ import { bootstrapRing, hostIdFor, withKeyspace } from '../../../../cluster/fixt
 import { describeResult, type ClientRequest } from './clients.js'
 import { DataCluster } from './data-cluster.js'
 import type { DataNode } from './data-node.js'
-import { atLevel } from './layouts.js'
 
 const THREE_NODES = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
 const KEY = 'apple'
 
 interface ThreeReplicaOptions {
   readonly layout?: EncodedRecord
-  readonly features?: number
   /** Overrides the network delay of a request. */
   readonly delay?: (to: string, command: ReplicaCommand) => Millis | undefined
 }
@@ -28,12 +26,8 @@ interface ThreeReplicaOptions {
  * Creates n1, n2 and n3 as a, b and c, for single requests to one row, by default through a. Reads
  * contact c last, but requests to c are the fastest. Responses take no time.
  */
-export function createThreeReplicas({
-  layout = THREE_NODES,
-  features,
-  delay,
-}: ThreeReplicaOptions = {}) {
-  const cluster = new DataCluster(atLevel(layout, features))
+export function createThreeReplicas({ layout = THREE_NODES, delay }: ThreeReplicaOptions = {}) {
+  const cluster = new DataCluster(layout)
   cluster.gossip.behind.add('n3')
   cluster.network.getDelay = (_, to, request) => {
     if (request === undefined) return 0
