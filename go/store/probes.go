@@ -29,13 +29,7 @@ func (s *Store) answerProbes(ctx context.Context) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	return s.retry(ctx, "subscribe to the probes", func(ctx context.Context) error {
-		for {
-			err := s.followProbes(ctx, &workers)
-			// Agents up to version 0.6.0 send no probes, but may be upgraded while the store runs.
-			if !hasCode(err, "route.unknown") || !sleep(ctx, reportInterval) {
-				return err
-			}
-		}
+		return s.followProbes(ctx, &workers)
 	})
 }
 

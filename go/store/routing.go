@@ -19,7 +19,7 @@ type peer struct {
 	Store    struct{ State, Address string }
 }
 
-// isStoreDown is false if the peer's agent is too old to report its store.
+// isStoreDown is false if the peer's agent does not report a store.
 func (p peer) isStoreDown() bool { return p.Store.State != "" && p.Store.State != "up" }
 
 type route struct {

@@ -330,14 +330,7 @@ func (s *Store) progressReporter() func(context.Context) error {
 		if len(unreachable) > 0 {
 			report["unreachable"] = unreachable
 		}
-		err := s.agent.call(ctx, http.MethodPut, "/v1/store/progress", report, nil)
-		// Agents before version 0.8.0 reject the field.
-		if hasCode(err, "request.unknown", "store.malformed") {
-			delete(report, "unreachable")
-			err = s.agent.call(ctx, http.MethodPut, "/v1/store/progress", report, nil)
-		}
-		// Agents of version 0.3.0 lack the route.
-		if err != nil && !hasCode(err, "route.unknown") {
+		if err := s.agent.call(ctx, http.MethodPut, "/v1/store/progress", report, nil); err != nil {
 			return err
 		}
 		hasReportedWork = hasWork

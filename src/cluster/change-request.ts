@@ -129,7 +129,7 @@ const EncodedChange = union({
   },
   /** The encoding of a `leave` with `to`. */
   leaveTo: { hostId, force: flag, to: JoiningNode },
-  /** Raises the fencing floor to `time`, in epoch milliseconds. Needs feature level 12. */
+  /** Raises the fencing floor to `time`, in epoch milliseconds. */
   raiseFloor: { time: count },
 })
 type EncodedChange = Infer<typeof EncodedChange>
@@ -137,13 +137,13 @@ type EncodedChange = Infer<typeof EncodedChange>
 export type NodeRemoval = Extract<EncodedChange, { kind: 'remove' }> & {
   /**
    * The datacenters that the keyspaces stop naming, in the record in which the nodes leave the
-   * ring. Sorted. Needs feature level 7.
+   * ring. Sorted.
    */
   readonly datacenters?: readonly string[]
 }
 
 export type Decommission = Extract<EncodedChange, { kind: 'leave' }> & {
-  /** The successor, which joins in the same movement. Needs feature level 11. */
+  /** The successor, which joins in the same movement. */
   readonly to?: JoiningNode
 }
 
@@ -274,8 +274,8 @@ const CHANGE_NOUNS: Record<RingChange['kind'], string> = {
 }
 
 /**
- * The kind of a change and its subjects, such as `leave n4`. Released clients compare it with the
- * `what` of a movement, and level 5 records store it, so its form must not change.
+ * The kind of a change and its subjects, such as `leave n4`. Clients compare it with the
+ * `what` of a movement, and records store it, so its form must not change.
  */
 export function formatChangeLabel(change: RingChange, record: RingRecord | undefined): string {
   return (

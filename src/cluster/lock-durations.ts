@@ -3,7 +3,7 @@ import type { Millis } from '../base/machine.js'
 
 /**
  * How long the locks of a dead agent stay held. This is the longest TTL that an agent uses unless
- * configured otherwise, and the TTL of older releases.
+ * configured otherwise.
  */
 export const DEFAULT_LOCK_TTL_MS: Millis = 10_000
 

@@ -27,7 +27,7 @@ import { computeStartupGrace } from './timing.js'
 import { ValueRegisters } from './value-registers.js'
 
 export interface LocksOptions extends LockAcceptorOptions, LockProposerOptions {
-  /** The longest TTL that agents are assumed to use. Defaults to the TTL of older releases. */
+  /** The longest TTL that agents are assumed to use. Defaults to the default lock TTL. */
   readonly usualTtl?: Millis | undefined
   /** Maximum size of a datagram, in bytes. */
   readonly datagram: number

@@ -105,8 +105,7 @@ const HELD_TAG = 1
 const VALUE_TAG = 2
 
 /**
- * Lock registers have the same encoding as below feature level 3, which introduces value registers,
- * so agents below that level can decode them.
+ * Lock registers have the same encoding as those that were stored before value registers existed.
  */
 export const LockValue: Codec<LockValue> = {
   write: (out, { token, holder, kept }) => {

@@ -41,7 +41,7 @@ export function computeSessionTtl(ttl: Millis): Millis {
 
 /**
  * Returns how long a restarted voter grants nothing: long enough for every agent to renew its
- * session, including agents of older releases.
+ * session.
  */
 export function computeStartupGrace(ttl: Millis, usualTtl = DEFAULT_LOCK_TTL_MS): Millis {
   return Math.max(ttl, usualTtl) / 3

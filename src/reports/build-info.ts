@@ -23,7 +23,7 @@ export function encodeBuild({ version, commit, featureLevel }: BuildInfo): Uint8
   return encodeUtf8(`${version} ${commit ?? NO_COMMIT} ${featureLevel}`)
 }
 
-/** Returns null if the member has not gossiped its build. Version 0.1.0 never does. */
+/** Returns null if the member has not gossiped its build. */
 export function findBuild({ facts }: Pick<MemberView, 'facts'>): BuildInfo | null {
   const value = findMetadataValue(facts, BUILD_METADATA_KEY)
   const [, version, commit, level] = ENCODED_BUILD.exec((value && readUtf8(value)) ?? '') ?? []
@@ -31,7 +31,7 @@ export function findBuild({ facts }: Pick<MemberView, 'facts'>): BuildInfo | nul
   return { version, commit: commit === NO_COMMIT ? null : commit, featureLevel: Number(level) }
 }
 
-/** For example `0.2.0 (commit 1a2b3c4d, feature level 5)`. */
+/** For example `0.12.0 (commit 1a2b3c4d, feature level 14)`. */
 export function formatBuild({ version, commit, featureLevel }: BuildInfo): string {
   return `${version} (commit ${commit ?? 'unknown'}, feature level ${featureLevel})`
 }

@@ -49,15 +49,13 @@ export interface NodeDescription {
   readonly tokens: number
   /** The node's weight. Present only if it differs from what its token count implies. */
   readonly weight?: number | undefined
-  /**
-   * Tags that operators gave the node. Absent in responses from agents that are too old for tags.
-   */
+  /** Tags that operators gave the node. */
   readonly tags?: Readonly<Record<string, string>> | undefined
-  /** The build that the node runs; null if it is unknown, as for agents of version 0.1.0. */
+  /** The build that the node runs; null if it is unknown. */
   readonly build?: BuildInfo | null | undefined
   /** The services that run next to the node's agent. Absent if there are none. */
   readonly services?: readonly Pick<ServiceInstance, 'name' | 'state'>[] | undefined
-  /** The node's external store. Absent if it has none, or its agent is too old to report it. */
+  /** The node's external store. Absent if it has none. */
   readonly store?: StoreStatus | undefined
 }
 

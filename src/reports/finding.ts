@@ -56,7 +56,7 @@ export interface Finding<Code extends string = FindingCode> extends Advice {
   readonly what: string
   /** What it means for users; '' for an unknown code. */
   readonly impact: string
-  /** See `FindingEvidence`. Empty for a finding that was gossiped below feature level 5. */
+  /** See `FindingEvidence`. Empty for a finding that was gossiped without it. */
   readonly evidence: object
 }
 

@@ -30,7 +30,7 @@ export interface RingStatus {
    * those that are down.
    */
   readonly nodes: readonly RingNode[]
-  /** The replication that each node's `ownership` assumes. Absent from agents before 0.4.0. */
+  /** The replication that each node's `ownership` assumes. */
   readonly ownershipBasis?: OwnershipBasis | undefined
   /** As in `ClusterStatus`. */
   readonly rebalanceThreshold?: number | null | undefined

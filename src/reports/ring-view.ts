@@ -2,8 +2,7 @@
  * One node's view of the ring record and of pending changes, as plain values for the API, the CLI
  * and tests.
  *
- * `Node.ringView()` returns this view, so a field that is renamed needs an alias in
- * `deprecated-ring-view.ts`.
+ * `Node.ringView()` returns this view, so its field names are public.
  */
 import type { WallMillis } from '../base/machine.js'
 import type { HostId } from '../gossip/identity.js'

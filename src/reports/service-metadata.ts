@@ -3,8 +3,8 @@
  * servers. Definitions and health are separate entries, so that a health change is only a few bytes
  * and spreads with the next gossip messages.
  *
- * Each entry is a base part followed by an optional extension. Older agents read only the base
- * part, and discard all of it if one value exceeds their limits, so those limits must not change.
+ * Each entry is a base part followed by an optional extension. A reader discards the whole base
+ * part if one value exceeds its limits, so those limits must not change.
  *
  * `texts` holds a service's key-value metadata, and `words` the output of its health check. Both
  * names are public, and so frozen.
@@ -98,7 +98,7 @@ const BaseService = struct({
 })
 type BaseService = Infer<typeof BaseService>
 
-/** A service that exceeds the limits of the base part. Older agents do not see it. */
+/** A service that exceeds the limits of the base part. */
 const LargeService = struct({
   id: shortText,
   name: shortText,

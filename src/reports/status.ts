@@ -52,12 +52,11 @@ export interface NodeStatus extends NodeDescription {
   readonly ownsEffective?: number | null | undefined
   /**
    * The fraction of all keys of which the node has a replica, under the report's `ownershipBasis`.
-   * Null if its tokens are not known, and absent from agents before 0.4.0.
+   * Null if its tokens are not known.
    */
   readonly ownership?: number | null | undefined
   /**
-   * The `ownership` that a perfect balance would give the node. Null without a ring record, and
-   * absent from agents before 0.11.0.
+   * The `ownership` that a perfect balance would give the node. Null without a ring record.
    */
   readonly fairShare?: number | null | undefined
 }
@@ -79,18 +78,18 @@ export interface ClusterStatus {
   readonly settled: boolean
   readonly waitingFor: readonly Waiting[]
   readonly nodes: readonly NodeStatus[]
-  /** The replication that each node's `ownership` assumes. Absent from agents before 0.4.0. */
+  /** The replication that each node's `ownership` assumes. */
   readonly ownershipBasis?: OwnershipBasis | undefined
   /**
    * The ratio of `ownership` to `fairShare` up to which `autoRebalance` leaves a node alone. Null if
-   * that is off, or if the report is for one keyspace. Absent from agents before 0.11.0.
+   * that is off, or if the report is for one keyspace.
    */
   readonly rebalanceThreshold?: number | null | undefined
   /** Advice about members that are down. Only agents add this field. */
   readonly next?: string | null | undefined
   /** The number of critical findings of the doctor. Only agents add this field. */
   readonly grave?: number | undefined
-  /** Null without a ring. Only agents add this field, from version 0.5.0 on. */
+  /** Null without a ring. Only agents add this field. */
   readonly balance?: BalanceReport | null | undefined
 }
 

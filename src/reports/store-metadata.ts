@@ -33,7 +33,7 @@ const STATUS_FIELDS = {
   address: textTruncatedToBytes(MAX_ADDRESS_BYTES),
 }
 const StoreStatusCodec = struct(STATUS_FIELDS)
-/** The entry of a store that cannot reach others. Agents before version 0.8.0 ignore the list. */
+/** The entry of a store that cannot reach others. */
 const WithUnreachableCodec = struct({
   ...STATUS_FIELDS,
   unreachable: truncatedList(hostIdCodec, MAX_UNREACHABLE_STORES),
@@ -49,10 +49,7 @@ export function encodeStoreStatus(
     : encodeToBytes(WithUnreachableCodec, { ...status, unreachable }, MAX_ENTRY_BYTES)
 }
 
-/**
- * Returns undefined for a member without an external store, and for an agent of version 0.2.0 or
- * earlier, which does not publish the entry.
- */
+/** Returns undefined for a member without an external store. */
 export function findMemberStore(
   member: Pick<MemberView, 'facts' | 'liveness' | 'gone'>,
 ): StoreStatus | undefined {

@@ -95,7 +95,7 @@ interface AutoRebalanceCause {
 
 /**
  * Returns the reports about the latest records, oldest first. Nothing is inferred: a voter that has
- * restarted since, or runs an older version, is not listed, nor is an epoch without any report.
+ * restarted since is not listed, nor is an epoch without any report.
  * @param getKnownRequests returns what this agent knew when it voted on an epoch
  */
 export function collectVotes(

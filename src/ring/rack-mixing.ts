@@ -13,15 +13,15 @@
 /** How tokens are allocated. */
 export interface AllocationRules {
   /**
-   * True selects the tokens of feature level 8, with which joins keep a ring more even if it has
-   * one rack more than replicas. False, the default, selects those of the earlier levels.
+   * Whether joins vary the order of the racks, as in a cluster, which keeps a ring more even if it
+   * has one rack more than replicas. Defaults to false.
    */
   readonly mixesRacks: boolean
 }
 
 /** The library's default. It is frozen, so that programs of different versions compute one ring. */
 export const DEFAULT_ALLOCATION_RULES: AllocationRules = { mixesRacks: false }
-/** The rules of a new cluster. */
+/** The rules of a cluster. */
 export const LATEST_ALLOCATION_RULES: AllocationRules = { mixesRacks: true }
 
 /** In a larger datacenter, a join lowers the fair share by so little that a node can miss three. */

@@ -29,7 +29,7 @@ export const ConfirmReply = union({
     /** The peers that did not respond to it, or that it has seen to be unstable. */
     missed: list(hostId, MAX_RECORD_MEMBERS),
   },
-  /** Only agents of version 0.6.0 decline as unstable. */
+  /** No agent sends `unstable`. */
   declined: { reason: choice('stopping', 'unstable') },
 })
 export type ConfirmReply = Infer<typeof ConfirmReply>

@@ -79,11 +79,17 @@ test('one of three nodes is exchanged in one movement, in which only the new nod
 test.each([
   [THREE, [join('n4'), leave('n2'), leave('n3')], 'leave.too-few-nodes'],
   [THREE_RACKS, [join('n4@a'), join('n5@b'), leave('n2'), leave('n3')], 'leave.too-few-racks'],
-  [THREE, [join('n4'), join('n5'), join('n6'), ...THREE.map(leave)], 'leave.last-node'],
 ])('an exchange in %j refuses only its last decommission (%#)', (specs, changes, code) => {
   const outcomes = listOutcomes(createRing(specs), changes)
   expect(outcomes.filter((each) => !each.endsWith('.started'))).toEqual([code])
   expect(outcomes.at(-1)).toBe(code)
+})
+
+test('the last member stays out of an exchange of all, and leaves once the others have joined', () => {
+  const changes = [join('n4'), join('n5'), join('n6'), ...THREE.map(leave)]
+  const exchanged = finishMoves(applyChanges(createRing(THREE), changes))
+  expect(listMemberStates(exchanged.record)).toEqual(['n3', 'n4', 'n5', 'n6'])
+  expect(listOutcomes(exchanged, [leave('n3')])).toEqual(['leave.started'])
 })
 
 test.each<[string, RingChange[]]>([

@@ -167,8 +167,9 @@ describe('if joining nodes are down at the end of an exchange', () => {
     return applyChanges(reading, [{ kind: 'cancel', move: at(reading.record.moves, 0).id }])
   }
 
-  test('the old node keeps its lock vote until its successor is back', () => {
-    const started = applyChanges(createRing(THREE), [pair('n3', 'n4')])
+  test('the old node keeps its lock vote until the node that joins in its place is back', () => {
+    // A named successor that is down would hold up the exchange before this stage.
+    const started = applyChanges(createRing(THREE), [leave('n3'), join('n4')])
     const reading = applyChanges(
       started,
       [],

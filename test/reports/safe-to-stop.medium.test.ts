@@ -4,7 +4,6 @@
  */
 import { expect, test } from '@jest/globals'
 import {
-  FINDINGS_METADATA_KEY,
   REPAIR_METADATA_KEY,
   REPLICA_STATE_METADATA_KEY,
   SERVICES_METADATA_KEY,
@@ -18,12 +17,10 @@ import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { PeerView, RingView } from '../../src/reports/ring-view.js'
 import type { RecentObservations } from '../../src/reports/availability.js'
 import { findStopObjections, computeFailureTolerance } from '../../src/reports/stop-safety.js'
-import { encodeFindings } from '../../src/reports/findings-metadata.js'
-import { createFinding, type Finding } from '../../src/reports/finding.js'
 import { assessOutage } from '../../src/reports/outage.js'
 import { encodeRepairMetadata } from '../../src/reports/repair-metadata.js'
 import { encodeStoreStatus } from '../../src/reports/store-metadata.js'
-import { REPLICA_STATES } from '../../src/reports/replica-state.js'
+import { encodeReplicaState, REPLICA_STATES } from '../../src/reports/replica-state.js'
 import type { GossipView, Liveness, MemberView } from '../../src/gossip/view.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { getAckRequirements } from '../../src/features/kv/core/requests/consistency.js'
@@ -37,13 +34,6 @@ import {
   createJoiningNode,
   withKeyspace,
 } from '../cluster/fixture.js'
-
-const ROWS_REJECTED_FINDING = {
-  code: 'rows.refused',
-  grave: true,
-  what: 'rows are refused',
-  next: '',
-} as const
 
 /** How the cluster differs from a healthy one. */
 interface Conditions {
@@ -60,8 +50,8 @@ function createViews(
   { liveness = {}, ringOverrides = {}, rejectingWrites = [] }: Conditions = {},
 ): readonly [GossipView, RingView] {
   const members = (encoded?.record.members ?? []).map(({ hostId, name }) => {
-    const value = rejectingWrites.includes(name) ? encodeFindings([ROWS_REJECTED_FINDING]) : null
-    const facts = value === null ? [] : [{ key: FINDINGS_METADATA_KEY, value, version: 1 }]
+    const value = rejectingWrites.includes(name) ? encodeReplicaState('rejecting-writes') : null
+    const facts = value === null ? [] : [{ key: REPLICA_STATE_METADATA_KEY, value, version: 1 }]
     const member: Partial<MemberView> = { hostId, name, gone: null, facts }
     return { ...member, liveness: liveness[name] ?? 'up' } as MemberView
   })
@@ -141,16 +131,6 @@ test.each([...REPLICA_STATES, 'a state of a later version'])(
   },
 )
 
-test('an agent of version 0.3.0 counts as a replica unless its findings say that it refuses', () => {
-  const assess = (finding: Finding) =>
-    assessWithMetadata({ ...KV_STORE, [FINDINGS_METADATA_KEY]: encodeFindings([finding]) })
-  const createLoss = (isBlocked: boolean) =>
-    createFinding('rows.lost', { detectedBy: 'log', isBlocked })
-  expect(assess(createLoss(true))).toEqual(N3_IS_ABSENT)
-  expect(assess(createFinding('rows.unconfirmed', {}))).toEqual(N3_IS_ABSENT)
-  expect(assess(createLoss(false))).toEqual(N3_COUNTS)
-})
-
 test('a member that has not reported a store is no replica while the others have one', () => {
   expect(assessWithMetadata({})).toEqual(N3_IS_ABSENT)
 })
@@ -158,10 +138,14 @@ test('a member that has not reported a store is no replica while the others have
 test('stopping is unsafe if the ring quorum needs the node because another voter is down or non-voting', () => {
   const ring = bootstrapRing('n1', 'n2', 'n3')
   expect(getObjectionCodes(ring)).toEqual([])
-  expect(getObjectionCodes(ring, { liveness: { n3: 'down' } })).toEqual(['ring.frozen'])
+  expect(getObjectionCodes(ring, { liveness: { n3: 'down' } })).toEqual([
+    'ring.frozen',
+    'locks.frozen',
+  ])
   const nonVoting = { hostId: hostIdFor('n3'), present: true, votes: false } as PeerView
   expect(getObjectionCodes(ring, { ringOverrides: { peers: [nonVoting] } })).toEqual([
     'ring.frozen',
+    'locks.frozen',
   ])
   expect(getObjectionCodes(bootstrapRing('n1', 'n2'))).toEqual(['ring.frozen'])
 })
@@ -209,7 +193,7 @@ test('a member that has only just refuted a suspicion counts as unavailable', ()
   const views = createViews(bootstrapRing('n1', 'n2', 'n3'))
   const getCodes = (refutedAgoMs: number): string[] =>
     findStopObjections(...views, createRecentEvidence(refutedAgoMs)).map(({ code }) => code)
-  expect(getCodes(1000)).toEqual(['ring.frozen'])
+  expect(getCodes(1000)).toEqual(['ring.frozen', 'locks.frozen'])
   expect(getCodes(60_000)).toEqual([])
 })
 

@@ -2,10 +2,12 @@
 import { expect, test } from '@jest/globals'
 import { diagnose } from '../../src/features/doctor/core/doctor.js'
 import { formatStateLetters } from '../../src/cli/layout/status.js'
+import { ProgressTracker } from '../../src/features/doctor/core/progress-tracker.js'
 import { PEER_SEARCH_MS } from '../../src/gossip/table/awaited-members.js'
 import { describeCluster } from '../../src/reports/cluster-description.js'
 import { adviseOnDownMembers } from '../../src/reports/outage.js'
 import { findStopObjections } from '../../src/reports/stop-safety.js'
+import { getOrCompute } from '../../src/base/cache.js'
 import { AssembledCluster } from '../agent/assembled-cluster.js'
 import {
   bootstrapCluster,
@@ -18,6 +20,9 @@ import { findEvents } from '../gossip/simulated/cluster-helpers.js'
 const NAMES = ['n1', 'n2', 'n3']
 const CHANGE = { kind: 'configure', name: 'app.color', value: 'blue' } as const
 
+/** Each agent's doctor tells a peer that is catching up from one that stays behind. */
+const trackers = new WeakMap<object, ProgressTracker>()
+
 function readReports(cluster: AssembledCluster, name: string) {
   const { world } = cluster
   const agent = cluster.agent(name)
@@ -26,13 +31,15 @@ function readReports(cluster: AssembledCluster, name: string) {
   const ring = agent.node.lazyRingView()
   const status = agent.node.status(now)
   const { counts } = agent.journal
+  const tracker = getOrCompute(trackers, agent, () => new ProgressTracker())
+  const progress = tracker.observe(ring, () => view, now)
   return {
     status,
     letters: Object.fromEntries(status.nodes.map((node) => [node.name, formatStateLetters(node)])),
     mayStop: () => findStopObjections(view, ring).length === 0,
     /** Whatever says that a peer is down. */
     complaints: [
-      ...diagnose(view, ring, agent.node.time(now)).map(({ code }) => code),
+      ...diagnose(view, ring, agent.node.time(now), progress).map(({ code }) => code),
       ...['ring.frozen', 'member.down'].filter((it) => counts.has(it)).map((it) => `event ${it}`),
       ...(describeCluster(view, ring).memberCounts.down > 0 ? ['count'] : []),
       ...(adviseOnDownMembers(view, ring).length > 0 ? ['advice'] : []),

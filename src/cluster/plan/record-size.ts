@@ -1,6 +1,6 @@
 /**
- * Size checks for the ring record. A record and the inputs of its proposal share one size limit,
- * which depends on the feature level. `docs/limits.md` lists how many members fit.
+ * Size checks for the ring record. A record and the inputs of its proposal share one size limit.
+ * `docs/limits.md` lists how many members fit.
  */
 import { DEFAULT_TOKENS } from '../../ring/weight.js'
 import { MAX_RECORD_BYTES, TOKEN_BYTES } from '../record/fields.js'

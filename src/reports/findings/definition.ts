@@ -16,7 +16,7 @@ export interface FindingDefinition<Evidence> {
   readonly cause: (evidence: Evidence) => string
   /**
    * What the problem means for users, in whole sentences. It is a constant for findings that are
-   * gossiped, because their evidence does not reach other agents below feature level 5.
+   * gossiped, because their evidence may not reach other agents.
    */
   readonly impact: string | ((evidence: Evidence) => string)
   /**

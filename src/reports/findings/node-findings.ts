@@ -73,7 +73,6 @@ export const NODE_FINDINGS = {
   >({
     summary: 'a member is down',
     critical: false,
-    // Version 0.1.0 of the CLI takes the name from the text before " is down".
     cause: ({ node, hostId, isNameShared }) =>
       `${node}${isNameShared ? ` (${hostId})` : ''} is down`,
     impact: 'A node that is down serves no requests and does not vote.',

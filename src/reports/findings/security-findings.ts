@@ -50,7 +50,6 @@ export interface KeyMismatch {
   readonly keyId?: number
 }
 
-/** Starts with the address and a space: version 0.1.0 searches the text for addresses. */
 function describeMismatch({ address, problem, keyId }: KeyMismatch): string {
   const key = keyId === undefined ? 'key' : `key ${keyId}`
   const predicates = {

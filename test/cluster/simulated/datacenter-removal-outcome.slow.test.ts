@@ -206,16 +206,14 @@ test.each([1, 2])(
   },
 )
 
-test.each(
-  [6, 7].flatMap((features) => [
-    { features, lost: 1, agent: 'n1' },
-    { features, lost: 1, agent: 'n2' },
-    { features, lost: 3, agent: 'n2' },
-  ]),
-)(
-  'at level $features, a removal of $lost nodes does not undo a later alter at $agent that is queued behind a join',
-  ({ features, lost, agent }) => {
-    const { world, hostsIn } = createCluster({ dc1: 3, dc2: lost }, features)
+test.each([
+  { lost: 1, agent: 'n1' },
+  { lost: 1, agent: 'n2' },
+  { lost: 3, agent: 'n2' },
+])(
+  'a removal of $lost nodes does not undo a later alter at $agent that is queued behind a join',
+  ({ lost, agent }) => {
+    const { world, hostsIn } = createCluster({ dc1: 3, dc2: lost })
     const first = world.host('n1')
     crashAll(world, hostsIn('dc2'))
     startAll(world, [world.add('new', { dc: 'dc1' })])

@@ -1,7 +1,6 @@
 /** Tests the balance of a ring whose data is in a keyspace with fewer replicas than another. */
 import { describe, expect, test } from '@jest/globals'
 import { countOwnership } from '../../../simulations/swarm/ring/checkers/imbalance.js'
-import { at } from '../../../src/base/assert.js'
 import { getOrCompute } from '../../../src/base/cache.js'
 import { formatBalanceNote } from '../../../src/cli/layout/ownership.js'
 import type { RingChange } from '../../../src/cluster/change-request.js'
@@ -206,12 +205,8 @@ describe('the setting balanceKeyspace', () => {
     expect(getBalanced(ring)).toEqual(networkTopologyStrategy({ dc1: 2, dc2: 4, dc3: 3 }))
   })
 
-  test.each([
-    { level: 8, keyspace: 'missing', code: 'keyspace.not-found' },
-    { level: 7, keyspace: 'shop', code: 'setting.invalid' },
-    { level: 7, keyspace: '', code: 'setting.invalid' },
-  ])('rejects "$keyspace" at feature level $level with $code', ({ level, keyspace, code }) => {
-    const decision = planOutcome(growRing(level), choose(keyspace))
-    expect(decision).toMatchObject({ kind: 'refused', reason: { code } })
+  test('rejects a keyspace that does not exist', () => {
+    const decision = planOutcome(growRing(), choose('missing'))
+    expect(decision).toMatchObject({ kind: 'refused', reason: { code: 'keyspace.not-found' } })
   })
 })

@@ -203,7 +203,6 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
     writeFencedRowsMarker: UNSTORED_TOKEN,
     addMarker: UNSTORED_TOKEN,
     retryRestore: LOST_ROW,
-    reportLostRowOverwritten: LOST_ROW,
     merge: [`${KV}/versioned-store.medium.test.ts`, 'concurrent merges share one disk write'],
   },
   // These need a rare order of events.

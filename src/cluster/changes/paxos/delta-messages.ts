@@ -60,8 +60,8 @@ export function expandPaxosMessage(
 }
 
 /**
- * Returns the records that follow `base` as deltas. Undefined if there are none, if the log no
- * longer has `base`, or if the feature level is too low.
+ * Returns the records that follow `base` as deltas. Undefined if there are none, or if the log no
+ * longer has `base`.
  *
  * The records total at most `MAX_RECORD_BYTES`, because the receiver queues them all for its disk
  * at once. That also keeps their deltas within the size limit of a chunked message.

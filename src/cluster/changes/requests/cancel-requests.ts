@@ -1,6 +1,5 @@
 /**
- * The five requests that are encoded as a change of kind `cancel`, so that planners of every
- * released version can decide them.
+ * The five requests that are encoded as a change of kind `cancel`.
  *
  * | name         | made by     | effect                                              |
  * | ------------ | ----------- | --------------------------------------------------- |

@@ -19,10 +19,8 @@ const MIN_CHANGE_BYTES = 4 * 1024
 const MAX_LISTED_KEYSPACES = 16
 const MAX_LOAD_VALUE_BYTES = 256
 
-/** Older agents publish only the total, and ignore the list that follows it. */
 const LoadWithKeyspaces = pair(roundedVarint, list(pair(u32, roundedVarint), MAX_LISTED_KEYSPACES))
 
-/** Agents of level 6 ignore the space that follows the list. */
 const LoadWithSpace = pair(LoadWithKeyspaces, roundedVarint)
 
 /** Bytes by `hashKeyspace`. */

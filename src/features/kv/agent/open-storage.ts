@@ -12,7 +12,7 @@ import { errorMessage } from '../../../base/error-details.js'
 import { OperatorError } from '../../../agent/failure.js'
 import { verifyEngineId, readEngineIdFile, createEngineSentinel } from './engine-id.js'
 import { EngineStorage } from './supervised-engine.js'
-import { LevelStorage, type LevelStorageOptions } from './level-storage.js'
+import { LevelStorage } from './level-storage.js'
 
 export type AgentStorage = LevelStorage | EngineStorage
 
@@ -22,7 +22,7 @@ export interface NamedEngine {
   readonly open: OpenEngine
 }
 
-export interface StorageOptions extends Pick<LevelStorageOptions, 'mayPreallocateLog'> {
+export interface StorageOptions {
   readonly directory: string
   /** Bytes that must stay free on the disk. */
   readonly reserve: number
@@ -54,6 +54,7 @@ export async function openStorage(
   if (engine === undefined)
     return LevelStorage.open(directory, {
       ...options,
+      mayPreallocateLog: () => true,
       allowsZeroedRecords: true,
       scansCurrentRows: true,
     })

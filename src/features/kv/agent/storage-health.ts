@@ -65,7 +65,7 @@ export class StorageHealth {
     return this.lastError
   }
 
-  /** Reports a disk that is slow or hangs. Agents up to version 0.3.0 see only this finding. */
+  /** Reports a disk that is slow or hangs. */
   readonly onStallCheck = (delay: WriteDelay | undefined): void => {
     if (this.lastError !== undefined || delay === this.reportedDelay) return
     this.reportedDelay = delay

@@ -45,7 +45,7 @@ export interface ImportedCluster {
   /** Those whose replication is being altered. `keyspaces` has the one from before. */
   readonly changingKeyspaces: readonly string[]
   readonly hostIds: readonly (readonly [name: string, hostId: string])[]
-  /** Undefined without a ring, and from agents before 0.5.0. */
+  /** Undefined without a ring. */
   readonly quorums: Quorums | undefined
 }
 

@@ -220,7 +220,7 @@ function reportForPeople(plan: Plan, assumptions: readonly Assumption[]): Report
 }
 
 /**
- * The imbalance is a released field, so it stays a number; `assumptions` says whose tokens it
+ * The imbalance is a documented field, so it stays a number; `assumptions` says whose tokens it
  * describes. A topology file with token counts asks for allocated tokens, so it keeps its warnings too.
  */
 function reportForScripts(plan: Plan, assumptions: readonly Assumption[]): JsonPlan {

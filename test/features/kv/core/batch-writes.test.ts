@@ -57,22 +57,19 @@ test('a lone client never waits for more rows', async () => {
   expect(await cluster.run(writeTwice)).toEqual({ outcome: 'written', millis: 2 * WRITE_MS })
 })
 
-test.each([3, 4, 5])(
-  'at feature level %i, a write supersedes one from a fast clock at whatever stage the previous batch is',
-  async (features) => {
-    for (let arrival = 0; arrival <= WRITE_MS + 1; arrival += 0.5) {
-      const cluster = await startDatacenters([3], features)
-      void putMerged(cluster, 'pear')
-      await cluster.advance(arrival)
-      const stamp = { ...TIMESTAMP, millis: START_TIME + 30_000 }
-      await cluster.storeVersion(OTHERS, 'apple', 'old', { stamp })
-      // A lost reply keeps the coordinator's clock from learning the timestamp by chance.
-      cluster.network.losesReply = (method) => method === 'kv/batch'
-      expect(await cluster.run(putMerged(cluster, 'apple'))).toMatchObject({ outcome: 'written' })
-      expect(await cluster.request('get', 'ALL', 'apple')).toMatchObject({ outcome: 'new' })
-    }
-  },
-)
+test('a write supersedes one from a fast clock at whatever stage the previous batch is', async () => {
+  for (let arrival = 0; arrival <= WRITE_MS + 1; arrival += 0.5) {
+    const cluster = await startDatacenters([3])
+    void putMerged(cluster, 'pear')
+    await cluster.advance(arrival)
+    const stamp = { ...TIMESTAMP, millis: START_TIME + 30_000 }
+    await cluster.storeVersion(OTHERS, 'apple', 'old', { stamp })
+    // A lost reply keeps the coordinator's clock from learning the timestamp by chance.
+    cluster.network.losesReply = (method) => method === 'kv/batch'
+    expect(await cluster.run(putMerged(cluster, 'apple'))).toMatchObject({ outcome: 'written' })
+    expect(await cluster.request('get', 'ALL', 'apple')).toMatchObject({ outcome: 'new' })
+  }
+})
 
 test('a batch does not wait for a silent replica, which gets hints once it is down', async () => {
   const cluster = await startDatacenters([3])

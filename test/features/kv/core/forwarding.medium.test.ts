@@ -120,8 +120,8 @@ test('a write keeps its timestamp if replicas store it once and reject it the se
 })
 
 describe('with the link between n11 and n13 broken', () => {
-  const startCluster = async (size: number, features?: number): Promise<DataCluster> => {
-    const cluster = await startDatacenters([size], features)
+  const startCluster = async (size: number): Promise<DataCluster> => {
+    const cluster = await startDatacenters([size])
     const isBroken = (from: string, to: string): boolean => [from, to].sort().join() === 'n11,n13'
     cluster.network.drops = isBroken
     cluster.gossip.usesRelays = isBroken

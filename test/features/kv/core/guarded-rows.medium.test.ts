@@ -21,7 +21,6 @@ import { START_TIME } from './data-cluster/gossip.js'
 
 const NAMES = ['n1', 'n2', 'n3'] as const
 const ring = withKeyspace(bootstrapRing(...NAMES))
-const { record } = ring
 const key = encodeUtf8('row')
 const RUNS = sample(300, 30)
 

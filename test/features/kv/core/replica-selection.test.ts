@@ -10,8 +10,8 @@ import { startDatacenters } from './data-cluster/layouts.js'
 const VALUE = 'x'.repeat(1000)
 
 /** Starts a cluster in which all replicas have the row `a`, and n11 has measured them. */
-async function startWarmCluster(sizes: readonly number[], features?: number): Promise<DataCluster> {
-  const cluster = await startDatacenters(sizes, features)
+async function startWarmCluster(sizes: readonly number[]): Promise<DataCluster> {
+  const cluster = await startDatacenters(sizes)
   await cluster.request('put', 'ALL', 'a', VALUE)
   await cluster.request('get', 'ALL', 'a')
   cluster.network.calls.length = 0

@@ -97,15 +97,11 @@ export class BulkLoader {
     this.url = resolveTargetUrl(options.api, context)
   }
 
-  /**
-   * Writes or reads all rows of a file, a few batches at a time.
-   * @param onBatchDone called with the rows of each batch that has completed
-   */
+  /** Writes or reads all rows of a file, a few batches at a time. */
   async processFile(
     file: Pick<RowsFile, 'name' | 'size' | 'rows'>,
     operation: 'put' | 'get',
     onResult: RowResultHandler = () => undefined,
-    onBatchDone: BatchHandler = () => Promise.resolve(),
   ): Promise<LoadSummary> {
     const batches = batchRows(file.rows)
     const first = await batches.next()
@@ -125,12 +121,11 @@ export class BulkLoader {
     try {
       await forEachBatch(first.value, batches, async (batch) => {
         for (const { key } of batch) keys.add(key)
-        await this.afterSameKeys(batch, async () => {
-          await this.window.sendBatch(batch.length, () =>
+        await this.afterSameKeys(batch, () =>
+          this.window.sendBatch(batch.length, () =>
             this.sendWithRetries(batch, operation, onResult),
-          )
-          await onBatchDone(batch)
-        })
+          ),
+        )
         rowsDone += batch.length
         if (file.size === undefined) progress.update(undefined, `${rowsDone} rows`)
         else progress.update(Math.min(rowsDone / file.size, 1), `${rowsDone} of ${file.size} rows`)
@@ -140,11 +135,6 @@ export class BulkLoader {
       removeStopHandler()
     }
     return { rows: keys.count, failed: [...this.failed.values()] }
-  }
-
-  /** Reads keys without retrying after a failed request. */
-  async readKeys(keys: readonly string[]): Promise<readonly RowResult[]> {
-    return keys.length === 0 ? [] : this.attempt(() => this.postBatch({ get: keys }), 1)
   }
 
   /** Waits for a keyspace that has just been created and is not committed yet. */

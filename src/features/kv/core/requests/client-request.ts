@@ -15,8 +15,7 @@ export interface PutRequest {
   /** The latest timestamp that the client has seen. The write gets a later one. */
   readonly seen: HlcTime
   /**
-   * The lock that guards the row from now on, with the client's fencing token. Requires feature
-   * level 2.
+   * The lock that guards the row from now on, with the client's fencing token.
    */
   readonly fence?: Fence
   /**

@@ -65,10 +65,6 @@ const NO_KEY = new Uint8Array()
 const hlcTime = struct({ millis: u48, counter: u16 })
 export const entryCodec = struct({ key, value: blob(MAX_STORAGE_VALUE_BYTES) })
 
-/**
- * Agents at feature level 1 know only `write` and `read`. Agents below level 4 do not know
- * `holderWrite` and `moment`.
- */
 const wireCommand = union(
   {
     write: { entry: entryCodec },
@@ -100,10 +96,6 @@ const RequestCodec = withHeader(
   struct({ epoch: varint, by: hostId, to: hostId, ask: commandCodec }),
 )
 
-/**
- * Agents at feature level 1 know only the variants before `guarded`, and agents below level 4 only
- * those before `open`.
- */
 const wireResponse = union(
   {
     written: {},

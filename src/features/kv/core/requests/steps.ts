@@ -7,8 +7,8 @@
  * client's write.
  *
  * - Unlike in ABD, replicas report their latest timestamp over all rows, so concurrent writes to
- *   different keys share one query. If that timestamp is too far ahead to follow, or a replica runs
- *   an older version, the row itself is read.
+ *   different keys share one query. If that timestamp is too far ahead to follow, the row itself
+ *   is read.
  * - A fenced write is rejected by replicas that know a higher token or another lock. A replica that
  *   knows no lock for the row records only the token (a `bid`), and rejects others from then on.
  *   Once a majority has the token, the write is resent and accepted. Of two successive locks, only

@@ -42,7 +42,7 @@ export const StreamingRequest = defineWireFormat(
 export type StreamingRequest = MessageOf<typeof StreamingRequest>
 
 /**
- * Appends the flag without which a source of an earlier release sends no keepalives.
+ * Appends the flag without which a source sends no keepalives.
  * @param acceptsLostRows appends a second flag, without which a source with lost rows refuses
  */
 export function encodeKeepaliveRequest(
@@ -161,7 +161,7 @@ export interface SnapshotChunk {
 
 /**
  * Says that the sender's scan has yielded to writes, and goes on with the current rows. It takes the
- * place of a chunk, and is sent only on request: to a collector of version 0.10.0 it is malformed.
+ * place of a chunk, and is sent only on request.
  */
 export const SnapshotYieldNotice = defineWireFormat(
   'snapshot yield notice',
