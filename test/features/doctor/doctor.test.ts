@@ -71,7 +71,7 @@ const rejectingN3 = createMember('n3', {
     ...createMemberWithFinding('n3').facts,
     {
       key: REPLICA_STATE_METADATA_KEY,
-      value: assertDefined(encodeReplicaState('rejecting-writes') ?? undefined, 'a state'),
+      value: encodeReplicaState('rejecting-writes'),
       version: 1,
     },
   ],

@@ -540,7 +540,7 @@ describe('fenced rows', () => {
     expect(read.body).toMatchObject({ found: false, value: null })
   })
 
-  test('require a well-formed fencing token', async () => {
+  test('require a well-formed fencing token', () => {
     for (const fence of [
       'till',
       'till:',
