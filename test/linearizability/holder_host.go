@@ -116,6 +116,8 @@ func (c *Cluster) remoteAPIArguments(node *Node) []string {
 	}
 	if c.hasHolderTimeout(node) {
 		args = append(args, "--holder-timeout", fmt.Sprint(holderTimeout.Milliseconds()))
+	} else {
+		args = append(args, "--holder-timeout", "0")
 	}
 	if c.options.tls {
 		args = append(args, "--api-cert", filepath.Join(c.dir, "cert.pem"), "--api-key", filepath.Join(c.dir, "key.pem"))

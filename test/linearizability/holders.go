@@ -36,12 +36,12 @@ const (
 	holderTimeout = 5 * time.Second
 	// Twice what the manual states, because the machine may be busy. Each run reports the longest.
 	maxHolderFailover = 2 * (holderTimeout + 5*time.Second)
-	// The agent that runs without --holder-timeout, for comparison under packet loss.
+	// The agent that runs with --holder-timeout 0, for comparison under packet loss.
 	unwatchedAgent = 3
 	lossPercent    = 10
 )
 
-// hasHolderTimeout reports whether an agent runs with --holder-timeout.
+// hasHolderTimeout reports whether an agent's --holder-timeout is on.
 func (c *Cluster) hasHolderTimeout(node *Node) bool {
 	return c.options.kind == "holders" && node.i != unwatchedAgent
 }

@@ -1,14 +1,102 @@
-/** What the readers of Linux's socket tables share. */
+/** Reads Linux's socket tables. */
+import { closeSync, openSync, readSync } from 'node:fs'
+// oxlint-disable-next-line murmur/scoped -- it only yields to the event loop
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { formatIpv6 } from '../../base/address.js'
+import type { Millis } from '../../base/machine.js'
 
 /** This process's network namespace, which in a container is the container's. */
 export const PROC_NET_DIR = '/proc/self/net'
+
+const ROW_PATTERN =
+  /^ *\d+: (\w+):(\w+) (\w+):(\w+) (\w+) \S+ (\w+):(\w+) (\w+) +(\d+) +(\d+) (\d+) /gm
+const MS_PER_TICK = 10
+/** The kernel returns one page for each read, which is about 25 rows. */
+const READS_PER_TURN = 64
+const READ_BUFFER = Buffer.alloc(65_536)
+
+/** One socket in a TCP or UDP table. An IPv4-mapped host is spelled as IPv4. */
+export interface SocketRow {
+  readonly localHost: string
+  readonly localPort: number
+  readonly remoteHost: string
+  readonly remotePort: number
+  /** As numbered in Linux's `tcp_states.h`. */
+  readonly state: number
+  /** The kind of timer that runs, or 0. */
+  readonly timer: number
+  readonly timerMs: Millis
+  /** The retransmission timeouts since the peer last acknowledged new data. */
+  readonly retransmissions: number
+  readonly uid: number
+  /** The probes since the peer last responded. */
+  readonly probes: number
+  /** '0' if no process has the socket open, in which case `uid` means nothing. */
+  readonly inode: string
+  /** The text of these fields, and its position in the table. */
+  readonly line: string
+  readonly offset: number
+}
+
+/** Selects rows before their addresses are parsed, which is slow on a busy host. */
+export type PortFilter = (localPort: number, remotePort: number) => boolean
+
+/**
+ * Reads a table in a few turns of the event loop. `readFile` would wait for a turn after each page,
+ * which takes seconds in a busy process.
+ *
+ * @throws if the system has no such table
+ */
+export async function readSocketTable(
+  table: 'tcp' | 'tcp6',
+  isWanted: PortFilter,
+): Promise<SocketRow[]> {
+  const fd = openSync(`${PROC_NET_DIR}/${table}`, 'r')
+  try {
+    const rows: SocketRow[] = []
+    let rest = ''
+    for (let reads = 1, size; (size = readSync(fd, READ_BUFFER)) > 0; reads++) {
+      const text = rest + READ_BUFFER.toString('latin1', 0, size)
+      const end = text.lastIndexOf('\n') + 1
+      rows.push(...parseSocketRows(text.slice(0, end), isWanted))
+      rest = text.slice(end)
+      if (reads % READS_PER_TURN === 0) await yieldToEventLoop()
+    }
+    return rows
+  } finally {
+    closeSync(fd)
+  }
+}
+
+export function parseSocketRows(text: string, isWanted: PortFilter = () => true): SocketRow[] {
+  const rows: SocketRow[] = []
+  for (const match of text.matchAll(ROW_PATTERN)) {
+    const hex = (group: number): number => Number.parseInt(match[group] ?? '', 16)
+    if (!isWanted(hex(2), hex(4))) continue
+    rows.push({
+      localHost: parseProcAddress(match[1] ?? ''),
+      localPort: hex(2),
+      remoteHost: parseProcAddress(match[3] ?? ''),
+      remotePort: hex(4),
+      state: hex(5),
+      timer: hex(6),
+      timerMs: hex(7) * MS_PER_TICK,
+      retransmissions: hex(8),
+      uid: Number(match[9]),
+      probes: Number(match[10]),
+      inode: match[11] ?? '',
+      line: match[0],
+      offset: match.index,
+    })
+  }
+  return rows
+}
 
 /**
  * The kernel prints an address as 32-bit words in host byte order, which is assumed to be
  * little-endian.
  */
-export function parseProcAddress(words: string): string {
+function parseProcAddress(words: string): string {
   const bytes = Buffer.from(words, 'hex').swap32()
   if (bytes.length === 4) return bytes.join('.')
   if (bytes.every((byte) => byte === 0)) return '::'

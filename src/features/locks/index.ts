@@ -1,8 +1,10 @@
 /** Locks and leader election, for the application and for API clients. */
+import { isExplicitlySet } from '../../agent/configuration/origins.js'
 import { warnApplication } from '../../agent/events/application-warning.js'
 import { silentLog } from '../../agent/events/log.js'
 import type { Feature, FeatureState, Host } from '../../agent/feature.js'
 import { describeValue } from '../../base/describe-value.js'
+import type { MessageText } from '../../base/message.js'
 import { isLockEvent, type LockEvent } from '../../locks/lock-event.js'
 import { createFinding } from '../../reports/finding.js'
 import { collectSelfReportedFindings } from '../../reports/findings-metadata.js'
@@ -177,7 +179,9 @@ function createHolderWatch(host: Host): HolderWatch | undefined {
   const { scope, log, configuration } = host
   const timeoutMs = configuration.holderTimeout
   if (timeoutMs === 0) return undefined
-  return new HolderWatch({ scope, timeoutMs, log, warn: (text) => host.warn(text) })
+  const isAskedFor = isExplicitlySet(configuration.origins, 'holderTimeout')
+  const warn = isAskedFor ? (text: MessageText) => host.warn(text) : undefined
+  return new HolderWatch({ scope, timeoutMs, log, warn })
 }
 
 function createFacade(host: Host, locks: AgentLocks): LocksFacade {

@@ -2,6 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
+import { parseSocketRows } from '../../../src/agent/net/proc-net.js'
 import { HolderWatch } from '../../../src/features/locks/agent/holder-watch.js'
 import { createTestScope } from '../../agent/test-scope.js'
 import { VirtualTime } from '../../harness/virtual-time.js'
@@ -15,6 +16,7 @@ interface Row {
   readonly timer: number
   readonly nextInMs: number
   readonly count: number
+  readonly probes?: number
 }
 
 const HEALTHY: Row = { timer: 0, nextInMs: 0, count: 0 }
@@ -44,11 +46,14 @@ const LINK_LOCAL = {
   words: ['000080FE000000000000000001000000', '000080FE000000000000000002000000'],
 }
 
-function formatRow([local, remote]: readonly string[], { timer, nextInMs, count }: Row): string {
+function formatRow(
+  [local, remote]: readonly string[],
+  { timer, nextInMs, count, probes = 0 }: Row,
+): string {
   const hex = (value: number): string =>
     Math.floor(value).toString(16).toUpperCase().padStart(8, '0')
   const timers = `0${timer}:${hex(nextInMs / 10)} ${hex(count)}`
-  return `   0: ${local}:1F2C ${remote}:C000 01 00000011:00000000 ${timers}     0        0 7 2 0 20\n`
+  return `   0: ${local}:1F2C ${remote}:C000 01 00000011:00000000 ${timers}     0        ${probes} 7 2 0 20\n`
 }
 
 /** @param getRow returns the connection's row at a time, if it has one, or throws like a failed read */
@@ -63,12 +68,13 @@ function watch(getRow: (now: number) => Row | undefined, { hosts, table, words }
     timeoutMs: TIMEOUT_MS,
     log: silentLog,
     warn: () => seen.warnings++,
-    readTable: async (name) => {
+    readTable: async (name, isWanted) => {
       seen.reads++
       const row = await Promise.resolve(time.now).then(getRow)
       // A dead connection with the same ports, between other hosts.
       const other = formatRow(words.toReversed(), backOff(time.now))
-      return name === table && row !== undefined ? formatRow(words, row) + other : other
+      const own = name === table && row !== undefined ? formatRow(words, row) : ''
+      return parseSocketRows(own + other, isWanted)
     },
   })
   const [localAddress, remoteAddress] = hosts
@@ -93,6 +99,16 @@ test.each([IPV4, IPV4_MAPPED, LINK_LOCAL])(
   },
 )
 
+test('a stream times out if the route to its host has vanished, so that the kernel only probes', async () => {
+  const { run } = watch((now) => ({
+    ...backOff(now),
+    timer: 4,
+    count: 0,
+    probes: backOff(now).count,
+  }))
+  expect((await run(30_000)).timedOutAt).toEqual([1000 + TIMEOUT_MS])
+})
+
 test('no series of stalls that each end before half the timeout adds up to it', async () => {
   for (let periodMs = 250; periodMs <= TIMEOUT_MS / 2; periodMs += 30) {
     const { run } = watch((now) => backOff((now + 240) % periodMs))
@@ -102,6 +118,15 @@ test('no series of stalls that each end before half the timeout adds up to it', 
 
 test.each<[string, (now: number) => Row]>([
   ['probes it', (now) => ({ ...backOff(now), timer: 4 })],
+  [
+    'has lost one probe, and waits for the response to the next',
+    (now) => ({
+      timer: 4,
+      nextInMs: 120_000 - (now % 120_000),
+      count: 0,
+      probes: now < 120_000 ? 1 : now < 121_000 ? 2 : 0,
+    }),
+  ],
   ['retransmits into it', (now) => ({ ...backOff(now), count: 0 })],
   [
     'had counted two retransmissions before it closed',
@@ -143,8 +168,9 @@ test.each(['127.0.0.1', '::1', '::ffff:127.0.0.1', undefined])(
   },
 )
 
-test('holderTimeout is off by default, and rejects a value that was meant as seconds', () => {
-  expect(configurationOf({}).holderTimeout).toBe(0)
+test('holderTimeout is on by default, can be switched off, and rejects a value that was meant as seconds', () => {
+  expect(configurationOf({}).holderTimeout).toBe(10_000)
+  expect(configurationOf({ holderTimeout: 0 }).holderTimeout).toBe(0)
   expect(configurationOf({ holderTimeout: 2000 }).holderTimeout).toBe(2000)
   expect(() => configurationOf({ holderTimeout: 5 })).toThrow(RangeError)
 })

@@ -2,10 +2,11 @@
  * Implements the setting `holderTimeout`: finds the lock streams whose client's host has stopped
  * acknowledging heartbeats. The kernel itself closes their connections only after about 15 minutes.
  *
- * The host of a paused client acknowledges until its buffer is full, and then advertises a zero
- * window. Neither counts as a retransmission, so that client keeps its locks.
+ * The host of a paused client acknowledges until its buffer is full, and then responds to the
+ * probes of its zero window, so that client keeps its locks.
  */
 import type { Log } from '../../../agent/events/log.js'
+import type { readSocketTable } from '../../../agent/net/proc-net.js'
 import type { Scope } from '../../../agent/system/scope.js'
 import { isLoopback } from '../../../base/address.js'
 import type { Millis } from '../../../base/machine.js'
@@ -26,9 +27,10 @@ interface HolderWatchDeps {
   readonly scope: Scope
   readonly timeoutMs: Millis
   readonly log: Pick<Log, 'say'>
-  readonly warn: (text: MessageText) => void
+  /** Reports that the platform cannot tell. Absent unless the user has asked for the timeout. */
+  readonly warn: ((text: MessageText) => void) | undefined
   /** Replaces the kernel's tables in tests. */
-  readonly readTable?: (table: string) => Promise<string>
+  readonly readTable?: typeof readSocketTable
 }
 
 /** Consecutive polls in which the kernel was retransmitting the same data. */
@@ -101,7 +103,7 @@ export class HolderWatch {
   private warnOfMissingRow({ remoteHost, table }: TcpConnection): void {
     if (this.hasWarned) return
     this.hasWarned = true
-    this.deps.warn(
+    this.deps.warn?.(
       msg`${setting('holderTimeout')} has no effect on the client at ${remoteHost}, because this agent
       cannot find the connection in Linux's /proc/self/net/${table}. If that host dies, its locks can
       stay held for many minutes. Connect the client to an agent on its own host.`,

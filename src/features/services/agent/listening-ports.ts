@@ -5,14 +5,12 @@
  */
 import { closeSync, openSync, readFileSync, readSync } from 'node:fs'
 import { isIPv4 } from 'node:net'
-import { parseProcAddress, PROC_NET_DIR } from '../../../agent/net/proc-net.js'
+import { parseSocketRows, PROC_NET_DIR } from '../../../agent/net/proc-net.js'
 import type { Millis } from '../../../base/machine.js'
 
-const STATE_LISTEN = '0A'
+const STATE_LISTEN = 10
 /** Half-open connections are listed among the listening sockets. */
-const STATE_SYN_RECV = '03'
-const SOCKET_LINE_PATTERN =
-  /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) [0-9A-F:]+ ([0-9A-F]{2}) \S+ \S+ \S+ +\d+ +\d+ (\d+) /gm
+const STATE_SYN_RECV = 3
 const MAX_LINE_BYTES = 200
 const READ_BUFFER = Buffer.alloc(16_384)
 /** Matches the number of TCP sockets in a sockstat file. */
@@ -89,12 +87,10 @@ class SocketTable {
       this.lastSocketCount = socketCount
       this.readAt = now
       const text = this.readTablePrefix()
-      const found = [...text.matchAll(SOCKET_LINE_PATTERN)].filter(
-        ([, , , state]) => state === STATE_LISTEN,
-      )
+      const found = parseSocketRows(text).filter(({ state }) => state === STATE_LISTEN)
       // Reading more than one connection would make the kernel scan for further ones.
-      this.readSize = (found.at(-1)?.index ?? 0) + 2 * MAX_LINE_BYTES
-      return (this.text = ['sockets', ...found.map(([line]) => line), ''].join('\n'))
+      this.readSize = (found.at(-1)?.offset ?? 0) + 2 * MAX_LINE_BYTES
+      return (this.text = ['sockets', ...found.map(({ line }) => line), ''].join('\n'))
     } catch {
       // For example, out of file descriptors. Keep the previous result and retry on the next poll.
       this.invalidate()
@@ -129,8 +125,8 @@ class SocketTable {
       ) {
         const bytesRead = readSync(fd, READ_BUFFER, 0, length, null)
         text += READ_BUFFER.toString('latin1', 0, bytesRead)
-        const newLines = text.slice(-bytesRead - MAX_LINE_BYTES).matchAll(SOCKET_LINE_PATTERN)
-        const lastState = [...newLines].at(-1)?.[3] ?? STATE_LISTEN
+        const newRows = parseSocketRows(text.slice(-bytesRead - MAX_LINE_BYTES))
+        const lastState = newRows.at(-1)?.state ?? STATE_LISTEN
         if (bytesRead === 0 || ![STATE_LISTEN, STATE_SYN_RECV].includes(lastState)) return text
       }
     } finally {
@@ -142,14 +138,12 @@ class SocketTable {
 /** Parses the contents of /proc/net/tcp and tcp6. */
 export function parseListeningSockets(tables: string): PortTable {
   const found = new Map<number, Map<string, string>>()
-  for (const [, host = '', port = '', state, socket = ''] of tables.matchAll(SOCKET_LINE_PATTERN)) {
-    if (state !== STATE_LISTEN) continue
-    const portNumber = Number.parseInt(port, 16)
-    found.set(
-      portNumber,
-      (found.get(portNumber) ?? new Map<string, string>()).set(socket, parseProcAddress(host)),
-    )
-  }
+  for (const { localHost, localPort, state, inode } of parseSocketRows(tables))
+    if (state === STATE_LISTEN)
+      found.set(
+        localPort,
+        (found.get(localPort) ?? new Map<string, string>()).set(inode, localHost),
+      )
   return found
 }
 
@@ -157,10 +151,8 @@ export function parseListeningSockets(tables: string): PortTable {
 export function isUdpPortBound(port: number): boolean {
   return ['udp', 'udp6'].some((name) => {
     try {
-      const sockets = readFileSync(`${PROC_NET_DIR}/${name}`, 'latin1').matchAll(
-        SOCKET_LINE_PATTERN,
-      )
-      return [...sockets].some(([, , hexPort = '']) => Number.parseInt(hexPort, 16) === port)
+      const text = readFileSync(`${PROC_NET_DIR}/${name}`, 'latin1')
+      return parseSocketRows(text, (localPort) => localPort === port).length > 0
     } catch {
       // The table is missing if the kernel has no IPv6.
       return false
