@@ -104,7 +104,7 @@ const base = socketPath ? "http://localhost" : api.includes("://") ? api : "http
 const client = base.startsWith("https:") ? https : http
 const options = { socketPath, signal: AbortSignal.timeout(5000) }
 client.get(new URL("/readyz", base), options, ({ statusCode }) => process.exit(statusCode === 200 ? 0 : 1))'
-# Without a ring, `murmur health` fails since version 0.5.0, so readiness decides instead.
+# Without a ring, `murmur health` fails, so readiness decides instead.
 is_healthy() {
   if [ "$has_ring" = yes ]; then murmur health; else node -e "$check_readiness"; fi >/dev/null 2>&1
 }

@@ -191,7 +191,7 @@ export function toApiStep(
   return { ...withoutParts(step), says: message.text, ...(saysParts && { saysParts }) }
 }
 
-/** The step with only the fields that version 0.1.0 knows. */
+/** The step as it is gossiped, where its text has no parts. */
 export function withoutParts(step: AdvisedStep): AdvisedStep {
   if (step.do !== 'mend' && step.do !== 'wait') return step
   const { parts, ...plain } = step

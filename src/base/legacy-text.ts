@@ -1,7 +1,6 @@
 /**
- * The only code that parses English. It recovers values from text that arrives without them: from
- * agents of version 0.1.0, from gossip below feature level 5, and in API fields that are plain
- * strings.
+ * The only code that parses English. It recovers values from text that arrives without them: in the
+ * findings that an agent of 0.11.0 gossips without a ring, and in API fields that are plain strings.
  */
 import type { Address } from './machine.js'
 import { StructuredMessage, type MessagePart } from './message.js'

@@ -123,7 +123,7 @@ export const BROKEN_LINKS_METADATA_KEY = reserveKey('murmur.brokenLinks', 'agent
 export const SHARES_METADATA_KEY = reserveKey('shares', 'agent', 'deciding')
 /** The address of the HTTP API. */
 export const API_METADATA_KEY = reserveKey('apiAddress', 'agent', 'deciding')
-/** `https` if the API uses TLS. Absent otherwise, and on older agents. */
+/** `https` if the API uses TLS. Absent otherwise. */
 export const SCHEME_METADATA_KEY = reserveKey('apiScheme', 'agent', 'deciding')
 /** The application's URL and open channels. */
 export const APPLICATION_METADATA_KEY = reserveKey('ownProgram', 'agent', 'deciding')

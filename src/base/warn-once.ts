@@ -6,8 +6,7 @@ declare const console: { warn(text: string): void }
 const warned = new Set<string>()
 
 /**
- * Warns a JavaScript caller about an invalid argument, once per kind. It does not throw, so that
- * applications written for an earlier release keep working.
+ * Warns a JavaScript caller about an invalid argument, once per kind.
  */
 export function warnOnce(kind: string, text: string): void {
   if (warned.has(kind)) return

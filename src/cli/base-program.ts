@@ -1,4 +1,4 @@
-import { Command, Help } from 'commander'
+import { Command } from 'commander'
 import { getVersion } from '../agent/system/release.js'
 import type { CommandContext } from './command-context.js'
 import { watchRepeatedOptions } from './repeated-options.js'
@@ -14,8 +14,6 @@ export function createBaseProgram(
     .showSuggestionAfterError(true)
     .configureHelp({
       helpWidth: context.out.terminal ? Math.min(context.out.columns, 100) : 100,
-      // Aliases are deprecated names, which have their own section.
-      subcommandTerm: (command) => new Help().subcommandTerm(command).replace(/\|\S+/, ''),
     })
     .configureOutput({
       writeOut: (text) => context.out.write(text),

@@ -2,7 +2,7 @@
  * Schemas of the API responses about ring changes, settings and the doctor's findings.
  *
  * The keys are JSON fields of the API, so they are frozen. A field that every current agent sends
- * is optional if a released one lacks it.
+ * is optional if the previous release lacks it.
  */
 import * as v from 'valibot'
 import {
@@ -223,7 +223,7 @@ const plan = v.looseObject({
 const reasonFields = {
   code: described(
     v.optional(v.nullable(v.string())),
-    'The reason, for programs. Null below feature level 5.',
+    'The reason, for programs. Null in a record that was stored without one.',
   ),
   values: described(
     v.optional(v.nullable(v.record(v.string(), v.unknown()))),
@@ -517,7 +517,7 @@ const banned = v.looseObject({
   wasDown: described(
     v.optional(v.boolean()),
     "In the cluster's description: set if the node was down when its decommission completed, and so " +
-      "handed nothing over. Needs feature level 12, and that epoch in the agent's history.",
+      "handed nothing over. Needs that epoch in the agent's history.",
   ),
 })
 
@@ -566,13 +566,11 @@ const cluster = v.looseObject({
     'The different records that the reachable members have.',
   ),
   builds: described(
-    v.optional(
-      v.array(
-        v.looseObject({
-          build: described(v.nullable(build), "The node's software, or null if it is unknown."),
-          nodes: described(v.array(v.string()), 'The nodes that have it.'),
-        }),
-      ),
+    v.array(
+      v.looseObject({
+        build: described(v.nullable(build), "The node's software, or null if it is unknown."),
+        nodes: described(v.array(v.string()), 'The nodes that have it.'),
+      }),
     ),
     'The nodes, grouped by their software.',
   ),

@@ -121,7 +121,7 @@ export const build = v.object({
   featureLevel: described(count, 'The highest feature level that the build supports.'),
 })
 
-/** The replication by which `ownership` is counted. Agents before 0.4.0 report neither. */
+/** The replication by which `ownership` is counted. */
 export const ownershipBasis = v.looseObject({
   keyspace: described(v.nullable(v.string()), 'Null unless the request names one.'),
   balancedFor: described(

@@ -3,7 +3,7 @@
  * let unknown fields through. The agent generates its OpenAPI description from them.
  *
  * The keys are JSON fields of the API, so they are frozen. A field that every current agent sends
- * is optional if a released one lacks it.
+ * is optional if the previous release lacks it.
  */
 import * as v from 'valibot'
 import {
@@ -140,10 +140,7 @@ const awaitedNodes = v.array(
 
 const unknownTokenNodes = described(awaitedNodes, 'The nodes whose tokens are not known yet.')
 
-const phiThreshold = described(
-  v.optional(v.number()),
-  'The phi at which the agent marks a suspected node down.',
-)
+const PHI_THRESHOLD = 'The phi at which the agent marks a suspected node down.'
 
 const rebalanceThreshold = described(
   v.nullish(v.number()),
@@ -181,7 +178,7 @@ const status = v.looseObject({
     ),
     'How even the ring is. Null without a ring.',
   ),
-  phiThreshold,
+  phiThreshold: described(v.optional(v.number()), PHI_THRESHOLD),
 })
 
 const ring = v.looseObject({
@@ -383,7 +380,7 @@ const info = v.looseObject({
   rss: described(v.number(), 'The resident set size, in bytes.'),
   heapUsed: described(v.number(), 'The used part of the JavaScript heap, in bytes.'),
   heapTotal: described(v.number(), 'The size of that heap.'),
-  heapLimit: described(v.optional(v.number()), 'The size to which it may grow.'),
+  heapLimit: described(v.number(), 'The size to which it may grow.'),
   health: described(v.number(), 'The local health score, from 0 (healthy) to 8.'),
   epoch: described(v.nullable(count), 'The epoch of the ring record, or null without a ring.'),
   digest: ringDigest,
@@ -513,7 +510,7 @@ const gossip = v.looseObject({
   started: described(v.optional(v.boolean()), 'Whether the agent has started to gossip.'),
   digest: described(v.optional(v.string()), 'A hash of the member table, as 8 hexadecimal digits.'),
   health: described(v.optional(count), 'The local health score, from 0 (healthy) to 8.'),
-  phiThreshold,
+  phiThreshold: described(v.number(), PHI_THRESHOLD),
   toleratedSilence: described(
     toleratedSilence,
     'For a regular member, once its suspicion is confirmed.',
@@ -604,10 +601,7 @@ const stopping = v.looseObject({
   ),
 })
 
-/**
- * The response to a drain or leave. Older agents omit `reasons`, which lists what becomes
- * unavailable.
- */
+/** The response to a drain or leave. `reasons` lists what becomes unavailable. */
 const stopped = v.looseObject({
   stopping: described(v.optional(v.picklist(['leave', 'drain'])), 'How the agent stops.'),
   node: v.optional(nodeName),

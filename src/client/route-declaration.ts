@@ -30,7 +30,7 @@ export interface MediaBody {
 type Body = Schema | MediaBody
 
 export interface RouteDeclaration {
-  /** The OpenAPI `operationId`. It is frozen, and `Client` has a method or an alias of this name. */
+  /** The OpenAPI `operationId`. It is frozen, because generated clients use it. */
   readonly name: string
   /** What the route does, for the OpenAPI description and docs/api.md. */
   readonly summary: string

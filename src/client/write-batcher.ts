@@ -27,9 +27,9 @@ const MAX_MERGED_VALUE_LENGTH = 2048
 /** With this many requests in flight, a write waits `BUSY_DELAY_MS` for others to join it. */
 const BUSY_REQUEST_COUNT = 4
 const BUSY_DELAY_MS = 1
-/** The statuses with which an older agent, or a proxy, rejects merged requests as such. */
+/** The statuses with which a proxy rejects merged requests as such. */
 const UNSUPPORTED_STATUSES: readonly number[] = [403, 404, 405, 413]
-/** How long to send writes one by one after that. The agent may be upgraded in the meantime. */
+/** How long to send writes one by one after that. The proxy may be changed in the meantime. */
 const UNSUPPORTED_PAUSE_MS = 60_000
 /** The time that an agent may need to respond after a write has timed out there. */
 const RESPONSE_MARGIN_MS = 1000

@@ -119,7 +119,7 @@ export interface GossipView {
   /** Local health score, 0..8. */
   readonly health: number
   /** The phi at which this node marks a suspect down. */
-  readonly phiThreshold?: number
+  readonly phiThreshold: number
   /** For a regular member, once its suspicion is confirmed. */
   readonly toleratedSilence?: ToleratedSilence
   /** By how much several members respond late, or 0 if the cluster is not overloaded. */

@@ -62,7 +62,7 @@ export function createRingSources(
   const [first] = members
   const view: GossipView = {
     ...{ cluster: 'orders', self: first?.hostId ?? '', started: true, members, digest: 1 },
-    ...{ differing: [], health: 0, clocks: [], seeds: [], counters: {} },
+    ...{ differing: [], health: 0, phiThreshold: 8, clocks: [], seeds: [], counters: {} },
   }
   const journal = new Journal({ name: first?.name ?? '', hostId: view.self }, Date.now)
   for (const member of members.filter(({ liveness }) => liveness === 'down')) {

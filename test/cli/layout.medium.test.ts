@@ -28,15 +28,7 @@ import {
   formatDateTime,
   formatElapsed,
 } from '../../src/cli/layout/time.js'
-import { printGossipInfo } from '../../src/cli/queries/queries.js'
-import {
-  clusterStatus,
-  FakeContext,
-  makeHostId,
-  nodeStatus,
-  sendJson,
-  withServer,
-} from './fake-context.js'
+import { makeHostId } from './fake-context.js'
 
 function member(number: number, overrides: Partial<GossipMember> = {}): GossipMember {
   return {
@@ -73,7 +65,7 @@ describe('gossipinfo', () => {
       { key: 'apiAddress', version: 3, size: 14, text: '10.0.0.1:7980' },
       { key: 'blob', version: 5, size: 9 },
     ]
-    expect(formatGossipInfo({ members: [member(1, { facts, status })] })).toEqual([
+    expect(formatGossipInfo({ phiThreshold: 8, members: [member(1, { facts, status })] })).toEqual([
       '/10.0.0.1:7946',
       '  generation:1700000000',
       '  version:7',
@@ -99,7 +91,7 @@ describe('gossipinfo', () => {
       member(3, { gone: 'removed' }),
       member(4, { gone: 'removed', status }),
     ]
-    const lines = formatGossipInfo({ members })
+    const lines = formatGossipInfo({ phiThreshold: 8, members })
     expect(lines).toContain('  TOKENS:4:<hidden>')
     expect(lines.filter((line) => line.includes('STATUS'))).toEqual([
       '  STATUS:0:NORMAL',
@@ -111,25 +103,11 @@ describe('gossipinfo', () => {
 
   test('omits STATUS and LOAD for a gossip-only member', () => {
     const facts = [{ key: 'load', version: 7, size: 2 }]
-    const lines = formatGossipInfo({ members: [member(1, { facts, status: null })] })
+    const lines = formatGossipInfo({
+      phiThreshold: 8,
+      members: [member(1, { facts, status: null })],
+    })
     expect(lines.filter((line) => /STATUS|LOAD/.test(line))).toEqual([])
-  })
-
-  test('takes STATUS and LOAD from the status of an older agent', async () => {
-    const facts = [{ key: 'load', version: 7, size: 2 }]
-    const table = { members: [member(1, { facts }), member(2, { gone: 'left' })] }
-    const nodes = [nodeStatus(1, { state: 'joining', load: 1024 }), nodeStatus(2)]
-    const context = new FakeContext()
-    await withServer(
-      ({ url }, response) =>
-        sendJson(response, url === '/v1/gossip' ? table : clusterStatus(nodes)),
-      (api) => printGossipInfo({ api }, context),
-    )
-    expect(context.out.text.match(/(STATUS|LOAD):.*/g)).toEqual([
-      'STATUS:0:BOOT',
-      'LOAD:7:1024',
-      'STATUS:0:shutdown,true',
-    ])
   })
 })
 
@@ -141,7 +119,7 @@ test('nodetool failuredetector prints fixed-width columns, eight decimals, and ?
     member(2),
     member(3, { gone: 'left', phi: 1 }),
   ]
-  expect(formatNodetoolFailureDetector({ members })).toEqual([
+  expect(formatNodetoolFailureDetector({ phiThreshold: 8, members })).toEqual([
     '  Endpoint,             Phi',
     '       9:1,     12.12345679',
     '10.0.0.2:7946,               ?',
@@ -153,11 +131,14 @@ test('failuredetector has a note for each node that is down, suspected or irregu
   const members = [
     member(1),
     member(2, { liveness: 'down', downReason: 'the reason' }),
-    member(3, { liveness: 'suspect' }),
-    member(4, { extraTolerance: 2340 }),
+    member(3, { liveness: 'suspect', toleratedSilence: USUAL_WAIT }),
+    member(4, {
+      extraTolerance: 940,
+      toleratedSilence: { ...USUAL_WAIT, total: 2340, history: 940 },
+    }),
     member(5, { liveness: 'down', gone: 'left' }),
   ]
-  expect(formatDetectorNotes({ members })).toEqual([
+  expect(formatDetectorNotes({ phiThreshold: 8, members })).toEqual([
     expect.stringMatching(/^n2 .*the reason/),
     expect.stringMatching(/^n3 /),
     expect.stringMatching(/^n4 .*2\.3 s/),
@@ -179,11 +160,13 @@ test.each(['overload', 'health', 'acceptablePause'])(
   'failuredetector has a note with the total and its terms only while %s lengthens every wait',
   (term) => {
     const members = [member(2)]
-    expect(formatDetectorNotes({ members, toleratedSilence: USUAL_WAIT })).toEqual([])
+    expect(formatDetectorNotes({ phiThreshold: 8, members, toleratedSilence: USUAL_WAIT })).toEqual(
+      [],
+    )
     const toleratedSilence = { ...USUAL_WAIT, total: 3900, [term]: 2500 }
-    expect(formatDetectorNotes({ members, toleratedSilence }).map(listSeconds)).toEqual([
-      ['3.9', '1.4', '2.5'],
-    ])
+    expect(
+      formatDetectorNotes({ phiThreshold: 8, members, toleratedSilence }).map(listSeconds),
+    ).toEqual([['3.9', '1.4', '2.5']])
   },
 )
 
@@ -194,7 +177,11 @@ test("failuredetector and explain give the total and the terms of a member's own
     member(2, { liveness: 'suspect', toleratedSilence: suspect }),
     member(3, { extraTolerance: 2900, toleratedSilence: irregular }),
   ]
-  expect(formatDetectorNotes({ members, toleratedSilence: USUAL_WAIT }).map(listSeconds)).toEqual([
+  expect(
+    formatDetectorNotes({ phiThreshold: 8, members, toleratedSilence: USUAL_WAIT }).map(
+      listSeconds,
+    ),
+  ).toEqual([
     ['8.4', '1.4', '7.0'],
     ['4.3', '1.4', '2.9'],
   ])
@@ -231,14 +218,9 @@ test('failuredetector shows a stopped ring member as down, and omits one that le
   expect(lines.filter((line) => /^n\d/.test(line))).toEqual([expect.stringMatching(/^n2 +down /)])
 })
 
-test('failuredetector has no column of silences for an older agent, which reports none', () => {
-  const lines = formatDetectorTable({ members: [member(2, { phi: 0 })] }, 80, NO_COLOURS)
-  expect(lines.at(-1)?.split(/ {2,}/)).toEqual(['n2', 'up', '0.0'])
-})
-
 test("a watch keeps a suspect's rising phi after it is down, and forgets it once it is up", () => {
   const observe = (trails: PhiTrails, state: Partial<GossipMember>) =>
-    extendTrails(trails, { members: [member(2, state)] })
+    extendTrails(trails, { phiThreshold: 8, members: [member(2, state)] })
   const rising = Array.from({ length: 100 }, (_, i) => i / 13).reduce<PhiTrails>(
     (trails, phi) => observe(trails, { liveness: 'suspect', phi }),
     new Map(),
@@ -291,8 +273,6 @@ test('info pads its labels to 23 columns', () => {
     'Token                  : (invoke with -T/--tokens to see all 16 tokens)',
   ])
   expect(lines).toContain('Members                : 4 up, 0 suspect, 1 down')
-  const older = formatInfo({ ...info, heapLimit: undefined })
-  expect(older).toContain('Heap Memory (MB)       : 8.50 / 12.00')
   expect(formatInfo({ ...info, load: 2048 })).toContain('Load                   : 2 KiB')
 })
 

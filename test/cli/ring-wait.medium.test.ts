@@ -184,13 +184,6 @@ test('--wait follows a change submitted just as the ring is bootstrapped', async
   expect(ended).toEqual({ epoch: 2, outcome: 'done' })
 })
 
-test('--wait follows the move of an older agent that returns no request IDs', async () => {
-  expect(await waitFor(SUCCESSFUL_LEAVE, { ids: undefined })).toMatchObject({ ended: { epoch: 7 } })
-  const cancelled = [...SUCCESSFUL_LEAVE.slice(0, 5), { epoch: 6 }]
-  const { ended } = await waitFor(cancelled, { ids: undefined })
-  expect(ended).toEqual(failedWith('cancelled', 6))
-})
-
 test('--wait retries if the agent briefly does not respond', async () => {
   const polls = SUCCESSFUL_LEAVE.toSpliced(4, 0, { epoch: 5, unresponsive: true })
   expect(await waitFor(polls)).toMatchObject({ ended: { epoch: 7 } })

@@ -1,7 +1,6 @@
 /** Tests `murmur tag` and the `--tag` and `--state` filters of `status` against a stub agent. */
 import { expect, test } from '@jest/globals'
 import { runCli } from '../../src/cli/run.js'
-import { until } from '../harness/until.js'
 import { clusterStatus, FakeContext, sendJson, nodeStatus, withServer } from './fake-context.js'
 
 const status = clusterStatus([
@@ -89,12 +88,6 @@ test('status --json applies the filters, and is unchanged without them', async (
   expect(JSON.parse((await runCommand('status --json')).out)).toEqual(status)
 })
 
-test('tag commands fail if the agent is too old to support tags', async () => {
-  const oldStatus = clusterStatus([nodeStatus(1)])
-  expect(await runCommand('status --tag role=db', oldStatus)).toMatchObject({ code: 1 })
-  expect((await runCommand('tag list', oldStatus)).err).toContain('too old to support tags')
-})
-
 test('status --tag matches a value that is displayed escaped', async () => {
   const team = 'a\u200cb'
   const result = await runCommand(
@@ -102,33 +95,6 @@ test('status --tag matches a value that is displayed escaped', async () => {
     clusterStatus([nodeStatus(1, { tags: { team } })]),
   )
   expect(listNodeRows(result)).toEqual([expect.stringContaining('team=a\\u200cb')])
-})
-
-test('status --watch --tag exits and closes its streams if the agent is too old', () => {
-  let opened = 0
-  let closed = 0
-  let isFirst = true
-  const pendingResponses: (() => void)[] = []
-  return withServer(
-    ({ url }, response) => {
-      const respond = (): void => sendJson(response, clusterStatus([nodeStatus(1)]))
-      if (url === '/v1/events') {
-        response.on('close', () => closed++).writeHead(200)
-        response.write('id: 1-0\n\n')
-        // The first stream is opened only to get the current event position.
-        if (++opened === 2) for (const each of pendingResponses) each()
-      } else if (isFirst || opened >= 2) respond()
-      else pendingResponses.push(respond)
-      isFirst = false
-    },
-    async (api) => {
-      const context = new FakeContext()
-      context.out.terminal = true
-      expect(await runCli(['status', '--watch', '--tag', 'role', '--api', api], context)).toBe(1)
-      expect(context.err.text).toContain('too old to support tags')
-      await until(() => closed === opened, 'the end of the streams')
-    },
-  )
 })
 
 test('an unknown --state is rejected with the list of valid states', async () => {

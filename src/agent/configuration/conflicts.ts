@@ -1,4 +1,4 @@
-/** Finds settings that contradict each other. Released versions start with them, so they only warn. */
+/** Finds settings that contradict each other. An agent starts with them, and warns. */
 import { findSettingConflicts } from '../../gossip/setting-conflicts.js'
 import type { GossipSettings } from '../../gossip/settings.js'
 import { isExplicitlySet, type Origins } from './origins.js'

@@ -1,6 +1,6 @@
 /**
  * Splits the setting `service` into services. A line break always separates two. A comma can also
- * occur in a value, and released versions accept that without quotes. A comma therefore separates
+ * occur in a value, even without quotes. A comma therefore separates
  * only if it is outside quotes, an address or nothing follows, and none of these rules applies:
  *
  * | After | The comma stays in the value if it precedes | Example |

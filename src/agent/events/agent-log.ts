@@ -112,7 +112,7 @@ class LogWriter {
   }
 
   write({ time, level, message, fields }: LoggedLine): void {
-    // Keep the field order of released versions.
+    // Scripts may rely on the order of the fields.
     this.logger.log(
       'event' in fields ? { time, level, ...fields, message } : { time, level, message, ...fields },
     )

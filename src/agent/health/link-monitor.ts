@@ -193,7 +193,7 @@ function isConfirmed(failure: FailedLink | undefined): boolean {
   return failure !== undefined && failure.count >= FAILURES_TO_CONFIRM
 }
 
-/** A rejection has crossed the link. An agent of an earlier release rejects every echo. */
+/** A rejection has crossed the link. */
 function classifyError(error: unknown): ConnectTestResult {
   const kind = error instanceof RpcError ? error.kind : undefined
   if (kind === 'unreachable') return 'refused'

@@ -77,10 +77,7 @@ export async function queryPeersForIdentity(
   return update && isPresent(update.state) ? update.identity : undefined
 }
 
-/**
- * Encodes a ping that also requests the recipient's entry for a host. Agents up to version 0.7.0 only
- * acknowledge the ping.
- */
+/** Encodes a ping that also requests the recipient's entry for a host. */
 export function encodeIdentityQuery(cluster: string, hostId: HostId): Uint8Array {
   const out = new Writer(MAX_DATAGRAM_BYTES)
   writeHeaderAndBody(out, createHeader(cluster), { kind: 'ping', seq: 1, target: NO_INSTANCE })

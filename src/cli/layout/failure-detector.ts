@@ -67,8 +67,7 @@ function declareColumns(table: GossipTable, colours: Colours, hasMonitors: boole
     { heading: 'State', isShown: true, formatCell: ({ liveness }) => paint[liveness](liveness) },
     {
       heading: 'Last heard',
-      // Agents before 0.5.0 report neither their threshold nor when they last heard from a member.
-      isShown: phiThreshold !== undefined,
+      isShown: true,
       formatCell: ({ silence }) =>
         silence === undefined ? 'not yet' : `${formatElapsed(silence)} ago`,
     },
@@ -89,17 +88,16 @@ function formatIntroduction({ members, phiThreshold, toleratedSilence }: GossipT
     toleratedSilence === undefined
       ? ''
       : `, normally after ${formatSeconds(toleratedSilence.total)}`
-  return `As seen by ${self}. Phi is 0 until a silent member is suspected. It then rises, and at ${phiThreshold ?? 'the threshold'} the member is marked down${usualWait}.`
+  return `As seen by ${self}. Phi is 0 until a silent member is suspected. It then rises, and at ${phiThreshold} the member is marked down${usualWait}.`
 }
 
-/** `[####......] 3.1 of 8`. Agents before 0.5.0 do not report their threshold. */
-function formatPhiCell(member: GossipMember, threshold: number | undefined): string {
+/** `[####......] 3.1 of 8`. */
+function formatPhiCell(member: GossipMember, threshold: number): string {
   const { liveness, phi } = member
   if (isStoppedRingMember(member)) return 'stopped'
   if (liveness === 'down') return 'marked down'
   // An agent reports no phi for a member that it neither monitors nor suspects.
   const value = phi ?? 0
-  if (threshold === undefined) return formatPhi(value)
   const filled = Math.min(BAR_WIDTH, Math.ceil((value / threshold) * BAR_WIDTH))
   return `[${'#'.repeat(filled).padEnd(BAR_WIDTH, '.')}] ${formatPhi(value)} of ${threshold}`
 }
@@ -155,21 +153,16 @@ function describeSharedWait({ toleratedSilence }: GossipTable): string[] {
   ]
 }
 
-/** Agents before 0.6.0 report no `toleratedSilence`. */
 function describeMember(member: GossipMember): string[] {
-  const { name, liveness, downReason, extraTolerance, toleratedSilence } = member
+  const { name, liveness, downReason, toleratedSilence } = member
   if (liveness === 'down') return [`${name} is down${downReason ? `: ${downReason}` : ''}.`]
-  const wait = toleratedSilence && formatWait(toleratedSilence)
-  if (liveness === 'suspect')
-    return [
-      `${name} is suspected, and will be marked down ${wait ?? 'if its phi reaches the threshold'}.`,
-    ]
-  if (extraTolerance === undefined) return []
-  const effect =
-    wait === undefined
-      ? `may be silent for ${formatSeconds(extraTolerance)} longer than others`
-      : `would be marked down ${wait}`
-  return [`${name} has been irregular, and ${effect}.`]
+  if (toleratedSilence === undefined) return []
+  const wait = formatWait(toleratedSilence)
+  return [
+    liveness === 'suspect'
+      ? `${name} is suspected, and will be marked down ${wait}.`
+      : `${name} has been irregular, and would be marked down ${wait}.`,
+  ]
 }
 
 /** Such a member has left gossip, but `status` shows it as down. */

@@ -11,8 +11,7 @@ const BYTES_PER_MIB = 1024 * 1024
 /** @param tokens the node's tokens, if they are to be listed */
 export function formatInfo(info: InfoResponse, tokens?: readonly string[]): string[] {
   const { up, suspect, down } = info.members
-  // Agents before 0.5.0 report no limit, and scripts expect a number.
-  const heapLimit = formatMegabytes(info.heapLimit ?? info.heapTotal)
+  const heapLimit = formatMegabytes(info.heapLimit)
   const rows: readonly (readonly [string, string])[] = [
     ['ID', info.hostId],
     ['Gossip active', String(info.gossipActive)],

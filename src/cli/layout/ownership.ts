@@ -2,9 +2,9 @@
  * The ownership that the terminal and the dashboard show, and the sentence that names its
  * replication. `cluster/plan/balanced-ownership.ts` defines it.
  *
- * Agents before 0.4.0 do not report it. For them, tables follow nodetool: they count all replicas
- * if the keyspaces have the same replication, show `?` if not, and show primary ranges if there is
- * no keyspace.
+ * For nodes that are given without it, tables follow nodetool: they count all replicas if the
+ * keyspaces have the same replication, show `?` if not, and show primary ranges if there is no
+ * keyspace.
  */
 import { formatPercent } from '../../base/format-percent.js'
 import { compareNatural } from '../../base/natural-order.js'
@@ -122,8 +122,5 @@ function describeSource({ keyspace, balancedFor, factors }: OwnershipBasis): str
   const assumed = factors.filter((factor) => factor.assumed).map(({ dc }) => dc)
   if (keyspace !== null) return assumed.length > 0 ? `assumed for ${keyspace}` : `as in ${keyspace}`
   if (balancedFor !== undefined) return `balanced for ${balancedFor}`
-  if (assumed.length === factors.length) return 'assumed without a keyspace'
-  // Agents of version 0.4.0 assume a factor in a datacenter that no keyspace uses.
-  const exception = `; assumed in ${assumed.join(', ')}, where none has replicas`
-  return `the highest of any keyspace${assumed.length > 0 ? exception : ''}`
+  return assumed.length > 0 ? 'assumed without a keyspace' : 'the highest of any keyspace'
 }

@@ -186,7 +186,7 @@ export function formatNodeTable(nodes: readonly NodeStatus[], options: StatusOpt
   return [head, ...lines.map((row) => colourStateLetters(row, colours))]
 }
 
-/** `0.2.0+3f9a1c2d`; `?` for an agent that gossips no version, such as one of version 0.1.0. */
+/** `0.12.0+3f9a1c2d`; `?` for an agent whose version has not arrived yet. */
 function formatVersion({ build }: NodeStatus): string {
   if (build === undefined || build === null) return '?'
   return build.commit === null ? build.version : `${build.version}+${build.commit.slice(0, 8)}`

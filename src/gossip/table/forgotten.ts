@@ -11,8 +11,7 @@ import type { MemberState } from '../precedence.js'
 import { WIRE_NUMBER_LIMIT } from '../wire/member-update.js'
 
 /**
- * Marks such a tombstone in messages and on disk. No member reaches this incarnation. Versions up to
- * 0.7.0 ignore the incarnation of a tombstone, and so see a leave.
+ * Marks such a tombstone in messages and on disk. No member reaches this incarnation.
  */
 export const FORGOTTEN_INCARNATION = WIRE_NUMBER_LIMIT - 1
 

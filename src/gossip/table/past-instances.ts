@@ -4,9 +4,7 @@
  * drops it on its own after a few minutes. Gossip cannot bring such a member back, because only
  * direct contact admits one.
  *
- * Version 0.2.0 keeps these members in its table hash for days, unless it is told that their
- * tombstones have expired. So that mixed clusters reach equal hashes, a leave is announced as such a
- * tombstone. The leave of a member of that version is kept for the minimum tombstone age.
+ * A leave is announced as a tombstone that has already expired, so that no node keeps it for long.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
 import { protocolSettings } from '../protocol-settings.js'
@@ -47,13 +45,6 @@ export class PastInstances {
       if (now - since >= this.retention) droppable.push(index)
     }
     return droppable
-  }
-
-  /** Whether a gossip-only member has been down so long that peers may treat it as having left. */
-  isAbandoned(index: MemberIndex, now: Millis): boolean {
-    const { members } = this
-    if (!members.isPastInstance(index) || members.state(index) !== 'down') return false
-    return now - members.since(index) >= this.retention / 2
   }
 
   /**

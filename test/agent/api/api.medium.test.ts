@@ -98,6 +98,7 @@ const view: GossipView = {
   differing: [],
   clocks: [],
   health: 1,
+  phiThreshold: 8,
   toleratedSilence: usualWait,
   overload: 250,
   seeds: [],

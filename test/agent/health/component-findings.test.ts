@@ -68,7 +68,7 @@ test('an invalid tokens file raises tokens.refused until it is fixed', async () 
 
 const emptyLists = { members: [], seeds: [], differing: [], clocks: [], counters: {} }
 const view: GossipView = {
-  ...{ cluster: 'c', self: 'n1', started: true, digest: 0, health: 0 },
+  ...{ cluster: 'c', self: 'n1', started: true, digest: 0, health: 0, phiThreshold: 8 },
   ...emptyLists,
 }
 

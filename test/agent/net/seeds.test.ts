@@ -210,6 +210,7 @@ const view: GossipView = {
   differing: [],
   clocks: [],
   health: 0,
+  phiThreshold: 8,
   seeds: [
     { address: '10.0.0.1:1', state: 'trying', tries: 3 },
     { address: '10.0.0.2:1', state: 'foreign', tries: 1 },

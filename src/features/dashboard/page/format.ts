@@ -5,7 +5,7 @@ import { formatClockTime, formatDateTime, formatElapsed } from '../../../cli/lay
 import type { NodeResponse } from '../../../client/response-schemas.js'
 
 export function describeBuild({ build }: Pick<NodeResponse, 'build'>): string {
-  if (!build) return 'version unknown (0.1.0 does not report it)'
+  if (!build) return 'version not yet reported'
   const commit = build.commit === null ? '' : `, commit ${build.commit}`
   return `version ${build.version}${commit}, supports feature level ${build.featureLevel}`
 }

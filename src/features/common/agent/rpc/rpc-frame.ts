@@ -39,13 +39,12 @@ export interface Frame {
 
 /**
  * The head of a `deny` frame sent because the connection limit is reached, so the peer may retry.
- * Older agents ignore the head and read only the reason in the body.
  */
 export const DENY_CONNECTION_LIMIT = Buffer.from('no room')
 
 /**
- * The method of a request with call ID 0, whose response shows only that the connection works. An
- * older agent rejects it, which shows the same. With another call ID, every agent rejects it.
+ * The method of a request with call ID 0, whose response shows only that the connection works.
+ * With another call ID, it is rejected.
  */
 export const PING_METHOD = Buffer.from('rpc/ping')
 

@@ -35,7 +35,6 @@ function draftFromArgv(
   const [command = '', id] = args
   if (command === 'cancel') return findCancelDraft(id, pending)
   return {
-    'cluster found': bootstrapDraft,
     'cluster bootstrap': bootstrapDraft,
     rebalance: rebalanceDraft,
   }[args.join(' ')]
