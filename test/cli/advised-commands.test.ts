@@ -260,7 +260,10 @@ test.each([
     }
     return withServer(
       ({ url }, response) =>
-        sendJson(response, url === '/v1/gossip' ? { members: [member] } : explanation),
+        sendJson(
+          response,
+          url === '/v1/gossip' ? { phiThreshold: 8, members: [member] } : explanation,
+        ),
       async (api) => {
         const context = new FakeContext()
         expect(await runCli([...commandLine.split(' '), '--api', api], context)).toBe(1)

@@ -129,7 +129,16 @@ export function agentInfo(overrides: object = {}): object {
       dc: 'dc1',
     },
     ...{ rack: 'r1', generation: 1, incarnation: 0, tokens: 1, gossipActive: true, uptime: 1 },
-    ...{ rss: 1, heapUsed: 1, heapTotal: 1, health: 0, epoch: null, digest: null, pid: 7 },
+    ...{
+      rss: 1,
+      heapUsed: 1,
+      heapTotal: 1,
+      heapLimit: 1,
+      health: 0,
+      epoch: null,
+      digest: null,
+      pid: 7,
+    },
     ...{ members: { up: 1, suspect: 0, down: 0 }, release: '1', ...overrides },
   }
 }

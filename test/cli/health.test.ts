@@ -35,7 +35,7 @@ function createStubAgent(nodes: readonly Member[], ready: typeof READY | typeof 
           const facts = [{ key: 'apiAddress', version: 1, size: 9, text: api }]
           return { ...node, gone: null, version: 1, ring: null, facts, self: self === true }
         })
-        return sendJson(response, { members })
+        return sendJson(response, { phiThreshold: 8, members })
       }
       default:
         return sendJson(response, {}, 404)

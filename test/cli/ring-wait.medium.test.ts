@@ -9,7 +9,7 @@ import { AgentUnreachable, EXIT_FAILURE, EXIT_USAGE } from '../../src/cli/failur
 import { runCli } from '../../src/cli/run.js'
 import { confirmVoidRequests } from '../../src/cli/changes/change-outcome.js'
 import { waitForRing } from '../../src/cli/changes/ring-wait.js'
-import { agentInfo, FakeContext, sendJson, withServer } from './fake-context.js'
+import { FakeContext, sendJson, withServer } from './fake-context.js'
 
 /** The state that the stub agent reports at one poll. */
 interface PollState {
@@ -56,18 +56,17 @@ function createClusterResponse({
   secondEpoch: epoch = first,
   agreed = true,
 }: PollState) {
-  const numbers = { epoch, agreed, features: 1, generation: 0, members: 2 }
-  const lists = { versions: [], voters: [], banned: [], keyspaces: [], unreachable: [] }
+  const numbers = { epoch, agreed, features: 14, generation: 0, members: 2 }
+  const lists = { versions: [], builds: [], voters: [], banned: [], keyspaces: [], unreachable: [] }
   return { cluster: 'demo', clusterId: 'c', why: [`epoch ${epoch}`], ...numbers, ...lists }
 }
 
-/** @param isOldAgent whether to omit `decided`, as older agents do */
-function createRecordEvent(poll: PollState, isOldAgent: boolean) {
+function createRecordEvent(poll: PollState) {
   const decided = Object.entries(poll.decided ?? {}).map(([id, outcome]) => {
     return { id, outcome, why: outcome === 'done' ? null : 'some reason' }
   })
   const record = { epoch: poll.epoch, digest: 'd', why: [`epoch ${poll.epoch}`], members: [] }
-  return { ...record, moves: listMoves(poll), ...(!isOldAgent && { decided }) }
+  return { ...record, moves: listMoves(poll), decided }
 }
 
 /** The epoch at which the wait succeeded, or its error with the outcome that caused it. */
@@ -86,8 +85,8 @@ function failedWith(outcome: ChangeResult['outcome'], epoch: number) {
 
 interface StubOptions {
   readonly change?: ChangeBody
-  /** IDs of the change requests. Undefined simulates an older agent that returns none. */
-  readonly ids?: readonly string[] | undefined
+  /** IDs of the change requests. */
+  readonly ids?: readonly string[]
   /** If true, the agent stops responding after the last poll. Otherwise the last state repeats. */
   readonly exitsAfterLastPoll?: boolean
   readonly until?: 'done'
@@ -99,7 +98,7 @@ interface StubOptions {
  */
 async function waitFor(polls: readonly PollState[], options: StubOptions = {}) {
   const { change = { kind: 'leave', node: 'n1' }, exitsAfterLastPoll = false } = options
-  const ids = 'ids' in options ? options.ids : ['a']
+  const ids = options.ids ?? ['a']
   const context = new FakeContext()
   let pollCount = 0
   let ended: WaitResult | undefined
@@ -121,7 +120,7 @@ async function waitFor(polls: readonly PollState[], options: StubOptions = {}) {
         )
         for (const poll of records)
           response.write(
-            `id: ${poll.epoch}\nevent: record\ndata: ${JSON.stringify(createRecordEvent(poll, ids === undefined))}\n\n`,
+            `id: ${poll.epoch}\nevent: record\ndata: ${JSON.stringify(createRecordEvent(poll))}\n\n`,
           )
         return
       }
@@ -321,7 +320,7 @@ test('waiting until done needs all nodes to apply the change, but ignores other 
   expect(progress.at(-1)).toMatch(/^(?!.*\(other\))./)
 })
 
-test.each(['has exited', 'is too old to ask'])(
+test.each(['has exited', 'responds with an error'])(
   'a request without effect fails only with --if-needed at an agent that %s',
   async (agent) => {
     const changes = new ChangeTracker(createMovesResponse({ epoch: 4 }))
@@ -348,31 +347,20 @@ test.each(['has exited', 'is too old to ask'])(
   },
 )
 
-test.each([
-  ['0.9.0', false],
-  ['0.10.0', true],
-])(
-  'if an agent of %s denies a request without effect, --wait fails: %s',
-  async (release, fails) => {
-    const info = agentInfo({ release })
-    const changes = new ChangeTracker({ epoch: 4, moves: [], intents: [] })
-    changes.add({ kind: 'replace', node: 'n5', by: 's1' }, ['a'])
-    const decided = [{ id: 'a', outcome: 'void' as const, why: 'n5 is not a member' }]
-    changes.handleRecord({ epoch: 5, digest: 'd', why: [], members: [], decided })
-    // 0.9.0 answers this for the second of two identical replacements.
-    const refused = { id: 'a', state: 'refused', epoch: 5, why: [] }
-    await withServer(
-      (request, response) => sendJson(response, request.url === '/v1/info' ? info : refused),
-      async (address) => {
-        const context = new FakeContext()
-        const isRejected = (ifNeeded: boolean) =>
-          confirmVoidRequests(`http://${address}`, changes, ifNeeded, context).then(
-            () => false,
-            () => true,
-          )
-        expect([await isRejected(false), await isRejected(true)]).toEqual([fails, true])
-        expect(context.err.text.includes('murmur describecluster')).toBe(!fails)
-      },
-    )
-  },
-)
+test('--wait fails if the agent denies a request that had no effect', async () => {
+  const changes = new ChangeTracker({ epoch: 4, moves: [], intents: [] })
+  changes.add({ kind: 'replace', node: 'n5', by: 's1' }, ['a'])
+  const decided = [{ id: 'a', outcome: 'void' as const, why: 'n5 is not a member' }]
+  changes.handleRecord({ epoch: 5, digest: 'd', why: [], members: [], decided })
+  await withServer(
+    (_, response) => sendJson(response, { id: 'a', state: 'refused', epoch: 5, why: [] }),
+    async (address) => {
+      const context = new FakeContext()
+      for (const ifNeeded of [false, true])
+        await expect(
+          confirmVoidRequests(`http://${address}`, changes, ifNeeded, context),
+        ).rejects.toMatchObject({ exitCode: EXIT_FAILURE })
+      expect(context.err.text).toBe('')
+    },
+  )
+})

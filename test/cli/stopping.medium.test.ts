@@ -226,7 +226,15 @@ describe('drain or leave with a node name', () => {
           const status = request.method === 'POST' ? 202 : 200
           return sendJson(response, { safe: true, node: 'n2', reasons: [] }, status)
         }
-        const memory = { uptime: 1, rss: 1, heapUsed: 1, heapTotal: 1, health: 0, pid: 7 }
+        const memory = {
+          uptime: 1,
+          rss: 1,
+          heapUsed: 1,
+          heapTotal: 1,
+          heapLimit: 1,
+          health: 0,
+          pid: 7,
+        }
         const ring = { epoch: null, digest: null, members: { up: 2, suspect: 0, down: 0 } }
         const rest = { ...memory, ...ring, tokens: 1, gossipActive: true, release: '1', address }
         sendJson(response, { ...memberFields, ...rest, hostId, name: 'n2', cluster: 'demo' })
@@ -246,7 +254,8 @@ describe('drain or leave with a node name', () => {
               facts: [fact],
             }
             const members = [{ ...n1, liveness: 'up', self: true }, n2]
-            if (request.url === '/v1/gossip') return sendJson(response, { members })
+            if (request.url === '/v1/gossip')
+              return sendJson(response, { phiThreshold: 8, members })
             if (request.url !== '/v1/explain/n2')
               return sendJson(response, { asked: 'n1 itself' }, 500)
             const explanation = {

@@ -46,7 +46,7 @@ function createGossipResponse(
     }
     return { ...fields, ...overrides[index] }
   }
-  return { members: Array.from({ length: count }, (_, index) => member(index)) }
+  return { phiThreshold: 8, members: Array.from({ length: count }, (_, index) => member(index)) }
 }
 
 const writeResult = {

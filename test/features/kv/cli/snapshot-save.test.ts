@@ -47,7 +47,7 @@ test('of two concurrent saves to one file, one succeeds and the other reports th
 
 test('a slash in the cluster name is replaced in the default file name', async () => {
   const numbers = { epoch: 1, agreed: true, features: 1, generation: 0, members: 1 }
-  const lists = { versions: [], voters: [], banned: [], keyspaces: [], unreachable: [] }
+  const lists = { versions: [], builds: [], voters: [], banned: [], keyspaces: [], unreachable: [] }
   const cluster = { cluster: 'prod/eu', clusterId: 'c', why: [], ...numbers, ...lists }
   const handleRequest = ({ url }: IncomingMessage, response: ServerResponse): void => {
     if (url === '/v1/cluster') sendJson(response, cluster)

@@ -52,7 +52,7 @@ async function createStubAgent(
       ...agentInfo({ keyring: hasKeys ? keyring : null, address: member.address }),
       ownKeys,
     },
-    '/v1/gossip': { members: [member] },
+    '/v1/gossip': { phiThreshold: 8, members: [member] },
     '/v1/status': clusterStatus([nodeStatus(1)]),
   }
   return ({ url = '' }: IncomingMessage, response: ServerResponse): void =>

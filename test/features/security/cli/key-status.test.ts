@@ -20,7 +20,7 @@ test('key status lists a stopped member, but not one that left the ring', async 
     ...{ generation: 1, incarnation: 0, phi: null, version: 1, ring: null, self: false, facts: [] },
   }))
   const responses: Readonly<Record<string, unknown>> = {
-    '/v1/gossip': { members },
+    '/v1/gossip': { phiThreshold: 8, members },
     '/v1/doctor': { well: true, findings: [], mayFail: null, needed: [] },
     '/v1/status': clusterStatus(nodes),
   }
