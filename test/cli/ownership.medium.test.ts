@@ -248,7 +248,10 @@ test('all tables and dry runs show the ownership that replica sets give, and a r
     if (decision.reason.code !== 'rebalance.started') return after
     const from = computeImbalance(before.record, shown.before)
     const to = computeImbalance(after.record, shown.after)
-    expect(to).toBeLessThan(from)
+    // The gain may be smaller than the tables' rounding.
+    expect(computeImbalance(after.record, computeShares(after.record))).toBeLessThan(
+      computeImbalance(before.record, computeShares(before.record)),
+    )
     expect(Math.abs(from - decision.reason.from)).toBeLessThan(0.015)
     expect(Math.abs(to - decision.reason.to)).toBeLessThan(0.015)
     return after

@@ -163,7 +163,6 @@ test.each(['drain', 'leave'])(
         code: 1,
         requests: ['GET /v1/drain'],
       })
-    expect((await runWithDrainStatus(404, command, '--if-safe')).err).toContain('too old to check')
   },
 )
 

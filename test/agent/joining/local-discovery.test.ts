@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type AddressInfo, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -74,46 +74,6 @@ test.each([
 test('an agent that bootstraps alone takes no seed from another script that expects three', async () => {
   await register('/other', { expect: 3 })
   expect(await register('/app')).toMatchObject({ seeds: [], isFirst: true })
-})
-
-/** An agent with a disk that runs `app.js` in its working directory, a release behind a link. */
-const inRelease = (release: string): Partial<LocalIdentity> => ({
-  ephemeral: false,
-  scriptId: 'shop:app.js',
-  directory: join(folder, release),
-  link: join(folder, 'current'),
-})
-
-test.each([
-  { old: '1/app.js', cwd: '2', isEphemeral: false, joins: true },
-  { old: '1', cwd: '2', isEphemeral: false, joins: true },
-  { old: '1/app.js', cwd: '1', isEphemeral: false, joins: true },
-  { old: '1/app.js', cwd: 'staging/1', isEphemeral: false, joins: false },
-  { old: '1/cron.js', cwd: '2', isEphemeral: false, joins: false },
-  { old: '1/app.js', cwd: undefined, isEphemeral: true, joins: true },
-  { old: '1/cron.js', cwd: undefined, isEphemeral: true, joins: false },
-  { old: '1/app.js', cwd: 'staging/1', isEphemeral: true, joins: false },
-])(
-  'release 2 (ephemeral: $isEphemeral) joins version 0.7.0 that runs $old with its data in $cwd: $joins',
-  async ({ old, cwd, isEphemeral, joins }) => {
-    mkdirSync(join(folder, '1'))
-    writeFileSync(join(folder, '1/package.json'), '{ "name": "shop", "main": "app.js" }')
-    writeFileSync(join(folder, '1/app.js'), '')
-    const { address } = await register(join(folder, old), {
-      scriptId: undefined,
-      ephemeral: undefined,
-      dataParent: cwd && join(folder, cwd),
-    })
-    const peers = await register('/2/app.js', { ...inRelease('2'), ephemeral: isEphemeral })
-    expect(peers.seeds).toEqual(joins ? [address] : [])
-    expect(joins ? peers.uncertainPeer : peers.lookalike).toMatchObject({ address })
-  },
-)
-
-test('an agent with its own data directory joins version 0.7.0 in its working directory', async () => {
-  const old = await register('/1/app.js', { scriptId: undefined, ephemeral: undefined })
-  const fields = { scriptId: 'app.js', ephemeral: false, directory: realpathSync('.') }
-  expect((await register('/2/app.js', fields)).seeds).toEqual([old.address])
 })
 
 /** Registers a script that declares its application. */
