@@ -22,7 +22,15 @@ export function createMember(name: string, overrides: Partial<MemberView> = {}):
 }
 
 export function createGossipView(...members: readonly MemberView[]): GossipView {
-  const rest = { digest: 0, differing: [], clocks: [], health: 0, seeds: [], counters: {} }
+  const rest = {
+    digest: 0,
+    differing: [],
+    clocks: [],
+    health: 0,
+    phiThreshold: 8,
+    seeds: [],
+    counters: {},
+  }
   return { cluster: 'demo', self: hostIdFor('n1'), started: true, members, ...rest }
 }
 

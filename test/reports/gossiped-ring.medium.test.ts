@@ -53,7 +53,15 @@ function createMember(
 }
 
 function createView(...members: readonly MemberView[]): GossipView {
-  const rest = { digest: 0, differing: [], clocks: [], health: 0, seeds: [], counters: {} }
+  const rest = {
+    digest: 0,
+    differing: [],
+    clocks: [],
+    health: 0,
+    phiThreshold: 8,
+    seeds: [],
+    counters: {},
+  }
   return { cluster: 'demo', self: hostId(1), started: true, members, ...rest }
 }
 
