@@ -2287,39 +2287,16 @@
 
   // src/base/settings.ts
   function resolveSettings(declarations, input) {
-    const problems = Object.keys(input).filter((name) => findKey(declarations, name) === void 0).map((name) => unknownSettingProblem(declarations, name));
+    const problems = Object.keys(input).filter((name) => !Object.hasOwn(declarations, name)).map((name) => unknownSettingProblem(declarations, name));
     const values = {};
     for (const [key, setting] of Object.entries(declarations)) {
       values[key] = setting.default;
-      let validName;
-      for (const name of acceptedNames(key, setting)) {
-        if (input[name] === void 0) continue;
-        const parsed = parseValue(setting, input[name]);
-        const conflicts = validName !== void 0 && JSON.stringify(parsed.value) !== JSON.stringify(values[key]);
-        const problem = parsed.problem ?? (conflicts ? formatAliasConflict(validName ?? key) : void 0);
-        if (problem === void 0) {
-          values[key] = parsed.value;
-          validName = name;
-        } else problems.push({ setting: name, says: `${name}: ${problem}` });
-      }
+      if (input[key] === void 0) continue;
+      const { value, problem } = parseValue(setting, input[key]);
+      if (problem === void 0) values[key] = value;
+      else problems.push({ setting: key, says: `${key}: ${problem}` });
     }
     return { values, problems };
-  }
-  function formatAliasConflict(documented) {
-    return `is a deprecated alias of ${documented}, which is set to a different value; remove one`;
-  }
-  function documentedName(key, { name }) {
-    return name ?? key;
-  }
-  function acceptedNames(key, { name }) {
-    return name === void 0 ? [key] : [name, key];
-  }
-  function documentedNames(declarations) {
-    return Object.entries(declarations).map(([key, setting]) => documentedName(key, setting));
-  }
-  function findKey(declarations, name) {
-    if (Object.hasOwn(declarations, name)) return name;
-    return Object.keys(declarations).find((key) => declarations[key]?.name === name);
   }
   function describeValidRange(setting) {
     switch (setting.kind) {
@@ -2409,14 +2386,10 @@
     return { setting: key, says: `${key}: unknown setting${hint}` };
   }
   function suggestName(declarations, mistyped) {
-    const names = [...documentedNames(declarations), ...Object.keys(declarations)];
+    const names = Object.keys(declarations);
     const ending = `${mistyped.charAt(0).toUpperCase()}${mistyped.slice(1)}`.replaceAll("-", "");
-    const byEnding = new Set(
-      names.filter((name) => name.endsWith(ending)).map((name) => findKey(declarations, name))
-    );
-    const [only] = byEnding.size === 1 ? byEnding : [];
-    const suggestion = findClosestName(mistyped, names) ?? only;
-    return suggestion === void 0 ? void 0 : declarations[suggestion]?.name ?? suggestion;
+    const byEnding = names.filter((name) => name.endsWith(ending));
+    return findClosestName(mistyped, names) ?? (byEnding.length === 1 ? byEnding[0] : void 0);
   }
 
   // simulations/protocols/built-in.ts
