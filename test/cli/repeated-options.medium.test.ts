@@ -67,8 +67,6 @@ test('in every command, exactly the options that drop an earlier value cause a w
       if (option.argChoices?.length === 1) return []
       // An option without a description exists only to reject a common mistake.
       if (option.description === '') return []
-      // A deprecated alias conflicts with the current name.
-      if (option.description.startsWith('same as ')) return []
       const [first, second] = findValues(option) ?? []
       expect([path, option.long, second]).toEqual([path, option.long, expect.any(String)])
       return { option, first: `${option.long}=${first}`, second: `${option.long}=${second}` }

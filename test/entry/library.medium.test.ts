@@ -224,33 +224,6 @@ describe("the library's type declarations", () => {
       expect(each).toEqual([each[0], expect.stringMatching(/ Default: .+\.$/s)])
   })
 
-  test.each(['dist', 'dist/client'])(
-    'mark each name in %s/deprecated.d.ts as deprecated, in favour of a current export',
-    (folder) => {
-      const checker = program.getTypeChecker()
-      const getExports = (path: string): ts.Symbol[] => {
-        const source = program.getSourceFile(resolve(path))
-        const module = source && checker.getSymbolAtLocation(source)
-        return module === undefined ? [] : checker.getExportsOfModule(module)
-      }
-      const deprecated = getExports(`${folder}/deprecated.d.ts`)
-      expect(deprecated.length).toBeGreaterThan(0)
-      for (const symbol of deprecated) {
-        const tags = symbol.declarations?.map((each) => ts.getJSDocDeprecatedTag(each))
-        const notice = ts.getTextOfJSDocComment(tags?.[0]?.comment) ?? ''
-        const entry = /`murmuration-cluster\/(.+)`/.exec(notice)?.[1]
-        const path = entry === undefined ? `${folder}/index.d.ts` : `dist/entry/${entry}.d.ts`
-        const successor = getExports(path).find(
-          (each) => !deprecated.includes(each) && notice.startsWith(`Use \`${each.name}\``),
-        )
-        const isSame =
-          successor !== undefined &&
-          checker.getAliasedSymbol(successor) === checker.getAliasedSymbol(symbol)
-        expect([symbol.name, isSame]).toEqual([symbol.name, true])
-      }
-    },
-  )
-
   test.each(DECLARATION_FILES)('document every export of %s', (path) => {
     const checker = program.getTypeChecker()
     const index = program.getSourceFile(resolve(path))

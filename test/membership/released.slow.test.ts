@@ -56,8 +56,8 @@ test('members join, update, leave and fail in a ring of a released agent', async
     await until(() => log.includes('member.down b '))
     expect(log).not.toContain('member.down a ')
 
-    // The agent would keep both for days. Its table still comes to match that of a member which
-    // forgets them, or its `status` would wait for the same view forever.
+    // The agent's table comes to match that of a member which forgets both, or its `status` would
+    // wait for the same view forever.
     const c = await startMember('c', { join: token, gossip: { minTombstoneAge: 20_000 } })
     await c.membership.joined
     const { table } = getMachine(c.membership).gossip
