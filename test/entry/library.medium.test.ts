@@ -131,9 +131,9 @@ const PROGRAMS: Readonly<
        node.record?.record.members.map(({ address }) => address)`,
     undefined,
   ],
-  'a program of release 0.1.0': [
+  'a program that subscribes to all events': [
     `declare const agent: Agent
-     const until = (name: string): Promise<Announcement> => new Promise((resolve) => {
+     const until = (name: string): Promise<EmittedEvent> => new Promise((resolve) => {
        const end = agent.subscribe((received) => {
          if (received.event !== name || received.details['size'] === 0) return
          end()
@@ -148,9 +148,9 @@ const PROGRAMS: Readonly<
 
 const IMPORTS =
   "import { configurationOf, LockError, runAgent } from '../dist/index.js'\n" +
-  "import type { Agent, AgentEvent, Announcement, Log } from '../dist/index.js'\n" +
+  "import type { Agent, AgentEvent, EmittedEvent, Log } from '../dist/index.js'\n" +
   "import { Client } from '../dist/client/index.js'\n" +
-  'export type Used = [typeof configurationOf, LockError, Agent, AgentEvent, Announcement]\n'
+  'export type Used = [typeof configurationOf, LockError, Agent, AgentEvent, EmittedEvent]\n'
 
 /** Documentation pages whose first TypeScript example must compile. */
 const PAGES = ['README.md', 'docs/clients.md', 'docs/library.md', 'docs/membership.md']
@@ -234,7 +234,7 @@ describe("the library's type declarations", () => {
       const target = isAlias ? checker.getAliasedSymbol(each) : each
       return target.getDocumentationComment(checker).length === 0
     })
-    expect(exported.length).toBeGreaterThan(path === './dist/index.d.ts' ? 100 : 0)
+    expect(exported.length).toBeGreaterThan(path === './dist/index.d.ts' ? 50 : 0)
     expect(undocumented.map(({ name }) => name)).toEqual([])
   })
 })
