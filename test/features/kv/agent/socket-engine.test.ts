@@ -92,7 +92,7 @@ test('pending calls fail when the engine dies, and the next call reconnects', as
   await write()
   respond = (socket) =>
     socket.write(encodeEngineMessage([Buffer.from('full'), Buffer.from('no pages')]))
-  await expect(write()).rejects.toMatchObject({ kind: 'full', message: 'no pages' })
+  await expect(write()).rejects.toMatchObject({ trouble: 'full', message: 'no pages' })
   server.close()
   await engine.close()
 })
