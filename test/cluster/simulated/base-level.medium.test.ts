@@ -3,16 +3,24 @@ import { expect, test } from '@jest/globals'
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { createInitialRecord } from '../../../simulations/engine/preloaded-ring.js'
 import { World } from '../../../simulations/engine/world.js'
+import { toRingChange } from '../../../src/agent/api/change-input.js'
+import { HttpResponse } from '../../../src/agent/api/http-response.js'
 import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { explainUnavailableLocks } from '../../../src/features/locks/agent/lock-error.js'
+import { Node } from '../../../src/node/node.js'
+import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
 import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
 import { STORED_LEVELS, storeAtLevel } from '../stored-rings.js'
-import { getRingRecord, submitChange, waitForRingRecord } from './ring-helpers.js'
+import { listRingMembers, getRingRecord, submitChange, waitForRingRecord } from './ring-helpers.js'
 
 /** Stores a ring of three members, and starts the first `running` of them. */
 function startStoredRing(level: number, running: number) {
-  const world = new World({ seed: level, tokens: 2 })
+  const world = new World({
+    seed: level,
+    tokens: 2,
+    make: (options, now, { isStandby }) => new Node({ ...options, standby: isStandby }, now),
+  })
   const hosts = ['n1', 'n2', 'n3'].map((name) => world.add(name))
   const members = hosts.map(({ name, hostId, address, dc, rack }) => {
     return { hostId, name, address, dc, rack, tokens: 2, features: MAX_FEATURE_LEVEL }
@@ -82,4 +90,25 @@ test.each([1, 12])('the only survivor recovers a ring of level %i, which then ri
     features: 13,
     locks: { voters: [first.hostId] },
   })
+})
+
+test('a replacement that the API accepts before the rise is not too old after it', () => {
+  const { world, hosts, first, start } = startStoredRing(12, 1)
+  const successor = world.add('n4', { standby: true })
+  world.start(successor, [first.address])
+  world.run(60_000)
+  const body = { kind: 'replace', node: 'n3', by: 'n4', acceptDataLoss: false, dry: false } as const
+  const change = toRingChange(body, createVirtualAgentSources(world, first), getRingRecord(first))
+  if (change instanceof HttpResponse) throw new Error(JSON.stringify(change.body))
+  expect(getRingRecord(first).features).toBe(12)
+  start(nth(hosts, 1))
+  waitForRingRecord(world, [first], ({ features }) => features === 13)
+  world.run(20_000)
+  submitChange(world, first, change)
+  waitForRingRecord(
+    world,
+    [first],
+    (record) => listRingMembers(record).join() === 'n1,n2,n4',
+    60_000,
+  )
 })

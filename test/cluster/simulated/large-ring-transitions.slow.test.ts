@@ -1,4 +1,4 @@
-/** Tests the upgrade of the feature level and the online recovery of rings that use relays or chunks. */
+/** Tests the upgrade and the online recovery of rings that use relays or chunks. */
 import { createHash } from 'node:crypto'
 import { expect, test } from '@jest/globals'
 import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'

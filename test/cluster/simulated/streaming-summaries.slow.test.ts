@@ -302,19 +302,16 @@ function restoreDisk(world: World, host: VirtualHost, backup: VirtualHost['disk'
 }
 
 describe('a target that has finished streaming and then dies', () => {
-  test.each([4, 5])(
-    'counts after more records and the restart of all voters but one (level %i)',
-    (features) => {
-      const world = startStreaming({ features })
-      const { finished, slow } = finishAllButOne(world)
-      world.crash(finished)
-      decideUnrelatedRecords(world)
-      expectAllToAwait(world, [slow])
-      restartInTurn(world, listMembers(world, 'voter').slice(0, -1))
-      finishStreams(world, [slow])
-      waitForCompletion(world)
-    },
-  )
+  test('counts after more records and the restart of all voters but one', () => {
+    const world = startStreaming()
+    const { finished, slow } = finishAllButOne(world)
+    world.crash(finished)
+    decideUnrelatedRecords(world)
+    expectAllToAwait(world, [slow])
+    restartInTurn(world, listMembers(world, 'voter').slice(0, -1))
+    finishStreams(world, [slow])
+    waitForCompletion(world)
+  })
 
   test.each(['start', 'cancel'])(
     'blocks the movement once all voters have restarted, until the operator uses %s',
@@ -355,47 +352,41 @@ describe('a target that has finished streaming and then dies', () => {
     expectAllToAwait(world, [finished, slow])
   })
 
-  test.each([4, 5])(
-    'serves no rows with an earlier backup while it reaches no voter (level %i)',
-    (features) => {
-      const world = createRing({ features })
-      const backups = new Map(world.hosts.map((host) => [host, new Map(host.disk)]))
-      raiseReplicationFactor(world)
-      world.run(5000)
-      const { finished, slow } = finishAllButOne(world)
-      world.crash(finished)
-      const voters = listMembers(world, 'voter')
-      world.network.passes = (from, to) =>
-        !(from === finished && voters.includes(to)) && !(to === finished && voters.includes(from))
-      restoreDisk(world, finished, backups.get(finished))
-      finishStreams(world, [slow])
-      const servesRows = (): boolean => finished.node?.trusted === true
-      expect(world.until(servesRows, 15_000)).toBeUndefined()
-      healPartition(world)
-      expect(world.until(servesRows, 10_000)).toBeUndefined()
-      expect(findEvents(world, 'ring.muted').map(({ by }) => by)).toEqual([finished.name])
-    },
-  )
+  test('serves no rows with an earlier backup while it reaches no voter', () => {
+    const world = createRing()
+    const backups = new Map(world.hosts.map((host) => [host, new Map(host.disk)]))
+    raiseReplicationFactor(world)
+    world.run(5000)
+    const { finished, slow } = finishAllButOne(world)
+    world.crash(finished)
+    const voters = listMembers(world, 'voter')
+    world.network.passes = (from, to) =>
+      !(from === finished && voters.includes(to)) && !(to === finished && voters.includes(from))
+    restoreDisk(world, finished, backups.get(finished))
+    finishStreams(world, [slow])
+    const servesRows = (): boolean => finished.node?.trusted === true
+    expect(world.until(servesRows, 15_000)).toBeUndefined()
+    healPartition(world)
+    expect(world.until(servesRows, 10_000)).toBeUndefined()
+    expect(findEvents(world, 'ring.muted').map(({ by }) => by)).toEqual([finished.name])
+  })
 
-  test.each([4, 5])(
-    'is found stale if it returns with an earlier backup after all voters restarted (level %i)',
-    (features) => {
-      const world = createRing({ features })
-      const backups = new Map(world.hosts.map((host) => [host, new Map(host.disk)]))
-      raiseReplicationFactor(world)
-      world.run(5000)
-      const { finished, slow } = finishAllButOne(world)
-      world.crash(finished)
-      finishStreams(world, [slow])
-      waitForCompletion(world)
-      world.run(20_000)
-      restartInTurn(world, listMembers(world, 'voter'))
-      restoreDisk(world, finished, backups.get(finished))
-      world.run(5000)
-      expect(findEvents(world, 'ring.muted').map(({ by }) => by)).toEqual([finished.name])
-      expect(finished.node?.trusted).toBe(false)
-    },
-  )
+  test('is found stale if it returns with an earlier backup after all voters restarted', () => {
+    const world = createRing()
+    const backups = new Map(world.hosts.map((host) => [host, new Map(host.disk)]))
+    raiseReplicationFactor(world)
+    world.run(5000)
+    const { finished, slow } = finishAllButOne(world)
+    world.crash(finished)
+    finishStreams(world, [slow])
+    waitForCompletion(world)
+    world.run(20_000)
+    restartInTurn(world, listMembers(world, 'voter'))
+    restoreDisk(world, finished, backups.get(finished))
+    world.run(5000)
+    expect(findEvents(world, 'ring.muted').map(({ by }) => by)).toEqual([finished.name])
+    expect(finished.node?.trusted).toBe(false)
+  })
 })
 
 describe('finished streams count, and unfinished ones do not,', () => {

@@ -370,28 +370,6 @@ test.each(['import', 'verify'])(
   },
 )
 
-test('verify accepts and lists rows stored as version 0.1.0 parsed them', async () => {
-  writeFileSync(join(folder, 'old.csv'), '\uFEFFapple,"a, b"\npear,"c"\nplum,1\nfig,"2"\n')
-  const context = new FakeContext()
-  context.cwd = folder
-  const store = new Map([
-    ['\uFEFFapple', '"a, b"'],
-    ['pear', '"c"'],
-    ['plum', '1'],
-    ['fig', '"3"'],
-  ])
-  expect(await runKvWithStore(store, context, ['verify', 'shop', 'old.csv', '--json'])).toBe(1)
-  expect(JSON.parse(context.out.text)).toMatchObject({
-    ...{ rows: 4, found: 3, missing: [], different: ['fig'], failed: [] },
-    earlier: ['apple', 'pear'],
-  })
-  store.set('fig', '2')
-  const secondRun = new FakeContext()
-  secondRun.cwd = folder
-  expect(await runKvWithStore(store, secondRun, ['verify', 'shop', 'old.csv'])).toBe(0)
-  expect(secondRun.out.text).toMatch(/^4 of 4 rows match.*\n.*quotes.*: apple, pear\n$/)
-})
-
 test('verify escapes control characters in keys, except in JSON', async () => {
   const key = 'b\u001b[31m\nUN  forged\u202e'
   writeFileSync(join(folder, 'hostile.csv'), `a,1\n"${key}",2\n`)
@@ -461,7 +439,7 @@ test.each([
   }
 })
 
-test('put warns about an empty --fence, as from an unset variable', async () => {
+test('put warns about an empty --fencing-token, as from an unset variable', async () => {
   const row = {
     keyspace: 'shop',
     key: 'a',
@@ -475,7 +453,7 @@ test('put warns about an empty --fence, as from an unset variable', async () => 
     (_, response) => void response.end(JSON.stringify(row)),
     async (api) => {
       expect(
-        await runCli(['kv', 'put', 'shop', 'a', 'b', '--fence', '', '--api', api], context),
+        await runCli(['kv', 'put', 'shop', 'a', 'b', '--fencing-token', '', '--api', api], context),
       ).toBe(0)
     },
   )
@@ -487,7 +465,6 @@ test('alternating text and binary rows are sent as one request per encoding', as
     return {
       key,
       value: '/w==',
-      earlier: () => [key, ''],
       ...(i % 2 === 1 && { encoding: 'base64' }),
     }
   })
