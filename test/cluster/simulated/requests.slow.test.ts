@@ -127,8 +127,8 @@ const scenarios: Readonly<Record<string, RequestScenario>> = {
     setUp: ({ hosts }) => void (nth(hosts, 0).diskMode = 'fails'),
     onState: {
       submitted: ({ world, hosts }) => {
-        // After six seconds, n1 would propose its own request, which could then overtake gossip.
-        world.run(5000)
+        // Later, the next retry of the write would race with n1's own proposal of the request.
+        world.run(2500)
         expect(nth(hosts, 0).disk.has('ring/intents')).toBe(false)
         expect(hosts.slice(1).flatMap((host) => getRingView(host).pendingRequests)).toEqual([])
         nth(hosts, 0).diskMode = 'works'
