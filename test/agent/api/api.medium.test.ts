@@ -254,7 +254,7 @@ test('/v1/status, /v1/gossip and /v1/info return the expected fields', async () 
   const status = createClusterStatus(view)
   const addedFields = { since: new Date(START_TIME_MS).toISOString(), api: null }
   expect((await sendRequest('/v1/status')).body).toEqual({
-    ...{ ...status, next: null, steps: [], grave: 0, balance: null },
+    ...{ ...status, next: null, steps: [], grave: 0, balance: null, phiThreshold: 8 },
     nodes: status.nodes.map((node) => ({ ...node, ...addedFields })),
   })
   expect((await sendRequest('/v1/gossip')).body).toMatchObject({

@@ -166,7 +166,7 @@ test('rows stay readable while the disk is too full to reopen the store', async 
   failNextSync(errorText)
   const opening = jest.spyOn(ClassicLevel.prototype, 'open').mockRejectedValue(new Error(errorText))
   for (let i = 0; i < 2; i++) {
-    await expect(storage.write([{ key, value: null }])).rejects.toMatchObject({ trouble: 'full' })
+    await expect(storage.write([{ key, value: null }])).rejects.toMatchObject({ kind: 'full' })
     expect(await storage.get(key)).toEqual(new Uint8Array(key))
   }
   opening.mockRestore()

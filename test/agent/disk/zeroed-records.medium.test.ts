@@ -75,9 +75,9 @@ describe.each([
     test(`is refused and kept with the options [${Object.keys(options).join()}]`, async () => {
       const path = await writeAndDamage(damage)
       const before = readFileSync(path)
-      await expect(LevelWal.open(directory, options)).rejects.toMatchObject({ trouble: 'damaged' })
+      await expect(LevelWal.open(directory, options)).rejects.toMatchObject({ kind: 'damaged' })
       const opening = LevelStorage.open(directory, options)
-      await expect(opening).rejects.toMatchObject({ trouble: 'damaged' })
+      await expect(opening).rejects.toMatchObject({ kind: 'damaged' })
       expect(readFileSync(path).equals(before)).toBe(true)
     })
 

@@ -246,7 +246,7 @@ test('the timeout of one request does not fail another on the same connection', 
   const emptyBody = new Uint8Array()
   const longTimeout = asker.ask(there, 'row', emptyBody, { ...LONG_TIMEOUT, lane: 'rows' })
   const shortTimeout = asker.ask(there, 'batch', emptyBody, { timeout: 50, lane: 'rows' })
-  await expect(shortTimeout).rejects.toMatchObject({ trouble: 'timeout' })
+  await expect(shortTimeout).rejects.toMatchObject({ kind: 'timeout' })
   slow.resolve(Uint8Array.of(7))
   expect(await longTimeout).toEqual(Buffer.of(7))
 })
@@ -259,7 +259,7 @@ test('a peer that dies while it handles the first request is not reported as unr
   }
   answerer.serve({ ...echoService, answer })
   const response = asker.ask(there, 'any', new Uint8Array(), LONG_TIMEOUT)
-  await expect(response).rejects.toMatchObject({ trouble: 'broken' })
+  await expect(response).rejects.toMatchObject({ kind: 'broken' })
 })
 
 describe('a connection with pending calls', () => {
@@ -379,7 +379,7 @@ test('a peer beyond the connection limit is rejected immediately', async () => {
   }
   for (let peers = 0; peers < 2; peers++) await ask()
   const expectedMessage = expect.stringContaining('limit of 2 ')
-  await expect(ask()).rejects.toMatchObject({ trouble: 'refused', message: expectedMessage })
+  await expect(ask()).rejects.toMatchObject({ kind: 'refused', message: expectedMessage })
 })
 
 test('an oversized handshake frame closes the connection', async () => {
