@@ -274,6 +274,62 @@
     return previousRow[b.length] ?? 0;
   }
 
+  // src/base/former-settings.ts
+  var FORMER_SETTINGS = new Map(
+    Object.entries({
+      ownData: "externalData",
+      copyRate: "streamThroughput",
+      copyLinkRate: "streamPeerThroughput",
+      copyParallel: "streamConcurrency",
+      dataReserve: "minFreeDisk",
+      edgePeriod: "monitorPeriod",
+      edges: "monitoredPeers",
+      edgesThin: "largeClusterSize",
+      relays: "indirectProbes",
+      ackFloor: "minProbeTimeout",
+      ackPrior: "initialProbeTimeout",
+      ackCap: "maxProbeTimeout",
+      lagCap: "slowMemberTimeout",
+      relayWait: "indirectProbeTimeout",
+      phiFloor: "phiMinStdDev",
+      phiPause: "phiAcceptablePause",
+      suspicionRange: "suspicionMaxFactor",
+      healthMax: "maxHealthScore",
+      suspicionStretch: "suspicionHealthFactor",
+      isolationCap: "isolationTimeout",
+      checkGap: "verifyTimeout",
+      crashWait: "crashTimeout",
+      stall: "pauseThreshold",
+      retransmits: "retransmitFactor",
+      datagram: "maxDatagramBytes",
+      syncWait: "syncDelay",
+      reconnectPace: "reconnectRate",
+      viewQuiet: "viewDebounce",
+      cutQuiet: "failureDebounce",
+      leaveWait: "leaveTimeout",
+      tombstoneFloor: "minTombstoneAge",
+      membersMax: "maxMembers",
+      factQuota: "maxMetadataBytes",
+      factInline: "inlineMetadataBytes",
+      phiAccuses: "phiSuspicion",
+      lifeProof: "implicitRefutation",
+      streamPing: "tcpPing",
+      quietRounds: "stableRounds",
+      quietWindows: "stragglerWindows",
+      rankDelay: "proposerDelay",
+      ballotPatience: "ballotTimeout",
+      askPatience: "ringFetchTimeout",
+      silentFor: "minDowntime",
+      joinerPatience: "joiningNodeTimeout",
+      dropGrace: "cleanupDelay",
+      historyRecords: "historyEpochs",
+      secondChance: null
+    })
+  );
+  function describeRenaming(present) {
+    return present === null ? "no longer exists; remove it" : `was renamed to ${present}`;
+  }
+
   // src/base/settings.ts
   function resolveSettings(declarations, input) {
     const problems = Object.keys(input).filter((name) => !Object.hasOwn(declarations, name)).map((name) => unknownSettingProblem(declarations, name));
@@ -371,11 +427,16 @@
   }
   function unknownSettingProblem(declarations, key) {
     const suggestion = suggestName(declarations, key);
+    const present = FORMER_SETTINGS.get(key);
+    if (present === null || present !== void 0 && present === suggestion)
+      return { setting: key, says: `${key}: ${describeRenaming(present)}` };
     const hint = suggestion === void 0 ? "" : `, did you mean ${suggestion}?`;
     return { setting: key, says: `${key}: unknown setting${hint}` };
   }
   function suggestName(declarations, mistyped) {
     const names = Object.keys(declarations);
+    const present = FORMER_SETTINGS.get(mistyped);
+    if (present && names.includes(present)) return present;
     const ending = `${mistyped.charAt(0).toUpperCase()}${mistyped.slice(1)}`.replaceAll("-", "");
     const byEnding = names.filter((name) => name.endsWith(ending));
     return findClosestName(mistyped, names) ?? (byEnding.length === 1 ? byEnding[0] : void 0);
