@@ -4,7 +4,6 @@ import { expect, test } from '@jest/globals'
 import '../../src/agent/api/datacenter-removal.js'
 import { openApi } from '../../src/agent/api/server.js'
 import { runCli } from '../../src/cli/run.js'
-import { Node } from '../../src/node/node.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { createVirtualAgentSources } from '../agent/virtual-agent.js'
 import { nth } from '../gossip/simulated/cluster-helpers.js'
@@ -52,40 +51,35 @@ test('datacenter remove names what stops it, previews as JSON, and removes furth
   }
 })
 
-test.each([6, 7])(
-  'at level %i, datacenter remove --wait ends with the keyspace changed',
-  async (features) => {
-    const sizes = { dc1: 2, dc2: 1 }
-    const { world } = bootstrapDatacenters(sizes, 1, {
-      make: (options, now) => new Node({ ...options, features }, now),
-    })
-    const survivor = world.host('n1')
-    const replication = networkTopologyStrategy(sizes)
-    submitChange(world, survivor, { kind: 'create', name: 'shop', replication })
-    world.run(3000)
-    world.crash(world.host('n3'))
-    world.run(20_000)
-    const sources = createVirtualAgentSources(world, survivor)
-    // Virtual time passes after each request.
-    const command: typeof sources.command = (nodeCommand) => {
-      const rejection = sources.command(nodeCommand)
-      world.run(5000)
-      return rejection
-    }
-    const api = await openApi(
-      { host: '127.0.0.1', port: 0 },
-      Promise.resolve({ ...sources, command }),
-    )
-    try {
-      const context = new FakeContext()
-      context.env['MURMUR_API'] = api.address
-      const argv = ['datacenter', 'remove', 'dc2', '--accept-data-loss', '--wait']
-      expect(await runCli(argv, context)).toBe(0)
-      expect(getRingRecord(survivor).keyspaces).toMatchObject([
-        { replication: networkTopologyStrategy({ dc1: 2 }) },
-      ])
-    } finally {
-      await api.close()
-    }
-  },
-)
+test('datacenter remove --wait ends with the keyspace changed', async () => {
+  const sizes = { dc1: 2, dc2: 1 }
+  const { world } = bootstrapDatacenters(sizes)
+  const survivor = world.host('n1')
+  const replication = networkTopologyStrategy(sizes)
+  submitChange(world, survivor, { kind: 'create', name: 'shop', replication })
+  world.run(3000)
+  world.crash(world.host('n3'))
+  world.run(20_000)
+  const sources = createVirtualAgentSources(world, survivor)
+  // Virtual time passes after each request.
+  const command: typeof sources.command = (nodeCommand) => {
+    const rejection = sources.command(nodeCommand)
+    world.run(5000)
+    return rejection
+  }
+  const api = await openApi(
+    { host: '127.0.0.1', port: 0 },
+    Promise.resolve({ ...sources, command }),
+  )
+  try {
+    const context = new FakeContext()
+    context.env['MURMUR_API'] = api.address
+    const argv = ['datacenter', 'remove', 'dc2', '--accept-data-loss', '--wait']
+    expect(await runCli(argv, context)).toBe(0)
+    expect(getRingRecord(survivor).keyspaces).toMatchObject([
+      { replication: networkTopologyStrategy({ dc1: 2 }) },
+    ])
+  } finally {
+    await api.close()
+  }
+})

@@ -102,7 +102,10 @@ describe.each(shells)('files written by %s', (_, encode) => {
   })
 
   test('are accepted as a scenario and a topology', async () => {
-    writeFileSync(file('s.yaml'), encode('nodes: 2\n', 'steps: []\ntrouble: 1s\ncalm: 1s\n'))
+    writeFileSync(
+      file('s.yaml'),
+      encode('nodes: 2\n', 'steps: []\nfaultPhase: 1s\nrecoveryPhase: 1s\n'),
+    )
     expect([await runCommand('simulate s.yaml'), context.err.text]).toEqual([0, ''])
     writeFileSync(
       file('t.json'),

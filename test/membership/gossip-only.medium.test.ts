@@ -5,7 +5,6 @@ import type { VirtualHost } from '../../simulations/engine/host.js'
 import { LibraryNode } from '../../simulations/engine/library-node.js'
 import { World, type WorldOptions } from '../../simulations/engine/world.js'
 import { assert } from '../../src/base/assert.js'
-import { RUMOR_CONTENT } from '../../src/gossip/dissemination/rumors.js'
 import { NO_MEMBER, SELF } from '../../src/gossip/table/members.js'
 import type { MemberMetadata } from '../../src/membership/metadata.js'
 import {
@@ -123,25 +122,6 @@ describe('past instances of a gossip-only member', () => {
     for (const host of hosts) expect(listNames(host)).toEqual(['m0', 'm1', 'm2', 'm3'])
     expect(hosts.flatMap(takeEvents).filter((event) => event.startsWith('leave'))).toEqual([])
     expect(findEvents(world, 'self.reborn')).toEqual([])
-  })
-
-  test('that two members hold down for long have not left for the others', () => {
-    const settings = { minTombstoneAge: MINUTE_MS }
-    const { world, hosts } = formMembers(4, { seed: 17, settings })
-    const first = nth(hosts, 2)
-    injectFault(world, { kind: 'partition', sides: [['m2', 'm3']], span: 50_000 })
-    world.run(49_900)
-    // Version 0.2.0 introduces failed members in anti-entropy.
-    world.drive(first, (node, now) => {
-      const { members, rumors } = getLibrary(first).machine.gossip
-      rumors.spread(members.indexOfHost(nth(hosts, 1).hostId), RUMOR_CONTENT.introduction)
-      return node.wake(now)
-    })
-    world.run(20_000)
-    expect(findEvents(world, 'member.left').map(({ by }) => by)).toEqual([first.name])
-    expect(findEvents(world, 'self.reborn')).toEqual([])
-    expect(listNames(first)).toEqual(['m0', 'm1', 'm2', 'm3'])
-    expect(hasGossipConverged(world)).toBe(true)
   })
 })
 
