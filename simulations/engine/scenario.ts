@@ -94,6 +94,8 @@ export interface Scenario {
   readonly recoveryPhase: Millis
   /** Whether time jumps ahead between steps while the nodes only probe, see `idle-time.ts`. */
   readonly skipsIdleTime?: boolean
+  /** Whether `murmur simulate` adds the checks of `swarm/gossip/checks.ts`. */
+  readonly swarmChecks?: boolean
 }
 
 export function getClusterSize({ nodes }: Pick<Scenario, 'nodes'>): number {

@@ -8,7 +8,6 @@ import {
   type CustomProtocolSource,
   type ProtocolVariant,
 } from '../../protocols/configurations.js'
-import type { CheckContext } from '../../checkers/check-context.js'
 import { CustomProtocolRun } from '../../scenarios/custom-run.js'
 import { importProtocol } from '../../protocols/custom/import-protocol.js'
 import { findRolesByTrial } from '../../scenarios/role-trials.js'
@@ -20,6 +19,7 @@ import {
 import type { RunScope } from '../../scenarios/measures/scope.js'
 import { findBuiltInProtocol } from '../../protocols/catalogue.js'
 import type { Scenario } from '../../engine/scenario.js'
+import { swarmChecks } from '../../swarm/gossip/checks.js'
 import { ChainCheck } from '../../swarm/ring/checkers/chain-check.js'
 import { Transcript, type TranscriptFilter } from '../../swarm/transcript.js'
 import { WorkEstimate } from './work-estimate.js'
@@ -117,14 +117,18 @@ export async function executeRun(task: RunTask, control: RunControl): Promise<Ru
   return { ...run.measured, transcript: transcript?.lines() ?? [] }
 }
 
+function listExtraChecks(scenario: Scenario): typeof swarmChecks {
+  if (scenario.ring !== undefined) return [(context) => new ChainCheck(context)]
+  return scenario.swarmChecks === true ? swarmChecks : []
+}
+
 async function startRun(
   { scenario, seed, checked, implementation, scope }: RunTask,
   transcript: Transcript | undefined,
   onSetup: (fraction: number) => void,
 ): Promise<MeasurableRun> {
   if (implementation === undefined) {
-    const extraChecks =
-      checked && scenario.ring ? [(context: CheckContext) => new ChainCheck(context)] : []
+    const extraChecks = checked ? listExtraChecks(scenario) : []
     return new MeasuredRun(scenario, seed, { checked, transcript, onSetup, scope, extraChecks })
   }
   const { settings } = implementation

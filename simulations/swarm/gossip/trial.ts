@@ -1,12 +1,8 @@
 /** Draws and runs the gossip scenario of a seed, and shrinks one that fails. */
-import { CalmCheck } from '../../checkers/calm.js'
-import { CompleteJoinCheck } from '../../checkers/complete-join.js'
-import { HealedLinksCheck } from '../../checkers/healed-links.js'
-import { ReplayedEventsCheck } from '../../checkers/replayed-events.js'
-import { TimelinessCheck } from '../../checkers/timeliness.js'
 import { runScenario } from '../../scenarios/run.js'
 import type { Scenario } from '../../engine/scenario.js'
 import type { Transcript } from '../transcript.js'
+import { swarmChecks } from './checks.js'
 import { drawScenario } from './generators/draw.js'
 import {
   createErrorTrial,
@@ -24,14 +20,7 @@ export function tryScenario(scenario: Scenario, seed: number, transcript?: Trans
   try {
     const { violations, counts, excused, measures } = runScenario(scenario, seed, {
       stopEarly: true,
-      // These hold for generated scenarios. A user's may leave a link cut, or have any delay.
-      extraChecks: [
-        (context) => new HealedLinksCheck(context),
-        (context) => new TimelinessCheck(context),
-        (context) => new CompleteJoinCheck(context),
-        (context) => new ReplayedEventsCheck(context),
-        (context) => new CalmCheck(context),
-      ],
+      extraChecks: swarmChecks,
       transcript,
     })
     const { nodeHours, agreedAfter } = measures
@@ -47,10 +36,12 @@ export function trySeed(seed: number, transcript?: Transcript): SeedTrial {
   return tryScenario(drawScenario(seed), seed, transcript)
 }
 
-/** Finds a simpler scenario that fails the same check with the same seed. */
+/** Finds a simpler scenario that fails the same check with the same seed, also when it is run from a file. */
 export function shrinkSeed(seed: number): Promise<ShrinkResult> {
   const runTrial = (scenario: Scenario): SeedTrial => tryScenario(scenario, seed)
-  return shrinkFailure(drawScenario(seed), runTrial, (drawn, fails) =>
-    shrink(drawn, fails, MAX_SHRINK_RUNS),
+  return shrinkFailure<Scenario>(
+    { ...drawScenario(seed), swarmChecks: true },
+    runTrial,
+    (drawn, fails) => shrink(drawn, fails, MAX_SHRINK_RUNS),
   )
 }

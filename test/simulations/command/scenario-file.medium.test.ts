@@ -19,6 +19,7 @@ import { parseRingScenario } from '../../../simulations/command/ring-file.js'
 import { stepSchemas } from '../../../simulations/command/scenario-schema.js'
 import { scenarioSchema } from '../../../simulations/command/schema.js'
 import type { Scenario } from '../../../simulations/engine/scenario.js'
+import { simulate } from '../../../src/entry/simulate.js'
 import { FakeContext } from '../../cli/fake-context.js'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
@@ -165,6 +166,26 @@ test.each([
   const context = new FakeContext()
   expect(await runCli(commandLine.split(' '), context)).toBe(2)
   expect(context.err.text).toContain(name)
+})
+
+test.each([true, false])(
+  "swarmChecks: %s decides whether the swarm's time bounds apply",
+  async (swarmChecks) => {
+    // Nodes that can hardly send do not find each other in time.
+    const scenario = {
+      nodes: 3,
+      links: [{ link: { capacity: 1 } }],
+      recoveryPhase: 60_000,
+      swarmChecks,
+    }
+    const { violations } = await simulate({ scenario })
+    expect(violations.some(({ check }) => check === 'time bounds')).toBe(swarmChecks)
+  },
+)
+
+test('swarmChecks is refused for a formed cluster, whose start has no events', () => {
+  const parsed = parseGossipScenario({ nodes: 3, settled: true, swarmChecks: true }, 'mine')
+  expect(parsed).toMatchObject({ kind: 'invalid', problems: [{ path: 'settled' }] })
 })
 
 test('--dry-run prints the plan and runs nothing', async () => {
