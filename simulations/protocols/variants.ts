@@ -63,6 +63,7 @@ export const swimSwitches: Required<BaselineSwitches> = {
   fixedRounds: true,
   noUrgentRounds: true,
   noFeedback: true,
+  noSpentRumors: true,
   trustsRumors: true,
   gossipedDeparture: true,
   gossipedRefutation: true,

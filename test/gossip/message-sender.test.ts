@@ -5,6 +5,8 @@
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { at } from '../../src/base/assert.js'
+import { Writer } from '../../src/base/bytes.js'
+import { MAX_SPENT_RUMORS } from '../../src/gossip/dissemination/spent-rumors.js'
 import type { MemberUpdate, Rumor } from '../../src/gossip/wire/member-update.js'
 import {
   ClusterIdentity,
@@ -91,6 +93,74 @@ function sendAllRumors(sender: Sender): Rumor[] {
   }
   return all
 }
+
+describe('a metadata rumor that has reached its send limit', () => {
+  const SEND_LIMIT = 4
+
+  /** Member 3 is suspected from the start. */
+  function spend(sizes: readonly number[], sender = createSender()): Sender {
+    sender.members.set(3, 'suspect', 0, 0)
+    sender.members.setMetadata(SELF, createMetadata(sizes), sizes.length)
+    sender.rumors.spread(SELF, RUMOR_CONTENT.metadata | RUMOR_CONTENT.state)
+    expect(sendAllRumors(sender)).toHaveLength(SEND_LIMIT * (1 + sizes.length))
+    return sender
+  }
+
+  const listKinds = ({ rumors }: Message): string[] => rumors.map(({ kind }) => kind)
+
+  test('is piggybacked without its state, for three times that limit', () => {
+    const sender = spend([10])
+    const sent = Array.from({ length: 40 }, () => listKinds(sender.send())).flat()
+    expect(sent).toEqual(Array.from({ length: 3 * SEND_LIMIT }, () => 'metadata'))
+    expect(sender.rumors.spent.size).toBe(0)
+  })
+
+  test('expires unsent while no member is suspected', () => {
+    const sender = spend([10])
+    sender.members.set(3, 'alive', 1, 0)
+    for (let i = 0; i < 3 * SEND_LIMIT; i++) expect(sender.send().rumors).toEqual([])
+    sender.members.set(3, 'suspect', 1, 0)
+    expect(sender.send().rumors).toEqual([])
+  })
+
+  test.each([{ via: 'stream' }, { skipRumors: true }, { skipSpentRumors: true }] as const)(
+    'is left out of a message with %j',
+    (options) => {
+      expect(spend([10]).send(options).rumors).toEqual([])
+    },
+  )
+
+  test('never fills a datagram beyond the least maxDatagramBytes', () => {
+    expect(listKinds(spend([200, 150]).send())).toEqual(['metadata', 'metadata'])
+    expect(listKinds(spend([250, 250]).send())).toEqual([])
+  })
+
+  test('follows the pending rumors, and is not revived by one about its member', () => {
+    const sender = spend([10])
+    sender.rumors.spread(SELF, RUMOR_CONTENT.state)
+    expect(listKinds(sender.send())).toEqual(['member-update', 'metadata'])
+    expect(listKinds(sender.send({ skipSpentRumors: true }))).toEqual(['member-update'])
+  })
+
+  test('ends with the next update of its member, or when that member is forgotten', () => {
+    const updated = spend([10])
+    updated.members.setMetadata(SELF, createMetadata([10, 10]), 2)
+    updated.rumors.spread(SELF, RUMOR_CONTENT.metadata, 1)
+    expect(updated.send().rumors).toMatchObject([{ kind: 'metadata', version: 2 }])
+    const forgotten = spend([10])
+    forgotten.rumors.forget(SELF)
+    expect(forgotten.send().rumors).toEqual([])
+  })
+
+  test('makes way for newer ones', () => {
+    const { spent } = new RumorQueue(4)
+    for (let index = 0; index < 100; index++) spent.add(index, 0, SEND_LIMIT)
+    spent.countDatagram()
+    const written: number[] = []
+    spent.fill(new Writer(10), 10, ({ index }) => written.push(index))
+    expect(written).toEqual(Array.from({ length: MAX_SPENT_RUMORS }, (_, i) => 99 - i))
+  })
+})
 
 describe('every rumor is eventually sent', () => {
   test.each([[512], [1400]])('in datagrams of %d bytes, for any metadata sizes', (datagram) => {

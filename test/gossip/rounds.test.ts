@@ -112,6 +112,18 @@ describe('gossip rounds', () => {
     expect(fixture.rounds.wakeAt).toBe(NEVER)
   })
 
+  test('are not caused by a spent rumor, which gets only the upper half of the bandwidth', () => {
+    const fixture = createRounds(20, { bandwidth: 1000 })
+    fixture.members.set(3, 'suspect', 0, 0)
+    fixture.members.setMetadata(2, [{ key: 'k', version: 1, value: new Uint8Array(250) }], 1)
+    fixture.rumors.spent.add(2, 0, 8)
+    expect(collectSent(fixture, 60_000)).toEqual([])
+    fixture.rumors.spread(1, RUMOR_CONTENT.state)
+    const sent = collectSent(fixture, 60_000)
+    expect(sent.map(([now]) => now)).toEqual([0, 0, 0, 200, 200, 200, 400, 400])
+    expect(sent.slice(0, 3).map(([, , size]) => size > 250)).toEqual([true, true, false])
+  })
+
   test.each([
     { extraTime: 200, interval: 800 },
     { extraTime: 4000, interval: 2200 },

@@ -30,6 +30,7 @@ function withFaults(nodes: number, recoveryPhase: number, ...faults: Fault[]): S
 const publish = { kind: 'publish', node: 'n2', key: 'k', value: 'v' } as const
 const scenarios = {
   update: withFaults(20, 3000, publish),
+  lossyUpdate: withFaults(24, 1000, { kind: 'link', link: { loss: 0.65 }, span: 6000 }, publish),
   missedUpdate: withFaults(6, 30_000, { kind: 'partition', sides: [['n6']], span: 1500 }, publish),
   crash: withFaults(24, 2000, { kind: 'crash', nodes: ['n3'] }),
   leave: withFaults(24, 2000, { kind: 'leave', nodes: ['n3'] }),
@@ -95,6 +96,7 @@ const SWITCHES: Record<keyof BaselineSwitches, [ScenarioName, 'raises' | 'lowers
   fixedRounds: ['update', 'raises', 'factMedianMs'],
   noUrgentRounds: ['crash', 'raises', 'detectionLastMs'],
   noFeedback: ['bootstrap', 'raises', 'bytesPerSecond'],
+  noSpentRumors: ['lossyUpdate', 'raises', 'factLastMs'],
   trustsRumors: ['join', 'raises', 'arrivalLastMs'],
   gossipedDeparture: ['leave', 'raises', 'departureLastMs'],
   gossipedRefutation: ['pause', 'lowers', 'bytesPerSecond'],
@@ -108,7 +110,7 @@ const SWITCHES: Record<keyof BaselineSwitches, [ScenarioName, 'raises' | 'lowers
 }
 
 /** These have an effect in only about half of the runs, so their mean needs more seeds. */
-const OCCASIONAL_SWITCHES = ['trustsRumors', 'allOrNoConfirmations']
+const OCCASIONAL_SWITCHES = ['noSpentRumors', 'trustsRumors', 'allOrNoConfirmations']
 
 test.each(Object.entries(SWITCHES))(
   'the switch %s shows in the mean of %j',

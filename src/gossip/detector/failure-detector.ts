@@ -97,19 +97,22 @@ export class FailureDetector {
     counters.add('probes.failed')
     if (!this.members.isPresentAs(probe.index, probe.instanceId)) return
     if (!probe.connectionRefused) this.updateHealth(probe)
-    if (this.excuseIfIsolated(probe.index, probe.startedAt, now)) return counters.add('probes.void')
-    this.suspect(probe.index, this.computeProbePhi(probe, now), now)
+    if (probe.stage !== 'isolated' && !this.isIsolatedSince(probe.startedAt, now))
+      return this.suspect(probe.index, this.computeProbePhi(probe, now), now)
+    this.excuseSilence(probe.index, now)
+    counters.add('probes.void')
+  }
+
+  private isIsolatedSince(since: Millis, now: Millis): boolean {
+    return this.deps.isolation.isIsolatedSince(since, now, this.members.present)
   }
 
   /**
-   * Restarts a member's silence if no member at all has responded since the given time. Otherwise the
-   * first ack after an isolation would make this node suspect each peer whose heartbeat it has missed.
-   * @returns whether this node's isolation explains the silence
+   * Restarts a member's silence that this node's isolation explains. Otherwise the first ack after an
+   * isolation would make this node suspect each peer whose heartbeat it has missed.
    */
-  private excuseIfIsolated(index: MemberIndex, since: Millis, now: Millis): boolean {
-    const isIsolated = this.deps.isolation.isIsolatedSince(since, now, this.members.present)
-    if (isIsolated) this.monitoredPeers.resetSilence(index, now)
-    return isIsolated
+  private excuseSilence(index: MemberIndex, now: Millis): void {
+    this.monitoredPeers.resetSilence(index, now)
   }
 
   /**
@@ -118,9 +121,12 @@ export class FailureDetector {
    */
   private updateHealth(probe: Probe): void {
     const { health, isolation } = this.deps
+    const isUnanswered =
+      probe.stage === 'isolated' ||
+      isolation.hasNoResponseSince(probe.startedAt, this.members.present)
     if (this.settings.lifeguardHealth)
       health.worsen(this.settings.nacks ? this.countMissedNacks(probe) : 1)
-    else if (isolation.hasNoResponseSince(probe.startedAt, this.members.present)) health.worsen(1)
+    else if (isUnanswered) health.worsen(1)
     else health.improve()
   }
 
@@ -151,9 +157,11 @@ export class FailureDetector {
       this.settings.phiThreshold,
     )) {
       if (!this.members.isPresent(index) || this.isSuspectedBySelf(index)) continue
-      if (this.excuseIfIsolated(index, since, now)) continue
-      counters.add('suspicions.phi')
-      this.suspect(index, phi, now)
+      if (this.isIsolatedSince(since, now)) this.excuseSilence(index, now)
+      else {
+        counters.add('suspicions.phi')
+        this.suspect(index, phi, now)
+      }
     }
   }
 

@@ -236,8 +236,8 @@ export const gossipBugs: readonly PlantedBug[] = [
     bug: "one observer's evidence is enough to confirm a crash",
     seed: 191,
     file: 'gossip/detector/crash-detector.ts',
-    right: `return evidence.nacked || members.present <= 2 || suspicions.accusers(index).some(hasProof)`,
-    wrong: `return members.present > 0 || suspicions.accusers(index).some(hasProof)`,
+    right: `return evidence.nacked || present <= 2 || suspicions.accusers(index).some(hasProof)`,
+    wrong: `return present > 0 || suspicions.accusers(index).some(hasProof)`,
   },
   {
     bug: 'a node that misses its own deadlines still trusts its timeouts',

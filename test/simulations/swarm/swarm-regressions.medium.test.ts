@@ -5,6 +5,7 @@
 import { expect, test } from '@jest/globals'
 import { runScenario } from '../../../simulations/scenarios/run.js'
 import type { Scenario } from '../../../simulations/engine/scenario.js'
+import { swarmChecks } from '../../../simulations/swarm/gossip/checks.js'
 import { keepSeeds } from '../../harness/seed-shift.js'
 
 keepSeeds('each test replays a recorded failure')
@@ -22,6 +23,29 @@ function createNodeSpec(name: string, startAt = 0) {
 const manyNodeNames = Array.from({ length: 24 }, (_, index) => `n${index + 1}`)
 
 const regressions: readonly Regression[] = [
+  {
+    // The nacks between n1 and n9 arrived after the probes had ended, so each took itself for
+    // isolated. They needed 52 s to mark n7 down.
+    title: 'two survivors with a slow link between them detect the deaths in time',
+    seed: 2150114,
+    scenario: {
+      name: 'swarm-2150114',
+      nodes: [
+        createNodeSpec('n1', 141),
+        createNodeSpec('n4', 33),
+        createNodeSpec('n6', 122),
+        createNodeSpec('n7', 102),
+        createNodeSpec('n9', 15),
+        createNodeSpec('n12', 99),
+      ],
+      links: [{ to: ['n4', 'n9'], link: { delay: { kind: 'uniform', from: 343, to: 357 } } }],
+      settings: { profile: 'lan' },
+      steps: [{ at: 130_622, fault: { kind: 'outage', nodes: ['n12', 'n7', 'n4', 'n6'] } }],
+      faultPhase: 131_622,
+      recoveryPhase: 180_000,
+      swarmChecks: true,
+    },
+  },
   {
     // A proxy refused the connections of n8, which then started a new generation. It took the crash
     // proof of its former instance for another node's, and marked a running member down.
@@ -341,5 +365,6 @@ function createLosslessScenario(
 }
 
 test.each(regressions)('$title (seed $seed)', ({ scenario, seed }) => {
-  expect(runScenario(scenario, seed).violations).toEqual([])
+  const extraChecks = scenario.swarmChecks === true ? swarmChecks : []
+  expect(runScenario(scenario, seed, { extraChecks }).violations).toEqual([])
 })

@@ -47,33 +47,36 @@ test("CI's gossip seeds lose one host and most hosts, beside slow members, far a
   ])
 })
 
-test('the trust check accepts that a node distrusts itself when all its relays are too distant', () => {
-  const names = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6']
-  const scenario: Scenario = {
-    name: 'distant relays',
-    nodes: names.map((name, i) => ({ name, dc: `dc${i + 1}`, rack: 'rack1', startAt: 0 })),
-    links: [{ link: { delay: { kind: 'constant', of: 150 } } }],
-    settings: { profile: 'lan' },
-    steps: [{ at: 42_000, fault: { kind: 'outage', nodes: ['n6'] } }],
-    faultPhase: 43_000,
-    recoveryPhase: 60_000,
-  }
-  let highestScore = 0
-  const { violations } = runScenario(scenario, 1, {
-    stopEarly: true,
-    extraChecks: [
-      () => ({
-        name: 'highest score',
-        onEvent: (event, _host, now) => {
-          if (event.kind === 'health.changed' && now > 42_000)
-            highestScore = Math.max(highestScore, event.score)
-        },
-      }),
-    ],
-  })
-  expect(highestScore).toBeGreaterThan(0)
-  expect(violations).toEqual([])
-})
+test.each([true, false])(
+  'with distant relays, a death worsens local health only without nacks (nacks: %s)',
+  (nacks) => {
+    const names = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6']
+    const scenario: Scenario = {
+      name: 'distant relays',
+      nodes: names.map((name, i) => ({ name, dc: `dc${i + 1}`, rack: 'rack1', startAt: 0 })),
+      links: [{ link: { delay: { kind: 'constant', of: 150 } } }],
+      settings: { profile: 'lan', nacks },
+      steps: [{ at: 42_000, fault: { kind: 'outage', nodes: ['n6'] } }],
+      faultPhase: 43_000,
+      recoveryPhase: 60_000,
+    }
+    let highestScore = 0
+    const { violations } = runScenario(scenario, 1, {
+      stopEarly: true,
+      extraChecks: [
+        () => ({
+          name: 'highest score',
+          onEvent: (event, _host, now) => {
+            if (event.kind === 'health.changed' && now > 42_000)
+              highestScore = Math.max(highestScore, event.score)
+          },
+        }),
+      ],
+    })
+    expect(highestScore === 0).toBe(nacks)
+    expect(violations).toEqual([])
+  },
+)
 
 test('a failing scenario shrinks to what makes it fail', async () => {
   const scenario = drawScenario(26)

@@ -1,0 +1,39 @@
+/** Tests that metadata is sent beyond its limit under packet loss, and only then. */
+import { expect, test } from '@jest/globals'
+import type { BaselineSwitches } from '../../../src/gossip/baseline.js'
+import { injectFault } from '../../../simulations/engine/fault.js'
+import { World } from '../../../simulations/engine/world.js'
+import { findEvents } from './cluster-helpers.js'
+
+const SIZE = 32
+
+function publish(seed: number, loss: number, baseline?: BaselineSwitches): World {
+  const world = new World({ seed, baseline })
+  world.settle(Array.from({ length: SIZE }, (_, i) => world.add(`n${i + 1}`)))
+  world.run(2000)
+  injectFault(world, { kind: 'link', link: { loss }, span: 60_000 })
+  injectFault(world, { kind: 'publish', node: 'n2', key: 'answer', value: '42' })
+  return world
+}
+
+test('at 50 % loss, an update reaches all nodes within 1.2 s in at least 59 of 60 runs', () => {
+  const lateSeeds = Array.from({ length: 60 }, (_, i) => i + 1).filter((seed) => {
+    const world = publish(seed, 0.5)
+    const since = world.now
+    world.run(1200)
+    const informed = findEvents(world, 'member.facts', since).filter(
+      ({ by, event }) => by !== 'n2' && event.member.name === 'n2',
+    )
+    return new Set(informed.map(({ by }) => by)).size < SIZE - 1
+  })
+  expect(lateSeeds.length).toBeLessThanOrEqual(1)
+})
+
+test('without loss, an update costs the same bytes as without spent rumors', () => {
+  const [withSpent, without] = [undefined, { noSpentRumors: true }].map((baseline) => {
+    const world = publish(1, 0, baseline)
+    world.run(10_000)
+    return world.hosts.map(({ bytesSent }) => bytesSent)
+  })
+  expect(withSpent).toEqual(without)
+})
