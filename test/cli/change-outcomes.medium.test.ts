@@ -1,6 +1,7 @@
 /** `--wait`, `murmur wait` and `--if-needed` agree on what became of a change, and say what it risks. */
 import { afterEach, expect, test } from '@jest/globals'
 import { at } from '../../src/base/assert.js'
+import { Node } from '../../src/node/node.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { bootstrapDatacenters } from '../cluster/simulated/datacenter-helpers.js'
 import { diagnoseAt } from '../cluster/simulated/doctor-helpers.js'
@@ -68,7 +69,11 @@ test('two decommissions of one node both succeed, although an earlier namesake w
 })
 
 test('two replacements of one node by the same agent share their outcome', async () => {
-  cluster = ScriptedCluster.create()
+  // Only an agent that saw the second request can confirm it. With this ring's order of proposers,
+  // which follows from its level, n3 does.
+  cluster = ScriptedCluster.create({
+    make: (node, now) => new Node({ ...node, features: 13, standby: node.name === 's1' }, now),
+  })
   cluster.startHosts('s1')
   cluster.crash('n5')
   const ids: string[] = []
