@@ -50,7 +50,7 @@ class Murmur:
         self.executable = ["node", os.path.join(checkout, "dist/murmur.js")]
 
     def command(self, agent, count):
-        return [*self.executable, *agent.list_arguments(SEEDS, count)]
+        return [*self.executable, *agent.list_arguments(SEEDS, count), "--encryption", "off"]
 
     def parse(self, line):
         entry = json.loads(line) if line.startswith("{") else {}

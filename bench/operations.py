@@ -314,7 +314,7 @@ def main():
     executable = ["node", os.path.join(os.path.abspath(options.checkout), "dist/murmur.js")]
     # Agents watch the keyring's directory. Beside the logs, each line of any agent would wake all of them.
     keyring = os.path.join(folder, "keys", "keyring")
-    routine = Routine(executable, options.agents, folder, ["--keyring", keyring] if options.encrypted else [])
+    routine = Routine(executable, options.agents, folder, ["--keyring", keyring] if options.encrypted else ["--encryption", "off"])
     try:
         if options.encrypted:
             os.mkdir(os.path.dirname(keyring))

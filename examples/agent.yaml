@@ -26,7 +26,7 @@ dataDir: /var/lib/murmur
 # bind: 10.0.0.1:7946
 # advertise: 203.0.113.7:7946
 
-# Instead of a join token: the cluster's name and two or three seeds, which may be the same on every host. A DNS name
+# Instead of a join token: a keyring, the cluster's name and two or three seeds, which may be the same on every host. A DNS name
 # stands for all its addresses, and srv:_murmur._udp.example.org looks up SRV records. Names are resolved again while
 # the agent runs.
 # cluster: orders

@@ -26,7 +26,8 @@ export class Murmur implements System {
       process.execPath,
       ...[CLI_PATH, 'agent', '--name', node, '--data-dir', node, '--kv'],
       ...['--bind', gossipAddress(node), '--api', apiAddress(node)],
-      ...['--seeds', SEEDS.map(gossipAddress).join()],
+      // Cassandra's nodes do not encrypt either.
+      ...['--seeds', SEEDS.map(gossipAddress).join(), '--encryption', 'off'],
       ...(SEEDS.includes(node) ? ['--expect', String(SEEDS.length)] : []),
     ]
   }

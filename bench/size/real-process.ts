@@ -62,6 +62,7 @@ export async function startMurmurCluster(
     ...(process.env['MURMUR'] ?? 'dist/murmur.js').split(' '),
     ...['agent', '--name', 'agent', '--cluster', CLUSTER, '--data-dir', folder],
     ...['--bind', AGENT_ADDRESS, '--api', API, '--seeds', emulatedAddress(0)],
+    ...['--encryption', 'off'],
   ])
   process.on('exit', () => rmSync(folder, { recursive: true, maxRetries: 5 }))
   let isInRing = false

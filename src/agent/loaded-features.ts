@@ -9,7 +9,7 @@ type SettingName = keyof Configuration
 
 /** Settings that only a feature can honour. A build without that feature must not ignore them. */
 const FEATURE_SETTINGS = [
-  ...(['keyring', 'tokensFile', 'apiCert', 'apiKey'] as const),
+  ...(['keyring', 'tokensFile', 'apiCert', 'apiKey', 'encryption'] as const),
   ...(['kv', 'externalData', 'consul', 'dns', 'record'] as const),
 ]
 
@@ -30,7 +30,9 @@ export class LoadedFeatures implements FeatureSet {
     configuration: Configuration,
   ): Promise<LoadedFeatures> {
     const isInUse = (name: SettingName): boolean =>
-      name === 'api' ? configuration.api !== 'off' : Boolean(configuration[name])
+      name === 'api' || name === 'encryption'
+        ? configuration[name] !== 'off'
+        : Boolean(configuration[name])
     const loadable = entries.filter(({ load }) => load !== undefined)
     const enabled = loadable.filter(({ enabledBy }) => enabledBy?.some(isInUse) ?? true)
     for (const name of FEATURE_SETTINGS.filter(isInUse))
@@ -38,7 +40,9 @@ export class LoadedFeatures implements FeatureSet {
         throw new OperatorError(
           'feature.missing',
           msg`This build lacks the feature that ${setting(name)} turns on.`,
-          'Remove the setting, or use a complete build.',
+          name === 'encryption'
+            ? msg`Set ${setting(name, 'off')}, or use a complete build.`
+            : 'Remove the setting, or use a complete build.',
         )
     const earlier = new Set<string>()
     for (const { name, requires = [] } of enabled) {

@@ -53,13 +53,12 @@ import {
 import {
   checkStandby,
   checkBootstrapHasTokens,
-  checkKeyringIsSet,
-  checkKeyringNotLost,
   ensureKeyring,
   hasBootstrapOptions,
   isSelfAddressed,
   resolveBootstrapOptions,
 } from './joining/bootstrap-options.js'
+import { checkHasKey, checkSeedsHaveLoopbackKey, usesLoopbackKey } from './joining/key-checks.js'
 import { withFreeDataDirectory } from './joining/local-directories.js'
 import {
   describeDoubt,
@@ -188,7 +187,14 @@ class AgentStartup {
     const initial = bootstrap?.configuration ?? requested
     const features = await LoadedFeatures.load(entries, initial)
     const security = features.enabled.find((feature) => feature.security)?.security
-    const { bound, transport, address, internalAddress } = await this.openNetwork(initial)
+    // Set as soon as the port is open, because agents that start together probe each other's key.
+    const loopbackEncryption = usesLoopbackKey(initial)
+      ? await security?.openEncryption({ configuration: initial, log, scope: scopes.storage })
+      : undefined
+    const { bound, transport, address, internalAddress } = await this.openNetwork(
+      initial,
+      loopbackEncryption,
+    )
     const host = deferred<Host>()
     const { access, api } = await openListeners(features, security, host.promise, {
       configuration: initial,
@@ -201,7 +207,11 @@ class AgentStartup {
     checkApiExposure(api?.address ?? '', configuration, opened.manifest, opened.restored !== null)
 
     const context = { configuration, log, scope: scopes.storage }
-    const encryption = await openEncryption(security, context)
+    const encryption = loopbackEncryption ?? (await openEncryption(security, context))
+    if (loopbackEncryption !== undefined && opened.restoredRing.record === null) {
+      const deps = { encryption: loopbackEncryption, resolver, localHost: bound.host }
+      await checkSeedsHaveLoopbackKey(configuration, deps)
+    }
     const bootstrapObstacle =
       opened.restoredRing.record === null && configuration.seeds.length === 0
         ? await findBootstrapObstacle(configuration, address, transport, encryption, log)
@@ -255,10 +265,11 @@ class AgentStartup {
     return agent
   }
 
-  private async openNetwork(given: Configuration) {
+  private async openNetwork(given: Configuration, encryption: TransportEncryption | undefined) {
     const configuration = withMovedHosts(given, this.options.lastMove)
     const bound = await bindNodeSockets(configuration)
     const transport = new AgentTransport(bound)
+    if (encryption !== undefined) transport.setCipher(encryption.cipher)
     this.scopes.node.defer(() => transport.close())
     const address = await resolveLastingAddress(configuration, bound, this.resolver, (text) =>
       logMessage(this.log, 'info', text),
@@ -334,7 +345,7 @@ class AgentStartup {
     address: Address,
     opened: OpenedDataDirectory,
   ): void {
-    checkKeyringNotLost(configuration, opened, this.warn)
+    checkHasKey(configuration, opened.manifest)
     checkPlacementUnchanged(configuration, address, opened)
     const ignoredReplace = checkReplaceSetting(configuration, opened)
     if (ignoredReplace === undefined) return
@@ -474,16 +485,13 @@ async function findBootstrapObstacle(
 /**
  * Returns undefined if the agent does not encrypt.
  *
- * @throws {OperatorError} if the keyring is required but missing, or cannot be read
+ * @throws {OperatorError} if the keyring cannot be read
  */
 async function openEncryption(
   security: SecurityProvider | undefined,
   startup: StartupContext,
 ): Promise<TransportEncryption | undefined> {
-  const { keyring, encryption } = startup.configuration
-  checkKeyringIsSet(startup.configuration)
-  if (keyring === '' || encryption === 'off') return undefined
-  return security?.openEncryption(startup)
+  return startup.configuration.encryption === 'off' ? undefined : security?.openEncryption(startup)
 }
 
 /**

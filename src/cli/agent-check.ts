@@ -16,6 +16,7 @@ import { resolveSeed, systemResolver, type Resolver } from '../agent/net/seeds.j
 import { resolveHost } from '../agent/net/sockets.js'
 import { usesDefaultBind } from '../agent/joining/local-discovery.js'
 import { hasBootstrapOptions, resolveBootstrapOptions } from '../agent/joining/bootstrap-options.js'
+import { usesLoopbackKey } from '../agent/joining/key-checks.js'
 import { checkSecurityFiles } from '../compose/security-files.js'
 import { findStartProblems } from '../compose/start-problems.js'
 import { msg } from '../base/message.js'
@@ -143,8 +144,11 @@ function describeAuthentication({ tokensFile }: Configuration): string {
   return tokensFile === '' ? 'off' : `API tokens in ${resolve(tokensFile)}`
 }
 
-async function describeEncryption({ keyring, encryption, join }: Configuration): Promise<string> {
-  if (encryption === 'off' || (keyring === '' && join === '')) return 'off'
+async function describeEncryption(configuration: Configuration): Promise<string> {
+  const { keyring, encryption, join } = configuration
+  if (encryption === 'off') return 'off'
+  if (keyring === '' && join === '')
+    return usesLoopbackKey(configuration) ? "require, with this user's loopback key" : 'no key'
   // A user other than the agent's cannot read the keyring in the data directory.
   const existing = await openKeyring(keyring).catch(() => undefined)
   const mode = encryption === 'auto' ? (existing?.mode ?? 'require') : encryption

@@ -25,13 +25,12 @@ import { checkBootstrapOffline } from '../agent/joining/bootstrap-guard.js'
 import {
   checkStandby,
   checkBootstrapHasTokens,
-  checkKeyringIsSet,
-  checkKeyringNotLost,
   ensureKeyring,
   hasBootstrapOptions,
   resolveBootstrapOptions,
   type BootstrapOptions,
 } from '../agent/joining/bootstrap-options.js'
+import { checkHasKey } from '../agent/joining/key-checks.js'
 import { LoadedFeatures } from '../agent/loaded-features.js'
 import { checkApplicationIsUsed } from '../agent/start.js'
 import { errorMessage } from '../base/error-details.js'
@@ -81,8 +80,7 @@ export async function findStartProblems(
   }
   await attempt(() => checkApiExposure(api ?? '', configuration, manifest, hasRunBefore === true))
   if (manifest) await attempt(() => checkSameNode(configuration, manifest, legacyNames))
-  await attempt(() => checkKeyringNotLost(configuration, { manifest }, ignore))
-  await attempt(() => checkKeyringIsSet(configuration))
+  await attempt(() => checkHasKey(configuration, manifest))
   if (configuration.new && !hasStoredRing(manifest))
     await attempt(() => checkBootstrapOffline(configuration, address))
   const membership = {

@@ -24,7 +24,7 @@ export type { Profile } from '../gossip/settings.js'
  *   cannot encrypt
  *
  * @example
- *   await using cluster = await createMembership({ bind: '0.0.0.0:7946', seeds: ['node1:7946'] })
+ *   await using cluster = await createMembership({ bind: '0.0.0.0:7946', seeds, key })
  *   cluster.on('failure', ({ name }) => console.log(`${name} has failed`))
  *   await cluster.joined
  *   console.log(cluster.members())
@@ -33,6 +33,8 @@ export function createMembership(options: MembershipOptions): Promise<Membership
   return startMembership(options, async (scope, cluster, keyring) => {
     const { InMemoryEncryption } =
       await import('../features/security/encryption/in-memory-encryption.js')
-    return new InMemoryEncryption(scope, cluster, keyring)
+    if (keyring !== undefined) return new InMemoryEncryption(scope, cluster, keyring)
+    const { openLoopbackKey } = await import('../agent/disk/loopback-key.js')
+    return new InMemoryEncryption(scope, cluster, await openLoopbackKey(scope))
   })
 }

@@ -6,7 +6,7 @@ import type { FeatureEntry } from '../agent/feature.js'
 
 // prettier-ignore
 export const FEATURES: readonly FeatureEntry[] = [
-  { name: 'security', enabledBy: ['keyring', 'tokensFile', 'apiCert', 'apiKey'], load: () => import('./security/index.js'), hasCommands: true },
+  { name: 'security', enabledBy: ['encryption', 'keyring', 'tokensFile', 'apiCert', 'apiKey'], load: () => import('./security/index.js'), hasCommands: true },
   { name: 'recording', enabledBy: ['record'], load: () => import('./recording/index.js'), hasCommands: true },
   { name: 'kv', enabledBy: ['kv', 'externalData'], load: () => import('./kv/index.js'), hasCommands: true },
   { name: 'locks', load: () => import('./locks/index.js'), hasCommands: true },

@@ -1,7 +1,7 @@
 /**
  * The metadata entry that describes how a node encrypts its traffic. `require 2:ab12 1:90fe` is the
  * mode followed by the ID and fingerprint of each key, starting with the key used for encryption.
- * The keys themselves are never published. A node without a keyring has no entry.
+ * The keys themselves are never published. An agent without a key publishes `off`, or nothing.
  */
 import { ENCRYPTION_METADATA_KEY, findMetadataValue } from '../base/metadata-keys.js'
 import { readUtf8 } from '../base/utf8.js'
@@ -9,6 +9,8 @@ import type { MetadataEntryView } from '../gossip/view.js'
 
 /** A key ID takes one byte in a message. */
 export const MAX_KEY_ID = 255
+/** The ID of the key that a user's agents share on loopback. No keyring has this ID. */
+export const LOOPBACK_KEY_ID = 0
 
 export interface EncryptionState {
   readonly mode: string
@@ -25,6 +27,17 @@ export function areKeyringsIncompatible(a: EncryptionState, b: EncryptionState):
       ? to.keys.includes(from.keys[0] ?? '')
       : to.mode !== 'require'
   return !accepts(a, b) || !accepts(b, a)
+}
+
+/** Whether the node's keys are those of a keyring, and so fit into a join token. */
+export function hasKeyring({ keys: [primary] }: EncryptionState): boolean {
+  return primary !== undefined && !primary.startsWith(`${LOOPBACK_KEY_ID}:`)
+}
+
+/** Whether the node has reported that it runs without a key. */
+export function reportsNoKey(metadata: readonly MetadataEntryView[]): boolean {
+  const value = findMetadataValue(metadata, ENCRYPTION_METADATA_KEY)
+  return value !== undefined && readUtf8(value) === UNENCRYPTED.mode
 }
 
 export function formatEncryptionState({ mode, keys }: EncryptionState): string {

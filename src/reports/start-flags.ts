@@ -13,10 +13,12 @@ import { getStoreKinds } from '../cluster/changes/wire/streaming-metadata.js'
 import type { BannedNode } from '../cluster/record/record.js'
 import { listRejoinAsNewNodeSteps, describeBan } from '../cluster/recovery-advice.js'
 import { hasReported } from './findings-metadata.js'
-import { findEncryptionState } from './encryption-metadata.js'
+import { findEncryptionState, hasKeyring, reportsNoKey } from './encryption-metadata.js'
 
 /** More than one seed is advised, because a seed may be down when the new agent starts. */
 const MAX_ADVISED_SEEDS = 3
+
+export const NO_KEY_FLAGS: readonly string[] = ['--encryption', 'off']
 
 /** The flag that enables each kind of store. */
 export const FLAG_BY_STORE_KIND: Readonly<Record<string, string>> = {
@@ -52,7 +54,7 @@ export function addClusterFlags(
   const live = withoutGossipOnly(view).members.filter((member) => getMemberStatus(member) === 'up')
   const self = live.find((member) => member.self)
   const known = [...(self ? [self] : []), ...live.filter((member) => !member.self)]
-  const hasKeys = self !== undefined && findEncryptionState(self.facts).keys.length > 0
+  const hasKeys = self !== undefined && hasKeyring(findEncryptionState(self.facts))
   // This agent may have been rejected for its kind of store.
   const accepted = known.find((member) => !hasReported(member, 'node.outside'))
   const storeFlag = FLAG_BY_STORE_KIND[getStoreKinds(view).get(accepted?.hostId ?? view.self) ?? '']
@@ -73,6 +75,7 @@ export function addClusterFlags(
   const modes = live.map(({ facts }) => findEncryptionState(facts).mode)
   const more = [
     ...(hasKeys ? getEncryptionRolloutFlags(modes) : getTokenlessJoinFlags(view.cluster, seeds)),
+    ...(reportsNoKey(self?.facts ?? []) ? NO_KEY_FLAGS : []),
     ...(storeFlag === undefined ? [] : [storeFlag]),
   ]
   return steps.map((step) => {

@@ -236,7 +236,7 @@ test('both sides report a seed from another cluster, and the clusters do not mer
 test('silent and unresolvable seeds are retried and listed as readiness reasons', async () => {
   const silentSeed = await freeAddress()
   let isResolvable = false
-  const b = await startAgent('b')
+  const b = await startAgent('b', { settings: { encryption: 'off' } })
   const resolver: Resolver = {
     addresses: (host) => {
       if (host !== 'late.example') return Promise.resolve([host])
@@ -246,7 +246,7 @@ test('silent and unresolvable seeds are retried and listed as readiness reasons'
   }
   const lateSeed = `late.example:${splitAddress(b.address)?.port ?? 0}`
   const a = await startAgent('a', {
-    settings: { seeds: [silentSeed, lateSeed] },
+    settings: { seeds: [silentSeed, lateSeed], encryption: 'off' },
     resolver,
   })
   await until(async () => {

@@ -269,7 +269,8 @@ test.each([
 ])('a new node that %s is advised to change its own settings', async (_, isClusterEncrypted) => {
   const keyring = join(base, 'keys')
   writeFileSync(keyring, `1 ${'1'.repeat(64)}`, { mode: 0o600 })
-  const keyringSettings = (isEncrypted: boolean) => (isEncrypted ? { keyring } : {})
+  const keyringSettings = (isEncrypted: boolean) =>
+    isEncrypted ? { keyring } : { encryption: 'off' }
   const a = await start('a', { expect: 1, ...keyringSettings(isClusterEncrypted) })
   await until(() => a.node.status(a.now()).epoch === 1)
   const b = await start('b', { seeds: a.address, ...keyringSettings(!isClusterEncrypted) })

@@ -23,7 +23,13 @@ const resolver = {
 test('agent --check prints addresses, resolved seeds, files and warnings, and creates nothing', async () => {
   const dataDir = './no-such-data'
   const seeds = ['n2:7946', 'n3:7946']
-  const configuration = configurationOf({ name: 'n1', bind: '127.0.0.1:7000', seeds, dataDir })
+  const configuration = configurationOf({
+    name: 'n1',
+    bind: '127.0.0.1:7000',
+    seeds,
+    dataDir,
+    encryption: 'off',
+  })
   const lines = await formatAgentCheck(configuration, ['agent.yaml is empty.'], resolver)
   expect(lines).toEqual([
     'The agent would start with:',

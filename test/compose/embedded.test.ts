@@ -67,12 +67,13 @@ test('joined resolves if another agent makes contact while seed resolution hangs
     api: 'off',
     dataDir: join(base, 'a'),
     seeds: ['slow.test:1'],
+    encryption: 'off',
   }
   const a = await runAgent(configurationOf(defaults), {
     resolver: { addresses: hang, services: hang },
   })
   agents.push(a)
-  await startAgent('b', { seeds: [a.address] })
+  await startAgent('b', { seeds: [a.address], encryption: 'off' })
   await awaitWithTimeout(a.joined, 'joined')
 })
 

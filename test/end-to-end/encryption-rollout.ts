@@ -18,7 +18,13 @@ import { splitAddress } from '../../src/base/address.js'
 import { Random } from '../../src/base/random.js'
 import { callAgent } from '../../src/cli/client/api.js'
 import { listLocalAgents } from '../../src/cli/client/local-agents.js'
-import { ensureBuilt, waitForExit, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
+import {
+  ensureBuilt,
+  waitForExit,
+  freeBasePort,
+  LiveCluster,
+  WITHOUT_KEY,
+} from '../harness/live-cluster.js'
 import { WorkloadClient } from '../harness/consistency/client.js'
 import { TopologyDriver, until } from '../harness/consistency/topology-steps.js'
 import { Ledger } from '../harness/consistency/ledger.js'
@@ -45,6 +51,7 @@ const READ_BATCH_ROWS = 500
 
 await ensureBuilt()
 const cluster = new LiveCluster(COMMAND_TIMEOUT_MS)
+cluster.env = WITHOUT_KEY
 const driver = new TopologyDriver(cluster, NAMES.length)
 const ledger = new Ledger(Number(values.rows), 200)
 const { violations } = ledger
@@ -151,7 +158,7 @@ async function bootstrapCluster(): Promise<void> {
 async function restartWithKeyring(name: string): Promise<void> {
   availableAgents.delete(name)
   writeKeyring(name, ['encryption accept', FIRST_KEY])
-  process.env['MURMUR_KEYRING'] = keyringPath(name)
+  cluster.env = { MURMUR_KEYRING: keyringPath(name) }
   await driver.runCommand('local', 'restart', name)
   await driver.waitUntilSettled()
   availableAgents.add(name)
@@ -159,7 +166,7 @@ async function restartWithKeyring(name: string): Promise<void> {
 
 /** Restarts the offline node, whose key the other nodes have since removed. */
 async function rejoinWithOldKey(): Promise<void> {
-  process.env['MURMUR_KEYRING'] = keyringPath(OFFLINE_NODE)
+  cluster.env = { MURMUR_KEYRING: keyringPath(OFFLINE_NODE) }
   const restarted = waitForExit(cluster.start('local', 'restart', OFFLINE_NODE))
   await until('the key.unknown finding', async () =>
     (await fetchFindingCodes(OFFLINE_NODE)).includes('key.unknown'),

@@ -19,7 +19,7 @@ import { Random } from '../../src/base/random.js'
 import { callAgent } from '../../src/cli/client/api.js'
 import { listLocalAgents } from '../../src/cli/client/local-agents.js'
 import { MAX_FEATURE_LEVEL, BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
+import { ensureBuilt, freeBasePort, LiveCluster, WITHOUT_KEY } from '../harness/live-cluster.js'
 import { WorkloadClient } from '../harness/consistency/client.js'
 import { until } from '../harness/consistency/topology-steps.js'
 import { Ledger } from '../harness/consistency/ledger.js'
@@ -49,6 +49,7 @@ const READ_BATCH_ROWS = 500
 await ensureBuilt()
 const released = values.released ?? buildCommit(LAST_RELEASE)
 const cluster = new LiveCluster(COMMAND_TIMEOUT_MS)
+cluster.env = WITHOUT_KEY
 const founder = values.founder === undefined ? released : buildCommit(values.founder)
 const builds = { founder: resolve(founder), old: resolve(released), new: cluster.program }
 type Build = keyof typeof builds

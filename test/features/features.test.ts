@@ -20,7 +20,8 @@ const { base } = setUpAgentFixture({})
 
 function configure(settings: Readonly<Record<string, unknown>> = {}) {
   const defaults = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, 'data') }
-  return configurationOf({ ...defaults, ...settings })
+  // A key needs the feature `security`.
+  return configurationOf({ ...defaults, encryption: 'off', ...settings })
 }
 
 function createEntry(name: string, feature: Feature): FeatureEntry {
@@ -74,6 +75,7 @@ const ALWAYS_ON = ['locks', 'services', 'channels', 'sharding', 'doctor', 'monit
 
 test.each([
   { settings: {}, expected: [] },
+  { settings: { encryption: 'auto' }, expected: ['security'] },
   { settings: { api: '127.0.0.1:0' }, expected: ['dashboard'] },
   { settings: { externalData: true }, expected: ['kv'] },
   { settings: { consul: '127.0.0.1:0', dns: '127.0.0.1:0' }, expected: ['consul', 'dns'] },
@@ -111,13 +113,16 @@ test('an agent without any feature bootstraps a ring and reports its status', as
   }
 })
 
-test.each([{ tokensFile: 'tokens' }, { new: true }, { kv: true }, { dns: '127.0.0.1:0' }])(
-  'a build that lacks the feature for %j refuses to start',
-  async (settings) => {
-    const starting = startAgent([], configure(settings), {})
-    await expect(starting).rejects.toMatchObject({ code: 'feature.missing' })
-  },
-)
+test.each([
+  { tokensFile: 'tokens' },
+  { new: true },
+  { encryption: 'auto' },
+  { kv: true },
+  { dns: '127.0.0.1:0' },
+])('a build that lacks the feature for %j refuses to start', async (settings) => {
+  const starting = startAgent([], configure(settings), {})
+  await expect(starting).rejects.toMatchObject({ code: 'feature.missing' })
+})
 
 test('a feature must be listed after those that it requires', async () => {
   const entries = [{ ...createEntry('second', {}), requires: ['first'] }, createEntry('first', {})]

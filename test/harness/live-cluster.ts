@@ -22,6 +22,9 @@ const root = fileURLToPath(new URL('../../', import.meta.url))
 export { ensureBuilt } from './built.js'
 export { freeBasePort } from './ports.js'
 
+/** The upgrade step for a cluster that a release before 0.12.0 started without a key. */
+export const WITHOUT_KEY = { MURMUR_ENCRYPTION: 'off' }
+
 export interface CommandResult {
   readonly code: number | null
   readonly out: string
@@ -33,6 +36,8 @@ export class LiveCluster {
   readonly dir = join(this.folder, '.murmur')
   /** Path of the CLI build to run. The agents that it starts use the same build. */
   program = join(root, 'dist/murmur.js')
+  /** Variables for the commands, and for the agents that they start. */
+  env: NodeJS.ProcessEnv = {}
   private readonly timeoutMs: number
 
   /** @param timeoutMs milliseconds after which a command is considered hung */
@@ -59,7 +64,7 @@ export class LiveCluster {
   }
 
   start(...args: readonly string[]): ChildProcess {
-    const env = { ...process.env, MURMUR_API: '' }
+    const env = { ...process.env, ...this.env, MURMUR_API: '' }
     return spawn(process.execPath, [this.program, ...args], { cwd: this.folder, env })
   }
 

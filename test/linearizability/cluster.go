@@ -251,7 +251,7 @@ func (c *Cluster) arguments(node *Node) []string {
 	case o.join:
 		args = append(args, "--join", c.joinTokenPath)
 	default:
-		args = append(args, "--seeds", c.ip(1)+":7946,"+c.ip(2)+":7946,"+c.ip(3)+":7946")
+		args = append(args, "--seeds", c.ip(1)+":7946,"+c.ip(2)+":7946,"+c.ip(3)+":7946", "--encryption", "off")
 		if c.hasEphemeralMajority() {
 			args = append(args, "--expect", "3")
 		} else if node.i <= o.nodes && !node.ephemeral {

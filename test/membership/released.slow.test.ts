@@ -76,8 +76,11 @@ test('members join, update, leave and fail in a ring of a released agent', async
 test('members of both versions follow restarts and compacted metadata, and tolerate a full table', async () => {
   const cli = process.env['MURMUR_RELEASED'] ?? buildCommit(LAST_RELEASE)
   const entry = join(dirname(cli), 'entry/gossip.js')
-  const seed = await startMember('seed', { gossip: { maxMembers: 2, maxMetadataBytes: 1024 } })
-  const blocker = await startMember('blocker', { seeds: [seed.address] })
+  const seed = await startMember('seed', {
+    encryption: 'off',
+    gossip: { maxMembers: 2, maxMetadataBytes: 1024 },
+  })
+  const blocker = await startMember('blocker', { encryption: 'off', seeds: [seed.address] })
   await blocker.membership.joined
   const options = { name: 'old', bind: await freeAddress(), seeds: [seed.address] }
   let seen: ClusterMember[] = []

@@ -11,9 +11,10 @@ import {
 } from '../../src/features/local-cluster/cli/cluster.js'
 import { buildAgentArguments } from '../../src/features/local-cluster/cli/process.js'
 import { FakeContext } from '../cli/fake-context.js'
-import { LiveCluster } from '../harness/live-cluster.js'
+import { LiveCluster, WITHOUT_KEY } from '../harness/live-cluster.js'
 
 export class ArchivedCluster extends LiveCluster {
+  override env = WITHOUT_KEY
   private readonly agents: Agent[] = []
 
   unpack(archive: string): void {
@@ -47,7 +48,7 @@ export class ArchivedCluster extends LiveCluster {
   }
 
   private async startAgent(flags: Record<string, unknown>): Promise<void> {
-    const loaded = await loadConfiguration({ flags, env: {}, readFile: readBoundedFile })
+    const loaded = await loadConfiguration({ flags, env: this.env, readFile: readBoundedFile })
     if (loaded.kind === 'refused') throw new Error(loaded.problems.join('\n'))
     const { configuration, misread } = loaded
     this.agents.push(await runAgent(configuration, { misread, signals: false }))

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { Client } from '../../src/client/client.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
+import { ensureBuilt, freeBasePort, LiveCluster, WITHOUT_KEY } from '../harness/live-cluster.js'
 import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
 import { until } from '../harness/until.js'
 
@@ -20,6 +20,7 @@ const FAILING_DISK = `
   require('node:module').syncBuiltinESMExports()`
 
 const cluster = new LiveCluster()
+cluster.env = WITHOUT_KEY
 const builds = { old: '', new: cluster.program }
 
 function murmur(build: keyof typeof builds, ...args: string[]) {

@@ -119,10 +119,16 @@ describe('the bundle', () => {
   })
 })
 
-test('the bundle of /gossip imports no package, file system or HTTP module', async () => {
+test('the bundle of /gossip imports no package or HTTP module, and files only for the loopback key', async () => {
   const { metafile } = await build({ ...gossipEntryOptions(), metafile: true })
   const inputs = Object.keys(metafile.inputs)
   expect(inputs).toContain('builtin:node:dgram')
-  expect(inputs.filter((name) => /^builtin:node:(fs|http)/.test(name))).toEqual([])
+  expect(inputs.filter((name) => name.startsWith('builtin:node:http'))).toEqual([])
+  const usingFiles = inputs.filter((name) =>
+    metafile.inputs[name]?.imports.some(({ path }) => path.startsWith('builtin:node:fs')),
+  )
+  expect(usingFiles.toSorted()).toEqual(
+    ['loopback-key', 'private-files', 'user-directory'].map((name) => `src/agent/disk/${name}.ts`),
+  )
   expect(inputs.filter((path) => !/^(src\/|builtin:)/.test(path))).toEqual([])
 })

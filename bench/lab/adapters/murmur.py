@@ -31,7 +31,8 @@ def command(index, name, addr, join, folder, opts):
         argv += ["--seeds", f"{join}:7946"]
     if "n" in opts:
         argv += ["--expect", str(opts["n"]), "--kv"]
-    return argv + opts.get("rest", "").split()
+    rest = opts.get("rest", "").split()
+    return argv + rest + ([] if "--keyring" in rest else ["--encryption", "off"])
 
 
 def list_setup_steps(addrs):

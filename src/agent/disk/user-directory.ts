@@ -1,8 +1,13 @@
 /** The directory in which the agents of one user on this machine keep what they share. */
-import { access, constants, lstat, mkdir, stat } from 'node:fs/promises'
+import { access, constants, lstat, mkdir, stat, utimes } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
-import { isAbsolute, join } from 'node:path'
+import { basename, isAbsolute, join } from 'node:path'
+import type { Millis } from '../../base/machine.js'
+import type { Scope } from '../system/scope.js'
 import { PRIVATE_DIRECTORY_MODE } from './private-files.js'
+
+const NAME_IN_HOME = '.murmur'
+const KEEP_INTERVAL_MS: Millis = 60_000
 
 /**
  * Returns `~/.murmur`, or for a user without a writable home `murmur-UID` in the temporary
@@ -16,8 +21,27 @@ export async function openUserDirectory(): Promise<string | undefined> {
   return undefined
 }
 
+/**
+ * Cleaners delete old temporary files. If the user's directory is the temporary one, this keeps a
+ * file in it recent, and restores it if it is gone, until the scope closes.
+ */
+export function keepUserFile(
+  scope: Scope,
+  directory: string,
+  path: string,
+  restore: () => Promise<void>,
+): void {
+  if (basename(directory) === NAME_IN_HOME) return
+  const refresh = async (): Promise<void> => {
+    if ((await openInTemporaryDirectory()) !== directory) return
+    const now = new Date()
+    await utimes(path, now, now).catch(restore)
+  }
+  scope.every(KEEP_INTERVAL_MS, () => refresh().catch(() => undefined))
+}
+
 async function openInHome(): Promise<string | undefined> {
-  const path = join(homedir(), '.murmur')
+  const path = join(homedir(), NAME_IN_HOME)
   if (!isAbsolute(path)) return undefined
   await createWritable(path)
   // The home is another user's after `sudo -E`.

@@ -5,10 +5,9 @@
  */
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
-import { command, msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
+import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
 import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
 import type { Configuration } from '../configuration/configuration.js'
-import type { OpenedDataDirectory } from '../disk/data-directory.js'
 import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
 import { hasStoredRing, readNodeManifest, type NodeManifest } from '../disk/node-manifest.js'
 import { isJoinToken, decodeJoinToken, type JoinToken } from '../keys/join-token.js'
@@ -18,6 +17,7 @@ import { errorCodes } from '../../base/error-details.js'
 import { OperatorError } from '../failure.js'
 import { isBeyondLoopback } from '../health/unauthenticated-api.js'
 import { isExplicitlySet } from '../configuration/origins.js'
+import { createKeylessRingError } from './key-checks.js'
 
 /**
  * The default for an agent with a key. Listening on all interfaces is safe, because traffic without
@@ -122,18 +122,19 @@ export async function resolveBootstrapOptions(requested: Configuration): Promise
   const manifest = await readNodeManifest(dataDir)
   const storedCluster = isExplicitlySet(origins, 'cluster') ? undefined : manifest?.cluster
   const keyring = requested.keyring === '' ? getManagedKeyringPath(dataDir) : requested.keyring
-  // `new` gives an existing keyless member no key (see `ensureKeyring`), so it must not expose that
+  // `new` gives an existing member no keyring (see `ensureKeyring`), so it must not expose that
   // member beyond loopback.
   const hasRing = hasStoredRing(manifest)
   const isKeyless = joinToken === undefined && hasRing && !existsSync(keyring)
   const staysOnLoopback = isKeyless && !isBeyondLoopback(manifest?.address ?? '')
+  const keepsLoopbackKey = isKeyless && requested.keyring === '' && manifest?.loopbackKey === true
   const configuration = Object.freeze({
     ...requested,
     cluster: joinToken?.cluster ?? storedCluster ?? requested.cluster,
     seeds: [...new Set([...requested.seeds, ...(joinToken?.seeds ?? [])])],
     bind:
       isExplicitlySet(origins, 'bind') || staysOnLoopback ? requested.bind : ALL_INTERFACES_BIND,
-    keyring,
+    keyring: keepsLoopbackKey ? '' : keyring,
     kv: mayInheritStore(requested)
       ? manifest?.keepsRows === true || (!hasRing && joinToken?.kv === true)
       : requested.kv,
@@ -168,14 +169,15 @@ function mayInheritStore({ origins, kv, externalData, ephemeral }: Configuration
  * left unchanged if it already has the key, or a newer one from a later rotation.
  *
  * @returns the configuration, without a keyring if the node belongs to an unencrypted ring
- * @throws {OperatorError} join.other, join.early, ephemeral.directory
+ * @throws {OperatorError} join.other, join.early, ephemeral.directory, keyring.none
  */
 export async function ensureKeyring(
   { configuration, joinToken }: BootstrapOptions,
   { ringId, manifest }: StoredNode,
   { warn, onKeyringCreated, isDryRun = false }: StartupCallbacks,
 ): Promise<Configuration> {
-  const { keyring: file, new: isNewCluster } = configuration
+  const { keyring: file, new: isNewCluster, encryption } = configuration
+  if (file === '') return configuration
   const isMember = ringId !== null
   const write = isDryRun ? () => Promise.resolve() : writeKeyring
   // An ephemeral agent has no data directory yet, but needs one for its key.
@@ -191,11 +193,9 @@ export async function ensureKeyring(
   const isSoleMemberWithLostKey = wasManaged && manifest.others?.length === 0
   // Do not generate a key for an existing member: its peers could no longer decrypt its traffic.
   if (isMember && !isSoleMemberWithLostKey) {
-    // Keep the path, so that opening it fails with the usual error for a missing keyring.
-    if (!isManaged && requiresKeyring(configuration.encryption)) return configuration
-    // `checkKeyringNotLost` reports a lost managed keyring.
-    if (!wasManaged && configuration.encryption === 'auto') warn(describeMissingKeyring(file))
-    return Object.freeze({ ...configuration, keyring: '' })
+    // `checkHasKey` reports a lost managed keyring.
+    if (wasManaged || encryption === 'off') return Object.freeze({ ...configuration, keyring: '' })
+    throw createKeylessRingError(configuration.dataDir)
   }
   await checkDirectoryNotOwned(configuration)
   await write(file, { keys: [generateKey([])], mode: undefined })
@@ -223,53 +223,6 @@ async function checkDirectoryNotOwned({
     'ephemeral.directory',
     `The data directory ${dataDir} belongs to another node, which would mistake this agent's key for its own.`,
     msg`Give this agent its own ${setting('dataDir')}: it stores only its key there.`,
-  )
-}
-
-/** @throws {OperatorError} keyring.none */
-export function checkKeyringIsSet({ keyring, encryption }: Configuration): void {
-  if (keyring === '' && requiresKeyring(encryption))
-    throw new OperatorError(
-      'keyring.none',
-      msg`${setting('encryption', encryption)} requires a keyring.`,
-      msg`Create one with ${command('key new')}, and set ${setting('keyring', 'FILE')}.`,
-    )
-}
-
-function requiresKeyring(encryption: Configuration['encryption']): boolean {
-  return encryption !== 'auto' && encryption !== 'off'
-}
-
-function describeMissingKeyring(file: string): string {
-  return `There is no keyring ${file}, so this agent does not encrypt. If its cluster has keys, put the keyring there and restart the agent.`
-}
-
-/**
- * Stops a member that has lost its keyring, because it would consider all peers dead. A sole member
- * may continue unencrypted.
- *
- * @throws {OperatorError} keyring.missing
- */
-export function checkKeyringNotLost(
-  { keyring, encryption, dataDir }: Configuration,
-  { manifest }: Pick<OpenedDataDirectory, 'manifest'>,
-  warn: StartupCallbacks['warn'],
-): void {
-  if (manifest?.ownKeys !== true || keyring !== '' || encryption === 'off') return
-  const file = getManagedKeyringPath(dataDir)
-  if (manifest.others?.length !== 0)
-    throw new OperatorError(
-      'keyring.missing',
-      `There is no keyring ${file}, and the other members reject this node's messages without it.`,
-      msg`Start this agent with ${setting('join', 'TOKEN')}, which contains the key. Run
-        ${remoteCommand('cluster join-token')} on another host to get the token.`,
-    )
-  if (existsSync(file)) return
-  if (!requiresKeyring(encryption)) return warn(describeMissingKeyring(file))
-  throw new OperatorError(
-    'keyring.missing',
-    msg`There is no keyring ${file}, which ${setting('encryption', encryption)} needs.`,
-    msg`Restore it, or start this agent with ${setting('new')} to generate a new key.`,
   )
 }
 

@@ -18,8 +18,8 @@ export const AGENT_EXIT_CODES: readonly ExitCode[] = [
     code: 2,
     meaning:
       'A setting is invalid or unsafe. For example, it needs a cipher that the runtime lacks, or ' +
-      'it would expose an unauthenticated API, bootstrap a second ring, or replace a node with ' +
-      'its own stale disk',
+      'it would expose a cluster without a key or an unauthenticated API, bootstrap a second ' +
+      'ring, or replace a node with its own stale disk',
     errors: [
       'api.open',
       'application.unused',
@@ -29,6 +29,7 @@ export const AGENT_EXIT_CODES: readonly ExitCode[] = [
       'ephemeral.rows',
       'standby.conflict',
       'keyring.none',
+      'keyring.rejected',
       'storage.unused',
       'cipher.unavailable',
       'new.again',

@@ -83,7 +83,7 @@ export interface AgentComponents extends CoreComponents {
   readonly api: Api | undefined
   readonly transport: AgentTransport
   readonly opened: OpenedDataDirectory
-  /** Undefined if there is no keyring. */
+  /** Undefined if `encryption` is `off`. */
   readonly encryption: TransportEncryption | undefined
   readonly resolver: Resolver
 }

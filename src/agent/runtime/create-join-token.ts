@@ -7,16 +7,16 @@ import { encodeJoinToken } from '../keys/join-token.js'
 import { monotonic } from '../system/clock.js'
 import type { AgentComponents } from './components.js'
 
-/** @throws {OperatorError} if the cluster is not encrypted */
+/** @throws {OperatorError} if the agent has no keyring */
 export async function createJoinToken(components: AgentComponents): Promise<string> {
   const { address, configuration, internalAddress, node } = components
   const { keyring, cluster } = configuration
   if (keyring === '')
     throw new OperatorError(
       'code.none',
-      `The cluster ${cluster} is not encrypted, so it has no join token.`,
+      `The cluster ${cluster} has no key of its own, so it has no join token.`,
       msg`Start other agents with ${setting('seeds', address)}. A cluster created with
-          ${setting('new')} is encrypted and has a join token.`,
+          ${setting('new')} has a key and a join token.`,
     )
   const [key] = (await openKeyring(keyring)).keys
   const others = node.view(monotonic()).members.filter(isLivePeer)

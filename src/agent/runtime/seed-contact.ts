@@ -43,7 +43,8 @@ export class SeedContact {
     const { encryption, configuration, node } = this.components
     const mayBootstrap = configuration.expect > 0 && node.record === undefined
     if (!this.isResolved) this.deps.command({ kind: 'seeds', addresses: [], unresolved: true })
-    if (encryption !== undefined && mayBootstrap) {
+    // The start has checked that the seeds have the loopback key.
+    if (encryption !== undefined && configuration.keyring !== '' && mayBootstrap) {
       await this.waitUntilSeedsAcceptKey(encryption)
       this.deps.command({ kind: 'start' })
     } else {

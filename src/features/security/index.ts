@@ -5,12 +5,12 @@ import { detectOneSidedEncryption } from './encryption/one-sided-encryption.js'
 
 export const feature: Feature = {
   async check(configuration) {
-    const { api, apiCert, apiKey, keyring, encryption } = configuration
+    const { api, apiCert, apiKey, encryption } = configuration
     if (api !== 'off' && (apiCert !== '' || apiKey !== '')) {
       const { readPemPair } = await import('./api/certificate.js')
       await readPemPair(configuration)
     }
-    if (keyring !== '' && encryption !== 'off') {
+    if (encryption !== 'off') {
       const { checkCipherAvailable } = await import('./encryption/cipher.js')
       checkCipherAvailable()
     }

@@ -56,7 +56,8 @@ export const COMPARE_KEYRINGS = [
   msg`Run ${remoteCommand('status')} on both hosts. Do not change the agent that reaches the rest of
     the cluster`,
   CHECK_FOR_LONE_RING,
-  'Give the other agent the same keyring file, or no keyring if the cluster has none',
+  msg`Give the other agent the same keyring file, or ${setting('encryption', 'off')} if the cluster
+    has none`,
 ]
 
 function fixUnreachableSeed(evidence: UnreachableSeed): readonly MessageText[] {
@@ -74,12 +75,13 @@ function fixUnreachableSeed(evidence: UnreachableSeed): readonly MessageText[] {
   if (evidence.isMember) return COMPARE_KEYRINGS
   return evidence.reason === 'keyring-only-here'
     ? [
-        msg`Restart this agent without ${setting('keyring')} and ${setting('join')}. If its data
-          directory contains a keyring, use another ${setting('dataDir')}`,
+        msg`Restart this agent with ${setting('encryption', 'off')}, and without ${setting('keyring')}
+          and ${setting('join')}`,
       ]
     : [
         'Copy the keyring file from that host',
-        msg`Restart this agent with ${setting('keyring', 'FILE')}`,
+        msg`Restart this agent with ${setting('keyring', 'FILE')}, and without
+          ${setting('encryption', 'off')}`,
       ]
 }
 

@@ -94,7 +94,7 @@ test.each([
 })
 
 test('a wildcard advertise address is replaced by a real address with the same port', async () => {
-  const { address } = await startAgent({ advertise: '0.0.0.0:7000' })
+  const { address } = await startAgent({ advertise: '0.0.0.0:7000', encryption: 'off' })
   expect(address).toBe('127.0.0.1:7000')
 })
 

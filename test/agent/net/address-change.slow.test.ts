@@ -37,7 +37,16 @@ async function withAgent(
   use: (agent: IsolatedAgent) => Promise<void>,
 ): Promise<void> {
   const dataDir = mkdtempSync(join(tmpdir(), 'murmur-address-'))
-  const own = ['--bind', '0.0.0.0:7946', '--data-dir', dataDir, '--log-format', 'json']
+  const own = [
+    '--bind',
+    '0.0.0.0:7946',
+    '--encryption',
+    'off',
+    '--data-dir',
+    dataDir,
+    '--log-format',
+    'json',
+  ]
   const command = [process.execPath, 'dist/murmur.js', 'agent', ...own, ...flags]
   const script = `ip link set lo up && ${setup} && exec "$@"`
   const agent = spawn('unshare', ['--net', 'sh', '-c', script, 'sh', ...command])

@@ -139,7 +139,7 @@ const MISTAKES: readonly Mistake[] = [
     setting: 'keyring',
     is: 'missing',
     code: 'udp.blocked',
-    make: async () => (await addOddNode({ keyring: writeKeyring('1') }, {})).odd,
+    make: async () => (await addOddNode({ keyring: writeKeyring('1') }, { encryption: 'off' })).odd,
   },
   {
     setting: 'keyring',

@@ -27,7 +27,7 @@ start() {
   skew=; [ "$1" = 1 ] && [ -n "${AHEAD:-}" ] && skew="env LD_PRELOAD=$AHEAD JUDGE_CLOCK=$work/ahead"
   # shellcheck disable=SC2086
   ip netns exec n$1 chrt -r 20 $skew node "$MURMUR" agent --name n$1 --bind 10.78.0.$1:7946 --data-dir "$work/n$1" \
-    --seeds 10.78.0.1:7946,10.78.0.2:7946 --expect "$count" $settings >>"$work/n$1.log" 2>&1 &
+    --seeds 10.78.0.1:7946,10.78.0.2:7946 --expect "$count" --encryption off $settings >>"$work/n$1.log" 2>&1 &
   eval "pid$1=$!"
 }
 

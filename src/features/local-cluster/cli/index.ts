@@ -85,7 +85,7 @@ function defineUpCommand(local: Command, context: CommandContext, program: Comma
     )
     .option('--bootstrap', 'create a ring, unless there is one or another flag says how to get one')
     .option('--sample', 'like --bootstrap, and give a new cluster sample rows that a join streams')
-    .option('--secure', 'encrypt traffic between agents, using DIR/keyring')
+    .option('--secure', 'give the cluster a key of its own, in DIR/keyring')
     .option('--for <SECONDS>', 'stop after this time and print the final status', parseRunSeconds)
     .argument('[flags...]', 'after --: flags for every agent, such as --profile calm')
     .usage('[options] [-- AGENT-FLAGS]')

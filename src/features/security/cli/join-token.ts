@@ -20,6 +20,7 @@ import { coreAgentSettings } from '../../../agent/configuration/settings.js'
 import { parseEncryptionState } from '../../../reports/encryption-metadata.js'
 import {
   FLAG_BY_STORE_KIND,
+  NO_KEY_FLAGS,
   getTokenlessJoinFlags,
   getEncryptionRolloutFlags,
 } from '../../../reports/start-flags.js'
@@ -113,15 +114,19 @@ async function createClusterInvitation(
     member?.facts.find(({ key }) => key === wanted)?.text ?? ''
   const storeKind = getMetadata(STORE_KIND_METADATA_KEY)
   const flags = [FLAG_BY_STORE_KIND[storeKind] ?? []].flat()
+  const encryption = parseEncryptionState(getMetadata(ENCRYPTION_METADATA_KEY))
   if (keyring === null) {
     const args = ['--seeds', address, ...getTokenlessJoinFlags(cluster, [address]), ...flags]
     throw new CommandFailure(
-      msg`Cluster ${cluster} is not encrypted, so it has no join token. New hosts join with
- ${remoteCommand('agent', ...args)}. See docs/security.md to turn on encryption.`,
+      encryption.keys.length > 0
+        ? msg`Cluster ${cluster} has no key of its own, so it has no join token. On this host, its
+ user adds agents with ${remoteCommand('agent', ...args)}. A cluster that was created with
+ ${remoteCommand('agent', '--new')} has a join token. See docs/security.md to give this one a key.`
+        : msg`Cluster ${cluster} is not encrypted, so it has no join token. New hosts join with
+ ${remoteCommand('agent', ...args, ...NO_KEY_FLAGS)}. See docs/security.md to turn on encryption.`,
     )
   }
   const { clusterId } = await query('GET /v1/status', {})
-  const encryption = parseEncryptionState(getMetadata(ENCRYPTION_METADATA_KEY))
   const key = await readPrimaryKey(keyring, name)
   if (encryption.keys[0] !== formatKeyLabel(key)) throw remoteKeyringError(keyring, name)
   if (options.exchange) await addKey(keyring, true)

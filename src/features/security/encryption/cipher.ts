@@ -1,6 +1,7 @@
 /** Authenticated encryption with ChaCha20-Poly1305 (RFC 8439). */
 import { createCipheriv, createDecipheriv } from 'node:crypto'
 import { OperatorError } from '../../../agent/failure.js'
+import { msg, setting } from '../../../base/message.js'
 
 export const TAG_BYTES = 16
 const CIPHER = 'chacha20-poly1305'
@@ -19,7 +20,8 @@ export function checkCipherAvailable(): void {
     throw new OperatorError(
       'cipher.unavailable',
       'Cannot encrypt traffic, because this runtime lacks the cipher ChaCha20-Poly1305.',
-      'Use an official build of Node.js, with FIPS mode off.',
+      msg`Use an official build of Node.js, with FIPS mode off. To run without a key, set
+        ${setting('encryption', 'off')}.`,
       cause,
     )
   }

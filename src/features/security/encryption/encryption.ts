@@ -1,6 +1,6 @@
 /**
  * Manages a running agent's keys: watches the keyring file, updates the cipher, and gossips the
- * encryption mode and key labels. Imported only if a keyring is configured.
+ * encryption mode and key labels. Imported only if the agent has a key.
  */
 import {
   ENCRYPTION_METADATA_KEY,
@@ -32,6 +32,7 @@ import { KeyringCipher } from './keyring-cipher.js'
 import { KeyRotation } from './key-rotation.js'
 import { renewSessionOnResume } from './session-renewal.js'
 import { watchKeyring, openKeyring, writeKeyring } from '../../../agent/disk/keyring-file.js'
+import { openLoopbackKey } from '../../../agent/disk/loopback-key.js'
 import { formatKeyLabel, type Keyring, type Mode } from '../../../agent/keys/keyring.js'
 import {
   TRAFFIC_REJECTION_REASONS,
@@ -111,14 +112,19 @@ export class Encryption implements TransportEncryption {
     const mode = this.getEffectiveMode(keyring)
     if (mode !== 'off') checkCipherAvailable()
     this.cipher = new KeyringCipher(settings.cluster, keyring, mode, this.rejections)
-    this.reloadKeyring = watchKeyring(scope, settings.keyring, {
-      onRead: (read) => this.handleKeyringRead(read),
-      onError: (error) => this.handleKeyringError(error),
-    })
+    this.reloadKeyring =
+      settings.keyring === ''
+        ? () => Promise.resolve()
+        : watchKeyring(scope, settings.keyring, {
+            onRead: (read) => this.handleKeyringRead(read),
+            onError: (error) => this.handleKeyringError(error),
+          })
     renewSessionOnResume(scope, this.cipher)
   }
 
   /**
+   * Opens the keyring file or, without one, the loopback key.
+   *
    * @throws {OperatorError} keyring.missing, keyring.open, keyring.unreadable, keyring.damaged or
    *   cipher.unavailable
    */
@@ -127,7 +133,9 @@ export class Encryption implements TransportEncryption {
     settings: EncryptionSettings,
     log: Log['say'],
   ): Promise<Encryption> {
-    return new Encryption(scope, settings, await openKeyring(settings.keyring), log)
+    const file = settings.keyring
+    const keyring = await (file === '' ? openLoopbackKey(scope) : openKeyring(file))
+    return new Encryption(scope, settings, keyring, log)
   }
 
   start(host: Host): void {

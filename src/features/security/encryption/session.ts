@@ -5,11 +5,13 @@
  *
  * Each start of an agent is a new session with its own key, so restarting the counter never repeats
  * a nonce, which would break the cipher (RFC 8439, 4). The cluster name is part of every
- * derivation, so another cluster with the same keyring can decrypt nothing.
+ * derivation, so another cluster with the same keyring can decrypt nothing. The loopback key is the
+ * exception: its agents trust each other, and can thus report a mistyped cluster name.
  */
 import { createHmac, createSecretKey, randomBytes, timingSafeEqual } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
 import { deriveKey, type Key } from '../../../agent/keys/keyring.js'
+import { LOOPBACK_KEY_ID } from '../../../reports/encryption-metadata.js'
 
 export const SESSION_OFFSET = 2
 /** The end of the session ID in the header. Two zero bytes follow, to pad the nonce. */
@@ -36,7 +38,8 @@ export class ClusterKey {
   private readonly sessionMacKey: KeyObject
   private readonly datagramKeyInfo: string
 
-  constructor({ id, mark, bytes }: Key, cluster: string) {
+  constructor({ id, mark, bytes }: Key, clusterName: string) {
+    const cluster = id === LOOPBACK_KEY_ID ? '' : clusterName
     this.id = id
     this.fingerprint = mark
     this.rootKey = bytes

@@ -95,9 +95,10 @@ async function prepareThreeHosts(): Promise<(i: number, ...args: string[]) => Pr
 
 test('the first agent with a keyring in a running ring returns with the line that the doctor names', async () => {
   const start = await prepareThreeHosts()
-  const db1 = await start(0, '--expect', '3')
-  const db2 = await start(1, '--expect', '3')
-  const db3 = await start(2, '--expect', '3')
+  const flags = ['--expect', '3', '--encryption', 'off']
+  const db1 = await start(0, ...flags)
+  const db2 = await start(1, ...flags)
+  const db3 = await start(2, ...flags)
   for (const member of [db1, db2, db3]) await waitForMembers(member, 3)
   const keyring = join(agents.folder, 'keyring')
   const context = new FakeContext()

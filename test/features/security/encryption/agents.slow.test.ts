@@ -139,7 +139,7 @@ test('a bootstrapping node does not wait for hung seed resolution once a seed ac
 test('an encrypted node reports a peer that sends plaintext', async () => {
   const a = await start('a', { keyring: writeKeyring('a', KEY_1), expect: 1 })
   await until(() => a.ring().members.length === 1)
-  const b = await start('b', { seeds: a.address })
+  const b = await start('b', { seeds: a.address, encryption: 'off' })
   const listFindings = (): string[] =>
     collectSelfReportedFindings(a.node.view(a.now())).flatMap(({ code, what }) =>
       code === 'key.unknown' ? [what] : [],
