@@ -35,7 +35,7 @@ dataDir: /var/lib/murmur
 #   - db2.example.org:7946
 #   - db3.example.org:7946
 
-# The HTTP API. Without tokensFile it has no authentication, so keep it on loopback.
+# The HTTP API. Without tokensFile it stays on loopback, and users other than root and the agent's can only read its reports.
 # api: 127.0.0.1:7980
 
 # The keys that encrypt traffic between agents, and the API tokens. docs/security.md shows how to create both files.

@@ -104,12 +104,15 @@ export class Host {
     ]
     const ring = ['--seeds', this.seeds, '--expect', String(HOST_COUNT)]
     const dataFlags = ['--data-dir', `${this.folder}-agent`]
+    // Under root, Patroni runs as another user than its agent. Real hosts give it an API token.
+    const access = this.user.uid === undefined ? [] : ['--api-open']
     this.agent = this.run('agent', process.execPath, [
       CLI_PATH,
       'agent',
       ...addressFlags,
       ...ring,
       ...dataFlags,
+      ...access,
     ])
   }
 
@@ -176,7 +179,8 @@ export class Host {
    */
   run(log, command, args, user = {}) {
     const file = openSync(`${this.folder}-${log}.log`, 'a')
-    const env = { ...process.env, HOME: this.folder }
+    // The agents share the key in their user's home directory.
+    const env = log === 'agent' ? process.env : { ...process.env, HOME: this.folder }
     return spawn(command, args, { stdio: ['ignore', file, file], env, ...user })
   }
 

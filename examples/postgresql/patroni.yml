@@ -6,6 +6,7 @@ name: pg1
 # The agent of this host: `consul: 127.0.0.1:8500` in its agent.yaml.
 consul:
   host: 127.0.0.1:8500
+  token: API-TOKEN # with the role rows
 
 restapi:
   listen: 10.0.0.1:8008

@@ -107,6 +107,8 @@ export interface StartupContext {
 export interface ListenContext extends StartupContext {
   /** Undefined if authentication is disabled. */
   readonly access: AccessControl | undefined
+  /** Whether a TCP listener gives other users of this host only the role `read`. */
+  readonly checksUsers: boolean
   /** Resolves when the agent starts. Requests must wait for it. */
   readonly host: Promise<Host>
 }

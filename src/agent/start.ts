@@ -17,6 +17,7 @@ import { getClusterId } from '../cluster/record/record.js'
 import type { Finding } from '../reports/finding.js'
 import type { AgentCore, AgentOptions } from './agent-interface.js'
 import { openConfiguredApi } from './api/configured-api.js'
+import { canCheckUsers, CANNOT_CHECK_USERS, wantsUserCheck } from './api/user-check.js'
 import type { Configuration } from './configuration/configuration.js'
 import {
   createMessageStyle,
@@ -204,7 +205,7 @@ class AgentStartup {
 
     const { opened, configuration, localPeers } = await this.openState(initial, bootstrap, address)
     this.checkSettingsAgainstState(configuration, address, opened)
-    checkApiExposure(api?.address ?? '', configuration, opened.manifest, opened.restored !== null)
+    checkApiExposure(api?.address ?? '', configuration)
 
     const context = { configuration, log, scope: scopes.storage }
     const encryption = loopbackEncryption ?? (await openEncryption(security, context))
@@ -406,9 +407,13 @@ async function openListeners(
   const servesHttp = configuration.api !== 'off' || splitAddress(configuration.consul) !== undefined
   const needsTokens = servesHttp && configuration.tokensFile !== ''
   const access = needsTokens ? await security?.openAccessControl(startup) : undefined
-  const context = { ...startup, access, host }
+  const checksUsers = wantsUserCheck(configuration) && canCheckUsers()
+  const context = { ...startup, access, checksUsers, host }
   const api = await openConfiguredApi(context, security)
   scope.deferTask(() => api?.close())
+  const servesTcp = [api?.address ?? '', configuration.consul].some(splitAddress)
+  if (servesTcp && wantsUserCheck(configuration) && !checksUsers)
+    logMessage(startup.log, 'info', CANNOT_CHECK_USERS)
   for (const feature of features.enabled)
     if (feature.listen !== undefined) features.setState(feature, await feature.listen(context))
   return { access, api }

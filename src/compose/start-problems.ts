@@ -78,7 +78,7 @@ export async function findStartProblems(
     const cause = new Error('its state database is missing')
     problems.push(createCorruptDirectoryError(cause, dataDir, manifest, configuration))
   }
-  await attempt(() => checkApiExposure(api ?? '', configuration, manifest, hasRunBefore === true))
+  await attempt(() => checkApiExposure(api ?? '', configuration))
   if (manifest) await attempt(() => checkSameNode(configuration, manifest, legacyNames))
   await attempt(() => checkHasKey(configuration, manifest))
   if (configuration.new && !hasStoredRing(manifest))

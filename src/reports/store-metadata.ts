@@ -86,6 +86,11 @@ export function redactStoreAddresses(view: GossipView): GossipView {
   return { ...view, members: view.members.map(redactMember) }
 }
 
+/** Whether `redactStoreAddresses` would hide anything. */
+export function hasPrivateStoreAddress({ members }: GossipView): boolean {
+  return members.some((member) => redactMember(member) !== member)
+}
+
 function redactMember(member: MemberView): MemberView {
   const value = findMetadataValue(member.facts, STORE_STATUS_METADATA_KEY)
   const published = value && decodePrefix(StoreStatusCodec, value)

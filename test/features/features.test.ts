@@ -63,7 +63,7 @@ test('exactly the features with a cli/index.ts are listed as having commands', (
 })
 
 test('every declared route has a handler', async () => {
-  const table = new RouteTable(withFeatures(createLargeRingSources(3, [])), undefined)
+  const table = new RouteTable(withFeatures(createLargeRingSources(3, [])))
   const unhandled: string[] = []
   for (const route of Object.keys(routes) as Route[])
     if ((await table.load(route)) === undefined) unhandled.push(route)

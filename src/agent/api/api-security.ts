@@ -16,6 +16,14 @@ export interface AccessControl {
   getGrant(request: IncomingMessage): { name: string; roles: readonly Role[] } | undefined
 }
 
+/** How a listener decides on a request's roles. With neither field, every caller has all roles. */
+export interface AccessRules {
+  /** Undefined without a tokens file. */
+  readonly access?: AccessControl | undefined
+  /** Whether the roles depend on the caller's user. See `user-check.ts`. */
+  readonly checksUsers?: boolean | undefined
+}
+
 /** A loaded certificate that creates HTTPS servers and updates them on renewal. */
 export interface Certificate {
   /** Starts reporting expiry and other problems to the log and as findings. */

@@ -42,8 +42,8 @@ async function openApiAtAddress(
   startup: ListenContext,
   security: SecurityProvider | undefined,
 ): Promise<Api | undefined> {
-  const { configuration, log, access, host } = startup
-  const { apiHosts, apiOpen, apiCert, apiKey } = configuration
+  const { configuration, log, access, checksUsers, host } = startup
+  const { apiHosts, apiCert, apiKey } = configuration
   // An agent without a configured address uses the next free port if the default is taken.
   const isExplicitAddress =
     isExplicitlySet(configuration.origins, 'api') && configuration.apiElse === ''
@@ -54,11 +54,10 @@ async function openApiAtAddress(
   const usesTls = apiCert !== '' || apiKey !== ''
   const certificate = usesTls ? await security?.openCertificate(startup) : undefined
   const sources = host.then((agent) => agent.sources)
-  // With tokens, DNS rebinding is harmless because a foreign page has no token. Without --api-open,
-  // non-browser clients may use any host name, for backward compatibility.
-  const anyName = access !== undefined || !apiOpen
+  // With tokens, DNS rebinding is harmless because a foreign page has no token.
+  const anyName = access !== undefined
   try {
-    const options = { names: apiHosts, anyName, mayChangePort, access, certificate }
+    const options = { names: apiHosts, anyName, mayChangePort, access, checksUsers, certificate }
     const open = (address: ApiListenAddress): Promise<Api> => openApi(address, sources, options)
     const opened =
       'port' in listenAddress && mayChangePort

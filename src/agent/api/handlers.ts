@@ -7,10 +7,10 @@ import { misplacedTokenResponse } from './audit.js'
 import { checkApplicationKey } from '../../base/metadata-keys.js'
 import { command, msg, setting } from '../../base/message.js'
 import { toSentence } from '../../base/sentence.js'
-import { ROLES } from '../../client/route-declaration.js'
+import { ROLES, type Role } from '../../client/route-declaration.js'
 import { coreAgentSettings } from '../configuration/settings.js'
 import type { AgentSources, RouteSet } from '../feature.js'
-import type { AccessControl } from './api-security.js'
+import type { AccessRules } from './api-security.js'
 import { HttpResponse, ALREADY_SENT } from './http-response.js'
 import type { RouteRequest, Handlers } from './route-handler.js'
 import { readBody } from './body.js'
@@ -20,7 +20,7 @@ import { findChangeState } from '../../reports/change-state.js'
 import { EventStream } from './event-stream.js'
 import { serveExplanation } from './explain.js'
 import type { IncomingMessage } from 'node:http'
-import { redactStoreAddresses } from '../../reports/store-metadata.js'
+import { hasPrivateStoreAddress, redactStoreAddresses } from '../../reports/store-metadata.js'
 import { createGossipTable } from './gossip-table.js'
 import { createInfoReport } from './info.js'
 import { compressResponse } from './compression.js'
@@ -38,12 +38,12 @@ import type { ApiSources } from './sources.js'
 import type { Throughput } from './throughput.js'
 import { createTrafficReport } from './traffic.js'
 import { serveStop, serveStopCheck } from './stopping.js'
+import { isOwner } from './user-check.js'
 
-/** @param access undefined if authentication is disabled */
 export function createKernelRoutes(
   sources: AgentSources,
   throughput: Throughput,
-  access: AccessControl | undefined,
+  { access, checksUsers = false }: AccessRules,
 ): RouteSet {
   const events = new EventStream(sources.scope, sources.journal, sources.streams)
   const records = new RecordStream(
@@ -54,15 +54,20 @@ export function createKernelRoutes(
   )
   const countCritical = createCriticalCounter(sources)
   const redacted = { ...sources, view: () => redactStoreAddresses(sources.view()) }
+  const getRoles = async (request: IncomingMessage): Promise<readonly Role[]> =>
+    checksUsers && !(await isOwner(request.socket))
+      ? ['read']
+      : (access?.getGrant(request)?.roles ?? ROLES)
   /** Stores call each other at the addresses in routes and tasks, so their role gets those whole. */
-  const getRouteSources = (request: IncomingMessage): AgentSources =>
-    (access?.getGrant(request)?.roles ?? ROLES).includes('rows') ? sources : redacted
+  const getRouteSources = async (request: IncomingMessage): Promise<AgentSources> =>
+    !hasPrivateStoreAddress(sources.view()) || (await getRoles(request)).includes('rows')
+      ? sources
+      : redacted
   const handlers: Partial<Handlers> = {
-    'GET /v1/access': ({ request }) => {
-      // Without a tokens file, every client has all roles.
-      const grant = access?.getGrant(request)
-      return { name: grant?.name ?? null, roles: grant?.roles ?? ROLES }
-    },
+    'GET /v1/access': async ({ request }) => ({
+      name: access?.getGrant(request)?.name ?? null,
+      roles: await getRoles(request),
+    }),
     'GET /v1/openapi.json': async () => {
       const { createOpenApiDocument } = await import('./openapi.js')
       return new HttpResponse(200, createOpenApiDocument(sources.release))
@@ -70,11 +75,11 @@ export function createKernelRoutes(
 
     'GET /v1/status': ({ query }) => serveStatus(query, redacted, countCritical),
     'GET /v1/ring': ({ query }) => serveRing(query, redacted),
-    'GET /v1/endpoints': ({ query, request }) => serveEndpoints(query, getRouteSources(request)),
+    'GET /v1/endpoints': async ({ query, request }) => serveEndpoints(query, await getRouteSources(request)),
     // Compressed, because a large ring yields megabytes of mostly repeated host IDs.
-    'GET /v1/ranges': ({ query, request }) =>
-      compressResponse(serveRanges(query, getRouteSources(request)), request),
-    'GET /v1/moves': ({ request }) => createMovesReport(getRouteSources(request)),
+    'GET /v1/ranges': async ({ query, request }) =>
+      compressResponse(serveRanges(query, await getRouteSources(request)), request),
+    'GET /v1/moves': async ({ request }) => createMovesReport(await getRouteSources(request)),
     'GET /v1/cluster': () => createClusterReport(sources),
     'GET /v1/config': () => createConfigReport(sources),
     'GET /v1/settings': () => ({ settings: sources.settings.list() }),

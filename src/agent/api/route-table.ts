@@ -1,7 +1,7 @@
 /** Finds the handler of a route, among those of the kernel and of the features. */
 import type { Route } from '../../client/routes.js'
 import type { AgentSources, Feature, RouteSet } from '../feature.js'
-import type { AccessControl } from './api-security.js'
+import type { AccessRules } from './api-security.js'
 import { createKernelRoutes } from './handlers.js'
 import type { AnyHandler } from './route-handler.js'
 import { Throughput } from './throughput.js'
@@ -14,10 +14,9 @@ export class RouteTable {
   private readonly sets: RouteSet[] = []
   private disabledLoaded: Promise<void> | undefined
 
-  /** @param access undefined if authentication is disabled */
-  constructor(sources: AgentSources, access: AccessControl | undefined) {
+  constructor(sources: AgentSources, rules: AccessRules = {}) {
     this.sources = sources
-    this.add(createKernelRoutes(sources, this.throughput, access))
+    this.add(createKernelRoutes(sources, this.throughput, rules))
     this.addFeatures(sources.features.enabled)
   }
 

@@ -6,10 +6,10 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import * as v from 'valibot'
 import { tryParseJson } from '../../base/json.js'
 import { msg, setting } from '../../base/message.js'
-import { getRequiredRole, type RouteDeclaration } from '../../client/route-declaration.js'
+import { getRequiredRole, type Role, type RouteDeclaration } from '../../client/route-declaration.js'
 import { routes, type Route } from '../../client/routes.js'
 import { errorMessage } from '../../base/error-details.js'
-import type { AccessControl } from './api-security.js'
+import type { AccessRules } from './api-security.js'
 import { HttpResponse, REQUEST_ID_HEADER, sendResponse, ALREADY_SENT } from './http-response.js'
 import { auditRequest, hasMisplacedToken, misplacedTokenResponse } from './audit.js'
 import { readText } from './body.js'
@@ -24,22 +24,20 @@ import {
   rejectMisdirectedRequest,
 } from './request-validation.js'
 import { isRoute, matchRoute } from './route-matching.js'
+import { isOwner, otherUserResponse } from './user-check.js'
 
 export interface RequestHandler {
   handle(request: IncomingMessage, response: ServerResponse): Promise<void>
   close(): void
 }
 
-/**
- * @param hosts undefined if no browser can reach the listener
- * @param access undefined if authentication is disabled
- */
+/** @param hosts undefined if no browser can reach the listener */
 export function createRouter(
   sources: AgentSources,
   hosts: PermittedHosts | undefined,
-  access: AccessControl | undefined,
+  rules: AccessRules,
 ): RequestHandler {
-  return new Router(sources, hosts, access)
+  return new Router(sources, hosts, rules)
 }
 
 /** A request that may be passed to its handler. */
@@ -50,7 +48,7 @@ interface Admission {
 
 class Router implements RequestHandler {
   private readonly sources: AgentSources
-  private readonly access: AccessControl | undefined
+  private readonly rules: AccessRules
   private readonly table: RouteTable
   private readonly checkOrigin: ReturnType<typeof createOriginCheck> | undefined
   private readonly generateRequestId = createRequestIdGenerator()
@@ -58,11 +56,11 @@ class Router implements RequestHandler {
   constructor(
     sources: AgentSources,
     hosts: PermittedHosts | undefined,
-    access: AccessControl | undefined,
+    rules: AccessRules,
   ) {
     this.sources = sources
-    this.access = access
-    this.table = new RouteTable(sources, access)
+    this.rules = rules
+    this.table = new RouteTable(sources, rules)
     this.checkOrigin = hosts && createOriginCheck(hosts)
   }
 
@@ -95,13 +93,18 @@ class Router implements RequestHandler {
     const { path } = target
     const match = matchRoute(method === 'HEAD' ? 'GET' : method, path)
     const handler = match && (this.table.find(match.route) ?? (await this.table.load(match.route)))
-    // The client may have disconnected meanwhile. A lock or stream opened for it now would leak.
-    if (response.destroyed) return ALREADY_SENT
     if (match === undefined || handler === undefined) return unknownRouteResponse(method, path)
     const { route, params } = match
     const declared: RouteDeclaration = routes[route]
+    const role = getRequiredRole(route, declared)
+    if (this.rules.checksUsers === true && role !== 'read' && role !== 'anyone') {
+      const verdict = isOwner(request.socket)
+      if (verdict !== true && !(await verdict)) return otherUserResponse(role)
+    }
+    // The client may have disconnected meanwhile. A lock or stream opened for it now would leak.
+    if (response.destroyed) return ALREADY_SENT
     const admission =
-      rejectUnsupportedInput(declared, request, target) ?? this.admit(route, request, response)
+      rejectUnsupportedInput(declared, request, target) ?? this.admit(role, request, response)
     if (admission instanceof HttpResponse) return admission
     // Do not run the handler for HEAD, because an event stream never ends.
     if (method === 'HEAD' && respondsWithMedia(declared, 'text/event-stream'))
@@ -156,12 +159,11 @@ class Router implements RequestHandler {
 
   /** Checks that the token has the route's role, and that the request is meant for this agent. */
   private admit(
-    route: Route,
+    role: Role | 'anyone',
     request: IncomingMessage,
     response: ServerResponse,
   ): Admission | HttpResponse {
-    const role = getRequiredRole(route, routes[route])
-    const tokenName = role === 'anyone' ? undefined : this.access?.admit(request, response, role)
+    const tokenName = role === 'anyone' ? undefined : this.rules.access?.admit(request, response, role)
     if (tokenName instanceof HttpResponse) return tokenName
     const wrongTargetError = rejectMisdirectedRequest(request.headers, this.sources)
     return wrongTargetError ?? { auditedToken: role === 'operate' ? tokenName : undefined }

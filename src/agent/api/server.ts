@@ -11,7 +11,7 @@ import { listenTcp, resolveHost } from '../net/sockets.js'
 import { errorMessage } from '../../base/error-details.js'
 import { listenAtPath, createUnixListener } from '../net/unix-socket.js'
 import type { ApiListenAddress } from '../configuration/settings.js'
-import type { AccessControl, Certificate } from './api-security.js'
+import type { AccessRules, Certificate } from './api-security.js'
 import { KEEP_ALIVE_VALUE } from './http-response.js'
 import type { PermittedHosts } from './origin-check.js'
 import { ConnectionGate } from './connection-gate.js'
@@ -41,13 +41,11 @@ const DRAIN_TIMEOUT_MS: Millis = 5000
 /** How long a stopping agent keeps its port open to send new clients to another agent. */
 const MIN_DRAIN_MS: Millis = 100
 
-export interface ApiOptions {
+export interface ApiOptions extends AccessRules {
   /** Accepted host names, in addition to those of this machine. */
   readonly names?: readonly string[]
   /** Whether non-browser clients may use any host name, unless the API listens on loopback. */
   readonly anyName?: boolean
-  /** If undefined, authentication is disabled. */
-  readonly access?: AccessControl | undefined
   /** If undefined, the API uses plain HTTP. */
   readonly certificate?: Certificate | undefined
   /**
@@ -68,10 +66,11 @@ export async function openApi(
   sources: Promise<AgentSources>,
   options: ApiOptions = {},
 ): Promise<Api> {
-  const { names = [], anyName = false, mayChangePort = false, access, certificate } = options
+  const { names = [], anyName = false, mayChangePort = false, certificate } = options
+  const { access, checksUsers } = options
   if ('path' in listenAddress) {
     certificate?.close()
-    // Browsers cannot reach a Unix socket, so host names need no check.
+    // Browsers cannot reach a Unix socket, so host names need no check. Its mode selects the users.
     const apiServer = new ApiServer(sources, undefined, { access })
     const server = apiServer.addServer()
     await listenAtPath(server, listenAddress.path, 'api')
@@ -88,7 +87,7 @@ export async function openApi(
   const knownNames = [...names, host, localHostname, localHostname.split('.')[0] ?? localHostname]
   const boundToLoopback = isLoopback(ip)
   const hosts = { boundToLoopback, names: knownNames, anyName }
-  const apiServer = new ApiServer(sources, hosts, { access, certificate })
+  const apiServer = new ApiServer(sources, hosts, { access, checksUsers, certificate })
   const server = apiServer.addServer()
   const boundPort = await listenTcp(server, ip, port, 'api', mayChangePort || port === 0)
   // `localhost` also listens on ::1. A failure is ignored, because the host may lack IPv6.
@@ -123,7 +122,7 @@ function describeListener(server: WebServer, host: string, port: number): Listen
 class ApiServer {
   private readonly sources: Promise<AgentSources>
   private readonly hosts: PermittedHosts | undefined
-  private readonly security: Pick<ApiOptions, 'access' | 'certificate'>
+  private readonly security: Pick<ApiOptions, keyof AccessRules | 'certificate'>
   private routes: Promise<RequestHandler> | undefined
   /** The value of `routes`, once it has resolved. */
   private router: RequestHandler | undefined
@@ -138,7 +137,7 @@ class ApiServer {
   constructor(
     sources: Promise<AgentSources>,
     hosts: PermittedHosts | undefined,
-    security: Pick<ApiOptions, 'access' | 'certificate'>,
+    security: Pick<ApiOptions, keyof AccessRules | 'certificate'>,
   ) {
     this.sources = sources
     this.hosts = hosts
@@ -173,7 +172,7 @@ class ApiServer {
     this.inFlight++
     try {
       this.routes ??= this.sources.then((agent) =>
-        createRouter(agent, this.hosts, this.security.access),
+        createRouter(agent, this.hosts, this.security),
       )
       const routes = (this.router ??= await this.routes)
       // The client may have disconnected while the agent was starting. A lock or stream opened for

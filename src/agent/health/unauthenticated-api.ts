@@ -1,13 +1,11 @@
 /**
  * Guards against an API that other hosts can reach without a token, which lets anyone stop agents
- * and change the ring. A new node needs --api-open for that. A node that already ran that way may
- * continue, and the doctor reports it.
+ * and change the ring. An agent needs --api-open for that.
  */
 import { isLoopback, splitAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
-import { SECURE_API_ADVICE } from '../../reports/findings/security-findings.js'
+import { msg, setting } from '../../base/message.js'
 import type { Configuration } from '../configuration/configuration.js'
-import type { NodeManifest } from '../disk/node-manifest.js'
 import { OperatorError } from '../failure.js'
 
 /**
@@ -31,15 +29,13 @@ export function isBeyondLoopback(api: Address): boolean {
 export function checkApiExposure(
   api: Address,
   configuration: Pick<Configuration, 'apiOpen' | 'dataDir' | 'tokensFile'>,
-  manifest: NodeManifest | undefined,
-  hasRunBefore: boolean,
 ): void {
   const { apiOpen, dataDir } = configuration
-  const wasOpenBefore = hasRunBefore && manifest?.openApi !== false
-  if (!isUnauthenticatedApi(api, configuration) || apiOpen || wasOpenBefore) return
+  if (!isUnauthenticatedApi(api, configuration) || apiOpen) return
   throw new OperatorError(
     'api.open',
     `The API at ${api} has no authentication: anyone who can reach it could stop the node in ${dataDir} and change the ring.`,
-    SECURE_API_ADVICE,
+    msg`Set ${setting('tokensFile')}, or move the API to loopback or a Unix socket. To leave it open
+      on purpose, set ${setting('apiOpen')}.`,
   )
 }

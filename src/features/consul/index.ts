@@ -26,11 +26,11 @@ export const feature: Feature<ConsulListener> = {
     checkExposure(joinAddress(await resolveHost(host, 'consul'), port), configuration)
   },
 
-  async listen({ configuration, log, scope, access, host: started }) {
+  async listen({ configuration, log, scope, access, checksUsers, host: started }) {
     const [host, port] = splitValidAddress(configuration.consul)
     const { openConsul } = await import('./agent/listener.js')
     const sources = started.then(createConsulSources)
-    const listener = await openConsul(scope, { host, port }, sources, access)
+    const listener = await openConsul(scope, { host, port }, sources, { access, checksUsers })
     const { address } = listener
     if (access !== undefined && isBeyondLoopback(address))
       log.say('warn', `The Consul-compatible API at ${address} ${PLAIN_HTTP_WARNING}`)

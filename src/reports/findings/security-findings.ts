@@ -5,9 +5,6 @@ import { msg, remoteCommand, setting } from '../../base/message.js'
 import { defineFinding, withoutFullStop, withVerb, type NodeEvidence } from './definition.js'
 import { CHECK_FOR_LONE_RING, COMPARE_KEYRINGS } from './network-findings.js'
 
-export const SECURE_API_ADVICE = msg`Set ${setting('tokensFile')}, or move the API to loopback or a Unix
-  socket. To leave it open on purpose, set ${setting('apiOpen')}.`
-
 /** A new key would cut the agent off from all others. */
 const COPY_KEYRING_ADVICE = 'Copy the keyring file from another host. Do not generate a new key.'
 
@@ -70,22 +67,6 @@ type KeyConflict =
   | (NodeEvidence & { readonly key: string; readonly missingOn: readonly string[] })
 
 export const SECURITY_FINDINGS = {
-  'api.open': defineFinding<{ readonly address: Address }>({
-    summary: 'the API of a node is reachable from other hosts without authentication',
-    critical: true,
-    cause: ({ address }) => `The API at ${address} requires no authentication`,
-    impact: 'Anyone who can reach the API can stop the node and change the ring.',
-    steps: () => [SECURE_API_ADVICE],
-    runbook: {
-      examples: [{ address: '0.0.0.0:7980' }],
-      background:
-        'A new node refuses to start with such an API. A node that has already run with one ' +
-        'still starts, and reports this finding until you [turn on ' +
-        'authentication](security.md#turn-on-authentication).',
-      check: "Look at the node's `api` setting.",
-    },
-  }),
-
   'encryption.partial': defineFinding<
     AwaitedNodes & {
       /** The lowest encryption mode of any running node, and the nodes that have it. */

@@ -475,7 +475,7 @@ describe('Host and Origin checks', () => {
       expect([host, isAllowed(host, undefined, 'GET', strictPolicy)]).toEqual([host, true])
   })
 
-  test('allow any host name without Origin on a legacy open API, unless it is bound to loopback', () => {
+  test('allow any host name without Origin on an API with tokens, unless it is bound to loopback', () => {
     expect(isAllowed('any.example:7980')).toBe(true)
     const policy = { boundToLoopback: true, names: ['murmur.example'], anyName: true }
     expect(isAllowed('any.example:7980', undefined, 'GET', policy)).toBe(false)

@@ -59,15 +59,7 @@ function listFindings(target: Agent): readonly string[] {
   )
 }
 
-/** Makes the node manifest look like that of a version that did not store this field. */
-async function removeOpenApiFromManifest(): Promise<void> {
-  const path = join(base, 'data', 'witness.json')
-  const { openApi, ...rest } = JSON.parse(await readFile(path, 'utf8')) as Record<string, unknown>
-  expect(openApi).toBe(false)
-  await writeFile(path, JSON.stringify(rest))
-}
-
-test('a new node exposes its API to other hosts only with apiOpen', async () => {
+test('a node exposes its API to other hosts only with apiOpen', async () => {
   const expectedError = { code: 'api.open', next: expect.stringContaining('`apiOpen`') }
   await expect(startAgent({ api: ALL_INTERFACES })).rejects.toMatchObject(expectedError)
   // Exit code 2 tells supervisors not to restart the agent.
@@ -77,6 +69,8 @@ test('a new node exposes its API to other hosts only with apiOpen', async () => 
   await expect(startAgent({ api: ALL_INTERFACES })).rejects.toMatchObject(expectedError)
   const exposed = await startAgent({ api: ALL_INTERFACES, apiOpen: true })
   expect(listFindings(exposed)).toEqual([])
+  await stopAgent()
+  await expect(startAgent({ api: ALL_INTERFACES })).rejects.toMatchObject(expectedError)
 })
 
 test.each([
@@ -96,18 +90,6 @@ test.each([
 test('a wildcard advertise address is replaced by a real address with the same port', async () => {
   const { address } = await startAgent({ advertise: '0.0.0.0:7000', encryption: 'off' })
   expect(address).toBe('127.0.0.1:7000')
-})
-
-test('an existing node with an exposed API keeps starting, with a critical api.open finding', async () => {
-  await startAgent({})
-  await stopAgent()
-  await removeOpenApiFromManifest()
-  for (let starts = 0; starts < 2; starts++) {
-    const exposed = await startAgent({ api: ALL_INTERFACES })
-    await until(() => listFindings(exposed).length > 0)
-    expect(listFindings(exposed)).toEqual(['api.open true'])
-    await stopAgent()
-  }
 })
 
 test('tokens over plain HTTP cause a warning for the API and the Consul listener', async () => {

@@ -48,7 +48,7 @@ function openListener(access?: AccessControl): Promise<ConsulListener> {
   const sources = { host, locks: store, services: noServices }
   const scope = createTestScope().child()
   scopes.push(scope)
-  return openConsul(scope, { host: '127.0.0.1', port: 0 }, Promise.resolve(sources), access)
+  return openConsul(scope, { host: '127.0.0.1', port: 0 }, Promise.resolve(sources), { access })
 }
 
 beforeEach(async () => {

@@ -358,7 +358,6 @@ const CASES_BY_FINDING: Readonly<
   'log.unwritable': 'manual',
   'settings.conflict': 'manual',
   'default.taken': 'manual',
-  'api.open': 'manual',
   'seed.foreign': 'manual',
   'seed.http': 'manual',
   'program.too-old': 'manual',

@@ -29,7 +29,7 @@ async function listAdvisedFlags(tokensFile: string): Promise<unknown[]> {
   agent = await runAgent(configurationOf({ ...addresses, dataDir: join(base, 'data'), tokensFile }))
   if (!(agent instanceof RunningAgent)) throw new TypeError('expected an agent in this process')
   const finding = {
-    ...createFinding('api.open', { address: '10.0.0.9:7980' }),
+    ...createFinding('keyring.refused', { error: 'unreadable' }),
     ...createAdvice({ do: 'replace', node: 'n9', more: ['--kv'] }, { do: 'join' }),
   }
   const { sources } = agent

@@ -12,7 +12,7 @@ import type { Address } from '../../../base/machine.js'
 import { redactSecrets } from '../../../base/secrets.js'
 import { HttpResponse, sendResponse } from '../../../agent/api/http-response.js'
 import { formatIsoTime } from '../../../agent/events/iso-time.js'
-import type { AccessControl } from '../../../agent/api/api-security.js'
+import type { AccessRules } from '../../../agent/api/api-security.js'
 import { ConnectionGate } from '../../../agent/api/connection-gate.js'
 import { closePort, closeServer, createServer } from '../../../agent/api/web-server.js'
 import { machineClock, wallTime } from '../../../agent/system/clock.js'
@@ -41,14 +41,13 @@ const SETTING = 'consul'
  * Serves the API until the scope closes.
  *
  * @param sources resolves when the agent has started; requests wait for it
- * @param access undefined if authentication is disabled
  * @throws {OperatorError} if the address cannot be bound
  */
 export async function openConsul(
   scope: Scope,
   bindAddress: { readonly host: string; readonly port: number },
   sources: Promise<ConsulSources>,
-  access: AccessControl | undefined,
+  { access, checksUsers }: AccessRules,
 ): Promise<ConsulListener> {
   const host = await resolveHost(bindAddress.host, SETTING)
   const permittedHosts = {
@@ -59,6 +58,7 @@ export async function openConsul(
   const handler = new ConsulRequestHandler({
     sources,
     access,
+    checksUsers,
     permittedHosts,
     openStore: (agent) => createStore(scope.child(NO_WAIT), agent, address, access !== undefined),
   })

@@ -15,9 +15,10 @@ import {
 import { HttpResponse, REQUEST_ID_HEADER } from '../../../agent/api/http-response.js'
 import { createRequestIdGenerator } from '../../../agent/api/request-id.js'
 import { textResponse } from './call.js'
-import type { AccessControl } from '../../../agent/api/api-security.js'
+import type { AccessRules } from '../../../agent/api/api-security.js'
 import { readBody } from '../../../agent/api/body.js'
 import { checkHostAndOrigin, type PermittedHosts } from '../../../agent/api/origin-check.js'
+import { isOwner, otherUserResponse } from '../../../agent/api/user-check.js'
 import { API_IDLE_TIMEOUT_MS } from '../../../agent/api/connection-gate.js'
 import type { Finding } from '../../../reports/finding.js'
 import type { AgentLocks } from '../../locks/agent/locks.js'
@@ -44,9 +45,8 @@ const REGISTRATION_PATTERN = /^PUT \/v1\/agent\/service\/(register$|deregister\/
 /** Limit on the databases that are remembered from such requests. */
 const MAX_REQUESTED_FOLDERS = 64
 
-interface RequestHandlerDeps {
+interface RequestHandlerDeps extends AccessRules {
   readonly sources: Promise<ConsulSources>
-  readonly access: AccessControl | undefined
   readonly permittedHosts: PermittedHosts
   readonly openStore: (agent: ConsulSources) => ConsulStore
 }
@@ -79,7 +79,7 @@ export class ConsulRequestHandler {
   }
 
   async handle(request: IncomingMessage, response: ServerResponse): Promise<HttpResponse> {
-    const { sources, access, permittedHosts, openStore } = this.deps
+    const { sources, access, checksUsers, permittedHosts, openStore } = this.deps
     const { url: target = '', headers } = request
     const method = getEffectiveMethod(request)
     const originError = checkHostAndOrigin(
@@ -97,11 +97,9 @@ export class ConsulRequestHandler {
       !mayRegister &&
       isFromPatroni(request) &&
       REGISTRATION_PATTERN.test(`${method} ${url.pathname}`)
-    const tokenName = access?.admit(
-      request,
-      response,
-      isIgnored ? 'rows' : getRequiredRole(method, url.pathname),
-    )
+    const role = isIgnored ? 'rows' : getRequiredRole(method, url.pathname)
+    const isOtherUser = checksUsers === true && role !== 'read' && !(await isOwner(request.socket))
+    const tokenName = isOtherUser ? otherUserResponse(role) : access?.admit(request, response, role)
     if (tokenName instanceof HttpResponse)
       return new HttpResponse(403, `Permission denied: ${getBodyText(tokenName)}`)
     const body = await readBody(request, response)

@@ -56,7 +56,6 @@ const NOT_RUN = [
 /** Their sections name no command of ours: the work is on the host, or in another program. */
 const FINDINGS_WITHOUT_COMMANDS: readonly FindingCode[] = [
   'address.lost',
-  'api.open',
   'certificate.ends',
   'certificate.refused',
   'clock.differs',

@@ -592,7 +592,7 @@ const DESTRUCTIVE_ACTIONS = ['replace', 'join', 'murmur remove'] as const
 
 /** Findings that an agent reports about itself. They are raised in `src/agent` and `src/features/kv/core`. */
 export const SELF_REPORTED_FINDINGS: readonly FindingCode[] = [
-  ...(['bind.loopback', 'udp.blocked', 'node.stalled', 'api.open', 'address.shut'] as const),
+  ...(['bind.loopback', 'udp.blocked', 'node.stalled', 'address.shut'] as const),
   'address.family',
   'address.lost',
   'tcp.blocked',

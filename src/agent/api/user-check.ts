@@ -1,0 +1,57 @@
+/**
+ * Access to a TCP listener without a tokens file: root and the agent's user have all roles, and the
+ * other users of the host only `read`. Only a request that needs more causes a lookup.
+ */
+import type { Socket } from 'node:net'
+import { msg, setting } from '../../base/message.js'
+import type { Role } from '../../client/route-declaration.js'
+import type { Configuration } from '../configuration/configuration.js'
+import { findPeerUser } from '../net/peer-user.js'
+import { errorResponse } from './error-response.js'
+import type { HttpResponse } from './http-response.js'
+
+export const CANNOT_CHECK_USERS = msg`This system does not tell which user calls the API, so every user of this host
+  has all roles. To prevent that, set ${setting('tokensFile')}.`
+
+const ADVICE = msg`Use sudo, an API token (${setting('tokensFile')}), or a Unix socket whose group you are in
+  (${setting('api', 'unix:PATH')}). If the agent cannot see your socket, as in some sandboxes, set
+  ${setting('apiOpen')}.`
+
+/** The user of each connection, or the lookup that its pipelined requests share. */
+const users = new WeakMap<Socket, number | Promise<number | undefined>>()
+
+export function wantsUserCheck({ tokensFile, apiOpen }: Configuration): boolean {
+  return tokensFile === '' && !apiOpen
+}
+
+export function canCheckUsers(): boolean {
+  return process.platform === 'linux'
+}
+
+/** Whether the caller is root or the agent's user. A promise only until its user is known. */
+export function isOwner(socket: Socket): boolean | Promise<boolean> {
+  const user = users.get(socket) ?? startLookup(socket)
+  return typeof user === 'number' ? isOwnerId(user) : user.then(isOwnerId)
+}
+
+function isOwnerId(user: number | undefined): boolean {
+  return user !== undefined && (user === 0 || user === process.geteuid?.())
+}
+
+function startLookup(socket: Socket): Promise<number | undefined> {
+  // Node would drop the request of a client that ends its side meanwhile.
+  socket.pause()
+  const lookup = findPeerUser(socket).then((user) => {
+    if (user === undefined) users.delete(socket)
+    else users.set(socket, user)
+    socket.resume()
+    return user
+  })
+  users.set(socket, lookup)
+  return lookup
+}
+
+export function otherUserResponse(role: Role): HttpResponse {
+  const message = `This request requires the role ${role}. Without API tokens, only root and the agent's user have it.`
+  return errorResponse(403, 'token.role', message, ADVICE)
+}

@@ -1,0 +1,89 @@
+/** Finds the user at the other end of a TCP connection within this host, in Linux's socket tables. */
+import { readFileSync } from 'node:fs'
+import type { Socket } from 'node:net'
+import { readSocketTable, type SocketRow } from './proc-net.js'
+
+/** ESTABLISHED, FIN_WAIT1 and FIN_WAIT2: a client may end its side after it has sent its request. */
+const CONNECTED_STATES: readonly number[] = [1, 4, 5]
+/** The kernel returns a table page by page, and can skip a row if others close meanwhile. */
+const SCANS_PER_LOOKUP = 3
+/** The kernel's default for a user that has no ID in this user namespace. */
+const OVERFLOW_USER = 65_534
+
+interface Lookup {
+  readonly socket: Socket
+  readonly resolve: (user: number | undefined) => void
+  scans: number
+}
+
+/** Bounded by the listeners' connection limits. */
+const waiting: Lookup[] = []
+let isScanning = false
+
+/**
+ * Resolves to the ID of the peer's user. Undefined if the peer has closed its socket, is in another
+ * network namespace, or has a user that this process cannot name. Concurrent lookups share a scan.
+ */
+export function findPeerUser(socket: Socket): Promise<number | undefined> {
+  return new Promise((resolve) => {
+    waiting.push({ socket, resolve, scans: 0 })
+    if (!isScanning) void scanWhileWaiting()
+  })
+}
+
+async function scanWhileWaiting(): Promise<void> {
+  isScanning = true
+  while (waiting.length > 0) {
+    // A dual-stack client of an IPv4 address, such as Java's, is in the table of IPv6.
+    for (const lookup of await scan('tcp6', await scan('tcp', waiting.splice(0))))
+      if (++lookup.scans < SCANS_PER_LOOKUP && isConnected(lookup.socket)) waiting.push(lookup)
+      else lookup.resolve(undefined)
+  }
+  isScanning = false
+}
+
+/** Resolves the lookups whose peers are in the table, and returns the others. */
+async function scan(table: 'tcp' | 'tcp6', lookups: readonly Lookup[]): Promise<Lookup[]> {
+  if (lookups.length === 0) return []
+  const ports = new Set(lookups.map(({ socket }) => socket.remotePort))
+  const rows = await readSocketTable(table, (port) => ports.has(port)).catch(() => [])
+  const users = new Map(rows.filter(isOpen).map((row) => [describeRow(row), row.uid]))
+  return lookups.filter(({ socket, resolve }) => {
+    const user = users.get(describePeer(socket))
+    // After a reset, the row may be that of another user's new connection from the same port.
+    if (user !== undefined) resolve(isConnected(socket) && isMapped(user) ? user : undefined)
+    return user === undefined
+  })
+}
+
+/** A socket that its process has closed shows the user 0. */
+function isOpen({ state, inode }: SocketRow): boolean {
+  return CONNECTED_STATES.includes(state) && inode !== '0'
+}
+
+function describeRow({ localHost, localPort, remoteHost, remotePort }: SocketRow): string {
+  return `${localHost} ${localPort} ${remoteHost} ${remotePort}`
+}
+
+function describePeer({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
+  const unmap = (host = ''): string => host.replace(/^::ffff:(?=.*\.)/, '')
+  return `${unmap(remoteAddress)} ${remotePort} ${unmap(localAddress)} ${localPort}`
+}
+
+/** Asks the kernel. Node caches `remoteAddress`, and notices a reset only when it reads. */
+function isConnected(socket: Socket): boolean {
+  const handle: unknown = Reflect.get(socket, '_handle')
+  if (typeof handle !== 'object' || handle === null || !('getpeername' in handle)) return false
+  return typeof handle.getpeername === 'function' && handle.getpeername({}) === 0
+}
+
+/** The overflow ID is a real user, `nobody`, only in a namespace that maps all users. */
+function isMapped(user: number): boolean {
+  if (user !== OVERFLOW_USER) return true
+  try {
+    return /^\s*0\s+0\s+4294967295\s*$/.test(readFileSync('/proc/self/uid_map', 'latin1'))
+  } catch {
+    // This kernel has no user namespaces.
+    return true
+  }
+}
