@@ -114,7 +114,7 @@ if [ "$new" = yes ] && [ ! -e "$join" ]; then
     first=$first,$(address "${host#*@}" "${bind##*:}")
   done <"$work/hosts"
   cluster=$(read_field cluster <"$work/check")
-  (umask 077 && "$work/release/dist/murmur.js" cluster join-token --quiet --first "${first#,}" --cluster "$cluster" >"$work/code")
+  "$work/release/dist/murmur.js" cluster join-token --quiet --first "${first#,}" --cluster "$cluster" >"$work/code"
   mv "$work/code" "$join"
 fi
 

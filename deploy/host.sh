@@ -122,7 +122,9 @@ if [ "$runs" = yes ]; then
 fi
 
 rm -f $marker
-put '-m 644' agent.yaml /etc/murmur/agent.yaml
+# A join token in the settings is a secret.
+if grep -q murmur1- agent.yaml; then access='-m 600 -o murmur'; else access='-m 644'; fi
+put "$access" agent.yaml /etc/murmur/agent.yaml
 put '-m 644' murmur.service /etc/systemd/system/murmur.service
 before=$(readlink /usr/local/bin/murmur || true)
 ln -sf "$home/dist/murmur.js" /usr/local/bin/murmur.new

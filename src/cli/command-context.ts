@@ -3,10 +3,12 @@
  * passed as a value so that tests can substitute it.
  */
 import type { WallMillis } from '../base/machine.js'
-import { createWriteStream, fstatSync } from 'node:fs'
+import { createWriteStream, fchmodSync, fstatSync } from 'node:fs'
 import type { Writable } from 'node:stream'
 import { isatty } from 'node:tty'
 import pc from 'picocolors'
+import { PRIVATE_FILE_MODE } from '../agent/disk/private-files.js'
+import { errorMessage } from '../base/error-details.js'
 import { renderMessage, type MessageStyle, type MessageText } from '../base/message.js'
 import { CommandFailure } from './failure.js'
 
@@ -35,6 +37,8 @@ export interface CommandContext {
   readonly err: Output
   /** Returns standard output as a stream of bytes, or undefined if it is a terminal. */
   openBinaryOutput?(): Writable | undefined
+  /** Call it before writing a secret. If standard output is a file, only its owner may read that. */
+  makeOutputPrivate?(): void
   /** Standard input. */
   readonly input?: AsyncIterable<Uint8Array>
   /**
@@ -98,6 +102,7 @@ export function createProcessContext(): CommandContext {
     out: createOutput(process.stdout),
     err: createOutput(process.stderr),
     openBinaryOutput,
+    makeOutputPrivate,
     // A getter, because Node opens standard input as soon as `process.stdin` is read.
     get input() {
       return process.stdin
@@ -126,6 +131,15 @@ function openBinaryOutput(): Writable | undefined {
   // `process.stdout` takes a short write to a full disk for a complete one. Errors reach the
   // callback of `write`.
   return createWriteStream('', { fd: 1, autoClose: false }).on('error', () => undefined)
+}
+
+function makeOutputPrivate(): void {
+  try {
+    if (fstatSync(1).isFile()) fchmodSync(1, PRIVATE_FILE_MODE)
+  } catch (error) {
+    // Some file systems have no modes, and a backup to one must still succeed.
+    process.stderr.write(`Warning: cannot make the output private (${errorMessage(error)}).\n`)
+  }
 }
 
 function subscribeToStop(listener: (signal: NodeJS.Signals) => void): () => void {

@@ -19,7 +19,7 @@ const MAIN_COMMANDS: Readonly<Record<string, readonly string[]>> = {
 const MAIN_USES = `Main uses:
   Run an agent on each node (docs/install.md)
       murmur agent --new           on the first host
-      murmur agent --join TOKEN    on every other host
+      murmur agent --join FILE     on every other host
   Inspect the ring (docs/ring.md)
       murmur ring --draw
   Simulate how gossip converges, without agents (docs/simulations.md)

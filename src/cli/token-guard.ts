@@ -33,7 +33,7 @@ export function rejectMisplacedToken(program: Command, command: Command): void {
   )
   if (program.args.every((word) => !containsToken(word) || unguarded.includes(word))) return
   throw usageError(msg`The command line contains a secret token, so nothing was sent. A join token
-      belongs in ${remoteCommand('agent --join TOKEN')}, and an API token in the file that
+      belongs in the file of ${remoteCommand('agent --join FILE')}, and an API token in the file that
       MURMUR_TOKEN_FILE names.`)
 }
 

@@ -78,7 +78,7 @@ export function decodeJoinToken(text: string): JoinToken | undefined {
 }
 
 /**
- * Formats the command that adds a host. The output contains the secret token.
+ * Formats the steps that add a host. The output contains the secret token.
  * @param flags further flags that the ring requires, such as --kv
  */
 export function formatJoinInstructions(token: string, flags: readonly string[] = []): string[] {
@@ -86,10 +86,14 @@ export function formatJoinInstructions(token: string, flags: readonly string[] =
   const [seed = ''] = seeds
   const isLoopbackSeed = isLoopback(splitAddress(seed)?.host ?? '')
   return [
-    `To add a host to the cluster ${cluster}, run this on it:`,
+    `To add a host to the cluster ${cluster}, save this join token there in a private file:`,
+    '',
+    `  ${token}`,
+    '',
+    'Then run:',
     '',
     // oxlint-disable-next-line murmur/settings-as-values -- a command line for another host
-    `  murmur agent --join ${[token, ...flags].join(' ')}`,
+    `  murmur agent --join ${['FILE', ...flags].join(' ')}`,
     '',
     `The new host must be able to reach ${formatList(seeds, 'or')}.`,
     'Keep the join token secret: anyone who has it can join the cluster.',

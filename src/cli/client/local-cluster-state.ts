@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import * as v from 'valibot'
 import { tryParseJson } from '../../base/json.js'
 import { errorCodes, errorMessage } from '../../base/error-details.js'
+import { containsToken } from '../../base/secrets.js'
 import { CommandFailure } from '../failure.js'
 import { translateFormerFlags } from '../former-flags.js'
 import { replaceFileSync } from '../replace-file-sync.js'
@@ -72,9 +73,10 @@ export function writeLocalState(dir: string, state: LocalState): void {
   const path = statePath(dir)
   try {
     mkdirSync(dir, { recursive: true })
-    replaceFileSync(path, (tempPath) =>
-      writeFileSync(tempPath, `${JSON.stringify(state, null, 2)}\n`),
-    )
+    const text = `${JSON.stringify(state, null, 2)}\n`
+    // The agents' flags may include a join token.
+    const mode = containsToken(text) ? 0o600 : 0o666
+    replaceFileSync(path, (tempPath) => writeFileSync(tempPath, text, { mode }))
   } catch (error) {
     throw new CommandFailure(
       `Cannot write ${path} (${errorMessage(error)}). Free some disk space, or use another --dir.`,

@@ -49,6 +49,7 @@ export async function addToken(
   }
   if (options.save) await saveUserToken(token, context)
   const json = JSON.stringify({ file, name, roles: role.split(','), token })
+  if (options.json || !options.save) context.makeOutputPrivate?.()
   if (options.json) context.out.write(`${json}\n`)
   else if (!options.save) context.out.write(`${token}\n`)
   context.err.write(

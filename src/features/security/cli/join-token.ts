@@ -66,6 +66,7 @@ export async function printJoinToken(
   if (needsManualRotation) printLine(context.err, MANUAL_ROTATION_MESSAGE)
   // Do not print a token that contains the key being replaced.
   const text = options.exchange ? null : encodeJoinToken(token)
+  if (text !== null) context.makeOutputPrivate?.()
   const { cluster, seeds } = token
   if (options.json)
     context.out.write(`${JSON.stringify({ code: text, cluster, seeds }, null, 2)}\n`)

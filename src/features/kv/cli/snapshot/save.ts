@@ -78,6 +78,7 @@ export async function saveSnapshot(
 }
 
 function getRedirectedOutput(context: CommandContext): Writable {
+  context.makeOutputPrivate?.()
   const output = context.openBinaryOutput?.()
   if (output !== undefined) return output
   throw usageError('A snapshot is binary. Redirect standard output to a file or a pipe.')
