@@ -1,15 +1,22 @@
 /**
  * Protection against CSRF and DNS rebinding. A browser that can reach the API sends requests for
- * any page, so cross-origin writes are rejected, as are unknown host names. A site can point its
+ * any page, so those of other sites are rejected, as are unknown host names. That includes reads:
+ * one can fence a row. A site can point its
  * own name at this agent, but cannot claim an IP address, so IP addresses are safe.
  */
+import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 import { isLoopback } from '../../base/address.js'
 
 export interface RequestHead {
-  readonly method: string
   readonly host: string | undefined
   readonly origin: string | undefined
+  /** The header `Sec-Fetch-Site`, which browsers send only to HTTPS and to loopback. */
+  readonly site?: string | undefined
+}
+
+export function getRequestHead({ headers }: IncomingMessage): RequestHead {
+  return { host: headers.host, origin: headers.origin, site: headers['sec-fetch-site'] }
 }
 
 export interface PermittedHosts {
@@ -25,17 +32,18 @@ export interface PermittedHosts {
 
 /**
  * Returns `checkHostAndOrigin` for these hosts. It remembers the last `Host` header that passed
- * without an `Origin`, because nearly all requests repeat it.
+ * without a browser's headers, because nearly all requests repeat it.
  */
 export function createOriginCheck(
   hosts: PermittedHosts,
 ): (request: RequestHead) => string | undefined {
   let allowedHost: string | null = null
   return (request) => {
-    const { host = '', origin } = request
-    if (origin === undefined && host === allowedHost) return undefined
+    const { host = '', origin, site } = request
+    const isPlain = origin === undefined && site === undefined
+    if (isPlain && host === allowedHost) return undefined
     const reason = checkHostAndOrigin(request, hosts)
-    if (origin === undefined && reason === undefined) allowedHost = host
+    if (isPlain && reason === undefined) allowedHost = host
     return reason
   }
 }
@@ -45,7 +53,7 @@ export function checkHostAndOrigin(
   request: RequestHead,
   hosts: PermittedHosts,
 ): string | undefined {
-  const { method, host = '', origin } = request
+  const { host = '', origin, site } = request
   const name = normalizeHostName(host)
   const isLocalName = hosts.names.some((each) => each.toLowerCase().replace(/\.$/, '') === name)
   if (hosts.boundToLoopback && !isLoopback(name) && !isLocalName)
@@ -55,9 +63,10 @@ export function checkHostAndOrigin(
   // rebinding. A request without `Origin` is therefore trusted only if `anyName` is set.
   if (!isKnown && (origin !== undefined || !hosts.anyName))
     return `The Host header ${host || '(none)'} is not a known name of this agent.`
-  // Cross-origin reads are allowed, because the browser hides the response from the page.
-  const isRead = method === 'GET' || method === 'HEAD'
-  if (origin === undefined || isRead || isSameHost(origin, host)) return undefined
+  // `none` is an address that the user has typed. `same-site` may be another port of this host.
+  if (site !== undefined && site !== 'same-origin' && site !== 'none')
+    return 'Requests from other web sites are not allowed.'
+  if (origin === undefined || isSameHost(origin, host)) return undefined
   return `Cross-origin requests from ${origin} are not allowed.`
 }
 

@@ -13,7 +13,7 @@ import type { AccessRules } from './api-security.js'
 import { HttpResponse, REQUEST_ID_HEADER, sendResponse, ALREADY_SENT } from './http-response.js'
 import { auditRequest, hasMisplacedToken, misplacedTokenResponse } from './audit.js'
 import { readText } from './body.js'
-import { createOriginCheck, type PermittedHosts } from './origin-check.js'
+import { createOriginCheck, getRequestHead, type PermittedHosts } from './origin-check.js'
 import { createRequestIdGenerator } from './request-id.js'
 import { RouteTable } from './route-table.js'
 import { errorResponse } from './error-response.js'
@@ -88,9 +88,9 @@ class Router implements RequestHandler {
     const { method = '', url = '' } = request
     const target = parseRequestTarget(url)
     if (target === undefined) return unreadableTargetResponse()
-    const originError = this.rejectCrossSiteRequest(request)
-    if (originError !== undefined) return originError
     const { path } = target
+    const originError = this.rejectCrossSiteRequest(request, path)
+    if (originError !== undefined) return originError
     const match = matchRoute(method === 'HEAD' ? 'GET' : method, path)
     const handler = match && (this.table.find(match.route) ?? (await this.table.load(match.route)))
     if (match === undefined || handler === undefined) return unknownRouteResponse(method, path)
@@ -146,11 +146,9 @@ class Router implements RequestHandler {
     return httpResponse
   }
 
-  private rejectCrossSiteRequest({
-    method = '',
-    headers,
-  }: IncomingMessage): HttpResponse | undefined {
-    const problem = this.checkOrigin?.({ method, host: headers.host, origin: headers.origin })
+  private rejectCrossSiteRequest(request: IncomingMessage, path: string): HttpResponse | undefined {
+    const head = getRequestHead(request)
+    const problem = this.checkOrigin?.(PAGES.includes(path) ? { ...head, site: undefined } : head)
     if (problem === undefined) return undefined
     const next = msg`Use the agent's IP address or host name, or allow this name with
       ${setting('apiHosts')}.`
@@ -212,6 +210,9 @@ function collectParameters(
 function isChangeVisible(route: Route): boolean {
   return !route.startsWith('GET ') && !route.includes(' /v1/kv/')
 }
+
+/** Other sites may link to these, which hold no data and change nothing. */
+const PAGES: readonly string[] = ['/', '/runbook']
 
 const SSE_HEADERS = { 'content-type': 'text/event-stream; charset=utf-8' }
 

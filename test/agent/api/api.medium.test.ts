@@ -631,6 +631,18 @@ function fetchStatusCode(
   })
 }
 
+test('other web sites can only link to the pages', async () => {
+  const get = (path: string, site: string) =>
+    fetchStatusCode('GET', path, { 'sec-fetch-site': site })
+  expect(await fetchStatusCode('GET', '/v1/status', {})).toBe(200)
+  for (const site of ['cross-site', 'same-site']) {
+    expect(await get('/v1/status', site)).toBe(403)
+    expect(await get('/runbook?from=alert', site)).not.toBe(403)
+  }
+  for (const site of ['same-origin', 'none']) expect(await get('/v1/status', site)).toBe(200)
+  expect(await fetchStatusCode('GET', '/v1/status', { origin: 'http://evil.example' })).toBe(403)
+})
+
 test('requests with a foreign Origin or Host header are rejected', async () => {
   const foreignOrigin = { origin: 'http://evil.example' }
   expect(await fetchStatusCode('POST', '/v1/leave', foreignOrigin)).toBe(403)

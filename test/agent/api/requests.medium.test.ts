@@ -445,13 +445,11 @@ describe('Host and Origin checks', () => {
   const isAllowed = (
     host: string,
     origin?: string,
-    method = 'POST',
     policy = openPolicy,
-  ): boolean => checkHostAndOrigin({ method, host, origin }, policy) === undefined
+  ): boolean => checkHostAndOrigin({ host, origin }, policy) === undefined
 
   test('reject a page that uses DNS rebinding', () => {
     expect(isAllowed('evil.example:7980', 'http://evil.example:7980')).toBe(false)
-    expect(isAllowed('evil.example:7980', 'http://evil.example:7980', 'GET')).toBe(false)
     expect(isAllowed('127.0.0.1.evil.example', 'http://127.0.0.1.evil.example')).toBe(false)
     expect(isAllowed('db1.evil.example', 'http://db1.evil.example')).toBe(false)
   })
@@ -465,22 +463,22 @@ describe('Host and Origin checks', () => {
 
   test('allow an --api-hosts name with a trailing dot', () => {
     const policy = { ...openPolicy, names: ['murmur.example.'] }
-    expect(isAllowed('murmur.example.', 'http://murmur.example.', 'POST', policy)).toBe(true)
+    expect(isAllowed('murmur.example.', 'http://murmur.example.', policy)).toBe(true)
   })
 
   test('reject a read by an unknown host name even without an Origin header', () => {
     const strictPolicy = { ...openPolicy, anyName: false }
-    expect(isAllowed('evil.example:7980', undefined, 'GET', strictPolicy)).toBe(false)
+    expect(isAllowed('evil.example:7980', undefined, strictPolicy)).toBe(false)
     for (const host of ['10.0.0.5:7980', '[fd00::5]', 'localhost', 'db1', 'murmur.example'])
-      expect([host, isAllowed(host, undefined, 'GET', strictPolicy)]).toEqual([host, true])
+      expect([host, isAllowed(host, undefined, strictPolicy)]).toEqual([host, true])
   })
 
   test('allow any host name without Origin on an API with tokens, unless it is bound to loopback', () => {
     expect(isAllowed('any.example:7980')).toBe(true)
     const policy = { boundToLoopback: true, names: ['murmur.example'], anyName: true }
-    expect(isAllowed('any.example:7980', undefined, 'GET', policy)).toBe(false)
-    expect(isAllowed('127.evil.example', undefined, 'GET', policy)).toBe(false)
-    expect(isAllowed('murmur.example', undefined, 'GET', policy)).toBe(true)
+    expect(isAllowed('any.example:7980', undefined, policy)).toBe(false)
+    expect(isAllowed('127.evil.example', undefined, policy)).toBe(false)
+    expect(isAllowed('murmur.example', undefined, policy)).toBe(true)
   })
 
   test('apply to an agent that listens on all addresses', async () => {

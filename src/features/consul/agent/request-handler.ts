@@ -17,7 +17,7 @@ import { createRequestIdGenerator } from '../../../agent/api/request-id.js'
 import { textResponse } from './call.js'
 import type { AccessRules } from '../../../agent/api/api-security.js'
 import { readBody } from '../../../agent/api/body.js'
-import { checkHostAndOrigin, type PermittedHosts } from '../../../agent/api/origin-check.js'
+import { checkHostAndOrigin, getRequestHead, type PermittedHosts } from '../../../agent/api/origin-check.js'
 import { isOwner, otherUserResponse } from '../../../agent/api/user-check.js'
 import { API_IDLE_TIMEOUT_MS } from '../../../agent/api/connection-gate.js'
 import type { Finding } from '../../../reports/finding.js'
@@ -80,12 +80,9 @@ export class ConsulRequestHandler {
 
   async handle(request: IncomingMessage, response: ServerResponse): Promise<HttpResponse> {
     const { sources, access, checksUsers, permittedHosts, openStore } = this.deps
-    const { url: target = '', headers } = request
+    const { url: target = '' } = request
     const method = getEffectiveMethod(request)
-    const originError = checkHostAndOrigin(
-      { method, host: headers.host, origin: headers.origin },
-      permittedHosts,
-    )
+    const originError = checkHostAndOrigin(getRequestHead(request), permittedHosts)
     if (originError !== undefined) return new HttpResponse(403, originError)
     const url = new URL(target, 'http://agent')
     copyTokenToAuthorization(request, url)
