@@ -25,6 +25,7 @@ import {
   renderErrorForOrigins,
   renderForOrigins,
 } from './configuration/origins.js'
+import { checkNoPlaceholder } from './configuration/placeholders.js'
 import { getPreviousMembership } from './configuration/rejoin-advice.js'
 import { checkReplaceSetting } from './configuration/replace-setting.js'
 import { checkPlacementUnchanged } from './configuration/ring-placement.js'
@@ -180,6 +181,7 @@ class AgentStartup {
 
   async run(entries: readonly FeatureEntry[], requested: Configuration): Promise<AgentCore> {
     const { options, resolver, log, scopes } = this
+    checkNoPlaceholder(requested)
     checkBootstrapHasTokens(requested)
     await checkStandby(requested)
     const bootstrap = hasBootstrapOptions(requested)

@@ -10,10 +10,9 @@ import { redactSecrets } from '../base/secrets.js'
 import { CommandFailure, usageError } from './failure.js'
 import type { CommandContext } from './command-context.js'
 
-/** The flags of `murmur agent`, and the warnings about the way in which they were given. */
+/** The flags of `murmur agent`. */
 export interface AgentCommandLine {
   readonly flags: Record<string, unknown>
-  readonly warnings: readonly string[]
 }
 
 /**
@@ -38,8 +37,7 @@ export async function startAgent(
     readFile: readBoundedFile,
   })
   if (loaded.kind === 'refused') throw usageError(formatSettingProblems(loaded.problems))
-  const { configuration, misread } = loaded
-  const warnings = [...commandLine.warnings, ...loaded.warnings]
+  const { configuration, misread, warnings } = loaded
   if (check === true) {
     const { checkAgent } = await import('./agent-check.js')
     const { summary, lines } = await checkAgent(configuration, warnings, undefined, misread).catch(

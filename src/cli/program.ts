@@ -13,7 +13,7 @@ import { HELP_GROUPS, type CommandGroups } from './feature-commands.js'
 import { addForeignCommands, MurmurProgram } from './foreign-commands.js'
 import { addHelp } from './help.js'
 import { addQueryCommands } from './queries/query-commands.js'
-import { listRepeatedOptionWarnings } from './repeated-options.js'
+import { listRepeatedOptions } from './repeated-options.js'
 import { addSimulateCommand } from './simulate-command.js'
 import type { CommandContext } from './command-context.js'
 import { getCommandPath, rejectMisplacedToken } from './token-guard.js'
@@ -48,10 +48,12 @@ export function buildProgram(context: CommandContext, root = new MurmurProgram('
   }
   program.hook('preAction', rejectMisplacedToken)
   program.hook('preAction', (_, command) => {
-    // The agent reports these with the warnings about its settings, in the format of its log.
+    // The agent refuses them.
     if (getCommandPath(command) === 'agent') return
-    for (const warning of listRepeatedOptionWarnings(program))
-      context.err.write(`Warning: ${warning}\n`)
+    for (const flag of listRepeatedOptions(program))
+      context.err.write(
+        `Warning: ${flag} takes one value, but was given several. Only the last one is used.\n`,
+      )
   })
   addForeignCommands(program)
   addHelp(program, context)

@@ -1,6 +1,6 @@
 /**
  * Detects an option that takes one value and is given twice with different values. Commander keeps
- * the last one, which released command lines rely on, so this is only a warning.
+ * the last one. `murmur agent` refuses that, because it would lose a setting. Other commands warn.
  */
 import { inspect } from 'node:util'
 import type { Command, Option } from 'commander'
@@ -45,9 +45,7 @@ function isSameValue(a: unknown, b: unknown): boolean {
   return inspect(a, inFull) === inspect(b, inFull)
 }
 
-/** Returns one warning for each such option. It omits the values, which may be secret tokens. */
-export function listRepeatedOptionWarnings(program: Command): string[] {
-  return [...(overriddenFlags.get(program) ?? [])].map(
-    (flag) => `${flag} takes one value, but was given several. Only the last one is used.`,
-  )
+/** Returns the flags of such options. Messages omit their values, which may be secret tokens. */
+export function listRepeatedOptions(program: Command): string[] {
+  return [...(overriddenFlags.get(program) ?? [])]
 }

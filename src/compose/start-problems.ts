@@ -5,6 +5,7 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Configuration } from '../agent/configuration/configuration.js'
+import { checkNoPlaceholder } from '../agent/configuration/placeholders.js'
 import {
   checkPlacementAgainstManifest,
   getNodeName,
@@ -60,6 +61,7 @@ export async function findStartProblems(
   }
 
   await attempt(() => checkApplicationIsUsed(requested))
+  await attempt(() => checkNoPlaceholder(requested))
   await attempt(() => checkBootstrapHasTokens(requested))
   await attempt(() => checkStandby(requested))
   await attempt(() => checkPaths(requested))

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import type { Command, Option } from 'commander'
 import { addSimulations } from '../../simulations/command/commands.js'
 import { buildProgram } from '../../src/cli/program.js'
-import { listRepeatedOptionWarnings } from '../../src/cli/repeated-options.js'
+import { listRepeatedOptions } from '../../src/cli/repeated-options.js'
 import { runCli } from '../../src/cli/run.js'
 import { getCommandPath } from '../../src/cli/token-guard.js'
 import { FakeContext } from './fake-context.js'
@@ -53,7 +53,7 @@ async function parse(path: string, args: readonly string[]) {
   command?.action(() => undefined)
   // Missing arguments and conflicts are detected only after all options have been parsed.
   await program.parseAsync([...path.split(' '), ...args], { from: 'user' }).catch(() => undefined)
-  const warned = listRepeatedOptionWarnings(program).map((warning) => warning.split(' ')[0])
+  const warned = listRepeatedOptions(program)
   return { options: command?.optsWithGlobals() ?? {}, warned }
 }
 
@@ -107,16 +107,15 @@ test('a command warns on standard error, without the values, and runs with the l
 })
 
 test.each([
-  [['--rack', 'secret-a', '--rack', 'r2'], ['--rack']],
-  [['--kv', 'false', '--kv'], ['--kv']],
-  [['--kv', '--kv', 'true'], []],
-  [['--seeds', '127.0.0.1:1', '--seeds', '127.0.0.1:2'], []],
-])('agent --check --strict passes with %j, and has notes about %j', async (flags, expected) => {
+  [['--rack', 'secret-a', '--rack', 'r2'], 2],
+  [['--config', 'secret-a', '--config', 'b'], 2],
+  [['--kv', 'false', '--kv'], 2],
+  [['--kv', '--kv', 'true'], 0],
+  [['--seeds', '127.0.0.1:1', '--seeds', '127.0.0.1:2'], 0],
+])('with %j, agent --check exits with %i', async (flags, exitCode) => {
   const context = new FakeContext()
-  const fixed = ['--check', '--strict', '--json', '--bind', '127.0.0.1:0', '--api', 'off']
-  expect(await runCli(['agent', ...fixed, ...flags], context)).toBe(0)
-  const notes = expected.map((flag) => expect.stringContaining(flag))
-  expect(JSON.parse(context.out.text)).toMatchObject({ notes, problems: [] })
-  expect(context.out.text).not.toContain('secret-')
-  expect(context.err.text).toBe('')
+  const fixed = ['--check', '--strict', '--bind', '127.0.0.1:0', '--api', 'off']
+  expect(await runCli(['agent', ...fixed, ...flags], context)).toBe(exitCode)
+  expect(context.err.text).toEqual(exitCode === 0 ? '' : expect.stringContaining(flags[0] ?? ''))
+  expect(context.err.text).not.toContain('secret-')
 })

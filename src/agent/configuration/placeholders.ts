@@ -1,27 +1,39 @@
 /**
- * Warns of placeholders such as `${ZONE}`, which some programs expand in their configuration files.
+ * Rejects placeholders such as `${ZONE}`, which some programs expand in their configuration files.
  * The agent takes them literally, and a node keeps its cluster, datacenter and rack for life.
  */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { msg, setting } from '../../base/message.js'
+import { OperatorError } from '../failure.js'
+import type { Configuration } from './configuration.js'
 import { getVariableName } from './environment.js'
-import { renderForOrigins, type Origins } from './origins.js'
 
 const CHECKED_SETTINGS = ['name', 'cluster', 'dc', 'rack', 'dataDir'] as const
-type CheckedSettings = Readonly<Record<(typeof CHECKED_SETTINGS)[number], string>>
 
 /** Matches `${`, `$(`, `{{`, and a `$NAME` that follows no letter or digit. */
 const PLACEHOLDER = /\$[{(]|\{\{|(?<![\p{L}\p{N}])\$[A-Za-z_]/u
 
-/** Advises on new and existing nodes alike, because `--check` may run on another host. */
-export function warnOfPlaceholders(
-  configuration: CheckedSettings & { readonly origins: Origins },
-): string[] {
-  const { origins } = configuration
-  return CHECKED_SETTINGS.filter((key) => PLACEHOLDER.test(configuration[key])).map((key) => {
-    const removal = origins.of[key] === 'flag' ? ', and remove the flag' : ''
-    const warning = msg`${setting(key)} contains a placeholder, which the agent does not expand. Keep
-      it on a node that has already run. For a new node, put the value itself into the environment
-      variable ${getVariableName(key)}${removal}.`
-    return renderForOrigins(origins, warning)
-  })
+/**
+ * A node that has run keeps its names. So does a cluster whose name comes from a join token, which
+ * is not yet part of the requested configuration.
+ *
+ * @throws {OperatorError} setting.placeholder
+ */
+export function checkNoPlaceholder(requested: Configuration): void {
+  const { origins, ephemeral, dataDir } = requested
+  const key = CHECKED_SETTINGS.find((each) => PLACEHOLDER.test(requested[each]))
+  if (key === undefined || (!ephemeral && existsSync(join(dataDir, 'state')))) return
+  const removal = origins.of[key] === 'flag' ? ', and remove the flag' : ''
+  const caution =
+    key === 'cluster'
+      ? ' If agents run under the literal name, first stop them all, or two rings would exist.'
+      : ''
+  throw new OperatorError(
+    'setting.placeholder',
+    msg`${setting(key)} contains a placeholder, which the agent does not expand.`,
+    origins.of[key] === 'program'
+      ? `Pass the value itself.${caution}`
+      : `Put the value itself into the environment variable ${getVariableName(key)}${removal}.${caution}`,
+  )
 }

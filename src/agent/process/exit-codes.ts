@@ -27,6 +27,7 @@ export const AGENT_EXIT_CODES: readonly ExitCode[] = [
       'data.twice',
       'ephemeral.directory',
       'ephemeral.rows',
+      'setting.placeholder',
       'standby.conflict',
       'keyring.none',
       'keyring.rejected',

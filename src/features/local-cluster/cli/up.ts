@@ -33,7 +33,7 @@ import { formatHints, formatProvisionalNote } from './hints.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
 import { createChangePanel, trackChanges } from './change-panel.js'
 import { StepTracker } from '../../common/cli/change-steps.js'
-import { terminateAgent } from './process.js'
+import { overrideFlags, terminateAgent } from './process.js'
 import {
   readLocalState,
   type LocalAgent,
@@ -110,7 +110,7 @@ export class LocalUp {
       )
     const expectBootstrap = expect === undefined ? [] : ['--expect', String(expect)]
     const keys = options.secure === true ? ['--keyring', await ensureKeyring(this.dir)] : []
-    const all = [...expectBootstrap, ...keys, ...flags]
+    const all = overrideFlags([...expectBootstrap, ...keys], flags)
     const removeStopHandler = this.context.onStop(() => this.handleStopSignal())
     try {
       const hasRingFlag = all.some((flag) => RING_FLAGS.test(flag))
