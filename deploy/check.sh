@@ -11,7 +11,7 @@ if has systemd-analyze; then systemd-analyze verify ./murmur.service; fi
 if has helm; then
   rendered=$(mktemp)
   trap 'rm "$rendered"' EXIT
-  for values in secret=some secret=some,tls=other,ipv6=true; do
+  for values in secret=some,tls=false secret=some,tls=other,ipv6=true; do
     helm lint --quiet --set $values helm
     helm template murmur helm --set $values --kube-version 1.34.0 >"$rendered"
     if has kubernetes-validate; then kubernetes-validate --strict --quiet "$rendered"; fi

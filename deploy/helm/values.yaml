@@ -7,8 +7,8 @@ imagePullSecrets: []
 # in `tokens` with the roles rows and operate. See docs/kubernetes.md.
 secret: ''
 
-# A Secret of type kubernetes.io/tls that includes ca.crt. Setting it enables HTTPS for the API. The certificate must
-# be valid for the name RELEASE-api.
+# Required: a Secret of type kubernetes.io/tls that includes ca.crt, for the API's HTTPS. The certificate must be valid
+# for the name RELEASE-api. With false, the API serves plain HTTP, so API tokens and rows can be read on the network.
 tls: ''
 
 # Set to true if the pods are IPv6-only or dual-stack.

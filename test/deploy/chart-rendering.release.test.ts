@@ -17,7 +17,7 @@ interface PodSpec {
 /** Returns the pod template of the first rack. */
 function renderPod(...flags: readonly string[]): PodSpec {
   const args = ['template', 'orders', 'deploy/helm', '--show-only', 'templates/racks.yaml']
-  const text = execFileSync('helm', [...args, '--set', 'secret=keys', ...flags], {
+  const text = execFileSync('helm', [...args, '--set', 'secret=keys,tls=false', ...flags], {
     encoding: 'utf8',
   })
   const [first] = parseAllDocuments(text)

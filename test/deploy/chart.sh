@@ -7,15 +7,15 @@
 chart=$CHECKOUT/deploy/helm
 accepted() { # VALUES...: the API server accepts the rendered chart under restricted pod security
   local out
-  out=$(helm template orders "$chart" --namespace k8-dry --set image=murmur:1 --set secret=keys "$@" |
+  out=$(helm template orders "$chart" --namespace k8-dry --set image=murmur:1 --set secret=keys,tls=false "$@" |
     kubectl create --namespace k8-dry --dry-run=server --validate=strict -f - 2>&1) || { echo "$out"; return 1; }
   if grep -i warning <<<"$out"; then return 1; fi
 }
-rejected() { ! helm template orders "$chart" --set secret=keys "$@"; }
+rejected() { ! helm template orders "$chart" --set secret=keys,tls=false "$@"; }
 
 kubectl create namespace k8-dry >/dev/null
 kubectl label namespace k8-dry --overwrite pod-security.kubernetes.io/{enforce,warn}=restricted >/dev/null
-check 'helm lint passes' helm lint --strict "$chart" --set secret=keys
+check 'helm lint passes' helm lint --strict "$chart" --set secret=keys,tls=false
 check 'helm package succeeds' helm package "$chart" --destination "$WORK"
 check 'the chart renders nothing without a secret' eval '! helm template orders "$chart" 2>&1 | grep -q "^kind"'
 check 'valid with the default values' accepted

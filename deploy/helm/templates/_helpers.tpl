@@ -1,6 +1,6 @@
 {{- define "murmur.labels" -}}
 app.kubernetes.io/name: murmur
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ quote .Release.Name }}
 {{- end }}
 
 {{- define "murmur.secret" -}}
@@ -14,6 +14,9 @@ capabilities: { drop: [ALL] }
 {{- end }}
 
 {{- define "murmur.api" -}}
+{{- if not (or .Values.tls (kindIs "bool" .Values.tls)) }}
+{{- fail "tls is required: pass --set tls=NAME, a Secret with a certificate for the API, or --set tls=false for plain HTTP. See docs/kubernetes.md." }}
+{{- end -}}
 {{ ternary "http" "https" (empty .Values.tls) }}://{{ .Release.Name }}-api:7980
 {{- end }}
 

@@ -220,7 +220,7 @@ async function addHost(name: string, memory: string, zone?: string): Promise<voi
 async function scheduleTrialOnOneHost(): Promise<void> {
   await addHost('trial', '6Gi')
   await runScript(
-    'helm install trial deploy/helm --namespace trial --create-namespace --set secret=keys --no-hooks',
+    'helm install trial deploy/helm --namespace trial --create-namespace --set secret=keys,tls=false --no-hooks',
   )
   await waitUntilEqual(
     async () => {
