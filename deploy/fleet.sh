@@ -97,7 +97,7 @@ stage_files() {
   done
   token=${MURMUR_TOKEN_FILE:-$HOME/.murmur/token}
   if [ -r "$token" ]; then cp "$token" "$work/host/token"; fi
-  cp "$deploy/murmur.service" "$deploy/host.sh" "$work/host"
+  cp "$deploy/murmur.service" "$deploy/host.sh" "$deploy/package.sh" "$work/host"
 }
 
 grep -v '^ *\(#\|$\)' "$folder/hosts" >"$work/hosts" || fail "$folder/hosts lists no hosts" 2

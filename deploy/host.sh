@@ -34,7 +34,9 @@ read_field() { node -p 'JSON.parse(process.argv[2])[process.argv[1]]' "$@"; }
 if [ -e token ]; then export MURMUR_TOKEN_FILE="$PWD/token"; fi
 select_local_api() {
   unset MURMUR_API
-  settings=$(murmur agent --config /etc/murmur/agent.yaml --check --json) ||
+  # Until they are replaced, only the installed release may understand these settings.
+  settings=$(murmur agent --config /etc/murmur/agent.yaml --check --json 2>/dev/null) ||
+    settings=$(/usr/local/bin/murmur agent --config /etc/murmur/agent.yaml --check --json) ||
     fail 'cannot read the settings in /etc/murmur/agent.yaml'
   api=$(read_field api "$settings")
   # Use the host name, which the certificate is issued for. An IPv6 address needs brackets.
@@ -89,6 +91,13 @@ if [ "$is_new" = no ]; then
   exit
 fi
 
+if [ "$runs" = yes ]; then
+  # A dry run has not installed the keyring that the settings name.
+  sed "s,/etc/murmur/keyring,$PWD/keyring," agent.yaml >planned.yaml
+  [ -e keyring ] || cp agent.yaml planned.yaml
+  PATH=/usr/local/bin:$PATH sh package.sh check planned.yaml || fail 'not upgraded: change the settings first'
+fi
+
 if [ "$action" = plan ]; then
   if [ "$runs" = no ]; then
     log 'would be installed'
@@ -111,6 +120,10 @@ is_healthy() {
 
 was_healthy=no has_ring=yes
 if [ "$runs" = yes ]; then
+  variables=$(systemctl show --property Environment --value murmur 2>/dev/null | tr ' ' '\n' | grep '^MURMUR_' || true)
+  # shellcheck disable=SC2086
+  report=$(unset MURMUR_API; cd / && env $variables node "$home/dist/murmur.js" agent --config "$OLDPWD/agent.yaml" --check --strict 2>&1) ||
+    fail "not upgraded: $report"
   select_local_api
   murmur drain --check --wait "$wait" || fail 'not upgraded: the agent cannot be stopped safely'
   info=$(murmur info --json) || fail 'not upgraded: cannot query the agent for the state of the ring'

@@ -63,7 +63,7 @@ async function createFleet(): Promise<void> {
   await ensureBuilt()
   port = await freeBasePort()
   for (const folder of ['deploy', 'fleet']) mkdirSync(join(base, folder))
-  for (const file of ['fleet.sh', 'host.sh', 'murmur.service'])
+  for (const file of ['fleet.sh', 'host.sh', 'package.sh', 'murmur.service'])
     copyFileSync(`deploy/${file}`, join(base, 'deploy', file))
   // The agents have another path of Node, so they would replace the code cache of all other tests.
   const copyCommand =

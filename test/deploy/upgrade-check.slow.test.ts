@@ -1,0 +1,60 @@
+/** Tests which agents the packages stop for an upgrade, with stand-ins for systemd and the old release. */
+import { afterAll, expect, test } from '@jest/globals'
+import { spawnSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+
+const folder = mkdtempSync(join(tmpdir(), 'murmur-maintainer-'))
+afterAll(() => rmSync(folder, { recursive: true }))
+
+const testOnLinux = process.platform === 'linux' ? test : test.skip
+const KEYED = 'join: /etc/murmur/join\n'
+const UPGRADES = [
+  { settings: KEYED, stops: true },
+  { settings: 'dataDir: FOLDER/with-key', stops: true },
+  { settings: 'keyring: "FOLDER/with-key/keyring" # ours', stops: true },
+  { settings: '{ "seeds": ["a:1"], "encryption": "off" }', stops: true },
+  { settings: 'seeds: [a:1]', flags: '--encryption=off', stops: true },
+  { settings: 'seeds: [a:1]', variables: 'A=b MURMUR_ENCRYPTION=off', stops: true },
+  { settings: 'seeds: [a:1]\n# keyring: FOLDER/with-key/keyring', stops: false },
+  { settings: 'new: true\ndataDir: FOLDER', stops: false },
+  { settings: 'seeds: [a:1]', version: '0.12.0', stops: true },
+  { settings: `${KEYED}consul: 127.0.0.1:8500`, stops: false },
+  { settings: KEYED, variables: 'MURMUR_CONSUL=127.0.0.1:8500', stops: false },
+  { settings: `${KEYED}consul: 127.0.0.1:8500\ntokensFile: tokens`, stops: true },
+  { settings: `${KEYED}consul: 127.0.0.1:8500`, flags: '--api-open --kv', stops: true },
+  { settings: `${KEYED}consul: 127.0.0.1:8500\napiOpen: false`, stops: false },
+  { settings: `${KEYED}externalData: true`, stops: false },
+  { settings: `${KEYED}externalData: true\napi: unix:/run/murmur/api.sock`, stops: true },
+  { settings: `${KEYED}api: 0.0.0.0:7980`, stops: false },
+  { settings: `${KEYED}api: '[::1]:7980'`, stops: true },
+  { settings: KEYED, flags: '--config other.yaml', stops: false },
+  { settings: KEYED, flags: '--seeds a:1 --seeds b:1 --rack r --rack r', stops: true },
+  { settings: `${KEYED}rack: \${ZONE}`, stops: true },
+  { settings: `${KEYED}rack: \${ZONE}\nephemeral: true`, stops: false },
+]
+
+testOnLinux.each(UPGRADES)('an upgrade of %j', ({ settings, stops, ...unit }) => {
+  const { flags = '', variables = '', version = '0.11.0' } = unit
+  const bin = mkdtempSync(join(folder, 'bin-'))
+  mkdirSync(join(bin, 'with-key'))
+  writeFileSync(join(bin, 'with-key/keyring'), '')
+  writeFileSync(join(bin, 'agent.yaml'), `${settings.replace('FOLDER', bin)}\n`)
+  const start = `{ path=/usr/bin/env ; argv[]=/usr/bin/env murmur agent --config a.yaml ${flags} ; pid=0 }`
+  const commands = {
+    murmur: `echo "$1" >>${bin}/calls; [ "$1" != --version ] || echo ${version}`,
+    systemctl: `case $3 in ExecStart) echo '${start}' ;; Environment) echo '${variables}' ;; esac`,
+    readlink: 'echo same',
+  }
+  for (const [name, script] of Object.entries(commands))
+    writeFileSync(join(bin, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
+  const script = readFileSync('deploy/package.sh', 'utf8')
+    .replace('/run/systemd/system', bin)
+    .replace('/run/murmur-upgrade', join(bin, 'marker'))
+    .replaceAll('/etc/murmur', bin)
+  const env = { PATH: `${bin}:/usr/bin:/bin` }
+  const { status } = spawnSync('/bin/sh', ['-c', script, 'preinst', 'stop'], { env })
+  const hasDrained = readFileSync(join(bin, 'calls'), 'utf8').includes('drain')
+  expect({ status, hasDrained }).toEqual({ status: stops ? 0 : 1, hasDrained: stops })
+})
