@@ -667,14 +667,6 @@ groups:
           runbook: docs/runbook.md#databasesfull
           agents: '{{ $value }}'
 
-      - alert: api.open
-        expr: count by (cluster, node, severity) (murmur_findings{code="api.open"})
-        for: 5m
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}the API of a node is reachable from other hosts without authentication'
-          runbook: docs/runbook.md#apiopen
-          agents: '{{ $value }}'
-
       - alert: encryption.partial
         expr: count by (cluster, node, severity) (murmur_findings{code="encryption.partial"})
         for: 1d

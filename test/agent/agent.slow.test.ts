@@ -259,8 +259,9 @@ test('silent and unresolvable seeds are retried and listed as readiness reasons'
 })
 
 test('a flood of malformed packets is counted and does not affect membership', async () => {
-  const a = await startAgent('a')
-  const b = await startAgent('b', { settings: { seeds: a.address } })
+  // With a key, no such packet would reach the decoders.
+  const a = await startAgent('a', { settings: { encryption: 'off' } })
+  const b = await startAgent('b', { settings: { seeds: a.address, encryption: 'off' } })
   await until(() => seesExactlyUp(a, 'a', 'b'))
   const received = recordEvents(a)
   const { port = 0 } = splitAddress(a.address) ?? {}

@@ -25,7 +25,7 @@ join_with_token() {
   local join
   start_in_background 1 "$(doc_command docs/install.md 'murmur agent --new')" && within 60 join_token || return
   join=$(doc_command docs/install.md 'murmur agent --name db2')
-  join=${join/murmur1-*/$(join_token)}
+  copy_join_token 2 && copy_join_token 3 || return
   start_in_background 2 "$join" && start_in_background 3 "${join/db2/db3}" && await_ring && on_all 'murmur drain'
 }
 check 'three agents form a ring with the join token of the first' join_with_token

@@ -1,6 +1,6 @@
 /** Tests what Helm renders from the chart for values that the life cycle test does not use. */
 import { expect, test } from '@jest/globals'
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { parseAllDocuments } from 'yaml'
 import { findOnPath } from '../../scripts/mdbook.mjs'
 
@@ -56,4 +56,23 @@ testWithHelm.each<[string, string | number | undefined]>([
   const { initContainers, containers } = renderPod('--set', values)
   const requests = [...initContainers, ...containers].map((it) => it.resources.requests?.memory)
   expect(requests).toEqual([expected, expected])
+})
+
+testWithHelm('the chart needs tls, or its explicit absence (needs helm)', () => {
+  const render = (values: string) =>
+    spawnSync('helm', ['template', 'orders', 'deploy/helm', '--set', values]).status
+  const choices = ['', ',tls=', ',tls=true', ',tls=false', ',tls=orders-tls']
+  expect(choices.map((tls) => render(`secret=keys${tls}`))).toEqual([1, 1, 1, 0, 0])
+})
+
+testWithHelm('names that look like numbers or booleans stay strings in labels (needs helm)', () => {
+  const racks = JSON.stringify(['1', 'y'].map((name) => ({ name, replicas: 1 })))
+  const flags = ['--set', 'secret=keys,tls=false', '--set-json', `racks=${racks}`]
+  const text = execFileSync('helm', ['template', 'on', 'deploy/helm', ...flags]).toString()
+  const labels = parseAllDocuments(text, { version: '1.1' }).flatMap((document) =>
+    Object.values(
+      (document.toJS() as { metadata: { labels?: Record<string, unknown> } }).metadata.labels ?? {},
+    ),
+  )
+  expect(new Set(labels)).toEqual(new Set(['murmur', 'on', '1', 'y']))
 })

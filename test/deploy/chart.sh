@@ -19,6 +19,7 @@ check 'helm lint passes' helm lint --strict "$chart" --set secret=keys,tls=false
 check 'helm package succeeds' helm package "$chart" --destination "$WORK"
 check 'the chart renders nothing without a secret' eval '! helm template orders "$chart" 2>&1 | grep -q "^kind"'
 check 'valid with the default values' accepted
+check 'tls is required' rejected --set tls=
 check 'valid with TLS' accepted --set tls=orders-tls
 check 'valid with IPv6' accepted --set ipv6=true
 check 'valid with a storage class and volume deletion on scale-down' accepted --set storage.class=fast,storage.size=1Gi,storage.retention.whenScaled=Delete

@@ -203,6 +203,12 @@ describeIfAvailable(`fleet.sh${canMount ? '' : ': mount namespaces are unavailab
     expect(takeRestarts()).toEqual([SECOND, THIRD])
   })
 
+  test('stops no agent for settings that it would refuse', () => {
+    writeHosts('consul=0.0.0.0:0')
+    const { code, out } = runFleet({ BUILD: '2' })
+    expect([code, out, takeRestarts()]).toEqual([1, expect.stringContaining('consul.open'), []])
+  })
+
   test('keeps the previous release after a settings-only change', () => {
     writeHosts('logFormat=json')
     expect(runFleet({ BUILD: '2' })).toMatchObject({ code: 0 })
@@ -225,11 +231,12 @@ describeIfAvailable(`fleet.sh${canMount ? '' : ': mount namespaces are unavailab
     const DIST = dirname(buildCommit(LAST_RELEASE))
     expect(runFleet({ BUILD: '3', DIST })).toMatchObject({ code: 0 })
 
+    // The agent has no key, and keeps running until its settings say so.
+    expect(runFleet({ BUILD: '4' })).toMatchObject({ code: 1 })
+    expect(takeRestarts()).toEqual([FIRST])
+    appendFileSync(join(base, 'fleet/agent.yaml'), 'encryption: off\n')
     expect(runFleet({ BUILD: '4' })).toMatchObject({ code: 0 })
-    expect([takeRestarts(), listBuilds(FIRST)]).toEqual([
-      [FIRST, FIRST],
-      ['3', '4'],
-    ])
+    expect([takeRestarts(), listBuilds(FIRST)]).toEqual([[FIRST], ['3', '4']])
     expect(await callAgent(`http://${FIRST}:${port + 1}`, 'GET /readyz', {})).toMatchObject({
       ready: true,
       warnings: [{ code: 'ring.none' }],

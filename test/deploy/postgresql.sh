@@ -29,7 +29,7 @@ start_agents() {
   in=/release on_all "$(doc_command docs/install.md 'dpkg --install')" || return
   on 1 "$(doc_command docs/install.md 'murmur cluster join-token --first')"
   for i in 2 3; do on 1 'cat join' | on $i 'cat >join'; done
-  api_token=$(on 1 "$(doc_command docs/postgresql.md 'murmur access new')")
+  on 1 "$(doc_command docs/postgresql.md 'murmur access new')" >"$WORK/patroni-token"
   on 1 "murmur access new tokens root --role rows,operate --save"
   for i in 2 3; do on 1 'tar -c tokens -C ~ .murmur/token' | on $i 'tar -x; [ "$PWD" = ~ ] || cp -r .murmur ~'; done
   on_all "printf '%s\n' '$(doc_command docs/postgresql.md 'consul: ')' 'tokensFile: /etc/murmur/tokens' >>/etc/murmur/agent.yaml
@@ -42,7 +42,7 @@ install_config() { # FILE
   local text i
   text=$(cat "$1")
   for i in 1 2 3; do
-    sed "s/pg1/pg$i/; s/10.0.0.1:/10.0.0.$i:/; s,/15/,/$version/,; s/API-TOKEN/$api_token/" <<<"$text" |
+    sed "s/pg1/pg$i/; s/10.0.0.1:/10.0.0.$i:/; s,/15/,/$version/,; /^  token:/d; s/^  host: 127.0.0.1:8500/&\n  token: $(cat "$WORK/patroni-token")/" <<<"$text" |
       on $i 'install -m 600 -o postgres /dev/stdin /etc/patroni/config.yml'
   done
 }

@@ -9,8 +9,10 @@ test('every claim in test/repository/security-claims.md names an existing test',
   const untestedClaims = rows.filter((row) => {
     const [, path = '', title = ''] = /^\| .+ \| `(test\/[^`]+)`: (.+) \|$/.exec(row) ?? []
     const text = existsSync(path) ? readFileSync(path, 'utf8') : ''
-    // Match the `test(` call, so that the same words in a comment do not count.
-    return !new RegExp(`\\btest\\(\\s*'${escapeRegExp(title)}( \\(seed \\d+\\))?',`).test(text)
+    // Match the first argument of a call, so that the same words in a comment do not count.
+    return !new RegExp(`(\\btest\\w*|\\))\\(\\s*'${escapeRegExp(title)}( \\(seed \\d+\\))?',`).test(
+      text,
+    )
   })
   expect(untestedClaims).toEqual([])
 })

@@ -75,7 +75,8 @@ export function createKernelRoutes(
 
     'GET /v1/status': ({ query }) => serveStatus(query, redacted, countCritical),
     'GET /v1/ring': ({ query }) => serveRing(query, redacted),
-    'GET /v1/endpoints': async ({ query, request }) => serveEndpoints(query, await getRouteSources(request)),
+    'GET /v1/endpoints': async ({ query, request }) =>
+      serveEndpoints(query, await getRouteSources(request)),
     // Compressed, because a large ring yields megabytes of mostly repeated host IDs.
     'GET /v1/ranges': async ({ query, request }) =>
       compressResponse(serveRanges(query, await getRouteSources(request)), request),

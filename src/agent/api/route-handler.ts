@@ -33,9 +33,11 @@ export interface RouteRequest<R extends Route = Route> {
  * TypeScript checks method parameters bivariantly, so declaring handlers as methods makes each one
  * assignable to `AnyHandler`.
  */
-interface BivariantHandler<Request, Result> {
-  handle(request: Request): Result
+interface BivariantHandler<Request, Returned> {
+  handle(request: Request): Returned
 }
+
+type Result<R extends Route> = HttpResponse | DeepReadonly<RouteResponse<R>>
 
 /**
  * Handles one route. A plain object result is sent as JSON with status 200, and must have the
@@ -43,7 +45,7 @@ interface BivariantHandler<Request, Result> {
  */
 export type Handler<R extends Route> = BivariantHandler<
   RouteRequest<R>,
-  HttpResponse | DeepReadonly<RouteResponse<R>> | Promise<HttpResponse>
+  Result<R> | Promise<Result<R>>
 >['handle']
 
 /** One handler per route. */
@@ -59,5 +61,5 @@ export type AnyHandler = BivariantHandler<
     readonly query: Readonly<Record<string, string>>
     readonly body: unknown
   },
-  object | Promise<HttpResponse>
+  object | Promise<object>
 >['handle']

@@ -6,7 +6,11 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import * as v from 'valibot'
 import { tryParseJson } from '../../base/json.js'
 import { msg, setting } from '../../base/message.js'
-import { getRequiredRole, type Role, type RouteDeclaration } from '../../client/route-declaration.js'
+import {
+  getRequiredRole,
+  type Role,
+  type RouteDeclaration,
+} from '../../client/route-declaration.js'
 import { routes, type Route } from '../../client/routes.js'
 import { errorMessage } from '../../base/error-details.js'
 import type { AccessRules } from './api-security.js'
@@ -53,11 +57,7 @@ class Router implements RequestHandler {
   private readonly checkOrigin: ReturnType<typeof createOriginCheck> | undefined
   private readonly generateRequestId = createRequestIdGenerator()
 
-  constructor(
-    sources: AgentSources,
-    hosts: PermittedHosts | undefined,
-    rules: AccessRules,
-  ) {
+  constructor(sources: AgentSources, hosts: PermittedHosts | undefined, rules: AccessRules) {
     this.sources = sources
     this.rules = rules
     this.table = new RouteTable(sources, rules)
@@ -161,7 +161,8 @@ class Router implements RequestHandler {
     request: IncomingMessage,
     response: ServerResponse,
   ): Admission | HttpResponse {
-    const tokenName = role === 'anyone' ? undefined : this.rules.access?.admit(request, response, role)
+    const tokenName =
+      role === 'anyone' ? undefined : this.rules.access?.admit(request, response, role)
     if (tokenName instanceof HttpResponse) return tokenName
     const wrongTargetError = rejectMisdirectedRequest(request.headers, this.sources)
     return wrongTargetError ?? { auditedToken: role === 'operate' ? tokenName : undefined }

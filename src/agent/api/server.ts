@@ -171,9 +171,7 @@ class ApiServer {
   private async handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
     this.inFlight++
     try {
-      this.routes ??= this.sources.then((agent) =>
-        createRouter(agent, this.hosts, this.security),
-      )
+      this.routes ??= this.sources.then((agent) => createRouter(agent, this.hosts, this.security))
       const routes = (this.router ??= await this.routes)
       // The client may have disconnected while the agent was starting. A lock or stream opened for
       // it now would leak.

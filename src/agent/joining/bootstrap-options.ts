@@ -195,6 +195,8 @@ export async function ensureKeyring(
   if (isMember && !isSoleMemberWithLostKey) {
     // `checkHasKey` reports a lost managed keyring.
     if (wasManaged || encryption === 'off') return Object.freeze({ ...configuration, keyring: '' })
+    // Keep the path, so that opening it fails with the usual error for a missing keyring.
+    if (!isManaged && encryption !== 'auto') return configuration
     throw createKeylessRingError(configuration.dataDir)
   }
   await checkDirectoryNotOwned(configuration)

@@ -74,7 +74,8 @@ function describePeer({ remoteAddress, remotePort, localAddress, localPort }: So
 function isConnected(socket: Socket): boolean {
   const handle: unknown = Reflect.get(socket, '_handle')
   if (typeof handle !== 'object' || handle === null || !('getpeername' in handle)) return false
-  return typeof handle.getpeername === 'function' && handle.getpeername({}) === 0
+  const { getpeername } = handle
+  return typeof getpeername === 'function' && Reflect.apply(getpeername, handle, [{}]) === 0
 }
 
 /** The overflow ID is a real user, `nobody`, only in a namespace that maps all users. */

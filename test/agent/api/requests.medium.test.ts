@@ -442,11 +442,8 @@ describe('keyspace validation', () => {
 
 describe('Host and Origin checks', () => {
   const openPolicy = { boundToLoopback: false, names: ['db1', 'murmur.example'], anyName: true }
-  const isAllowed = (
-    host: string,
-    origin?: string,
-    policy = openPolicy,
-  ): boolean => checkHostAndOrigin({ host, origin }, policy) === undefined
+  const isAllowed = (host: string, origin?: string, policy = openPolicy): boolean =>
+    checkHostAndOrigin({ host, origin }, policy) === undefined
 
   test('reject a page that uses DNS rebinding', () => {
     expect(isAllowed('evil.example:7980', 'http://evil.example:7980')).toBe(false)

@@ -27,7 +27,7 @@ test('a peer that stops accepting connections is reported, although its open one
       .members.flatMap(decodeMemberFindings)
       .map(({ code }) => code)
   try {
-    await start('n1', { seeds: [peer.address] })
+    await start('n1', { seeds: [peer.address], encryption: 'off' })
     // Until the first routine test, gossip may open connections of its own.
     await until(() => emptyConnections > 0)
     sockets.tcp.close()

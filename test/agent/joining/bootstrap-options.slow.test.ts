@@ -234,25 +234,22 @@ async function bootstrapAndStop(name: string, settings = {}): Promise<void> {
   await agent.stop('now')
 }
 
-test('a sole member without its keyring creates a new key with --new, and otherwise warns', async () => {
+test('a sole member without its keyring creates a new key with --new, and otherwise fails', async () => {
   await bootstrapAndStop('a')
   rmSync(join(base, 'a/keyring'))
   await (await startAgent({ ...nodeSettings('a'), new: true })).stop('now')
   expect(readKeys('a')).toHaveLength(1)
   rmSync(join(base, 'a/keyring'))
-  await startAgent(nodeSettings('a'))
-  expect(warnings).toEqual([
-    expect.stringMatching(/is missing.* a new key/),
-    expect.stringMatching(/no keyring .* does not encrypt/),
-  ])
+  await expect(startAgent(nodeSettings('a'))).rejects.toMatchObject({ code: 'keyring.missing' })
+  expect(warnings).toEqual([expect.stringMatching(/is missing.* a new key/)])
 })
 
-test('a member with --new warns if its --keyring file is missing', async () => {
+test('a member with --new fails if its --keyring file is missing', async () => {
   const keyring = join(base, 'keys')
   await bootstrapAndStop('a', { keyring })
   rmSync(keyring)
-  await startAgent({ ...nodeSettings('a'), new: true, keyring })
-  expect(warnings).toEqual([expect.stringContaining(`keyring ${keyring}`)])
+  const starting = startAgent({ ...nodeSettings('a'), new: true, keyring })
+  await expect(starting).rejects.toMatchObject({ code: 'keyring.none' })
 })
 
 test.each([
@@ -381,9 +378,10 @@ test('--new does not bind a member of an unencrypted ring to all interfaces', as
     '0.0.0.0:7946',
   ])
   // Released builds did not record whether they have a ring.
-  for (const name of ['keyless', 'ringless']) {
+  for (const [name, format] of Object.entries({ keyless: 2, ringless: 1 })) {
     const file = join(base, name, 'witness.json')
-    writeFileSync(file, readFileSync(file, 'utf8').replace(/,"hasRing":\w+/, ''))
+    const manifest = JSON.parse(readFileSync(file, 'utf8')) as object
+    writeFileSync(file, JSON.stringify({ ...manifest, format, hasRing: undefined }))
   }
   expect(await resolveBind('keyless')).toBe('127.0.0.1:7946')
   expect(await resolveBind('ringless')).toBe('0.0.0.0:7946')
@@ -431,9 +429,9 @@ test('an agent that cannot lock its directory writes no discovery file', async (
   await startAgent(nodeSettings('a'))
   const second = startAgent({ dataDir: join(base, 'a') })
   await expect(second).rejects.toMatchObject({ code: 'data.locked' })
-  expect(existsSync(join(base, '.murmur'))).toBe(false)
+  expect(existsSync(join(base, '.murmur/neighbours'))).toBe(false)
   await startAgent({ dataDir: join(base, 'b') })
-  expect(existsSync(join(base, '.murmur'))).toBe(true)
+  expect(existsSync(join(base, '.murmur/neighbours'))).toBe(true)
 })
 
 test('MURMUR_API sets the listen address only if the agent can bind it', async () => {

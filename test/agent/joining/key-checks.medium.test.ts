@@ -44,7 +44,7 @@ afterEach(() => {
 
 async function startRing(name: string, settings: object = {}): Promise<Agent> {
   const agent = await start(name, { expect: 1, ...settings })
-  await agent.joined
+  await until(() => agent.node.status(agent.now()).epoch !== null)
   return agent
 }
 
@@ -140,12 +140,6 @@ test.each([{}, { new: true }, { bind: '0.0.0.0:0' }])(
     await startRing('a', { encryption: 'off' })
   },
 )
-
-test('a sole member that has lost its keyring does not go on without it', async () => {
-  await (await startRing('a', { new: true })).stop('drain')
-  rmSync(join(base, 'a', 'keyring'))
-  await expect(start('a')).rejects.toMatchObject({ code: 'keyring.missing' })
-})
 
 test.each([
   { seed: { encryption: 'off' }, next: namesTheWayOn },

@@ -39,7 +39,8 @@ beforeAll(async () => {
 
 afterEach(async () => {
   const running = children.splice(0).filter(({ exitCode }) => exitCode === null)
-  await Promise.all(running.map((child) => child.kill('SIGKILL') && once(child, 'exit')))
+  for (const child of running) child.kill('SIGKILL')
+  await Promise.all(running.map((child) => once(child, 'exit')))
 })
 
 afterAll(() => rmSync(folder, { recursive: true }))

@@ -247,7 +247,7 @@ async function installPreviousRelease(): Promise<void> {
 async function upgradeUnderMemoryQuota(): Promise<void> {
   await runScript('kubectl create quota memory --hard requests.memory=100Gi,limits.memory=100Gi')
   await runScript('kubectl wait quota memory --for jsonpath={.status.used} --timeout 5m')
-  await rollOut(() => upgrade('--set image=current'), { finish: raiseFeatureLevel })
+  await rollOut(() => upgrade('--set image=current,tls=false'), { finish: raiseFeatureLevel })
 }
 
 /** Follows the doctor's advice, if this build has a level above that of the previous release. */

@@ -17,7 +17,11 @@ import { createRequestIdGenerator } from '../../../agent/api/request-id.js'
 import { textResponse } from './call.js'
 import type { AccessRules } from '../../../agent/api/api-security.js'
 import { readBody } from '../../../agent/api/body.js'
-import { checkHostAndOrigin, getRequestHead, type PermittedHosts } from '../../../agent/api/origin-check.js'
+import {
+  checkHostAndOrigin,
+  getRequestHead,
+  type PermittedHosts,
+} from '../../../agent/api/origin-check.js'
 import { isOwner, otherUserResponse } from '../../../agent/api/user-check.js'
 import { API_IDLE_TIMEOUT_MS } from '../../../agent/api/connection-gate.js'
 import type { Finding } from '../../../reports/finding.js'

@@ -240,7 +240,7 @@ test('startup fails if encryption has no keyring or the keyring file is missing'
 })
 
 test('probing an unencrypted agent shows whether it belongs to the same cluster', async () => {
-  const { address } = await start('n1', { cluster: 'blue' })
+  const { address } = await start('n1', { cluster: 'blue', encryption: 'off' })
   const diagnoses = ['blue', 'green'].map((cluster) =>
     detectOneSidedEncryption(address, cluster, true),
   )
