@@ -8,6 +8,7 @@ import { correctClocks, isBlockedForGood } from './simulated-parts/operator-clea
 import type { RingCluster } from './ring-cluster.js'
 import { OPERATOR_INTERVAL_MS, type RingOperator } from './simulated-parts/ring-operator.js'
 import type { Policies, RingScenario } from './ring-scenario.js'
+import { checkRepeatedMovements } from './checkers/repeated-movements.js'
 import { checkWaits } from './checkers/wait-checks.js'
 
 export type RecoveryOutcome =
@@ -57,7 +58,9 @@ export async function checkPoliciesFinish(
   const listUnfinished = (): string[] =>
     checks.newest === undefined ? [] : checks.policies.findUnfinished(checks.newest, outage?.kept)
   const isDone = (): boolean => listUnfinished().length === 0
+  const since = checks.newest?.epoch ?? 1
   await cluster.waitFor(isDone, within, OPERATOR_INTERVAL_MS)
+  checkRepeatedMovements(checks, since)
   // Two killed ephemeral members can be most of a committee. Their successors have no `expect`,
   // so they bootstrap no new ring. No other policy scenario may cost the ring its quorum.
   const mayLoseQuorum = ephemeral && (checks.newest?.committee.length ?? 0) > 0

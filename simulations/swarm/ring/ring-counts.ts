@@ -204,7 +204,11 @@ export type RingCheckName =
   | 'repair'
   /** A replica is reported as complete and is not, or its repair waits for a node without its rows. */
   | 'repaired'
+  /** A movement is rolled back again and again while the dead stay dead. */
+  | 'repeats'
   | 'request order'
+  /** A record costs the ring voters their live majority through deaths that were known. */
+  | 'ring voters'
   /** A row is still corrupt at the end. */
   | 'rot'
   | 'rule cache'

@@ -13,6 +13,8 @@ const SEEDS_PER_SCENARIO = 16
 const DETECTION_MS: Millis = 7000
 /** The ring has replaced a dead voter after this time. */
 const REPLACEMENT_MS: Millis = 15_000
+/** In one in this many scenarios, the dead nodes are a whole rack. */
+const LOST_RACK_ONE_IN = 3
 
 type Script = Pick<
   RingScenario,
@@ -26,7 +28,19 @@ export function isDeadNodeSeed(seed: number): boolean {
 export function drawDeadNodes(seed: number): RingScenario {
   const random = Random.from(seed).fork('dead nodes')
   const draw = random.pick([drawLostReplica, drawLostReplica, drawLostLockVoters, drawLostVoters])
-  const script = draw(random)
+  return toScenario(seed, draw(random), random)
+}
+
+/** Returns undefined for the seeds whose dead nodes are not a whole rack. */
+export function drawLostRack(seed: number): RingScenario | undefined {
+  const random = Random.from(seed).fork('dead nodes')
+  const rack = random.fork('lost rack')
+  if (rack.int(LOST_RACK_ONE_IN) > 0) return undefined
+  const draw = rack.pick([drawRackLostDuringLeave, drawRackLostBeforeBatch])
+  return toScenario(seed, draw(rack), random)
+}
+
+function toScenario(seed: number, script: Script, random: Random): RingScenario {
   const steps = script.steps
     .map(({ at, action }) => ({ at: Math.round(at), action }))
     .sort((a, b) => a.at - b.at)
@@ -106,6 +120,55 @@ function drawLostVoters(random: Random): Script {
     steps: victims.map((name, i) => crash(1000 + i * REPLACEMENT_MS, name)),
     ...(random.int(4) > 0 && { thresholds: { membersWithoutCommittee: 3 } }),
   }
+}
+
+/**
+ * The rack of n2 and n5 dies while n4 is decommissioned, whose streams a hanging disk prolongs. Two of
+ * the four nodes that would remain are then dead. An operator may remove one of them.
+ */
+function drawRackLostDuringLeave(random: Random): Script {
+  const span = random.between(30_000, 40_000)
+  const removalAt = random.between(15_000, 2 * span)
+  const removal = requestAt(removalAt, { kind: 'remove', node: 'n2', loseData: false })
+  return {
+    initialSize: 5,
+    nodes: listNodesInRacks([1, 2, 3, 1, 2]),
+    replicationFactor: 3,
+    steps: [
+      { at: 1000, action: { kind: 'disk hang', nodes: ['n1'], span } },
+      requestAt(1000, { kind: 'decommission', node: 'n4', force: false }),
+      crash(random.between(3000, 5000), 'n2', 'n5'),
+      ...(random.int(2) === 0 ? [removal] : []),
+    ],
+  }
+}
+
+/**
+ * The rack of n2 and n5 is dead, and the removal of n2 cannot start without n5. A batch then exchanges
+ * all or most of the live members, and would have to hand the locks to the dead ones.
+ */
+function drawRackLostBeforeBatch(random: Random): Script {
+  const leavers = random.pick([['n1', 'n3', 'n4'], ['n1', 'n3', 'n4'], ['n3', 'n4']])
+  const leaveAt = 2 * DETECTION_MS
+  return {
+    initialSize: 5,
+    nodes: listNodesInRacks([1, 2, 3, 1, 2, 1, 3, 1]),
+    replicationFactor: 3,
+    steps: [
+      requestAt(500, { kind: 'configure', name: 'batchWindow', value: '10' }),
+      crash(3000, 'n2', 'n5'),
+      { at: 3000 + DETECTION_MS, action: { kind: 'start', nodes: ['n6', 'n7', 'n8'] } },
+      requestAt(leaveAt, { kind: 'remove', node: 'n2', loseData: false }),
+      ...leavers.map((node) => requestAt(leaveAt, { kind: 'decommission', node, force: false })),
+    ],
+  }
+}
+
+/** The first five are the initial members. */
+function listNodesInRacks(racks: readonly number[]): PlannedNode[] {
+  return racks.map((rack, i) => {
+    return { name: `n${i + 1}`, dc: 'dc1', rack: `rack${rack}`, startAt: i < 5 ? 0 : null }
+  })
 }
 
 function listNodes(datacenters: readonly string[], initialSize: number): PlannedNode[] {

@@ -7,7 +7,7 @@ import { isApplicationSeed, withApplication } from './draw-application.js'
 import { drawBatches, isBatchSeed } from './draw-batches.js'
 import { withClockSkew } from './draw-clocks.js'
 import { withDatacenterLoss } from './draw-datacenter-loss.js'
-import { drawDeadNodes, isDeadNodeSeed } from './draw-dead-nodes.js'
+import { drawDeadNodes, drawLostRack, isDeadNodeSeed } from './draw-dead-nodes.js'
 import { withDefaultSettings } from './draw-defaults.js'
 import type { LinkOverride } from '../../../engine/links.js'
 import type { PlannedNode } from '../../../engine/scenario.js'
@@ -71,7 +71,7 @@ function drawWithDefaultThresholds(seed: number): RingScenario {
   if (isPolicySeed(random.fork('policy run'))) return drawPolicies(seed)
   const revision = pickRevisionScenario(random.fork('revisions'))
   if (revision !== undefined) return drawRevisions(seed, revision)
-  if (isDeadNodeSeed(seed)) return drawDeadNodes(seed)
+  if (isDeadNodeSeed(seed)) return drawLostRack(seed) ?? drawDeadNodes(seed)
   if (isBatchSeed(seed)) return withDatacenterFaults(drawBatches(seed), random)
   if (isRemovalSeed(random.fork('removal run'))) return drawRemoval(seed)
   if (isSilentLossSeed(random.fork('silent loss'))) return drawSilentLoss(seed)
