@@ -11,7 +11,7 @@ import {
   type ChangeRequest,
   type RingChange,
 } from '../../src/cluster/change-request.js'
-import { awaitsLockCandidate, cannotCompleteWithout } from '../../src/cluster/plan/barriers.js'
+import { cannotCompleteWithout } from '../../src/cluster/plan/barriers.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { findBrokenLockInvariants } from '../../src/cluster/plan/lock-voter-invariants.js'
 import {
@@ -132,8 +132,7 @@ function run(seed: number) {
       const move = record.moves.find((each) => each.id === id)
       if (move === undefined || reason?.code !== 'wait.nodes-down' || plan.kind === 'next') continue
       const endsWithout = (gone: Down): boolean =>
-        cannotCompleteWithout(record, move, gone, indexAcks(acks)) ||
-        awaitsLockCandidate(record, move, gone, isDown)
+        cannotCompleteWithout(record, move, gone, indexAcks(acks), isDown)
       if (!missing.every((hostId) => isDown(hostId) && endsWithout(new Set([hostId]))))
         violations.push('removal')
     }

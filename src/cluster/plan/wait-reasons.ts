@@ -23,6 +23,8 @@ export type WaitReason = Readonly<
   | { code: 'wait.lock-state'; nodes: readonly string[] }
   | { code: 'wait.nodes-down' | 'wait.unusable-disks'; nodes: readonly string[] }
   | { code: 'wait.voter-quorum'; nodes: readonly string[]; areDown: boolean }
+  | { code: 'wait.lower-level'; changes: readonly string[] }
+  | { code: 'wait.level-reports'; nodes: readonly string[] }
 >
 
 export function describeWait(reason: WaitReason): string {
@@ -66,6 +68,10 @@ export function describeWait(reason: WaitReason): string {
       return `the change needs ${formatList(reason.nodes)}, which ${conjugateBe(reason.nodes)} down`
     case 'wait.unusable-disks':
       return `the change needs ${formatList(reason.nodes)}, whose storage is failing or stale`
+    case 'wait.lower-level':
+      return `${formatList(reason.changes)} must start first, because a higher feature level refuses what was requested for older agents`
+    case 'wait.level-reports':
+      return `the ring has not recorded the new feature level of ${formatList(reason.nodes)} yet`
     case 'wait.voter-quorum': {
       const state = reason.areDown ? `${conjugateBe(reason.nodes)} down` : 'cannot vote'
       return `${formatList(reason.nodes)} ${state}, so the ring voters would have no quorum afterwards`

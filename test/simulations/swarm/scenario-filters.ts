@@ -32,6 +32,8 @@ export const isUnattended: ScenarioFilter = ({ policies }) => policies !== undef
 
 export const isOutage: ScenarioFilter = ({ policies }) => policies?.outage !== undefined
 
+export const leavesNodesDead: ScenarioFilter = ({ staysDead }) => staysDead === true
+
 /** A whole datacenter fails at the end. */
 export const losesDatacenter: ScenarioFilter = ({ failover }) => failover === true
 

@@ -58,7 +58,9 @@ export class VoterMajorityCheck {
     return hosts
       .filter(({ node }) => node === undefined)
       .map(({ hostId }) => hostId)
-      .filter((id) => reports.filter(({ hostId }) => hostId === id).length >= majority(voters.length))
+      .filter(
+        (id) => reports.filter(({ hostId }) => hostId === id).length >= majority(voters.length),
+      )
   }
 }
 

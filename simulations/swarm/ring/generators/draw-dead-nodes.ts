@@ -148,7 +148,11 @@ function drawRackLostDuringLeave(random: Random): Script {
  * all or most of the live members, and would have to hand the locks to the dead ones.
  */
 function drawRackLostBeforeBatch(random: Random): Script {
-  const leavers = random.pick([['n1', 'n3', 'n4'], ['n1', 'n3', 'n4'], ['n3', 'n4']])
+  const leavers = random.pick([
+    ['n1', 'n3', 'n4'],
+    ['n1', 'n3', 'n4'],
+    ['n3', 'n4'],
+  ])
   const leaveAt = 2 * DETECTION_MS
   return {
     initialSize: 5,

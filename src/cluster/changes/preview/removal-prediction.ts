@@ -7,44 +7,75 @@ import { getOrCompute } from '../../../base/cache.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { getRemovedHosts, type ChangeRequest } from '../../change-request.js'
 import { planRemoval, planReplacement } from '../../plan/membership.js'
-import { EMPTY_PLANNER_INPUTS, indexAcks } from '../../plan/plan.js'
-import { cannotCompleteWithout } from '../../plan/barriers.js'
+import { NO_ACKS } from '../../plan/plan.js'
+import { cannotCompleteWithout, isIrrevocable } from '../../plan/barriers.js'
 import { completeMove, revertMove } from '../../plan/move-effects.js'
 import type { PlannerRejection, RequestDecision } from '../../plan/step.js'
-import { findRingMember, type Move, type RingRecord } from '../../record/record.js'
+import type { Move, RingRecord } from '../../record/record.js'
+import type { HostPredicate } from './absence-checks.js'
 
-/** By record, then by request ID. The voters need a prediction whenever gossip changes. */
+/**
+ * By record, then by request ID and the movements that would be rolled back. The voters need a
+ * prediction whenever gossip changes.
+ */
 const predictions = new WeakMap<RingRecord, Map<string, { rejection?: PlannerRejection }>>()
+
+/** The absent members that pending requests will remove or replace. */
+export function findMembersPendingRemoval(
+  record: RingRecord,
+  pending: readonly ChangeRequest[],
+  isAbsent: HostPredicate,
+  isDown: HostPredicate,
+): Set<HostId> {
+  const hostIds = pending
+    .filter((request) => predictRemovalRejection(record, request, isDown) === undefined)
+    .flatMap(({ change }) => getRemovedHosts(change))
+  return new Set(hostIds.filter(isAbsent))
+}
 
 /** Returns undefined for any other kind of request. */
 export function predictRemovalRejection(
   record: RingRecord,
   { id, change }: ChangeRequest,
+  isDown?: HostPredicate,
 ): PlannerRejection | undefined {
   if (change.kind !== 'remove' && change.kind !== 'replace') return undefined
   const plan = (from: RingRecord): RequestDecision =>
     change.kind === 'remove' ? planRemoval(from, id, change) : planReplacement(from, id, change)
   const byId = getOrCompute(predictions, record, () => new Map())
-  const { rejection } = getOrCompute(byId, id, () => {
+  const reverted = listRevertedMoves(record, getRemovedHosts(change), isDown)
+  const key = [id, ...reverted.map((move) => move.id)].join()
+  const { rejection } = getOrCompute(byId, key, () => {
     const current = plan(record)
     const decision =
-      current.kind === 'waits' ? plan(endMoves(record, getRemovedHosts(change))) : current
+      current.kind === 'waits' ? plan(endMoves(record, getRemovedHosts(change), isDown)) : current
     return decision.kind === 'refused' ? { rejection: decision } : {}
   })
   return rejection
 }
 
 /** Returns the record after its movements have ended without the nodes that are to be removed. */
-export function endMoves(record: RingRecord, removed: readonly HostId[]): RingRecord {
-  const gone = new Set(removed)
-  const followsRecovery = ({ nodes }: Move): boolean =>
-    nodes.some((hostId) => findRingMember(record, hostId)?.state === 'lost')
-  const isReverted = (move: Move): boolean =>
-    move.stage === 'back' ||
-    (!followsRecovery(move) &&
-      cannotCompleteWithout(record, move, gone, indexAcks(EMPTY_PLANNER_INPUTS)))
+export function endMoves(
+  record: RingRecord,
+  removed: readonly HostId[],
+  isDown?: HostPredicate,
+): RingRecord {
+  const reverted = listRevertedMoves(record, removed, isDown)
   return record.moves.reduce(
-    (ended, move) => (isReverted(move) ? revertMove(ended, move) : completeMove(ended, move)),
+    (ended, move) => (reverted.includes(move) ? revertMove : completeMove)(ended, move),
     record,
+  )
+}
+
+function listRevertedMoves(
+  record: RingRecord,
+  removed: readonly HostId[],
+  isDown?: HostPredicate,
+): Move[] {
+  const gone = new Set(removed)
+  return record.moves.filter((move) =>
+    isIrrevocable(record, move)
+      ? move.stage === 'back'
+      : cannotCompleteWithout(record, move, gone, NO_ACKS, isDown),
   )
 }

@@ -197,7 +197,7 @@ export class Proposals {
     const { members, moves } = current.record
     if (moves.length > 0) return !completesAllMoves(current, acks)
     const joiners = joins.flatMap(({ change }) => getJoiningNode(change) ?? [])
-    return [...members, ...joiners].some(({ hostId }) => this.isAbsent(hostId))
+    return [...members, ...joiners].some(({ hostId }) => this.deps.peers.isUnavailable(hostId))
   }
 
   /** Plans the next record, and proposes it once gossip has converged. */
@@ -308,12 +308,11 @@ export class Proposals {
 
   /** Adds the members that must not become voters to a plan's inputs. */
   private withAbsent(acks: PlannerAcks, { record }: EncodedRecord): PlannerAcks {
-    return withDownMembers(acks, record, (id) => id !== this.self && this.isAbsent(id))
-  }
-
-  private isAbsent(hostId: HostId): boolean {
-    const { peers } = this.deps
-    return !peers.isPresent(hostId) || peers.hasUnusableDisk(hostId)
+    return withDownMembers(
+      acks,
+      record,
+      (id) => id !== this.self && this.deps.peers.isUnavailable(id),
+    )
   }
 
   /** Proposes when it is this voter's turn. A majority of the voters must have the same record. */

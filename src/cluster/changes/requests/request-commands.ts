@@ -58,7 +58,10 @@ export function submitChange(
   const { self, peers, local, pending } = context
   const { record } = current
   const together = withPendingJoins([change], record, pending.all, (id) => !peers.isPresent(id))
-  const prediction = previewChange(withCurrentNames(current, peers), together, self)
+  // The members that are down decide whether a removal rolls the running movements back.
+  const isRemoval = getRemovedHosts(change).length > 0
+  const isDown = (hostId: HostId): boolean => isRemoval && peers.isUnavailable(hostId)
+  const prediction = previewChange(withCurrentNames(current, peers), together, self, isDown)
   const conflicting = [...local.undecided, ...pending.all].filter((other) =>
     hasSameSubject(other.change, change),
   )

@@ -464,7 +464,7 @@ export class JoinRule {
     const prediction =
       change.kind === 'join'
         ? precheckJoin(named.record, change.who)
-        : previewChange(named, change, this.self)
+        : previewChange(named, change, this.self, (hostId) => peers.isUnavailable(hostId))
     if (prediction?.kind !== 'refused') return undefined
     const isBack = change.kind === 'replace' && peers.isPresent(change.hostId)
     if (!isBack) return { reason: prediction.why, steps: prediction.steps }

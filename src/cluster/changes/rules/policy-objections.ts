@@ -6,7 +6,7 @@ import { NO_AUTHOR, type ChangeRequest, type RingChange } from '../../change-req
 import { parseClusterSettings } from '../../cluster-settings.js'
 import type { Peers } from '../state/peers.js'
 import { cannotCompleteWithout } from '../../plan/barriers.js'
-import { EMPTY_PLANNER_INPUTS, indexAcks } from '../../plan/plan.js'
+import { NO_ACKS } from '../../plan/plan.js'
 import { formatNodeNames, getNodeName, type RingRecord } from '../../record/record.js'
 import { isWorthRebalancing } from './auto-rebalance.js'
 import { findAutoRemovalToRollBack } from './auto-replace.js'
@@ -78,7 +78,7 @@ export function findObjectionToRollback(
   const move = findAutoRemovalToRollBack(request, record)
   if (move === undefined || move.nodes.some((hostId) => peers.isPresent(hostId))) return undefined
   const absent = record.members.map(({ hostId }) => hostId).filter((each) => !peers.isPresent(each))
-  return cannotCompleteWithout(record, move, new Set(absent), indexAcks(EMPTY_PLANNER_INPUTS))
+  return cannotCompleteWithout(record, move, new Set(absent), NO_ACKS)
     ? undefined
     : `this voter has not seen the return of ${formatNodeNames(record, move.nodes)}`
 }

@@ -333,6 +333,11 @@ export class Peers {
     return this.peers.get(hostId)?.ring?.canVote === false
   }
 
+  /** Whether a member counts as down to the planner: it is absent, or cannot vote. */
+  isUnavailable(hostId: HostId): boolean {
+    return !this.isPresent(hostId) || this.hasUnusableDisk(hostId)
+  }
+
   /** Whether a member has left, was forgotten or is banned. */
   isGone(hostId: HostId): boolean {
     const state = this.members.state(hostId)
