@@ -17,7 +17,8 @@ import {
   type RecordMember,
   type RingRecord,
 } from '../cluster/record/record.js'
-import { findBuild, type BuildInfo } from './build-info.js'
+import { findBuild } from './build-info.js'
+import type { BuildInfo } from '../cluster/changes/wire/build-metadata.js'
 import { countNodes, type NodeCounts, type NodeState } from '../base/node-counts.js'
 import { findNonVotingMembers } from './quorum-loss.js'
 import { findImpairedReplicas } from './replica-state.js'

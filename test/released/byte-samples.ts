@@ -22,7 +22,7 @@ import { encodeStandby } from '../../src/cluster/changes/wire/standby-metadata.j
 import { createVoterPostponement } from '../../src/cluster/plan/join-retry.js'
 import { encodeOrThrow, MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
 import { REASON_VALUES } from '../../src/cluster/record/reason.js'
-import { encodeBuild } from '../../src/reports/build-info.js'
+import { encodeBuild } from '../../src/cluster/changes/wire/build-metadata.js'
 import { encodeFindings } from '../../src/reports/findings-metadata.js'
 import { encodeReplicaState, REPLICA_STATES } from '../../src/reports/replica-state.js'
 import { encodeStoreStatus } from '../../src/reports/store-metadata.js'

@@ -2,7 +2,8 @@
 import { expect, test } from '@jest/globals'
 import { BUILD_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { encodeBuild, findBuild, groupByBuild } from '../../src/reports/build-info.js'
+import { findBuild, groupByBuild } from '../../src/reports/build-info.js'
+import { encodeBuild } from '../../src/cluster/changes/wire/build-metadata.js'
 
 const build = { version: '0.2.0', commit: '1a2b3c4d', featureLevel: 5 }
 

@@ -1,7 +1,7 @@
 /** The open components from which an agent is assembled. */
 import type { Address, Millis } from '../../base/machine.js'
 import type { Node } from '../../node/node.js'
-import type { BuildInfo } from '../../reports/build-info.js'
+import type { BuildInfo } from '../../cluster/changes/wire/build-metadata.js'
 import type { Finding } from '../../reports/finding.js'
 import type { AgentOptions } from '../agent-interface.js'
 import type { AccessControl, Certificate } from '../api/api-security.js'
