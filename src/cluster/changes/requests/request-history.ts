@@ -126,15 +126,15 @@ export class RequestHistory {
     this.outbox.emit({ kind: 'ring.withdrawn', wish: change.kind, code, reason: why })
   }
 
-  /** @param upNode the node whose being up ended the request, if any */
+  /** @param node the node whose return or departure ended the request, if any */
   reportEnded(
     { id, change }: ChangeRequest,
     code: RequestEndCode,
     at: Millis,
-    upNode?: HostId,
+    node?: HostId,
   ): void {
     const record = this.latestRecord && copyWithCurrentNames(this.latestRecord, this.peers)
-    const nodeName = upNode === undefined ? '' : getNodeName(record, upNode)
+    const nodeName = node === undefined ? '' : getNodeName(record, node)
     const why = REQUEST_END_TEXTS[code](describeChange(change, record), nodeName)
     this.endedRequests = [...this.endedRequests, { id, code, why, at }].slice(-MAX_ENDED_HISTORY)
     this.outbox.emit({ kind: 'ring.withdrawn', wish: change.kind, code, reason: why })

@@ -34,6 +34,7 @@ import {
   isAutomatic,
   isDecided,
   isFinished,
+  isOrphanedRemoval,
   isOverwrittenBy,
   wasApplied,
 } from './request-predicates.js'
@@ -74,10 +75,26 @@ export function applyOutcomes(
   history.rememberCancelled(pendingBefore.filter((request) => isCancelled(request, record)))
   history.rememberVoided(pendingBefore, record)
   for (const ended of advanceTracked(context, transition)) handleEnded(context, ended, transition)
+  reportOrphanedRemovals(context, transition)
   history.reportConfirmed(record, now)
   for (const request of history.cancelled)
     if (request.author === self || containsRequest(localBefore, createRequestCancellation(request)))
       revertIfApplied(context, request, transition)
+}
+
+/** Every agent that knew such a request reports its end, because the one that accepted it exits. */
+function reportOrphanedRemovals(
+  { history }: RequestContext,
+  { record, pendingBefore, now }: RecordTransition,
+): void {
+  for (const request of pendingBefore) {
+    if (!isOrphanedRemoval(request, record) || isAutomatic(request)) continue
+    const hasEnded =
+      isDecided(request, record) ||
+      history.wasCancelled(request) ||
+      containsRequest(history.ended, request)
+    if (!hasEnded) history.reportEnded(request, 'agent-left', now, request.author)
+  }
 }
 
 /** Reports a request that ended by a cancellation, which may have been made because it is stale. */
@@ -171,7 +188,7 @@ function handleEnded(
     return reportFailedLeave(context, request, transition)
   if (isCancelled(request, record)) return reportCancelled(context, request, record, now)
   if (isDecided(request, record)) return reportFailedLeave(context, request, transition)
-  if (!shouldReportExpiry(request, record)) return
+  if (isOrphanedRemoval(request, record) || !shouldReportExpiry(request, record)) return
   // The record lists every decision after its `horizon`. It therefore shows the outcome of a
   // request that was still pending at or after that epoch, but not if this agent missed more
   // records than that.
@@ -235,7 +252,11 @@ function handleRollback(
   // With the epoch of the rollback as its base, every agent forms the same request.
   const rollback = record.settled.find((each) => isVoterRollback(each.id, id))
   const base = rollback?.epoch ?? record.epoch
-  const resubmitted = createChangeRequest(author, base, timestamp, change)
+  // The successor was a member when the level rose, and so supports it.
+  const current = hasSuccessor(change)
+    ? { ...change, to: { ...change.to, features: Math.max(change.to.features, record.features) } }
+    : change
+  const resubmitted = createChangeRequest(author, base, timestamp, current)
   if (!isDecided(resubmitted, record) && !isCancelled(resubmitted, record))
     local.addAndAnnounce(resubmitted, now)
   history.reportEnded(request, 'rolled-back-resubmitted', now)

@@ -7,28 +7,39 @@
 import { memoize } from '../../../base/cache.js'
 import {
   createChangeRequest,
+  getRemovedHosts,
   NO_AUTHOR,
   type ChangeRequest,
   type RingChange,
 } from '../../change-request.js'
 import { findMoveParts, listMoveParts } from '../../record/batch.js'
-import type { RingRecord } from '../../record/record.js'
+import { findBannedNode, type RingRecord } from '../../record/record.js'
 import { isCancelled, isVoterRollback } from './cancel-requests.js'
 
 /**
- * Whether a request is decided, cancelled, older than the record's `horizon`, or a cancellation
- * with nothing left to cancel.
+ * Whether a request is decided, cancelled, older than the record's `horizon`, an orphaned removal,
+ * or a cancellation with nothing left to cancel.
  */
 export function isFinished(request: ChangeRequest, record: RingRecord): boolean {
   const { base, change } = request
   if (base < record.horizon || isDecided(request, record) || isCancelled(request, record))
     return true
+  if (isOrphanedRemoval(request, record)) return true
   // The target of the cancellation was decided and has no movement in progress.
   return (
     change.kind === 'cancel' &&
     record.settled.some(({ id }) => id === change.move) &&
     findMoveParts(record, change.move).length === 0
   )
+}
+
+/**
+ * Whether the agent that accepted a removal has since been decommissioned. Only that agent would have
+ * withdrawn the request if its target returned.
+ */
+export function isOrphanedRemoval({ author, base, change }: ChangeRequest, record: RingRecord): boolean {
+  const ban = getRemovedHosts(change).length > 0 ? findBannedNode(record, author) : undefined
+  return ban?.as === 'left' && base < ban.epoch
 }
 
 /**

@@ -29,6 +29,8 @@ export const REQUEST_END_TEXTS = {
   'node-up': (change, node) => `${change} was withdrawn because ${node} is up`,
   'agent-restarted': (change) =>
     `${change} was withdrawn because this agent restarted. Submit it again if you still need it`,
+  'agent-left': (change, node) =>
+    `${change} was withdrawn because ${node}, which had accepted it, has left the ring. Submit it again to another agent`,
   expired: (change) =>
     `${change} expired while more than ${MAX_RECORDED_DECISIONS} other requests were decided. Submit it again if you still need it`,
   'outcome-unknown': (change) =>
