@@ -459,7 +459,7 @@ const moves = v.looseObject({
         }),
       ),
     ),
-    "This agent's requests that were withdrawn in the last hour.",
+    "This agent's requests that were withdrawn in the last hour, and the removals that decommissioned agents left pending.",
   ),
   refused: described(
     v.optional(

@@ -101,6 +101,13 @@ function findResubmission(
         (change.kind === 'join'
           ? move.nodes.includes(change.who.hostId)
           : repeatsMove(change, move, rolledBack)),
+    ) ??
+    // The removal may have left too few nodes for a decommission.
+    ring.refused?.findLast(
+      ({ id, what }) =>
+        id !== move.id &&
+        what === formatMoveLabel(rolledBack, move) &&
+        rolledBack.settled.every((earlier) => earlier.id !== id),
     )
   return successor && findChangeState(successor.id, ring)
 }

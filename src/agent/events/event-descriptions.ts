@@ -182,7 +182,7 @@ export const EVENT_DESCRIPTIONS: {
   },
   'ring.withdrawn': {
     meaning:
-      'A request of the agent was withdrawn, superseded or rolled back, or its decommission request was refused',
+      'A request of the agent was withdrawn, superseded or rolled back, or its decommission request was refused. Also, a pending removal ended because the agent that had accepted it was decommissioned',
     fields: { wish: '', code: '', reason: '', steps: '' },
   },
   'ring.refused': {

@@ -37,7 +37,10 @@ export function isFinished(request: ChangeRequest, record: RingRecord): boolean 
  * Whether the agent that accepted a removal has since been decommissioned. Only that agent would have
  * withdrawn the request if its target returned.
  */
-export function isOrphanedRemoval({ author, base, change }: ChangeRequest, record: RingRecord): boolean {
+export function isOrphanedRemoval(
+  { author, base, change }: ChangeRequest,
+  record: RingRecord,
+): boolean {
   const ban = getRemovedHosts(change).length > 0 ? findBannedNode(record, author) : undefined
   return ban?.as === 'left' && base < ban.epoch
 }
