@@ -233,12 +233,12 @@ export function mergeFlows(all: Iterable<Flow>): Flow[] {
 }
 
 /**
- * Returns the most that any node sends, or receives, in one movement. Nodes stream in parallel, and
- * each limits both directions, so this determines how long the movement takes.
+ * Returns the share that the busiest node must get through its rate limit in one movement. Nodes stream
+ * in parallel, so this determines how long the movement takes.
  *
  * @param isDown whether a source is down. The other replicas then share its work.
- * @param isVerified whether senders read their rows again, as the built-in store does. That adds the
- *   busiest sender's share, because a receiver waits while its ranges are verified.
+ * @param isVerified whether the store is the built-in one, whose senders read their rows again. Both
+ *   reads and the received rows count against one limit. Another store limits each direction.
  */
 export function findBusiestShare(
   flows: readonly Flow[],
@@ -246,10 +246,12 @@ export function findBusiestShare(
   isVerified: boolean,
 ): number {
   const { received, sent } = sumByNode(flows)
-  const sentByLive = [...sent].flatMap(([id, share]) => (isDown(id) ? [] : share))
-  const mostSent = sentByLive.reduce((max, share) => Math.max(max, share), 0)
-  const busiest = [...received.values()].reduce((max, share) => Math.max(max, share), mostSent)
-  return isVerified ? busiest + mostSent : busiest
+  const getWork = (id: string): number => {
+    const incoming = received.get(id) ?? 0
+    const outgoing = isDown(id) ? 0 : (sent.get(id) ?? 0)
+    return isVerified ? incoming + 2 * outgoing : Math.max(incoming, outgoing)
+  }
+  return [...received.keys(), ...sent.keys()].reduce((max, id) => Math.max(max, getWork(id)), 0)
 }
 
 function sumByNode(flows: readonly Flow[]): Record<'received' | 'sent', Map<string, number>> {

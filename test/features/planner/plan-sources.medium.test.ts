@@ -208,9 +208,10 @@ test("a change names the down nodes that it streams from, and the agents' defaul
 })
 
 const EXTERNAL_STORE = { state: 'up', address: null } as const
+const RING_WITH_ROWS = { ...RING, nodes: RING.nodes.map((node) => ({ ...node, load: 0 })) }
 const RING_WITH_EXTERNAL_STORES = {
   ...RING,
-  nodes: RING.nodes.map((node) => ({ ...node, store: EXTERNAL_STORE })),
+  nodes: RING_WITH_ROWS.nodes.map((node) => ({ ...node, store: EXTERNAL_STORE })),
 }
 const TOPOLOGY = {
   strategy: 'SimpleStrategy',
@@ -219,10 +220,11 @@ const TOPOLOGY = {
 }
 
 test.each([
-  { source: 'a ring of agents', json: RING, flags: [], reads: 2 },
+  { source: 'a ring of agents', json: RING_WITH_ROWS, flags: [], reads: 2 },
+  { source: 'a ring without stores', json: RING, flags: [], reads: 1 },
   { source: 'a topology file', json: TOPOLOGY, flags: [], reads: 2 },
   { source: 'a ring with external stores', json: RING_WITH_EXTERNAL_STORES, flags: [], reads: 1 },
-  { source: 'a ring with --rate', json: RING, flags: ['--rate', '32MiB/s'], reads: 1 },
+  { source: 'a ring with --rate', json: RING_WITH_ROWS, flags: ['--rate', '32MiB/s'], reads: 1 },
 ])('in $source, a sender is charged $reads times for a row', async ({ json, flags, reads }) => {
   const change = ['change', '--remove', 'n1', '--data', '128MiB', ...flags]
   expect(await runPlan(JSON.stringify(json), change)).toMatchObject({
@@ -244,24 +246,32 @@ test('a node that is replaced verifies nothing, even if the topology does not sh
   })
 })
 
-test('a join from six senders takes longer than with --rate by the share that the busiest one verifies', async () => {
-  const nodes = [1, 2, 3, 4, 5, 6].map((i) => ({
-    name: `n${i}`,
-    dc: 'dc1',
-    rack: 'r1',
-    tokens: 16,
-  }))
-  const predict = (...flags: string[]) =>
-    runPlan(JSON.stringify({ ...TOPOLOGY, nodes }), ['change', '--add', 'n7:dc1:r1', ...flags])
-  const { seconds, nodes: planned } = (await predict('--data', '1TiB', '--rate', '32MiB/s')) as {
-    seconds: number
-    nodes: { sends: number; receives: number }[]
-  }
-  const findMost = (key: 'sends' | 'receives') => Math.max(...planned.map((node) => node[key]))
-  const verified = (await predict('--data', '1TiB')) as { seconds: number }
-  // A plan has whole seconds.
-  expect(verified.seconds / seconds).toBeCloseTo(1 + findMost('sends') / findMost('receives'), 3)
-})
+test.each([
+  {
+    change: 'a join to three nodes',
+    size: 3,
+    factor: 3,
+    args: ['--add', 'n9:dc1:r1'],
+    share: 3 / 4,
+  },
+  { change: 'a join to one node', size: 1, factor: 3, args: ['--add', 'n9:dc1:r1'], share: 2 },
+  { change: 'a third replica', size: 3, factor: 2, args: ['--rf', '3'], share: 1 },
+])(
+  'in $change, the busiest node receives and twice sends $share of the data',
+  async ({ size, factor, args, share }) => {
+    const nodes = Array.from({ length: size }, (_, i) => ({
+      name: `n${i}`,
+      dc: 'dc1',
+      rack: 'r1',
+      tokens: 16,
+    }))
+    const topology = JSON.stringify({ ...TOPOLOGY, replication: factor, nodes })
+    const { seconds } = (await runPlan(topology, ['change', ...args, '--data', '32GiB'])) as {
+      seconds: number
+    }
+    expect(seconds / 1024).toBeCloseTo(share, 1)
+  },
+)
 
 test('for unknown tokens, the JSON keeps its released figures, names the assumption and advises nothing', async () => {
   const table = formatStatus([1, 1, 1, 1, 1])

@@ -31,6 +31,7 @@ export const RingJson = v.object({
       liveness: v.optional(nodeFields.liveness),
       state: v.optional(nodeFields.state),
       store: nodeFields.store,
+      load: v.optional(nodeFields.load),
     }),
   ),
 })
@@ -54,7 +55,10 @@ export function importRingJson(json: RingJson): ImportedRing {
     members,
     joining: json.nodes.filter(isJoining),
     isProvisional: json.epoch === null,
-    assumesBuiltInStore: json.nodes.every(({ store }) => store === undefined),
+    // An agent without any store reports no load.
+    assumesBuiltInStore: json.nodes.some(
+      ({ store, load }) => store === undefined && typeof load === 'number',
+    ),
     replication: getReplication(json),
     replicationBasis: getReplicationBasis(json),
   }

@@ -30,7 +30,7 @@ export interface ImportedRing {
   readonly members: readonly ImportedNode[]
   readonly joining: readonly ImportedNode[]
   readonly isProvisional?: boolean
-  /** Whether agents describe the ring, and none has an external store. A table may be Cassandra's. */
+  /** Whether agents describe the ring, and one has the built-in store. A table may be Cassandra's. */
   readonly assumesBuiltInStore?: boolean
   readonly replication?: ReplicationOptions | undefined
   /** Present unless `replication` is that of a keyspace. */
