@@ -74,15 +74,15 @@ function createRing(racks = FIVE_NODES, initialLevel = MAX_FEATURE_LEVEL) {
       request({ kind: 'leave', node, force: false, dry: false, ...more }),
     remove: (nodes: string[], by?: string) =>
       request({ kind: 'remove', nodes, acceptDataLoss: false, dry: false }, by),
-    add(name: string, rack: string, replaces = ''): void {
+    add: (name: string, rack: string, replaces = ''): void => {
       Object.assign(world.add(name, { dc: 'dc1', rack }), { replaces })
       start(name)
     },
-    crash(...names: string[]): void {
+    crash: (...names: string[]): void => {
       for (const name of names) world.crash(world.host(name))
       world.run(DETECTION_MS)
     },
-    upgradeAgents(): void {
+    upgradeAgents: (): void => {
       features = MAX_FEATURE_LEVEL
       for (const host of [...world.live]) {
         world.crash(host)

@@ -1,6 +1,6 @@
 /** Tests the lock file that serializes commands which read, modify and write a file. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import {
   mkdirSync,
   mkdtempSync,
@@ -14,7 +14,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { withFileLock } from '../../../src/features/common/cli/file-lock.js'
-import { readLocalState } from '../../../src/cli/client/local-cluster-state.js'
+import { readLocalState, recordAgentPid } from '../../../src/cli/client/local-cluster-state.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
 import { freeBasePort } from '../../harness/ports.js'
@@ -123,12 +123,18 @@ test.each([
   process.argv = [process.execPath, script]
   const runLocal = (...words: string[]) =>
     runCli(['local', ...words, '--dir', join(dir, 'l')], new FakeContext())
+  let silent: ChildProcess | undefined
   try {
     const base = String(await freeBasePort())
     await runLocal('up', '-n', '1', '--base-port', base, '--detach')
+    // An agent with data is kept while another one runs, and does not say whether the ring names it.
+    const n1 = ['-e', 'setInterval(Date, 1000)', 'agent', '--data-dir', join(dir, 'l/n1/data')]
+    silent = spawn(process.execPath, n1, { stdio: 'ignore' })
+    recordAgentPid(join(dir, 'l'), 'n1', silent.pid ?? null)
     await Promise.all(Array.from({ length: count }, () => runLocal('add')))
   } finally {
     process.argv = argv
+    silent?.kill('SIGKILL')
   }
   expect(readLocalState(join(dir, 'l'))?.agents.map(({ name }) => name)).toEqual(names)
 })

@@ -4,7 +4,15 @@
  */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { spawn, type ChildProcess } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,6 +20,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { withFileLock } from '../../../src/features/common/cli/file-lock.js'
 import {
   addAgent,
+  discardFailedAgent,
   requireLocalAgent,
   requireLocalState,
   planAgents,
@@ -23,7 +32,7 @@ import { listLocalAgents } from '../../../src/cli/client/local-agents.js'
 import { resolveTargetUrl } from '../../../src/cli/client/target.js'
 import { watchCluster } from '../../../src/cli/layout/cluster-watcher.js'
 import { buildProgram } from '../../../src/cli/program.js'
-import { waitForOwnership } from '../../../src/features/local-cluster/cli/join-wait.js'
+import { mayBeInRing, waitForOwnership } from '../../../src/features/local-cluster/cli/join-wait.js'
 import {
   findFreeBasePort,
   maxBasePort,
@@ -46,7 +55,7 @@ import {
   writeLocalState,
 } from '../../../src/cli/client/local-cluster-state.js'
 import type { LocalAgent } from '../../../src/cli/client/local-cluster-state.js'
-import { formatDroppedFlags } from '../../../src/features/local-cluster/cli/up.js'
+import { expectsRing, formatDroppedFlags } from '../../../src/features/local-cluster/cli/up.js'
 import {
   seesAllUp,
   waitForClusterStart,
@@ -650,6 +659,120 @@ test('the wait for a new agent ends once it is on standby', () =>
       await expect(waitForOwnership(dir, added, undefined, options)).resolves.toBeUndefined()
     },
   ))
+
+describe('a join that does not end', () => {
+  const JOINING = nodeStatus(2, { state: 'joining' })
+  const IDLE = { epoch: 1, frozen: false, moves: [], intents: [] }
+  const MOVE = { id: 'a', what: 'join n2', stage: 'prepare', since: 1, share: 1, waitsFor: null }
+  const STREAM = {
+    node: 'n2',
+    ranges: 1,
+    rangesDone: 0,
+    fraction: 0,
+    bytesLeft: null,
+    secondsLeft: null,
+    waitsFor: [],
+  }
+
+  /** n1 responds with these movements, and n2 is the new agent. */
+  function withJoin(getMoves: () => object, run: (added: LocalAgent) => Promise<void>) {
+    return withServer(
+      ({ url = '' }, response) =>
+        sendJson(
+          response,
+          url.startsWith('/v1/moves')
+            ? { ...IDLE, ...getMoves() }
+            : { ...clusterStatus([nodeStatus(1), JOINING]), epoch: 1 },
+        ),
+      async (api) => {
+        const added = { ...agent(2, spawnFakeAgent(dir, 'n2')), api, flags: [] }
+        writeLocalState(dir, stateWith({ ...agent(1, spawnFakeAgent()), api }, added))
+        mkdirSync(getAgentPaths(dir, 'n2').data, { recursive: true })
+        await run(added)
+      },
+    )
+  }
+
+  function wait(added: LocalAgent, stop = new AbortController().signal): Promise<void> {
+    const print = (): void => undefined
+    const program = buildProgram(new FakeContext())
+    return waitForOwnership(dir, added, undefined, {
+      stop,
+      print,
+      printSentence: print,
+      program,
+      stallTimeoutMs: 150,
+    })
+  }
+
+  test.each([
+    { stage: 'has not begun', moves: [], isKept: false },
+    { stage: 'has begun', moves: [{ ...MOVE, hostIds: [JOINING.hostId] }], isKept: true },
+  ])('fails without progress, and if it $stage, its agent is kept: $isKept', ({ moves, isKept }) =>
+    withJoin(
+      () => ({ moves }),
+      async (added) => {
+        await expect(wait(added)).rejects.toMatchObject({ exitCode: 1 })
+        await discardFailedAgent(dir, added, () => mayBeInRing(dir, added))
+        expect([
+          isRunning(added, dir),
+          existsSync(getAgentPaths(dir, 'n2').data),
+          requireLocalState(dir).agents.length === 2,
+        ]).toEqual([isKept, isKept, isKept])
+      },
+    ),
+  )
+
+  test.each([
+    {
+      what: 'rows are streamed',
+      getMoves: (bytes: number) => ({ moves: [{ ...MOVE, copies: [{ ...STREAM, bytes }] }] }),
+    },
+    {
+      what: 'a batch is open',
+      getMoves: () => ({ intents: [{ id: 'a', why: '', startsAt: '' }] }),
+    },
+  ])('is awaited while $what', ({ getMoves }) => {
+    const stop = new AbortController()
+    let polls = 0
+    return withJoin(
+      () => {
+        if (++polls === 6) stop.abort()
+        return getMoves(polls)
+      },
+      (added) => expect(wait(added, stop.signal)).resolves.toBeUndefined(),
+    )
+  })
+})
+
+test.each([['--name', 'web'], ['--api=127.0.0.1:9100'], ['--data-dir', 'other']])(
+  'up and add refuse %s, and write nothing',
+  async (...flags) => {
+    const words = flags.filter((word) => typeof word === 'string')
+    for (const command of [['up', '--secure', '--detach'], ['add']])
+      expect(
+        await runCli(['local', ...command, '--dir', dir, '--', ...words], new FakeContext()),
+      ).toBe(2)
+    expect(readdirSync(dir)).toEqual([])
+  },
+)
+
+test('up waits for a ring if the last --expect of its agents asks for one', () => {
+  const lines = [
+    '--expect 3',
+    '--kv --expect=3',
+    '--expect 0 --expect=2',
+    '--expect 2 --expect 0',
+    '--tokens 3',
+  ]
+  expect(lines.map((line) => expectsRing(line.split(' ')))).toEqual([
+    true,
+    true,
+    true,
+    false,
+    false,
+  ])
+})
 
 test('advice includes --api if a command without it could reach another cluster', () => {
   const defaultDir = join(dir, '.murmur')

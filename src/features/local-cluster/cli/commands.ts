@@ -8,6 +8,7 @@ import { wrapParagraph } from '../../../cli/terminal/clip.js'
 import { runAbortable, type CommandContext, printLine } from '../../../cli/command-context.js'
 import {
   addAgent,
+  checkAgentFlags,
   requireLocalAgent,
   formatApiFlag,
   discardFailedAgent,
@@ -18,7 +19,7 @@ import { listLocalAgents } from '../../../cli/client/local-agents.js'
 import { listActiveAgents, startAndRecordAgent, requireLocalState, stopAgents } from './cluster.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
 import type { LocalAgent } from '../../../cli/client/local-cluster-state.js'
-import { fetchLocalStatus, waitForOwnership } from './join-wait.js'
+import { fetchLocalStatus, mayBeInRing, waitForOwnership } from './join-wait.js'
 import { stopAll } from './stop-all.js'
 import { waitForConvergence } from './convergence.js'
 
@@ -117,24 +118,27 @@ export class LocalCommands {
   }
 
   async add(flags: readonly string[]): Promise<void> {
+    const { dir, program, print, printSentence } = this
     rejectFormerFlags(flags)
-    const before = await fetchLocalStatus(this.dir)
-    const agent = await withFileLock(this.dir, () => addAgent(this.dir, flags))
-    await this.waitUntilSeenByAll([agent], 'is up').catch(async (error: unknown) => {
-      await withFileLock(this.dir, () => {
-        discardFailedAgent(this.dir, agent)
-        return Promise.resolve()
-      })
+    checkAgentFlags(flags)
+    const before = await fetchLocalStatus(dir)
+    const agent = await withFileLock(dir, () => addAgent(dir, flags))
+    try {
+      await this.waitUntilSeenByAll([agent], 'is up')
+      await runAbortable(this.context, (stop) =>
+        waitForOwnership(dir, agent, before, { stop, program, print, printSentence }),
+      )
+    } catch (error) {
+      const isDiscarded = await withFileLock(dir, () =>
+        discardFailedAgent(dir, agent, () => mayBeInRing(dir, agent)),
+      )
+      printSentence(
+        isDiscarded
+          ? `${agent.name} was not added.`
+          : `${agent.name} is kept, because it may still join; see ${this.formatQuery('moves')}.`,
+      )
       throw error
-    })
-    await runAbortable(this.context, (stop) =>
-      waitForOwnership(this.dir, agent, before, {
-        stop,
-        program: this.program,
-        print: this.print,
-        printSentence: this.printSentence,
-      }),
-    )
+    }
   }
 
   list(json: boolean): void {

@@ -1,12 +1,11 @@
 /** Waits for a local cluster to converge (every agent sees all others up) and to become stable. */
 import { resolve } from 'node:path'
-import { command, msg } from '../../../base/message.js'
 import type { ClusterStatus } from '../../../reports/status.js'
 import { parseApiUrl, callAgent } from '../../../cli/client/api.js'
 import { createTransport } from '../../../client/socket.js'
 import { CommandFailure, ReservedPortFailure } from '../../../cli/failure.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
-import { getApiArguments, listRunningAgents } from './cluster.js'
+import { listRunningAgents } from './cluster.js'
 import { readStderrTail } from './process.js'
 import { isRunning } from '../../../cli/client/local-agents.js'
 import { readLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
@@ -40,14 +39,10 @@ async function pollStatus(agent: LocalAgent): Promise<ClusterStatus | undefined>
     if (error instanceof ReservedPortFailure)
       throw new CommandFailure(
         `Cannot connect to ${agent.name} at ${agent.api}: the port is reserved for another ` +
-          'protocol. Stop the cluster and start it with another --base-port.',
+          'protocol. Start the cluster with another --base-port.',
       )
     if (!(error instanceof CommandFailure) || !error.code.startsWith('token.')) return undefined
-    throw new CommandFailure(
-      msg`The agents are running. ${error.unrendered}`,
-      undefined,
-      error.code,
-    )
+    throw error
   })
 }
 
@@ -175,11 +170,8 @@ function notConvergedError(
   const why =
     unresponsive.length > 0
       ? `there is no response from ${unresponsive.join(', ')}`
-      : 'they do not all see each other yet'
-  return new CommandFailure(
-    msg`The agents are running, but ${why}. Check
-      ${command('status', ...getApiArguments(dir))} or their logs in ${dir}.`,
-  )
+      : 'they do not all see each other'
+  return new CommandFailure(`The agents have started, but ${why}. Check their logs in ${dir}.`)
 }
 
 function checkStillRunning(dir: string, agent: LocalAgent): void {

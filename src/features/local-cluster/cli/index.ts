@@ -18,6 +18,7 @@ const parseRunSeconds = secondsParser(0.1, 86400)
 const NOTES = `
 Agents are named n1, n2, ... and run as separate processes, with data and logs in DIR/NAME. n1 uses
 ports 7946 (gossip) and 7980 (API), n2 uses 7947 and 7981, and so on; --base-port shifts them all.
+The agent flags --name, --api and --data-dir are therefore refused.
 
 Examples:
   murmur local up --watch          five agents with a live view; Ctrl-C stops them
@@ -76,7 +77,10 @@ function defineUpCommand(local: Command, context: CommandContext, program: Comma
   addSubcommand(local, 'up', 'run a trial cluster on this machine until Ctrl-C')
     .option('-n, --nodes <N>', 'number of agents (default: as last time, or 5)', parseAgentCount)
     .option('--base-port <P>', 'gossip port of n1 (default: as last time, or 7946)', parseBasePort)
-    .option('-d, --detach', 'return once the cluster has formed, and leave it running')
+    .option(
+      '-d, --detach',
+      'return once the cluster has formed, and leave it running; a failure stops it',
+    )
     .option('-w, --watch', 'show a live view of the cluster')
     .option(
       '--expect <N>',
@@ -113,7 +117,8 @@ Examples:
 const ADD_EXAMPLES = `
 The agent joins automatically and inherits the agent flags of murmur local up. If there is a ring,
 the command prints each new epoch and the progress of streaming, and then what each node owns and has
-sent. Ctrl-C stops waiting and leaves the agent running.
+sent. Ctrl-C stops waiting and leaves the agent running. The command fails after a minute without
+progress. A failure deletes the new agent, unless its join has begun.
 
 Examples:
   murmur local add

@@ -28,7 +28,13 @@ import {
   type WatchOptions,
   UNKNOWN_CLUSTER,
 } from '../../../cli/layout/cluster-watcher.js'
-import { findRequiredApi, listActiveAgents, listRunningAgents, startCluster } from './cluster.js'
+import {
+  checkAgentFlags,
+  findRequiredApi,
+  listActiveAgents,
+  listRunningAgents,
+  startCluster,
+} from './cluster.js'
 import { formatHints, formatProvisionalNote } from './hints.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
 import { createChangePanel, trackChanges } from './change-panel.js'
@@ -103,6 +109,7 @@ export class LocalUp {
   async run(options: UpOptions, flags: readonly string[]): Promise<void> {
     rejectFormerFlags(flags)
     const { nodes: count, basePort, expect } = options
+    checkAgentFlags(flags)
     if (options.detach && options.for !== undefined)
       this.context.err.write(
         `--for has no effect with --detach. Stop the agents with \`${getInvocationName()} local ` +
@@ -126,11 +133,18 @@ export class LocalUp {
         this.context.err.write(withSample ? formatExistingNote(this.dir) : FLAGS_NOTE)
       const wantsRing = options.bootstrap ?? options.sample ?? this.sample === 'pending'
       this.shouldBootstrap = wantsRing && !hasRingFlag
-      if (options.detach) await this.runDetached(agents, expect !== undefined)
+      if (options.detach)
+        await this.runDetached(agents, expectsRing(all)).catch(this.stopAndRethrow)
       else await this.runAttached(agents, options)
     } finally {
       removeStopHandler()
     }
+  }
+
+  /** Nobody would stop the agents of a command that has failed. Their data stays. */
+  private readonly stopAndRethrow = async (error: unknown): Promise<never> => {
+    this.print(await stopAll(this.dir, this.context.cwd, this.force.signal))
+    throw error
   }
 
   private handleStopSignal(): void {
@@ -358,6 +372,12 @@ export class LocalUp {
   }
 
   private readonly print = (text: string): void => printLine(this.context.out, text)
+}
+
+/** Whether the last `--expect` among the agents' flags makes them bootstrap a ring. */
+export function expectsRing(flags: readonly string[]): boolean {
+  const words = flags.flatMap((word) => (word.startsWith('--expect=') ? word.split('=') : word))
+  return words.includes('--expect') && Number(words[words.lastIndexOf('--expect') + 1]) > 0
 }
 
 /**
