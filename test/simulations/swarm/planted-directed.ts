@@ -11,6 +11,16 @@ interface DirectedBug extends Omit<PlantedBug, 'seed' | 'scenarioFilter'> {
 
 export const directedBugs: readonly DirectedBug[] = [
   {
+    bug: 'voters accept a record that costs them their majority from a proposer that was paused',
+    foundBy: [
+      'cluster/simulated/ending-changes.medium.test.ts',
+      'object to a proposer that was paused',
+    ],
+    file: 'cluster/changes/proposals/proposal-validator.ts',
+    right: `localPlan.record, (id) => peers.isUnavailable(id))`,
+    wrong: `localPlan.record, () => false)`,
+  },
+  {
     bug: 'a held report overwrites a later critical finding',
     foundBy: ['gossip/simulated/held-metadata.test.ts', 'does not overwrite a critical finding'],
     file: 'gossip/dissemination/node-metadata.ts',
