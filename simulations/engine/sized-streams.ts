@@ -11,7 +11,7 @@ import { computeMoveTransfers } from '../../src/cluster/plan/affected-ranges.js'
 import { toMoveId } from '../../src/cluster/record/batch.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { streamThroughput } from '../../src/cluster/stream-throughput.js'
-import { aggregateFlows, findBusiestShare } from '../../src/ring/plan.js'
+import { findBusiestShare } from '../../src/ring/streaming-work.js'
 import type { VirtualHost } from './host.js'
 import type { PlannedRing } from './scenario.js'
 import type { World } from './world.js'
@@ -82,7 +82,7 @@ export class SizedStreams {
     const transfers = computeMoveTransfers(record, move, at(record.keyspaces, 0)).filter(
       ({ source, others }) => [source ?? [], others].flat().some((old) => !isDead(old.id)),
     )
-    const share = findBusiestShare(aggregateFlows(transfers), isDead, true)
+    const share = findBusiestShare(transfers, isDead, true)
     return (dataBytes * share) / (throughput * BYTES_PER_MS_AT_1_MIB_PER_S)
   }
 }

@@ -21,6 +21,7 @@ import {
   computeTransfers,
   type Transfer,
 } from './transfer.js'
+import type { StreamTask } from './streaming-work.js'
 import { reusedNameWarning, findPlacementWarnings, type PlacementWarning } from './warnings.js'
 import {
   applyChange,
@@ -145,13 +146,13 @@ export function planChange(
  *
  * @param isRebalanced whether the last one results from a rebalance, so that warnings do not
  *   recommend another
- * @returns also the flows of each movement
+ * @returns also the streams of each movement
  */
 export function sumMovements(
   placements: readonly Placement[],
   planner: TokenPlanner,
   isRebalanced = false,
-): { readonly plan: Plan; readonly movements: readonly Flow[][] } {
+): { readonly plan: Plan; readonly movements: readonly StreamTask[][] } {
   const before = at(placements, 0)
   const after = at(placements, placements.length - 1)
   const steps = placements.slice(1).map((next, i) => ({
@@ -161,10 +162,8 @@ export function sumMovements(
   const transfers = steps.flatMap((step) => step.transfers)
   const refills = steps.flatMap((step) => step.refills)
   const refilled = refills.reduce((sum, { share, targets }) => sum + share * targets.length, 0)
-  const movements = steps.map((step) =>
-    aggregateFlows(listStreamTasks(step.transfers, step.refills)),
-  )
-  const flows = mergeFlows(movements.flat())
+  const movements = steps.map((step) => [...listStreamTasks(step.transfers, step.refills)])
+  const flows = mergeFlows(movements.flatMap((tasks) => aggregateFlows(tasks)))
   const plan = {
     before,
     after,
@@ -188,8 +187,6 @@ function computeRefills(before: Placement, after: Placement): RefilledRange[] {
       : { range, targets, olds: replicas.oldReplicas, share: rangeFraction(range) }
   })
 }
-
-type StreamTask = Pick<Transfer, 'source' | 'others' | 'target' | 'share'>
 
 /**
  * Yields transfers and refills in one form. A refill reads from several old replicas, but is
@@ -230,28 +227,6 @@ export function mergeFlows(all: Iterable<Flow>): Flow[] {
     flows.set(key, { from, to, ...sum })
   }
   return [...flows.values()].sort((a, b) => b.share - a.share)
-}
-
-/**
- * Returns the share that the busiest node must get through its rate limit in one movement. Nodes stream
- * in parallel, so this determines how long the movement takes.
- *
- * @param isDown whether a source is down. The other replicas then share its work.
- * @param isVerified whether the store is the built-in one, whose senders read their rows again. Both
- *   reads and the received rows count against one limit. Another store limits each direction.
- */
-export function findBusiestShare(
-  flows: readonly Flow[],
-  isDown: (id: string) => boolean,
-  isVerified: boolean,
-): number {
-  const { received, sent } = sumByNode(flows)
-  const getWork = (id: string): number => {
-    const incoming = received.get(id) ?? 0
-    const outgoing = isDown(id) ? 0 : (sent.get(id) ?? 0)
-    return isVerified ? incoming + 2 * outgoing : Math.max(incoming, outgoing)
-  }
-  return [...received.keys(), ...sent.keys()].reduce((max, id) => Math.max(max, getWork(id)), 0)
 }
 
 function sumByNode(flows: readonly Flow[]): Record<'received' | 'sent', Map<string, number>> {

@@ -255,9 +255,17 @@ test.each([
     share: 3 / 4,
   },
   { change: 'a join to one node', size: 1, factor: 3, args: ['--add', 'n9:dc1:r1'], share: 2 },
+  {
+    change: 'a replacement of one of two nodes',
+    size: 2,
+    factor: 2,
+    args: ['--replace', 'n0=n9'],
+    share: 2,
+  },
+  { change: 'a second replica', size: 2, factor: 1, args: ['--rf', '2'], share: 1 },
   { change: 'a third replica', size: 3, factor: 2, args: ['--rf', '3'], share: 1 },
 ])(
-  'in $change, the busiest node receives and twice sends $share of the data',
+  'in $change, the busiest node receives or reads $share of the data',
   async ({ size, factor, args, share }) => {
     const nodes = Array.from({ length: size }, (_, i) => ({
       name: `n${i}`,

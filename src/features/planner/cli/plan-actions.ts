@@ -10,7 +10,8 @@ import type { CommandContext } from '../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../cli/failure.js'
 import { writeFileAtomically } from '../../../cli/text-files.js'
 import { streamThroughput } from '../../../cluster/stream-throughput.js'
-import { createPlacement, findBusiestShare, sumMovements, type Plan } from '../../../ring/plan.js'
+import { createPlacement, sumMovements, type Plan } from '../../../ring/plan.js'
+import { findBusiestShare } from '../../../ring/streaming-work.js'
 import type { WhatIf } from '../../../ring/what-if.js'
 import { assumeIf, assumeOfNodes, hasInventedTokens, type Assumption } from '../core/assumptions.js'
 import { getPlanner, planMovements, type ChangePlan } from '../core/change-plan.js'
@@ -188,7 +189,7 @@ function sumBusiestShares(
     ...changes.flatMap((change) => (change.kind === 'replace' ? change.name : [])),
   ])
   return movements.reduce(
-    (sum, flows) => sum + findBusiestShare(flows, (name) => down.has(name), includesVerification),
+    (sum, tasks) => sum + findBusiestShare(tasks, (name) => down.has(name), includesVerification),
     0,
   )
 }

@@ -1,7 +1,8 @@
 /** Plans a sequence of changes as the sum of the range movements that a cluster runs for it. */
 import { at } from '../../../base/assert.js'
 import { Placement } from '../../../ring/placement.js'
-import { createPlacement, sumMovements, type Flow, type Plan } from '../../../ring/plan.js'
+import { createPlacement, sumMovements, type Plan } from '../../../ring/plan.js'
+import type { StreamTask } from '../../../ring/streaming-work.js'
 import type { Topology } from '../../../ring/topology.js'
 import {
   applyChange,
@@ -19,8 +20,8 @@ import {
 
 export interface ChangePlan {
   readonly plan: Plan
-  /** The flows of each movement. They run one after another. */
-  readonly movements: readonly (readonly Flow[])[]
+  /** The streams of each movement. They run one after another. */
+  readonly movements: readonly (readonly StreamTask[])[]
   /** Whether the agents' planner got several changes at once. */
   readonly isBatched: boolean
   /** Whether several nodes join and several leave among such changes. */
