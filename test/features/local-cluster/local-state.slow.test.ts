@@ -20,7 +20,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { withFileLock } from '../../../src/features/common/cli/file-lock.js'
 import {
   addAgent,
-  discardFailedAgent,
   requireLocalAgent,
   requireLocalState,
   planAgents,
@@ -32,7 +31,8 @@ import { listLocalAgents } from '../../../src/cli/client/local-agents.js'
 import { resolveTargetUrl } from '../../../src/cli/client/target.js'
 import { watchCluster } from '../../../src/cli/layout/cluster-watcher.js'
 import { buildProgram } from '../../../src/cli/program.js'
-import { mayBeInRing, waitForOwnership } from '../../../src/features/local-cluster/cli/join-wait.js'
+import { discardFailedAgent } from '../../../src/features/local-cluster/cli/discard.js'
+import { waitForOwnership } from '../../../src/features/local-cluster/cli/join-wait.js'
 import {
   findFreeBasePort,
   maxBasePort,
@@ -713,7 +713,7 @@ describe('a join that does not end', () => {
       () => ({ moves }),
       async (added) => {
         await expect(wait(added)).rejects.toMatchObject({ exitCode: 1 })
-        await discardFailedAgent(dir, added, () => mayBeInRing(dir, added))
+        await discardFailedAgent(dir, added)
         expect([
           isRunning(added, dir),
           existsSync(getAgentPaths(dir, 'n2').data),

@@ -11,15 +11,15 @@ import {
   checkAgentFlags,
   requireLocalAgent,
   formatApiFlag,
-  discardFailedAgent,
   killAgent,
   setPaused,
 } from './cluster.js'
 import { listLocalAgents } from '../../../cli/client/local-agents.js'
 import { listActiveAgents, startAndRecordAgent, requireLocalState, stopAgents } from './cluster.js'
+import { discardFailedAgent } from './discard.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
 import type { LocalAgent } from '../../../cli/client/local-cluster-state.js'
-import { fetchLocalStatus, mayBeInRing, waitForOwnership } from './join-wait.js'
+import { fetchLocalStatus, waitForOwnership } from './join-wait.js'
 import { stopAll } from './stop-all.js'
 import { waitForConvergence } from './convergence.js'
 
@@ -129,9 +129,7 @@ export class LocalCommands {
         waitForOwnership(dir, agent, before, { stop, program, print, printSentence }),
       )
     } catch (error) {
-      const isDiscarded = await withFileLock(dir, () =>
-        discardFailedAgent(dir, agent, () => mayBeInRing(dir, agent)),
-      )
+      const isDiscarded = await withFileLock(dir, () => discardFailedAgent(dir, agent))
       printSentence(
         isDiscarded
           ? `${agent.name} was not added.`

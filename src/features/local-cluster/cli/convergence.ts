@@ -2,6 +2,7 @@
 import { resolve } from 'node:path'
 import type { ClusterStatus } from '../../../reports/status.js'
 import { parseApiUrl, callAgent } from '../../../cli/client/api.js'
+import type { MovesResponse } from '../../../client/change-schemas.js'
 import { createTransport } from '../../../client/socket.js'
 import { CommandFailure, ReservedPortFailure } from '../../../cli/failure.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
@@ -25,6 +26,10 @@ const STALE_FINDINGS_MS = 2000
 /** Returns an agent's status, or undefined if the request fails. */
 export async function tryFetchStatus(agent: LocalAgent): Promise<ClusterStatus | undefined> {
   return pollStatus(agent).catch(() => undefined)
+}
+
+export function tryFetchMoves({ api }: LocalAgent): Promise<MovesResponse | undefined> {
+  return callAgent(parseApiUrl(api), 'GET /v1/moves', {}).catch(() => undefined)
 }
 
 /**
