@@ -10,6 +10,8 @@ import { describeReason } from '../record/reason-text.js'
 import type { PlanReason } from '../record/reason.js'
 import { describeWait, type WaitReason } from './wait-reasons.js'
 
+export type HostPredicate = (hostId: HostId) => boolean
+
 /** The members' acknowledgements that a plan is based on. */
 export interface AckLookup {
   /** The latest epoch that a member has persisted and applied. */

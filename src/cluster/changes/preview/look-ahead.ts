@@ -23,7 +23,7 @@ import { NO_ACKS, planWithAllAcks } from '../../plan/plan.js'
 import { isDecided } from '../../plan/record-draft.js'
 import { encodeRecord } from '../../record/record-codec.js'
 import type { Move, RingRecord } from '../../record/record.js'
-import type { HostPredicate } from './absence-checks.js'
+import type { HostPredicate } from '../../plan/step.js'
 import { listNewMoves } from './dry-run.js'
 import { findMembersPendingRemoval } from './removal-prediction.js'
 

@@ -14,7 +14,7 @@ import {
 } from '../../change-request.js'
 import { findRingMember, type RingRecord } from '../../record/record.js'
 import { buildDatacenterRemovalCommand, buildRemoveCommand } from '../../recovery-advice.js'
-import type { HostPredicate } from './absence-checks.js'
+import type { HostPredicate } from '../../plan/step.js'
 import { findAwaitedNodes } from './preview.js'
 import { predictRemovalRejection } from './removal-prediction.js'
 

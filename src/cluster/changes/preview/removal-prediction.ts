@@ -10,9 +10,8 @@ import { planRemoval, planReplacement } from '../../plan/membership.js'
 import { NO_ACKS } from '../../plan/plan.js'
 import { cannotCompleteWithout, isIrrevocable } from '../../plan/barriers.js'
 import { completeMove, revertMove } from '../../plan/move-effects.js'
-import type { PlannerRejection, RequestDecision } from '../../plan/step.js'
+import type { HostPredicate, PlannerRejection, RequestDecision } from '../../plan/step.js'
 import type { Move, RingRecord } from '../../record/record.js'
-import type { HostPredicate } from './absence-checks.js'
 
 /**
  * By record, then by request ID and the movements that would be rolled back. The voters need a

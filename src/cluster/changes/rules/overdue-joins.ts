@@ -6,10 +6,9 @@
 import { NO_AUTHOR, type ChangeRequest } from '../../change-request.js'
 import { revertMove } from '../../plan/move-effects.js'
 import type { BlockedChange } from '../../plan/planner-result.js'
-import type { PlannerRejection } from '../../plan/step.js'
+import type { HostPredicate, PlannerRejection } from '../../plan/step.js'
 import { encodeRecord, type EncodedRecord } from '../../record/record-codec.js'
 import type { Move } from '../../record/record.js'
-import type { HostPredicate } from '../preview/absence-checks.js'
 import { previewChange, withPendingJoins } from '../preview/preview.js'
 
 /** Whether a change waits for a join to complete, and not merely for it to end. */
