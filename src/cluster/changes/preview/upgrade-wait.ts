@@ -5,7 +5,7 @@
  * that asks to join by itself repeats its request with its present level.
  */
 import { createAdvice } from '../../../base/advice.js'
-import type { HostId } from '../../../gossip/identity.js'
+import { BUILD_METADATA_KEY } from '../../../base/metadata-keys.js'
 import {
   describeChange,
   getJoiningNode,
@@ -15,17 +15,19 @@ import {
 import type { BlockedChange } from '../../plan/planner-result.js'
 import { createCommandStep } from '../../plan/step.js'
 import { describeWait } from '../../plan/wait-reasons.js'
-import type { RingRecord } from '../../record/record.js'
+import type { RecordMember, RingRecord } from '../../record/record.js'
+import type { Peers } from '../state/peers.js'
+import { decodeBuild } from '../wire/build-metadata.js'
 
 /**
  * Returns what an upgrade waits for; undefined for any other change.
- * @param getGossipedLevel the level that a member's agent supports, if it is up and can report that
+ * @param peers shows which members are about to report a higher level
  */
 export function findUpgradeWait(
   change: RingChange,
   record: RingRecord,
   pending: readonly ChangeRequest[],
-  getGossipedLevel: (hostId: HostId) => number | undefined = () => undefined,
+  peers?: Peers,
 ): Omit<BlockedChange, 'id'> | undefined {
   if (change.kind !== 'upgrade' || change.features <= record.features) return undefined
   const level = change.features
@@ -43,9 +45,11 @@ export function findUpgradeWait(
     return { why: describeWait(reason), reason, missing: [], ...createAdvice(wait, ...steps) }
   }
   const behind = record.members.filter(({ features }) => features < level)
+  const willReport = ({ hostId }: RecordMember): boolean =>
+    peers?.isUnavailable(hostId) === false &&
+    (decodeBuild(peers.getPublishedValue(hostId, BUILD_METADATA_KEY))?.featureLevel ?? 0) >= level
   // The planner refuses the upgrade if a member is indeed too old.
-  if (behind.length === 0 || behind.some(({ hostId }) => (getGossipedLevel(hostId) ?? 0) < level))
-    return undefined
+  if (behind.length === 0 || !behind.every(willReport)) return undefined
   const reason = { code: 'wait.level-reports', nodes: behind.map(({ name }) => name) } as const
   return { why: describeWait(reason), reason, missing: [] }
 }
