@@ -1,6 +1,9 @@
 /** Finds the user at the other end of a TCP connection within this host, in Linux's socket tables. */
 import { readFileSync } from 'node:fs'
 import type { Socket } from 'node:net'
+// oxlint-disable-next-line murmur/scoped -- all agents of a process share the scans
+import { setTimeout as sleep } from 'node:timers/promises'
+import { monotonic } from '../system/clock.js'
 import { readSocketTable, type SocketRow } from './proc-net.js'
 
 /** ESTABLISHED, FIN_WAIT1 and FIN_WAIT2: a client may end its side after it has sent its request. */
@@ -19,6 +22,8 @@ interface Lookup {
 /** Bounded by the listeners' connection limits. */
 const waiting: Lookup[] = []
 let isScanning = false
+/** Even an empty table takes milliseconds, so scans get at most half of the time. */
+let nextScanAt = 0
 
 /**
  * Resolves to the ID of the peer's user. Undefined if the peer has closed its socket, is in another
@@ -34,10 +39,14 @@ export function findPeerUser(socket: Socket): Promise<number | undefined> {
 async function scanWhileWaiting(): Promise<void> {
   isScanning = true
   while (waiting.length > 0) {
+    const rest = nextScanAt - monotonic()
+    if (rest > 0) await sleep(rest)
+    const startedAt = monotonic()
     // A dual-stack client of an IPv4 address, such as Java's, is in the table of IPv6.
     for (const lookup of await scan('tcp6', await scan('tcp', waiting.splice(0))))
       if (++lookup.scans < SCANS_PER_LOOKUP && isConnected(lookup.socket)) waiting.push(lookup)
       else lookup.resolve(undefined)
+    nextScanAt = monotonic() + (monotonic() - startedAt)
   }
   isScanning = false
 }
