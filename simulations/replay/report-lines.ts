@@ -89,5 +89,5 @@ function formatCounters({ counters, health }: ReplayReport): string[] {
   return [
     'Counters:',
     ...formatPaddedTable(entries.map(([name, count]) => [`  ${name}`, String(count)])),
-  ]
+  ].map((line) => line.trimEnd())
 }

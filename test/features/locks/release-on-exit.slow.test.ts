@@ -6,6 +6,7 @@ import { copyFile, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { openUserDirectory } from '../../../src/agent/disk/user-directory.js'
 import { ensureBuilt } from '../../harness/built.js'
 import { until } from '../../harness/until.js'
 import { setUpAgentCleanup, startAgent } from './ring.js'
@@ -47,6 +48,8 @@ const HOSTS: Record<string, (folder: string) => Promise<Launch>> = {
   // Bash reads .bashrc if its input is a socket and no other bash has started it.
   async 'whose .bashrc replaces the shell'(folder) {
     await writeFile(join(folder, '.bashrc'), 'exec true\n')
+    // The agents must share their loopback key.
+    await symlink((await openUserDirectory()) ?? '', join(folder, '.murmur'))
     return { env: { HOME: folder, SHLVL: '0' } }
   },
   async 'whose BASH_ENV replaces the shell'(folder) {
