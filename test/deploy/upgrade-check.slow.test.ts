@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { FORMER_SETTINGS } from '../../src/base/former-settings.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-maintainer-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -29,6 +30,8 @@ const UPGRADES = [
   { settings: `${KEYED}externalData: true\napi: unix:/run/murmur/api.sock`, stops: true },
   { settings: `${KEYED}api: 0.0.0.0:7980`, stops: false },
   { settings: `${KEYED}api: '[::1]:7980'`, stops: true },
+  { settings: `${KEYED}copyRate: 5`, stops: false },
+  { settings: KEYED, flags: '--data-reserve 1', stops: false },
   { settings: KEYED, flags: '--config other.yaml', stops: false },
   { settings: KEYED, flags: '--seeds a:1 --seeds b:1 --rack r --rack r', stops: true },
   { settings: `${KEYED}rack: \${ZONE}`, stops: true },
@@ -57,4 +60,10 @@ testOnLinux.each(UPGRADES)('an upgrade of %j', ({ settings, stops, ...unit }) =>
   const { status } = spawnSync('/bin/sh', ['-c', script, 'preinst', 'stop'], { env })
   const hasDrained = readFileSync(join(bin, 'calls'), 'utf8').includes('drain')
   expect({ status, hasDrained }).toEqual({ status: stops ? 0 : 1, hasDrained: stops })
+})
+
+test('the script knows every former setting', () => {
+  const [, names] =
+    /former_settings='([^']*)'/.exec(readFileSync('deploy/package.sh', 'utf8')) ?? []
+  expect(names?.split(/\s+/)).toEqual([...FORMER_SETTINGS.keys()])
 })
