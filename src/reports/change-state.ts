@@ -165,7 +165,8 @@ function findVoidOutcome(
 
 /**
  * Like `findVoidOutcome`, at an agent that has not seen the request, or has restarted. The reason
- * names its node only by name, and only a decommission can be confirmed from it.
+ * names its node only by name, and only a decommission can be confirmed from it. A reason that a
+ * repeated join or replacement gets too leaves the outcome unknown.
  */
 function findOutcomeByName(
   refused: ChangeState,
@@ -179,11 +180,11 @@ function findOutcomeByName(
     )
     return twin && namesakes.length === 0 ? findChangeState(twin.id, ring) : undefined
   }
+  if (reason.code === 'node.already-member') return undefined
   if (reason.code !== 'node.not-member') return refused
   const bans = record.banned.filter(({ name }) => name === reason.node)
-  const left = bans.filter(({ as }) => as === 'left')
-  if (left.length === 0) return refused
-  return left.length === bans.length ? { ...refused, state: 'done' } : undefined
+  if (bans.every(({ as }) => as === 'removed' || as === 'cancelled')) return refused
+  return bans.every(({ as }) => as === 'left') ? { ...refused, state: 'done' } : undefined
 }
 
 /** The outcome of a request that ended before any record decided it. */

@@ -1,7 +1,6 @@
 /** `--wait`, `murmur wait` and `--if-needed` agree on what became of a change, and say what it risks. */
 import { afterEach, expect, test } from '@jest/globals'
 import { at } from '../../src/base/assert.js'
-import { Node } from '../../src/node/node.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { bootstrapDatacenters } from '../cluster/simulated/datacenter-helpers.js'
 import { diagnoseAt } from '../cluster/simulated/doctor-helpers.js'
@@ -69,11 +68,7 @@ test('two decommissions of one node both succeed, although an earlier namesake w
 })
 
 test('two replacements of one node by the same agent share their outcome', async () => {
-  // Only an agent that saw the second request can confirm it. With this ring's order of proposers,
-  // which follows from its level, n3 does.
-  cluster = ScriptedCluster.create({
-    make: (node, now) => new Node({ ...node, features: 13, standby: node.name === 's1' }, now),
-  })
+  cluster = ScriptedCluster.create()
   cluster.startHosts('s1')
   cluster.crash('n5')
   const ids: string[] = []
@@ -82,7 +77,12 @@ test('two replacements of one node by the same agent share their outcome', async
   cluster.advanceUntilMoving()
   cluster.settle()
   expect(new Set(ids).size).toBe(2)
-  for (const id of ids) expect(await check('n3', id)).toMatchObject({ exit: 0, state: 'done' })
+  for (const id of ids) {
+    for (const agent of ['n1', 'n2'])
+      expect(await check(agent, id)).toMatchObject({ exit: 0, state: 'done' })
+    // Another agent may never have seen the second request.
+    for (const agent of ['n3', 'n4']) expect(await check(agent, id)).not.toMatchObject(REFUSED)
+  }
 })
 
 test('two removals of one joining node both succeed', async () => {
