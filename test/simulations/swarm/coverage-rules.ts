@@ -39,7 +39,13 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
   ],
   'Only simulated baselines run it': ['gossip/dissemination/periodic-sync.ts'],
   'The swarm forms its clusters by gossip': ['gossip/membership/preset-members.ts'],
-  'Only the stored records of old rings need it': ['cluster/record/legacy-reason-text.ts'],
+  'Only the stored data of old rings needs them': [
+    'cluster/record/legacy-reason-text.ts',
+    'cluster/changes/recovery/stored-removal.ts',
+  ],
+  'Its only function also runs while the modules load, so it is not measured': [
+    'gossip/settings.ts',
+  ],
   'A full simulated disk has no reserve': [
     `${KV}/space-freeing-writes.ts`,
     'cluster/changes/streaming/streaming-space.ts',
