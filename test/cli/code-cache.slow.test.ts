@@ -171,7 +171,7 @@ testAsRoot.each(FAULTS)(
     expect([startAgent(options), startAgent(options)]).toEqual(['modules', 'modules'])
     writeFileSync(cache, warmCache)
     expect(startAgent(options)).toBe('script')
-    expect(readdirSync(userHome)).toEqual([])
+    expect(readdirSync(userHome)).toEqual(['.murmur'])
   },
 )
 
