@@ -1,6 +1,9 @@
 /** Runs the two examples of docs/services.md for application hosts, on free loopback ports. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { writeKeyring } from '../../../src/agent/disk/keyring-file.js'
+import { generateKey } from '../../../src/agent/keys/keyring.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { callAgent } from '../../../src/cli/client/api.js'
 import type { Agent } from '../../../src/compose/agent.js'
@@ -69,8 +72,10 @@ test('standby web hosts offer services and take locks, and the ring survives the
 
 test('an ephemeral cluster of web hosts removes those that an autoscaler ends', async () => {
   const seeds = [await freeAddress(), await freeAddress(), await freeAddress()]
+  const keyring = join(agents.folder, 'keyring')
+  await writeKeyring(keyring, { keys: [generateKey([])], mode: undefined })
   const start = (name: string, bind = '127.0.0.1:0') =>
-    startWebHost(name, readExample('--ephemeral'), { bind, seeds: seeds.join() })
+    startWebHost(name, readExample('--ephemeral'), { bind, keyring, seeds: seeds.join() })
   const stays = await start('web1', seeds[0])
   await start('web2', seeds[1])
   await start('web3', seeds[2])
