@@ -2,6 +2,7 @@
  * Tests the local services of an agent: health checks, persistence, and the metadata that it
  * gossips.
  */
+import { checkCommand } from '../../../src/features/services/agent/probes.js'
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -185,6 +186,16 @@ test('a service added while the agent drains is also marked as draining', async 
   services.add('api', { name: 'api', port })
   expect(unhealthyServices()).toEqual(['web draining', 'api draining'])
   await drained
+})
+
+test.each([
+  ['exit 0', 'passing'],
+  ['exit 1', 'critical'],
+  ['(exit 1); [ $? -le 1 ] || exit 2', 'passing'],
+  ['(exit 2); [ $? -le 1 ] || exit 2', 'critical'],
+])('the check command `%s` is %s', async (command, status) => {
+  const options = { timeoutMs: 60_000, signal: new AbortController().signal }
+  expect((await checkCommand(command, options)).status).toBe(status)
 })
 
 test('a command check completes although it leaves a background process', async () => {

@@ -13,7 +13,7 @@ export const EXIT_NOT_FOUND = 127
 export const LOCK_EXIT_CODES = [
   {
     code: EXIT_NOT_ACQUIRED,
-    meaning: 'the lock was not acquired in time, so the command did not run (change it with -E)',
+    meaning: 'the command did not run: the lock is held (change it with -E), or there is no quorum',
   },
   {
     code: EXIT_LOCK_FAILURE,

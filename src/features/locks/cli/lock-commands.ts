@@ -64,7 +64,7 @@ function defineLockCommand(program: Command, context: CommandContext): void {
     .addOption(
       new Option(
         '-E, --conflict-exit-code <N>',
-        'exit silently with N if the lock is not acquired (default: 75)',
+        'exit silently with N if another holder has the lock (default: 75)',
       ).argParser(integerParser(0, 255)),
     )
     .addHelpText('after', LOCK_NOTES)

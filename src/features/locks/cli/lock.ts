@@ -12,7 +12,7 @@ import type { CommandContext } from '../../../cli/command-context.js'
 import { CommandFailure, EXIT_FAILURE } from '../../../cli/failure.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'
 import { JobProcess, EXIT_SIGNAL_BASE, type Job } from './child.js'
-import { EXIT_LOCK_FAILURE, EXIT_NOT_ACQUIRED } from './exit-codes.js'
+import { EXIT_LOCK_FAILURE } from './exit-codes.js'
 import { acquireAgentLock, type AgentLock } from './acquire-lock.js'
 
 export interface LockFlags {
@@ -37,7 +37,7 @@ export async function runLockCommand(
     if (!(error instanceof CommandFailure)) throw error
     const conflictCode = options.conflictExitCode
     // With -E the user expects conflicts, so print no message.
-    if (error.exitCode === EXIT_NOT_ACQUIRED && conflictCode !== undefined) return conflictCode
+    if (error.code === 'lock.held' && conflictCode !== undefined) return conflictCode
     // The command itself may exit with 1, so failures of `murmur` use a different status.
     const status = error.exitCode === EXIT_FAILURE ? EXIT_LOCK_FAILURE : error.exitCode
     throw new CommandFailure(error.unrendered, status)

@@ -170,9 +170,6 @@ function describeTimeout(timeoutMs: Millis): string {
   return `timed out after ${timeoutMs / 1000} s`
 }
 
-/** As in Nagios: 0 is OK, and 1 is a warning with which the service still works. */
-const PASSING_EXIT_CODES: readonly (number | null)[] = [0, 1]
-
 /** Runs a shell command, and kills any processes that it leaves behind. */
 export async function checkCommand(
   command: string,
@@ -211,7 +208,7 @@ export async function checkCommand(
   const { exitCode, signalCode } = child
   const why = hasTimedOut ? describeTimeout(timeoutMs) : (signalCode ?? `exit code ${exitCode}`)
   return {
-    status: !hasTimedOut && PASSING_EXIT_CODES.includes(exitCode) ? 'passing' : 'critical',
+    status: !hasTimedOut && exitCode === 0 ? 'passing' : 'critical',
     output: `${why} ${collector.toLine()}`.trim(),
   }
 }

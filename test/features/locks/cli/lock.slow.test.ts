@@ -139,6 +139,12 @@ describe('murmur lock while another process holds the lock', () => {
     expect((await finished).code).toBe(143)
   })
 
+  test('-E does not hide a lost quorum', async () => {
+    agent.hasQuorum = false
+    const { code, err } = await runLock('nightly --try -E 0', 'echo ran >tried')
+    expect([code, err === '', existsSync(file('tried'))]).toEqual([75, false, false])
+  })
+
   test('waits for the lock, and stops waiting on Ctrl-C', async () => {
     const { context, finished } = await holdLock()
     const waiter = createContext()
