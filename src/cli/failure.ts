@@ -64,8 +64,9 @@ export function codedFailure(
 const LOCAL_ADVICE = msg`If the agent listens elsewhere, give its address with --api or
   MURMUR_API. If none is running, start one with ${command('agent')} or ${command('local up')}.`
 
-const REMOTE_ADVICE = msg`Check the address, and that the agent runs. By default its API listens only
-  on loopback, so run the command on that host. To serve other hosts, see docs/security.md.`
+const REMOTE_ADVICE = msg`Check that the agent runs, and the address in --api or MURMUR_API. By default
+  an API listens only on loopback: if that is another host, run the command there, or see
+  docs/security.md.`
 
 function adviseOnUnreachableAgent(url: string): MessageText {
   const host = URL.canParse(url) ? new URL(url).hostname.replace(/^\[|\]$/g, '') : ''

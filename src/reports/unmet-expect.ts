@@ -1,6 +1,7 @@
 /** Explains why `expect` is not met: agents are missing, or run with another value of it. */
 import { formatList } from '../base/format-list.js'
-import { msg, setting, type MessageText } from '../base/message.js'
+import { groupBy } from '../base/group-by.js'
+import { joinMessages, msg, setting, type MessageText } from '../base/message.js'
 import {
   BOOTSTRAP_METADATA_KEY,
   EPHEMERAL_METADATA_KEY,
@@ -18,7 +19,10 @@ export function findOtherExpect(members: readonly MemberView[], expected: number
   return listCandidates(members).filter(({ expect }) => expect !== expected)
 }
 
-/** Advises a restart only with the highest value, because agents with a lower one could bootstrap two rings. */
+/**
+ * Advises a restart only with the highest value, because agents with a lower one could bootstrap two
+ * rings. If too few agents run for that value, it may be a typing error, so the operator must choose.
+ */
 export function adviseOnUnmetExpect(
   members: readonly MemberView[],
   { expected, present }: BootstrapProgress,
@@ -34,9 +38,22 @@ export function adviseOnUnmetExpect(
     initial members, start ${formatCount(expected - present, 'more agent')} with
     ${setting('expect', expected)} instead`
   return [
+    ...(missing > 0 ? adviseChoice(listCandidates(members)) : []),
     ...(lower.length > 0 ? [restart] : []),
     ...(missing > 0 ? [msg`Start ${formatCount(missing, 'more agent')} with ${flag}`] : []),
     ...(others.length > 0 ? [startWithoutOthers] : []),
+  ]
+}
+
+function adviseChoice(candidates: readonly ExpectSetting[]): MessageText[] {
+  const configured = candidates.filter(({ expect }) => expect > 0)
+  const groups = [...groupBy(configured, ({ expect }) => expect)].map(
+    ([expect, nodes]) => msg`${setting('expect', expect)} on ${formatList(nodes.map(({ node }) => node))}`,
+  )
+  if (groups.length < 2) return []
+  return [
+    msg`Decide which value is meant, and restart the agents that have another: ${joinMessages(groups, '; ')}.
+      With at most half the number of initial members, they can bootstrap two rings`,
   ]
 }
 
