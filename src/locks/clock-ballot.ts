@@ -19,3 +19,8 @@ export function toClockBallot(time: number): number {
   const elapsedMs = Math.max(0, Math.floor(time - YEAR_2020_EPOCH_MS))
   return Math.min(elapsedMs * BALLOTS_PER_MS, MAX_CLOCK_BALLOT)
 }
+
+/** Returns the earliest time whose clock ballot is at least `ballot`. 0 for no ballot. */
+export function toBallotTime(ballot: number): number {
+  return ballot === 0 ? 0 : YEAR_2020_EPOCH_MS + Math.ceil(ballot / BALLOTS_PER_MS)
+}

@@ -48,7 +48,8 @@ export function adviseOnUnmetExpect(
 function adviseChoice(candidates: readonly ExpectSetting[]): MessageText[] {
   const configured = candidates.filter(({ expect }) => expect > 0)
   const groups = [...groupBy(configured, ({ expect }) => expect)].map(
-    ([expect, nodes]) => msg`${setting('expect', expect)} on ${formatList(nodes.map(({ node }) => node))}`,
+    ([expect, nodes]) =>
+      msg`${setting('expect', expect)} on ${formatList(nodes.map(({ node }) => node))}`,
   )
   if (groups.length < 2) return []
   return [

@@ -26,7 +26,7 @@ describe.each([1, 3, 5])('with %i lock voters', (voters) => {
   test('a lock stays held across a rise of the floor, and its next token is above the floor', () => {
     const cluster = new LockCluster(6, voters)
     const first = cluster.acquire('n6', 'nightly')
-    expect(cluster.waitForGrant(first).token).toBe(1)
+    cluster.waitForGrant(first)
     const floor = raiseFloor(cluster)
     const second = cluster.acquire('n5', 'nightly')
     cluster.world.run(3 * LEASE_TTL_MS)

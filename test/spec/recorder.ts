@@ -193,7 +193,7 @@ export function recordTrace(seed: number): Trace | undefined {
   // A ballot that comes from the clock would exceed Promela's 32 bits after two hours.
   const scenario = { ...generateLockScenario(seed), longSpans: [] }
   const isSafe = hasAccurateClocks(scenario) && hasNoStaleDisks(scenario)
-  // The specification has no ring whose tokens start again at 1.
+  // The specification has no ring that is lost with its disks.
   const losesCluster = scenario.steps.some(({ action }) => action.kind === 'lose cluster')
   if (!isSafe || losesCluster || scenario.register.writers > 0) return undefined
   recording = new Recording()

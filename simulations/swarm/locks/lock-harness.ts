@@ -112,7 +112,7 @@ export class LockHarness {
     const voters = this.findEligibleVoters(names)
     if (voters.length === 0) return
     this.checks.count('lock state resets')
-    this.valueChecks.recordReset()
+    this.valueChecks.recordReset(world.wallTime)
     this.gracePeriodEnd = world.now + GRACE_PERIOD_MS
     world.configurations.reset(voters)
     world.broadcastRecord()

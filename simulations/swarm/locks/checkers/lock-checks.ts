@@ -1,6 +1,6 @@
 /**
  * Checks lock safety from the events that clients receive: no lock has two holders at once, fencing
- * tokens increase, also across a restore, and a counter that checks tokens loses no update.
+ * tokens increase, also across the loss of a cluster, and a counter that checks tokens loses no update.
  */
 import type { Millis } from '../../../../src/base/machine.js'
 import { MAX_CLOCK_DRIFT } from '../../../../src/locks/timing.js'
@@ -107,7 +107,7 @@ export class LockChecks {
     }
   }
 
-  /** Records the loss of every host. The next ring owes nothing to this one until a restore. */
+  /** Records the loss of every host. */
   recordClusterLoss(): void {
     for (const { token } of this.grants.values()) this.lostToken = Math.max(this.lostToken, token)
     this.grants.clear()
@@ -116,19 +116,20 @@ export class LockChecks {
 
   /**
    * Records that a restore has raised the fencing floor.
+   * @param floor the highest token that the lost cluster could have granted, had it run until then
    * @param mayPredateRestore whether a grant may have been chosen earlier, and only reported later
    */
-  recordRestore(mayPredateRestore: (heldLock: ObservedHeldLock) => boolean): void {
+  recordRestore(floor: number, mayPredateRestore: (heldLock: ObservedHeldLock) => boolean): void {
+    this.lostToken = Math.max(this.lostToken, floor)
     this.mayPredateRestore = mayPredateRestore
   }
 
   private checkAboveLostCluster(heldLock: ObservedHeldLock): void {
     const { host, name, token } = heldLock
-    if (this.mayPredateRestore === undefined) return
-    this.count('grants after a restore')
+    if (this.mayPredateRestore !== undefined) this.count('grants after a restore')
     if (token > this.lostToken) return
     const what = `token ${token} of ${name} after ${this.lostToken} in the lost cluster`
-    if (this.mayPredateRestore(heldLock))
+    if (this.mayPredateRestore?.(heldLock) === true)
       this.exemptions.allow('a grant from before a restore reaches its holder afterwards')
     else this.reportUnlessStale('tokens', host, what)
   }

@@ -3,6 +3,7 @@
  * had read, no version has two successors, and no read returns a version older than the newest one
  * observed before the read began.
  */
+import { toClockBallot } from '../../../../src/locks/clock-ballot.js'
 import type { LockEvent } from '../../../../src/locks/lock-event.js'
 import type { LockChecks } from './lock-checks.js'
 
@@ -20,9 +21,6 @@ export interface ValueOperation {
   readonly resetCount: number
 }
 
-/** After each reset of the lock state, tokens restart at the next multiple of this. */
-const TOKENS_PER_RESET = 2 ** 40
-
 /** Returns the value that a write stores: the token that it replaces, and its query ID. */
 export function encodeWrittenValue({ after, query }: ValueOperation): string {
   return `${after ?? 0} ${query}`
@@ -32,7 +30,8 @@ export class ValueChecks {
   private readonly checks: LockChecks
   /** Whether no agent restarts with a stale disk. The register is checked only in that case. */
   private readonly isLinearizable: boolean
-  private resetCount = 0
+  /** For each reset of the lock state, the token above which those of the new voters start. */
+  private readonly resetTokens: number[] = []
   private highestToken = 0
   /**
    * The write that succeeded each version, keyed by reset count and token; bounded by the writes of
@@ -50,12 +49,12 @@ export class ValueChecks {
   }
 
   startOperation(host: string, after: number | null, query: number): ValueOperation {
-    return { host, query, after, minToken: this.highestToken, resetCount: this.resetCount }
+    return { host, query, after, minToken: this.highestToken, resetCount: this.resetTokens.length }
   }
 
   /** Records that all value registers were lost along with a majority of the voters. */
-  recordReset(): void {
-    this.resetCount++
+  recordReset(wallTime: number): void {
+    this.resetTokens.push(toClockBallot(wallTime))
     this.highestToken = 0
   }
 
@@ -66,7 +65,7 @@ export class ValueChecks {
       after === null ? 'register reads' : made ? 'register writes' : 'register conflicts',
     )
     // There is no guarantee for operations that began before a reset.
-    if (!this.isLinearizable || resetCount !== this.resetCount) return
+    if (!this.isLinearizable || resetCount !== this.resetTokens.length) return
     if (token < minToken) this.reportViolation(host, `text ${token} is older than ${minToken}`)
     this.highestToken = Math.max(this.highestToken, token)
     if (text !== null && text !== '') {
@@ -90,7 +89,8 @@ export class ValueChecks {
     predecessor: number,
     writeQuery: number,
   ): void {
-    const versionKey = `${Math.floor(token / TOKENS_PER_RESET)} ${predecessor}`
+    const resets = this.resetTokens.filter((first) => first < token).length
+    const versionKey = `${resets} ${predecessor}`
     const next = this.successorByVersion.get(versionKey) ?? writeQuery
     this.successorByVersion.set(versionKey, next)
     if (next !== writeQuery)

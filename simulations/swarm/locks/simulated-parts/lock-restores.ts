@@ -1,5 +1,6 @@
 /** Injects the loss of a whole cluster, and the rise of the fencing floor that a restore requests. */
 import type { Millis } from '../../../../src/base/machine.js'
+import { toClockBallot } from '../../../../src/locks/clock-ballot.js'
 import type { LockHarness } from '../lock-harness.js'
 
 const POLL_INTERVAL_MS: Millis = 10
@@ -10,13 +11,14 @@ export function loseCluster(harness: LockHarness, restoreDelay: Millis): void {
   for (const host of world.hosts) harness.kill(host)
   removedHosts.clear()
   checks.recordClusterLoss()
-  valueChecks.recordReset()
+  valueChecks.recordReset(world.wallTime)
   world.bootstrapNewRing(world.hosts, scenario.voters, false)
   for (const host of world.hosts) harness.start(host)
   world.after(restoreDelay, () =>
-    raiseFloor(harness, () => {
+    raiseFloor(harness, (time) => {
       const { lastRequestId } = clients
       checks.recordRestore(
+        toClockBallot(time),
         ({ host, claim }) =>
           claim <= lastRequestId && world.getConfiguration(world.host(host)).floor === undefined,
       )
@@ -28,13 +30,13 @@ export function loseCluster(harness: LockHarness, restoreDelay: Millis): void {
  * Raises the floor as the planner does, after any reconfiguration that is in progress.
  * @param onDurable called when a restore would continue
  */
-export function raiseFloor({ world, checks }: LockHarness, onDurable?: () => void): void {
+export function raiseFloor({ world, checks }: LockHarness, onDurable?: (time: number) => void): void {
   const { configurations } = world
   const time = Math.floor(world.wallTime)
   let isRaised = false
   const poll = (): void => {
     if (configurations !== world.configurations) return
-    if (isRaised && configurations.newest.before.length === 0) return onDurable?.()
+    if (isRaised && configurations.newest.before.length === 0) return onDurable?.(time)
     if (!isRaised && configurations.raiseFloor(time)) {
       isRaised = true
       checks.count('fencing floors raised')

@@ -170,7 +170,8 @@ test.each([0, 30])(
     )
     expect(offers).toContain('1 --expect 2')
     // A mistyped value must not spread to the other agents.
-    if (other > 0) expect(steps[0]?.says?.match(/--expect \d+/g)?.sort()).toEqual(['--expect 2', '--expect 30'])
+    if (other > 0)
+      expect(steps[0]?.says.match(/--expect \d+/g)?.sort()).toEqual(['--expect 2', '--expect 30'])
     await start(2, '--expect', '2')
     await waitForMembers(agent, 3)
   },

@@ -13,6 +13,7 @@ import { clusterSettings } from '../../../../src/cluster/cluster-settings.js'
 import { runAgent, type Agent } from '../../../../src/compose/agent.js'
 import { createGrant } from '../../../../src/features/security/api/grants.js'
 import { FakeContext } from '../../../cli/fake-context.js'
+import { toClockBallot } from '../../../../src/locks/clock-ballot.js'
 import { sample } from '../../../harness/soak.js'
 import { until } from '../../../harness/until.js'
 
@@ -60,7 +61,8 @@ async function murmur(agent: Agent, args: readonly string[], input?: Buffer) {
   context.cwd = folder
   context.input = Readable.from(input === undefined ? [] : [input])
   const code = await runCli([...args, '--api', agent.api], context)
-  if (code !== 0) throw new Error(`murmur ${args.join(' ')}: ${context.err.text}`)
+  if (code !== 0)
+    throw new Error(`murmur ${args.join(' ')}: ${context.err.text}`)
   return context
 }
 
@@ -123,10 +125,8 @@ test('a restore raises the fencing floor only in another ring, also without rows
   const other = await startRing()
   await murmur(saved, ['snapshot', 'save', 'a.snapshot'])
   expect(await restore(saved, 'a.snapshot')).toMatchObject({ fencingFloor: null, hasNote: false })
-  expect((await saved.lock('nightly')).token).toBe(1)
 
   const early = await other.lock('early')
-  expect(early.token).toBe(1)
   const { fencingFloor } = await restore(other, 'a.snapshot')
   expect(fencingFloor).toEqual({ token: expect.any(Number), heldBelow: ['early'] })
   expect(early.signal.aborted).toBe(false)
@@ -134,31 +134,30 @@ test('a restore raises the fencing floor only in another ring, also without rows
   expect((await other.lock('early')).token).toBeGreaterThan(fencingFloor?.token ?? Infinity)
 })
 
-test('an older snapshot raises the fencing floor if it creates a keyspace, or the ring has none', async () => {
-  const agent = await startRing()
-  const isRaised = async (keyspaces: readonly string[], ...flags: readonly string[]) =>
-    (await restore(agent, createOlderFile(keyspaces), ...flags)).fencingFloor !== null
-  expect(await isRaised([])).toBe(true)
-  expect(await isRaised(['shop'], '--keyspace', 'shop')).toBe(false)
-  expect(await isRaised(['shop'])).toBe(false)
-  expect(await isRaised([])).toBe(false)
-  expect(await isRaised(['shop', 'cart'])).toBe(true)
+test('a new ring starts its fencing tokens above those of an earlier one', async () => {
+  const { token } = await (await startRing()).lock('nightly')
+  expect((await (await startRing()).lock('nightly')).token).toBeGreaterThan(token)
 })
 
-test("a restore warns if the cluster's clock is behind the snapshot's time, and still raises the floor", async () => {
+test('a snapshot that names no ring raises the fencing floor, except with --keyspace', async () => {
   const agent = await startRing()
-  const early = await agent.lock('early')
-  const restoreFrom = async (at: string) => {
-    const file = createOlderFile([], { at })
-    const { out, err } = await murmur(agent, ['snapshot', 'restore', '-', '--json'], file)
-    expect(JSON.parse(out.text)).toMatchObject({ fencingFloor: { heldBelow: ['early'] } })
-    return err.text.includes(at)
-  }
-  const inHours = (hours: number): string => new Date(Date.now() + hours * 3_600_000).toISOString()
-  expect(await restoreFrom(inHours(-1))).toBe(false)
-  expect(await restoreFrom(inHours(1))).toBe(true)
-  expect(await restoreFrom('not a time')).toBe(false)
-  await early.release()
+  const isRaised = async (...flags: readonly string[]) =>
+    (await restore(agent, createOlderFile(['shop']), ...flags)).fencingFloor !== null
+  expect(await isRaised('--keyspace', 'shop')).toBe(false)
+  expect(await isRaised()).toBe(true)
+})
+
+test("a restore waits for clocks that are slightly behind the snapshot's time, and fails for others", async () => {
+  const agent = await startRing()
+  const createFile = (time: number, keyspaces: readonly string[] = []) =>
+    createOlderFile(keyspaces, { at: new Date(time).toISOString() })
+  const soon = Date.now() + 1000
+  const { fencingFloor } = await restore(agent, createFile(soon))
+  expect(fencingFloor?.token).toBeGreaterThanOrEqual(toClockBallot(soon))
+  const file = createFile(Date.now() + 3_600_000, ['shop'])
+  await expect(restore(agent, file)).rejects.toThrow('Nothing was restored')
+  expect((await callAgent(getUrl(agent), 'GET /v1/cluster', {})).keyspaces).toEqual([])
+  expect(await restore(agent, file, '--partial')).toMatchObject({ changes: [expect.any(String)] })
 })
 
 test('a restore that is refused leaves the fencing floor alone', async () => {
@@ -168,26 +167,28 @@ test('a restore that is refused leaves the fencing floor alone', async () => {
   expect(getEpoch(agent)).toBe(1)
 })
 
-test('a restore without the role operate succeeds, and warns that the floor is not raised', async () => {
+test('a restore without the role operate fails, or with --partial warns that the floor is not raised', async () => {
   const { token, line } = createGrant('alice', 'rows')
   const tokensFile = join(folder, 'tokens')
   process.env['MURMUR_TOKEN_FILE'] = join(folder, 'token')
   writeFileSync(tokensFile, line)
   writeFileSync(join(folder, 'token'), token)
   const agent = await startRing({ tokensFile })
-  expect(await restore(agent, createOlderFile([]))).toMatchObject({
+  await expect(restore(agent, createOlderFile([]))).rejects.toThrow('Nothing was restored')
+  expect(await restore(agent, createOlderFile([]), '--partial')).toMatchObject({
     fencingFloor: null,
     hasNote: true,
   })
 })
 
-test('a restore without a majority of the voters succeeds, and warns that the floor is not raised', async () => {
+test('a restore without a majority of the voters fails, or with --partial warns that the floor is not raised', async () => {
   const first = await startAgent({ expect: 3 })
   const joining = { expect: 3, seeds: [first.address] }
   const others = [await startAgent(joining), await startAgent(joining)]
   await until(() => getEpoch(first) !== null, 'a ring of three')
   await Promise.all(others.map((agent) => agent.stop('now')))
-  expect(await restore(first, createOlderFile([]))).toMatchObject({
+  await expect(restore(first, createOlderFile([]))).rejects.toThrow('Nothing was restored')
+  expect(await restore(first, createOlderFile([]), '--partial')).toMatchObject({
     fencingFloor: null,
     hasNote: true,
   })

@@ -1,16 +1,18 @@
 /** The step of a restore that keeps new fencing tokens above those of the cluster that was saved. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { escapeText } from '../../../../base/escape-text.js'
-import { msg } from '../../../../base/message.js'
+import { msg, type MessageText } from '../../../../base/message.js'
 import { callAgent } from '../../../../cli/client/api.js'
 import { printLine, type CommandContext } from '../../../../cli/command-context.js'
-import { CommandFailure } from '../../../../cli/failure.js'
+import { codedFailure, CommandFailure } from '../../../../cli/failure.js'
 import type { ClusterResponse } from '../../../../client/change-schemas.js'
 import type { LockPage } from '../../../../client/lock-schemas.js'
-import { toClockBallot } from '../../../../locks/clock-ballot.js'
+import { toBallotTime, toClockBallot } from '../../../../locks/clock-ballot.js'
 import type { SnapshotHeader } from './file.js'
 
 /** Longer than the agent waits for the lock voters. */
 const FLOOR_TIMEOUT_MS = 55_000
+const MAX_CLOCK_WAIT_MS = 10_000
 /** The JSON output has all names. */
 const MAX_PRINTED_LOCKS = 20
 const FLOOR_ADVICE = 'POST /v1/fencing-floor; see docs/fencing.md'
@@ -24,38 +26,50 @@ export interface FencingFloor {
 }
 
 /**
- * Raises the floor if the snapshot is of another ring. A failure is only a warning, because the
- * rest of a restore needs neither this role nor these quorums.
+ * Raises the floor if the snapshot is of another ring.
  *
  * @param cluster the state of the cluster before the restore
+ * @param isPartial whether to go on, with a warning, if new tokens may be below the snapshot's
  * @returns null unless a majority of the lock voters has stored a new floor
+ * @throws {CommandFailure} restore.tokens
  */
 export async function raiseFloorIfNeeded(
   url: string,
   header: SnapshotHeader,
   cluster: ClusterResponse,
+  isPartial: boolean,
   { err }: CommandContext,
 ): Promise<FencingFloor | null> {
   if (header.clusterId === cluster.clusterId) return null
-  if (header.clusterId === undefined && hasAllKeyspaces(cluster, header)) {
+  const fail = (cause: MessageText, remedy: string): void => {
+    const risk = msg`New fencing tokens may be below those of the saved cluster. ${cause}`
+    if (!isPartial)
+      throw codedFailure(
+        'restore.tokens',
+        msg`Nothing was restored. ${risk}`,
+        `${remedy}, and run the restore again.`,
+      )
     printLine(
       err,
-      `This snapshot does not name its ring, so fencing tokens were not raised. If this cluster replaces a lost one, raise them with ${FLOOR_ADVICE}.`,
+      msg`Warning: ${risk} ${remedy}, and raise the tokens with ${FLOOR_ADVICE}, before you start lock holders.`,
     )
+  }
+  const savedAt = Date.parse(header.at)
+  const token = await raiseFloor(url, savedAt).catch(keepFailure)
+  if (token instanceof CommandFailure) {
+    fail(msg`They could not be raised: ${token.unrendered}`, 'Remove the cause')
     return null
   }
-  const options = { timeoutMs: FLOOR_TIMEOUT_MS }
-  const response = await callAgent(url, 'POST /v1/fencing-floor', {}, options).catch(keepFailure)
-  if (response instanceof CommandFailure) {
+  if (token < toClockBallot(savedAt))
+    fail(
+      `The clocks of this cluster are behind the time of the snapshot (${escapeText(header.at)}).`,
+      'Correct the clocks',
+    )
+  else
     printLine(
       err,
-      msg`Warning: new fencing tokens are not confirmed to be above those of the saved cluster.
-        Cause: ${response.unrendered} Before you start lock holders, raise the tokens with ${FLOOR_ADVICE}.`,
+      `New fencing tokens are above ${token}, and so above those of the saved cluster.`,
     )
-    return null
-  }
-  const token = response.floor
-  printLine(err, describeFloor(token, header))
   const heldBelow = await listLocksBelow(url, token).catch(keepFailure)
   if (heldBelow instanceof CommandFailure) {
     printLine(err, msg`Warning: the held locks could not be listed. ${heldBelow.unrendered}`)
@@ -65,17 +79,18 @@ export async function raiseFloorIfNeeded(
   return { token, heldBelow }
 }
 
-/** The floor derives from the new cluster's clocks, so one below the snapshot's time disproves them. */
-function describeFloor(token: number, { at }: SnapshotHeader): string {
-  return token < toClockBallot(Date.parse(at))
-    ? `Warning: the clocks of this cluster are behind the time of the snapshot (${escapeText(at)}), so new fencing tokens may be below those of the saved cluster. Before you start lock holders, correct the clocks, and raise the tokens with ${FLOOR_ADVICE}.`
-    : `New fencing tokens are above ${token}, and so above those of the saved cluster.`
-}
-
-/** Whether the cluster has keyspaces, and all those of the snapshot, as the saved one has. */
-function hasAllKeyspaces({ keyspaces }: ClusterResponse, header: SnapshotHeader): boolean {
-  const existing = new Set(keyspaces.map(({ name }) => name))
-  return existing.size > 0 && header.keyspaces.every(({ name }) => existing.has(name))
+/**
+ * The floor derives from the new cluster's clocks. If they are only slightly behind the snapshot, as
+ * when it arrives through a pipe, waits for them.
+ */
+async function raiseFloor(url: string, savedAt: number): Promise<number> {
+  const raise = async (): Promise<number> =>
+    (await callAgent(url, 'POST /v1/fencing-floor', {}, { timeoutMs: FLOOR_TIMEOUT_MS })).floor
+  const token = await raise()
+  const lagMs = savedAt - toBallotTime(token)
+  if (!(lagMs > 0 && lagMs <= MAX_CLOCK_WAIT_MS)) return token
+  await sleep(lagMs)
+  return raise()
 }
 
 function keepFailure(error: unknown): CommandFailure {
