@@ -26,6 +26,7 @@ const WORDING_BY_KIND = new Map<string, Wording>([
   ['understand', { command: 'report feature level', noun: 'report of a feature level' }],
   ['replaceVoters', { command: 'replace ring voters', noun: 'replacement of ring voters' }],
   ['raiseFloor', { command: 'raise fencing floor', noun: 'rise of the fencing floor' }],
+  ['endHolds', { command: 'release all locks', noun: 'release of all locks' }],
 ])
 
 /** For tables and progress lines: `decommission n4`. */

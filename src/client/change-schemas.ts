@@ -753,7 +753,11 @@ const lockVoters = v.looseObject({
   resets: described(count, 'How often the lock state was reset after the loss of a majority.'),
   floor: described(
     v.optional(count),
-    'When a restore last raised the fencing tokens, in milliseconds since 1970.',
+    'When a restore or a dissolving ring last raised the fencing tokens, in milliseconds since 1970.',
+  ),
+  cutoff: described(
+    v.optional(count),
+    'When all locks were last released because another ring dissolved, in milliseconds since 1970.',
   ),
 })
 

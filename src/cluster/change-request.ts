@@ -131,6 +131,11 @@ const EncodedChange = union({
   leaveTo: { hostId, force: flag, to: JoiningNode },
   /** Raises the fencing floor to `time`, in epoch milliseconds. */
   raiseFloor: { time: count },
+  /**
+   * Ends all holds of locks, and raises the fencing floor to `cutoff`, unless an earlier cutoff is at
+   * least `above`. Requested automatically before another ring dissolves. Needs feature level 14.
+   */
+  endHolds: { above: count, cutoff: count },
 })
 type EncodedChange = Infer<typeof EncodedChange>
 
@@ -271,6 +276,7 @@ const CHANGE_NOUNS: Record<RingChange['kind'], string> = {
   upgrade: 'feature level upgrade',
   understand: 'feature level report',
   raiseFloor: 'rise of the fencing floor',
+  endHolds: 'release of all locks',
 }
 
 /**

@@ -10,6 +10,7 @@ import type { LockVoterReport } from '../cluster/plan/lock-voter-reports.js'
 import type { RecordDigest } from '../cluster/record/digest.js'
 import type { LockVoters } from '../cluster/record/record.js'
 import { LockAcceptor, type AcceptorMembers, type LockAcceptorOptions } from './acceptor.js'
+import { toBallotTime } from './clock-ballot.js'
 import { EarlyMessages, type EarlyMessage } from './early-messages.js'
 import { FragmentTransport, isFragment, decodeFragment } from './fragments.js'
 import type { AcquireRequest, LockCommand, LockEvent } from './lock-event.js'
@@ -149,6 +150,11 @@ export class Locks {
    */
   get transferredEpoch(): number {
     return this.acceptor.transferredEpoch
+  }
+
+  /** The time whose clock ballot is above all tokens that this node has seen. 0 if it has seen none. */
+  get latestTokenTime(): number {
+    return toBallotTime(Math.max(this.proposer.highestBallot, this.acceptor.highestBallot))
   }
 
   /** Returns what this voter has to report to the ring, unless the last call has returned it. */

@@ -127,7 +127,7 @@ export class LockProposer {
   /** Bounded by what one step causes. */
   private outcomes: Outcome[] = []
   /** The highest ballot that this agent has seen, across all locks. */
-  private highestBallot = 0
+  highestBallot = 0
   private nextRetryAt: Millis = NEVER
   /** When a caller last needed the session. */
   private idleSince: Millis = 0
@@ -666,6 +666,9 @@ export class LockProposer {
     this.cachedPromises.clear()
     // After a recovery the registers are empty, so all locks are lost.
     if (previous !== undefined && configuration.resets > previous.resets)
+      this.loseAllLocks('anew', now)
+    // Another ring has granted the same locks, perhaps with higher tokens.
+    if (previous !== undefined && configuration.cutoff !== previous.cutoff)
       this.loseAllLocks('anew', now)
     this.leaseWatcher.reconfigure(configuration.voters)
     this.lease.reconfigure(configuration.voters, now)

@@ -26,6 +26,7 @@ import { compareTokens, sameToken, type Token } from '../../src/ring/token.js'
 
 const uint32 = fc.nat(0xffffffff)
 const count = fc.nat(1_000_000)
+const time = fc.integer({ min: 1, max: 1_000_000 })
 /** A grapheme may take many bytes, and input validation rejects names above the byte limit. */
 const name = fc
   .string({ unit: 'grapheme', minLength: 1, maxLength: 8 })
@@ -100,7 +101,15 @@ const move: fc.Arbitrary<Move> = fc.record({
 })
 
 const locks: fc.Arbitrary<LockVoters> = fc.record(
-  { since: count, voters: hostIds, before: hostIds, began: count, resets: fc.nat(9), floor: count },
+  {
+    since: count,
+    voters: hostIds,
+    before: hostIds,
+    began: count,
+    resets: fc.nat(9),
+    floor: time,
+    cutoff: time,
+  },
   { requiredKeys: ['since', 'voters', 'before', 'began', 'resets'] },
 )
 
@@ -162,6 +171,7 @@ const ringChange: fc.Arbitrary<RingChange> = fc.oneof(
   fc.record({ kind: fc.constant('configure'), name, value: fc.string({ maxLength: 8 }) }),
   fc.record({ kind: fc.constant('upgrade'), features: count }),
   fc.record({ kind: fc.constant('raiseFloor'), time: count }),
+  fc.record({ kind: fc.constant('endHolds'), above: count, cutoff: count }),
   fc.record({ kind: fc.constant('understand'), hostId, features: count }),
   fc.record({
     kind: fc.constant('replaceVoters'),
@@ -220,6 +230,18 @@ const body: fc.Arbitrary<RingMessageBody> = fc.oneof(
   fc.record({ kind: fc.constant('chunkedMessage'), digest, size: fc.nat(6_000_000) }),
   fc.record({ kind: fc.constantFrom('memberProgress', 'groupProgress'), runs: progressRuns }),
   fc.record({ kind: fc.constant('voterState'), generation: count, requestsHash: fc.nat() }),
+  fc.record({
+    kind: fc.constant('rivalRing'),
+    bootstrappedAt: count,
+    hasLiveMajority: fc.boolean(),
+    latestTokenTime: count,
+    cutoff: count,
+    time: count,
+    evidence: count,
+    relatedRing: digest,
+    isReply: fc.boolean(),
+  }),
+  fc.record({ kind: fc.constant('dissolved'), clusterId: digest, address }),
   fc.record({ kind: fc.constant('fetchChunk'), digest, offset: count }),
   fc.record({ kind: fc.constant('chunk'), digest, offset: count, bytes }),
 )

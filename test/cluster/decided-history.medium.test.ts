@@ -141,6 +141,11 @@ function restartConsensus(record: EncodedRecord, changeRequests: readonly Change
     highWaterMarks,
     localHealth: { multiplier: 1 },
     peerSearch: { isUnknown: () => false },
+    dissolutionSources: {
+      seeds: { getHistory: () => undefined },
+      clock: { time: () => 0 },
+      locks: { latestTokenTime: 0 },
+    },
     random: Random.from(1),
   }
   const consensus = new RingConsensus(options, outbox, createPeers())

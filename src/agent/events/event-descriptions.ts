@@ -239,6 +239,10 @@ export const EVENT_DESCRIPTIONS: {
     meaning: 'The agent has seen two records for one epoch',
     fields: { epoch: '', own: '', other: '', by: '' },
   },
+  'ring.dissolved': {
+    meaning: 'The ephemeral agent leaves its ring for an older one',
+    fields: { clusterId: '', into: '' },
+  },
   'ring.foreign': {
     meaning: 'The agent has met another ring',
     fields: { clusterId: '', own: '', by: '' },

@@ -195,6 +195,7 @@ export const EVENT_DEFINITIONS = {
       needed,
     }),
   },
+  'ring.dissolved': { level: 'warn', details: ({ clusterId, into }) => ({ clusterId, into }) },
   'ring.foreign': { level: 'error', details: ({ clusterId, own, by }) => ({ clusterId, own, by }) },
 
   'agent.ready': agentEvent<{

@@ -150,6 +150,7 @@ export const REASON_VALUES = {
   /** `cause` is `removed` or `stale-disks`. */
   'lock-voters.reset': { voters: 'names', cause: 'string' },
   'fencing-floor.raised': {},
+  'fencing-floor.holds-ended': {},
   'fencing-floor.unchanged': {},
   'fencing-floor.needs-level': { required: 'number', level: 'number' },
 

@@ -147,6 +147,16 @@ export class SeedList {
     return this.findPresentMember(address)?.hostTag
   }
 
+  /**
+   * Returns whether a member has ever responded for a configured seed. Undefined for any other
+   * address, and for a seed in doubt.
+   */
+  getHistory(address: Address, now: Millis): 'joined' | 'never joined' | undefined {
+    const seed = this.find(address)
+    if (seed === undefined || seed.isFallback || this.isInDoubt(seed, now)) return undefined
+    return seed.instanceId === NO_INSTANCE ? 'never joined' : 'joined'
+  }
+
   /** Whether no seed is resolved yet, or the first ping to one is still pending. */
   get hasUntried(): boolean {
     const isUntried = ({ tries, instanceId, isRejected }: Seed): boolean =>

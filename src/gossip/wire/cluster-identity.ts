@@ -56,6 +56,13 @@ export class ClusterIdentity {
     this.fingerprint = computeClusterFingerprint(this.name, this.ringId)
   }
 
+  /** Makes a node without a ring ignore all rings but this one, until that falls silent. */
+  adoptTentatively(id: string, now: Millis): void {
+    const fingerprint = computeClusterFingerprint(this.name, id.slice(0, RING_ID_DIGITS))
+    this.tentativeRing = fingerprint % RING_HASH_RANGE
+    this.tentativeRingSeenAt = now
+  }
+
   /**
    * Checks that a message belongs to this cluster and ring. A node without a ring may tentatively
    * adopt the sender's ring.

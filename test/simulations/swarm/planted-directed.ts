@@ -21,6 +21,34 @@ export const directedBugs: readonly DirectedBug[] = [
     wrong: `localPlan.record, () => false)`,
   },
   {
+    bug: 'a ring grants locks while the holders of a dissolved one may still work',
+    foundBy: ['cluster/simulated/dissolution.medium.test.ts', 'has missed the dissolution'],
+    file: 'locks/acceptor.ts',
+    right: `previous !== undefined && configuration.cutoff !== previous.cutoff`,
+    wrong: `false`,
+  },
+  {
+    bug: 'a ring dissolves before the other has raised its fencing tokens',
+    foundBy: ['cluster/simulated/dissolution.medium.test.ts', 'and every hold ends'],
+    file: 'cluster/changes/paxos/dissolution.ts',
+    right: `const above = rival.latestTokenTime`,
+    wrong: `const above = 0`,
+    also: [
+      {
+        file: 'cluster/changes/paxos/dissolution.ts',
+        right: `this.getLatestTokenTime(record, now) <= rival.cutoff`,
+        wrong: `true`,
+      },
+    ],
+  },
+  {
+    bug: 'any ring with the same name counts as part of the cluster',
+    foundBy: ['cluster/simulated/dissolution.medium.test.ts', 'stays apart'],
+    file: 'cluster/changes/paxos/dissolution.ts',
+    right: `record === undefined || !isRelated`,
+    wrong: `record === undefined`,
+  },
+  {
     bug: 'a held report overwrites a later critical finding',
     foundBy: ['gossip/simulated/held-metadata.test.ts', 'does not overwrite a critical finding'],
     file: 'gossip/dissemination/node-metadata.ts',

@@ -30,7 +30,10 @@ export function loseCluster(harness: LockHarness, restoreDelay: Millis): void {
  * Raises the floor as the planner does, after any reconfiguration that is in progress.
  * @param onDurable called when a restore would continue
  */
-export function raiseFloor({ world, checks }: LockHarness, onDurable?: (time: number) => void): void {
+export function raiseFloor(
+  { world, checks }: LockHarness,
+  onDurable?: (time: number) => void,
+): void {
   const { configurations } = world
   const time = Math.floor(world.wallTime)
   let isRaised = false

@@ -12,6 +12,7 @@
 import { NEVER, type Millis, type Ticket } from '../../../base/machine.js'
 import { getBackoffFactor } from '../../../base/timers.js'
 import type { HostId } from '../../../gossip/identity.js'
+import { WIRE_NUMBER_LIMIT } from '../../../gossip/wire/member-update.js'
 import {
   encodeBootstrapVote,
   MAX_REJECTED_BOOTSTRAPS,
@@ -179,13 +180,23 @@ export class RingBootstrap {
     this.rounds++
     const { value, attempt } = this.vote
     if (isOwnTurn) {
-      const record = value ?? createFirstRecord(this.toJoiningNodes(initialMembers), attempt)
+      const record = value ?? this.createRecord(initialMembers, attempt)
       this.requestVotes(record, this.listSilent(initialMembers))
       this.requestedAt = now
     } else if (value !== null) {
       const present = initialMembers.filter((hostId) => this.peers.isPresent(hostId))
       this.requestVotes(value, present.slice(0, 1))
     }
+  }
+
+  /** The age of a ring comes from its members' generations, so that all compute the same record. */
+  private createRecord(initialMembers: readonly HostId[], attempt: number): EncodedRecord {
+    const { peers } = this
+    const isEphemeral = initialMembers.every((hostId) => peers.isEphemeral(hostId))
+    const generations = initialMembers.map((hostId) => peers.identity(hostId)?.generation ?? 0)
+    const bootstrappedAt = Math.min(Math.max(...generations) * 1000, WIRE_NUMBER_LIMIT - 1)
+    const members = this.toJoiningNodes(initialMembers)
+    return createFirstRecord(members, attempt, isEphemeral ? bootstrappedAt : 0)
   }
 
   private getRoundLength(memberCount: number, earlierRounds: number): Millis {

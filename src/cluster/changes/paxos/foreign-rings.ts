@@ -1,5 +1,6 @@
-/** The other rings with the same cluster name that this node has met. Rings are never merged. */
+/** The other rings with the same cluster name that this node has met. */
 import { NEVER, type Address, type Millis } from '../../../base/machine.js'
+import type { Peers } from '../state/peers.js'
 
 /** Limit on remembered foreign rings. Further ones are ignored. */
 const MAX_FOREIGN_RINGS = 64
@@ -53,6 +54,17 @@ export class ForeignRings {
     if (id === '' || (isNew && this.ringsById.size >= MAX_FOREIGN_RINGS)) return false
     this.ringsById.set(id, { from, lastContactAt: now })
     return isNew
+  }
+
+  /**
+   * Forgets the rings whose last contact was an ephemeral node that has since come up as a peer. Such
+   * a ring has dissolved, or else its other nodes are reported again.
+   */
+  forgetDissolved(peers: Peers): void {
+    for (const [id, { from, lastContactAt }] of this.ringsById)
+      for (const { hostId, address } of peers.present())
+        if (address === from && peers.isEphemeral(hostId) && peers.hasComeUpSince(hostId, lastContactAt))
+          this.ringsById.delete(id)
   }
 
   /** Forgets foreign rings that have gone silent: they have ended or are unreachable. */

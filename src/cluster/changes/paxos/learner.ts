@@ -87,6 +87,8 @@ export class Learner {
   readonly candidates: CandidateRecords
   readonly history: HistoryFetcher
   readonly foreignRings = new ForeignRings()
+  /** The ring into which this node's previous one has dissolved. */
+  successorRing: RecordDigest | undefined
 
   /** The highest epoch that any peer has reported. */
   private targetEpoch = 0
@@ -330,6 +332,7 @@ export class Learner {
   private get isRingUnambiguous(): boolean {
     // The local peers may have joined a ring that was foreign before.
     const localRingIds = listRecordHolders(this.peers).map(({ clusterId }) => clusterId)
+    if (localRingIds.every((clusterId) => clusterId === this.successorRing)) return true
     return this.foreignRings.countWith(localRingIds) <= 1
   }
 

@@ -10,12 +10,14 @@
  * - History for watchers: `fetchHistory`, answered by `history`.
  * - Bootstrap: `bootstrapRequest`, answered by `bootstrapVote` or `bootstrapRejection`.
  * - Recovery without a quorum: `recovery`, in both directions.
+ * - Between two rings of ephemeral nodes: `rivalRing`, in both directions, and `dissolved` within one.
  * - One-way: `ack` (acknowledgement for barriers) and `stale` (the receiver's disk is stale).
  * - One-way, in large rings: `memberProgress`, `groupProgress` and `voterState`.
  *
  * Records travel as deltas (`paxos/delta-messages.ts`), and a message that
  * exceeds a frame travels in chunks (`paxos/chunked-messages.ts`).
  */
+import { address } from '../../../base/address.js'
 import {
   blob,
   flag,
@@ -168,6 +170,23 @@ const RingMessageBody = union({
   groupProgress: { runs: ProgressRuns },
   /** From a voter to the other voters, in place of gossip: the hash of its pending requests. */
   voterState: { generation: count, requestsHash: u32 },
+  /** The state of the sender's ring; see `paxos/dissolution.ts`. Times are in epoch milliseconds. */
+  rivalRing: {
+    bootstrappedAt: count,
+    hasLiveMajority: flag,
+    /** The ring's fencing tokens are below the clock ballot of this time. 0 if it has granted none. */
+    latestTokenTime: count,
+    cutoff: count,
+    /** The sender's clock. */
+    time: count,
+    /** How strongly the receiver's address suggests that both rings belong to one cluster. */
+    evidence: count,
+    /** The ring that the sender knows to belong to its cluster, or `NO_DIGEST`. */
+    relatedRing: digest,
+    isReply: flag,
+  },
+  /** The sender has left its ring for this older one, which has a node at the address. */
+  dissolved: { clusterId: digest, address },
 })
 export type RingMessageBody = Infer<typeof RingMessageBody>
 export type RingMessageOf<Kind> = Extract<RingMessageBody, { kind: Kind }>

@@ -61,8 +61,7 @@ async function murmur(agent: Agent, args: readonly string[], input?: Buffer) {
   context.cwd = folder
   context.input = Readable.from(input === undefined ? [] : [input])
   const code = await runCli([...args, '--api', agent.api], context)
-  if (code !== 0)
-    throw new Error(`murmur ${args.join(' ')}: ${context.err.text}`)
+  if (code !== 0) throw new Error(`murmur ${args.join(' ')}: ${context.err.text}`)
   return context
 }
 

@@ -1,0 +1,12 @@
+/** The swarm of partitions that split a cluster of ephemeral instances into several rings. */
+import { expect, test } from '@jest/globals'
+import { drawSplit } from '../../../simulations/swarm/split/draw-split.js'
+import { runSplit } from '../../../simulations/swarm/split/split-run.js'
+import { sample } from '../../harness/soak.js'
+
+test('one ring and one holder remain once the partition has healed', () => {
+  const failures = Array.from({ length: sample(1000, 40) }, (_, i) => drawSplit(i + 1))
+    .map((scenario) => ({ scenario, violation: runSplit(scenario).violation }))
+    .filter(({ violation }) => violation !== null)
+  expect(failures).toEqual([])
+}, 900_000)
