@@ -254,6 +254,7 @@ class AgentStartup {
       access,
       api,
       bootstrapObstacle,
+      hasConfiguredSeeds: initial.seeds.length > 0,
       isTokenSelfAddressed: isSelfAddressed(bootstrap?.joinToken, [address, internalAddress]),
     })
     await agent.openFeatures()

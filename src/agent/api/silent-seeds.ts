@@ -21,14 +21,22 @@ export function warnOfSilentSeeds(sources: ApiSources): SilentSeedsWarning[] {
   return [{ code: 'seeds-silent', what }]
 }
 
-/** One seed that responds is not enough: two rebuilt hosts may be cut off together. */
-export function rejectIfSeedIsSilent(sources: ApiSources): HttpResponse | undefined {
+/**
+ * Names the seeds that this agent has not met, if any. One seed that responds is not enough: two
+ * rebuilt hosts may be cut off together.
+ */
+export function describeUnmetSeeds(sources: ApiSources): string | undefined {
   const seeds = listOtherSeeds(sources)
-  if (seeds.every(({ silent }) => silent.length === 0)) return undefined
+  return seeds.some(({ silent }) => silent.length > 0) ? describeSilence(seeds) : undefined
+}
+
+export function rejectIfSeedIsSilent(sources: ApiSources): HttpResponse | undefined {
+  const silence = describeUnmetSeeds(sources)
+  if (silence === undefined) return undefined
   return errorResponse(
     409,
     'seed.silent',
-    `A ring may already exist: ${describeSilence(seeds)}.`,
+    `A ring may already exist: ${silence}.`,
     msg`Retry once all seeds respond. Only if this cluster never had a ring, you may run
       ${command('cluster bootstrap')} instead.`,
   )

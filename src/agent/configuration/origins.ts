@@ -35,6 +35,11 @@ export function isExplicitlySet({ of }: Origins, setting: string): boolean {
   return Object.hasOwn(of, setting)
 }
 
+/** Whether the setting comes from a file or a variable, which outlast the start for which they were meant. */
+export function isStandingSetting({ of }: Origins, setting: string): boolean {
+  return typeof of[setting] === 'object'
+}
+
 /** Spells each setting the way the user gave it, or would give it. */
 export function createMessageStyle({ usual, of }: Origins): MessageStyle {
   return {

@@ -6,7 +6,7 @@
  */
 import { readdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { msg, setting, type MessageText } from '../../base/message.js'
+import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
 import { createAdvice, type AdvisedStep } from '../../base/advice.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { shellQuote } from '../../base/shell-quote.js'
@@ -18,7 +18,7 @@ import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
 import { BACKUP_DIR_PREFIX } from '../configuration/move-aside-command.js'
 import { adviseRejoin, adviseFreshStart } from '../configuration/rejoin-advice.js'
 import type { Configuration } from '../configuration/configuration.js'
-import { isExplicitlySet } from '../configuration/origins.js'
+import { isExplicitlySet, isStandingSetting } from '../configuration/origins.js'
 import { hasLeftMarker, readNodeManifest, type NodeManifest } from '../disk/node-manifest.js'
 import { OperatorError } from '../failure.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
@@ -44,7 +44,7 @@ const STILL_CONTACTED_ADVICE = msg`Agents with this address in ${setting('seeds'
  *
  * @param cipher undefined if the agent has no keyring
  * @param warn called for an old data directory that does not record whether its node had peers
- * @throws {OperatorError} new.replace, new.again
+ * @throws {OperatorError} new.standing, new.replace, new.again
  */
 export async function checkBootstrapIsSafe(
   configuration: Configuration,
@@ -55,7 +55,7 @@ export async function checkBootstrapIsSafe(
 ): Promise<void> {
   const { cluster, bind } = configuration
   const rejoinStep = adviseRejoin(configuration)
-  checkNothingToReplace(configuration)
+  checkSettings(configuration)
   // No peer can know a randomly assigned port.
   const hasFixedPort = splitValidAddress(bind)[1] !== 0
   const oldDirectories = (await findOldDataDirectories(configuration)).filter(
@@ -92,21 +92,34 @@ export async function checkBootstrapIsSafe(
 
 /**
  * The part of `checkBootstrapIsSafe` that needs no network.
- * @throws {OperatorError} new.replace, new.again
+ * @throws {OperatorError} new.standing, new.replace, new.again
  */
 export async function checkBootstrapOffline(
   configuration: Configuration,
   address: Address,
 ): Promise<void> {
-  checkNothingToReplace(configuration)
+  checkSettings(configuration)
   const oldDirectories = (await findOldDataDirectories(configuration)).filter(
     matchesClusterAndAddress(configuration.cluster, address),
   )
   checkOldDirectories(configuration, address, oldDirectories, () => undefined)
 }
 
-function checkNothingToReplace(configuration: Configuration): void {
-  const { replace } = configuration
+function checkSettings(configuration: Configuration): void {
+  const { replace, origins, ephemeral } = configuration
+  // An ephemeral agent is empty at every start, so for it that is no sign of a lost disk.
+  if (isStandingSetting(origins, 'new') && !ephemeral)
+    throw new OperatorError(
+      'new.standing',
+      msg`The data directory has no ring, and ${setting('new')} applies to every start. If this host
+        has lost its disk, that would bootstrap a second ring.`,
+      createAdvice(
+        msg`Remove ${setting('new')}`,
+        msg`If the cluster exists, start this agent with ${setting('join', 'FILE')}, where FILE has the
+          output of ${remoteCommand('cluster join-token')} on another host`,
+        'Only for the first start of a new cluster, pass the flag --new, or `new: true` in code',
+      ).steps,
+    )
   if (replace !== '')
     throw new OperatorError(
       'new.replace',

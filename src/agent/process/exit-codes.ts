@@ -35,6 +35,7 @@ export const AGENT_EXIT_CODES: readonly ExitCode[] = [
       'cipher.unavailable',
       'new.again',
       'new.replace',
+      'new.standing',
       'replace.itself',
     ],
   },

@@ -76,6 +76,8 @@ export interface CoreComponents {
 export interface AgentComponents extends CoreComponents {
   /** Whether the join token names a ring, but only this agent's own address. */
   readonly isTokenSelfAddressed: boolean
+  /** Whether the seeds come from the settings or a join token, and not from local discovery. */
+  readonly hasConfiguredSeeds: boolean
   /** The node itself, or a feature's wrapper around it. */
   readonly machine: NodeMachine
   /** Undefined if authentication is disabled. */

@@ -62,6 +62,8 @@ export class RingBootstrap {
   private expectedNodes: number
   /** Whether an operator has forced a bootstrap with the nodes that are up. */
   private isForced = false
+  /** Whether the node's host suspects a ring that gossip has not seen. */
+  isHeld = false
   readonly evidence: RingEvidence
   private vote: BootstrapVote
   /**
@@ -358,7 +360,7 @@ export class RingBootstrap {
       ? this.listPresentNodes()
       : [...this.peers.getBootstrapCandidates().keys()]
     const waiting = candidates.filter((hostId) => this.isReadyToBootstrap(hostId))
-    if (waiting.length < this.expectedNodes || (!this.isForced && this.knowsExistingRing()))
+    if (waiting.length < this.expectedNodes || (!this.isForced && (this.isHeld || this.knowsExistingRing())))
       return []
     const first = waiting.sort().slice(0, this.expectedNodes)
     if (!this.isForced || first.includes(this.self)) return first
