@@ -70,6 +70,7 @@ import {
   type LocalPeers,
 } from './joining/local-discovery.js'
 import { readLocalIdentity } from './joining/local-identity.js'
+import { checkDefaultPort, checkNoRival } from './joining/lookalikes.js'
 import { LoadedFeatures } from './loaded-features.js'
 import { createLocalNode } from './local-node.js'
 import { resolveInternalAddress, splitValidAddress } from './net/advertised-address.js'
@@ -103,7 +104,7 @@ export async function startAgent(
 ): Promise<AgentCore> {
   try {
     checkApplicationIsUsed(requested)
-    const isDiscoveredApplication = isDiscovered(requested) && requested.origins.usual === 'program'
+    const isDiscoveredApplication = isDiscovered(requested) && isEmbedded(requested)
     const warn = (text: MessageText): void =>
       warnApplication(getBaseLog(options), String(text), renderForOrigins(requested.origins, text))
     return await withFreeDataDirectory(
@@ -137,6 +138,10 @@ async function runStartupSteps(
     await startup.scopes.root.close()
     throw error
   }
+}
+
+function isEmbedded({ origins }: Configuration): boolean {
+  return origins.usual === 'program'
 }
 
 function isDiscovered(requested: Configuration): boolean {
@@ -215,6 +220,12 @@ class AgentStartup {
       const deps = { encryption: loopbackEncryption, resolver, localHost: bound.host }
       await checkSeedsHaveLoopbackKey(configuration, deps)
     }
+    if (localPeers !== undefined && isEmbedded(configuration)) {
+      const deps = { address, localHost: bound.host, encryption }
+      await checkDefaultPort(configuration, localPeers, deps, (text) =>
+        this.warnOfLocalPeers(configuration, text),
+      )
+    }
     const bootstrapObstacle =
       opened.restoredRing.record === null && configuration.seeds.length === 0
         ? await findBootstrapObstacle(configuration, address, transport, encryption, log)
@@ -291,7 +302,7 @@ class AgentStartup {
     bootstrap: Bootstrap | undefined,
     address: Address,
   ) {
-    const { options, scopes, warn } = this
+    const { options, warn } = this
     const { misread = {} } = options
     const { opened, configuration: withStoredNames } = await openWithLegacyNames(
       initial,
@@ -313,7 +324,6 @@ class AgentStartup {
       !bootstrap && usesLocalDiscovery(initial)
         ? await this.findLocalPeers(initial, opened, address)
         : undefined
-    scopes.files.defer(() => localPeers?.unregister())
     const withSeeds = localPeers
       ? withLocalPeersAsSeeds(localPeers, withStoredNames)
       : withStoredNames
@@ -336,12 +346,18 @@ class AgentStartup {
   ): Promise<LocalPeers> {
     const identity = await readLocalIdentity(configuration, opened)
     const peers = await discoverLocalPeers(identity, address)
+    this.scopes.files.defer(() => peers.unregister())
+    peers.keepRegistered(this.scopes.storage)
+    if (isEmbedded(configuration)) checkNoRival(identity, peers)
     const doubt = describeDoubt(identity, peers)
-    if (doubt === undefined) return peers
-    const warning = renderForOrigins(configuration.origins, doubt)
+    if (doubt !== undefined) this.warnOfLocalPeers(configuration, doubt)
+    return peers
+  }
+
+  private warnOfLocalPeers({ origins }: Configuration, text: MessageText): void {
+    const warning = renderForOrigins(origins, text)
     if (this.log === silentLog) warnOnce('local peers', warning)
     else this.log.say('warn', warning)
-    return peers
   }
 
   private checkSettingsAgainstState(

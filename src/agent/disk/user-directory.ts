@@ -31,7 +31,7 @@ export function keepUserFile(
   path: string,
   restore: () => Promise<void>,
 ): void {
-  if (basename(directory) === NAME_IN_HOME) return
+  if (isInHome(directory)) return
   const refresh = async (): Promise<void> => {
     if ((await openInTemporaryDirectory()) !== directory) return
     const now = new Date()
@@ -61,4 +61,9 @@ async function openInTemporaryDirectory(): Promise<string | undefined> {
 async function createWritable(path: string): Promise<void> {
   await mkdir(path, { recursive: true, mode: PRIVATE_DIRECTORY_MODE })
   await access(path, constants.W_OK | constants.X_OK)
+}
+
+/** Whether a result of `openUserDirectory` is the one in the home directory. */
+export function isInHome(directory: string): boolean {
+  return basename(directory) === NAME_IN_HOME
 }

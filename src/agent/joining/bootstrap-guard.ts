@@ -6,7 +6,7 @@
  */
 import { readdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
+import { command, msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
 import { createAdvice, type AdvisedStep } from '../../base/advice.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { shellQuote } from '../../base/shell-quote.js'
@@ -117,7 +117,7 @@ function checkSettings(configuration: Configuration): void {
         msg`Remove ${setting('new')}`,
         msg`If the cluster exists, start this agent with ${setting('join', 'FILE')}, where FILE has the
           output of ${remoteCommand('cluster join-token')} on another host`,
-        'Only for the first start of a new cluster, pass the flag --new, or `new: true` in code',
+        msg`Only for the first start of a new cluster, run ${command('agent', '--new')}`,
       ).steps,
     )
   if (replace !== '')

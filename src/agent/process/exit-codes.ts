@@ -22,6 +22,7 @@ export const AGENT_EXIT_CODES: readonly ExitCode[] = [
       'ring, or replace a node with its own stale disk',
     errors: [
       'api.open',
+      'application.unclear',
       'application.unused',
       'consul.open',
       'data.twice',

@@ -407,6 +407,23 @@ test('instances of one application discover each other, each with its own ports 
   expect(restarted.ring().members).toHaveLength(2)
 })
 
+test('another script with the same cluster name is refused, and leaves nothing behind', async () => {
+  process.chdir(base)
+  await startAgent({ cluster: 'shop', expect: 1 })
+  const { argv } = process
+  process.argv = ['node', join(base, 'worker.js')]
+  try {
+    await expect(startAgent({ cluster: 'shop', expect: 1 })).rejects.toMatchObject({
+      code: 'application.unclear',
+    })
+    expect(readdirSync(base).sort()).toEqual(['.murmur', 'murmur-data'])
+    expect(readdirSync(join(base, '.murmur/neighbours'))).toHaveLength(1)
+    await startAgent({ cluster: 'worker', expect: 1 })
+  } finally {
+    process.argv = argv
+  }
+})
+
 test('the discovery file of a killed instance is removed although its PID was reused', async () => {
   process.chdir(base)
   const folder = join(base, '.murmur/neighbours')

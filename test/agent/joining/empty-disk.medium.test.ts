@@ -12,7 +12,8 @@ import { setUpAgentFixture } from '../agent-fixture.js'
 const { base, agents, start } = setUpAgentFixture({ api: 'off' })
 const dataDir = join(base, 'first')
 
-const countMembers = (agent: Agent): number => agent.node.record?.record.members.length ?? 0
+const countMembers = ({ node }: Agent): number =>
+  node.ringView().current?.record.members.length ?? 0
 
 async function startWith(flags: object, env: Record<string, string>, file: string): Promise<Agent> {
   const loaded = await loadConfiguration({

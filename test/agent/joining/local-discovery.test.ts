@@ -110,3 +110,40 @@ test('a restarted member contacts a script of its application that waits for a r
   const web = await declare('/web', { isNew: false, hasRing: true, ringId: 'a' })
   expect(web).toMatchObject({ seeds: [worker.address], lookalike: undefined })
 })
+
+const RING = { isNew: false, hasRing: true, ringId: 'a' }
+
+test.each([
+  { running: RING, starting: {}, isRefused: true },
+  { running: RING, starting: { expect: 3 }, isRefused: true },
+  { running: {}, starting: {}, isRefused: true },
+  { running: { expect: 0 }, starting: {}, isRefused: false },
+  { running: RING, starting: { expect: 0 }, isRefused: false },
+  { running: RING, starting: { ...RING, ringId: 'b' }, isRefused: false },
+  { running: { ...RING, application: 'a' }, starting: { application: 'a' }, isRefused: false },
+  {
+    running: { ...RING, application: 'a' },
+    starting: { application: 'a', cluster: 'staging' },
+    isRefused: false,
+  },
+])(
+  'beside another script with $running, one with $starting is refused: $isRefused',
+  async ({ running, starting, isRefused }) => {
+    const { address } = await register('/web', { scriptId: 'web', ...running })
+    const { rival } = await register('/worker', { scriptId: 'worker', ...starting })
+    expect(rival?.address).toBe(isRefused ? address : undefined)
+  },
+)
+
+test('of two scripts that start together, exactly one is refused', async () => {
+  const both = await Promise.all(
+    ['web', 'worker'].map((name) => register(name, { scriptId: name })),
+  )
+  expect(both.filter(({ rival }) => rival !== undefined)).toHaveLength(1)
+})
+
+test('a further instance joins its peers although their ring has a lookalike', async () => {
+  await register('/worker', { scriptId: 'worker', ...RING })
+  await register('/web', { ...RING, ringId: 'b' })
+  expect(await register('/web')).toMatchObject({ rival: undefined, lookalike: expect.anything() })
+})

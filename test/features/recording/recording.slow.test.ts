@@ -329,6 +329,7 @@ test('every command of a node can be recorded', () => {
     leave: { kind: 'leave' },
     drain: { kind: 'drain' },
     rejoin: { kind: 'rejoin' },
+    holdBootstrap: { kind: 'holdBootstrap', isHeld: true },
     seeds: { kind: 'seeds', addresses: ['10.0.0.1:7946'] },
     publish: { kind: 'publish', key: 'k', value: new Uint8Array(1) },
     ban: { kind: 'ban', hostId: 'x', as: 'removed' },

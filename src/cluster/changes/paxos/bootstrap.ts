@@ -360,7 +360,10 @@ export class RingBootstrap {
       ? this.listPresentNodes()
       : [...this.peers.getBootstrapCandidates().keys()]
     const waiting = candidates.filter((hostId) => this.isReadyToBootstrap(hostId))
-    if (waiting.length < this.expectedNodes || (!this.isForced && (this.isHeld || this.knowsExistingRing())))
+    if (
+      waiting.length < this.expectedNodes ||
+      (!this.isForced && (this.isHeld || this.knowsExistingRing()))
+    )
       return []
     const first = waiting.sort().slice(0, this.expectedNodes)
     if (!this.isForced || first.includes(this.self)) return first
