@@ -12,8 +12,8 @@ import { setUpAgentFixture } from '../agent-fixture.js'
 const { base, agents, start } = setUpAgentFixture({ api: 'off' })
 const dataDir = join(base, 'first')
 
-const countMembers = ({ node }: Agent): number =>
-  node.ringView().current?.record.members.length ?? 0
+const countMembers = (agent: Agent): number =>
+  agent.node.status(agent.now()).epoch === null ? 0 : agent.ring().members.length
 
 async function startWith(flags: object, env: Record<string, string>, file: string): Promise<Agent> {
   const loaded = await loadConfiguration({
