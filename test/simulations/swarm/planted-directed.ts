@@ -30,12 +30,12 @@ export const directedBugs: readonly DirectedBug[] = [
   {
     bug: 'a ring dissolves before the other has raised its fencing tokens',
     foundBy: ['cluster/simulated/dissolution.medium.test.ts', 'and every hold ends'],
-    file: 'cluster/changes/paxos/dissolution.ts',
+    file: 'cluster/changes/dissolution.ts',
     right: `const above = rival.latestTokenTime`,
     wrong: `const above = 0`,
     also: [
       {
-        file: 'cluster/changes/paxos/dissolution.ts',
+        file: 'cluster/changes/dissolution.ts',
         right: `this.getLatestTokenTime(record, now) <= rival.cutoff`,
         wrong: `true`,
       },
@@ -44,7 +44,7 @@ export const directedBugs: readonly DirectedBug[] = [
   {
     bug: 'any ring with the same name counts as part of the cluster',
     foundBy: ['cluster/simulated/dissolution.medium.test.ts', 'stays apart'],
-    file: 'cluster/changes/paxos/dissolution.ts',
+    file: 'cluster/changes/dissolution.ts',
     right: `record === undefined || !isRelated`,
     wrong: `record === undefined`,
   },

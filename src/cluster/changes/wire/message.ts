@@ -170,7 +170,7 @@ const RingMessageBody = union({
   groupProgress: { runs: ProgressRuns },
   /** From a voter to the other voters, in place of gossip: the hash of its pending requests. */
   voterState: { generation: count, requestsHash: u32 },
-  /** The state of the sender's ring; see `paxos/dissolution.ts`. Times are in epoch milliseconds. */
+  /** The state of the sender's ring; see `dissolution.ts`. Times are in epoch milliseconds. */
   rivalRing: {
     bootstrappedAt: count,
     hasLiveMajority: flag,
