@@ -7,6 +7,7 @@ import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.js'
 import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
 import { encodeLockMessage } from '../../../src/locks/lock-message.js'
 import { getClusterId, type RingRecord } from '../../../src/cluster/record/record.js'
+import { toBallotTime, toClockBallot } from '../../../src/locks/clock-ballot.js'
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import type { World } from '../../../simulations/engine/world.js'
 import {
@@ -100,7 +101,9 @@ test('after a manual recovery, locks are granted only once old leases expire, wi
   // The longest possible earlier lease must expire first.
   world.run(55_000)
   expect(findFencingToken(world, next)).toBeUndefined()
-  expect(waitForGrant(world, next, 60_000)).toBeGreaterThan(before + 2 ** 39)
+  // The lost voters may have granted any token that the clock allowed.
+  const floor = toClockBallot(toBallotTime(before) + 55_000)
+  expect(waitForGrant(world, next, 60_000)).toBeGreaterThan(floor)
 })
 
 test.each([
