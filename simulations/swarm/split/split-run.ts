@@ -149,7 +149,8 @@ class SplitRun {
   private formOneRing(hosts: readonly VirtualHost[]): boolean {
     const hostIds = hosts.map(({ node }) => node?.self ?? '').sort()
     return hosts.every(
-      ({ node }) => node?.record?.record.members.map(({ hostId }) => hostId).join() === hostIds.join(),
+      ({ node }) =>
+        node?.record?.record.members.map(({ hostId }) => hostId).join() === hostIds.join(),
     )
   }
 

@@ -63,7 +63,11 @@ export class ForeignRings {
   forgetDissolved(peers: Peers): void {
     for (const [id, { from, lastContactAt }] of this.ringsById)
       for (const { hostId, address } of peers.present())
-        if (address === from && peers.isEphemeral(hostId) && peers.hasComeUpSince(hostId, lastContactAt))
+        if (
+          address === from &&
+          peers.isEphemeral(hostId) &&
+          peers.hasComeUpSince(hostId, lastContactAt)
+        )
           this.ringsById.delete(id)
   }
 
