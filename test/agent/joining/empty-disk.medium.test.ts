@@ -48,7 +48,7 @@ test('with `expect` 1, an agent names its silent or unresolved seed, and waits f
   const resolver = { addresses: fail, services: fail }
   const late = await freeAddress()
   const waiting = await start('waiting', { expect: 1, seeds: [late] }, { log })
-  const settings = { expect: 1, seeds: ['db:7946'], api: '127.0.0.1:0' }
+  const settings = { expect: 1, seeds: ['db:7946'], api: '127.0.0.1:0', encryption: 'off' }
   const unresolved = await start('unresolved', settings, { log, resolver })
   const isNamed = (seed: string): boolean =>
     warnings.some((text) => text.includes(seed) && text.includes('cluster bootstrap'))
