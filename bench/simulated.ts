@@ -1,25 +1,30 @@
 /**
- * Runs the benchmarks that count in virtual time, through `murmur simulate`.
+ * Runs the benchmarks that count in virtual time, in the simulator.
  *
- *   node --import tsx bench/simulated.ts noise|heavy-loss [SEEDS, such as 1-5]
+ *   node --import tsx bench/simulated.ts noise [SEEDS, such as 1-5]
+ *   node --import tsx bench/simulated.ts heavy-loss
  */
 import { execFileSync } from 'node:child_process'
 import * as v from 'valibot'
 import { assertDefined, at } from '../src/base/assert.js'
-import { printRecord } from './publish/records.js'
+import { sweep } from '../src/entry/simulate.js'
+import { quantile } from '../simulations/engine/statistics.js'
+import {
+  HEAVY_LOSS_CASES,
+  HEAVY_LOSS_PROTOCOLS,
+  PHI_THRESHOLDS,
+  printRecord,
+} from './publish/records.js'
 
-/** With these, a fixed timeout detects a death about as fast as phi, if the noise does not move. */
-const SUSPICION_FACTORS = { pauses: 2.1, jitter: 3, 'moving-pauses': 2.1 }
+const NOISES = ['pauses', 'jitter', 'moving-pauses']
+/** Two detection times count as equal if they differ by no more than this. */
+const MATCH_TOLERANCE_SECONDS = 0.04
+const MAX_MATCH_STEPS = 6
 const NOISY_FRACTION = 1 / 6
 
-const Spread = v.object({
-  median: v.number(),
-  worst: v.number(),
-  mean: v.number(),
-  meanHigh: v.nullish(v.number()),
-})
+const Spread = v.object({ mean: v.number(), meanHigh: v.nullish(v.number()) })
 /** A measure has no spread if a run did not reach it. */
-const Group = v.object({ protocol: v.string(), spreads: v.record(v.string(), Spread) })
+const Group = v.object({ spreads: v.record(v.string(), Spread) })
 type Group = v.InferOutput<typeof Group>
 
 function simulate(commandLine: string): Group[] {
@@ -45,34 +50,73 @@ function measureNoise(noise: string, flags: string) {
   }
 }
 
-function compareDetectors(seeds = '1-20'): void {
-  for (const [noise, factor] of Object.entries(SUSPICION_FACTORS))
-    for (const [detector, flags] of [
-      ['phi 8', '--set phiThreshold=8'],
-      ['phi 12', '--set phiThreshold=12'],
-      ['fixed timeout', `--set slowMemberTimeout=0 --set suspicionFactor=${factor}`],
-    ] as const)
-      printRecord('noise', { noise, detector, ...measureNoise(noise, `${flags} --seeds ${seeds}`) })
+/** Finds the fixed timeout that detects a death in the given time, by the secant method. */
+function matchFixedTimeout(noise: string, seeds: string, seconds: number) {
+  const measure = (suspicionFactor: number) => {
+    const flags = `--set slowMemberTimeout=0 --set suspicionFactor=${suspicionFactor}`
+    return { suspicionFactor, ...measureNoise(noise, `${flags} --seeds ${seeds}`) }
+  }
+  // A dead host is suspected after about a second, and each unit of the factor adds another.
+  let slope = 1
+  let last = measure(roundFactor(seconds - 1))
+  for (let step = 0; step < MAX_MATCH_STEPS; step++) {
+    const gap = seconds - last.detectionSeconds
+    if (Math.abs(gap) <= MATCH_TOLERANCE_SECONDS) return last
+    const next = measure(roundFactor(last.suspicionFactor + gap / slope))
+    slope =
+      (next.detectionSeconds - last.detectionSeconds) /
+      (next.suspicionFactor - last.suspicionFactor)
+    last = next
+  }
+  throw new Error(`no fixed timeout detects a death after ${seconds} s with ${noise}`)
 }
 
-function compareUnderHeavyLoss(seeds = '1-40'): void {
-  const scenario = 'convergence --nodes 32 --loss 50 --fanout 3 --measure factLastMs,messages'
-  const groups = simulate(`${scenario} --protocols murmur,push,push-pull --seeds ${seeds}`)
-  for (const { protocol, spreads } of groups) {
-    const time = spreads['factLastMs']
-    printRecord('heavy-loss', {
-      protocol,
-      medianSeconds: time === undefined ? null : time.median / 1000,
-      worstSeconds: time === undefined ? null : time.worst / 1000,
-      messagesPerNode: spreads['factMessages']?.mean ?? null,
-    })
-  }
+function roundFactor(factor: number): number {
+  return Number(factor.toFixed(2))
+}
+
+function compareDetectors(seeds = '1-20'): void {
+  for (const noise of NOISES)
+    for (const phiThreshold of PHI_THRESHOLDS) {
+      const phi = measureNoise(noise, `--set phiThreshold=${phiThreshold} --seeds ${seeds}`)
+      const fixed = matchFixedTimeout(noise, seeds, phi.detectionSeconds)
+      printRecord('noise', { noise, phiThreshold, phi, fixed })
+    }
+}
+
+async function compareUnderHeavyLoss(): Promise<void> {
+  for (const { nodes, runs, rounds } of HEAVY_LOSS_CASES)
+    for (const { protocol, isLimited } of HEAVY_LOSS_PROTOCOLS) {
+      const groups = await sweep({
+        scenario: 'convergence',
+        options: { nodes, loss: 50 },
+        settings: { gossipFanout: 3 },
+        protocols: [{ use: protocol, ...(isLimited && { settings: { rounds } }) }],
+        measures: ['factLastMs'],
+        seeds: Array.from({ length: runs }, (_, i) => i + 1),
+      })
+      // A run that did not finish counts as the slowest.
+      const times = at(groups, 0).runs.map(({ measures }) => measures.factLastMs ?? Infinity)
+      const sorted = Array.from(Float64Array.from(times).sort())
+      const toSeconds = (share: number): number | null => {
+        const time = quantile(sorted, share) ?? Infinity
+        return time === Infinity ? null : time / 1000
+      }
+      printRecord('heavy-loss', {
+        nodes,
+        protocol,
+        isLimited,
+        medianSeconds: toSeconds(0.5),
+        p99Seconds: toSeconds(0.99),
+        unfinishedShare: times.filter((time) => time === Infinity).length / runs,
+      })
+    }
 }
 
 const [name, seeds] = process.argv.slice(2)
 if (name === 'noise') compareDetectors(seeds)
-else if (name === 'heavy-loss') compareUnderHeavyLoss(seeds)
+else if (name === 'heavy-loss') await compareUnderHeavyLoss()
 else {
-  console.error('usage: bench/simulated.ts noise|heavy-loss [SEEDS]')
+  console.error('usage: bench/simulated.ts noise [SEEDS] | heavy-loss')
   process.exitCode = 2
 }

@@ -17,6 +17,29 @@ const gossip = v.object({
   deathSeconds: seconds,
   bytesPerSecond: v.number(),
 })
+const detector = v.object({
+  detectionSeconds: v.number(),
+  falseDowns: v.number(),
+  /** Half the width of the 95 % confidence interval of `falseDowns`. */
+  margin: v.number(),
+})
+
+export const PHI_THRESHOLDS = [8, 12] as const
+
+/** In that many `rounds` with a fan-out of 3, a node sends an update at least to the agent's send limit. */
+export const HEAVY_LOSS_CASES = [
+  { nodes: 32, runs: 1000, rounds: 3 },
+  { nodes: 200, runs: 300, rounds: 4 },
+] as const
+
+/** A textbook protocol never stops sending, unless it is limited to the case's `rounds`. */
+export const HEAVY_LOSS_PROTOCOLS = [
+  { protocol: 'murmur', isLimited: false },
+  { protocol: 'push', isLimited: false },
+  { protocol: 'push-pull', isLimited: false },
+  { protocol: 'push', isLimited: true },
+  { protocol: 'push-pull', isLimited: true },
+] as const
 
 export const FULL_RING_STEPS = ['idle', 'backup', 'restart', 'join', 'decommission'] as const
 
@@ -160,17 +183,18 @@ export const RECORDS = {
   }),
   noise: v.object({
     noise: v.string(),
-    detector: v.picklist(['phi 8', 'phi 12', 'fixed timeout']),
-    detectionSeconds: v.number(),
-    falseDowns: v.number(),
-    /** Half the width of the 95 % confidence interval of `falseDowns`. */
-    margin: v.number(),
+    phiThreshold: v.number(),
+    phi: detector,
+    /** The fixed timeout with the same detection time. */
+    fixed: v.object({ ...detector.entries, suspicionFactor: v.number() }),
   }),
   'heavy-loss': v.object({
+    nodes: v.number(),
     protocol: v.string(),
+    isLimited: v.boolean(),
     medianSeconds: seconds,
-    worstSeconds: seconds,
-    messagesPerNode: v.nullable(v.number()),
+    p99Seconds: seconds,
+    unfinishedShare: v.number(),
   }),
   'simulator-cost': v.object({
     protocol: v.string(),

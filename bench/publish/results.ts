@@ -8,14 +8,16 @@ import { RECORDS, type RecordKind, type RecordOf } from './records.js'
 
 export const RESULTS_FOLDER = 'bench/results'
 /**
- * These take too long to repeat with every other part, or depend only on the planner. Their tables
- * name their own commit.
+ * These take too long to repeat with every other part, or depend only on the planner or the simulator.
+ * Their tables name their own commit.
  */
 const SEPARATE_PARTS: readonly string[] = [
   'full-ring',
   'full-ring-small',
   'join',
   'balance',
+  'noise',
+  'heavy-loss',
 ] satisfies PartName[]
 
 const SavedPart = v.object({

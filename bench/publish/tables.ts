@@ -19,6 +19,7 @@ import { joinBesideClients } from './join-table.js'
 import type { PartName } from './parts.js'
 import type { RecordOf } from './records.js'
 import type { Results, SavedPart } from './results.js'
+import { heavyLoss, noise } from './simulated-tables.js'
 
 export type Table = readonly (readonly string[])[]
 
@@ -406,37 +407,6 @@ function failover(results: Results): Table {
       'Failed requests',
       (run) => `${formatCount(run.failedRequests)} of ${formatCount(run.requests)}`,
     ),
-  ]
-}
-
-function noise(results: Results): Table {
-  const detectors = ['phi 8', 'phi 12', 'fixed timeout'] as const
-  const format = ({ falseDowns, margin, detectionSeconds }: RecordOf<'noise'>): string =>
-    `${Math.round(falseDowns)} ± ${Math.round(margin)} at ${formatNumber(detectionSeconds, ' s')}`
-  const row = (label: string, name: string): string[] => {
-    const records = detectors.map((detector) =>
-      results.find('noise', 'noise', { noise: name, detector }),
-    )
-    return acrossColumns(records)(label, format)
-  }
-  return [
-    ['Noise', '`phiThreshold` 8, the default', '`phiThreshold` 12', 'Fixed timeout'],
-    row('Two hosts pause', 'pauses'),
-    row('Two hosts have heavy-tailed delays', 'jitter'),
-    row('The pauses move between hosts', 'moving-pauses'),
-  ]
-}
-
-function heavyLoss(results: Results): Table {
-  const protocols = ['murmur', 'push', 'push-pull']
-  const row = acrossColumns(
-    protocols.map((protocol) => results.find('heavy-loss', 'heavy-loss', { protocol })),
-  )
-  return [
-    ['', ...protocols.map((protocol) => `\`${protocol}\``)],
-    row('Median time', ({ medianSeconds }) => formatNumber(medianSeconds, ' s')),
-    row('Worst time', ({ worstSeconds }) => formatNumber(worstSeconds, ' s')),
-    row('Mean messages per node', ({ messagesPerNode }) => formatNumber(messagesPerNode)),
   ]
 }
 

@@ -1,0 +1,58 @@
+/** The tables of `bench/simulated.ts`. Each names its own commit. */
+import { formatCount, formatNumber, NOT_MEASURED } from './cells.js'
+import { HEAVY_LOSS_CASES, HEAVY_LOSS_PROTOCOLS, type RecordOf } from './records.js'
+import type { Results } from './results.js'
+import type { Table } from './tables.js'
+
+const NOISE_TITLES: Readonly<Record<string, string>> = {
+  pauses: 'Two hosts pause',
+  jitter: 'Two hosts have heavy-tailed delays',
+  'moving-pauses': 'The pauses move between hosts',
+}
+
+export function noise(results: Results): Table {
+  const commit = results.parts.get('noise')?.build.commit ?? NOT_MEASURED
+  const format = ({ falseDowns, margin }: RecordOf<'noise'>['phi']): string =>
+    `${Math.round(falseDowns)} ± ${Math.round(margin)}`
+  return [
+    [
+      `Noise, commit ${commit}`,
+      '`phiThreshold`',
+      'Detection',
+      'False downs with phi',
+      'With a fixed timeout',
+    ],
+    ...results
+      .list('noise', 'noise')
+      .map(({ noise: name, phiThreshold, phi, fixed }) => [
+        NOISE_TITLES[name] ?? name,
+        String(phiThreshold),
+        formatNumber(phi.detectionSeconds, ' s'),
+        format(phi),
+        format(fixed),
+      ]),
+  ]
+}
+
+export function heavyLoss(results: Results): Table {
+  const commit = results.parts.get('heavy-loss')?.build.commit ?? NOT_MEASURED
+  const formatTime = (seconds: number | null): string =>
+    seconds === null ? 'never' : formatNumber(seconds, ' s')
+  const rows = HEAVY_LOSS_CASES.flatMap(({ nodes, rounds }) =>
+    HEAVY_LOSS_PROTOCOLS.flatMap(({ protocol, isLimited }) =>
+      results
+        .list('heavy-loss', 'heavy-loss', { nodes, protocol, isLimited })
+        .map((record) => [
+          `\`${protocol}${isLimited ? `:rounds=${rounds}` : ''}\``,
+          formatCount(nodes),
+          formatTime(record.medianSeconds),
+          formatTime(record.p99Seconds),
+          `${Number((100 * record.unfinishedShare).toFixed(1))} %`,
+        ]),
+    ),
+  )
+  return [
+    [`Protocol, commit ${commit}`, 'Nodes', 'Median', '99th percentile', 'Unfinished runs'],
+    ...rows,
+  ]
+}
