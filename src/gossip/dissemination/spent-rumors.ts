@@ -15,7 +15,7 @@ const LIFETIME_FACTOR = 3
 /** Only the newest are kept. More would rarely fit in a datagram. */
 export const MAX_SPENT_RUMORS = 16
 
-export interface SpentRumor {
+interface SpentRumor {
   readonly index: MemberIndex
   /** The rumor carries the metadata entries after this version. */
   readonly afterVersion: number
