@@ -23,7 +23,7 @@ export const rowRequestBugs: readonly PlantedBug[] = [
     bug: 'a write timestamp depends only on the clock of its coordinator',
     file: 'features/kv/core/requests/data-plane.ts',
     right: `const entry = attemptedEntry ?? (again && encodePut(request, key, again))`,
-    wrong: `const entry = attemptedEntry ?? this.encodeWrite(request, key, now)`,
+    wrong: `const entry = attemptedEntry ?? this.timestampWrite(request, key, now)`,
   },
   {
     bug: 'a batch is timestamped without a timestamp query',

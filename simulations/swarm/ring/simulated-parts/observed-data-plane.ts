@@ -25,11 +25,11 @@ export class ObservedDataPlane extends DataPlane<ReplyCallback> {
   /** Called when a request or response reveals that another node has a newer ring record. */
   onBehind: () => void = () => undefined
 
-  override encodeWrite(
+  override timestampWrite(
     request: ObservedPut,
-    ...rest: Tail<Parameters<DataPlane<ReplyCallback>['encodeWrite']>>
+    ...rest: Tail<Parameters<DataPlane<ReplyCallback>['timestampWrite']>>
   ): Entry | undefined {
-    const entry = super.encodeWrite(request, ...rest)
+    const entry = super.timestampWrite(request, ...rest)
     const stamp = entry && decodeVersionTimestamp(entry.value)
     if (stamp !== undefined) request.onAttempt?.(stamp)
     return entry

@@ -137,3 +137,20 @@ test('a host can timestamp a write first and submit it later', () => {
   expect(started).toMatchObject({ kind: 'begun', stamp: prepared.stamp })
   expect(two?.get()).toBe('kept')
 })
+
+test('a host can build a write from the steps that the library reference names', () => {
+  const [one, two] = createHosts()
+  const { plane } = assertDefined(one, 'a host')
+  const row = { keyspace: 'shop', key: encodeUtf8('a'), value: encodeUtf8('kept') }
+  const key = plane.getStorageKey(row)
+  const observed = { millis: 1e12 + 500, counter: 0 }
+  expect(plane.canQueryTimestamps).toBe(true)
+  expect(plane.observeTimestamp(observed, 1)).toBe(true)
+  const request = { ...row, level: 'QUORUM', seen } as const
+  const entry = assertDefined(plane.timestampWrite(request, key, 1), 'an entry')
+  expect(decodeVersionTimestamp(entry.value)?.millis).toBe(observed.millis)
+  const { effects } = plane.startInternal({ level: 'ALL', command: { kind: 'write', entry } }, 9, 1)
+  one?.applyEffects(effects)
+  expect(two?.get()).toBe('kept')
+  expect(plane.handleLatestTimestamp(-1, observed, 1)).toEqual([])
+})

@@ -126,6 +126,6 @@ test("a retry of a write that may be stored is accepted even if the client's tim
   const put = { keyspace: 'shop', key: KEY, value: KEY, level: 'QUORUM', seen } as const
   const plane = createCoordinator()
   expect(plane.put(put, 9000, 1000)).toEqual({ kind: 'too far ahead' })
-  const tried = plane.encodeWrite(put, plane.encodeKey(put), 1000)
+  const tried = plane.timestampWrite(put, plane.getStorageKey(put), 1000)
   expect(plane.put(put, 9000, 1000, tried)).toHaveProperty('operation')
 })

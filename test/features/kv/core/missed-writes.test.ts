@@ -25,7 +25,7 @@ function startWrite() {
   const plane = new DataPlane<string>(cluster, { at: (now) => now })
   const key = encodeUtf8('a')
   const put = { keyspace: 'shop', key, value: key, level: 'TWO', seen: MIN_HLC_TIME } as const
-  const preparedWrite = plane.encodeWrite(put, plane.encodeKey(put), 0)
+  const preparedWrite = plane.timestampWrite(put, plane.getStorageKey(put), 0)
   const started = plane.put(put, 1000, 0, preparedWrite)
   const effects = 'effects' in started ? started.effects : []
   const callEffects = effects.flatMap((effect) => (effect.kind === 'call' ? [effect] : []))

@@ -73,9 +73,9 @@ export class HostedPlane<Caller> extends DataPlaneBase<Caller, HostedEffect<Call
     previous?: Entry | StampedEntry,
   ): HostedStartResult<Caller> {
     const put = { ...request }
-    if (!this.advanceClock(request.seen, now)) return { kind: 'too far ahead' }
+    if (!this.observeTimestamp(request.seen, now)) return { kind: 'too far ahead' }
     const attemptedEntry = previous && 'entry' in previous ? previous.entry : previous
-    const entry = attemptedEntry ?? super.encodeWrite(put, this.encodeKey(put), now)
+    const entry = attemptedEntry ?? super.timestampWrite(put, this.getStorageKey(put), now)
     const stamp = request.again ?? (entry && decodeVersionTimestamp(entry.value))
     if (entry === undefined || stamp === undefined) return { kind: 'too far ahead' }
     this.initialEntries.set(put, entry)
@@ -88,14 +88,14 @@ export class HostedPlane<Caller> extends DataPlaneBase<Caller, HostedEffect<Call
    * is too far ahead.
    */
   prepareWrite(request: PutRequest, now: Millis): StampedEntry | undefined {
-    if (!this.advanceClock(request.seen, now)) return undefined
-    const entry = super.encodeWrite(request, this.encodeKey(request), now)
+    if (!this.observeTimestamp(request.seen, now)) return undefined
+    const entry = super.timestampWrite(request, this.getStorageKey(request), now)
     const stamp = entry && decodeVersionTimestamp(entry.value)
     return entry && stamp && { entry, stamp }
   }
 
   /** Keeps the timestamp that `put` returned to its caller, if that is later than `after`. */
-  override encodeWrite(
+  override timestampWrite(
     request: PutRequest,
     key: Uint8Array,
     now: Millis,
@@ -104,12 +104,12 @@ export class HostedPlane<Caller> extends DataPlaneBase<Caller, HostedEffect<Call
     const entry = this.initialEntries.get(request)
     const stamp = entry && decodeVersionTimestamp(entry.value)
     const isLater = stamp !== undefined && compareHlcTimes(stamp, after) > 0
-    return isLater ? entry : super.encodeWrite(request, key, now, after)
+    return isLater ? entry : super.timestampWrite(request, key, now, after)
   }
 
   /** Starts reading a row that is corrupt in the local store from the other replicas. */
   restoreRow(key: Uint8Array, deadline: Millis, now: Millis): StartedRequest<HostedEffect<Caller>> {
-    return this.startReplicaOperation(
+    return this.startInternal(
       { level: 'QUORUM', command: { kind: 'read', key }, restoresLocalRow: true },
       deadline,
       now,
@@ -126,7 +126,7 @@ export class HostedPlane<Caller> extends DataPlaneBase<Caller, HostedEffect<Call
     deadline: Millis,
     now: Millis,
   ): StartedRequest<HostedEffect<Caller>> {
-    return this.startReplicaOperation(
+    return this.startInternal(
       { level: 'QUORUM', command: { kind: 'read', key }, hintedReplica: hostId },
       deadline,
       now,
@@ -139,7 +139,7 @@ export class HostedPlane<Caller> extends DataPlaneBase<Caller, HostedEffect<Call
   ): readonly HostedEffect<Caller>[] {
     return effects.flatMap((effect): readonly HostedEffect<Caller>[] => {
       if (effect.kind === 'moment')
-        return this.handleTimestampResult(effect.ticket, MAX_HLC_TIME, this.now)
+        return this.handleLatestTimestamp(effect.ticket, MAX_HLC_TIME, this.now)
       if (effect.kind === 'write') return [toHostEffect(effect)]
       // No batch arises here: this plane starts none, and its host decodes none.
       if (effect.kind === 'batch') return []

@@ -280,7 +280,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return this.writeRow(
       request,
       timeoutMs,
-      this.plane.supportsTimestampQueries ? this.writes : undefined,
+      this.plane.canQueryTimestamps ? this.writes : undefined,
     )
   }
 
@@ -296,11 +296,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
 
   /** Reads a row, in one batch with concurrent reads. */
   getMerged(request: GetRequest, timeoutMs: Millis): Promise<GetResult> {
-    return this.readRow(
-      request,
-      timeoutMs,
-      this.plane.supportsTimestampQueries ? this.reads : undefined,
-    )
+    return this.readRow(request, timeoutMs, this.plane.canQueryTimestamps ? this.reads : undefined)
   }
 
   private async writeRow(
@@ -313,7 +309,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     this.lastRequestAt = now
     if (!this.plane.observeClientTimestamps(request, now)) return { kind: 'too far ahead' }
     const deadline = now + timeoutMs
-    const key = this.plane.encodeKey(request)
+    const key = this.plane.getStorageKey(request)
     let done = await new Promise<DoneEffect>((resolve) => {
       if (batcher === undefined) this.runWrites([{ request, key, deadline, resolve }], deadline)
       else batcher.add({ request, key, deadline, resolve }, timeoutMs)
@@ -337,7 +333,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const now = this.time.now()
     this.lastRequestAt = now
     const deadline = now + timeoutMs
-    const key = this.plane.encodeKey(request)
+    const key = this.plane.getStorageKey(request)
     const { outcome } = await new Promise<DoneEffect>((resolve) => {
       if (batcher === undefined) this.runReads([{ request, key, deadline, resolve }], deadline)
       else batcher.add({ request, key, deadline, resolve }, timeoutMs)
@@ -463,9 +459,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const now = this.time.now()
     const deadline = now + timeoutMs
     const { outcome } = await new Promise<DoneEffect>((resolve) => {
-      this.runOperation(this.plane.startReplicaOperation(operation, deadline, now), [
-        { deadline, resolve },
-      ])
+      this.runOperation(this.plane.startInternal(operation, deadline, now), [{ deadline, resolve }])
     })
     return outcome
   }
@@ -572,7 +566,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
    */
   private reportLatestTimestamp(ticket: Ticket): void {
     const report = (latest: HlcTime): void =>
-      this.performEffects(this.plane.handleTimestampResult(ticket, latest, this.time.now()))
+      this.performEffects(this.plane.handleLatestTimestamp(ticket, latest, this.time.now()))
     const latest = this.deps.store.getLatestTimestamp()
     if (latest instanceof Promise) void latest.then(report, () => report(MAX_HLC_TIME))
     else report(latest)

@@ -18,7 +18,7 @@ export interface LocalRowAccessDeps {
     'replace' | 'presentToken' | 'mayHaveFencedRows' | 'getLatestTimestamp'
   >
   readonly corruptRows: CorruptRowRepairer
-  readonly plane: { readonly supportsTimestampQueries: boolean }
+  readonly plane: { readonly canQueryTimestamps: boolean }
 }
 
 export class LocalRowAccess {
@@ -79,9 +79,7 @@ export class LocalRowAccess {
     if (await store.mayHaveFencedRows()) throw error
     // The corrupt row may also have had a timestamp from a fast clock, which would hide this write
     // on replicas that are now down.
-    const { millis } = plane.supportsTimestampQueries
-      ? await store.getLatestTimestamp()
-      : MAX_HLC_TIME
+    const { millis } = plane.canQueryTimestamps ? await store.getLatestTimestamp() : MAX_HLC_TIME
     if (
       millis < MAX_HLC_TIME.millis &&
       millis > decodeVersionMillis(entry.value) + REPLICA_TIMEOUT_MS
