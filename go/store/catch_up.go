@@ -150,7 +150,7 @@ func (s *Store) tryToNotify(ctx context.Context, entry missedIntervals) bool {
 		notice.Intervals = append(notice.Intervals, *tokens)
 	}
 	_, err := s.call(ctx, notice)
-	// A store that rejects it has restarted and compares all its ranges, or is too old to catch up.
+	// A store that rejects it has restarted and compares all its ranges.
 	return err == nil || errors.As(err, new(rejection))
 }
 

@@ -27,7 +27,7 @@ type header struct {
 func (h header) roundID() string { return h.Keyspace + " " + h.Round }
 
 // A request is a message between stores, as src/store/README.md describes it. The TypeScript library uses
-// the same format. Stores of version 0.3.0 ignore the fields that compare pages, and reject "missed".
+// the same format.
 type request struct {
 	Kind string `json:"kind"`
 	header
@@ -161,19 +161,15 @@ func (s *Store) serveScan(ctx context.Context, r request) (reply, error) {
 		differing, scannedBytes, err := s.compareDigests(ctx, r)
 		return reply{Differing: &differing, PauseMs: s.chargeMs(scannedBytes)}, err
 	}
-	local, err := s.local.readPage(ctx, r.header, r.interval)
-	found := page{local.rows, local.nextToken(r.interval)}
-	if r.Buckets != nil {
-		found.Rows = selectBuckets(found.Rows, r.Buckets)
+	if r.Buckets == nil || r.Versions == nil {
+		return reply{}, errors.New("a scan needs digests, or buckets and versions")
 	}
-	// Only a sender that lists its versions can continue in the middle of a token.
-	if r.Versions != nil {
-		known := r.Versions.byKey()
-		lacking := filter(found.Rows, func(row Row) bool { return row.Version > known[row.Key] })
-		found.Rows = lacking[:countFitting(lacking)]
-		if len(found.Rows) < len(lacking) {
-			found.Next = &lacking[len(found.Rows)].Token
-		}
+	local, err := s.local.readPage(ctx, r.header, r.interval)
+	known := r.Versions.byKey()
+	lacking := filter(selectBuckets(local.rows, r.Buckets), func(row Row) bool { return row.Version > known[row.Key] })
+	found := page{lacking[:countFitting(lacking)], local.nextToken(r.interval)}
+	if len(found.Rows) < len(lacking) {
+		found.Next = &lacking[len(found.Rows)].Token
 	}
 	return reply{page: found, PauseMs: s.chargeMs(max(local.scannedBytes, rowBytes(found.Rows)))}, err
 }

@@ -150,23 +150,17 @@ func fill(seed int64, stores ...memory) {
 
 func TestATransferSendsEachLackingRowOnceInBoundedMessages(t *testing.T) {
 	for seed := range int64(30) {
-		// A store of version 0.3.0 compares nothing, so it receives and sends more.
-		isReleased := seed >= 22
 		ours, theirs := memory{}, memory{}
 		fill(seed, ours, theirs)
 		other := newServingStore(testPeer.To, theirs, nil)
 		var sent []string
 		s := newServingStore("self", ours, func(_ context.Context, _ string, message []byte) ([]byte, error) {
 			received := decode[request](t, message)
-			if isReleased {
-				received.Digests, received.Versions, received.Buckets = nil, nil, nil
-				message, _ = json.Marshal(received)
-			}
 			response := other.Handle(message)
 			for _, row := range slices.Concat(received.Rows, decode[reply](t, response).Rows) {
 				sent = append(sent, row.Key)
 			}
-			if size := max(len(message), len(response)); size > maxPageBytes+200 && !isReleased {
+			if size := max(len(message), len(response)); size > maxPageBytes+200 {
 				t.Errorf("seed %d: a message has %d bytes", seed, size)
 			}
 			return response, nil
@@ -181,7 +175,7 @@ func TestATransferSendsEachLackingRowOnceInBoundedMessages(t *testing.T) {
 		if left := slices.Concat(ours.newerKeys(theirs), theirs.newerKeys(ours)); err != nil || len(left) > 0 {
 			t.Errorf("seed %d: %d rows still differ: %v", seed, len(left), err)
 		}
-		if len(sent) != len(lacking) && !isReleased {
+		if len(sent) != len(lacking) {
 			t.Errorf("seed %d: %d rows were sent, want %d", seed, len(sent), len(lacking))
 		}
 	}

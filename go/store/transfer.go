@@ -1,14 +1,16 @@
 package store
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 )
 
 // Streaming, catching up and cleanup all move the rows that one store has and another lacks. The
 // sender of a request describes one local page: first by digests, then by the versions in the buckets
-// that differ. A store of version 0.3.0 answers neither, so all rows move.
+// that differ.
 
 const pageTimeout = 30 * time.Second
 
@@ -88,7 +90,7 @@ func (s *Store) findDifferingBuckets(ctx context.Context, r request, rows []Row)
 	r.Digests = ours[:]
 	found, err := s.exchange(ctx, r)
 	if found.Differing == nil {
-		return allBuckets(), err
+		return nil, cmp.Or(err, errors.New("a store did not compare the digests"))
 	}
 	return *found.Differing, err
 }

@@ -98,7 +98,7 @@ export class StoreCatchUp {
       await this.deps.call({ kind: 'missed', to, epoch: 0, keyspace, intervals }, timeout)
       return true
     } catch (error) {
-      // The store has restarted and compares all its ranges, or is too old to catch up.
+      // The store has restarted and compares all its ranges.
       return error instanceof Error && error.cause instanceof PeerRejection
     }
   }

@@ -1,7 +1,7 @@
 /**
  * Moves the rows that one store has and another lacks, for streaming, catching up and cleanup. The
  * sender of a request describes one local page: first by digests, then by the versions in the
- * buckets that differ. A store of version 0.3.0 answers neither, so all rows move.
+ * buckets that differ.
  */
 import { anySignal } from '../client/any-signal.js'
 import type { LocalRows, PageSource, ScannedPage } from './local-rows.js'
@@ -95,7 +95,8 @@ export class PageTransfer {
   ): Promise<readonly number[]> {
     if (rows.length === 0) return ALL_BUCKETS
     const reply = await this.exchange({ ...request, digests: computeDigests(rows) }, signal)
-    return reply.differing ?? ALL_BUCKETS
+    if (reply.differing === undefined) throw new Error('a store did not compare the digests')
+    return reply.differing
   }
 
   private async exchange(request: PeerRequest, signal: AbortSignal): Promise<PeerReply> {

@@ -1,6 +1,6 @@
 /**
  * The JSON messages between stores, as src/store/README.md describes them. The Go library uses the
- * same format. Stores of version 0.3.0 ignore the fields that compare pages, and reject `missed`.
+ * same format.
  */
 import * as v from 'valibot'
 import { errorMessage } from '../base/error-details.js'

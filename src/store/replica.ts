@@ -83,19 +83,20 @@ async function serveScan(
   request: RequestOf<'scan'>,
   { local, throttle, runtime }: ReplicaDeps,
 ): Promise<PeerReply> {
-  const { first, last, digests, versions, buckets = ALL_BUCKETS } = request
+  const { first, last, digests, versions, buckets } = request
   const interval = { first, last }
   if (digests !== undefined) {
     const { differing, scannedBytes } = await compareDigests(local, request, interval, digests)
     return { differing, pauseMs: throttle.charge(scannedBytes, runtime.now()) }
   }
+  if (buckets === undefined || versions === undefined)
+    return { error: 'a scan needs digests, or buckets and versions' }
   const page = await local.readPage(request, interval)
   const known = new Map(versions)
   const lacking = selectBuckets(page.rows, buckets).filter(
     ({ key, version }) => version > (known.get(key) ?? ''),
   )
-  // Only a sender that lists its versions can continue in the middle of a token.
-  const count = versions === undefined ? lacking.length : countFittingRows(lacking)
+  const count = countFittingRows(lacking)
   const rows = lacking.slice(0, count)
   const next = lacking[count]?.token ?? getNextToken(page, interval)
   const bytes = Math.max(page.scannedBytes, getRowBytes(rows))

@@ -15,17 +15,15 @@ const { keyspace } = PEER
 const { signal } = new AbortController()
 const SMALL = Buffer.alloc(200)
 const LARGE = Buffer.alloc(150_000)
-const COMPARISON_FIELDS = { digests: undefined, versions: undefined, buckets: undefined }
 
-/** @param isReleased whether the peer ignores the fields that version 0.3.0 does not know */
-function connect(isReleased = false) {
+function connect() {
   const self = createServedStore()
   const peer = createServedStore()
   const wire = { bytes: 0, longest: 0, keys: [] as string[] }
   const transfer = new PageTransfer(
     self.local,
     async (request) => {
-      const message = encodeMessage({ ...request, ...(isReleased && COMPARISON_FIELDS) })
+      const message = encodeMessage(request)
       const text = await peer.handle(message)
       const received = decodeRequest(message)
       const reply = decodeReply(text)
@@ -95,15 +93,16 @@ test.each(['pull', 'push'] as const)(
   },
 )
 
-test('both directions work with a store that compares nothing', async () => {
-  for (let seed = 0; seed < 8; seed++) {
-    const { ours, theirs, pull, push } = connect(true)
-    fill(seed, [ours, theirs])
-    await push()
-    expect(listNewer(ours, theirs)).toEqual([])
-    await pull()
-    expect(listNewer(theirs, ours)).toEqual([])
-  }
+test('a transfer fails if the peer does not compare the digests', async () => {
+  const { self, ours } = connect()
+  ours.set('apple', { token: 0n, key: 'apple', version: '1', value: SMALL })
+  const transfer = new PageTransfer(
+    self.local,
+    () => Promise.resolve({}),
+    self.throttle,
+    systemRuntime,
+  )
+  await expect(transfer.pull(PEER, WHOLE_RING, signal).next()).rejects.toThrow()
 })
 
 test('equal stores exchange less than a fiftieth of what streaming sends', async () => {
