@@ -161,18 +161,13 @@ const ownershipChange = v.looseObject({
   ),
   after: described(share, 'The same after the change.'),
   ownership: described(
-    v.optional(
-      v.object({
-        before: described(share, 'Before the change.'),
-        after: described(share, 'After the change.'),
-      }),
-    ),
+    v.object({
+      before: described(share, 'Before the change.'),
+      after: described(share, 'After the change.'),
+    }),
     "The node's [ownership](balance.md), which counts all its replicas.",
   ),
-  fairShare: described(
-    v.optional(share),
-    'The ownership that a perfect balance would give the node.',
-  ),
+  fairShare: described(share, 'The ownership that a perfect balance would give the node.'),
 })
 
 /** The data that is streamed from one node to another. */
@@ -192,12 +187,10 @@ const plan = v.looseObject({
   commits: described(v.number(), 'The number of epochs that the change takes.'),
   nodes: described(v.array(ownershipChange), 'The effect on each node.'),
   ownershipBasis: described(
-    v.optional(
-      v.looseObject({
-        before: described(ownershipBasis, 'Before the change.'),
-        after: described(ownershipBasis, 'After the change.'),
-      }),
-    ),
+    v.looseObject({
+      before: described(ownershipBasis, 'Before the change.'),
+      after: described(ownershipBasis, 'After the change.'),
+    }),
     'The replication that `ownership` assumes.',
   ),
   copies: described(
@@ -323,7 +316,7 @@ const progress = v.looseObject({
 })
 
 const changedHosts = described(
-  v.optional(v.pipe(v.array(v.string()), v.readonly())),
+  v.pipe(v.array(v.string()), v.readonly()),
   'The nodes that it adds to the ring or takes out of it.',
 )
 
@@ -360,7 +353,7 @@ const move = v.looseObject({
 
 const changeRequest = v.looseObject({
   id: requestId,
-  what: described(v.optional(v.string(), ''), 'The requested change as text.'),
+  what: described(v.string(), 'The requested change as text.'),
   hostIds: changedHosts,
   state: described(
     v.optional(v.string()),
@@ -449,32 +442,25 @@ const moves = v.looseObject({
   moves: described(v.array(move), 'The running movements.'),
   intents: described(v.array(changeRequest), 'The pending requests.'),
   ended: described(
-    v.optional(
-      v.array(
-        v.looseObject({
-          id: requestId,
-          code: described(v.optional(v.string()), 'The reason, for programs.'),
-          why: described(v.string(), 'The reason as text.'),
-          at: described(v.string(), 'When the request ended.'),
-        }),
-      ),
+    v.array(
+      v.looseObject({
+        id: requestId,
+        code: described(v.optional(v.string()), 'The reason, for programs.'),
+        why: described(v.string(), 'The reason as text.'),
+        at: described(v.string(), 'When the request ended.'),
+      }),
     ),
     "This agent's requests that were withdrawn in the last hour, and the removals that decommissioned agents left pending.",
   ),
   refused: described(
-    v.optional(
-      v.array(
-        v.looseObject({
-          id: requestId,
-          what: described(v.string(), 'The change, such as `leave n4`.'),
-          code: described(
-            v.string(),
-            'The reason, for programs. `not-completed` after a rollback.',
-          ),
-          why: described(v.string(), 'The reason as text.'),
-          at: described(v.string(), 'When the request ended.'),
-        }),
-      ),
+    v.array(
+      v.looseObject({
+        id: requestId,
+        what: described(v.string(), 'The change, such as `leave n4`.'),
+        code: described(v.string(), 'The reason, for programs. `not-completed` after a rollback.'),
+        why: described(v.string(), 'The reason as text.'),
+        at: described(v.string(), 'When the request ended.'),
+      }),
     ),
     'Up to 64 decommissions that this agent accepted, and that were refused or rolled back in the ' +
       'last 24 hours. A restart clears the list.',
@@ -484,12 +470,12 @@ const moves = v.looseObject({
     "The voters' agreement on the pending requests. Absent in a ring of more than 50 members.",
   ),
   votes: described(
-    v.optional(v.array(epochVotes)),
+    v.array(epochVotes),
     '[Who agreed to](ring.md#who-decided) the last four epochs, oldest first. Empty in a ' +
       'ring of more than 50 members.',
   ),
   mine: described(
-    v.optional(v.array(streamAssignment)),
+    v.array(streamAssignment),
     "This node's [streaming tasks](own-data.md#stream-ranges).",
   ),
   drop: described(v.optional(v.nullable(drop)), "This node's cleanup task."),
@@ -621,10 +607,7 @@ const config = v.looseObject({
 })
 
 const finding = v.looseObject({
-  code: described(
-    v.optional(v.string()),
-    'The kind of finding, which the [runbook](runbook.md) explains.',
-  ),
+  code: described(v.string(), 'The kind of finding, which the [runbook](runbook.md) explains.'),
   node: described(
     v.optional(v.string()),
     'The name of the affected node, if there is exactly one.',
@@ -675,38 +658,33 @@ const doctor = v.looseObject({
       'Null without a ring.',
   ),
   singleFailures: described(
-    v.optional(
-      v.array(
-        v.looseObject({
-          kind: described(v.string(), '`node`, `rack` or `datacenter`.'),
-          name: described(v.string(), 'Its name.'),
-          stopsRingChanges: described(
-            v.boolean(),
-            'Whether the ring voters would lose their quorum.',
+    v.array(
+      v.looseObject({
+        kind: described(v.string(), '`node`, `rack` or `datacenter`.'),
+        name: described(v.string(), 'Its name.'),
+        stopsRingChanges: described(
+          v.boolean(),
+          'Whether the ring voters would lose their quorum.',
+        ),
+        stopsLocks: described(v.boolean(), 'Whether the lock voters would.'),
+        keyspaces: described(
+          v.array(
+            v.looseObject({
+              name: keyspaceName,
+              levels: described(
+                v.array(v.string()),
+                'The consistency levels that would fail for some range.',
+              ),
+            }),
           ),
-          stopsLocks: described(v.boolean(), 'Whether the lock voters would.'),
-          keyspaces: described(
-            v.array(
-              v.looseObject({
-                name: keyspaceName,
-                levels: described(
-                  v.array(v.string()),
-                  'The consistency levels that would fail for some range.',
-                ),
-              }),
-            ),
-            'The affected keyspaces.',
-          ),
-        }),
-      ),
+          'The affected keyspaces.',
+        ),
+      }),
     ),
     'Each node, rack or datacenter whose loss would stop something, given the members that ' +
       'are down or impaired now.',
   ),
-  removalLoses: described(
-    v.optional(v.boolean()),
-    'Whether removing the nodes that are down would lose rows.',
-  ),
+  removalLoses: described(v.boolean(), 'Whether removing the nodes that are down would lose rows.'),
   needed: described(
     v.optional(v.array(v.looseObject({ name: nodeName, hostId, reasons })), []),
     'The nodes that, by gossip alone, are not safe to stop.',
@@ -775,12 +753,12 @@ const record = v.looseObject({
   digest: recordDigest,
   why: recordChanges,
   reasons: recordReasons,
-  decided: described(v.optional(v.array(decision)), 'The requests that this record decides.'),
+  decided: described(v.array(decision), 'The requests that this record decides.'),
   members: described(v.array(recordMember), 'The members of the ring.'),
   parent: described(v.optional(v.nullable(v.string())), 'The digest of the previous record.'),
   clusterId: described(v.optional(v.string()), 'The ID of the ring.'),
   generation: described(
-    v.optional(count),
+    count,
     'How often the ring has been [recovered](recovery.md#recover-the-ring).',
   ),
   features: described(v.optional(count), FEATURE_LEVEL),
@@ -791,7 +769,7 @@ const record = v.looseObject({
   locks: described(v.optional(v.nullable(lockVoters)), 'The lock voters.'),
   banned: described(v.optional(v.array(banned)), 'The nodes that have left the ring for good.'),
   moves: described(
-    v.optional(v.array(recordMove)),
+    v.array(recordMove),
     'The running movements. When one is no longer listed, it has completed if its last ' +
       '`stage` was `read-new` and `generation` has not risen. Otherwise it was cancelled.',
   ),

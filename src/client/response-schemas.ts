@@ -403,7 +403,7 @@ const info = v.looseObject({
     "The path of the keyring on the agent's host, or null.",
   ),
   ownKeys: described(
-    v.optional(v.boolean()),
+    v.boolean(),
     'Whether the agent manages the keyring itself, in its data directory.',
   ),
   settings: described(
@@ -417,7 +417,7 @@ const info = v.looseObject({
   ),
   pid: described(count, 'The process ID.'),
   release: described(v.string(), 'The version of Murmuration.'),
-  build: described(v.optional(build), "The agent's software."),
+  build: described(build, "The agent's software."),
   node: described(v.optional(v.string()), 'The version of Node.js.'),
 })
 
@@ -468,7 +468,7 @@ const gossipMember = v.looseObject({
     'The ring record that the member has applied, or null.',
   ),
   status: described(
-    v.nullish(v.looseObject({ state, dc: datacenter, rack, load })),
+    v.nullable(v.looseObject({ state, dc: datacenter, rack, load })),
     'The member as `GET /v1/status` describes it. Null for a [gossip-only ' +
       'member](membership.md#in-a-cluster-with-agents).',
   ),
@@ -498,7 +498,7 @@ const gossipMember = v.looseObject({
   ),
   since: described(v.optional(timestamp), "When the member's state last changed."),
   observers: described(
-    v.optional(v.array(v.string())),
+    v.array(v.string()),
     'The host IDs of the nodes that monitor the member. Empty if more than 64 members are up.',
   ),
 })

@@ -24,6 +24,7 @@ import {
   nodeStatus,
   withServer,
 } from './fake-context.js'
+import { HEALTHY_DOCTOR, IDLE_MOVES } from './idle-responses.js'
 
 const program = buildProgram(new FakeContext())
 const renderAdvice = (text: string, api?: string): string =>
@@ -152,8 +153,8 @@ describe('--api in command output', () => {
   }
   const responses: Readonly<Record<string, unknown>> = {
     '/v1/status': { ...clusterStatus([nodeStatus(1, { tags: { help: userText } })]), grave: 1 },
-    '/v1/doctor': { well: true, findings: [finding], mayFail: null, needed: [] },
-    '/v1/moves': { epoch: 7, frozen: false, moves: [], intents: [] },
+    '/v1/doctor': { ...HEALTHY_DOCTOR, findings: [finding] },
+    '/v1/moves': { ...IDLE_MOVES, epoch: 7 },
     '/v1/locks': { locks: [], next: null },
     '/v1/locks?prefix=a': { locks: [lock], next: null },
     '/v1/services?name=web': { services: [] },
@@ -249,6 +250,7 @@ test.each([
     const member = {
       ...{ hostId: makeHostId('2'), name: 'n2', address: '10.0.0.2:7946', dc: 'dc1', rack: 'r1' },
       ...{ liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null, version: 1 },
+      ...{ status: null, observers: [] },
       ...{ ring: null, self: false, facts: [] },
     }
     const explanation = {

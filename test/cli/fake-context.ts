@@ -129,6 +129,7 @@ export function agentInfo(overrides: object = {}): object {
       dc: 'dc1',
     },
     ...{ rack: 'r1', generation: 1, incarnation: 0, tokens: 1, gossipActive: true, uptime: 1 },
+    ...{ ownKeys: false, build: { version: '0.12.0', commit: null, featureLevel: 14 } },
     ...{
       rss: 1,
       heapUsed: 1,

@@ -10,6 +10,7 @@ import {
   nodeStatus,
   withServer,
 } from './fake-context.js'
+import { HEALTHY_DOCTOR } from './idle-responses.js'
 
 async function runCommand(words: string): Promise<{ code: number; out: string; err: string }> {
   const context = new FakeContext()
@@ -33,7 +34,16 @@ function createStubAgent(nodes: readonly Member[], ready: typeof READY | typeof 
       case '/v1/gossip': {
         const members = nodes.map(({ node, api, self }) => {
           const facts = [{ key: 'apiAddress', version: 1, size: 9, text: api }]
-          return { ...node, gone: null, version: 1, ring: null, facts, self: self === true }
+          return {
+            ...node,
+            gone: null,
+            status: null,
+            observers: [],
+            version: 1,
+            ring: null,
+            facts,
+            self: self === true,
+          }
         })
         return sendJson(response, { phiThreshold: 8, members })
       }
@@ -196,7 +206,8 @@ describe('doctor --exit-code', () => {
     { grave: false, flag: ' --exit-code', code: 0 },
   ])('with critical=$grave and flags "$flag" exits with $code', async ({ grave, flag, code }) => {
     await withServer(
-      (_, response) => sendJson(response, { well: !grave, findings: [{ ...finding, grave }] }),
+      (_, response) =>
+        sendJson(response, { ...HEALTHY_DOCTOR, well: !grave, findings: [{ ...finding, grave }] }),
       async (api) => {
         const result = await runCommand(`doctor --api ${api}${flag}`)
         expect(result).toMatchObject({ code, err: '' })

@@ -29,6 +29,7 @@ import {
   formatElapsed,
 } from '../../src/cli/layout/time.js'
 import { makeHostId } from './fake-context.js'
+import { IDLE_MOVES } from './idle-responses.js'
 
 function member(number: number, overrides: Partial<GossipMember> = {}): GossipMember {
   return {
@@ -46,6 +47,8 @@ function member(number: number, overrides: Partial<GossipMember> = {}): GossipMe
     ring: null,
     facts: [],
     self: false,
+    status: null,
+    observers: [],
     ...overrides,
   }
 }
@@ -256,7 +259,9 @@ test('info pads its labels to 23 columns', () => {
     load: null,
     members: { up: 4, suspect: 0, down: 1 },
     pid: 4711,
-    release: '0.1.0',
+    release: '0.12.0',
+    build: { version: '0.12.0', commit: null, featureLevel: 14 },
+    ownKeys: false,
   }
   const lines = formatInfo(info)
   expect(lines.slice(0, 11)).toEqual([
@@ -466,11 +471,17 @@ test('moves shows the state and age of each change request', () => {
   const at = (ago: number): string => new Date(NOON - ago).toISOString()
   const move = { id: 'm1', what: 'join n4', stage: 'prepare', share: 0.2, waitsFor: null }
   const response: MovesResponse = {
-    ...{ epoch: 3, frozen: false },
-    moves: [{ ...move, since: 3, stageSince: at(250_000), copies: [] }],
+    ...{ ...IDLE_MOVES, epoch: 3 },
+    moves: [{ ...move, hostIds: [], since: 3, stageSince: at(250_000), copies: [] }],
     intents: [
-      { id: 'c0', what: 'leave n2', state: 'told', stateSince: at(12_000), why: 'n3 is down' },
-      { id: 'c1', what: '', why: 'of an agent of an earlier release' },
+      {
+        id: 'c0',
+        hostIds: [],
+        what: 'leave n2',
+        state: 'told',
+        stateSince: at(12_000),
+        why: 'n3 is down',
+      },
     ],
     ended: [{ id: 'c2', why: 'remove n5 was cancelled', at: at(3_600_000) }],
   }
@@ -478,7 +489,6 @@ test('moves shows the state and age of each change request', () => {
     'Movement Change Stage Since Streams Status',
     'm1 join n4 prepare epoch 3, 4 min 10 s ago 20.0% -',
     'Pending change c0 (decommission n2), since 12.0 s ago: n3 is down',
-    'Pending change c1: of an agent of an earlier release',
     'Ended 1 h ago: remove n5 was cancelled',
     'Ring epoch 3.',
   ])
@@ -486,7 +496,7 @@ test('moves shows the state and age of each change request', () => {
 
 test('moves shows what holds up a cleanup, unless the node has nothing to clean up', () => {
   const range = { keyspace: 'shop', range: ['1', '2'] as [string, string], owners: [] }
-  const response = { epoch: 3, frozen: false, intents: [], moves: [], cleanedWaitsFor: 'BLOCKER' }
+  const response = { ...IDLE_MOVES, epoch: 3, cleanedWaitsFor: 'BLOCKER' }
   const format = (ranges: (typeof range)[]): string =>
     formatMoves({ ...response, drop: { epoch: 3, keyspaces: ['shop'], ranges } }, NOON).join('\n')
   expect(format([range])).toContain('BLOCKER')
@@ -497,8 +507,8 @@ test('moves shows no figures for a stream that has not reported its progress yet
   const unknown = { ranges: 0, rangesDone: 0, fraction: 0, bytes: 0 }
   const stream = { node: 'n4', ...unknown, bytesLeft: null, secondsLeft: null, waitsFor: [] }
   const move = { id: 'm1', what: 'join n4', stage: 'prepare', since: 3, share: 0.2, waitsFor: null }
-  const moves = [{ ...move, copies: [stream] }]
-  expect(formatMoves({ epoch: 3, frozen: false, intents: [], moves }, NOON)).toContain(
+  const moves = [{ ...move, hostIds: [], copies: [stream] }]
+  expect(formatMoves({ ...IDLE_MOVES, epoch: 3, moves }, NOON)).toContain(
     'Streaming to n4 for m1: no progress reported yet',
   )
 })
@@ -511,8 +521,8 @@ test('moves fits 80 columns with a movement, its progress and the votes, and los
   const voters = Array.from({ length: 50 }, (_, i) => `database-${i}`)
   const names = { voters, proposedBy: ['database-7'], verifiedBy: voters, acceptedBy: voters }
   const votes = [{ epoch: 3, why: ['join of n4 started'], ...names }]
-  const moves = [{ ...move, waitsFor, copies }]
-  const response = { epoch: 3, frozen: false, intents: [], moves, votes }
+  const moves = [{ ...move, hostIds: [], waitsFor, copies }]
+  const response = { ...IDLE_MOVES, epoch: 3, moves, votes }
   const lines = formatMoves(response, NOON, { columns: 80 })
   expect(lines.filter((line) => line.length > 80)).toEqual([])
   for (const value of [waitsFor, 'database-7', '50 of 50']) expect(lines.join()).toContain(value)
@@ -529,9 +539,9 @@ test('moves shows streaming progress, the remainder and what blocks it', () => {
     waitsFor: ['room'],
   }
   const move = { id: 'm1', what: 'join n4', stage: 'prepare', since: 3, share: 0.2, waitsFor: null }
-  const response = { epoch: 3, frozen: false, intents: [] }
+  const response = { ...IDLE_MOVES, epoch: 3 }
   const lines = formatMoves(
-    { ...response, moves: [{ ...move, copies: [progressing, waiting] }] },
+    { ...response, moves: [{ ...move, hostIds: [], copies: [progressing, waiting] }] },
     NOON,
   )
   expect(lines.slice(2, 5)).toEqual([

@@ -15,6 +15,7 @@ import { listRunningAgents } from '../../src/features/local-cluster/cli/cluster.
 import { awaitWithTimeout, until } from '../harness/until.js'
 import { clusterStatus, sendJson, nodeStatus, withServer } from './fake-context.js'
 import { ensureBuilt, waitForExit, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
+import { HEALTHY_DOCTOR, IDLE_MOVES } from './idle-responses.js'
 
 let cluster: LiveCluster
 
@@ -167,8 +168,8 @@ print(os.waitpid(pid, 0)[1])
 
 const testWithPython = spawnSync('python3', ['--version']).status === 0 ? test : test.skip
 testWithPython('Ctrl-Z suspends `top` in raw mode and restores the terminal', async () => {
-  const doctor = { well: true, findings: [], mayFail: null, needed: [] }
-  const moves = { epoch: null, frozen: false, moves: [], intents: [], mine: [], drop: null }
+  const doctor = HEALTHY_DOCTOR
+  const moves = { ...IDLE_MOVES, epoch: null, drop: null }
   const combinedResponse = { ...clusterStatus([nodeStatus(1)]), ...doctor, ...moves }
   await withServer(
     (_, response) => sendJson(response, combinedResponse),

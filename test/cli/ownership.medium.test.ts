@@ -15,7 +15,7 @@ import { formatOwnershipNote } from '../../src/cli/layout/ownership.js'
 import { assignColours, NODE_COLOURS } from '../../src/cli/layout/node-colours.js'
 import { drawRing } from '../../src/cli/layout/ring-drawing.js'
 import { formatRing } from '../../src/cli/layout/ring.js'
-import { changeSchemas, type PreviewResponse } from '../../src/client/change-schemas.js'
+import { changeSchemas } from '../../src/client/change-schemas.js'
 import { responseSchemas } from '../../src/client/response-schemas.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
 import { createChangePreview } from '../../src/cluster/changes/preview/dry-run.js'
@@ -33,6 +33,7 @@ import { formatToken } from '../../src/ring/token.js'
 import { createJoiningNode, finishMoves, planChanges } from '../cluster/fixture.js'
 import { createGossipView, createMember, createRingView } from '../cluster/views.js'
 import { sample } from '../harness/soak.js'
+import { HEALTHY_DOCTOR } from './idle-responses.js'
 
 const COLUMNS = 80
 type Shares = ReadonlyMap<string, number>
@@ -134,7 +135,7 @@ function createReports(encoded: EncodedRecord) {
 function renderSurfaces(encoded: EncodedRecord): Record<string, string[]> {
   const { status, ring } = createReports(encoded)
   const cluster = { status, agentAddress: 'a:1', events: [], error: undefined }
-  const doctor = { well: true, findings: [], mayFail: 1, needed: [] }
+  const doctor = { ...HEALTHY_DOCTOR, mayFail: 1 }
   const details = { doctor, moves: { moves: [], intents: [] }, locks: [], notUpSince: [] }
   const top = { cluster, details, now: 0, order: 'o', isReversed: false, scrollOffset: 0 } as const
   const live = { title: '', cluster, showNames: true, footer: [] }
@@ -279,13 +280,4 @@ test('all tables and dry runs show the ownership that replica sets give, and a r
     'rebalance',
     'reweight',
   ])
-})
-
-test('a dry run from an agent that reports no ownership shows its primary shares', () => {
-  const nodes = [{ name: 'n1', before: 0.5, after: 0.25 }]
-  const plan = { commits: 3, nodes, copies: [] }
-  const response: PreviewResponse = { verdict: 'done', why: '', next: null, plan }
-  const lines = formatDryRun(response)
-  expect([readShares(lines, 0).get('n1'), readShares(lines, 1).get('n1')]).toEqual([0.5, 0.25])
-  expect(lines.filter((line) => line.includes('Owns'))).toEqual([])
 })

@@ -187,7 +187,7 @@ test.each([5, 40])('the legend of %i nodes with the long names of a cloud is not
 test('changes that do not fit beside the circle are counted', () => {
   const moves = [1, 2, 3, 4, 5].map((n) => {
     const change = { id: String(n), what: `join n${n}`, stage: 'write-both', since: 1 }
-    return { ...change, share: 0, waitsFor: null, copies: [] }
+    return { ...change, hostIds: [], share: 0, waitsFor: null, copies: [] }
   })
   const lines = drawRing({ ...createDrawing(createRing(3, 4)), moves }, 80, 'none')
   expect(lines.join('\n')).toMatch(/join n2.*\n.* 3 more/)
@@ -199,7 +199,7 @@ test('the progress of streaming is shown only in the stage that streams', () => 
   const copies = [{ node: 'n4', ...progress, bytesLeft: null, secondsLeft: null }]
   const move = { id: 'm1', what: 'join n4', since: 3, share: 0.2, waitsFor: null, copies }
   const showsProgress = (stage: string): boolean =>
-    drawRing({ ...drawing, moves: [{ ...move, stage }] }, 80, 'none')
+    drawRing({ ...drawing, moves: [{ ...move, stage, hostIds: [] }] }, 80, 'none')
       .join()
       .includes('79%')
   expect(['prepare', 'read-new', 'back'].map(showsProgress)).toEqual([true, false, false])

@@ -10,6 +10,7 @@ import { runCli } from '../../src/cli/run.js'
 import { confirmVoidRequests } from '../../src/cli/changes/change-outcome.js'
 import { waitForRing } from '../../src/cli/changes/ring-wait.js'
 import { FakeContext, sendJson, withServer } from './fake-context.js'
+import { IDLE_MOVES } from './idle-responses.js'
 
 /** The state that the stub agent reports at one poll. */
 interface PollState {
@@ -29,11 +30,13 @@ interface PollState {
 }
 
 const CHANGE_DESCRIPTION = 'leave n1'
+const EMPTY_RECORD = { digest: 'd', generation: 0, why: [], members: [], moves: [] }
 
 function listMoves({ epoch, moves = {} }: PollState) {
   return Object.entries(moves).map(([id, stage]) => {
     return {
       id,
+      hostIds: [],
       kind: 'leave',
       what: CHANGE_DESCRIPTION,
       stage,
@@ -46,9 +49,9 @@ function listMoves({ epoch, moves = {} }: PollState) {
 
 function createMovesResponse(poll: PollState) {
   const intents = Object.entries(poll.intents ?? {}).map(([id, stamp]) => {
-    return { id, what: CHANGE_DESCRIPTION, stamp, why: 'waits for its turn' }
+    return { id, hostIds: [], what: CHANGE_DESCRIPTION, stamp, why: 'waits for its turn' }
   })
-  return { epoch: poll.epoch, frozen: false, moves: listMoves(poll), intents }
+  return { ...IDLE_MOVES, epoch: poll.epoch, moves: listMoves(poll), intents }
 }
 
 function createClusterResponse({
@@ -66,7 +69,7 @@ function createRecordEvent(poll: PollState) {
     return { id, outcome, why: outcome === 'done' ? null : 'some reason' }
   })
   const record = { epoch: poll.epoch, digest: 'd', why: [`epoch ${poll.epoch}`], members: [] }
-  return { ...record, moves: listMoves(poll), decided }
+  return { ...record, generation: 0, moves: listMoves(poll), decided }
 }
 
 /** The epoch at which the wait succeeded, or its error with the outcome that caused it. */
@@ -326,7 +329,7 @@ test.each(['has exited', 'responds with an error'])(
     const changes = new ChangeTracker(createMovesResponse({ epoch: 4 }))
     changes.add({ kind: 'leave', node: 'n1' }, ['a'])
     const decided = [{ id: 'a', outcome: 'void' as const, why: 'some reason' }]
-    changes.handleRecord({ epoch: 5, digest: 'd', why: [], members: [], decided })
+    changes.handleRecord({ ...EMPTY_RECORD, epoch: 5, decided })
     await withServer(
       (request, response) => {
         if (agent === 'has exited') return void request.socket.destroy()
@@ -351,7 +354,7 @@ test('--wait fails if the agent denies a request that had no effect', async () =
   const changes = new ChangeTracker({ epoch: 4, moves: [], intents: [] })
   changes.add({ kind: 'replace', node: 'n5', by: 's1' }, ['a'])
   const decided = [{ id: 'a', outcome: 'void' as const, why: 'n5 is not a member' }]
-  changes.handleRecord({ epoch: 5, digest: 'd', why: [], members: [], decided })
+  changes.handleRecord({ ...EMPTY_RECORD, epoch: 5, decided })
   await withServer(
     (_, response) => sendJson(response, { id: 'a', state: 'refused', epoch: 5, why: [] }),
     async (address) => {

@@ -208,6 +208,8 @@ describe('drain or leave with a node name', () => {
       dc: 'dc1',
       rack: 'r1',
       gone: null,
+      status: null,
+      observers: [],
       generation: 1,
       incarnation: 0,
       phi: null,
@@ -235,7 +237,17 @@ describe('drain or leave with a node name', () => {
           pid: 7,
         }
         const ring = { epoch: null, digest: null, members: { up: 2, suspect: 0, down: 0 } }
-        const rest = { ...memory, ...ring, tokens: 1, gossipActive: true, release: '1', address }
+        const build = { version: '0.12.0', commit: null, featureLevel: 14 }
+        const rest = {
+          ...memory,
+          ...ring,
+          tokens: 1,
+          build,
+          ownKeys: false,
+          gossipActive: true,
+          release: '1',
+          address,
+        }
         sendJson(response, { ...memberFields, ...rest, hostId, name: 'n2', cluster: 'demo' })
       },
       (n2Api) =>

@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals'
 import { createWaitDisplay } from '../../src/cli/changes/wait-display.js'
 import { FakeContext } from './fake-context.js'
+import { IDLE_MOVES } from './idle-responses.js'
 
 /** Shows polls in a terminal. Each has an epoch, a stage, and the progress of each receiving node. */
 function showPolls(polls: readonly (readonly [number, string, Record<string, number>])[]): string {
@@ -14,6 +15,7 @@ function showPolls(polls: readonly (readonly [number, string, Record<string, num
     })
     const move = {
       id: 'a',
+      hostIds: [],
       what: 'leave n1',
       stage,
       since: epoch,
@@ -21,7 +23,7 @@ function showPolls(polls: readonly (readonly [number, string, Record<string, num
       waitsFor: null,
       copies,
     }
-    const moves = { epoch, frozen: false, moves: [move], intents: [] }
+    const moves = { ...IDLE_MOVES, epoch, moves: [move] }
     display.show({ moves, cluster: { epoch, why: [stage] }, pending: 'PENDING' })
   }
   display.end()

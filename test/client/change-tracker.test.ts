@@ -1,6 +1,7 @@
 /** Tests which later request the tracker takes for a reissue of its own. */
 import { expect, test } from '@jest/globals'
 import { ChangeTracker } from '../../src/client/change-tracker.js'
+import { IDLE_MOVES } from '../cli/idle-responses.js'
 
 const STAMP = 1_790_000_000_000
 
@@ -17,11 +18,12 @@ test.each([
     const tracker = new ChangeTracker({ epoch: 1, moves: [], intents: [] })
     tracker.add({ kind: 'leave', node: 'any' }, ['own'])
     for (const [id, what] of Object.entries({ own, later })) {
-      const intents = [{ id, what, stamp: STAMP, why: '' }]
-      tracker.handlePoll({ epoch: 1, frozen: false, moves: [], intents })
+      const intents = [{ id, what, hostIds: [], stamp: STAMP, why: '' }]
+      tracker.handlePoll({ ...IDLE_MOVES, intents })
     }
     const decided = [{ id: 'later', outcome: 'done' as const, why: null }]
-    tracker.handleRecord({ epoch: 2, digest: 'd', why: [], members: [], moves: [], decided })
+    const record = { epoch: 2, digest: 'd', generation: 0, why: [], members: [], moves: [] }
+    tracker.handleRecord({ ...record, decided })
     expect(tracker.success?.outcome).toBe(outcome)
   },
 )

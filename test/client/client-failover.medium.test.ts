@@ -34,7 +34,15 @@ function createGossipResponse(
   const member = (index: number): object => {
     const text = `127.0.0.1:${index + 1}`
     const identity = { hostId: `${index}`, name: `${index}`, address: text, dc: 'd', rack: 'r' }
-    const status = { liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null }
+    const status = {
+      liveness: 'up',
+      gone: null,
+      status: null,
+      observers: [],
+      generation: 1,
+      incarnation: 0,
+      phi: null,
+    }
     const facts = [{ key: API_METADATA_KEY, version: 1, size: text.length, text }]
     const fields = {
       ...identity,
@@ -370,7 +378,7 @@ test('a reinstalled agent with no peers does not make the client forget the othe
 test('a watch continues while a restarted agent briefly has no ring', async () => {
   const recordResponse = (epoch: number): Response =>
     new Response(
-      `id: ${epoch}\nevent: record\ndata: ${JSON.stringify({ epoch, digest: '', why: [], members: [] })}\n\n`,
+      `id: ${epoch}\nevent: record\ndata: ${JSON.stringify({ epoch, digest: '', generation: 0, why: [], members: [], moves: [], decided: [] })}\n\n`,
     )
   const noRingResponse = jsonResponse(409, { error: { code: 'ring.none', message: '', next: '' } })
   const responses = [recordResponse(1), noRingResponse, recordResponse(2)]

@@ -21,7 +21,7 @@ export interface Pending {
   /** Selects the movements and requests whose progress is shown. */
   readonly concerns?: (change: {
     id: string
-    hostIds?: readonly string[] | undefined
+    hostIds: readonly string[]
     batch?: unknown
   }) => boolean
   /** What to report if the time runs out now, in place of a timeout. */
@@ -132,7 +132,7 @@ export function awaitStandby(reference: string): Goal {
     // An agent outside the ring is `joining` too.
     if (state === 'joining') {
       const { moves } = await callAgent(url, 'GET /v1/moves', {})
-      if (!moves.some(({ hostIds, by }) => hostIds?.includes(hostId) ?? by === name))
+      if (!moves.some(({ hostIds }) => hostIds.includes(hostId)))
         return { waitsFor: `${name} is up, but not on standby` }
     }
     return { result: { name, hostId, state, epoch }, text: `${name} is already in the ring.` }
@@ -196,8 +196,7 @@ function findLiveNode<Node extends NodeIdentifiers & { readonly liveness: string
 function describeNodeWait({ name, hostId }: NodeIdentifiers, state: string): Pending {
   return {
     waitsFor: `${name} is ${state}`,
-    // Older agents do not say which nodes a change concerns.
-    concerns: ({ hostIds }) => hostIds?.includes(hostId) ?? true,
+    concerns: ({ hostIds }) => hostIds.includes(hostId),
   }
 }
 

@@ -39,7 +39,7 @@ export function formatDetectorTable(
     (a, b) =>
       LIVENESS_ORDER[a.liveness] - LIVENESS_ORDER[b.liveness] || compareNatural(a.name, b.name),
   )
-  const hasMonitors = members.some(({ observers = [] }) => observers.length > 0)
+  const hasMonitors = members.some(({ observers }) => observers.length > 0)
   const columns = declareColumns(table, colours, hasMonitors).filter(({ isShown }) => isShown)
   const notes = [
     ...members.flatMap((member) => describeTrail(member, trails.get(member.hostId))),
@@ -75,7 +75,7 @@ function declareColumns(table: GossipTable, colours: Colours, hasMonitors: boole
     {
       heading: 'Monitored by',
       isShown: hasMonitors,
-      formatCell: ({ liveness, observers = [] }) =>
+      formatCell: ({ liveness, observers }) =>
         formatNameList(observers.flatMap((hostId) => names.get(hostId) ?? [])) ||
         (liveness === 'down' ? '-' : 'nobody'),
     },

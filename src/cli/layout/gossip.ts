@@ -78,7 +78,7 @@ const CASSANDRA_STATUS = {
  * NORMAL. Returns undefined if the state is unknown, or the member has no part in the ring.
  */
 function formatMemberStatus({ hostId, gone, status }: GossipMember): string | undefined {
-  const isMember = status !== undefined && status !== null && status.state !== 'left'
+  const isMember = status !== null && status.state !== 'left'
   if (gone === 'left' && isMember) return 'shutdown,true'
   if (gone === 'left') return CASSANDRA_STATUS.left
   if (gone !== null) return `${isMember ? 'removing' : 'removed'},${hostId}`

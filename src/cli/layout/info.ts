@@ -39,7 +39,7 @@ export function formatInfo(info: InfoResponse, tokens?: readonly string[]): stri
     ['Members', `${up} up, ${suspect} suspect, ${down} down`],
     ...settingRows(info),
     ['Process', String(info.pid)],
-    ['Release', info.build === undefined ? info.release : formatBuild(info.build)],
+    ['Release', formatBuild(info.build)],
   ]
   return rows.map(([name, value]) => `${name.padEnd(23)}: ${value}`)
 }

@@ -85,14 +85,11 @@ export function listOwnershipChanges({
   ownershipBasis,
 }: NonNullable<PreviewResponse['plan']>): OwnershipChanges {
   const rows = nodes
-    .flatMap(({ name, fairShare, ownership, ...primary }) => {
-      const { before, after } = ownership ?? primary
+    .flatMap(({ name, fairShare, ownership: { before, after } }) => {
       if (Math.abs((before ?? -1) - (after ?? -1)) < MIN_SHARE_CHANGE) return []
-      return { name, shares: [before, after, ...(fairShare === undefined ? [] : [fairShare])] }
+      return { name, shares: [before, after, fairShare] }
     })
     .sort((a, b) => compareNatural(a.name, b.name))
-  if (ownershipBasis === undefined)
-    return { headings: ['Primary share', 'Afterwards'], rows, notes: [] }
   const { before, after } = ownershipBasis
   const notes =
     describeBasis(before) === describeBasis(after)

@@ -42,12 +42,13 @@ import {
 } from '../../../src/ring/replication.js'
 import { FakeContext, sendJson, withServer } from '../../cli/fake-context.js'
 import { computeRangeArcs } from '../../../src/cli/layout/range-arcs.js'
+import { HEALTHY_DOCTOR, IDLE_MOVES } from '../../cli/idle-responses.js'
 
 const finding = (code: string, what: string, grave = false): DoctorResponse['findings'][number] => {
   return { code, grave, what, next: 'Do it.' }
 }
 const doctor = (overrides: Partial<DoctorResponse>): DoctorResponse => {
-  return { well: true, findings: [], mayFail: 1, needed: [], ...overrides }
+  return { ...HEALTHY_DOCTOR, mayFail: 1, ...overrides }
 }
 
 describe('dashboard headline', () => {
@@ -75,6 +76,7 @@ describe('dashboard headline', () => {
       const replaces = [`n${i + 2}`]
       return {
         id: by,
+        hostIds: [],
         what: '',
         replaces,
         by,
@@ -311,15 +313,15 @@ test('if suspicions evict older evidence, uptime is claimed only since the oldes
 })
 
 describe('cancel button for a blocked change', () => {
-  const move = { what: 'n4 joins', since: 4, share: 0.2, waitsFor: 'n3', copies: [] }
+  const move = { hostIds: [], what: 'n4 joins', since: 4, share: 0.2, waitsFor: 'n3', copies: [] }
   const moves = {
+    ...IDLE_MOVES,
     epoch: 4,
-    frozen: false,
     moves: [
       { ...move, id: 'a1', stage: 'back' },
       { ...move, id: 'b2', stage: 'prepare' },
     ],
-    intents: [{ id: 'c3', what: 'remove n5', why: 'no majority' }],
+    intents: [{ id: 'c3', hostIds: [], what: 'remove n5', why: 'no majority' }],
   }
   const cancellableFinding = (code: string, id: string) => ({
     ...finding(code, `the change ${id} waits`),

@@ -10,6 +10,7 @@ import { wrapParagraph } from '../../../src/cli/terminal/clip.js'
 import { createFinding, type Finding } from '../../../src/reports/finding.js'
 import { PHI_CRASH_PROOF } from '../../../src/gossip/accusation.js'
 import { FakeContext } from '../../cli/fake-context.js'
+import { HEALTHY_DOCTOR } from '../../cli/idle-responses.js'
 
 const program = buildProgram(new FakeContext())
 const URL = 'http://127.0.0.1:7980'
@@ -36,7 +37,7 @@ function renderFindings(reported: readonly Finding[], columns: number, api?: str
       .map(toApiStep)
       .map(({ says, saysParts, when }) => ({ do: 'mend', says, saysParts, when })),
   }))
-  const response = { well: true, findings, mayFail: 0, needed: [] }
+  const response = { ...HEALTHY_DOCTOR, findings, mayFail: 0 }
   return formatDoctorReport(response, URL, { columns, style: createCommandStyle(program, api) })
 }
 
@@ -81,10 +82,10 @@ test('doctor shows the blocked changes of a batch as one problem, with each canc
   expect(text).not.toContain('leave')
 })
 
-test('doctor shows a finding of version 0.1.0, and adds --api only to its local commands', () => {
+test('doctor shows a finding without steps, and adds --api only to its local commands', () => {
   const next = 'Run `murmur remove n3`, or `murmur info` on its host.'
   const findings = [{ code: 'node.down', grave: false, what: 'n3 is down', next }]
-  const response = { well: true, findings, mayFail: null, needed: [] }
+  const response = { ...HEALTHY_DOCTOR, findings }
   expect(
     formatDoctorReport(response, URL, { columns: 80, style: createCommandStyle(program, 'n1') }),
   ).toEqual([

@@ -13,6 +13,7 @@ import {
 } from '../../../src/features/common/cli/change-steps.js'
 import { createChangePanel } from '../../../src/features/local-cluster/cli/change-panel.js'
 import { clusterStatus, nodeStatus } from '../../cli/fake-context.js'
+import { IDLE_MOVES } from '../../cli/idle-responses.js'
 
 const createNodes = (length: number, load: number) =>
   Array.from({ length }, (_, i) => nodeStatus(i + 1, { ownership: 3 / length, load }))
@@ -24,7 +25,7 @@ function createReport(
 ) {
   return {
     status: clusterStatus(nodes, { epoch }),
-    moves: { epoch, moves: [], intents: [], ...moves },
+    moves: { ...IDLE_MOVES, epoch, ...moves },
   }
 }
 
@@ -41,7 +42,7 @@ const vote = {
 
 /** The reports of one change, from an agent that has not voted unless `known` says what it knew. */
 function createReports(what: string, known = {}) {
-  const request = { id: 'a', what, why: '' }
+  const request = { id: 'a', hostIds: [], what, why: '' }
   const move = { ...request, stage: 'prepare', since: 3, share: 0.5, waitsFor: null, copies: [] }
   const votes = [{ ...vote, ...known }]
   return {

@@ -74,6 +74,7 @@ import {
   nodeStatus,
   withServer,
 } from '../../cli/fake-context.js'
+import { IDLE_MOVES } from '../../cli/idle-responses.js'
 
 let dir = ''
 const children: ChildProcess[] = []
@@ -662,7 +663,6 @@ test('the wait for a new agent ends once it is on standby', () =>
 
 describe('a join that does not end', () => {
   const JOINING = nodeStatus(2, { state: 'joining' })
-  const IDLE = { epoch: 1, frozen: false, moves: [], intents: [] }
   const MOVE = { id: 'a', what: 'join n2', stage: 'prepare', since: 1, share: 1, waitsFor: null }
   const STREAM = {
     node: 'n2',
@@ -681,7 +681,7 @@ describe('a join that does not end', () => {
         sendJson(
           response,
           url.startsWith('/v1/moves')
-            ? { ...IDLE, ...getMoves() }
+            ? { ...IDLE_MOVES, ...getMoves() }
             : { ...clusterStatus([nodeStatus(1), JOINING]), epoch: 1 },
         ),
       async (api) => {
@@ -726,11 +726,15 @@ describe('a join that does not end', () => {
   test.each([
     {
       what: 'rows are streamed',
-      getMoves: (bytes: number) => ({ moves: [{ ...MOVE, copies: [{ ...STREAM, bytes }] }] }),
+      getMoves: (bytes: number) => ({
+        moves: [{ ...MOVE, hostIds: [], copies: [{ ...STREAM, bytes }] }],
+      }),
     },
     {
       what: 'a batch is open',
-      getMoves: () => ({ intents: [{ id: 'a', why: '', startsAt: '' }] }),
+      getMoves: () => ({
+        intents: [{ id: 'a', hostIds: [], what: 'join n2', why: '', startsAt: '' }],
+      }),
     },
   ])('is awaited while $what', ({ getMoves }) => {
     const stop = new AbortController()

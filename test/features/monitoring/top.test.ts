@@ -22,11 +22,13 @@ import {
   nodeStatus,
   withServer,
 } from '../../cli/fake-context.js'
+import { HEALTHY_DOCTOR, IDLE_MOVES } from '../../cli/idle-responses.js'
 
 const NOW = Date.UTC(2026, 2, 1, 12, 0, 0)
 const DOWN = { code: 'node.down', grave: false, what: 'n2 is down', next: 'Start it again.' }
 const FROZEN = { code: 'ring.frozen', grave: true, what: 'ring frozen', next: 'Bring nodes back.' }
 const MOVE = {
+  hostIds: [],
   ...{ id: '5f1c09a7b2e4d863', what: 'join n4', stage: 'prepare', since: 7, share: 0.2 },
   waitsFor: 'waits for n4 to copy its ranges',
   copies: [
@@ -47,7 +49,13 @@ const MOVE = {
 function createDoctorResponse(...findings: TopDetails['doctor']['findings']): TopDetails['doctor'] {
   const reasons = [{ code: 'ring.frozen', what: 'it votes' }]
   const needed = [{ name: 'n1', hostId: makeHostId('1'), reasons }]
-  return { well: findings.every(({ grave }) => !grave), findings, mayFail: 1, needed }
+  return {
+    ...HEALTHY_DOCTOR,
+    well: findings.every(({ grave }) => !grave),
+    findings,
+    mayFail: 1,
+    needed,
+  }
 }
 
 function createLock(number: number): TopDetails['locks'][number] {
@@ -159,7 +167,7 @@ describe('murmur top', () => {
   const responses: Readonly<Record<string, unknown>> = {
     '/v1/status': clusterStatus(threeNodes, { epoch: 7 }),
     '/v1/doctor': createDoctorResponse(DOWN),
-    '/v1/moves': { epoch: 7, frozen: false, moves: [], intents: [] },
+    '/v1/moves': { ...IDLE_MOVES, epoch: 7 },
     '/v1/locks': { locks: [createLock(1)], next: null },
   }
   const since = new Date(NOW - 9000).toISOString()

@@ -114,7 +114,7 @@ function hasEnded({ phase }: ChangeSteps): boolean {
   return phase === 'done' || phase === 'abandoned'
 }
 
-function listReportedChanges({ moves, intents, votes = [] }: ChangeReport['moves']) {
+function listReportedChanges({ moves, intents, votes }: ChangeReport['moves']) {
   const decided = votes.flatMap(({ requests = [], autoRebalance }) =>
     autoRebalance ? [{ id: autoRebalance.id, what: 'rebalance' }, ...requests] : requests,
   )
@@ -127,7 +127,7 @@ function listReportedChanges({ moves, intents, votes = [] }: ChangeReport['moves
 /** Adds what the voters report about the epoch that started the change, and only about that one. */
 function addVotes(
   steps: ChangeSteps,
-  { moves, votes: all = [] }: ChangeReport['moves'],
+  { moves, votes: all }: ChangeReport['moves'],
   previous: ChangeReport['status'] | undefined,
 ): ChangeSteps {
   const isOwn = (each: { readonly id: string } | undefined): boolean => each?.id === steps.id

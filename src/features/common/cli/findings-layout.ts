@@ -26,7 +26,7 @@ export function formatDoctorReport(
   }
   if (doctor.findings.length === 0) {
     // They are shown only for a healthy cluster, where they do not distract from a problem.
-    const risks = describeFailures(doctor.singleFailures ?? [])
+    const risks = describeFailures(doctor.singleFailures)
     return ['No problems found.', ...risks.flatMap((risk) => wrapParagraph(risk, format.columns))]
   }
   return [
@@ -95,11 +95,7 @@ function formatProblem(findings: readonly Finding[], url: string, format: TextFo
   return [
     'Problem:',
     ...causes.flatMap((each) =>
-      wrapParagraph(
-        `${each.what}${each.code === undefined ? '' : ` (${each.code})`}`,
-        columns,
-        each.grave ? '!! ' : ' - ',
-      ),
+      wrapParagraph(`${each.what} (${each.code})`, columns, each.grave ? '!! ' : ' - '),
     ),
     ...(impact === '' ? [] : wrapParagraph(impact, columns, 'Impact: ')),
     ...(steps.length === 0 ? [] : ['Steps:', ...steps]),

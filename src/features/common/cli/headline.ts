@@ -55,7 +55,7 @@ export function createHeadline(
       isCritical: false,
       findings: [],
     }
-  const { code = '' } = first
+  const { code } = first
   const isCritical = findings.some(({ grave }) => grave)
   const shown = code === 'node.down' ? down : [first]
   const names = down.map(({ node = '' }) => node)

@@ -57,7 +57,7 @@ async function mayBeInRing(dir: string, { name }: LocalAgent): Promise<boolean> 
   const moves = await tryFetchMoves(other)
   const status = await tryFetchStatus(other)
   if (moves === undefined || status === undefined) return true
-  const moving = moves.moves.flatMap(({ hostIds = [] }) => hostIds)
+  const moving = moves.moves.flatMap(({ hostIds }) => hostIds)
   return status.nodes.some(
     ({ hostId, state, ...node }) =>
       node.name === name &&

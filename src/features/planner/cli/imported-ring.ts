@@ -51,7 +51,7 @@ export interface ImportedCluster {
 
 /**
  * Reads a description such as `NetworkTopologyStrategy {dc1=3, dc2=2}` or `SimpleStrategy {3}`, for
- * the sources that have nothing else: the text of `murmur ring`, and older agents.
+ * the sources that have nothing else, such as the text of `murmur ring`.
  */
 export function parseReplicationDescription(text: string): ReplicationOptions | undefined {
   const [, strategy, factors] = /^(\w+) \{(.*)\}$/s.exec(text) ?? []

@@ -101,14 +101,7 @@ async function createClusterInvitation(
     route: R,
     input: RouteInput<R>,
   ) => withLocalToken(url, (access) => callAgent(url, route, input, access))
-  const {
-    name,
-    hostId,
-    address,
-    cluster,
-    keyring,
-    ownKeys = true,
-  } = await query('GET /v1/info', {})
+  const { name, hostId, address, cluster, keyring, ownKeys } = await query('GET /v1/info', {})
   const { members } = await query('GET /v1/gossip', {})
   const self = members.find((member) => member.hostId === hostId)
   const getMetadata = (wanted: string, member = self): string =>

@@ -40,7 +40,7 @@ export async function printKeyStatus(
       return { name, hostId, liveness, encryption: encryption.mode, keys: encryption.keys }
     })
     .sort((a, b) => compareNatural(a.name, b.name) || compareNatural(a.hostId, b.hostId))
-  const findings = doctor.findings.filter(({ code = '' }) => KEY_FINDING_CODES.test(code))
+  const findings = doctor.findings.filter(({ code }) => KEY_FINDING_CODES.test(code))
   const lines = options.json
     ? [JSON.stringify({ nodes, findings }, null, 2)]
     : [

@@ -34,13 +34,14 @@ interface StubOptions {
  */
 async function createStubAgent(
   keyring: string,
-  { ownKeys, hasKeys = true, mode = 'require' }: StubOptions = {},
+  { ownKeys = true, hasKeys = true, mode = 'require' }: StubOptions = {},
 ) {
   expect(await runCli(['key', 'new', keyring], new FakeContext())).toBe(0)
   const text = `${mode} ${formatKeyLabel((await openKeyring(keyring)).keys[0])}`
   const member = {
     ...{ hostId: makeHostId('1'), name: 'n1', address: '10.0.0.1:7946', dc: 'dc1', rack: 'r1' },
     ...{ liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null, version: 1 },
+    ...{ status: null, observers: [] },
     ...{ ring: null, self: true },
     facts: [
       { key: 'encryption', version: 1, size: text.length, text },

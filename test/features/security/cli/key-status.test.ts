@@ -8,6 +8,7 @@ import {
   nodeStatus,
   withServer,
 } from '../../../cli/fake-context.js'
+import { HEALTHY_DOCTOR } from '../../../cli/idle-responses.js'
 
 test('key status lists a stopped member, but not one that left the ring', async () => {
   const nodes = [
@@ -18,10 +19,11 @@ test('key status lists a stopped member, but not one that left the ring', async 
   const members = nodes.map(({ hostId, name, address, dc, rack, liveness }) => ({
     ...{ hostId, name, address, dc, rack, liveness, gone: liveness === 'up' ? null : 'left' },
     ...{ generation: 1, incarnation: 0, phi: null, version: 1, ring: null, self: false, facts: [] },
+    ...{ status: null, observers: [] },
   }))
   const responses: Readonly<Record<string, unknown>> = {
     '/v1/gossip': { phiThreshold: 8, members },
-    '/v1/doctor': { well: true, findings: [], mayFail: null, needed: [] },
+    '/v1/doctor': HEALTHY_DOCTOR,
     '/v1/status': clusterStatus(nodes),
   }
   const context = new FakeContext()

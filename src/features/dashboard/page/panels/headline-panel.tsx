@@ -107,11 +107,11 @@ function OtherFindings({ findings, shownSteps }: OtherFindingsProps) {
         const steps = formatStepTexts(finding)
         const isRepeated = steps.every((step) => shownSteps.includes(step))
         return (
-          <li key={`${code ?? ''} ${what}`}>
+          <li key={`${code} ${what}`}>
             <strong>
               <AgentMessage text={`${what}.`} />
             </strong>{' '}
-            {code !== undefined && <RunbookLink code={code} />}
+            <RunbookLink code={code} />
             {!isRepeated && <StepList steps={steps} advice={finding} />}
           </li>
         )

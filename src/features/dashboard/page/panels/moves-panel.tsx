@@ -15,7 +15,7 @@ import { formatTimeOfDay } from '../format.js'
 type Move = MovesResponse['moves'][number]
 
 export function MovesPanel({ moves: response }: { readonly moves: MovesResponse }) {
-  const { moves, intents, ended = [] } = response
+  const { moves, intents, ended } = response
   if (moves.length + intents.length + ended.length === 0) return null
   return (
     <section aria-labelledby="moves-title" class="card">

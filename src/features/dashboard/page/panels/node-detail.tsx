@@ -95,7 +95,7 @@ function listNodeActions(
   const others = joiningNodes.map((each) => each.name)
   return [
     ...(others.length === 0 ? [] : [replaceDraft(node, others)]),
-    ...(doctor.removalLoses === false ? [removeDraft([node])] : []),
+    ...(doctor.removalLoses ? [] : [removeDraft([node])]),
   ]
 }
 

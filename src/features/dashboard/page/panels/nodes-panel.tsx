@@ -182,10 +182,10 @@ function sumKnown(all: readonly (number | null)[]): number | null {
 function formatVersion({ build }: ViewNode, { cluster }: DashboardView): string {
   if (!build) return 'unknown'
   const { version, commit } = build
-  const isAmbiguous = cluster.builds?.some(
+  const isAmbiguous = cluster.builds.some(
     (group) => group.build?.version === version && group.build.commit !== commit,
   )
-  return isAmbiguous === true && commit !== null ? `${version} (${commit})` : version
+  return isAmbiguous && commit !== null ? `${version} (${commit})` : version
 }
 
 function formatRackName({ dc, rack }: Rack): string {

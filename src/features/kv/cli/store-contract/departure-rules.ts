@@ -157,7 +157,7 @@ async function testCancelledStream(cluster: TestCluster): Promise<void> {
   const { key, target } = moving
   const copy = await cluster.until(
     'a streaming task',
-    async () => (await target.agent.moves()).mine?.[0],
+    async () => (await target.agent.moves()).mine[0],
   )
   await cluster.agent.change({ kind: 'cancel', id: await cluster.awaitMovement() })
   await cluster.awaitStableRing()
