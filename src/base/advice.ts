@@ -125,8 +125,8 @@ export type AdvisedStep = AdvisedAction & {
 export const SAFE_STOP_COMMAND = remoteCommand('drain --if-safe --wait 600')
 
 /**
- * A clause of `why` that is shown after the action. It has no field of its own, because older agents
- * could not decode such a step.
+ * A clause of `why` that is shown after the action. It has no field of its own, because the
+ * format of gossiped steps is frozen.
  */
 export const SAFE_STOP_CLAUSE = msg`with the command ${SAFE_STOP_COMMAND} on its host`.text
 

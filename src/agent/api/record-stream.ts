@@ -35,7 +35,7 @@ interface WatchPosition {
 }
 
 /**
- * Formats the epoch with one leading zero per recovery. Clients and older agents that parse the ID
+ * Formats the epoch with one leading zero per recovery. Clients that parse the ID
  * as a number still get the epoch.
  */
 function formatEventId({ epoch, generation }: WatchPosition): string {

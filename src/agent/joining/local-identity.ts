@@ -14,7 +14,7 @@ import { isExplicitlySet } from '../configuration/origins.js'
 import { readJsonFile } from '../disk/atomic-file.js'
 import type { OpenedDataDirectory } from '../disk/data-directory.js'
 
-/** Part of a file format. Version 0.6.0 and earlier write and compare only the first two fields. */
+/** Part of a file format. A stored identity may have only the first two fields. */
 export const LocalIdentitySchema = v.object({
   cluster: v.string(),
   /** The real path of the process's main script. Under PM2, all applications have the same. */
@@ -39,8 +39,6 @@ export const LocalIdentitySchema = v.object({
   hostId: v.optional(v.string()),
   /** The host IDs of its stored peers. */
   peers: v.optional(v.array(v.string())),
-
-  // Version 0.7.0 lacks the remaining fields.
   /** Names the script in every release and under every launcher. */
   scriptId: v.optional(v.string()),
   /** The working directory. */
@@ -48,8 +46,6 @@ export const LocalIdentitySchema = v.object({
   /** The link `current`, if it pointed to the working directory at the start. */
   link: v.optional(v.string()),
   ephemeral: v.optional(v.boolean()),
-
-  // Version 0.8.0 lacks the remaining fields.
   /** The setting of that name. */
   application: v.optional(v.string()),
   ringId: v.optional(v.string()),

@@ -31,7 +31,7 @@ const MAX_TOKEN_BYTES = 1024
 const MAX_SEEDS = 3
 /** Hexadecimal digits, so 64 bits. */
 const RING_ID_DIGITS = 16
-/** Takes the place of a missing ID if more follows. Older versions match it with no ring. */
+/** Takes the place of a missing ID if more follows. */
 const NO_RING = '-'
 /** A bit of the optional byte after the ring's ID. */
 const KV_FLAG = 1
@@ -49,7 +49,6 @@ export function encodeJoinToken({ cluster, seeds, key, ring, kv }: JoinToken): s
   out.raw(key.bytes)
   out.u8(includedSeeds.length)
   for (const seed of includedSeeds) out.text(seed)
-  // Appended last, because older versions stop reading after the addresses.
   if (ring !== undefined || kv === true) out.text(ring?.slice(0, RING_ID_DIGITS) ?? NO_RING)
   if (kv === true) out.u8(KV_FLAG)
   const bytes = out.take()

@@ -1,7 +1,7 @@
 /**
  * Sends traffic within a datacenter to internal addresses, like Cassandra's `prefer_local`.
  *
- * A member is always known by its advertised address, which older versions and other datacenters
+ * A member is always known by its advertised address, which other datacenters
  * use. It may also publish an internal one. The transport substitutes that when it sends or
  * connects, so gossip, consensus, RPC and streaming all use it without knowing of it.
  */

@@ -205,7 +205,7 @@ export class Admission {
     }
     const expired = state === 'left' && age * 1000 >= this.settings.minTombstoneAge
     // An expired tombstone still matters if the member is missing or is in the table with an older
-    // generation. One about its own sender is how agents up to version 0.7.0 ask for their entry.
+    // generation. One about its own sender is dropped.
     const isKnown =
       this.members.indexOfIdentity(identity) !== NO_MEMBER || this.deps.missing.has(identity.hostId)
     if (expired && (isFirstHand || !isKnown)) return this.deps.counters.add('tombstones.expired')

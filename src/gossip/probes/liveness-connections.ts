@@ -23,7 +23,7 @@ const CONNECT_DELAY_MS: Millis = 1000
 
 /**
  * Delay before reopening a broken connection. It doubles with each consecutive break, up to the
- * maximum, because older agents close connections that are idle for 5 s.
+ * maximum, in case something on the path closes idle connections.
  */
 const RECONNECT_DELAY_MS: Millis = 30_000
 const MAX_RECONNECT_DELAY_MS: Millis = 32 * RECONNECT_DELAY_MS
