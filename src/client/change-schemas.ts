@@ -353,7 +353,7 @@ const move = v.looseObject({
 
 const changeRequest = v.looseObject({
   id: requestId,
-  what: described(v.string(), 'The requested change as text.'),
+  what: described(v.optional(v.string(), ''), 'The requested change as text.'),
   hostIds: changedHosts,
   state: described(
     v.optional(v.string()),

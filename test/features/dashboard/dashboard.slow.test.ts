@@ -35,6 +35,7 @@ import {
   hostIdFor,
   withKeyspace,
 } from '../../cluster/fixture.js'
+import { IDLE_MOVES } from '../../cli/idle-responses.js'
 
 /** Size budget of the page after compression. */
 const MAX_GZIPPED_PAGE_BYTES = 80 * 1024
@@ -250,7 +251,13 @@ describeWithBrowser(
         const silentReplica = { hostId: 'n9', name: 'n9', why: 'down', newest: false, stamp: null }
         const replicas = [{ ...silentReplica, found: false, value: null, encoding: 'utf8' }]
         const intents = [
-          { id: 'c3', what: 'drop cart', why: 'no', stateSince: '2020-03-15T12:00:00Z' },
+          {
+            id: 'c3',
+            hostIds: [],
+            what: 'drop cart',
+            why: 'no',
+            stateSince: '2020-03-15T12:00:00Z',
+          },
         ]
         const tab = await browser.newPage()
         await tab.clock.setSystemTime(Date.now() + 3 * 86_400_000)
@@ -259,7 +266,7 @@ describeWithBrowser(
           route.fulfill({ json: { keyspace: 'shop', key: 'a', replicas } }),
         )
         await tab.route(/v1\/moves/, (route) =>
-          route.fulfill({ json: { epoch: 2, frozen: false, moves: [], intents } }),
+          route.fulfill({ json: { ...IDLE_MOVES, epoch: 2, intents } }),
         )
         await tab.goto(cluster.url('n1'))
         const since = await tab.getByText(/^Since /).textContent()
