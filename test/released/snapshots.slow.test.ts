@@ -16,7 +16,7 @@ const cluster = new LiveCluster()
 beforeAll(async () => {
   await ensureBuilt()
   const flags = ['-n', '3', '--base-port', String(await freeBasePort()), '--detach']
-  const up = await cluster.murmur('local', 'up', ...flags, '--', '--kv', '--data-reserve', '1')
+  const up = await cluster.murmur('local', 'up', ...flags, '--', '--kv', '--min-free-disk', '1')
   expect(up).toMatchObject({ code: 0 })
   await cluster.murmur('cluster', 'bootstrap', '--wait', '--api', 'n1')
   await until(
