@@ -7,7 +7,12 @@ import { injectFault } from '../../../simulations/engine/fault.js'
 import { World } from '../../../simulations/engine/world.js'
 import { serveChange } from '../../../src/agent/api/changes.js'
 import type { ParsedChangeBody } from '../../../src/agent/api/change-input.js'
-import { BUILD_METADATA_KEY } from '../../../src/base/metadata-keys.js'
+import { BUILD_METADATA_KEY, REQUESTS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
+import {
+  createChangeRequest,
+  encodeChangeRequests,
+  NO_AUTHOR,
+} from '../../../src/cluster/change-request.js'
 import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.js'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { Node } from '../../../src/node/node.js'
@@ -305,4 +310,17 @@ test('every agent reports a waiting removal that ends with the decommission of i
   const reports = findEvents(world, 'ring.withdrawn').map(({ by, event }) => `${by} ${event.code}`)
   expect(reports.sort()).toEqual([1, 3, 4, 6, 7].map((i) => `n${i} agent-left`))
   expect(findChangeState(id, view())).toMatchObject({ state: 'cancelled' })
+})
+
+test('a request of the voters ends with the membership of the last one that made it', () => {
+  const { world, crash, decommission, view } = createRing()
+  const change = { kind: 'replaceVoters', hostIds: [world.host('n2').hostId] } as const
+  const value = encodeChangeRequests([createChangeRequest(NO_AUTHOR, 2, 0, change)])
+  world.sendCommand(world.host('n1'), { kind: 'publish', key: REQUESTS_METADATA_KEY, value })
+  world.run(3000)
+  crash('n1')
+  expect(view().pendingRequests).toMatchObject([{ change }])
+  decommission('n1')
+  world.run(2 * STREAM_MS)
+  expect(view().pendingRequests).toEqual([])
 })

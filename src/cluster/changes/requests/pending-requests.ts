@@ -4,13 +4,14 @@ import {
   getJoiningNode,
   getRemovedHosts,
   MAX_REQUESTS_PER_PROPOSAL,
+  NO_AUTHOR,
   type ChangeRequest,
 } from '../../change-request.js'
 import type { Peers } from '../state/peers.js'
-import type { RingRecord } from '../../record/record.js'
+import { findRingMember, type RingRecord } from '../../record/record.js'
 import { createRequestCancellation } from './cancel-requests.js'
 import type { RequestHistory } from './request-history.js'
-import { containsRequest, isFinished } from './request-predicates.js'
+import { containsRequest, isAutomatic, isFinished } from './request-predicates.js'
 
 export class PendingRequests {
   private readonly peers: Peers
@@ -47,7 +48,7 @@ export class PendingRequests {
     const inputs = [record, local, this.peers.presenceRevision, this.peers.requestsRevision]
     if (inputs.every((each, i) => each === this.lastInputs[i])) return
     this.lastInputs = inputs
-    const known = collectRequests(local, this.peers)
+    const known = collectRequests(local, this.peers, record)
     const pending: ChangeRequest[] = []
     const cancelled: ChangeRequest[] = []
     for (const request of known.values()) {
@@ -72,6 +73,7 @@ export function isGossipedByPeer(request: ChangeRequest, peers: Peers): boolean 
 function collectRequests(
   local: readonly ChangeRequest[],
   peers: Peers,
+  record: RingRecord,
 ): ReadonlyMap<string, ChangeRequest> {
   const known = new Map(local.map((request) => [request.id, request]))
   for (const { hostId, requests } of peers.listRequesters()) {
@@ -84,6 +86,9 @@ function collectRequests(
       // The node would become a voter that never votes. If it does restart, it requests the join
       // again.
       if (isGone && getJoiningNode(request.change)?.hostId === hostId) continue
+      // A former voter never withdraws the requests of its rules. The present voters make their own.
+      const isOfVoters = request.author === NO_AUTHOR && isAutomatic(request)
+      if (isOfVoters && findRingMember(record, hostId) === undefined) continue
       known.set(request.id, request)
     }
   }
