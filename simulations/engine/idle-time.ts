@@ -35,12 +35,14 @@ interface SkippingWorld {
  * return later than it was asked to, but not beyond `end`.
  *
  * @param getMaxJump returns the longest time by which the next jump may delay periodic work
+ * @param onJump is called after each jump
  */
 export function skipIdleTime(
   world: SkippingWorld,
   start: Millis,
   end: Millis,
   getMaxJump = (): Millis => Infinity,
+  onJump?: (duration: Millis) => void,
 ): void {
   const jumpWhenIdle = (waitedMs: Millis): void => {
     const { now } = world
@@ -52,6 +54,7 @@ export function skipIdleTime(
     if (!world.isIdle)
       return world.after(POLL_INTERVAL_MS, () => jumpWhenIdle(waitedMs + POLL_INTERVAL_MS))
     world.skip(duration)
+    onJump?.(duration)
     world.after(RUN_AFTER_JUMP_MS, () => jumpWhenIdle(0))
   }
   world.after(start + REACTION_MS - world.now, () => jumpWhenIdle(0))

@@ -47,11 +47,11 @@ async function runLongSpan(cluster: RingCluster, drawn: RingLongSpan): Promise<v
 }
 
 async function idleUntil(cluster: RingCluster, end: Millis): Promise<void> {
-  const { world, clients } = cluster
+  const { world, clients, checks } = cluster
   if (end - world.now < LOAD_MS) return
   clients.stop()
   cluster.isIdle = true
-  skipIdleTime(world, world.now, end)
+  skipIdleTime(world, world.now, end, undefined, (duration) => checks.policies.noteJump(duration))
   await world.runAsync(end - world.now)
   cluster.isIdle = false
   startClients(cluster)
