@@ -112,7 +112,7 @@ test('the nightly script saves once for all hosts, and keeps the seven newest sn
   for (const name of OLD_DAYS) writeFileSync(join(backups, lostRing, name), '')
   const results = await Promise.all([runNightly(lost), runNightly(lost)])
   expect(results).toMatchObject([{ code: 0 }, { code: 0 }])
-  expect(readdirSync(backups)).toEqual([lostRing])
+  expect(readdirSync(backups).sort()).toEqual(['.lock', lostRing])
   const files = listBackups(lostRing)
   // A run across midnight saves two days.
   const saved = files.filter((name) => !OLD_DAYS.includes(name))

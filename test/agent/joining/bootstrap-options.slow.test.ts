@@ -418,7 +418,7 @@ test('another script with the same cluster name is refused, and leaves nothing b
     })
     expect(readdirSync(base).sort()).toEqual(['.murmur', 'murmur-data'])
     expect(readdirSync(join(base, '.murmur/neighbours'))).toHaveLength(1)
-    await startAgent({ cluster: 'worker', expect: 1 })
+    await startAgent({ cluster: 'worker', expect: 1, dataDir: 'worker' })
   } finally {
     process.argv = argv
   }
