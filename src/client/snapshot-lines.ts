@@ -21,7 +21,11 @@ const header = v.looseObject({
   ),
   short: described(
     v.optional(v.array(v.string()), []),
-    'Keyspaces that may lack rows, because too few replicas were available.',
+    'Keyspaces that may lack rows, because too few replicas were available in time.',
+  ),
+  pointInTime: described(
+    v.optional(v.boolean(), false),
+    'Whether the rows show one point in time, unless a line follows their count.',
   ),
   keyspaces: described(
     v.array(
@@ -49,18 +53,17 @@ const trailer = v.union([
 ])
 
 /**
- * Further incomplete keyspaces, discovered through corrupt rows. This line follows the trailer,
+ * Further incomplete keyspaces, after a corrupt row or a yield. This line follows the trailer,
  * where released CLIs stop reading.
  */
 const incompleteKeyspaces = v.looseObject({
   short: described(
     v.array(v.string()),
-    'The keyspaces of rows that turned out to be unreadable. This line follows the count, ' +
-      'if you pass `short`.',
+    'The keyspaces that turned out to be incomplete: all of them, if a node has yielded. This ' +
+      'line follows the count, if you pass `short`.',
   ),
 })
 
-/** Only an agent's stream has this line. `snapshot save` leaves it out of the file. */
 const yieldedNodes = v.looseObject({
   yielded: described(
     v.array(v.string()),

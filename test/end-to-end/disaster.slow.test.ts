@@ -136,7 +136,7 @@ test('a snapshot passes through standard output and input, with the result on st
   expect(JSON.parse(out)).toMatchObject([{ file: '-', clusterId: lostRing, short: [] }])
 })
 
-test('the nightly script deletes nothing after a snapshot that may lack rows', async () => {
+test('the nightly script retries, and then keeps one partial snapshot a day beside the complete ones', async () => {
   for (const name of OLD_DAYS) writeFileSync(join(backups, lostRing, name), '')
   lostToken = await writeReport(lost, 'tuesday')
   // With one replica, the rows of a node that is down cannot be read.
@@ -145,18 +145,25 @@ test('the nightly script deletes nothing after a snapshot that may lack rows', a
   await until(async () =>
     (await lost.status('n1')).nodes.some(({ liveness }) => liveness === 'down'),
   )
-  const script = readFileSync(join(safe, 'murmur-backup'), 'utf8')
-  // Without --partial, the save itself fails. With it, the snapshot is short, as after a write at
-  // LOCAL_QUORUM.
-  for (const flag of ['', '--partial']) {
-    writeFileSync(
-      join(lost.folder, 'script'),
-      script.replace('snapshot save', `snapshot save ${flag}`),
-    )
-    expect((await shell(lost, `sh script ${backups}`)).code).toBe(1)
-    expect(listBackups(lostRing)).toEqual(OLD_DAYS)
-  }
-  expect(readdirSync(backups).filter((name) => name.startsWith('unverified-'))).toHaveLength(1)
+  const oldPartials = OLD_DAYS.map((name) => name.replace('.snapshot', '.partial'))
+  for (const name of oldPartials) writeFileSync(join(backups, lostRing, name), '')
+  // This stands in for the minutes between the attempts.
+  const pauses = join(lost.folder, 'pauses')
+  writeFileSync(join(lost.folder, 'sleep'), `#!/bin/sh\necho "$1" >>${pauses}\n`, { mode: 0o755 })
+  const runScript = () => shell(lost, `PATH=${lost.folder}:$PATH murmur-backup ${backups}`)
+  expect((await runScript()).code).toBe(1)
+  expect(readFileSync(pauses, 'utf8')).toBe('60\n60\n')
+  expect((await runScript()).code).toBe(1)
+  const saved = listBackups(lostRing).filter((name) => !name.startsWith('2020-'))
+  // Only a run across midnight saves a second one.
+  expect(readFileSync(pauses, 'utf8')).toBe('60\n60\n'.repeat(saved.length))
+  expect(listBackups(lostRing)).toEqual(
+    [...OLD_DAYS, ...oldPartials.slice(1 + saved.length), ...saved].sort(),
+  )
+  const listed = await run(lost, `murmur snapshot list --json ${backups}/${lostRing}/${saved[0]}`)
+  expect(JSON.parse(listed)).toMatchObject([{ short: ['log'], pointInTime: false }])
+  await run(lost, `rm ${backups}/${lostRing}/*.partial`)
+  expect(readdirSync(backups)).toEqual([lostRing])
 })
 
 test("after the loss of every host, the nightly script saves the new ring, and leaves the lost ring's snapshots alone", async () => {

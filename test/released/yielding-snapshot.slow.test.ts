@@ -50,7 +50,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.close())
 
-test(`the commands and agents of ${LAST_RELEASE} and of this build save a snapshot that yields, in any pairing`, async () => {
+test(`the commands and agents of ${LAST_RELEASE} and of this build save a snapshot that yields with --partial, and otherwise fail if either is new`, async () => {
   const client = new Client({ agents: cluster.url('n2') })
   const writeRows = async (): Promise<void> => {
     for (const key of KEYS) await client.put('shop', key, VALUE, { level: 'ALL', timeout: 30_000 })
@@ -66,12 +66,25 @@ test(`the commands and agents of ${LAST_RELEASE} and of this build save a snapsh
     ['new', 'n2'],
   ] as const
   const saves = pairings.map(([build, agent]) =>
-    murmur(build, 'snapshot', 'save', `${build}-${agent}`, '--api', cluster.url(agent)),
+    murmur(
+      build,
+      'snapshot',
+      'save',
+      `${build}-${agent}`,
+      '--partial',
+      '--api',
+      cluster.url(agent),
+    ),
   )
+  const strictSaves = pairings
+    .slice(1)
+    .map(([build, agent]) =>
+      murmur(build, 'snapshot', 'save', 'strict', '--api', cluster.url(agent)),
+    )
   await until(async () => {
     await writeRows()
     const log = readFileSync(join(cluster.dir, 'n2/log/err'), 'utf8')
-    return log.match(/NO_FOLDER/g)?.length === pairings.length
+    return log.match(/NO_FOLDER/g)?.length === saves.length + strictSaves.length
   }, 'a warning for each snapshot')
   for (const node of ['n1', 'n2'])
     await run(
@@ -88,13 +101,14 @@ test(`the commands and agents of ${LAST_RELEASE} and of this build save a snapsh
 
   const results = await Promise.all(saves)
   expect(results).toMatchObject([{ code: 0 }, { code: 0 }, { code: 0 }, { code: 0 }])
+  expect(await Promise.all(strictSaves)).toMatchObject([{ code: 1 }, { code: 1 }, { code: 1 }])
   expect(results.at(-1)?.err).toContain('n2')
   for (const pairing of pairings) {
     const file = gunzipSync(readFileSync(join(cluster.folder, pairing.join('-'))))
     const lines = file.toString().trimEnd().split('\n')
-    expect([lines.length, lines.at(-1)?.trim()]).toEqual([
-      KEYS.length + 2,
-      `{"rows":${KEYS.length}}`,
-    ])
+    expect(lines[KEYS.length + 1]?.trim()).toBe(`{"rows":${KEYS.length}}`)
+    const { out } = await murmur('new', 'snapshot', 'list', '--json', pairing.join('-'))
+    const isRecorded = pairing[0] === 'new' || pairing[1] === 'n2'
+    expect(JSON.parse(out)).toMatchObject([{ short: isRecorded ? ['shop'] : [] }])
   }
 })

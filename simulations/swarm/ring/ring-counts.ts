@@ -113,8 +113,8 @@ export const INITIAL_RING_COUNTS = {
   'reports without missed writes': 0,
   'repairs without a member': 0,
   'snapshots refused': 0,
-  /** Snapshots that said that they may lack writes at LOCAL_QUORUM. */
-  'snapshots marked': 0,
+  /** Snapshots of one point in time that had a write which began after they were requested. */
+  'snapshots beside writes': 0,
   'hints left with their coordinator': 0,
   /** Upgrades of a node from an older build. */
   'nodes upgraded': 0,

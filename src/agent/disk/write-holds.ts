@@ -6,6 +6,13 @@ import { monotonic, startTimer } from '../system/clock.js'
 
 /** A client's write can wait for two batches of the store, and must still meet its default timeout. */
 const MAX_HOLD_MS = 500
+/** A hold is counted in steps of this length. */
+const TICK_MS = 25
+/**
+ * A longer step is a pause of the process, and counts as one tick. The snapshot did not cause that
+ * wait, and to yield would not shorten it.
+ */
+const MIN_PAUSE_MS = 250
 
 export class WriteHolds {
   private readonly limitMs: number
@@ -29,10 +36,22 @@ export class WriteHolds {
 
   /** Awaits a hold of the running write, and calls `onOverdue` when that write reaches the limit. */
   async measure(hold: Promise<unknown>, onOverdue: () => void): Promise<void> {
-    const startedAt = monotonic()
-    const cancel = startTimer(this.limitMs - (this.totalMs - this.totalBeforeWriteMs), onOverdue)
+    let countedAt = monotonic()
+    const count = (): void => {
+      const now = monotonic()
+      this.totalMs += now - countedAt < MIN_PAUSE_MS ? now - countedAt : TICK_MS
+      countedAt = now
+    }
+    const getRemainingMs = (): number => this.limitMs - (this.totalMs - this.totalBeforeWriteMs)
+    const startTick = (): (() => void) =>
+      startTimer(Math.min(TICK_MS, getRemainingMs()), () => {
+        count()
+        if (getRemainingMs() > 0) cancel = startTick()
+        else onOverdue()
+      })
+    let cancel = startTick()
     await hold
     cancel()
-    this.totalMs += monotonic() - startedAt
+    count()
   }
 }

@@ -38,3 +38,18 @@ test('the holds of the writes ahead in the queue count for a write, and other de
   }
   expect(results).toEqual([false, false, true])
 })
+
+test('a pause of the process does not make a write overdue', async () => {
+  const end = deferred<undefined>()
+  const onOverdue = jest.fn()
+  const measured = holds.measure(end.promise, onOverdue)
+  const now = performance.now.bind(performance)
+  const pausedClock = jest.spyOn(performance, 'now').mockImplementation(() => now() + 5000)
+  jest.advanceTimersByTime(499)
+  expect(onOverdue).not.toHaveBeenCalled()
+  jest.advanceTimersByTime(1)
+  expect(onOverdue).toHaveBeenCalledTimes(1)
+  end.resolve(undefined)
+  await measured
+  pausedClock.mockRestore()
+})

@@ -70,13 +70,18 @@ export const verdictBugs: readonly PlantedBug[] = [
     seed: 71,
     scenarioFilter: drillsFault('lost rows'),
     file: 'features/kv/core/streaming/snapshots.ts',
-    right: `(partial && hasSomeRows(id))`,
-    wrong: `cluster.getReplicaState(id) === 'lost-rows'`,
+    right: `(cluster.canServeRows(id) ||`,
+    wrong: `(cluster.canServeRows(id) || cluster.getReplicaState(id) === 'lost-rows' ||`,
     also: [
       {
         file: 'features/kv/core/streaming/snapshots.ts',
-        right: `const isPartial = onPartial !== undefined`,
-        wrong: `const isPartial = true`,
+        right: `acceptsLostRows: gaps !== undefined`,
+        wrong: `acceptsLostRows: true`,
+      },
+      {
+        file: 'features/kv/core/streaming/snapshots.ts',
+        right: `acceptsLostRows: isPartial`,
+        wrong: `acceptsLostRows: true`,
       },
     ],
   },
@@ -121,11 +126,11 @@ export const verdictBugs: readonly PlantedBug[] = [
     wrong: `false &&`,
   },
   {
-    bug: 'a snapshot is not marked if it lacks the local quorum of a datacenter',
+    bug: 'a snapshot succeeds although it lacks the local quorum of a datacenter',
     seed: 55,
     scenarioFilter: drillsEpisode('datacenter outage'),
     file: 'features/kv/core/streaming/snapshot-coverage.ts',
-    right: `hidesQuorum('EACH_QUORUM') ? 'local' : undefined`,
-    wrong: `undefined`,
+    right: ` || hidesQuorum('EACH_QUORUM')`,
+    wrong: ``,
   },
 ]

@@ -51,7 +51,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
     bug: 'a snapshot includes deleted rows from a stale disk',
     seed: 4,
     file: 'features/kv/core/streaming/snapshots.ts',
-    right: `if (!this.isPurged(entry, sources, onPartial)) yield entry`,
+    right: `if (!isPurged(entry, merge)) yield entry`,
     wrong: `yield entry`,
   },
   {

@@ -103,6 +103,10 @@ export class OperationHistory {
     return this.getOperations(key).findLast((each) => each.kind === 'write' && each.value === value)
   }
 
+  listWrites(): RecordedOperation[] {
+    return [...this.operations.values()].flat().filter(({ kind }) => kind === 'write')
+  }
+
   /**
    * Withdraws the guarantees of the operations whose version was lost with consent, and of the
    * reads in flight. Such a write may still take effect, and such a read says nothing.

@@ -4,6 +4,7 @@ import { decodeVersionMillis } from '../../../../src/features/kv/core/version.js
 import type { VirtualHost } from '../../../engine/host.js'
 import { findDataAgent } from '../simulated-parts/data-agent.js'
 import { listLackingReplicas } from '../checkers/lost-log-checks.js'
+import { findLastStart, listMissingWrites } from '../checkers/point-in-time.js'
 import type { RingCluster } from '../ring-cluster.js'
 import { getRepairStatus } from './agent-verdicts.js'
 import { findFutureRowExemption } from './drill-exemptions.js'
@@ -68,32 +69,36 @@ function findMissingWrite(
 }
 
 /**
- * Tries to take a snapshot. If it succeeds, it must have every write at QUORUM from before its
- * start. Unless it is marked, it must also have those at LOCAL_QUORUM in any datacenter.
+ * Tries to take a snapshot. If it succeeds, it must have every write at QUORUM or LOCAL_QUORUM from
+ * before its start, and show one point in time if it says so.
  */
 export async function checkSnapshotAt(cluster: RingCluster, host: VirtualHost): Promise<void> {
   const { checks } = cluster
   const { history, newest: record } = checks
   if (record === undefined || checks.usesExternalStores) return
   // The bound of a read at EACH_QUORUM covers the global quorum and those of all datacenters.
-  const listBounds = (level: 'QUORUM' | 'EACH_QUORUM') =>
-    [...history.keys].map(
-      (key) => [key, history.getLowerBound(key, level, { dc: host.dc, record })] as const,
-    )
-  const globalBounds = listBounds('QUORUM')
-  const allBounds = listBounds('EACH_QUORUM')
+  const bounds = [...history.keys].map(
+    (key) => [key, history.getLowerBound(key, 'EACH_QUORUM', { dc: host.dc, record })] as const,
+  )
+  const startedAt = cluster.world.now
   let hasEnded = false
   checks.combinations.record('snapshot')
   findDataAgent(host)?.takeSnapshot((rows) => {
     hasEnded = true
     checks.count(rows === undefined ? 'snapshots refused' : 'snapshots')
     if (rows === undefined) return
-    if (rows.isMarked) checks.count('snapshots marked')
-    for (const [key, bound] of rows.isMarked ? globalBounds : allBounds) {
-      const violation = history.checkRead(key, bound, rows.versions.get(key) ?? null)
-      if (violation !== undefined)
-        checks.reportViolation('snapshot', host, `${violation}, in a snapshot`)
-    }
+    const { versions, isPointInTime } = rows
+    const writes = checks.operations.listWrites()
+    const time = isPointInTime ? findLastStart(writes, versions) : -Infinity
+    if (time > startedAt) checks.count('snapshots beside writes')
+    const violations = [
+      ...bounds.flatMap(
+        ([key, bound]) => history.checkRead(key, bound, versions.get(key) ?? null) ?? [],
+      ),
+      ...listMissingWrites(writes, versions, time, history),
+    ]
+    for (const violation of violations)
+      checks.reportViolation('snapshot', host, `${violation}, in a snapshot`)
   })
   await cluster.waitFor(() => hasEnded, SNAPSHOT_WAIT_MS)
 }

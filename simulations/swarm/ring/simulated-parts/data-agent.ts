@@ -128,9 +128,8 @@ export class DataAgent extends VirtualAgent {
    * @param onDone receives the snapshot; not called if an external store holds the rows
    */
   takeSnapshot(onDone: (saved: SnapshotRows) => void): void {
-    const record = this.node.record?.record
-    if (record !== undefined)
-      this.whenOpen(({ services }) => collectSnapshotRows(services.snapshots, record).then(onDone))
+    if (this.node.record !== undefined)
+      this.whenOpen(({ services }) => collectSnapshotRows(services.snapshots).then(onDone))
   }
 
   /**

@@ -5,38 +5,30 @@
 import { readUtf8 } from '../../../../src/base/utf8.js'
 import type { Snapshots } from '../../../../src/features/kv/core/streaming/snapshots.js'
 import { decodeRowEntry } from '../../../../src/features/kv/core/row.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
 import { KEYSPACE } from '../keyspace.js'
 
 interface SavedSnapshot {
   /** The stored versions by client key. */
   readonly versions: ReadonlyMap<string, Uint8Array>
-  /** Whether the snapshot says that it may lack writes at LOCAL_QUORUM. */
-  readonly isMarked: boolean
+  /** Whether the snapshot says that it shows one point in time. */
+  readonly isPointInTime: boolean
 }
 
 /** Undefined if the snapshot failed. */
 export type SnapshotRows = SavedSnapshot | undefined
 
 /** Resolves to undefined if too few nodes are available, or if one fails midway. */
-export async function collectSnapshotRows(
-  snapshots: Snapshots,
-  record: RingRecord,
-): Promise<SnapshotRows> {
-  const { readable, incompleteKeyspaces, locallyIncompleteKeyspaces } = snapshots.checkCoverage(
-    record,
-    false,
-  )
-  if (incompleteKeyspaces.length > 0) return undefined
+export async function collectSnapshotRows(snapshots: Snapshots): Promise<SnapshotRows> {
+  const plan = await snapshots.open(false)
+  if (plan.incompleteKeyspaces.length > 0) return undefined
   const saved = new Map<string, Uint8Array>()
-  let isMarked = locallyIncompleteKeyspaces.includes(KEYSPACE)
   try {
-    for await (const entry of snapshots.mergeRows(readable, undefined, () => (isMarked = true))) {
+    for await (const entry of snapshots.mergeRows(plan)) {
       const row = decodeRowEntry(entry)
       const key = row?.keyspace.startsWith(`${KEYSPACE}@`) === true ? readUtf8(row.key) : undefined
       if (key !== undefined) saved.set(key, entry.value)
     }
-    return { versions: saved, isMarked }
+    return { versions: saved, isPointInTime: plan.scanIds !== undefined }
   } catch {
     return undefined
   }

@@ -9,6 +9,7 @@ import {
   type Change,
   type Engine,
   type Entry,
+  type PointInTimeScan,
   type Span,
 } from '../../../../src/base/storage.js'
 import {
@@ -24,6 +25,7 @@ const CORRUPT_VALUE = addValueChecksum(new Uint8Array(), new Uint8Array())
 
 export class SimulatedAgentStorage extends ChecksummedStorage {
   readonly hasNoOtherWriter = true
+  private readonly disk: VirtualStorage
   private readonly rows: RowStore
   private readonly isEvictionDue: () => boolean
 
@@ -40,6 +42,7 @@ export class SimulatedAgentStorage extends ChecksummedStorage {
     isEvictionDue: () => boolean,
   ) {
     super(new VirtualEngine(disk, delay))
+    this.disk = disk
     this.rows = rows
     this.isEvictionDue = isEvictionDue
     rows.onRowsDamaged = () => this.clearCache()
@@ -49,6 +52,20 @@ export class SimulatedAgentStorage extends ChecksummedStorage {
   override recent(key: Uint8Array): Uint8Array | null | undefined {
     if (this.isEvictionDue() || this.rows.isCorrupt(key)) this.clearCache()
     return super.recent(key)
+  }
+
+  /** It never yields. `level-model.medium.test.ts` checks the real engine's scan. */
+  openPointInTimeScan(span: Span): Promise<PointInTimeScan> {
+    const found = this.disk.scanAsOfNow(span)
+    async function* addChecksums(): AsyncIterable<readonly Entry[]> {
+      for await (const batch of found)
+        yield batch.map((row) => ({
+          key: row.key,
+          value: 'value' in row ? addValueChecksum(row.key, row.value) : CORRUPT_VALUE,
+        }))
+    }
+    const close = (): Promise<void> => Promise.resolve()
+    return Promise.resolve(this.verifyOpenScan({ batches: addChecksums(), close }))
   }
 }
 

@@ -131,6 +131,25 @@ export class VirtualStorage implements Storage {
     if (corrupt !== undefined) throw new CorruptRowError(corrupt.key, 'A row is corrupt.')
   }
 
+  /** Returns the rows as they are at this call, with an error in place of each corrupt one. */
+  scanAsOfNow(span: Span): AsyncIterable<readonly (Entry | CorruptRowError)[]> {
+    const { rows, delays, observer } = this
+    const found = rows
+      .scan(span)
+      .map((entry) =>
+        rows.isCorrupt(entry.key) ? new CorruptRowError(entry.key, 'A row is corrupt.') : entry,
+      )
+    return (async function* () {
+      for (let from = 0; from < found.length; from += SCAN_BATCH_ROWS) {
+        await delays.read()
+        const batch = found.slice(from, from + SCAN_BATCH_ROWS)
+        observer.onScanned(batch.length)
+        await delays.scan?.(batch.length)
+        yield batch
+      }
+    })()
+  }
+
   async digest(span: Span): Promise<Digest> {
     await this.delays.read()
     const digester = new Digester()

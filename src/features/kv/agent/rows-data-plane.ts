@@ -123,7 +123,7 @@ export class EmbeddedDataPlane implements DataPlaneHooks {
   }
 
   get isSnapshotRunning(): boolean {
-    return this.services.snapshots.isBeingRead
+    return this.services.snapshotScans.isBeingRead
   }
 
   get cleanedEpoch(): number {

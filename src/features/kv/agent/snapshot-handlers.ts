@@ -5,10 +5,12 @@
 import { command, msg, setting } from '../../../base/message.js'
 import { isWritten } from '../core/store/row-fence.js'
 import { decodeRowEntry } from '../core/row.js'
+import type { GapListener, SnapshotPlan } from '../core/streaming/snapshots.js'
 import type { Entry } from '../../../base/storage.js'
 import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.js'
 import {
   findKeyspaceByLabel,
+  getKeyspaceLabel,
   getNodeName,
   type RingRecord,
 } from '../../../cluster/record/record.js'
@@ -30,53 +32,51 @@ const KEY_DECODER = new TextDecoder('utf-8', { ignoreBOM: true })
 const MAX_SILENCE_MS = 10_000
 
 interface SnapshotRequest {
-  /** Whether to accept missing rows, due to unavailable nodes or corruption. */
+  /** Whether to accept missing rows, due to unavailable nodes, corruption or a yield. */
   readonly partial?: boolean
   /**
    * Whether a line that lists incomplete keyspaces may follow the row count. Older CLIs expect the
    * count to be the last line.
    */
   readonly listsIncomplete?: boolean
-  /** Whether a last line may list the nodes that have yielded. Older CLIs would store it in the file. */
+  /** Whether a last line may list the nodes that have yielded. */
   readonly listsYielded?: boolean
 }
 
-export function serveSnapshot(
+export async function serveSnapshot(
   sources: KvSources,
   { partial = false, listsIncomplete = false, listsYielded = false }: SnapshotRequest,
-): HttpResponse {
+): Promise<HttpResponse> {
   const { snapshots } = sources
-  const record = sources.record()?.record
-  if (record === undefined)
+  const namedRecord = sources.record()?.record
+  if (namedRecord === undefined)
     return noRingResponse(
       'there is nothing to back up',
       msg`Use an agent that is a ring member;
       ${command('status')} lists them.`,
     )
   // An agent that cannot join because it lacks --kv still knows the ring record.
-  if (snapshots === undefined && usesKvStore(record, sources)) return rejectSnapshotWithoutKv()
-  const noCoverage = { readable: [], unreadable: [], incompleteKeyspaces: [] }
-  const { readable, unreadable, incompleteKeyspaces } =
-    snapshots?.checkCoverage(record, partial) ?? noCoverage
-  const unavailableNames = unreadable.map((hostId) => getNodeName(record, hostId)).sort()
+  if (snapshots === undefined && usesKvStore(namedRecord, sources)) return rejectSnapshotWithoutKv()
+  const withoutRows = { record: namedRecord, readable: [], unreadable: [], incompleteKeyspaces: [] }
+  const plan: SnapshotPlan = (await snapshots?.open(partial)) ?? withoutRows
+  const { record, incompleteKeyspaces } = plan
+  const unavailableNames = plan.unreadable.map((hostId) => getNodeName(namedRecord, hostId)).sort()
   if (incompleteKeyspaces.length > 0 && !partial)
     return rejectIncompleteSnapshot(incompleteKeyspaces, unavailableNames)
-  /** Labels of keyspaces in which some row is readable on too few nodes. */
-  const corruptKeyspaces = new Set<string>()
-  const markCorrupt = (label: string): void => void corruptKeyspaces.add(label)
+  /** Labels of the keyspaces that turn out to be incomplete while the rows are read. */
+  const incompleteLabels = new Set<string>()
   const yieldedNodes = new Set<string>()
-  const markYielded = (hostId: string): void => void yieldedNodes.add(getNodeName(record, hostId))
-  const rows =
-    snapshots?.mergeRows(readable, partial ? markCorrupt : undefined, markCorrupt, markYielded) ??
-    []
-  // Evaluated in strict mode, which also reports keyspaces that this node covers only because the
-  // snapshot may be partial.
-  const strict = snapshots?.checkCoverage(record, false)
-  const short = strict ? [...strict.incompleteKeyspaces, ...strict.locallyIncompleteKeyspaces] : []
-  const header = createHeader(sources, record, unavailableNames, short)
+  const gaps: GapListener = {
+    onUnreadableRow: (label) => incompleteLabels.add(label),
+    onYield(hostId) {
+      yieldedNodes.add(getNodeName(namedRecord, hostId))
+      for (const keyspace of record.keyspaces) incompleteLabels.add(getKeyspaceLabel(keyspace))
+    },
+  }
+  const rows = snapshots?.mergeRows(plan, partial ? gaps : undefined) ?? []
   const chunks = withKeepaliveSpaces(
-    streamSnapshot(header, rows, record, {
-      corruptKeyspaces: listsIncomplete ? corruptKeyspaces : [],
+    streamSnapshot(createHeader(sources, plan, unavailableNames), rows, record, {
+      incompleteLabels: listsIncomplete ? incompleteLabels : [],
       yieldedNodes: listsYielded ? yieldedNodes : [],
     }),
   )
@@ -93,20 +93,21 @@ function rejectIncompleteSnapshot(
   keyspaces: readonly string[],
   unavailableNames: readonly string[],
 ): HttpResponse {
-  const message =
-    `The snapshot could miss rows of ${keyspaces.join(', ')} that exist ` +
-    `only on unavailable nodes: ${unavailableNames.join(', ')}.`
+  const cause =
+    unavailableNames.length > 0
+      ? `these nodes are unavailable, or too slow for its start: ${unavailableNames.join(', ')}`
+      : 'the ring changed during each attempt to start it'
+  const message = `The snapshot could miss rows of ${keyspaces.join(', ')}, because ${cause}.`
   const next =
-    'Start those nodes or wait until they serve rows, or pass --partial to accept an incomplete snapshot.'
+    'Try again when all nodes serve rows, or pass --partial to accept an incomplete snapshot.'
   return errorResponse(503, 'snapshot.partial', message, next)
 }
 
 /** Returns the first line of a snapshot. */
 function createHeader(
   sources: KvSources,
-  record: RingRecord,
+  { record, incompleteKeyspaces, scanIds }: SnapshotPlan,
   unavailableNames: readonly string[],
-  incompleteKeyspaces: readonly string[],
 ): object {
   return {
     snapshot: 1,
@@ -117,6 +118,7 @@ function createHeader(
     members: record.members.length,
     away: unavailableNames,
     short: incompleteKeyspaces,
+    pointInTime: scanIds !== undefined && incompleteKeyspaces.length === 0,
     keyspaces: record.keyspaces.map(({ name, replication }) => {
       return { name, replication: toReplicationOptions(replication) }
     }),
@@ -139,7 +141,7 @@ function toReplicationOptions(replication: Replication): Readonly<Record<string,
 
 /** What the lines after the row count report. Both grow while the rows are read. */
 interface ClosingNotes {
-  readonly corruptKeyspaces: Iterable<string>
+  readonly incompleteLabels: Iterable<string>
   readonly yieldedNodes: Iterable<string>
 }
 
@@ -147,7 +149,7 @@ async function* streamSnapshot(
   header: object,
   rows: AsyncIterable<Entry> | readonly Entry[],
   record: RingRecord,
-  { corruptKeyspaces, yieldedNodes }: ClosingNotes,
+  { incompleteLabels, yieldedNodes }: ClosingNotes,
 ): AsyncGenerator<Uint8Array> {
   const utf8 = new TextEncoder()
   // Send the header immediately, so that no keepalive space precedes it.
@@ -168,7 +170,7 @@ async function* streamSnapshot(
       text = ''
       sentAt = monotonic()
     }
-    const incomplete = [...corruptKeyspaces].flatMap(
+    const incomplete = [...incompleteLabels].flatMap(
       (label) => findKeyspaceByLabel(record, label)?.name ?? [],
     )
     text += `${JSON.stringify({ rows: count })}\n`

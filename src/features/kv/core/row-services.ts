@@ -39,6 +39,7 @@ import { RepairNow } from './repair/repair-now.js'
 import { RepairService } from './repair/repair-service.js'
 import { Repairer, type RepairTimes } from './repair/repairer.js'
 import { ServiceRouter } from '../../common/core/rpc/service-router.js'
+import { SnapshotScans } from './streaming/snapshot-scans.js'
 import { Snapshots } from './streaming/snapshots.js'
 import type { ServiceClock } from '../../../base/timers.js'
 import type { Range } from '../../../ring/range.js'
@@ -116,6 +117,7 @@ export class RowServices {
   readonly repairer: Repairer
   readonly repairNow: RepairNow
   readonly snapshots: Snapshots
+  readonly snapshotScans: SnapshotScans
   readonly statePublisher: StatePublisher
   private readonly deps: RowServicesDeps
   private readonly diskMonitor: DiskMonitor
@@ -163,14 +165,15 @@ export class RowServices {
     this.catchUp = this.createCatchUp(common)
     this.lostRowsRecovery = this.createLostRowsRecovery(common)
     this.repairNow = new RepairNow({ rpc, cluster, repairer: this.repairer })
-    this.snapshots = new Snapshots({ ...common, warn: (text) => deps.log('warn', text) })
+    this.snapshotScans = this.createSnapshotScans(common)
+    this.snapshots = new Snapshots({ ...common, localScans: this.snapshotScans })
     this.serve('copy', new StreamingSource(common))
     this.serve('prefill', this.streamer)
     this.serve('repair', new RepairService(this.repairReplica))
     this.serve('hints', this.catchUp)
     this.serve('hinted', hintBatches)
     this.serve('hasten', this.repairNow)
-    this.serve('snapshot', this.snapshots)
+    this.serve('snapshot', this.snapshotScans)
     this.serve('kv', this.keyValue)
     rpc.serve(this.router)
     hints.markHintsLost(missedLog.replicasWithLostHints)
@@ -216,6 +219,7 @@ export class RowServices {
     this.statePublisher.close()
     this.diskMonitor.stop()
     this.repairer.stop()
+    this.snapshotScans.close()
     this.keyValue.close()
     this.streamer.close()
     this.hintReplayer.close()
@@ -236,6 +240,19 @@ export class RowServices {
       hints,
       warn: (text) => log('warn', text),
       onDeletionDisputed: (key) => this.repairer.onDeletionDisputed(key),
+    })
+  }
+
+  private createSnapshotScans(common: CommonDeps): SnapshotScans {
+    const { rawStorage, sessionId, log } = this.deps
+    const { ackGate, corruptRows } = this.keyValue
+    return new SnapshotScans({
+      ...common,
+      rawStorage,
+      restoreRow: (key) => corruptRows.restore(key),
+      ackGate,
+      sessionId,
+      warn: (text) => log('warn', text),
     })
   }
 
@@ -267,7 +284,7 @@ export class RowServices {
       getStoredBytes: this.deps.getStoredBytes,
       onSpaceReclaimed: this.deps.onSpaceReclaimed,
       disk: this.deps.compactedDisk,
-      isSnapshotActive: () => this.snapshots.isBeingRead,
+      isSnapshotActive: () => this.snapshotScans.isBeingRead,
       onUnlistedKeyspaces: this.deps.onUnlistedKeyspaces,
       onCleaned: (epoch) =>
         sendCommand({
@@ -284,7 +301,7 @@ export class RowServices {
       ...common,
       timeSlicer: new TimeSlicer(common.time, () => this.keyValue.isBusy),
       sessionId,
-      isSnapshotActive: () => this.snapshots.isBeingRead,
+      isSnapshotActive: () => this.snapshotScans.isBeingRead,
       onStaleDisk: () => onStaleDisk(this.recoverLostRows()),
       onRowsMissing: (keyspace, range) => {
         this.repairer.recoverRange(keyspace, range)

@@ -19,7 +19,7 @@ import {
 } from '../../../../src/features/kv/core/requests/request-codec.js'
 import { SelfRepairingStorage } from '../../../../src/features/kv/core/store/self-repairing-storage.js'
 import { RangeStreamer } from '../../../../src/features/kv/core/streaming/range-streamer.js'
-import { Snapshots } from '../../../../src/features/kv/core/streaming/snapshots.js'
+import { SnapshotScans } from '../../../../src/features/kv/core/streaming/snapshot-scans.js'
 import {
   WATERMARK_KEYS_SPAN,
   NO_WATERMARKS,
@@ -40,7 +40,7 @@ import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
 import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
 import { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
-import { RpcError, type Rpc } from '../../../../src/base/rpc.js'
+import { RpcError } from '../../../../src/base/rpc.js'
 import {
   ALL_ROWS,
   encodeRowEntry,
@@ -206,14 +206,19 @@ test('a snapshot does not discard a corrupt watermark boundary as an unneeded ro
   const selfRepairing = new SelfRepairingStorage(storage, (corruptKey) =>
     keyValue.corruptRows.restore(corruptKey),
   )
-  const deps = {
+  const scans = new SnapshotScans({
+    storage: selfRepairing,
+    rawStorage: {},
+    restoreRow: (corruptKey) => keyValue.corruptRows.restore(corruptKey),
     store,
+    ackGate: keyValue.ackGate,
     cluster,
-    rpc: {} as Rpc,
     rateLimiter: new AdaptiveRateLimiter(0, machineClock),
+    time: machineClock,
+    sessionId: 0,
     warn: () => undefined,
-  }
-  await new Snapshots({ ...deps, storage: selfRepairing }).mergeRows([cluster.self]).next()
+  })
+  await scans.read({ acceptsLostRows: false, scanId: undefined }).next()
   // Without the boundary, the purge watermark would extend over the next keyspace after a restart,
   // and its older rows would count as deleted.
   expect((await new VersionedStore(storage).readWatermarks()).at(key)).toEqual(NO_WATERMARKS)

@@ -10,7 +10,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { LevelDatabase } from '../../../../src/agent/disk/level-binding.js'
 import { deferred } from '../../../../src/agent/system/deferred.js'
 import { ManifestGrowth } from '../../../../src/features/kv/agent/manifest-growth.js'
-import { ALL_KEYS, type Entry, type Span } from '../../../../src/base/storage.js'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
+import { createRows } from '../core/memory-fixtures.js'
+import { ALL_KEYS, CorruptRowError, type Entry, type Span } from '../../../../src/base/storage.js'
 import { FORMER_ROWS_PREFIX } from '../../../../src/features/kv/agent/former-rows.js'
 import { MAX_UNSAVED_KEYS } from '../../../../src/features/kv/agent/level-scan.js'
 import {
@@ -363,4 +366,41 @@ test('a paused scan does not keep the tables that compaction has replaced', asyn
   expect(replaced).not.toEqual([])
   expect(await scan.next()).toMatchObject({ done: false })
   await scan.return?.()
+})
+
+test("a backup's scan keeps the rows from before its first read, also after a corrupt one", async () => {
+  await storage.write(ROWS)
+  await storage.close()
+  const level = new ClassicLevel<Uint8Array, Uint8Array>(directory, {
+    keyEncoding: 'view',
+    valueEncoding: 'view',
+  })
+  await level.put(Uint8Array.of(1), randomBytes(100))
+  await level.close()
+  storage = await LevelStorage.open(directory, OPTIONS)
+  const scan = await storage.openPointInTimeScan(ALL_KEYS, (reason) => warnings.push(reason))
+  await deleteRows(0)
+  const found: unknown[] = []
+  for await (const batch of scan.batches)
+    found.push(...(batch instanceof CorruptRowError ? [batch.kind] : batch.map(summarize)))
+  await scan.close()
+  expect([found, warnings]).toEqual([
+    ROWS.map((row, i) => (i === 1 ? 'damaged' : summarize(row))),
+    [],
+  ])
+  expect([storage.awaitFormerValues(), await listTemporaryFolders()]).toEqual([undefined, []])
+})
+
+test("streamed rows wait for a backup's copying instead of making it yield, and never for its reader", async () => {
+  await reopen({ maxHoldMs: 0, writeBuffer: 64 * MIB })
+  const store = new VersionedStore(storage)
+  const rows = createRows(4 * MAX_UNSAVED_KEYS, 1).sort((a, b) => Buffer.compare(a.key, b.key))
+  const scan = await storage.openPointInTimeScan(ALL_ROWS, (reason) => warnings.push(reason))
+  const halves = [rows.slice(0, rows.length / 2), rows.slice(rows.length / 2)]
+  await Promise.all(halves.map((half) => store.mergeSorted(half)))
+  await store.probeDisk()
+  const found: unknown[] = []
+  for await (const batch of scan.batches) found.push(batch)
+  await scan.close()
+  expect([found, warnings, (await storage.digest(ALL_ROWS)).entries]).toEqual([[], [], rows.length])
 })

@@ -48,7 +48,7 @@ function splitIntoChunks(bytes: Buffer, random: Random): Readable {
 }
 
 function save(chunks: AsyncIterable<Uint8Array>, output: Buffer[]) {
-  return encodeSnapshot(chunks, (block) => Promise.resolve(void output.push(block)))
+  return encodeSnapshot(chunks, (block) => Promise.resolve(void output.push(block)), true)
 }
 
 /** Reads a snapshot from a pipe, where nothing can be verified in advance. */
@@ -89,7 +89,7 @@ test('a snapshot is ordinary gzip of the lines that the agent sent, however they
   for (let seed = 1; seed <= 5; seed++) {
     const output: Buffer[] = []
     const summary = await save(splitIntoChunks(TEXT, Random.from(seed)), output)
-    expect(summary).toEqual({ rows: ROWS.length, short: ['log'], yielded: [] })
+    expect(summary).toEqual({ rows: ROWS.length, short: ['log'], yielded: [], pointInTime: false })
     expect(gunzipSync(Buffer.concat(output)).equals(TEXT)).toBe(true)
     expect(output.length).toBeGreaterThan(5)
     expect(await read(Buffer.concat(output))).toEqual({ rows: ROWS, short: ['log'] })

@@ -60,37 +60,54 @@ test('a slash in the cluster name is replaced in the default file name', async (
   })
 })
 
-test('a snapshot that may be incomplete is saved with a warning, and its keyspaces are listed', async () => {
-  const body = '{"snapshot":1,"short":["shop"]}\n{"rows":0}\n{"short":["cart","shop"]}\n'
-  await withServer(
-    (_, response) => response.end(body),
-    async (api) => {
-      const context = new FakeContext()
-      context.cwd = folder
-      expect(await runCli(['snapshot', 'save', 'a', '--json', '--api', api], context)).toBe(0)
-      expect(JSON.parse(context.out.text)).toMatchObject({ rows: 0, short: ['shop', 'cart'] })
-      expect(context.err.text).toContain('shop, cart')
-    },
-  )
-})
+const HEADER = {
+  ...{ snapshot: 1, cluster: 'blue', at: '2026-03-01T08:32:12Z', epoch: 1, members: 3, away: [] },
+  keyspaces: ['shop', 'cart'].map((name) => ({ name, replication: { dc1: '3' } })),
+  ...{ config: {}, pointInTime: true },
+}
 
-test.each(['', '{"short":["shop"]}\n'])(
-  'nodes that have yielded are named on standard error, and change neither the file nor the result (%j)',
-  async (shortLine) => {
-    const body = createSnapshotBody('v') + shortLine
-    const saveAs = async (file: string, response: string) => {
-      const context = new FakeContext()
-      context.cwd = folder
-      await withServer(
-        (_, agent) => agent.end(response),
-        async (api) =>
-          expect(await runCli(['snapshot', 'save', file, '--json', '--api', api], context)).toBe(0),
-      )
-      const result = { ...(JSON.parse(context.out.text) as object), file: '' }
-      return { result, bytes: readFileSync(join(folder, file)), err: context.err.text }
-    }
-    const plain = await saveAs('plain', body)
-    const yielded = await saveAs('yielded', `${body}{"yielded":["n1","n3"]}\n`)
-    expect(yielded).toEqual({ ...plain, err: expect.stringContaining('n1, n3') })
+/** Saves what an agent streams to the file `a`, and returns the result and what `list` shows. */
+async function saveAndList(lines: readonly object[], ...flags: string[]) {
+  const run = async (...args: string[]) => {
+    const context = new FakeContext()
+    context.cwd = folder
+    const code = await runCli(['snapshot', ...args, '--json'], context)
+    return code === 0 ? (JSON.parse(context.out.text) as unknown) : code
+  }
+  let saved: unknown
+  await withServer(
+    (_, response) => response.end(lines.map((line) => `${JSON.stringify(line)}\n`).join('')),
+    async (api) => void (saved = await run('save', 'a', '--api', api, ...flags)),
+  )
+  return [saved, readdirSync(folder).length === 0 ? 'no file' : await run('list', 'a')]
+}
+
+test.each([true, false, undefined])(
+  'the file says whether it shows one point in time (%s)',
+  async (pointInTime) => {
+    const summary = { short: [], yielded: [], pointInTime: pointInTime === true }
+    const lines = [{ ...HEADER, pointInTime }, { rows: 0 }]
+    expect(await saveAndList(lines)).toMatchObject([summary, [summary]])
+  },
+)
+
+test.each([
+  {
+    lines: [{ ...HEADER, short: ['shop'], pointInTime: false }, { rows: 0 }],
+    short: ['shop'],
+    yielded: [],
+  },
+  { lines: [HEADER, { rows: 0 }, { short: ['cart'] }], short: ['cart'], yielded: [] },
+  {
+    lines: [HEADER, { rows: 0 }, { yielded: ['n1', 'n3'] }],
+    short: ['shop', 'cart'],
+    yielded: ['n1', 'n3'],
+  },
+])(
+  'a snapshot that may lack rows of $short is saved only with --partial, and its file says so',
+  async ({ lines, short, yielded }) => {
+    expect(await saveAndList(lines)).toEqual([1, 'no file'])
+    const summary = { short, yielded, pointInTime: false }
+    expect(await saveAndList(lines, '--partial')).toMatchObject([summary, [summary]])
   },
 )

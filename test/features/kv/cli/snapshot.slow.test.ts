@@ -170,7 +170,7 @@ async function expectListOfContents(): Promise<void> {
   const { code, context } = await runCommand('snapshot', 'list', 'all.snapshot')
   expect(code).toBe(0)
   expect(context.out.text).toMatch(
-    /all\.snapshot {2}old {6}.* 5, without old5 {2}empty 0, shop 302\n$/,
+    /all\.snapshot {2}old {6}.* 5, without old5 {2}yes +empty 0, shop 302\n$/,
   )
   const lines = gunzipSync(readFileSync(file)).toString().trimEnd().split('\n')
   expect(lines.at(-1)).toBe('{"rows":302}')

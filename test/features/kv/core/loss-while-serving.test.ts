@@ -72,7 +72,8 @@ test('a snapshot fails if a replica loses rows during its scan', async () => {
   const node = cluster.getNode('n1')
   await node.store.readWatermarks()
   loseRowsDuringScan(node)
-  await expect(node.services.snapshots.mergeRows([node.hostId]).next()).rejects.toThrow('n1')
+  const sources = { record: cluster.ring.record, readable: [node.hostId] }
+  await expect(node.services.snapshots.mergeRows(sources).next()).rejects.toThrow('n1')
 })
 
 test('a handover fails if its receiver stops accepting rows during the write', async () => {

@@ -189,12 +189,12 @@ test('two replicas that each lose a row keep serving, and have it back within se
 /** Resolves to the number of rows, or to undefined if the snapshot is refused or fails. */
 async function takeSnapshot(cluster: DataCluster, name: string, isPartial = false) {
   const { snapshots } = cluster.getNode(name).services
-  const { readable, incompleteKeyspaces } = snapshots.checkCoverage(cluster.ring.record, isPartial)
-  if (incompleteKeyspaces.length > 0 && !isPartial) return undefined
-  const count = async (): Promise<number> => {
+  const count = async (): Promise<number | undefined> => {
+    const plan = await snapshots.open(isPartial)
+    if (plan.incompleteKeyspaces.length > 0 && !isPartial) return undefined
+    const gaps = { onUnreadableRow: jest.fn(), onYield: jest.fn() }
     const rows: Entry[] = []
-    for await (const row of snapshots.mergeRows(readable, isPartial ? jest.fn() : undefined))
-      rows.push(row)
+    for await (const row of snapshots.mergeRows(plan, isPartial ? gaps : undefined)) rows.push(row)
     return rows.length
   }
   const result = count().catch(() => undefined)

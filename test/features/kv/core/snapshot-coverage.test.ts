@@ -1,32 +1,26 @@
 /** Tests which nodes a cluster snapshot reads from. */
 import { expect, jest, test } from '@jest/globals'
-import { Snapshots } from '../../../../src/features/kv/core/streaming/snapshots.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
-import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
+import { BASE_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
 import { CorruptRowError } from '../../../../src/base/storage.js'
-import type { Rpc } from '../../../../src/base/rpc.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+import { hostIdFor } from '../../../cluster/fixture.js'
 import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
-import { START_TIME } from './data-cluster/gossip.js'
-import { startWithRowServices } from './data-cluster/layouts.js'
+import type { DataCluster } from './data-cluster/data-cluster.js'
+import { nameOf, START_TIME } from './data-cluster/gossip.js'
+import { atLevel, startWithRowServices, type CountByDatacenter } from './data-cluster/layouts.js'
 import { filterReplicated } from './data-cluster/movements.js'
 import { createRows } from './memory-fixtures.js'
 
-const UNUSED_RPC: Rpc = {
-  serve: () => undefined,
-  ask: () => Promise.reject(new Error('unexpected request')),
-  open: () => {
-    throw new Error('unexpected stream')
-  },
-  close: () => Promise.resolve(),
+/** The level has no barrier, so a plan takes no time. */
+async function startCluster(sizes: CountByDatacenter, factors: CountByDatacenter) {
+  const cluster = await startWithRowServices(sizes, factors)
+  cluster.setRecords(atLevel(cluster.ring, BASE_FEATURE_LEVEL))
+  return cluster
 }
 
-const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
-const n1 = hostIdFor('n1')
-const n2 = hostIdFor('n2')
-const n3 = hostIdFor('n3')
+async function plan(cluster: DataCluster, isPartial = false) {
+  const planned = await cluster.getNode('n1').services.snapshots.open(isPartial)
+  return { readable: planned.readable.map(nameOf).sort(), short: planned.incompleteKeyspaces }
+}
 
 interface CoverageOptions {
   /** Whether the disk of n1 may be stale. */
@@ -37,69 +31,43 @@ interface CoverageOptions {
   readonly isPartial?: boolean
 }
 
-/** Returns the nodes that a snapshot taken on n1 would read and skip. */
-function checkCoverage({
-  isLocalDiskStale = false,
-  unusableDisk,
-  down,
-  isPartial = false,
-}: CoverageOptions) {
-  const node = {
-    records: [ring],
-    trusted: !isLocalDiskStale,
-    isPresent: (hostId: string) => hostId !== down,
-    hasUnusableDisk: (hostId: string) => hostId === unusableDisk,
-    addressOf: () => undefined,
-    time: () => 0,
-  }
-  const storage = new MemoryStorage()
-  const snapshots = new Snapshots({
-    storage,
-    store: new VersionedStore(storage),
-    rpc: UNUSED_RPC,
-    warn: () => undefined,
-    cluster: new ClusterView(node, n1, 'dc1'),
-    rateLimiter: new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() }),
-  })
-  return snapshots.checkCoverage(ring.record, isPartial)
+test.each<[string, CoverageOptions, string, string[]]>([
+  ['skips the local node if its disk may be stale', { isLocalDiskStale: true }, 'n2 n3', []],
+  ['skips a peer that reports an unusable disk', { unusableDisk: 'n2' }, 'n1 n3', []],
+  ['is complete with two replicas of three', { down: 'n3' }, 'n1 n2', []],
+  ['is incomplete with one of three', { isLocalDiskStale: true, down: 'n3' }, 'n2', ['shop']],
+  [
+    'that is partial reads a disk that may be stale, without counting it',
+    { isLocalDiskStale: true, down: 'n3', isPartial: true },
+    'n1 n2',
+    ['shop'],
+  ],
+])(
+  'a snapshot %s',
+  async (_, { isLocalDiskStale, unusableDisk, down, isPartial }, readable, short) => {
+    const cluster = await startCluster({ dc1: 3 }, { dc1: 3 })
+    if (down !== undefined) cluster.markDown(down)
+    Object.defineProperties(cluster.getNode('n1').membership, {
+      trusted: { value: isLocalDiskStale !== true },
+      hasUnusableDisk: { value: (hostId: string) => nameOf(hostId) === unusableDisk },
+    })
+    expect(await plan(cluster, isPartial)).toEqual({ readable: readable.split(' '), short })
+  },
+)
+
+/** Reads an empty partial snapshot from these nodes, and returns the keyspaces of its unreadable rows. */
+async function listGaps(cluster: DataCluster, names: readonly string[]): Promise<string[]> {
+  const labels: string[] = []
+  const gaps = { onUnreadableRow: (label: string) => labels.push(label), onYield: jest.fn() }
+  const sources = { record: cluster.ring.record, readable: names.map(hostIdFor) }
+  const end = cluster.getNode('n1').services.snapshots.mergeRows(sources, gaps).next()
+  await cluster.advance(5000)
+  expect((await end).done).toBe(true)
+  return labels
 }
 
-test('a full snapshot skips the local node if its disk may be stale', () => {
-  expect(checkCoverage({ isLocalDiskStale: true })).toEqual({
-    readable: [n2, n3],
-    unreadable: [n1],
-    incompleteKeyspaces: [],
-    locallyIncompleteKeyspaces: [],
-  })
-})
-
-test('a snapshot skips a peer that reports an unusable disk', () => {
-  expect(checkCoverage({ unusableDisk: n2 })).toEqual({
-    readable: [n1, n3],
-    unreadable: [n2],
-    incompleteKeyspaces: [],
-    locallyIncompleteKeyspaces: [],
-  })
-})
-
-test('a keyspace is incomplete if only one of its three replicas is readable', () => {
-  expect(checkCoverage({ isLocalDiskStale: true, down: n3 }).incompleteKeyspaces).toEqual(['shop'])
-})
-
-test('a partial snapshot reads from a node whose disk may be stale', () => {
-  expect(checkCoverage({ isLocalDiskStale: true, down: n3, isPartial: true }).readable).toEqual([
-    n1,
-    n2,
-  ])
-})
-
-test('two up-to-date replicas of three give full coverage', () => {
-  expect(checkCoverage({ down: n3 }).incompleteKeyspaces).toEqual([])
-})
-
 test('a snapshot is marked for every set of down nodes that alone could acknowledge a write', async () => {
-  const cluster = await startWithRowServices({ dc0: 1, dc1: 3, dc2: 2 }, { dc1: 3, dc2: 2 })
-  const { snapshots } = cluster.getNode('n1').services
+  const cluster = await startCluster({ dc0: 1, dc1: 3, dc2: 2 }, { dc1: 3, dc2: 2 })
   const replicas = ['n2', 'n3', 'n4', 'n5', 'n6']
   for (let subset = 0; subset < 2 ** replicas.length; subset++) {
     const down = replicas.filter((_, i) => (subset >> i) % 2 === 1)
@@ -107,36 +75,23 @@ test('a snapshot is marked for every set of down nodes that alone could acknowle
     const downInDc1 = down.filter((name) => name < 'n5').length
     const hidesGlobal = down.length >= 3
     const hidesLocal = downInDc1 >= 2 || down.length - downInDc1 === 2
-    expect([down, snapshots.checkCoverage(cluster.ring.record, false)]).toMatchObject([
-      down,
-      {
-        incompleteKeyspaces: hidesGlobal ? ['shop'] : [],
-        locallyIncompleteKeyspaces: hidesLocal && !hidesGlobal ? ['shop'] : [],
-      },
-    ])
+    const { short } = await plan(cluster)
+    expect([down, short]).toEqual([down, hidesGlobal || hidesLocal ? ['shop'] : []])
   }
 })
 
 test('a snapshot is marked if a row is corrupt on the only replica in its datacenter', async () => {
-  const cluster = await startWithRowServices({ dc1: 2, dc2: 1 }, { dc1: 2, dc2: 1 })
-  const key = cluster.getStorageKey('a')
+  const cluster = await startCluster({ dc1: 2, dc2: 1 }, { dc1: 2, dc2: 1 })
   const { storage, store } = cluster.getNode('n3')
   await store.readWatermarks()
   jest.spyOn(storage, 'scan').mockImplementationOnce(() => {
-    throw new CorruptRowError(key, 'wrong checksum')
+    throw new CorruptRowError(cluster.getStorageKey('a'), 'wrong checksum')
   })
-  const { snapshots } = cluster.getNode('n1').services
-  const onLocallyPartial = jest.fn()
-  const end = snapshots.mergeRows(cluster.names.map(hostIdFor), undefined, onLocallyPartial).next()
-  await cluster.advance(5000)
-  expect((await end).done).toBe(true)
-  expect(onLocallyPartial.mock.calls).toEqual([[cluster.keyspace]])
+  expect(await listGaps(cluster, cluster.names)).toEqual([cluster.keyspace])
 })
 
 test('a snapshot is marked if any range lacks a local quorum, wherever it lies on the ring', async () => {
-  const cluster = await startWithRowServices({ dc1: 3, dc2: 5 }, { dc1: 3, dc2: 3 })
-  const { snapshots } = cluster.getNode('n1').services
-  const { record } = cluster.ring
+  const cluster = await startCluster({ dc1: 3, dc2: 5 }, { dc1: 3, dc2: 3 })
   const rows = createRows(200, 1, 1, cluster.keyspace)
   const dc2 = cluster.names.slice(3)
   const owned = new Map(dc2.map((name) => [name, filterReplicated(cluster, name, rows)]))
@@ -146,7 +101,7 @@ test('a snapshot is marked if any range lacks a local quorum, wherever it lies o
       if (a >= b || !rowsOfA.some((row) => rowsOfB.includes(row))) continue
       sharingPairs++
       cluster.gossip.isDown = (_, name) => name === a || name === b
-      expect(snapshots.checkCoverage(record, false).locallyIncompleteKeyspaces).toEqual(['shop'])
+      expect((await plan(cluster)).short).toEqual(['shop'])
     }
   expect(sharingPairs).toBeGreaterThan(3)
 })
@@ -158,10 +113,5 @@ test('a snapshot is marked if two unreadable replicas of five could confirm a lo
     await cluster.getNode(name).store.updateWatermarks([ALL_ROWS], () => {
       return { writeBarrier: START_TIME, purgeWatermark: START_TIME }
     })
-  const { snapshots } = cluster.getNode('n1').services
-  const onPartial = jest.fn()
-  const end = snapshots.mergeRows(['n1', 'n2', 'n3'].map(hostIdFor), onPartial).next()
-  await cluster.advance(5000)
-  expect((await end).done).toBe(true)
-  expect(onPartial.mock.calls).toEqual([[cluster.keyspace]])
+  expect(await listGaps(cluster, ['n1', 'n2', 'n3'])).toEqual([cluster.keyspace])
 })

@@ -12,6 +12,10 @@ import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import { getKeyspaceLabel } from '../../../../src/cluster/record/record.js'
 import { MIN_TOKEN } from '../../../../src/ring/token.js'
 import { RangeCleaner } from '../../../../src/features/kv/core/streaming/range-cleaner.js'
+import { machineClock } from '../../../../src/agent/system/clock.js'
+import { scanPastCorruptRows } from '../../../../src/features/kv/core/corrupt-row-scan.js'
+import { AckGate } from '../../../../src/features/kv/core/requests/ack-gate.js'
+import { SnapshotScans } from '../../../../src/features/kv/core/streaming/snapshot-scans.js'
 import { Snapshots } from '../../../../src/features/kv/core/streaming/snapshots.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
 import { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
@@ -21,6 +25,7 @@ import {
   CorruptRowError,
   type Entry,
   type OnScanYield,
+  type PointInTimeScan,
   type Span,
 } from '../../../../src/base/storage.js'
 import {
@@ -30,9 +35,12 @@ import {
 } from '../../../../src/features/kv/core/store/repair-watermarks.js'
 import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+import { BASE_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
+import { atLevel } from './data-cluster/layouts.js'
 import { VirtualTime } from '../../../harness/virtual-time.js'
 
-const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
+/** The barrier has its own tests. */
+const ring = atLevel(withKeyspace(bootstrapRing('n1', 'n2', 'n3')), BASE_FEATURE_LEVEL)
 const SHOP = getKeyspaceLabel(assertDefined(ring.record.keyspaces[0], 'a keyspace'))
 const ids = ['n1', 'n2', 'n3'].map(hostIdFor)
 const rateLimiter = new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() })
@@ -56,9 +64,10 @@ class CorruptibleStorage extends MemoryStorage {
   /** What the node of this store has logged. */
   readonly warnings: string[] = []
 
-  scanAsOfStart(span: Span, onYield: OnScanYield): AsyncIterable<readonly Entry[]> {
+  openPointInTimeScan(span: Span, onYield: OnScanYield): Promise<PointInTimeScan> {
     if (this.mustYield) onYield('the disk is nearly full')
-    return this.scan(span)
+    const batches = scanPastCorruptRows(this, span)
+    return Promise.resolve({ batches, close: () => Promise.resolve() })
   }
 
   override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
@@ -74,34 +83,44 @@ class CorruptibleStorage extends MemoryStorage {
   }
 }
 
+const readFirst = (count: number) => ({ record: ring.record, readable: ids.slice(0, count) })
+
+function createScans(storage: CorruptibleStorage, cluster: ClusterView): SnapshotScans {
+  return new SnapshotScans({
+    storage,
+    rawStorage: storage,
+    restoreRow: () => Promise.resolve('lost'),
+    store: storage.versionedStore,
+    ackGate: new AckGate(machineClock),
+    cluster,
+    rateLimiter,
+    time: machineClock,
+    sessionId: 0,
+    warn: (text) => storage.warnings.push(text),
+  })
+}
+
 /** Creates the snapshot service of the first of three live nodes. */
 function createSnapshotService(stores: readonly CorruptibleStorage[]): Snapshots {
-  const createNode = (self: string, rpc: Rpc): Snapshots => {
-    const node = {
-      records: [ring],
-      trusted: true,
-      isPresent: () => true,
-      addressOf: (hostId: string) => hostId,
-      time: () => 0,
-    }
-    const storage = assertDefined(stores[ids.indexOf(self)], 'a store')
-    const cluster = new ClusterView(node, self, 'dc1')
-    return new Snapshots({
-      storage,
-      store: storage.versionedStore,
-      rpc,
-      rateLimiter,
-      cluster,
-      warn: (text) => storage.warnings.push(text),
-    })
+  const node = {
+    records: [ring],
+    trusted: true,
+    isPresent: () => true,
+    addressOf: (hostId: string) => hostId,
+    time: () => 0,
   }
+  const createView = (self: string): ClusterView => new ClusterView(node, self, 'dc1')
+  const createNode = (self: string): SnapshotScans =>
+    createScans(assertDefined(stores[ids.indexOf(self)], 'a store'), createView(self))
   const rpc: Rpc = {
     serve: () => undefined,
     ask: () => Promise.reject(new Error('unexpected request')),
-    open: (to, method, body) => createNode(to, rpc).stream(method, body, new Uint8Array()),
+    open: (to, method, body) => createNode(to).stream(method, body, new Uint8Array()),
     close: () => Promise.resolve(),
   }
-  return createNode(assertDefined(ids[0], 'a node'), rpc)
+  const self = hostIdFor('n1')
+  const localScans = createNode(self)
+  return new Snapshots({ localScans, rpc, cluster: createView(self), time: machineClock })
 }
 
 function createSources(snapshots: object): KvSources {
@@ -116,7 +135,7 @@ async function takeSnapshot(
   listsYielded = true,
 ): Promise<[string, string]> {
   const snapshots = createSnapshotService(stores)
-  const response = serveSnapshot(createSources(snapshots), {
+  const response = await serveSnapshot(createSources(snapshots), {
     partial,
     listsIncomplete: true,
     listsYielded,
@@ -163,15 +182,24 @@ test('if a row is corrupt on a majority, the snapshot fails unless it is partial
   expect(await takeSnapshot(stores, true)).toEqual(['acd', '{"rows":3}\n{"short":["shop"]}'])
 })
 
-test('each node that yields logs that once, and is named last to a client that asks', async () => {
+test('each node that yields logs that once, makes all keyspaces incomplete, and is named last to a client that asks', async () => {
   const stores = await createThreeStores('abcd')
   stores[0].mustYield = stores[2].mustYield = true
-  stores[0].corruptKey = stores[2].corruptKey = createRow('b').key
   const lines = '{"rows":4}\n{"short":["shop"]}'
   expect(await takeSnapshot(stores, true)).toEqual(['abcd', `${lines}\n{"yielded":["n1","n3"]}`])
   expect(stores.map(({ warnings }) => warnings.length)).toEqual([1, 0, 1])
   expect(await takeSnapshot(stores, true, false)).toEqual(['abcd', lines])
 })
+
+test.each([0, 2])(
+  'without partial, a snapshot ends before any row if store %i yields',
+  async (i) => {
+    const stores = await createThreeStores('abcd')
+    assertDefined(stores[i], 'a store').mustYield = true
+    const [keys, end] = await takeSnapshot(stores)
+    expect([keys, JSON.parse(end)]).toEqual(['', { error: expect.stringContaining(`n${i + 1}`) }])
+  },
+)
 
 test('a snapshot does not silently omit a lost row that an unreadable replica could confirm', async () => {
   const stores = await createThreeStores('ab')
@@ -180,9 +208,10 @@ test('a snapshot does not silently omit a lost row that an unreadable replica co
     raiseWatermarksTo({ writeBarrier: 5000, purgeWatermark: 5000 }),
   )
   await stores[0].write([{ key: createRow('a').key, value: null }])
-  const countRows = async (readable: number, onPartial?: (keyspace: string) => void) => {
+  const countRows = async (readable: number, onUnreadableRow?: (keyspace: string) => void) => {
     const rows: Entry[] = []
-    const merged = createSnapshotService(stores).mergeRows(ids.slice(0, readable), onPartial)
+    const gaps = onUnreadableRow && { onUnreadableRow, onYield: () => undefined }
+    const merged = createSnapshotService(stores).mergeRows(readFirst(readable), gaps)
     for await (const row of merged) rows.push(row)
     return rows.length
   }
@@ -204,7 +233,7 @@ test('a snapshot of two replicas succeeds if only one of them has purged a tombs
     raiseWatermarksTo({ writeBarrier: 5000, purgeWatermark: 5000 }),
   )
   const rows: Entry[] = []
-  for await (const row of createSnapshotService(stores).mergeRows(ids.slice(0, 2))) rows.push(row)
+  for await (const row of createSnapshotService(stores).mergeRows(readFirst(2))) rows.push(row)
   expect(rows).toEqual([createRow('b')])
 })
 
@@ -250,19 +279,20 @@ test('cleanup of moved rows waits for a running snapshot', async () => {
   const cluster = new ClusterView({ ...node, addressOf: () => 'there' }, self, 'dc1')
   const rpc = { ask: () => Promise.resolve(new Uint8Array()) } as Partial<Rpc> as Rpc
   const deps = { storage, store: storage.versionedStore, rpc, rateLimiter, cluster }
-  const snapshots = new Snapshots({ ...deps, warn: () => undefined })
+  const localScans = createScans(storage, cluster)
+  const snapshots = new Snapshots({ ...deps, localScans, time: machineClock })
   const time = new VirtualTime()
   const cleaner = new RangeCleaner({
     ...deps,
     time: time.clock(),
-    isSnapshotActive: () => snapshots.isBeingRead,
+    isSnapshotActive: () => localScans.isBeingRead,
   })
   const { epoch } = ring.record
   // The range moves to n2, which the snapshot read before it had any rows.
   const range = { left: MIN_TOKEN, right: MIN_TOKEN }
   const spares = [{ keyspace: SHOP, range, owners: [hostIdFor('n2')] }]
   const found: Entry[] = []
-  for await (const entry of snapshots.mergeRows([self])) {
+  for await (const entry of snapshots.mergeRows(readFirst(1))) {
     if (found.push(entry) > 1) continue
     cleaner.enqueue({ kind: 'ring.drop', epoch, spares, keyspaces: [SHOP] })
     await time.until(() => cleaner.cleanedEpoch === epoch || time.now > 20_000, 60_000)
@@ -283,7 +313,7 @@ test('the snapshot stream sends keepalives while it scans only tombstones', asyn
   stores[0].onRow = () => Promise.resolve(void (now += 3000))
   const clock = jest.spyOn(performance, 'now').mockImplementation(() => now)
   const snapshots = createSnapshotService(stores)
-  const { body } = serveSnapshot(createSources(snapshots), {})
+  const { body } = await serveSnapshot(createSources(snapshots), {})
   let text = ''
   let lastOutputAt = 0
   let longestGapMs = 0
@@ -301,18 +331,13 @@ test('the snapshot stream sends keepalives while it scans only tombstones', asyn
 test('the snapshot stream sends keepalives while it waits for the next row', async () => {
   const nextRow = deferred<undefined>()
   const snapshots = {
-    checkCoverage: () => ({
-      readable: [],
-      unreadable: [],
-      incompleteKeyspaces: [],
-      locallyIncompleteKeyspaces: [],
-    }),
+    open: () => Promise.resolve({ ...readFirst(0), unreadable: [], incompleteKeyspaces: [] }),
     async *mergeRows() {
       await nextRow.promise
       yield createRow('a')
     },
   }
-  const { body } = serveSnapshot(createSources(snapshots), {})
+  const { body } = await serveSnapshot(createSources(snapshots), {})
   let text = ''
   const read = async (): Promise<void> => {
     for await (const chunk of body as AsyncIterable<Uint8Array>)

@@ -25,15 +25,18 @@ export interface SnapshotSummary {
   readonly short: readonly string[]
   /** The nodes that went on with their current rows. */
   readonly yielded: readonly string[]
+  readonly pointInTime: boolean
 }
 
 /**
  * @param write is given one block at a time
+ * @param isPartial whether to accept a snapshot that says that it may lack rows
  * @throws {CommandFailure} if rows are missing
  */
 export async function encodeSnapshot(
   chunks: AsyncIterable<Uint8Array>,
   write: (block: Buffer) => Promise<void>,
+  isPartial = false,
 ): Promise<SnapshotSummary> {
   let writing = Promise.resolve()
   /** Returns once the previous block is written, so that the download continues meanwhile. */
@@ -48,12 +51,13 @@ export async function encodeSnapshot(
     let closingLines = Buffer.alloc(0)
     for await (const { kind, lines } of splitIntoBlocks(chunks)) {
       if (kind === 'header') header = tryParseJson(lines.toString())
+      if (kind === 'header' && !isPartial) assertComplete({ short: listShort(header), yielded: [] })
       if (kind === 'closing') closingLines = Buffer.from(lines)
       else await startBlock(lines)
     }
     const summary = summarize(header, closingLines.toString())
-    const stored = summary.yielded.length > 0 ? dropLastLine(closingLines) : closingLines
-    await startBlock(stored, true)
+    if (!isPartial) assertComplete(summary)
+    await startBlock(closingLines, true)
     return summary
   } finally {
     await writing
@@ -111,16 +115,33 @@ function summarize(header: unknown, closingLines: string): SnapshotSummary {
     )
   if ('error' in trailer.output)
     throw new CommandFailure(
-      `Some rows could not be read (${escapeText(trailer.output.error)}). Try again.`,
+      `The snapshot has failed (${escapeText(trailer.output.error)}). Try again.`,
     )
-  const short = [header, second].flatMap((line) =>
-    v.is(snapshotLines.incompleteKeyspaces, line) ? line.short : [],
-  )
   const last = lines.at(-1)
   const yielded = v.is(snapshotLines.yieldedNodes, last) ? last.yielded : []
-  return { rows: trailer.output.rows, short: [...new Set(short)], yielded }
+  const { keyspaces = [], pointInTime = false } = v.is(snapshotLines.header, header) ? header : {}
+  const afterYield = yielded.length > 0 ? keyspaces.map(({ name }) => name) : []
+  const short = [...new Set([...listShort(header), ...listShort(second), ...afterYield])]
+  return {
+    rows: trailer.output.rows,
+    short,
+    yielded,
+    pointInTime: pointInTime && short.length === 0,
+  }
 }
 
-function dropLastLine(lines: Buffer): Buffer {
-  return lines.subarray(0, lines.lastIndexOf(LINE_END, -1 - LINE_END.length) + LINE_END.length)
+function listShort(line: unknown): readonly string[] {
+  return v.is(snapshotLines.incompleteKeyspaces, line) ? line.short : []
+}
+
+/** An agent of the previous release reports these gaps even without `partial`, and does not fail. */
+function assertComplete({ short, yielded }: Pick<SnapshotSummary, 'short' | 'yielded'>): void {
+  if (short.length + yielded.length === 0) return
+  const gap =
+    yielded.length > 0
+      ? `has yielded to the writes on ${yielded.join(', ')}`
+      : `could miss rows of ${short.join(', ')}`
+  throw new CommandFailure(
+    `The snapshot ${escapeText(gap)}. Try again, or pass --partial to accept an incomplete snapshot.`,
+  )
 }

@@ -39,6 +39,8 @@ export interface Snapshot {
    * read.
    */
   readonly incompleteKeyspaces: ReadonlySet<string>
+  /** The nodes that went on with their current rows. It too is known only after all rows. */
+  readonly yieldedNodes: ReadonlySet<string>
 }
 
 /** Matches the header of a newer format. The current format is version 1. */
@@ -117,9 +119,8 @@ export async function openSnapshot(
     )
   }
   const header = parsedHeader.output
-  const incompleteKeyspaces = new Set(header.short)
-  const rows = readRows(name, header, lines, { skipsCorruptBlocks, incompleteKeyspaces })
-  return { header, rows, incompleteKeyspaces }
+  const notes = { incompleteKeyspaces: new Set(header.short), yieldedNodes: new Set<string>() }
+  return { header, rows: readRows(name, header, lines, { skipsCorruptBlocks, ...notes }), ...notes }
 }
 
 /**
@@ -154,15 +155,16 @@ function createLenientGunzip(): Gunzip {
 
 interface RowOptions {
   readonly skipsCorruptBlocks: boolean
-  /** Receives the incomplete keyspaces listed in an optional line after the trailer. */
+  /** These two receive what the optional lines after the trailer list. */
   readonly incompleteKeyspaces: Set<string>
+  readonly yieldedNodes: Set<string>
 }
 
 async function* readRows(
   name: string,
   header: SnapshotHeader,
   lines: Lines,
-  { skipsCorruptBlocks, incompleteKeyspaces }: RowOptions,
+  { skipsCorruptBlocks, incompleteKeyspaces, yieldedNodes }: RowOptions,
 ): AsyncGenerator<SavedRow, void, undefined> {
   const gaps = new GapTracker(header.keyspaces.map((keyspace) => keyspace.name))
   let count = 0
@@ -185,12 +187,15 @@ async function* readRows(
     const trailer = v.safeParse(snapshotLines.trailer, json)
     if (!trailer.success || !('rows' in trailer.output)) break
     savedCount = trailer.output.rows
-    const { value: next } = await lines.next()
-    const afterTrailer = typeof next === 'string' ? tryParseJson(next) : undefined
-    if (v.is(snapshotLines.incompleteKeyspaces, afterTrailer))
-      for (const keyspace of afterTrailer.short) incompleteKeyspaces.add(keyspace)
-    // Read to the end of the stream, so that a checksum at its end is verified.
-    await lines.next()
+    // Reading to the end also verifies a checksum there.
+    for await (const next of lines) {
+      const note = next === CORRUPT ? undefined : tryParseJson(next)
+      if (v.is(snapshotLines.incompleteKeyspaces, note))
+        for (const keyspace of note.short) incompleteKeyspaces.add(keyspace)
+      if (!v.is(snapshotLines.yieldedNodes, note)) continue
+      for (const node of note.yielded) yieldedNodes.add(node)
+      for (const keyspace of header.keyspaces) incompleteKeyspaces.add(keyspace.name)
+    }
     break
   }
   if (savedCount === count) return

@@ -24,6 +24,10 @@ interface ListedSnapshot {
   readonly away: readonly string[]
   /** The keyspaces that may be missing rows. */
   readonly short: readonly string[]
+  /** The nodes that went on with their current rows, so that a moved value may be missing. */
+  readonly yielded: readonly string[]
+  /** Whether the rows show one point in time. */
+  readonly pointInTime: boolean
   readonly keyspaces: readonly { readonly name: string; readonly rows: number }[]
 }
 
@@ -61,20 +65,24 @@ export async function listSnapshots(
 }
 
 async function summarizeSnapshot(file: string, context: CommandContext): Promise<ListedSnapshot> {
-  const { header, rows, incompleteKeyspaces } = await openSnapshot(
+  const { header, rows, incompleteKeyspaces, yieldedNodes } = await openSnapshot(
     await openSnapshotSource(file, context),
   )
   const counts = new Map(header.keyspaces.map(({ name }) => [name, 0]))
   for await (const { keyspace } of rows) counts.set(keyspace, (counts.get(keyspace) ?? 0) + 1)
   const { cluster, clusterId = null, at, members, away } = header
   const keyspaces = [...counts].map(([name, count]) => ({ name, rows: count }))
-  return { file, cluster, clusterId, at, members, away, short: [...incompleteKeyspaces], keyspaces }
+  const short = [...incompleteKeyspaces]
+  const yielded = [...yieldedNodes]
+  const pointInTime = header.pointInTime && short.length === 0
+  return { file, cluster, clusterId, at, members, away, short, yielded, pointInTime, keyspaces }
 }
 
 function buildTableRows(listed: readonly ListedSnapshot[]): string[][] {
-  const rows = listed.map(({ file, cluster, at, members, away, short, keyspaces }) => [
+  const rows = listed.map(({ file, cluster, at, members, away, short, keyspaces, ...kind }) => [
     ...[file, cluster, formatDateTime(Date.parse(at)).slice(0, -4)],
     away.length === 0 ? String(members) : `${members}, without ${away.join(', ')}`,
+    formatPointInTime(kind),
     keyspaces
       .map(
         ({ name, rows }) =>
@@ -82,5 +90,15 @@ function buildTableRows(listed: readonly ListedSnapshot[]): string[][] {
       )
       .join(', ') || 'none',
   ])
-  return [['File', 'Cluster', 'Saved', 'Nodes', 'Rows'], ...rows].map((row) => row.map(escapeText))
+  return [['File', 'Cluster', 'Saved', 'Nodes', 'Point in time', 'Rows'], ...rows].map((row) =>
+    row.map(escapeText),
+  )
+}
+
+function formatPointInTime({
+  pointInTime,
+  yielded,
+}: Pick<ListedSnapshot, 'pointInTime' | 'yielded'>): string {
+  if (pointInTime) return 'yes'
+  return yielded.length === 0 ? 'no' : `no, yielded on ${yielded.join(', ')}`
 }

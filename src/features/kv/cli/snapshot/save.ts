@@ -51,7 +51,7 @@ export async function saveSnapshot(
   const url = resolveTargetUrl(options.api, context)
   const file = fileName ?? (await createDefaultFileName(url, context))
   const name = output === undefined ? escapeText(file) : 'standard output'
-  const { rows, size, short, yielded } = await runAbortable(context, async (stop) => {
+  const { rows, size, short, yielded, pointInTime } = await runAbortable(context, async (stop) => {
     const download: Download = (write) => downloadSnapshot(url, write, options, context, stop)
     try {
       if (output === undefined) return await saveToFile(file, download, context)
@@ -70,10 +70,11 @@ export async function saveSnapshot(
       ? ''
       : ' A snapshot contains only rows of the key-value store; it is not a PostgreSQL backup.'
   const text = `${rows} rows saved to ${name} (${formatLoad(size)}).${emptyNote}`
-  const result = { file, rows, size, short }
+  const result = { file, rows, size, short, yielded, pointInTime }
   const messages = output === undefined ? context.out : context.err
   messages.write(`${options.json ? JSON.stringify(result, null, 2) : text}\n`)
-  if (short.length > 0) context.err.write(`${formatMissingRows(short, options)}\n`)
+  if (short.length > 0)
+    context.err.write(`Warning: rows of ${escapeText(short.join(', '))} may be missing.\n`)
   if (yielded.length > 0) context.err.write(`${formatYieldedNodes(yielded)}\n`)
 }
 
@@ -123,13 +124,6 @@ async function saveToFile(
     await handle.close().catch(() => undefined)
     await rm(tempPath, { force: true }).catch(() => undefined)
   }
-}
-
-function formatMissingRows(keyspaces: readonly string[], { partial }: SaveOptions): string {
-  const names = escapeText(keyspaces.join(', '))
-  return partial === true
-    ? `Warning: rows of ${names} may be missing, because too few of their replicas could be read.`
-    : `Warning: rows of ${names} that were written at LOCAL_QUORUM may be missing, because too few replicas in one datacenter could be read. Save another snapshot once they are back.`
 }
 
 function formatYieldedNodes(names: readonly string[]): string {
@@ -187,10 +181,11 @@ async function downloadSnapshot(
   }
   let size = 0
   try {
-    const summary = await encodeSnapshot(readChunks(), (block) => {
+    const countAndWrite = (block: Buffer): Promise<void> => {
       size += block.length
       return write(block)
-    })
+    }
+    const summary = await encodeSnapshot(readChunks(), countAndWrite, query.partial)
     return { ...summary, size }
   } finally {
     progress.end()

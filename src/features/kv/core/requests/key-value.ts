@@ -58,6 +58,7 @@ import { forEachDeferringErrors } from '../../../../base/for-all.js'
 import { isRestorableRemotely } from './datacenter-fencing.js'
 import { CorruptRowRepairer } from './corrupt-row-repair.js'
 import type { MissedLog } from './missed-log.js'
+import { AckGate } from './ack-gate.js'
 import { ReplicaTransport } from './replica-transport.js'
 import type { Hash } from '../digester.js'
 import type { ServiceClock } from '../../../../base/timers.js'
@@ -184,6 +185,8 @@ type EffectOf<Kind> = Extract<PlaneEffect<ReplyCallback>, { readonly kind: Kind 
 
 export class KeyValue implements Pick<Service, 'answer'> {
   readonly corruptRows: CorruptRowRepairer
+  /** Every write that the store has accepted passes it, whichever node coordinates that write. */
+  readonly ackGate: AckGate
   private readonly deps: KeyValueDeps
   private readonly plane: DataPlane<ReplyCallback>
   private readonly transport: ReplicaTransport
@@ -212,6 +215,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     const { store, cluster, warn = () => undefined, time } = deps
     this.time = time
     this.startedAt = time.now()
+    this.ackGate = new AckGate(time)
     this.writeSemaphores = cluster.untilLeavesRing.createMap()
     this.plane = deps.plane ?? new DataPlane(cluster, { at: (now) => cluster.time(now) })
     this.transport = new ReplicaTransport({ ...deps, answer: (...call) => this.answer(...call) })
@@ -625,10 +629,11 @@ export class KeyValue implements Pick<Service, 'answer'> {
       if (result?.kind === 'gone') this.deps.onDeletionDisputed?.(entry.key)
     }
     const failed = (error: unknown): void => complete(undefined, describeStoreError(error))
+    const stored = (result: WriteResult): void => this.ackGate.pass(() => complete(result))
     void this.deps.store
       .put(entry, origin)
-      .then(complete, (error: unknown) =>
-        this.localRows.replaceCorruptRow(effect, error).then(complete, failed),
+      .then(stored, (error: unknown) =>
+        this.localRows.replaceCorruptRow(effect, error).then(stored, failed),
       )
   }
 
@@ -645,7 +650,9 @@ export class KeyValue implements Pick<Service, 'answer'> {
     }
     void this.deps.store.putAll(entries).then(
       (results) =>
-        complete(plane.handleBatchWriteResults(ticket, results, time.now()), { kind: 'written' }),
+        this.ackGate.pass(() =>
+          complete(plane.handleBatchWriteResults(ticket, results, time.now()), { kind: 'written' }),
+        ),
       (error: unknown) =>
         complete(plane.handleWriteResult(ticket, false, time.now(), describeStoreError(error))),
     )

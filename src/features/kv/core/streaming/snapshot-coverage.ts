@@ -1,40 +1,52 @@
 /** Decides which acknowledged writes a snapshot may miss because it cannot read some replicas. */
+import { getMovePlacements } from '../../../../cluster/plan/affected-ranges.js'
 import { getTokenRing } from '../../../../cluster/plan/layout.js'
 import type { ReplicaSet } from '../../../../cluster/plan/replica-plan.js'
-import type { RecordKeyspace, RingRecord } from '../../../../cluster/record/record.js'
+import type { RingRecord } from '../../../../cluster/record/record.js'
 import type { HostId } from '../../../../gossip/identity.js'
-import { forEachUnderReplicatedRange, getPlacement } from '../../../../ring/placement.js'
+import {
+  forEachUnderReplicatedRange,
+  getPlacement,
+  type Placement,
+} from '../../../../ring/placement.js'
 import { getAckRequirements } from '../requests/consistency.js'
 
-/** A `global` gap may hide a write at QUORUM, and a `local` one only a write at LOCAL_QUORUM. */
-export type CoverageGap = 'global' | 'local'
-
 /** A write may be missing if the unreadable replicas alone could have acknowledged it. */
-export function findCoverageGap(
+export function hasCoverageGap(
   replicas: ReplicaSet,
   isUnreadable: (hostId: HostId) => boolean,
-): CoverageGap | undefined {
+): boolean {
   const hidesQuorum = (level: 'QUORUM' | 'EACH_QUORUM'): boolean =>
     getAckRequirements(level, replicas, '').some(
       ({ count, from }) => from.filter(isUnreadable).length >= count,
     )
-  if (hidesQuorum('QUORUM')) return 'global'
   // The requirements of EACH_QUORUM are the local quorums of all datacenters.
-  return hidesQuorum('EACH_QUORUM') ? 'local' : undefined
+  return hidesQuorum('QUORUM') || hidesQuorum('EACH_QUORUM')
 }
 
-/** Returns the worst gap among the ranges of a keyspace. */
-export function findKeyspaceGap(
+/** Returns the names of the keyspaces that have a gap in any range. */
+export function listIncompleteKeyspaces(
   record: RingRecord,
-  { replication }: RecordKeyspace,
   unreadable: ReadonlySet<HostId>,
-): CoverageGap | undefined {
-  const placement = getPlacement(getTokenRing(record), replication)
-  let worst: CoverageGap | undefined
+): string[] {
+  // The next record may end such a movement, after which its new replicas alone acknowledge writes.
+  const endingMoves = record.moves.filter(({ stage }) => stage === 'read-new')
+  return record.keyspaces
+    .filter((keyspace) =>
+      [
+        getPlacement(getTokenRing(record), keyspace.replication),
+        ...endingMoves.map((move) => getMovePlacements(record, move, keyspace)[1]),
+      ].some((placement) => hasGapInAnyRange(placement, unreadable)),
+    )
+    .map(({ name }) => name)
+}
+
+function hasGapInAnyRange(placement: Placement, unreadable: ReadonlySet<HostId>): boolean {
+  const { replication } = placement
+  let isFound = false
   forEachUnderReplicatedRange(placement, unreadable, (position) => {
-    if (worst === 'global') return
     const replicas = { members: placement.replicasAt(position), replication }
-    worst = findCoverageGap(replicas, (hostId) => unreadable.has(hostId)) ?? worst
+    isFound ||= hasCoverageGap(replicas, (hostId) => unreadable.has(hostId))
   })
-  return worst
+  return isFound
 }

@@ -147,6 +147,54 @@ export function decodeWatermarkSpans(bytes: Uint8Array): readonly WatermarkSpan[
   return from.failed ? undefined : all
 }
 
+/** The steps of `snapshot-barrier.ts`. */
+export const BarrierRequest = defineWireFormat(
+  'barrier request',
+  union({
+    prepare: { acceptsLostRows: flag },
+    hold: { acceptsLostRows: flag },
+    release: { scanId: u48 },
+    /** Ends the hold of a failed attempt, and closes its scan. */
+    discard: { scanId: u48 },
+  }),
+)
+export type BarrierRequest = MessageOf<typeof BarrierRequest>
+
+export const BarrierResponse = defineWireFormat(
+  'barrier response',
+  union({
+    /** After `refillMs`, the node can hold for the full time. */
+    prepared: { refillMs: varint },
+    unsupported: {},
+    held: { scanId: u48 },
+    /** The hold has lasted until now. `epoch` is that of the node's ring record. */
+    released: { epoch: varint },
+    /** The scan is closed: it was discarded, or its hold has expired. */
+    closed: {},
+  }),
+)
+export type BarrierResponse = MessageOf<typeof BarrierResponse>
+
+/** Requests the rows of a node for a snapshot. */
+export interface SnapshotRequest {
+  /** Set for a partial snapshot, which a node with lost rows serves too. */
+  readonly acceptsLostRows: boolean
+  /** The scan that the barrier has opened, if any. */
+  readonly scanId: number | undefined
+}
+
+const ScanId = defineWireFormat('scan ID', u48)
+
+/** The first and the third byte ask the previous release for chunks, and for its yield notice. */
+export function encodeSnapshotRequest({ acceptsLostRows, scanId }: SnapshotRequest): Uint8Array {
+  const flags = Uint8Array.of(1, Number(acceptsLostRows), 1)
+  return scanId === undefined ? flags : concatBytes(flags, ScanId.encode(scanId))
+}
+
+export function decodeSnapshotRequest(body: Uint8Array): SnapshotRequest {
+  return { acceptsLostRows: body[1] === 1, scanId: ScanId.decode(body.subarray(3)) }
+}
+
 /** One chunk of a snapshot stream. */
 export interface SnapshotChunk {
   /**
@@ -161,7 +209,7 @@ export interface SnapshotChunk {
 
 /**
  * Says that the sender's scan has yielded to writes, and goes on with the current rows. It takes the
- * place of a chunk, and is sent only on request.
+ * place of a chunk.
  */
 export const SnapshotYieldNotice = defineWireFormat(
   'snapshot yield notice',
