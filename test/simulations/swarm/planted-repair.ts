@@ -85,7 +85,7 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
   {
     bug: 'a read treats a row on a majority as deleted if one replica lacks it',
     file: 'features/kv/core/requests/read-attempt.ts',
-    right: `judgeRow(evidence, { isDisputed: true }) === 'deleted'`,
+    right: `judgeRow(evidence, { isDisputed: true, tie }) === 'deleted'`,
     wrong: `true`,
   },
   {

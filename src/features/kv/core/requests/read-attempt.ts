@@ -2,7 +2,7 @@
 import { NEVER, type Millis } from '../../../../base/machine.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { isSameWrite } from '../store/row-fence.js'
-import { judgeRow, type RowEvidence } from '../store/row-verdict.js'
+import { getTieVerdict, judgeRow, type RowEvidence } from '../store/row-verdict.js'
 import { compareVersions, toTombstone } from '../version.js'
 import type { AttemptRequest, AttemptSuccess, ReadCommand, ReplicaAttempt } from './attempts.js'
 import type { AttemptTargets } from './attempt-targets.js'
@@ -203,7 +203,8 @@ export class ReadAttempt implements ReplicaAttempt {
       if (version === undefined) return 'unknown'
       return version !== null && isSameWrite(version, rejectedAsDeleted) ? 'has' : 'lacks'
     })
-    return judgeRow(evidence, { isDisputed: true }) === 'deleted'
+    const tie = getTieVerdict(evidence.length, this.targets.featureLevel)
+    return judgeRow(evidence, { isDisputed: true, tie }) === 'deleted'
   }
 
   /**

@@ -7,6 +7,7 @@
  * the first has lost the row, or the second has lost its deletion. Faulty disks are assumed to be a
  * minority, so the majority of the replicas is right.
  */
+import { hasFeature } from '../../../../cluster/record/features.js'
 
 /** What is known about a row on one replica. */
 export type RowEvidence =
@@ -26,6 +27,15 @@ interface VerdictOptions {
   readonly isDisputed?: boolean
   /** The verdict if exactly half of the replicas have the row. */
   readonly tie?: RowVerdict
+}
+
+/**
+ * Returns the verdict of reads, snapshots and repair on a tie. With two replicas, a single faulty
+ * disk causes one. A row that has returned can be deleted again, but the last copy of a row cannot
+ * be restored. With more replicas, half of the disks would have to lose the same row.
+ */
+export function getTieVerdict(replicaCount: number, featureLevel: number): RowVerdict {
+  return replicaCount === 2 && hasFeature(featureLevel, 'presentOnTie') ? 'present' : 'deleted'
 }
 
 /** @param replicas one entry for each replica of the row's range */
