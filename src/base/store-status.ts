@@ -5,8 +5,9 @@
 import { redactSecrets, stripUrl } from './secrets.js'
 
 /**
- * A store is `up` while it is connected to a running agent, and is neither silent nor ahead of that
- * agent. It is `rejected` after it has reported another ID than before. The order is that of the gossiped encoding.
+ * A store is `up` while it is connected to a running agent, has reported its ID and an epoch, and is
+ * neither silent nor ahead of that agent. It is `rejected` after it has reported another ID than
+ * before. The order is that of the gossiped encoding.
  */
 export const STORE_STATES = ['down', 'up', 'rejected'] as const
 export type StoreState = (typeof STORE_STATES)[number]

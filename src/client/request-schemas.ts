@@ -230,10 +230,7 @@ const serving = v.strictObject({
     v.pipe(v.number(), v.integer(), v.minValue(1)),
     'The epoch by which the store serves requests from now on.',
   ),
-  id: described(
-    v.optional(v.pipe(text, v.nonEmpty())),
-    'The random ID that the store keeps with its data.',
-  ),
+  id: described(v.pipe(text, v.nonEmpty()), 'The random ID that the store keeps with its data.'),
   address: described(v.optional(v.pipe(text, v.nonEmpty())), 'Where other stores reach it.'),
   bytes: described(v.optional(amount), 'The size of its data.'),
 })

@@ -29,7 +29,8 @@ export const STORE_FINDINGS = {
   'store.down': defineFinding<NodeEvidence>({
     summary: 'an external store is not connected to its agent',
     critical: false,
-    cause: ({ node }) => `The store of ${node} is not connected to its agent`,
+    cause: ({ node }) =>
+      `The store of ${node} is not connected to its agent, or has not reported its ID and epoch`,
     impact: 'The replica counts as down, and range movements may wait for it.',
     runbook: {
       examples: [{ node: 'n3' }],
@@ -37,8 +38,9 @@ export const STORE_FINDINGS = {
         "An external store is [your own service](own-data.md) that holds a node's rows, beside " +
         'an agent that runs with `--external-data`.',
       check:
-        "Read the store's log. A store counts as connected only while it keeps [its event " +
-        'stream](own-data.md#connect) to the agent open.',
+        "Read the store's log. A store counts only while it keeps [its event " +
+        'stream](own-data.md#connect) to the agent open, and once the agent has accepted [a ' +
+        'report](own-data.md#report-the-serving-epoch).',
       fix: [adviseStoreStart(['n3'])],
     },
   }),
@@ -127,27 +129,6 @@ export const STORE_FINDINGS = {
     steps: () => ['If the store does not catch up, check its log and restart it'],
     runbook: {
       examples: [{ node: 'n3', servingEpoch: 11, epoch: 12 }],
-      check:
-        "On the store's agent, the field `served` of `GET /v1/moves` shows the epoch that the " +
-        'store has reported.',
-      fix: [
-        'If you have switched to a store that does not report epochs, send [`DELETE ' +
-          '/v1/store`](own-data.md#report-the-serving-epoch) to its agent',
-      ],
-    },
-  }),
-
-  'store.no-epoch': defineFinding<NodeEvidence>({
-    summary: 'an external store reports no epoch',
-    critical: false,
-    cause: ({ node }) => `The store of ${node} reports no epoch`,
-    impact: 'Range movements do not wait for this store, so acknowledged writes can be lost.',
-    steps: () => ['Make the store check epochs, and report each one with PUT /v1/store'],
-    runbook: {
-      examples: [{ node: 'n3' }],
-      background:
-        'Unless a store [reports its epoch](own-data.md#report-the-serving-epoch), a movement ' +
-        'may finish while the store still sends requests to the old replicas.',
       check:
         "On the store's agent, the field `served` of `GET /v1/moves` shows the epoch that the " +
         'store has reported.',

@@ -900,7 +900,7 @@ describe('API for an external data plane', () => {
 
   describe('PUT /v1/store with the served epoch', () => {
     const put = (body: object) =>
-      sendRequest('/v1/store', { method: 'PUT', body: JSON.stringify(body) })
+      sendRequest('/v1/store', { method: 'PUT', body: JSON.stringify({ id: 'a', ...body }) })
     const errorResponse = (status: number, code: string, addedFields: object = {}) => ({
       status,
       body: { error: expect.objectContaining({ code, ...addedFields }) },
@@ -934,6 +934,7 @@ describe('API for an external data plane', () => {
 
     test('rejects a malformed epoch, a mismatched epoch, and an agent without an external store', async () => {
       expect(await put({})).toEqual(errorResponse(400, 'store.malformed'))
+      expect(await put({ epoch: 7, id: undefined })).toEqual(errorResponse(400, 'store.malformed'))
       expect(await put({ epoch: '7' })).toEqual(errorResponse(400, 'store.malformed'))
       expect(commands).toEqual([])
       rejectionReason = 'this node is at epoch 6 itself'

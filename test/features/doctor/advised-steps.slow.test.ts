@@ -398,7 +398,6 @@ const CASES_BY_FINDING: Readonly<
   'store.behind': 'manual',
   'store.down': 'manual',
   'store.changed': 'manual',
-  'store.no-epoch': 'manual',
   'store.no-repair': 'manual',
   'store.stale': 'manual',
   'store.silent': 'manual',

@@ -1,5 +1,4 @@
 /** Findings about external stores that are disconnected, rejected, at an old epoch, or stale. */
-import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.js'
 import { findRingMember, type RingRecord } from '../../../cluster/record/record.js'
 import { createFinding, type Finding } from '../../../reports/finding.js'
 import { adviseOnChangedStore } from '../../common/core/diagnosis/member-advice.js'
@@ -46,7 +45,6 @@ function checkConnections(
   view: GossipView,
   ring: RingView,
 ): Finding[] {
-  const storeKinds = getStoreKinds(view)
   const peers = new Map(ring.peers.map((peer) => [peer.hostId, peer]))
   // All findings get the same steps, so that they are shown as one problem.
   const members = view.members.filter((member) => isLiveMember(member) && !isOutOfService(member))
@@ -67,9 +65,7 @@ function checkConnections(
     const peer = peers.get(hostId)
     if (peer?.present !== true || peer.clusterId !== ring.clusterId) return []
     const { served, epoch } = peer
-    if (served === null)
-      return storeKinds.get(hostId) === 'own' ? [createFinding('store.no-epoch', { node })] : []
-    return served < epoch
+    return served !== null && served < epoch
       ? [createFinding('store.behind', { node, servingEpoch: served, epoch })]
       : []
   })

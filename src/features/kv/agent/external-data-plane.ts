@@ -59,7 +59,11 @@ export class ExternalDataPlane implements DataPlaneHooks {
   constructor(host: ExternalHost, platform: ExternalPlatform) {
     const { configuration, node, storageScope } = host
     this.host = host
-    this.connection = new StoreConnection(platform.identityFile, () => this.publishStoreStatus())
+    this.connection = new StoreConnection(
+      platform.identityFile,
+      () => node.lazyRingView().served !== null,
+      () => this.publishStoreStatus(),
+    )
     this.prober = new StoreProber(storageScope, () => this.reportProbes())
     const rpc = platform.openRpc()
     this.clusterView = new ExternalStoreView(node, node.self, configuration.dc)
@@ -96,7 +100,10 @@ export class ExternalDataPlane implements DataPlaneHooks {
   get state(): KvState {
     return {
       dataPlane: this,
-      onEvent: (event) => this.store.handleEvent(event),
+      onEvent: (event) => {
+        this.store.handleEvent(event)
+        if (event.kind === 'ring.served') this.publishStoreStatus()
+      },
       stores: {
         externalStore: this.store.replica,
         storeConnection: this.connection,

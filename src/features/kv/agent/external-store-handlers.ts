@@ -62,7 +62,7 @@ export function createExternalStoreHandlers(sources: KvSources) {
       sources.storeProber.handleAnswer(params.id, body)
       return new HttpResponse(204)
     },
-    'DELETE /v1/store': () => setServedEpoch(sources, null, {}),
+    'DELETE /v1/store': () => setServedEpoch(sources, null),
     'POST /v1/moves/:id/copied': ({ params }) =>
       unlessRejected(() => acknowledgeStreaming(sources, params.id)),
     'POST /v1/drops/:epoch/dropped': ({ params }) =>
@@ -158,7 +158,7 @@ function rejectChangedStore(sources: KvSources): HttpResponse {
 async function setServedEpoch(
   sources: KvSources,
   epoch: number | null,
-  report: StoreReport,
+  report?: StoreReport,
 ): Promise<HttpResponse> {
   if (sources.externalStore === undefined) return rejectWithoutStore()
   const stored = deferred<true>()
@@ -178,9 +178,9 @@ async function setServedEpoch(
         next,
       )
     }
-    const persisted = Promise.all([stored.promise, sources.storeConnection?.accept(report)]).catch(
-      (error: unknown) =>
-        sources.log.say('warn', `Cannot write the ID of the store: ${errorMessage(error)}`),
+    const accepted = report && sources.storeConnection?.accept(report)
+    const persisted = Promise.all([stored.promise, accepted]).catch((error: unknown) =>
+      sources.log.say('warn', `Cannot write the ID of the store: ${errorMessage(error)}`),
     )
     if (await within(persisted, EPOCH_PERSIST_TIMEOUT_MS)) return new HttpResponse(204)
   } finally {

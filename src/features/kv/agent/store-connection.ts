@@ -3,7 +3,8 @@
  *
  * The first ID is persisted in the data directory. A store with another ID has lost its data or
  * belongs to another node. It is rejected, because quorums would count its responses for rows that
- * it does not have.
+ * it does not have. Until a store has reported an ID and an epoch, it counts as down: nothing would
+ * show that it was emptied, and movements would not wait for it.
  */
 import type { StoreStatus } from '../../../base/store-status.js'
 import type { StoreProgress } from '../../../client/client.js'
@@ -24,7 +25,7 @@ export interface StoreIdentityFile {
 
 /** What a store may report about itself. */
 export interface StoreReport {
-  readonly id?: string | undefined
+  readonly id: string
   readonly address?: string | undefined
   readonly bytes?: number | undefined
 }
@@ -39,6 +40,7 @@ export class StoreConnection {
   /** The last report of progress. It ends with the connection. */
   progress: StoreProgress = NO_PROGRESS
   private readonly file: StoreIdentityFile
+  private readonly hasEpoch: () => boolean
   private readonly onChange: () => void
   private identity: StoreIdentity
   private persisted: StoreIdentity
@@ -46,8 +48,12 @@ export class StoreConnection {
   private lastWrite: Promise<unknown> = Promise.resolve()
   private subscriptions = 0
 
-  /** @param onChange called when `status`, `bytes` or `progress` may have changed */
-  constructor(file: StoreIdentityFile, onChange: () => void) {
+  /**
+   * @param hasEpoch whether the node has stored an epoch that the store serves
+   * @param onChange called when `status`, `bytes` or `progress` may have changed
+   */
+  constructor(file: StoreIdentityFile, hasEpoch: () => boolean, onChange: () => void) {
+    this.hasEpoch = hasEpoch
     this.file = file
     this.identity = file.stored
     this.persisted = file.stored
@@ -55,7 +61,8 @@ export class StoreConnection {
   }
 
   get status(): StoreStatus {
-    const isUp = this.subscriptions > 0 && !this.isOutOfService
+    const isConnected = this.subscriptions > 0 && !this.isOutOfService
+    const isUp = isConnected && this.identity.id !== null && this.hasEpoch()
     const state = this.isRejected ? 'rejected' : isUp ? 'up' : 'down'
     return { state, address: this.identity.address }
   }
@@ -81,16 +88,15 @@ export class StoreConnection {
     this.onChange()
   }
 
-  /** Updates `isRejected`. A report without an ID is no evidence, and leaves it as it is. */
-  checkId(id: string | undefined): void {
-    if (id === undefined) return
+  /** Updates `isRejected`. */
+  checkId(id: string): void {
     this.isRejected = id !== (this.identity.id ?? id)
     this.onChange()
   }
 
   /** Takes a report whose ID has been checked. Resolves when its ID and address are durable. */
   accept({ id, address, bytes }: StoreReport): Promise<void> {
-    this.identity = { id: id ?? this.identity.id, address: address ?? this.identity.address }
+    this.identity = { id, address: address ?? this.identity.address }
     this.bytes = bytes ?? this.bytes
     this.onChange()
     const write = this.lastWrite.then(() => this.persist())

@@ -75,7 +75,6 @@ const FINDINGS_WITHOUT_COMMANDS: readonly FindingCode[] = [
   'store.behind',
   'store.changed',
   'store.down',
-  'store.no-epoch',
   'store.silent',
   'store.stale',
   'tcp.blocked',

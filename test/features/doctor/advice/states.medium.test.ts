@@ -35,7 +35,6 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
   'test/features/kv/agent/external-store.slow.test.ts': [
     'store.down',
     'store.changed',
-    'store.no-epoch',
     'store.no-repair',
   ],
   'test/store/replicated-store.slow.test.ts': ['store.stale'],

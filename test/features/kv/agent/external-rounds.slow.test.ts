@@ -10,7 +10,7 @@ const { start } = setUpAgentFixture({ api: '127.0.0.1:0', externalData: true, to
 async function estimateRounds(bytes: number): Promise<number> {
   const client = new Client({ agents: (await start('n1', { expect: 1 })).api })
   await until(async () => (await client.moves()).epoch !== null)
-  await client.reportStoreEpoch(1, { bytes })
+  await client.reportStoreEpoch(1, { id: 'a', bytes })
   await client.change({ kind: 'create', keyspace: 'shop', replication: { dc1: 1 } })
   for await (const task of client.dataPlaneTasks({ repair: true }))
     if (task.kind === 'promise') {

@@ -38,7 +38,7 @@ async function send(agent: Agent, method: string, path: string, body?: object) {
   return { status: response.status, body: (text === '' ? {} : JSON.parse(text)) as unknown }
 }
 
-/** Subscribes to the tasks, which is all that a store of version 0.2.0 does to connect. */
+/** Subscribes to the tasks. */
 async function connectStore(agent: Agent) {
   const subscription = new AbortController()
   subscriptions.push(subscription)
@@ -59,10 +59,23 @@ async function report(agent: Agent, fields: object = {}) {
   await until(async () => {
     const { epoch } = await getMoves(agent)
     if (epoch === null) return false
-    response = await send(agent, 'PUT', '/v1/store', { epoch, ...fields })
+    response = await send(agent, 'PUT', '/v1/store', { epoch, id: agent.name, ...fields })
     return !JSON.stringify(response.body).includes('"epoch.other"')
   })
   return response
+}
+
+/** Reports each epoch until the test ends, so that movements advance. */
+function keepReporting(agent: Agent): void {
+  const subscription = new AbortController()
+  subscriptions.push(subscription)
+  const follow = async (): Promise<void> => {
+    for await (const { epoch } of new Client({ agents: agent.api }).watch(subscription))
+      await send(agent, 'PUT', '/v1/store', { epoch, id: agent.name })
+  }
+  follow().catch((error: unknown) => {
+    if (!subscription.signal.aborted) throw error
+  })
 }
 
 async function startNode(name: string, expected = 3): Promise<Agent> {
@@ -109,6 +122,7 @@ test('stores that take no part in repair are named by repair status and doctor, 
   const nodes = await startRing()
   const [n1] = nodes
   await Promise.all(nodes.map(connectStore))
+  for (const node of nodes) await report(node)
   const getRepair = () => callAgent(urlOf(n1), 'GET /v1/repair', {})
   await until(async () => (await getRepair()).externalStores?.withoutRepair.length === 3)
   expect((await getDoctor(n1)).findings).toContainEqual(
@@ -131,11 +145,13 @@ test('stores that take no part in repair are named by repair status and doctor, 
   })
 })
 
-test('a replica whose store disconnects counts as down in every report, until it reconnects', async () => {
+test('a replica counts as down in every report until its store has reported, and while it is disconnected', async () => {
   const nodes = await startRing()
   const [n1, n2, n3] = nodes
   const stores = await Promise.all(nodes.map(connectStore))
-  await untilStoreFindings(n1, about('store.no-epoch', 'n1', 'n2', 'n3'))
+  expect((await report(n1, { id: undefined })).status).toBe(400)
+  await untilStoreFindings(n1, about('store.down', 'n1', 'n2', 'n3'))
+  expect((await getStatus(n1)).nodes.find(({ name }) => name === 'n1')?.store?.state).toBe('down')
   for (const node of nodes) expect((await report(node)).status).toBe(204)
   await untilStoreFindings(n1, [])
   expect(await getDoctor(n1)).toMatchObject({ mayFail: 1, ranges: { underReplicated: 0 } })
@@ -175,6 +191,8 @@ test('a replica whose store disconnects counts as down in every report, until it
   await Promise.all([n2, n3].map(connectStore))
   await untilStoreFindings(n1, [])
   expect(await getDoctor(n1)).toMatchObject({ mayFail: 1, ranges: { underReplicated: 0 } })
+  await send(n3, 'DELETE', '/v1/store')
+  await untilStoreFindings(n1, about('store.down', 'n3'))
 })
 
 test('routes and tasks carry addresses, sizes reach status and dry runs, and a movement names the stores that it waits for', async () => {
@@ -188,12 +206,12 @@ test('routes and tasks carry addresses, sizes reach status and dry runs, and a m
   for (const { name, store } of writers)
     expect(store).toEqual({ state: 'up', address: `${name}:9000` })
 
-  // From here on the stores report no epochs, so that the join reaches streaming by itself.
-  for (const node of nodes) await send(node, 'DELETE', '/v1/store')
+  nodes.forEach(keepReporting)
   const n4 = await startNode('n4', 0)
   const getWait = async (): Promise<string> => (await getMoves(n1)).moves[0]?.waitsFor ?? ''
   await until(async () => /streaming; .*n4/.test(await getWait()))
   const joiningStore = await connectStore(n4)
+  keepReporting(n4)
   await until(() => joiningStore.getReceived().includes('event: copy'))
   const peers = ((await getMoves(n4)).mine ?? []).flatMap(({ tasks }) =>
     tasks.flatMap(({ source, others }) => [source ?? [], others].flat()),
@@ -212,7 +230,6 @@ test('routes and tasks carry addresses, sizes reach status and dry runs, and a m
 
   await send(n4, 'POST', `/v1/moves/${(await getMoves(n1)).moves[0]?.id}/copied`)
   await report(n4, { bytes: 6_000_000 })
-  await send(n4, 'DELETE', '/v1/store')
   await until(async () => {
     const status = await getStatus(n1)
     return status.settled && status.nodes.every(({ load }) => load === 6_000_000)
@@ -239,7 +256,6 @@ test('a store with another ID is rejected, with the advice to replace the node',
   )
   await store?.ended
   const rejectedStore = await connectStore(n2)
-  expect(await report(n2)).toMatchObject(rejection)
   for (const path of ['/v1/moves/any/copied', '/v1/drops/1/dropped'])
     expect(await send(n2, 'POST', path)).toMatchObject(rejection)
   await untilStoreFindings(n1, about('store.changed', 'n2'))

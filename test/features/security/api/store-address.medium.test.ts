@@ -41,7 +41,7 @@ async function startWithAddress(settings: object, token?: string, operatorToken?
   const operator = new Client({ agents: agent.api, token: operatorToken })
   await operator.change({ kind: 'create', keyspace: 'shop', replication: { dc1: 1 } })
   await until(async () => (await client.moves()).epoch === 2)
-  await client.reportStoreEpoch(2, { address: ADDRESS })
+  await client.reportStoreEpoch(2, { id: 'a', address: ADDRESS })
   await until(async () => (await client.ranges('shop')).writers?.[0]?.store?.address === ADDRESS)
   return agent
 }
