@@ -37,6 +37,8 @@ interface AgentCallOptions {
   readonly signal?: AbortSignal | undefined
   /** Returns the JSON body for each attempt, in place of the one in the input. */
   readonly getBody?: () => object
+  /** How long the agent may hold its response back. */
+  readonly extraTimeoutMs?: number
 }
 
 export class AgentRequests {
@@ -53,9 +55,9 @@ export class AgentRequests {
   async callAny<R extends Route>(
     route: R,
     input: RouteInput<R>,
-    { signal, getBody }: AgentCallOptions = {},
+    { signal, getBody, extraTimeoutMs = 0 }: AgentCallOptions = {},
   ): Promise<RouteResponse<R>> {
-    const { path, ...options } = this.buildRequest(route, input)
+    const { path, ...options } = this.buildRequest(route, input, extraTimeoutMs)
     const isIdempotent = route.startsWith('GET ')
     let attempt = 0
     const { response } = await this.agents.requestAny(
@@ -132,10 +134,13 @@ export class AgentRequests {
     return isFirstDefaultWrite ? Math.max(timeoutMs, FIRST_WRITE_TIMEOUT_MS) : timeoutMs
   }
 
-  private buildRequest<R extends Route>(route: R, input: RouteInput<R>) {
+  private buildRequest<R extends Route>(route: R, input: RouteInput<R>, extraTimeoutMs = 0) {
     validatePathParams(route, input)
     const replicaTimeoutMs = ('timeout' in input && Number(input.timeout)) || 0
-    const timeoutMs = Math.min(this.timeout ?? DEFAULT_TIMEOUT_MS + replicaTimeoutMs, MAX_TIMER_MS)
+    const timeoutMs = Math.min(
+      (this.timeout ?? DEFAULT_TIMEOUT_MS + replicaTimeoutMs) + extraTimeoutMs,
+      MAX_TIMER_MS,
+    )
     return { timeoutMs, readWholeBody: true, ...buildHttpRequest(route, input) } as const
   }
 }

@@ -584,6 +584,17 @@ const cluster = v.looseObject({
   ),
   banned: described(v.array(banned), 'The nodes that have left the ring for good.'),
   keyspaces: described(v.array(keyspace), 'The keyspaces of the ring.'),
+  pendingDrops: described(
+    v.optional(
+      v.array(
+        v.looseObject({
+          id: described(v.string(), 'The ID of the request.'),
+          keyspace: keyspaceName,
+        }),
+      ),
+    ),
+    'The drops that have not ended. Write no rows to those keyspaces. Absent if there are none.',
+  ),
   balanceKeyspace: described(v.nullish(v.string()), 'The setting of that name, or null.'),
 })
 

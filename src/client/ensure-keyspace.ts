@@ -2,7 +2,6 @@
 import type { AgentRequests } from './agent-requests.js'
 import { ClientError } from './client-error.js'
 import type { ChangeBody } from './request-schemas.js'
-import type { SubmittedDrops } from './submitted-drops.js'
 import { abortableSleep } from './when-aborted.js'
 
 type CreateRequest = Extract<ChangeBody, { readonly kind: 'create' }>
@@ -12,20 +11,21 @@ const POLL_INTERVAL_MS = 100
 /** @see Client.ensureKeyspace */
 export async function ensureKeyspace(
   requests: AgentRequests,
-  drops: SubmittedDrops,
   body: CreateRequest,
   waitMs: number,
 ): Promise<void> {
   const deadline = performance.now() + waitMs
-  const dropEpoch = await waitForDrops(drops, body, deadline)
   /** The outcome of the last request. */
   let outcome: { readonly waitsFor?: string | undefined } | ClientError | undefined
   for (;;) {
     // Checked before a refusal is thrown, because another instance may have been faster.
-    const { epoch, keyspaces } = await requests.callAny('GET /v1/cluster', {})
-    // After a failover or behind a load balancer, this agent may still list the dropped keyspace.
-    if (epoch !== null && epoch < dropEpoch) {
-      await sleepWhileDropping(body, deadline)
+    const { keyspaces, pendingDrops } = await requests.callAny('GET /v1/cluster', {})
+    const drop = pendingDrops?.find(({ keyspace }) => keyspace === body.keyspace)
+    if (drop !== undefined) {
+      if (!(performance.now() < deadline)) throw createDroppingError(body, drop.id)
+      // The drop has refused an earlier request, or undoes it.
+      outcome = undefined
+      await abortableSleep(POLL_INTERVAL_MS, undefined)
       continue
     }
     if (keyspaces.some(({ name }) => name === body.keyspace)) return
@@ -38,29 +38,11 @@ export async function ensureKeyspace(
   }
 }
 
-/** @returns the epoch by which the client's drops of the keyspace had ended, or 0 */
-async function waitForDrops(
-  drops: SubmittedDrops,
-  body: CreateRequest,
-  deadline: number,
-): Promise<number> {
-  let lastEpoch = 0
-  for (const drop of drops.list(body.keyspace)) {
-    let epoch: number | undefined
-    while ((epoch = await drops.findEndEpoch(drop)) === undefined)
-      await sleepWhileDropping(body, deadline)
-    lastEpoch = Math.max(lastEpoch, epoch)
-  }
-  return lastEpoch
-}
-
-/** @throws {ClientError} `keyspace.late` after the deadline */
-async function sleepWhileDropping({ keyspace }: CreateRequest, deadline: number): Promise<void> {
-  if (performance.now() < deadline) return abortableSleep(POLL_INTERVAL_MS, undefined)
-  throw new ClientError({
+function createDroppingError({ keyspace }: CreateRequest, id: string): ClientError {
+  return new ClientError({
     code: 'keyspace.late',
-    message: `The keyspace ${keyspace} is still being dropped.`,
-    next: 'Call `ensureKeyspace` again before you write rows. `doctor()` shows what the drop waits for.',
+    message: `The keyspace ${keyspace} is still being dropped, by the request ${id}.`,
+    next: 'Call `ensureKeyspace` again before you write rows. `doctor()` shows what the drop waits for. To keep the keyspace, cancel that request.',
   })
 }
 

@@ -49,7 +49,7 @@ test.each(['--wait', '--wait --if-needed'])(
 test('two decommissions of one node both succeed, although an earlier namesake was removed', async () => {
   cluster = ScriptedCluster.create()
   const { world } = cluster
-  await cluster.run('n1', 'keyspace drop shop')
+  await cluster.finish(cluster.run('n1', 'keyspace drop shop'))
   cluster.startHosts('n6')
   cluster.settle()
   cluster.crash('n6')

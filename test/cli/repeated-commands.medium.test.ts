@@ -1,5 +1,5 @@
 /** A script can repeat every ring command, and tell success from failure without reading English. */
-import { afterEach, describe, expect, test } from '@jest/globals'
+import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import type { Command } from 'commander'
 import { World, type WorldOptions } from '../../simulations/engine/world.js'
 import { serveRepeatableChange } from '../../src/agent/api/if-needed.js'
@@ -20,6 +20,7 @@ import {
   startJoiningHost,
   submitChange,
 } from '../cluster/simulated/ring-helpers.js'
+import { until } from '../harness/until.js'
 import { FakeContext } from './fake-context.js'
 import { runJson, ScriptedCluster } from './scripted-cluster.js'
 
@@ -60,7 +61,6 @@ const DEPARTURE = { movesData: true, code: 'node.unknown' } as const
 const CASES: readonly Case[] = [
   { line: 'keyspace create logs --replication 2' },
   { line: 'keyspace alter shop --replication 4', movesData: true },
-  { line: 'keyspace drop shop' },
   { line: 'config set autoReplace true' },
   { line: 'config set app.schema 7' },
   { line: 'config reset app.schema', prepare: () => apply('config set app.schema 7') },
@@ -93,13 +93,13 @@ const CASES: readonly Case[] = [
   { line: 'replace n5 --by s1', ...DEPARTURE, prepare: prepareReplacement },
 ]
 
-test('the table has every command with --if-needed, except the bootstrap', () => {
+test('the table has every command with --if-needed, except the two that have their own tests', () => {
   const list = (parent: Command): Command[] => parent.commands.flatMap((it) => [it, ...list(it)])
   const missing = list(buildProgram(new FakeContext()))
     .filter(({ options }) => options.some(({ long }) => long === '--if-needed'))
     .map(getCommandPath)
     .filter((path) => !CASES.some(({ line }) => line.startsWith(path)))
-  expect(missing).toEqual(['cluster bootstrap'])
+  expect(missing.sort()).toEqual(['cluster bootstrap', 'keyspace drop'])
 })
 
 test.each(CASES)(
@@ -309,20 +309,69 @@ describe('--if-needed', () => {
     partitionHosts(cluster.world, [])
     expect(await drop()).toMatchObject({ code: 'ring.stale' })
     cluster.settle()
-    expect(await cluster.run('n2', 'keyspace drop logs --if-needed')).toMatchObject({
+    expect(await cluster.finish(drop())).toMatchObject({ changed: true })
+  })
+
+  test('lets a drop be repeated at any agent, and each repeat ends only with the drop', async () => {
+    cluster = ScriptedCluster.create()
+    const line = 'keyspace drop shop --if-needed'
+    const follower = await cluster.start('n1', `${line} --wait`)
+    const [id = ''] = listOwnRequests('n1')
+    cluster.advanceUntilPending('n2', id)
+    const isDropped = (name: string) =>
+      getRingRecord(cluster.world.host(name)).keyspaces.length === 0
+    await cluster.open('n2')
+    const repeat = cluster
+      .run('n2', line)
+      .then((result) => ({ ...result, isApplied: ALL_NODES.every(isDropped) }))
+    expect(await cluster.run('n2', 'keyspace create shop --replication 2')).toMatchObject(REFUSED)
+    expect(await cluster.finish(repeat)).toMatchObject({ exit: 0, changed: false, isApplied: true })
+    expect(await cluster.finish(follower.result)).toMatchObject({
+      exit: 0,
       changed: true,
+      ids: [id],
     })
+    expect(await cluster.run('n1', line)).toMatchObject(UNCHANGED)
+  })
+
+  test('fails a drop that is cancelled while it waits', async () => {
+    cluster = ScriptedCluster.create()
+    await cluster.open('n1')
+    const dropped = cluster.run('n1', 'keyspace drop shop --if-needed')
+    await until(() => listOwnRequests('n1').length > 0)
+    await cluster.run('n1', `cancel ${listOwnRequests('n1').join()}`)
+    expect(await cluster.finish(dropped)).toMatchObject({ exit: 1, code: 'change.cancelled' })
+  })
+
+  test('does not confirm a drop while a member that counts as up lacks it', async () => {
+    cluster = ScriptedCluster.create()
+    const { world } = cluster
+    const { result } = await cluster.start('n1', 'keyspace drop shop --wait')
+    const hasDropped = (name: string) => getRingRecord(world.host(name)).keyspaces.length === 0
+    cluster.advanceUntil(() => hasDropped('n1'), 1)
+    const { peers } = getRingView(world.host('n1'))
+    expect(new Set(peers.map(({ epoch }) => epoch)).size).toBe(2)
+    const now = performance.now.bind(performance)
+    const start = now()
+    const clock = jest
+      .spyOn(performance, 'now')
+      .mockImplementation(() => start + (now() - start) * 20)
+    const late = await cluster
+      .run('n1', 'keyspace drop shop --if-needed')
+      .finally(() => clock.mockRestore())
+    expect(late).toMatchObject({ exit: 1, code: 'keyspace.late' })
+    expect(await cluster.finish(result)).toMatchObject({ exit: 0 })
   })
 
   test('is available in the client', async () => {
     cluster = ScriptedCluster.create()
     const client = new Client({ agents: await cluster.open('n1') })
-    const drop = { kind: 'drop', keyspace: 'shop' } as const
-    const first = await client.changeIfNeeded(drop)
+    const create = { kind: 'create', keyspace: 'logs', replication: { dc1: 2 } } as const
+    const first = await client.changeIfNeeded(create)
     expect(first).toEqual({ changed: true, ids: [expect.any(String)] })
-    expect(await client.changeIfNeeded(drop)).toEqual({ ...first, changed: false })
+    expect(await client.changeIfNeeded(create)).toEqual({ ...first, changed: false })
     cluster.settle()
-    expect(await client.changeIfNeeded(drop)).toEqual({ changed: false, ids: [] })
+    expect(await client.changeIfNeeded(create)).toEqual({ changed: false, ids: [] })
     expect(await client.changeState(first.ids.join())).toMatchObject({ state: 'done' })
   })
 })

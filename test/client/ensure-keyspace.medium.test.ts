@@ -1,6 +1,7 @@
 /** Creates a keyspace on real agents, as an application does at its start. */
 import { expect, jest, test } from '@jest/globals'
 import { Client } from '../../src/client/client.js'
+import { DROP_WAIT_MS } from '../../src/client/keyspace-drop.js'
 import { setUpAgentFixture } from '../agent/agent-fixture.js'
 import { until } from '../harness/until.js'
 
@@ -39,11 +40,11 @@ async function startRingWithKeyspaces() {
 const DROP = { kind: 'drop', keyspace: 'shop' } as const
 
 test('after each way of dropping a keyspace, the ensured one is new and keeps its rows', async () => {
-  const { client } = await startRingWithKeyspaces()
+  const { second, client } = await startRingWithKeyspaces()
   const drops = [
     () => client.change(DROP),
     () => client.changeIfNeeded(DROP),
-    () => void client.change(DROP),
+    () => new Client({ agents: second.api, timeout: 3000 }).change(DROP),
     async () => {
       await client.change(DROP)
       await client.change({ kind: 'create', keyspace: 'shop', replication: { dc1: 2 } })
@@ -60,49 +61,49 @@ test('after each way of dropping a keyspace, the ensured one is new and keeps it
   }
 })
 
-test('a blocked drop makes only its own keyspace late, and a preview none', async () => {
+test('a drop succeeds only when every reachable member has applied it', async () => {
   const { second, client } = await startRingWithKeyspaces()
+  await client.change(DROP)
+  expect((await new Client({ agents: second.api }).cluster()).keyspaces).toMatchObject([
+    { name: 'rooms' },
+  ])
+})
+
+/** Submits a drop that cannot end, because one of two voters has stopped. */
+async function startBlockedDrop() {
+  const { second, client, first } = await startRingWithKeyspaces()
   await client.preview({ kind: 'drop', keyspace: 'rooms' })
   await second.stop('now')
-  await client.change(DROP)
+  const dropped = client.change(DROP).catch((error: unknown) => error)
+  await until(async () => (await client.cluster()).pendingDrops !== undefined)
+  const [{ id } = { id: '' }] = (await client.cluster()).pendingDrops ?? []
+  return { client: new Client({ agents: first.api }), dropped, id }
+}
+
+test('a blocked drop is late and stays pending, and holds up only its own keyspace', async () => {
+  const { client, dropped, id } = await startBlockedDrop()
+  const create = { kind: 'create', keyspace: 'shop', replication: { dc1: 2 } } as const
+  for (const method of ['change', 'changeIfNeeded'] as const)
+    await expect(client[method](create)).rejects.toMatchObject({ code: 'change.refused' })
+  expect(await client.preview(create)).toMatchObject({ verdict: 'refused' })
   for (const wait of [0, 300])
     await expect(client.ensureKeyspace('shop', { dc1: 2 }, { wait })).rejects.toMatchObject({
       code: 'keyspace.late',
+      message: expect.stringContaining(id),
     })
   await client.ensureKeyspace('rooms', { dc1: 2 }, { wait: 0 })
-})
+  await client.change({ ...create, keyspace: 'other' })
 
-test('an agent that lags behind the end of a drop does not vouch for the old keyspace', async () => {
-  const { first, client: other } = await startRingWithKeyspaces()
-  const outdated = await other.cluster()
-  let outdatedResponses = 2
-  const client = new Client({
-    agents: first.api,
-    fetch: async (url, init) =>
-      typeof url === 'string' && url.endsWith('/v1/cluster') && outdatedResponses-- > 0
-        ? Response.json(outdated)
-        : fetch(url, init),
-  })
-  await client.change(DROP)
-  await client.ensureKeyspace('shop', { dc1: 2 })
-  expect((await other.cluster()).keyspaces).toHaveLength(2)
-})
-
-test('a drop that the agent has forgotten delays nothing', async () => {
-  const { first } = await startRingWithKeyspaces()
-  const client = new Client({
-    agents: first.api,
-    fetch: (url, init) =>
-      fetch(typeof url === 'string' ? url.replace(/changes[/].+/, 'changes/other') : url, init),
-  })
-  await client.change(DROP)
-  await until(async () => (await client.cluster()).keyspaces.length === 1)
-  await new Client({ agents: first.api }).ensureKeyspace('shop', { dc1: 2 })
   const now = performance.now.bind(performance)
-  const clock = jest.spyOn(performance, 'now').mockImplementation(() => now() + 6000)
-  await expect(
-    client.ensureKeyspace('shop', { dc1: 2 }, { wait: 0 }).finally(() => clock.mockRestore()),
-  ).resolves.toBeUndefined()
+  const clock = jest.spyOn(performance, 'now').mockImplementation(() => now() + DROP_WAIT_MS)
+  expect(await dropped.finally(() => clock.mockRestore())).toMatchObject({
+    code: 'keyspace.late',
+    steps: [{ argv: ['murmur', 'wait', id] }],
+  })
+  expect(await client.changeState(id)).toMatchObject({ state: 'waiting' })
+  const ensured = client.ensureKeyspace('shop', { dc1: 2 })
+  await client.change({ kind: 'cancel', id })
+  await ensured
 })
 
 test('the address of an agent without an API is rejected by naming the setting', () => {

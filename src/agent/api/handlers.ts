@@ -15,7 +15,7 @@ import { HttpResponse, ALREADY_SENT } from './http-response.js'
 import type { RouteRequest, Handlers } from './route-handler.js'
 import { readBody } from './body.js'
 import { MAX_BODY_BYTES } from './upload-memory.js'
-import { serveRepeatableChange } from './if-needed.js'
+import { serveChangeRequest } from './keyspace-drops.js'
 import { findChangeState } from '../../reports/change-state.js'
 import { EventStream } from './event-stream.js'
 import { serveExplanation } from './explain.js'
@@ -109,7 +109,7 @@ export function createKernelRoutes(
       sources.addSeeds(seeds)
       return new HttpResponse(202, { meeting: seeds })
     },
-    'POST /v1/changes': ({ body }) => serveRepeatableChange(body, sources),
+    'POST /v1/changes': ({ body, request }) => serveChangeRequest(body, request, sources),
     'GET /v1/changes/:id': ({ params: { id } }) =>
       findChangeState(id, sources.ring()) ?? rejectUnknownChange(id),
     'POST /v1/datacenters/remove': async ({ body }) => {

@@ -106,7 +106,7 @@ function confirm(repeated: ChangeNeed['repeated'], record?: RingRecord): HttpRes
   })
 }
 
-function createPreview(verdict: 'void' | 'refused', why: string): HttpResponse {
+export function createPreview(verdict: 'void' | 'refused', why: string): HttpResponse {
   return new HttpResponse(200, { verdict, why, next: null, steps: [], plan: null })
 }
 

@@ -3,8 +3,9 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import * as v from 'valibot'
 import type { PreviewResponse } from '../../../../client/change-schemas.js'
 import { CLUSTER_ID_HEADER, HOST_ID_HEADER } from '../../../../client/identity-headers.js'
+import { DROP_WAIT_MS } from '../../../../client/keyspace-drop.js'
 import { getResponseSchema } from '../../../../client/route-types.js'
-import { isErrorResponse, formatRequestError, sendJsonRequest as request } from '../live/api.js'
+import { isErrorResponse, formatRequestError, sendJsonRequest as request, RESPONSE_TIMEOUT_MS } from '../live/api.js'
 import { CopyableCommand, AgentMessage } from '../message.js'
 import type { ChangeDraft, DraftInput } from './draft.js'
 import { Preview } from './preview.js'
@@ -64,6 +65,7 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
       const response = await request({
         ...build(dry),
         headers: buildIdentityHeaders(draft, target),
+        timeoutMs: RESPONSE_TIMEOUT_MS + DROP_WAIT_MS,
       })
       if (dry)
         updateStage({

@@ -22,7 +22,7 @@ import type { Route } from '../../../../client/routes.js'
 /** The key of the token in the session storage, which the browser clears when the tab is closed. */
 const TOKEN_STORAGE_KEY = 'murmur.token'
 /** An agent normally responds within a few milliseconds. */
-const RESPONSE_TIMEOUT_MS = 5000
+export const RESPONSE_TIMEOUT_MS = 5000
 
 /**
  * Stores the token for all later requests.

@@ -1,0 +1,80 @@
+/**
+ * Keeps rows from being written to a keyspace that is about to vanish. The old keyspace serves
+ * requests until its drop is applied, so a drop succeeds only then, and no create of that name
+ * succeeds before.
+ */
+import type { IncomingMessage } from 'node:http'
+import * as v from 'valibot'
+import type { AdvisedStep } from '../../base/advice.js'
+import type { Millis } from '../../base/machine.js'
+import { toSentence } from '../../base/sentence.js'
+import { acceptedSchema } from '../../client/change-schemas.js'
+import { DROP_WAIT_MS, RESPOND_ASYNC } from '../../client/keyspace-drop.js'
+import { createCommandStep } from '../../cluster/plan/step.js'
+import { findRingMember } from '../../cluster/record/record.js'
+import { findChangeState } from '../../reports/change-state.js'
+import type { RingView } from '../../reports/ring-view.js'
+import { monotonic } from '../system/clock.js'
+import { rejectChange, type ParsedChangeBody } from './change-input.js'
+import { errorResponse } from './error-response.js'
+import type { HttpResponse } from './http-response.js'
+import { createPreview, serveRepeatableChange } from './if-needed.js'
+import { listPendingDrops } from './ring-reports.js'
+import type { ApiSources } from './sources.js'
+
+const POLL_INTERVAL_MS: Millis = 50
+
+/** Serves `POST /v1/changes`. */
+export async function serveChangeRequest(
+  body: ParsedChangeBody,
+  { headers }: Pick<IncomingMessage, 'headers'>,
+  sources: ApiSources,
+): Promise<HttpResponse> {
+  const deadline = monotonic() + DROP_WAIT_MS
+  const rejection = body.kind === 'create' ? rejectWhileDropping(body, sources) : undefined
+  const response = rejection ?? (await serveRepeatableChange(body, sources))
+  if (body.kind !== 'drop' || headers['prefer'] === RESPOND_ASYNC.prefer) return response
+  if (!v.is(acceptedSchema, response.body)) return response
+  const { ids = [], epoch = 0, waitsFor = 'the ring has not decided it' } = response.body
+  for (;;) {
+    const ring = sources.ring()
+    const changes = ids.map((id) => findChangeState(id, ring))
+    const failed = changes.find((each) => each?.state === 'refused' || each?.state === 'cancelled')
+    if (failed !== undefined) {
+      const message = toSentence(`The drop was not applied: ${failed.why.join('; ')}`)
+      return errorResponse(409, `change.${failed.state}`, message, [])
+    }
+    const ends = changes.map((each) => (each?.state === 'done' ? each.epoch : Infinity))
+    const endEpoch = Math.max(epoch, ...ends)
+    const laggards = endEpoch === Infinity ? undefined : listMembersBefore(endEpoch, ring)
+    if (laggards?.length === 0) return response
+    if (monotonic() < deadline && (await sources.scope.sleep(POLL_INTERVAL_MS))) continue
+    const why =
+      laggards === undefined ? waitsFor : `${laggards.join(', ')} did not apply it in time`
+    const message = `The drop of ${body.keyspace} is still pending: ${why}. Rows that are written before it ends vanish with it.`
+    return errorResponse(504, 'keyspace.late', message, ids.flatMap(adviseOnPendingDrop))
+  }
+}
+
+function rejectWhileDropping(
+  { keyspace, dry }: Extract<ParsedChangeBody, { kind: 'create' }>,
+  sources: ApiSources,
+): HttpResponse | undefined {
+  const drop = listPendingDrops(sources.ring()).find((each) => each.keyspace === keyspace)
+  if (drop === undefined) return undefined
+  const why = `the drop of keyspace ${keyspace} is still pending (${drop.id})`
+  return dry
+    ? createPreview('refused', why)
+    : rejectChange(toSentence(why), adviseOnPendingDrop(drop.id))
+}
+
+function adviseOnPendingDrop(id: string): AdvisedStep[] {
+  return [createCommandStep('to wait for the drop', 'wait', id)]
+}
+
+/** Returns the names of the reachable members of this ring that have not applied an epoch. */
+function listMembersBefore(epoch: number, { current, clusterId, peers }: RingView): string[] {
+  return peers
+    .filter((peer) => peer.present && peer.clusterId === clusterId && peer.epoch < epoch)
+    .flatMap(({ hostId }) => (current && findRingMember(current.record, hostId)?.name) ?? [])
+}
