@@ -14,3 +14,10 @@ export function describeValue(value: unknown): string {
       return `a ${typeof value}`
   }
 }
+
+/** Also recognizes the arrays of other realms, such as a test runner's. */
+export function isUint8Array(value: unknown): value is Uint8Array {
+  return (
+    value instanceof Uint8Array || Object.prototype.toString.call(value) === '[object Uint8Array]'
+  )
+}

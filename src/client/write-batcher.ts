@@ -166,7 +166,7 @@ export class WriteBatcher {
   }
 }
 
-/** JavaScript callers may pass keys of other types. Those are converted when sent alone. */
+/** JavaScript callers may pass keys of other types. Those are checked when sent alone. */
 function isSmall({ key, value }: RowWrite): boolean {
   const isShortKey = typeof key === 'string' && key.length <= MAX_MERGED_KEY_CHARS
   return isShortKey && (value?.length ?? 0) <= MAX_MERGED_VALUE_LENGTH

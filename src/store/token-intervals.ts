@@ -9,7 +9,6 @@ export const WHOLE_RING: TokenInterval = { first: -(2n ** 63n), last: 2n ** 63n 
  * @throws {TypeError} if the key has no UTF-8 encoding, so that storage could confuse it with another
  */
 export function computeKeyToken(key: string): bigint {
-  if (/\p{Surrogate}/u.test(key)) throw new TypeError('The key has a lone surrogate.')
   return BigInt(formatToken(tokenOf(key)))
 }
 

@@ -171,23 +171,6 @@ test('values other than strings and bytes are stored as released clients stored 
   expect(await roundTrip(17)).toBe('17')
 })
 
-test('each kind of type mistake by a JavaScript caller causes one warning and no error', async () => {
-  const warnings = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
-  const client = new Client({ agents: getApiAddress(0) })
-  const promise = Promise.resolve('x') as unknown as string
-  for (let time = 0; time < 2; time++) await client.put('shop', promise, promise)
-  expect((await client.get('shop', '[object Promise]')).found).toBe(true)
-  for (const options of ['10.0.0.1:7980', ['10.0.0.1:7980'], { agent: '10.0.0.1:7980' }])
-    expect(new Client(options as object)).toBeInstanceOf(Client)
-  const messages = warnings.mock.calls.map(([text]) => String(text))
-  warnings.mockRestore()
-  expect(messages).toEqual([
-    expect.stringContaining('A value must be a string or bytes, not a promise'),
-    expect.stringContaining('The key must be a string, not a promise'),
-    expect.stringContaining("{ agents: 'HOST:PORT' }"),
-  ])
-})
-
 test('a lock request ends immediately on abort, whatever the abort reason', async () => {
   const port = await freePort()
   const server = createServer((_, response) => response.end('{"alive":true}'))

@@ -150,13 +150,13 @@ test('invalid arguments throw, or only warn if released versions accepted them',
   const warnings = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
   agent.on('member.dwon' as never, () => undefined)
   agent.on('member.up', undefined as never)()
-  expect(agent.ownersOf(17 as never)).toEqual(agent.ownersOf(''))
+  for (const key of [17, { id: 1 }, 'a\ud83d'])
+    expect(() => agent.ownersOf(key as never)).toThrow(TypeError)
   const messages = warnings.mock.calls.map(([text]) => text)
   warnings.mockRestore()
   expect(messages).toEqual([
     expect.stringContaining('mean member.down?'),
     expect.stringContaining('not a function: undefined'),
-    expect.stringMatching(/key.*the number 17/),
   ])
 })
 

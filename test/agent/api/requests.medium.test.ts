@@ -187,12 +187,14 @@ test.each(['reason=deploy', 'deploy of laundry', 'the kernel is unsafe', 'dry=fa
   async (body) => expect((await send('POST', '/v1/drain', body)).status).toBe(202),
 )
 
-test('a key with a lone surrogate is written and deleted as in released versions, with a warning', async () => {
-  await send('POST', '/v1/kv/shop', JSON.stringify({ put: [['caf\ud83d', 'cut']] }))
-  await send('POST', '/v1/kv/shop', JSON.stringify({ delete: ['caf\ud83d'] }))
-  expect(values).toEqual(['cut', ''])
-  expect(logged).toEqual([expect.stringContaining('lone surrogate')])
-})
+test.each([{ put: [['caf\ud83d', 'cut']] }, { delete: ['caf\ud83d'] }, { get: ['caf\ud83d'] }])(
+  'a key with a lone surrogate reaches no row in the batch %j',
+  async (batch) => {
+    const { text } = await send('POST', '/v1/kv/shop', JSON.stringify(batch))
+    expect(JSON.parse(text)).toMatchObject({ results: [{ error: { code: 'request.encoding' } }] })
+    expect(values).toEqual([])
+  },
+)
 
 test('a key with a lone surrogate does not overwrite another key of the batch', async () => {
   const put = [

@@ -573,18 +573,16 @@ test('joining with a different shard count, twice, or with invalid options is re
   await expect(d.ask('x', encodeText('y'))).rejects.toMatchObject({ code: 'share.parts' })
 })
 
-test('a request or response that is not a Uint8Array only causes a warning', async () => {
-  const notBytes = new Uint16Array([300]) as unknown as Uint8Array
-  const a = addGroupMember(new FakeShardCluster(), 'a', { answer: () => notBytes })
-  const warnings = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
-  expect(await a.ask('lobby', notBytes)).toBe(notBytes)
-  const messages = warnings.mock.calls.map(([text]) => text)
-  warnings.mockRestore()
-  expect(messages).toEqual([
-    expect.stringMatching(/request.*Uint8Array.*an object/),
-    expect.stringMatching(/response.*Uint8Array.*an object/),
-  ])
-})
+test.each<unknown>(['hello', new Uint16Array([300])])(
+  '%j is neither a request nor a response',
+  async (value) => {
+    const notBytes = value as Uint8Array
+    const a = addGroupMember(new FakeShardCluster(), 'a', { answer: () => notBytes })
+    await expect(a.ask('lobby', notBytes)).rejects.toThrow(TypeError)
+    await expect(a.ask('lobby\ud83d', encodeText('x'))).rejects.toThrow(TypeError)
+    await expect(a.ask('lobby', encodeText('x'))).rejects.toMatchObject({ code: 'share.failed' })
+  },
+)
 
 test('a request that may have been executed is retried only if it is repeatable', async () => {
   const pause = (maxMs: number) => sleep(maxMs)

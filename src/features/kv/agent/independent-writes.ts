@@ -9,13 +9,6 @@ import { tryParseJson } from '../../../base/json.js'
 import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.js'
 import { getWriteCost, type RowLimits } from './write-admission.js'
 
-const LONE_SURROGATE = errorResponse(
-  400,
-  'request.encoding',
-  'The key contains a lone surrogate, which UTF-8 cannot represent.',
-  'This row was not written. Use well-formed Unicode keys.',
-)
-
 /**
  * Executes the writes concurrently, and responds with one result for each, in order.
  * @param writeRow writes one row, or deletes it if the value is null
@@ -37,9 +30,7 @@ export async function serveIndependentWrites(
   const { writes } = parsed.output
   const cost = getWriteCost(Buffer.byteLength(body), writes.length)
   const execute = (write: (typeof writes)[number]): Promise<HttpResponse> =>
-    /\p{Cs}/u.test(write.key)
-      ? Promise.resolve(LONE_SURROGATE)
-      : writeRow(write.key, 'delete' in write ? null : Buffer.from(write.value, write.encoding))
+    writeRow(write.key, 'delete' in write ? null : Buffer.from(write.value, write.encoding))
   return inProgress.runWithPermit(cost, async () => {
     const responses = await slicer.run(writes, (slice) => Promise.all(slice.map(execute)))
     return new HttpResponse(200, { results: responses.map(toResult) })

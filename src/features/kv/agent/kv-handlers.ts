@@ -63,7 +63,6 @@ class RowApi {
     unconsumed: new ByteSemaphore(MAX_UNSENT_BATCH_BYTES, startTimer),
     slicer: new RowSlicer(startTimer),
   }
-  private hasWarnedOfSurrogates = false
 
   constructor(sources: KvSources, throughput: Throughput) {
     this.sources = sources
@@ -99,7 +98,6 @@ class RowApi {
         body,
         this.limits,
         (kind) => this.throughput.recordRequest(kind, startedAt),
-        this.warnOfLoneSurrogates,
         this.countResult,
       ),
     )
@@ -171,16 +169,6 @@ class RowApi {
       })
     })
     return this.countResponse(result ?? BUSY)
-  }
-
-  private readonly warnOfLoneSurrogates = (): void => {
-    if (this.hasWarnedOfSurrogates) return
-    this.hasWarnedOfSurrogates = true
-    this.sources.log.say(
-      'warn',
-      'A client is writing keys that contain lone surrogates. Keys that differ only ' +
-        'in those overwrite each other. Use well-formed Unicode keys.',
-    )
   }
 }
 

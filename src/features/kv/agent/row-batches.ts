@@ -4,12 +4,11 @@ import { HttpResponse } from '../../../agent/api/http-response.js'
 import { rejectUnknownField } from '../../../agent/api/request-validation.js'
 import type { RowRequestKind } from '../../../agent/api/throughput.js'
 import { assertDefined, at } from '../../../base/assert.js'
-import { groupBy } from '../../../base/group-by.js'
 import { tryParseJson } from '../../../base/json.js'
 import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.js'
 import type { KeyValue } from '../core/requests/key-value.js'
 import { withKeepaliveSpaces, streamBatchReads } from './batch-reads.js'
-import { SURROGATE_COLLISION, BUSY } from './row-errors.js'
+import { BUSY } from './row-errors.js'
 import { formatHlcTime } from './row-json.js'
 import { rejectMalformed, type RowQuery } from './row-query.js'
 import type { RowSlicer } from './row-slicer.js'
@@ -24,7 +23,6 @@ type BatchWrite = readonly [string, Uint8Array | null]
  * Reads, writes or deletes a batch of rows. The response has one result per row, in order.
  *
  * @param onDone called when all rows have been written or read
- * @param onLoneSurrogate called if a written key contains a lone surrogate
  * @param onRowRead called with each result of a batch of reads, whose response is streamed
  */
 export async function serveBatch(
@@ -33,7 +31,6 @@ export async function serveBatch(
   text: string,
   limits: RowLimits,
   onDone: (kind: RowRequestKind) => void = () => undefined,
-  onLoneSurrogate: () => void = () => undefined,
   onRowRead: (result: unknown) => void = () => undefined,
 ): Promise<HttpResponse> {
   const body = tryParseJson(text)
@@ -57,7 +54,6 @@ export async function serveBatch(
       ),
     )
   const rows = listBatchWrites(read.output)
-  if (rows.some(([key]) => hasLoneSurrogate(key))) onLoneSurrogate()
   const bytes = getWriteCost(Buffer.byteLength(text), rows.length)
   const responses = await limits.inProgress.runWithPermit(bytes, () =>
     putRows(kv, rowQuery, rows, limits.slicer),
@@ -95,14 +91,7 @@ async function putRows(
   rows: readonly BatchWrite[],
   slicer: RowSlicer,
 ): Promise<readonly HttpResponse[]> {
-  const colliding = findSurrogateCollisions(rows.map(([key]) => key))
-  const puts = rows.map(
-    ([key, value]) =>
-      [
-        key,
-        colliding.has(key) ? SURROGATE_COLLISION : createPutRequest(rowQuery, key, value),
-      ] as const,
-  )
+  const puts = rows.map(([key, value]) => [key, createPutRequest(rowQuery, key, value)] as const)
   const lastPutByKey = new Map<string, PutRequest>()
   for (const [key, put] of puts) if (!(put instanceof HttpResponse)) lastPutByKey.set(key, put)
   const responses = await slicer.run([...lastPutByKey], async (slice) => {
@@ -119,19 +108,5 @@ async function putRows(
     put instanceof HttpResponse
       ? put
       : assertDefined(responseByKey.get(key), 'the result of a write'),
-  )
-}
-
-/** JSON can represent lone surrogates, but UTF-8 encoding turns each into U+FFFD. */
-const hasLoneSurrogate = (key: string): boolean => /\p{Cs}/u.test(key)
-
-/** Returns the keys with lone surrogates whose UTF-8 encoding collides with another of `keys`. */
-function findSurrogateCollisions(keys: readonly string[]): ReadonlySet<string> {
-  if (!keys.some(hasLoneSurrogate)) return new Set()
-  const byEncodedKey = groupBy([...new Set(keys)], (key) => key.replace(/\p{Cs}/gu, '\ufffd'))
-  return new Set(
-    [...byEncodedKey.values()].flatMap((all) =>
-      all.length > 1 ? all.filter(hasLoneSurrogate) : [],
-    ),
   )
 }

@@ -2,13 +2,19 @@
 import { errorResponse } from '../../../agent/api/error-response.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import { assertDefined } from '../../../base/assert.js'
-import { encodeUtf8, utf8Length } from '../../../base/utf8.js'
+import { encodeUtf8, hasLoneSurrogate, utf8Length } from '../../../base/utf8.js'
 import { getNodeName } from '../../../cluster/record/record.js'
 import type { KeyValue, PutResult } from '../core/requests/key-value.js'
 import { describeRejection, type ReplicaResponse } from '../core/requests/request.js'
 import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES, decodeVersionTimestamp } from '../core/row.js'
 import { compareVersions } from '../core/version.js'
-import { ROW_TOO_LONG, BUSY, toFailureResponse, rejectUnknownKeyspace } from './row-errors.js'
+import {
+  ROW_TOO_LONG,
+  BUSY,
+  LONE_SURROGATE,
+  toFailureResponse,
+  rejectUnknownKeyspace,
+} from './row-errors.js'
 import { decodeWrittenVersion, toVersionJson, formatTimestamp, formatHlcTime } from './row-json.js'
 import type { RowQuery } from './row-query.js'
 
@@ -24,12 +30,13 @@ export async function putRow(
     : toWriteResponse(kv, rowQuery, key, await kv.putMerged(put, rowQuery.timeoutMs))
 }
 
-/** Builds the write request for one row, or returns an error response if the row is too large. */
+/** Builds the write request for one row, or returns an error response if it cannot be stored. */
 export function createPutRequest(
   rowQuery: RowQuery,
   key: string,
   value: Uint8Array | null,
 ): Parameters<KeyValue['put']>[0] | HttpResponse {
+  if (hasLoneSurrogate(key)) return LONE_SURROGATE
   const bytes = encodeUtf8(key)
   if (bytes.length > MAX_ROW_KEY_BYTES || (value?.length ?? 0) > MAX_ROW_VALUE_BYTES)
     return ROW_TOO_LONG
@@ -78,6 +85,7 @@ export function toWriteResponse(
 }
 
 export async function getRow(kv: KeyValue, rowQuery: RowQuery, key: string): Promise<HttpResponse> {
+  if (hasLoneSurrogate(key)) return LONE_SURROGATE
   const { keyspace, level, timeoutMs, fence } = rowQuery
   const get = { keyspace, key: encodeUtf8(key), level }
   if (get.key.length > MAX_ROW_KEY_BYTES) return ROW_TOO_LONG

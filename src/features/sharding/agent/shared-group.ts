@@ -12,8 +12,7 @@ import type { HostId } from '../../../gossip/identity.js'
 import type { Ring } from '../../../ring/ring.js'
 import type { ProgramNode } from '../../../agent/key-owners.js'
 import { Condition } from '../../../agent/system/deferred.js'
-import { describeValue } from '../../../base/describe-value.js'
-import { warnOnce } from '../../../base/warn-once.js'
+import { describeValue, isUint8Array } from '../../../base/describe-value.js'
 import { errorMessage } from '../../../base/error-details.js'
 import type { AgentLocks } from '../../locks/agent/locks.js'
 import {
@@ -82,6 +81,7 @@ export interface Share extends AsyncDisposable {
   /**
    * Sends a request to the owner of the key's shard, which may be this instance.
    * @throws {ShareError}
+   * @throws {TypeError} if `bytes` is no Uint8Array, or the key has a lone surrogate
    */
   ask(key: string, bytes: Uint8Array, options?: AskOptions): Promise<Uint8Array>
   /**
@@ -113,8 +113,6 @@ export interface GroupHost {
  * Minimum interval between two warnings with the same cause, because it may affect many shards.
  */
 const WARNING_INTERVAL_MS: Millis = 1000
-/** Consequence of passing a string or a wider typed array instead of a Uint8Array. */
-const NOT_BYTES_WARNING = 'A remote instance will receive different bytes.'
 
 export class SharedGroup implements Share {
   readonly group: string
@@ -188,11 +186,8 @@ export class SharedGroup implements Share {
   }
 
   async ask(key: string, bytes: Uint8Array, options: AskOptions = {}): Promise<Uint8Array> {
-    if (!(bytes instanceof Uint8Array))
-      warnOnce(
-        'question',
-        `A request must be a Uint8Array, not ${describeValue(bytes)}. ${NOT_BYTES_WARNING}`,
-      )
+    if (!isUint8Array(bytes))
+      throw new TypeError(`A request must be a Uint8Array, not ${describeValue(bytes)}.`)
     if (bytes.length > MAX_SHARE_PAYLOAD_BYTES || Buffer.byteLength(key) > MAX_SHARE_KEY_BYTES) {
       const message = `The request is too large: the limits are ${MAX_SHARE_KEY_BYTES} bytes for the key and ${MAX_SHARE_PAYLOAD_BYTES} for the payload.`
       throw new ShareError('share.long', message)
@@ -300,16 +295,11 @@ export class SharedGroup implements Share {
       if (this.options.answer === undefined)
         return { kind: 'failed', why: 'it joined the group without an `answer` function' }
       const bytes = await this.options.answer(part, key, payload, from)
-      if (typeof bytes !== 'string' && !ArrayBuffer.isView(bytes))
+      if (!isUint8Array(bytes))
         return {
           kind: 'failed',
           why: `\`answer\` returned ${describeValue(bytes)} instead of a Uint8Array`,
         }
-      if (!(bytes instanceof Uint8Array))
-        warnOnce(
-          'answer',
-          `A response must be a Uint8Array, not ${describeValue(bytes)}. ${NOT_BYTES_WARNING}`,
-        )
       if (bytes.length <= MAX_SHARE_PAYLOAD_BYTES) return { kind: 'answered', bytes }
       return {
         kind: 'failed',
