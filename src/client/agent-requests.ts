@@ -3,12 +3,14 @@
  * schema.
  */
 import * as v from 'valibot'
+import { assertDefined } from '../base/assert.js'
 import { MAX_TIMER_MS } from '../base/timers.js'
 import { isAgentLocalError, type AgentPool } from './agent-pool.js'
 import { ClientError } from './client-error.js'
 import { validatePathParams } from './request-validation.js'
 import type { WireType } from './response-types.js'
 import { readJsonBody, readTextBody } from './request.js'
+import type { TransportResponse } from './response-stream.js'
 import {
   buildHttpRequest,
   getResponseSchema,
@@ -23,12 +25,6 @@ import type { Route } from './routes.js'
  * replicas.
  */
 const DEFAULT_TIMEOUT_MS = 10_000
-/**
- * The least default for the first attempt of a write. It outlasts the 10 s after which `fetch` stops
- * connecting, because only that error proves that the write was not sent, and may go to another agent.
- * If later attempts did so too, a client that is cut off would need 10 s for each agent to fail.
- */
-const FIRST_WRITE_TIMEOUT_MS = 12_000
 
 const BATCH_ROUTE = 'POST /v1/kv/:keyspace'
 type BatchRoute = typeof BATCH_ROUTE
@@ -59,12 +55,10 @@ export class AgentRequests {
   ): Promise<RouteResponse<R>> {
     const { path, ...options } = this.buildRequest(route, input, extraTimeoutMs)
     const isIdempotent = route.startsWith('GET ')
-    let attempt = 0
     const { response } = await this.agents.requestAny(
       path,
       () => ({
         ...options,
-        timeoutMs: this.getAttemptTimeout(options.timeoutMs, isIdempotent, attempt++),
         signal,
         ...(getBody && { body: JSON.stringify(getBody()) }),
       }),
@@ -86,30 +80,21 @@ export class AgentRequests {
     signal?: AbortSignal,
   ): Promise<RouteResponse<BatchRoute>> {
     const { path, ...options } = this.buildRequest(BATCH_ROUTE, input)
-    const isIdempotent = 'get' in input.body
-    /** Bounded by the known agents. */
-    const tried = new Set<string>()
-    let attempt = 0
-    for (let preferredUrl: string | undefined; ;) {
-      const { url, response } = await this.agents.requestAny(
-        path,
-        () => ({
-          ...options,
-          timeoutMs: this.getAttemptTimeout(options.timeoutMs, isIdempotent, attempt++),
-          signal,
-        }),
-        isIdempotent,
-        preferredUrl,
-      )
-      const result = assertResponse(
-        getResponseSchema(BATCH_ROUTE),
-        await readJsonBody(response),
-        path,
-      )
-      preferredUrl = isBatchUnexecuted(result) ? this.agents.pickNext(tried.add(url)) : undefined
-      if (preferredUrl === undefined) return result
-      tried.add(preferredUrl)
+    let result: RouteResponse<BatchRoute> | undefined
+    let unexecuted: ClientError | undefined
+    const inspect = async (response: TransportResponse): Promise<void> => {
+      result = assertResponse(getResponseSchema(BATCH_ROUTE), await readJsonBody(response), path)
+      if (!isBatchUnexecuted(result)) return
+      unexecuted = new ClientError({ code: 'kv.busy', message: 'The batch was not executed.' })
+      throw unexecuted
     }
+    await this.agents
+      .requestAny(path, () => ({ ...options, signal }), 'get' in input.body, undefined, inspect)
+      .catch((error: unknown) => {
+        // If no agent executes the batch, the errors of its rows are its result.
+        if (error !== unexecuted) throw error
+      })
+    return assertDefined(result, 'the result of a batch')
   }
 
   /** Calls the first configured agent, without failover. */
@@ -127,11 +112,6 @@ export class AgentRequests {
   async fetchMetrics(): Promise<string> {
     const { path, ...options } = this.buildRequest('GET /metrics', {})
     return readTextBody((await this.agents.requestFirst(path, () => options)).response)
-  }
-
-  private getAttemptTimeout(timeoutMs: number, isIdempotent: boolean, attempt: number): number {
-    const isFirstDefaultWrite = attempt === 0 && !isIdempotent && this.timeout === undefined
-    return isFirstDefaultWrite ? Math.max(timeoutMs, FIRST_WRITE_TIMEOUT_MS) : timeoutMs
   }
 
   private buildRequest<R extends Route>(route: R, input: RouteInput<R>, extraTimeoutMs = 0) {

@@ -170,6 +170,7 @@ test('closing the event iterator at a gap leaves no stream open', async () => {
   let streams = 0
   let open = 0
   const stubs = new StubCluster()
+  stubs.behaviours = ['is down', 'is healthy']
   const streaming: typeof fetch = (url, init) => {
     if (typeof url !== 'string' || !url.endsWith('/v1/events')) return stubs.fetch(url, init)
     if (streams++ === 0) return Promise.resolve(new Response('id: 1-1\n\n'))
@@ -218,7 +219,11 @@ const hangingFetch: typeof fetch = (_, init) =>
   })
 
 test('after a write times out, the next write goes to another agent', async () => {
-  const client = createTwoAgentClient(hangingFetch, 1)
+  const hangsOnWrites: typeof fetch = (url, init) =>
+    init?.method === 'PUT'
+      ? hangingFetch(url, init)
+      : Promise.resolve(jsonResponse(200, { alive: true }))
+  const client = createTwoAgentClient(hangsOnWrites, 100)
   await expect(client.put('k', 'x', 'v')).rejects.toMatchObject({ code: 'agent.silent' })
   expect(await client.put('k', 'x', 'v')).toEqual(writeResult)
 })
@@ -421,10 +426,13 @@ test.each(['ring.none', 'kv.busy'])(
   },
 )
 
-test('after a proxy error, a read is retried on another agent but a write is not', async () => {
+test('after a proxy error, a read is retried on another agent but a write that was sent is not', async () => {
   const proxy = (): Promise<Response> => Promise.resolve(new Response('Gone', { status: 502 }))
   expect(await createTwoAgentClient(proxy).get('k', 'x')).toEqual(readResult)
-  const client = createTwoAgentClient(proxy)
+  expect(await createTwoAgentClient(proxy).put('k', 'x', 'v')).toEqual(writeResult)
+  const client = createTwoAgentClient((_, init) =>
+    init?.method === 'PUT' ? proxy() : Promise.resolve(new Response('Not found', { status: 404 })),
+  )
   await expect(client.put('k', 'x', 'v')).rejects.toMatchObject({ status: 502 })
   expect(await client.put('k', 'x', 'v')).toEqual(writeResult)
 })

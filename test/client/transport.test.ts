@@ -76,113 +76,115 @@ test('a write fails over from an agent that refuses the connection', async () =>
   expect(await connect([await freeAddress(), healthy.address]).put('k', 'x', 'v')).toEqual(WRITTEN)
 })
 
-test.each([
-  { timeout: 2000, failsOverAt: 2000 },
-  { timeout: undefined, failsOverAt: 10_000 },
-  { timeout: Infinity, failsOverAt: 10_000 },
-])(
-  'with the timeout $timeout, a write fails over from an unreachable host after $failsOverAt ms',
-  async ({ timeout, failsOverAt }) => {
-    const healthy = await listen()
-    const unreachable = createUnreachableHost()
-    useFakeTimeouts()
-    const written = connect([unreachable.address, healthy.address], timeout).put('k', 'x', 'v')
-    await unreachable.isConnecting
-    await new Promise(setImmediate)
-    jest.advanceTimersByTime(failsOverAt)
-    expect(await written).toEqual(WRITTEN)
-    expect(healthy.writes).toBe(1)
+/** Lets time pass until a call has ended, and returns its outcome and the seconds that it took. */
+async function measure(call: Promise<unknown>) {
+  const start = Date.now()
+  let outcome: string | undefined
+  call.then(
+    () => (outcome = 'done'),
+    (error: unknown) => (outcome = (error as ClientError).code),
+  )
+  for (await new Promise(setImmediate); outcome === undefined; await new Promise(setImmediate)) {
+    await jest.advanceTimersByTimeAsync(100)
+  }
+  return { outcome, seconds: Math.round((Date.now() - start) / 1000) }
+}
+
+/**
+ * Agents on the ports 1, 2 and so on. A host that is dead never responds, and its `fetch` has no
+ * timeout of its own.
+ */
+function createHosts(count: number, getDelay: (port: number) => number, options?: ClientOptions) {
+  const requests: string[] = []
+  const fetch: typeof globalThis.fetch = (input, init) =>
+    new Promise((resolve, reject) => {
+      const { port, pathname } = new URL(input instanceof Request ? input.url : input)
+      if (pathname !== '/v1/gossip') requests.push(`${init?.method ?? 'GET'} ${port} ${pathname}`)
+      init?.signal?.addEventListener('abort', () => reject(new Error('aborted')))
+      const delay = getDelay(Number(port))
+      const body = { ...WRITTEN, found: true, value: 'v', encoding: 'utf8', results: [WRITTEN] }
+      if (delay < Infinity) setTimeout(() => resolve(Response.json(body)), delay)
+    })
+  const agents = Array.from({ length: count }, (_, i) => `127.0.0.1:${i + 1}`)
+  useFakeTimeouts()
+  const listWrites = (): string[] => requests.filter((each) => !each.startsWith('GET'))
+  return { client: new Client({ ...options, agents, fetch }), requests, listWrites }
+}
+
+const CALLS = {
+  put: (client: Client) => client.put('k', 'x', 'v'),
+  get: (client: Client) => client.get('k', 'x'),
+  batch: (client: Client) => client.batch('k', { delete: ['x'] }),
+}
+const KINDS = ['put', 'get', 'batch'] as const
+
+test.each(KINDS.flatMap((kind) => [1, 2, 5, 100].map((count) => ({ kind, count }))))(
+  'a $kind of a client that is cut off from $count agents fails within 25 s, and so does the next',
+  async ({ kind, count }) => {
+    let delay = 0
+    const { client, listWrites } = createHosts(count, () => delay)
+    await measure(CALLS.put(client))
+    await jest.advanceTimersByTimeAsync(7000)
+    delay = Infinity
+    for (let i = 0; i < 2; i++) {
+      const { outcome, seconds } = await measure(CALLS[kind](client))
+      expect([outcome, seconds < 25]).toEqual([count === 1 ? 'agent.silent' : 'agent.absent', true])
+    }
+    expect(listWrites()).toHaveLength(count === 1 && kind !== 'get' ? 3 : 1)
   },
 )
 
-/** Like Node's `fetch`, which stops connecting after 10 s, by a timer that can be a second late. */
-function connectInVain(init: RequestInit | undefined): Promise<never> {
-  return new Promise((_, reject) => {
-    const cause = { code: 'UND_ERR_CONNECT_TIMEOUT' }
-    setTimeout(() => reject(new TypeError('fetch failed', { cause })), 11_000)
-    init?.signal?.addEventListener('abort', () => reject(new Error('aborted')))
-  })
-}
+test.each([
+  ['put', 1, undefined, 2],
+  ['batch', 5, undefined, 4],
+  ['put', 200, undefined, 8],
+  ['get', 200, undefined, 18],
+  ['put', 5, 1000, 2],
+  ['put', 1, Infinity, 2],
+] as const)(
+  'a %s passes %d dead hosts, with the timeout %s, in %d s',
+  async (kind, dead, timeout, seconds) => {
+    const hosts = createHosts(dead + 2, (port) => (port > dead ? 0 : Infinity), { timeout })
+    expect(await measure(CALLS[kind](hosts.client))).toEqual({ outcome: 'done', seconds })
+    expect(hosts.listWrites().map((each) => each.split(' ')[1])).toEqual(
+      kind === 'get' ? [] : [`${dead + 1}`],
+    )
+  },
+)
 
-function isAt(url: unknown, address: string): boolean {
-  return typeof url === 'string' && url.includes(`//${address}/`)
-}
-
-function createFetchWithDeadHost(deadAddress: string) {
-  const isConnecting = deferred<undefined>()
-  const host = { attempts: 0, isConnecting: isConnecting.promise }
-  const fetchWithDeadHost: typeof fetch = (url, init) => {
-    if (!isAt(url, deadAddress)) return fetch(url, init)
-    host.attempts++
-    isConnecting.resolve(undefined)
-    return connectInVain(init)
-  }
-  return { host, fetch: fetchWithDeadHost }
-}
-
-test('by default, a write fails over from a dead host, which is then tried last', async () => {
-  const second = await listen()
-  const third = await listen()
-  const { host, fetch } = createFetchWithDeadHost('127.0.0.1:1')
-  const client = new Client({ agents: ['127.0.0.1:1', second.address, third.address], fetch })
-  useFakeTimeouts()
-  const written = client.put('k', 'x', 'v')
-  await host.isConnecting
-  jest.advanceTimersByTime(11_000)
-  expect(await written).toEqual(WRITTEN)
-
-  jest.useRealTimers()
-  second.isBusy = true
-  expect(await client.put('k', 'x', 'v')).toEqual(WRITTEN)
-  expect([host.attempts, second.writes, third.writes]).toEqual([1, 2, 1])
+test('a slower agent keeps its place in the order, and only a silent one costs further probes', async () => {
+  const slow = createHosts(3, (port) => (port === 1 ? 1500 : 0))
+  await measure(CALLS.put(slow.client))
+  expect(slow.requests).toEqual(['GET 1 /livez', 'PUT 1 /v1/kv/k/x'])
+  const second = createHosts(3, (port) => [Infinity, 1500][port - 1] ?? 0)
+  await measure(CALLS.put(second.client))
+  expect(second.listWrites()).toEqual(['PUT 2 /v1/kv/k/x'])
 })
 
-/** Makes a call whose first agents are on dead hosts, and returns its outcome and the time that it took. */
-async function callBesideDeadHosts(
-  deadHosts: number,
-  options: ClientOptions,
-  call: (client: Client) => Promise<unknown>,
-) {
-  const dead = Array.from({ length: deadHosts }, (_, i) => `127.0.0.1:${i + 1}`)
-  const fetch: typeof globalThis.fetch = (url, init) =>
-    dead.some((address) => isAt(url, address))
-      ? connectInVain(init)
-      : Promise.resolve(Response.json(WRITTEN))
-  useFakeTimeouts()
-  const client = new Client({ ...options, agents: [...dead, '127.0.0.1:99'], fetch })
-  const start = Date.now()
-  const ended = call(client)
-    .then(
-      () => 'written',
-      (error: unknown) => (error as ClientError).code,
-    )
-    .then((outcome) => ({ outcome, seconds: Math.round((Date.now() - start) / 1000) }))
-  for (let i = 0; i < 600; i++) {
-    await new Promise(setImmediate)
-    jest.advanceTimersByTime(100)
-  }
-  return ended
-}
+test('concurrent writes share a probe, and those of a busy client need none', async () => {
+  const { client, requests } = createHosts(3, () => 10)
+  await measure(Promise.all([CALLS.batch(client), CALLS.batch(client), CALLS.put(client)]))
+  for (let i = 0; i < 30; i++) await measure(CALLS.put(client))
+  expect(requests.filter((each) => each.startsWith('GET'))).toEqual(['GET 1 /livez'])
+})
 
-test.each([
-  [1, {}, {}, 'written', 11],
-  [5, {}, {}, 'agent.silent', 21],
-  [1, {}, { timeout: 200 }, 'written', 11],
-  [5, {}, { timeout: 200 }, 'agent.silent', 21],
-  [5, {}, { timeout: 2000 }, 'written', 55],
-  [1, { timeout: 5000 }, {}, 'agent.silent', 5],
-  [5, { timeout: 12_000 }, {}, 'written', 55],
-])(
-  'beside %d dead hosts, a client with the options %j ends a write with %j as %s after %d s',
-  async (deadHosts, options, writeOptions, outcome, seconds) => {
-    const put = (client: Client) => client.put('k', 'x', 'v', writeOptions)
-    expect(await callBesideDeadHosts(deadHosts, options, put)).toEqual({ outcome, seconds })
-  },
-)
+test('the time for which the application blocks its event loop counts against no agent', async () => {
+  const { client, listWrites } = createHosts(2, (port) => (port === 1 ? 1000 : 0))
+  const now = performance.now.bind(performance)
+  const block = (): void =>
+    void jest.spyOn(performance, 'now').mockImplementation(() => now() + 60_000)
+  setTimeout(block, 250)
+  expect(await measure(CALLS.put(client))).toMatchObject({ outcome: 'done' })
+  expect(listWrites()).toEqual(['PUT 1 /v1/kv/k/x'])
+})
 
-test('a read waits 10 s for each dead host', async () => {
-  const { seconds } = await callBesideDeadHosts(3, {}, (client) => client.get('k', 'x'))
-  expect(seconds).toBe(30)
+test('an abort ends only its own wait for a shared probe', async () => {
+  const { client, listWrites } = createHosts(2, (port) => (port === 1 ? Infinity : 0))
+  const stop = new AbortController()
+  const aborted = client.batch('k', { delete: ['y'] }, stop).catch((error: unknown) => error)
+  setTimeout(() => stop.abort('cancelled'), 500)
+  expect(await measure(CALLS.batch(client))).toEqual({ outcome: 'done', seconds: 2 })
+  expect([await aborted, listWrites()]).toEqual(['cancelled', ['POST 2 /v1/kv/k']])
 })
 
 test('with node:http, a listed agent keeps its place after its host was unreachable', async () => {
@@ -193,8 +195,7 @@ test('with node:http, a listed agent keeps its place after its host was unreacha
   useFakeTimeouts()
   const written = client.put('k', 'x', 'v')
   await isConnecting
-  await new Promise(setImmediate)
-  jest.advanceTimersByTime(2000)
+  await jest.advanceTimersByTimeAsync(2000)
   await written
 
   jest.useRealTimers()
@@ -228,7 +229,7 @@ test('the timeout for connecting does not end a request that has been sent', asy
 })
 
 const FAULTS: Record<string, (response: ServerResponse) => void> = {
-  'times out': () => jest.advanceTimersByTime(12_000),
+  'times out': () => jest.advanceTimersByTime(10_000),
   'is reset': (response) => void response.socket?.resetAndDestroy(),
   'is cut short': (response) =>
     void response.writeHead(200, { 'content-length': 99 }).write('{', () => response.destroy()),
