@@ -243,14 +243,6 @@ groups:
           runbook: docs/runbook.md#storebehind
           agents: '{{ $value }}'
 
-      - alert: store.no-epoch
-        expr: count by (cluster, node, severity) (murmur_findings{code="store.no-epoch"})
-        for: 5m
-        annotations:
-          summary: '{{ with $labels.node }}{{ . }}: {{ end }}an external store reports no epoch'
-          runbook: docs/runbook.md#storeno-epoch
-          agents: '{{ $value }}'
-
       - alert: store.no-repair
         expr: count by (cluster, node, severity) (murmur_findings{code="store.no-repair"})
         for: 5m

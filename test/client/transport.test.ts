@@ -84,10 +84,11 @@ async function measure(call: Promise<unknown>) {
     () => (outcome = 'done'),
     (error: unknown) => (outcome = (error as ClientError).code),
   )
-  for (await new Promise(setImmediate); outcome === undefined; await new Promise(setImmediate)) {
+  for (;;) {
+    await new Promise(setImmediate)
+    if (outcome !== undefined) return { outcome, seconds: Math.round((Date.now() - start) / 1000) }
     await jest.advanceTimersByTimeAsync(100)
   }
-  return { outcome, seconds: Math.round((Date.now() - start) / 1000) }
 }
 
 /**

@@ -98,7 +98,7 @@ test('a store that was silent is up to date only once it has the writes that it 
 
 test('the size that a store reports is published at once', async () => {
   const ring = await AssembledRing.start({ ...EXTERNAL, initialSize: 1 })
-  ring.call('n1', () => getPlane(ring, 'n1').connection.accept({ bytes: 5e9 }))
+  ring.call('n1', () => getPlane(ring, 'n1').connection.accept({ id: 'a', bytes: 5e9 }))
   expect(decodeLoad(ring.metadata('n1', LOAD_METADATA_KEY))?.bytes).toBe(5e9)
 })
 
