@@ -23,7 +23,7 @@ const TICK_MS = 100
 const MAX_STEP_MS = 500
 
 /** Resolves if the agent can be sent a request. Must reject once the signal aborts. */
-export type Probe = (url: string, signal: AbortSignal) => Promise<void>
+type Probe = (url: string, signal: AbortSignal) => Promise<void>
 
 interface Candidate {
   readonly url: string
