@@ -310,7 +310,7 @@ describe('the client against stub agents', () => {
         })
         const reader = new Client({ agents: [brokenAgent, getApiAddress(1)] })
         expect((await reader.get('shop', 'once')).found).toBe(false)
-        expect(requests.map((each) => each.split(' ')[0])).toEqual(['PUT', 'GET'])
+        expect(requests.map((each) => each.split(' ')[0])).toEqual(['GET', 'PUT', 'GET'])
         await expect(client.info()).rejects.toMatchObject({ code: 'agent.silent' })
       },
     )

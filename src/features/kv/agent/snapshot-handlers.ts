@@ -97,7 +97,7 @@ function rejectIncompleteSnapshot(
     unavailableNames.length > 0
       ? `these nodes are unavailable, or too slow for its start: ${unavailableNames.join(', ')}`
       : 'the ring changed during each attempt to start it'
-  const message = `The snapshot could miss rows of ${keyspaces.join(', ')}, because ${cause}.`
+  const message = `The snapshot could miss rows of ${keyspaces.join(', ')} because ${cause}.`
   const next =
     'Try again when all nodes serve rows, or pass --partial to accept an incomplete snapshot.'
   return errorResponse(503, 'snapshot.partial', message, next)
