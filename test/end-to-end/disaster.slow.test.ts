@@ -163,7 +163,7 @@ test('the nightly script retries, and then keeps one partial snapshot a day besi
   const listed = await run(lost, `murmur snapshot list --json ${backups}/${lostRing}/${saved[0]}`)
   expect(JSON.parse(listed)).toMatchObject([{ short: ['log'], pointInTime: false }])
   await run(lost, `rm ${backups}/${lostRing}/*.partial`)
-  expect(readdirSync(backups)).toEqual([lostRing])
+  expect(readdirSync(backups).sort()).toEqual(['.lock', lostRing])
 })
 
 test("after the loss of every host, the nightly script saves the new ring, and leaves the lost ring's snapshots alone", async () => {
