@@ -54,7 +54,7 @@ export async function runClusterCommands(cluster: LiveCluster, operator: Operato
   const view = (command: string) => operator.view(`${command} --api n1 --json`)
   const port = String(await freeBasePort())
   const flags = ['-n', '3', '--base-port', port, '--secure', '--detach', '--', '--kv']
-  const { code, err } = await cluster.murmur('local', 'up', ...flags, '--data-reserve', '1')
+  const { code, err } = await cluster.murmur('local', 'up', ...flags, '--min-free-disk', '1')
   if (code !== 0) throw new Error(`murmur local up: ${err}`)
   writeFileSync(join(cluster.folder, 'rows.csv'), 'carol,3\ndave,4\n')
 
