@@ -36,6 +36,7 @@ const FORMER_PROTOCOLS: Readonly<Record<string, string>> = {
 
 /** Applies the changelog's table of former names. A removed setting leaves no field. */
 function toPresentFields(commandLine: string, field: string): string[] {
+  if (field.startsWith('.settings.secondChance')) return []
   if (!commandLine.startsWith('settings '))
     return [field.replace(/no-[a-z-]+/, (name) => FORMER_PROTOCOLS[name] ?? name)]
   const [, key = '', rest = ''] = /^\.(\w+)(.*)$/.exec(field) ?? []
