@@ -296,7 +296,7 @@ describe.each(SEEDS)('in the cluster of seed %i', (seed) => {
         const isAlone = present.every(
           (it) => it.hostId === hostId || it.dc !== dc || it.state === 'joining',
         )
-        const effect = plan.failures?.find((failure) => failure.name === (isAlone ? dc : name))
+        const effect = plan.failures.find((failure) => failure.name === (isAlone ? dc : name))
         return { lost: hostId, effect }
       }),
     ].filter(({ lost }) => lost === '' || present.filter((it) => it.state !== 'joining').length > 1)

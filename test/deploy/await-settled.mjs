@@ -22,7 +22,7 @@ async function findObstacle() {
   const findings = (await client.doctor()).findings.filter(
     ({ code }) => code !== 'node.stalled' && code !== 'cluster.overloaded',
   )
-  if (findings.some(({ code = '' }) => !tolerated.includes(code)))
+  if (findings.some(({ code }) => !tolerated.includes(code)))
     return findings.map(({ code, what }) => `${code} ${what}`).join('\n')
   for (const { code } of findings) console.log(code)
   return undefined

@@ -102,7 +102,7 @@ async function fetchEncryptionMetadata(name: string): Promise<string | undefined
 
 async function fetchFindingCodes(name: string): Promise<string[]> {
   const { findings } = await callAgent(cluster.url(name), 'GET /v1/doctor', {})
-  return findings.map(({ code = '' }) => code)
+  return findings.map(({ code }) => code)
 }
 
 /**

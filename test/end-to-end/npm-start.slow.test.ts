@@ -107,7 +107,7 @@ test('a join after npm start reports its steps, the bytes that each node gave, a
   }
 
   await until(async () => {
-    const { votes = [] } = await callAgent(cluster.url('n4'), 'GET /v1/moves', {}, options)
+    const { votes } = await callAgent(cluster.url('n4'), 'GET /v1/moves', {}, options)
     const isReported = ({ proposedBy, verifiedBy, acceptedBy, voters }: (typeof votes)[number]) =>
       proposedBy.every((name) => voters.includes(name)) &&
       Math.min(verifiedBy.length, acceptedBy.length) > voters.length / 2

@@ -28,7 +28,7 @@ async function expectHealthyRing(agent: Agent, names: readonly string[]): Promis
   })
   expect((await client.status()).nodes.map(({ name }) => name)).toEqual(names)
   const { findings } = await client.doctor()
-  expect(findings.filter(({ code = '' }) => !LOAD_FINDINGS.test(code))).toEqual([])
+  expect(findings.filter(({ code }) => !LOAD_FINDINGS.test(code))).toEqual([])
 }
 
 test('a forced bootstrap leaves out gossip-only members, and the ring settles', async () => {

@@ -26,7 +26,7 @@ const HOST_ID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/
 const INCIDENTAL_FIELDS = /\.excused\.|\.(idle|waitsFor)\[]|\.(commit|provedTo): string$/
 
 /** The simulator's counters, whose keys no page lists. */
-const UNDOCUMENTED_FIELDS = /^\.counts\./
+const UNDOCUMENTED_PREFIX = '.counts.'
 const FORMER_PROTOCOLS: Readonly<Record<string, string>> = {
   'no-lines': 'no-liveness-connections',
   'no-phi-timeout': 'no-adaptive-timeout',
@@ -51,9 +51,9 @@ export function readReleasedFields(kind: 'offline' | 'cluster'): Map<string, str
   const outputs = readJsonLines<RecordedOutput>(`outputs-${kind}-${LAST_RELEASE}.jsonl.gz`)
   return new Map(
     outputs.map(({ commandLine, fields }) => [
-      commandLine,
+      commandLine.replace(/^cluster code /, 'cluster join-token '),
       fields
-        .filter((field) => !INCIDENTAL_FIELDS.test(field) && !UNDOCUMENTED_FIELDS.test(field))
+        .filter((field) => !INCIDENTAL_FIELDS.test(field) && !field.startsWith(UNDOCUMENTED_PREFIX))
         .flatMap((field) => toPresentFields(commandLine, field)),
     ]),
   )

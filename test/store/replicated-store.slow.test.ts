@@ -237,7 +237,7 @@ test('while its storage hangs, a store is reported by the doctor and warned of b
     scan: (...args: Parameters<typeof scan>) => hang.promise.then(() => scan(...args)),
   })
   await until(async () => (await getWarnings()) === '200 store.silent')
-  const codes = (await client.doctor()).findings.map(({ code = '' }) => code)
+  const codes = (await client.doctor()).findings.map(({ code }) => code)
   expect(codes.filter((code) => code.startsWith('store.'))).toEqual(['store.silent'])
   hang.resolve(undefined)
   await until(async () => (await getWarnings()) === '200')

@@ -836,7 +836,7 @@ describe('API for an external data plane', () => {
     }
     const { intents, ended } = (await sendRequest('/v1/moves')).body as MovesResponse
     expect(intents).toMatchObject([{ state: 'asked', why: REQUEST_STATE_TEXTS.asked }])
-    const times = [intents[0]?.stateSince, ended?.[0]?.at].map((time) => Date.parse(time ?? ''))
+    const times = [intents[0]?.stateSince, ended[0]?.at].map((time) => Date.parse(time ?? ''))
     // The two clocks are read at different moments of this test, and rounded to milliseconds.
     const toleranceMs = Date.now() - startedAt + 2
     for (const time of times)

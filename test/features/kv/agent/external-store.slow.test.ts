@@ -105,7 +105,7 @@ const about = (code: string, ...nodes: string[]): string[] => nodes.map((node) =
 async function untilStoreFindings(agent: Agent, expected: readonly string[]): Promise<void> {
   await until(async () => {
     const { findings } = await getDoctor(agent)
-    const found = findings.flatMap(({ code = '', node }) =>
+    const found = findings.flatMap(({ code, node }) =>
       code.startsWith('store.') && code !== 'store.no-repair' ? `${code} ${node}` : [],
     )
     return found.sort().join() === expected.join()
@@ -213,7 +213,7 @@ test('routes and tasks carry addresses, sizes reach status and dry runs, and a m
   const joiningStore = await connectStore(n4)
   keepReporting(n4)
   await until(() => joiningStore.getReceived().includes('event: copy'))
-  const peers = ((await getMoves(n4)).mine ?? []).flatMap(({ tasks }) =>
+  const peers = (await getMoves(n4)).mine.flatMap(({ tasks }) =>
     tasks.flatMap(({ source, others }) => [source ?? [], others].flat()),
   )
   await until(async () => !(await getWait()).includes(';'))
