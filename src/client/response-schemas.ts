@@ -475,6 +475,10 @@ const gossipMember = v.looseObject({
   facts: described(v.array(metadataEntry), "The member's metadata."),
   self: described(v.boolean(), 'Whether this is the responding agent.'),
   tokenCount: described(v.optional(count), 'The number of tokens that the member announces.'),
+  applicationHost: described(
+    v.optional(v.literal(true)),
+    'Set for an [application host](services.md#add-application-hosts).',
+  ),
   rtt: described(
     v.optional(v.nullable(v.number())),
     'The smoothed round-trip time in ms, if one has been measured.',

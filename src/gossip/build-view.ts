@@ -7,7 +7,7 @@ import type { Suspicions } from './detector/suspicions.js'
 import type { ReplyHandler } from './dispatch/reply-handler.js'
 import type { AntiEntropy } from './dissemination/anti-entropy.js'
 import type { NodeMetadata } from './dissemination/node-metadata.js'
-import { isGossipOnly } from './identity.js'
+import { isApplicationHost, isGossipOnly } from './identity.js'
 import type { FullTables } from './membership/full-tables.js'
 import type { LocalMember } from './membership/local-member.js'
 import type { SeedList } from './membership/seeds.js'
@@ -139,6 +139,7 @@ function buildMemberView(
     incarnation: members.isForgotten(index) ? 0 : members.incarnation(index),
     tokenCount,
     ...(isGossipOnly(identity) && { gossipOnly: true }),
+    ...(isApplicationHost(identity) && { applicationHost: true }),
     phi: detector.phi(index, now),
     ...(extraTolerance > 0 && { extraTolerance }),
     ...((extraTolerance > 0 || suspicions.has(index)) && { toleratedSilence }),

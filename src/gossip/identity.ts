@@ -57,12 +57,24 @@ export const GOSSIP_ONLY_TOKENS = { tokenCount: 0, tokenDigest: 0 } as const
 /** The token fields of an agent without tokens, which differs from a gossip-only member. */
 export const TIE_BREAKER_TOKENS = { tokenCount: 0, tokenDigest: 1 } as const
 
+/** The token fields of an application host, for which `isGossipOnly` holds too. */
+export const APPLICATION_HOST_TOKENS = { tokenCount: 0, tokenDigest: 2 } as const
+
 /**
- * Whether a member takes part in gossip only, as one from `createMembership` does. It never joins a
- * ring, and its host ID ends with its process.
+ * Whether a member never joins a ring, and its host ID ends with its process. It is one from
+ * `createMembership`, or an application host.
  */
 export function isGossipOnly({ tokenCount, tokenDigest }: Identity): boolean {
   return tokenCount === 0 && tokenDigest !== TIE_BREAKER_TOKENS.tokenDigest
+}
+
+/**
+ * Whether a member is an agent with the settings `standby` and `ephemeral`. Such agents may far
+ * outnumber the others, and vanish together, so no other member's clock or failure detection relies
+ * on them. The others are the "fixed" members.
+ */
+export function isApplicationHost({ tokenCount, tokenDigest }: Identity): boolean {
+  return tokenCount === 0 && tokenDigest === APPLICATION_HOST_TOKENS.tokenDigest
 }
 
 export function createIdentity(

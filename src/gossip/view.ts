@@ -35,8 +35,10 @@ export interface MemberView {
   readonly generation: number
   readonly incarnation: number
   readonly tokenCount: number
-  /** Set if the member takes part in gossip only, and is not an agent. */
+  /** Set if the member can never join a ring: it is no agent, or is an application host. */
   readonly gossipOnly?: true
+  /** Set if the member is an agent with the settings `standby` and `ephemeral`. */
+  readonly applicationHost?: true
   /**
    * For a suspect, the phi of its silence, which marks it down at the threshold. Otherwise 0, or
    * null if this node does not monitor it.

@@ -67,7 +67,9 @@ export function listCarriedSeeds(gossip: Gossip, now: Millis): readonly Address[
   // The address of a dead member may belong to another service by now.
   const livePeers = gossip
     .view(now)
-    .members.filter(({ self, liveness }) => !self && liveness !== 'down')
+    .members.filter(
+      ({ self, liveness, applicationHost }) => !self && !applicationHost && liveness !== 'down',
+    )
   const addresses = [...gossip.seeds.views().slice(0, MAX_CARRIED_SEEDS / 2), ...livePeers].map(
     ({ address }) => address,
   )

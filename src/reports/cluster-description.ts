@@ -73,7 +73,7 @@ export interface Quorums {
 
 export interface ClusterDescription {
   readonly nodes: readonly NodeDescription[]
-  /** Counts the nodes, and also the gossip-only members. */
+  /** Counts the nodes, the gossip-only members, and those application hosts that are up. */
   readonly memberCounts: NodeCounts
 }
 
@@ -82,6 +82,7 @@ export function describeCluster(view: GossipView, ring: RingView): ClusterDescri
   const hostIds = new Set(nodes.map(({ hostId }) => hostId))
   const gossipOnly = view.members
     .filter(({ hostId }) => !hostIds.has(hostId))
+    .filter(({ applicationHost, liveness }) => !applicationHost || liveness === 'up')
     .map((member) => ({ liveness: member.liveness, state: getStateWithoutRing(member) }))
   return { nodes, memberCounts: countNodes([...nodes, ...gossipOnly]) }
 }

@@ -46,7 +46,7 @@ export function addStandbySteps(
 
 /**
  * Finds an idle standby agent that the ring would accept in place of a member. One that offers a
- * service which the member lacked is on an application host.
+ * service which the member lacked is needed where it runs.
  */
 function findStandbyFor(
   old: RecordMember,
@@ -55,7 +55,11 @@ function findStandbyFor(
   { pendingRequests }: RingView,
 ): MemberView | undefined {
   const inRack = view.members.filter(
-    (each) => each.dc === old.dc && each.rack === old.rack && isStandby(each, record),
+    (each) =>
+      !each.applicationHost &&
+      each.dc === old.dc &&
+      each.rack === old.rack &&
+      isStandby(each, record),
   )
   if (inRack.length === 0) return undefined
   const requested = pendingRequests.map(({ change }) => getJoiningNode(change)?.hostId)

@@ -11,6 +11,7 @@ import type { RingRecord } from '../../cluster/record/record.js'
 import { monotonic } from '../system/clock.js'
 import { rejectChange, type ParsedChangeBody } from './change-input.js'
 import { assessNeed, type ChangeNeed, type RepeatableBody } from './change-need.js'
+import { rejectOnApplicationHost } from './application-host.js'
 import { serveChange } from './changes.js'
 import { isCurrentRecord } from './current-record.js'
 import { errorResponse } from './error-response.js'
@@ -31,6 +32,9 @@ export async function serveRepeatableChange(
   body: ParsedChangeBody,
   sources: ApiSources,
 ): Promise<HttpResponse> {
+  // A request lives in the gossip of its agent, and would vanish with it.
+  const rejection = rejectOnApplicationHost(sources, 'change.refused', 'ring changes')
+  if (rejection !== undefined) return rejection
   if (body.kind === 'forget' || body.kind === 'cancel') return serveChange(body, sources)
   if (body.ifNeeded !== true) return withHint(serveChange(body, sources), body, sources)
   const deadline = monotonic() + CATCH_UP_TIMEOUT_MS

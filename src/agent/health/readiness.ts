@@ -135,12 +135,17 @@ export function isLivePeer(member: MemberView): boolean {
   return !member.self && isLiveMember(member)
 }
 
+/** Whether a member is a live peer that is expected to stay. */
+export function isFixedPeer(member: MemberView): boolean {
+  return isLivePeer(member) && member.applicationHost !== true
+}
+
 /** Explains why the seeds have not led to a peer. Empty if a peer is up. */
 export function listSeedProblems(
   seeds: readonly SeedResolution[],
   view: GossipView,
 ): readonly NotReadyReason[] {
-  return view.members.some(isLivePeer) ? [] : seeds.flatMap((seed) => describeSeed(seed, view))
+  return view.members.some(isFixedPeer) ? [] : seeds.flatMap((seed) => describeSeed(seed, view))
 }
 
 /** A seed with neither addresses nor a problem is this agent itself. */

@@ -18,6 +18,7 @@ import { OperatorError } from '../failure.js'
 import { isBeyondLoopback } from '../health/unauthenticated-api.js'
 import { isExplicitlySet } from '../configuration/origins.js'
 import { createKeylessRingError } from './key-checks.js'
+import { checkApplicationHost } from './application-host.js'
 
 /**
  * The default for an agent with a key. Listening on all interfaces is safe, because traffic without
@@ -69,12 +70,12 @@ export function checkBootstrapHasTokens(configuration: Configuration): void {
 export async function checkStandby(configuration: Configuration): Promise<void> {
   const { standby, ephemeral, dataDir } = configuration
   if (!standby) return
-  const bootstraps = configuration.new && !hasStoredRing(await readNodeManifest(dataDir))
-  if (!ephemeral && !bootstraps) return
+  if (ephemeral) checkApplicationHost(configuration)
+  if (!configuration.new || hasStoredRing(await readNodeManifest(dataDir))) return
   throw new OperatorError(
     'standby.conflict',
     msg`${setting('standby')} keeps this agent out of the ring, but with
-      ${setting(ephemeral ? 'ephemeral' : 'new')} it must enter one by itself.`,
+      ${setting('new')} it must enter one by itself.`,
     'Remove one of the two settings.',
   )
 }

@@ -1,16 +1,23 @@
 /** Creates the join token of a running agent's cluster. */
 import { msg, setting } from '../../base/message.js'
+import { runsApplicationHost } from '../../node/node-components.js'
 import { openKeyring } from '../disk/keyring-file.js'
 import { OperatorError } from '../failure.js'
-import { isLivePeer } from '../health/readiness.js'
+import { isFixedPeer } from '../health/readiness.js'
 import { encodeJoinToken } from '../keys/join-token.js'
 import { monotonic } from '../system/clock.js'
 import type { AgentComponents } from './components.js'
 
-/** @throws {OperatorError} if the agent has no keyring */
+/** @throws {OperatorError} if the agent has no keyring, or is an application host */
 export async function createJoinToken(components: AgentComponents): Promise<string> {
   const { address, configuration, internalAddress, node } = components
   const { keyring, cluster } = configuration
+  if (runsApplicationHost(configuration))
+    throw new OperatorError(
+      'code.none',
+      'This agent is an application host, which creates no join token.',
+      'Ask a member of the ring.',
+    )
   if (keyring === '')
     throw new OperatorError(
       'code.none',
@@ -19,7 +26,7 @@ export async function createJoinToken(components: AgentComponents): Promise<stri
           ${setting('new')} has a key and a join token.`,
     )
   const [key] = (await openKeyring(keyring)).keys
-  const others = node.view(monotonic()).members.filter(isLivePeer)
+  const others = node.view(monotonic()).members.filter(isFixedPeer)
   const local = [address, internalAddress ?? []].flat()
   const seeds = [...local, ...others.map((peer) => peer.address)]
   return encodeJoinToken({

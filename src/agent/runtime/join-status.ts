@@ -15,7 +15,7 @@ import {
 } from '../../reports/no-ring.js'
 import type { ReplicaState } from '../../reports/replica-state.js'
 import { describeBannedNode } from '../../reports/start-flags.js'
-import type { HostId } from '../../gossip/identity.js'
+import { isApplicationHost, type HostId } from '../../gossip/identity.js'
 import type { GossipView } from '../../gossip/view.js'
 import type { LocalFindings } from '../health/local-findings.js'
 import {
@@ -49,7 +49,7 @@ export class JoinStatus {
   private readonly components: CoreComponents
   private readonly deps: JoinStatusDeps
   private readonly node: Node
-  /** Whether any peer has ever been up. */
+  /** Whether any peer other than an application host has ever been up. */
   private hadPeer = false
   private hasJoined = false
 
@@ -60,7 +60,8 @@ export class JoinStatus {
   }
 
   handleMemberUp(hostId: HostId): void {
-    if (hostId !== this.node.self) this.hadPeer = true
+    const identity = this.node.identityOf(hostId)
+    if (hostId !== this.node.self && !(identity && isApplicationHost(identity))) this.hadPeer = true
     this.resolveJoinedIfDue()
   }
 
@@ -131,12 +132,16 @@ export class JoinStatus {
     return record && findBannedNode(record, this.node.self)
   }
 
-  /** Whether this agent is ephemeral and has not yet joined a ring that exists or is expected. */
+  /**
+   * Whether this agent is ephemeral and has not yet joined a ring that exists or is expected.
+   * An application host needs only the ring's record.
+   */
   private get isJoining(): boolean {
     const record = this.node.record?.record
-    const { ephemeral, expect } = this.components.configuration
+    const { ephemeral, expect, standby } = this.components.configuration
     if (!ephemeral) return false
-    if (record !== undefined) return findRingMember(record, this.node.self) === undefined
+    if (record !== undefined)
+      return !standby && findRingMember(record, this.node.self) === undefined
     return expect > 0 || this.node.getMetadata(RING_METADATA_KEY).size > 0
   }
 

@@ -96,15 +96,16 @@ export class FailureDetector {
     const { counters } = this.deps
     counters.add('probes.failed')
     if (!this.members.isPresentAs(probe.index, probe.instanceId)) return
-    if (!probe.connectionRefused) this.updateHealth(probe)
-    if (probe.stage !== 'isolated' && !this.isIsolatedSince(probe.startedAt, now))
+    if (!probe.connectionRefused && !this.members.isDispensable(probe.index))
+      this.updateHealth(probe)
+    if (probe.stage !== 'isolated' && !this.isIsolatedSince(probe.index, probe.startedAt, now))
       return this.suspect(probe.index, this.computeProbePhi(probe, now), now)
     this.excuseSilence(probe.index, now)
     counters.add('probes.void')
   }
 
-  private isIsolatedSince(since: Millis, now: Millis): boolean {
-    return this.deps.isolation.isIsolatedSince(since, now, this.members.present)
+  private isIsolatedSince(index: MemberIndex, since: Millis, now: Millis): boolean {
+    return this.deps.isolation.isIsolatedSince(since, now, this.members.presentFor(index))
   }
 
   /**
@@ -123,7 +124,7 @@ export class FailureDetector {
     const { health, isolation } = this.deps
     const isUnanswered =
       probe.stage === 'isolated' ||
-      isolation.hasNoResponseSince(probe.startedAt, this.members.present)
+      isolation.hasNoResponseSince(probe.startedAt, this.members.presentFor(probe.index))
     if (this.settings.lifeguardHealth)
       health.worsen(this.settings.nacks ? this.countMissedNacks(probe) : 1)
     else if (isUnanswered) health.worsen(1)
@@ -157,7 +158,7 @@ export class FailureDetector {
       this.settings.phiThreshold,
     )) {
       if (!this.members.isPresent(index) || this.isSuspectedBySelf(index)) continue
-      if (this.isIsolatedSince(since, now)) this.excuseSilence(index, now)
+      if (this.isIsolatedSince(index, since, now)) this.excuseSilence(index, now)
       else {
         counters.add('suspicions.phi')
         this.suspect(index, phi, now)

@@ -10,7 +10,7 @@
  */
 import { NEVER, type Millis } from '../../base/machine.js'
 import type { ClusterClock } from '../table/cluster-clock.js'
-import type { MemberTable } from '../table/members.js'
+import { SELF, type MemberTable } from '../table/members.js'
 
 /** The budget is one update in this time. */
 const UPDATE_COST_MS: Millis = 1000
@@ -32,7 +32,7 @@ export function computeInformingPeriod(memberCount: number): Millis {
 }
 
 interface InformingBudgetDeps {
-  readonly members: Pick<MemberTable, 'present'>
+  readonly members: Pick<MemberTable, 'presentFor'>
   readonly clocks: Pick<ClusterClock, 'timeAt'>
 }
 
@@ -79,6 +79,6 @@ export class InformingBudget {
   }
 
   private get period(): Millis {
-    return computeInformingPeriod(this.members.present)
+    return computeInformingPeriod(this.members.presentFor(SELF))
   }
 }

@@ -18,7 +18,13 @@ import type { ClusterClock } from '../table/cluster-clock.js'
 import type { EvidenceLog } from '../table/evidence.js'
 import { FORGOTTEN_INCARNATION, isForgotten } from '../table/forgotten.js'
 import type { WallTime } from '../table/wall-time.js'
-import { isGossipOnly, type HostId, type Identity, type Incarnation } from '../identity.js'
+import {
+  isApplicationHost,
+  isGossipOnly,
+  type HostId,
+  type Identity,
+  type Incarnation,
+} from '../identity.js'
 import type { MemberStore } from '../table/member-store.js'
 import {
   NO_MEMBER,
@@ -373,7 +379,10 @@ export class MemberTransitions {
     if (isBanned(state)) return this.banCount < MAX_BANS
     const isPastInstance = isGossipOnly(identity) && !isPresent(state)
     if (isPastInstance && members.pastInstanceCount < MAX_UNCOUNTED_PAST_INSTANCES) return true
-    return this.usedSlots < (this.deps.missing.has(identity.hostId) ? 2 * maxMembers : maxMembers)
+    // Application hosts must not lock out the replacement of a fixed member.
+    const used =
+      this.usedSlots - (isApplicationHost(identity) ? 0 : members.presentApplicationHosts)
+    return used < (this.deps.missing.has(identity.hostId) ? 2 * maxMembers : maxMembers)
   }
 
   /** Whether the member limit has been reached. */
@@ -416,7 +425,8 @@ export class MemberTransitions {
   }
 
   private persist(index: MemberIndex, now: Millis): void {
-    if (index === SELF) return
+    // After a restart this node would wait for application hosts that have long vanished.
+    if (index === SELF || this.members.isApplicationHost(index)) return
     const member = this.members.member(index)
     // A member on disk as down counts as reported, also in the next run.
     if (member.state === 'down' && this.deps.awaited.has(member.identity.hostId)) return

@@ -101,7 +101,7 @@ export class Reconnector {
     if (this.settings.slowReconnect && this.members.size > 1) return SLOW_RECONNECT_INTERVAL_MS
     return Math.max(
       MIN_ATTEMPT_INTERVAL_MS,
-      (this.members.present / this.settings.reconnectRate) * 1000,
+      (this.members.presentFor(SELF) / this.settings.reconnectRate) * 1000,
     )
   }
 
@@ -124,13 +124,17 @@ export class Reconnector {
     ]
   }
 
-  /** Omits past instances whose successor is present at the same address. */
+  /**
+   * Omits past instances whose successor is present at the same address. Also omits application hosts:
+   * most are dead and would crowd out the fixed members, and one that lives pings those itself.
+   */
   private listDownMembers(): MemberIndex[] {
     const { members } = this
     const down: MemberIndex[] = []
     if (members.count('down') === 0) return down
     for (let index = SELF + 1; index < members.end; index++) {
       if (!members.has(index) || members.state(index) !== 'down') continue
+      if (members.isApplicationHost(index)) continue
       const successor = members.indexOfGossipOnlyAt(members.identity(index).address)
       if (successor === NO_MEMBER || !members.isPastInstance(index)) down.push(index)
     }

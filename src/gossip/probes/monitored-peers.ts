@@ -3,6 +3,9 @@
  * node monitors its successor on each ring (its subjects). Acks from a monitored peer are the
  * heartbeats for phi accrual. A ring position is a salted hash, so finding the successors takes one
  * pass over the table and no extra memory.
+ *
+ * Application hosts could be all the observers of a fixed member, and vanish together. So where there
+ * are any, fixed members also monitor their successors on the same rings without those hosts.
  */
 import { at, assertDefined } from '../../base/assert.js'
 import { NEVER, type Millis } from '../../base/machine.js'
@@ -66,7 +69,7 @@ export class MonitoredPeers {
   private readonly settings: MonitorSettings
   private readonly members: MemberTable
   private readonly random: Random
-  /** Distinct peers; bounded by the number of hash rings. */
+  /** Distinct peers; bounded by twice the number of hash rings. */
   private peers: MonitoredPeer[] = []
   private reselectAt: Millis = 0
   /** This node's instance ID at the last selection. */
@@ -270,6 +273,7 @@ export class MonitoredPeers {
   private affectsSelection(index: MemberIndex): boolean {
     const { members, nearestDistances } = this
     if (this.isMonitored(index)) return true
+    if (members.ignoresApplicationHostsFor(index)) return true
     if (
       nearestDistances.length !== this.ringCount() ||
       this.selectedForInstance !== members.ownInstanceId
@@ -335,8 +339,21 @@ export function findAllObservers(
   ringCount: number,
 ): ReadonlyMap<MemberIndex, readonly MemberIndex[]> {
   const present = listPresentExcept(members, NO_MEMBER)
+  const all = findObserversAmong(members, present, ringCount)
+  if (members.presentApplicationHosts === 0) return all
+  const fixed = present.filter((index) => !members.isApplicationHost(index))
+  for (const [index, observers] of findObserversAmong(members, fixed, ringCount))
+    all.set(index, [...new Set([...(all.get(index) ?? []), ...observers])])
+  return all
+}
+
+function findObserversAmong(
+  members: MemberTable,
+  present: readonly MemberIndex[],
+  ringCount: number,
+): Map<MemberIndex, MemberIndex[]> {
   if (present.length - 1 <= ringCount)
-    return new Map(present.map((index) => [index, listPresentExcept(members, index)]))
+    return new Map(present.map((index) => [index, present.filter((other) => other !== index)]))
   const observersByMember = new Map(
     present.map((index): [MemberIndex, MemberIndex[]] => [index, []]),
   )
@@ -372,15 +389,29 @@ function findNeighbours(
   ringCount: number,
   distance: Distance,
 ): RingNeighbours & { readonly neighbours: MemberIndex[] } {
-  if (members.present - 1 <= ringCount)
-    return { neighbours: listPresentExcept(members, index), distances: [] }
+  const all = scanRings(members, index, ringCount, distance, false)
+  if (members.presentApplicationHosts === 0 || members.isApplicationHost(index)) return all
+  const fixed = scanRings(members, index, ringCount, distance, true)
+  return { ...all, neighbours: [...new Set([...all.neighbours, ...fixed.neighbours])] }
+}
+
+function scanRings(
+  members: MemberTable,
+  index: MemberIndex,
+  ringCount: number,
+  distance: Distance,
+  isFixedOnly: boolean,
+): RingNeighbours & { readonly neighbours: MemberIndex[] } {
+  const counts = (other: MemberIndex): boolean => !isFixedOnly || !members.isApplicationHost(other)
+  if (members.present - (isFixedOnly ? members.presentApplicationHosts : 0) - 1 <= ringCount)
+    return { neighbours: listPresentExcept(members, index).filter(counts), distances: [] }
   const nearest = Array.from({ length: ringCount }, () => NO_MEMBER)
   const distances = Array.from({ length: ringCount }, () => Infinity)
   const ownPositions = Array.from({ length: ringCount }, (_, ring) =>
     ringPosition(members.instanceId(index), ring),
   )
   for (let other = 0; other < members.end; other++) {
-    if (other === index || !members.isPresent(other)) continue
+    if (other === index || !members.isPresent(other) || !counts(other)) continue
     const instanceId = members.instanceId(other)
     for (let ring = 0; ring < ringCount; ring++) {
       const gap = distance(at(ownPositions, ring), ringPosition(instanceId, ring))

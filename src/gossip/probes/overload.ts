@@ -14,7 +14,7 @@
 import { BoundedMap } from '../../base/bounded-map.js'
 import type { Millis } from '../../base/machine.js'
 import { exp } from '../../base/math.js'
-import type { MemberIndex, MemberTable } from '../table/members.js'
+import { SELF, type MemberIndex, type MemberTable } from '../table/members.js'
 
 interface OverloadSettings {
   /** An ack is late if it exceeds the member's level by more than this. */
@@ -76,6 +76,7 @@ export class OverloadDetector {
 
   /** @param isRoutine false if the member was pinged because it had been silent */
   recordAck(index: MemberIndex, roundTrip: Millis, now: Millis, isRoutine = true): void {
+    if (this.members.isDispensable(index)) return
     const { dc } = this.members.identity(index)
     const datacenterLevel = this.datacenterLevels.get(dc)
     const level = this.levels.get(index) ?? datacenterLevel
@@ -90,7 +91,8 @@ export class OverloadDetector {
   /** @param silence the time from the suspicion to its refutation */
   recordRefutation(index: MemberIndex, silence: Millis, gossipInterval: Millis, now: Millis): void {
     const lateness = silence - REFUTATION_ROUNDS * gossipInterval
-    if (lateness > 0) this.recordLateResponse(index, lateness, false, now)
+    if (lateness > 0 && !this.members.isDispensable(index))
+      this.recordLateResponse(index, lateness, false, now)
   }
 
   private recordLateResponse(
@@ -116,7 +118,7 @@ export class OverloadDetector {
   }
 
   private isRecent({ isSampled, receivedAt }: LateResponse, now: Millis): boolean {
-    const window = Math.max(MIN_WINDOW_MS, WINDOW_PER_MEMBER_MS * this.members.present)
+    const window = Math.max(MIN_WINDOW_MS, WINDOW_PER_MEMBER_MS * this.members.presentFor(SELF))
     return now - receivedAt <= Math.min(window, isSampled ? MAX_SAMPLE_WINDOW_MS : MAX_WINDOW_MS)
   }
 
@@ -140,7 +142,8 @@ export class OverloadDetector {
 
   /** By how much the latest responses of enough members were late, or 0 if there is no overload. */
   extraTime(now: Millis): Millis {
-    const { present, presentOthers } = this.members
+    const present = this.members.presentFor(SELF)
+    const presentOthers = present - (this.members.isPresent(SELF) ? 1 : 0)
     const minimum = Math.min(MIN_LATE_MEMBERS, Math.max(2, presentOthers))
     if (this.lateResponses.length < minimum) return 0
     const needed = Math.max(minimum, Math.ceil(present / MEMBERS_PER_LATE_MEMBER))

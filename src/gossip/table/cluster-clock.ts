@@ -1,11 +1,11 @@
 /**
  * Estimates the cluster's wall clock time. Each node sends its clock with introductions and some
  * pings. Any node can therefore report a skewed clock, and a node whose own clock is skewed uses
- * the median instead.
+ * the median instead. An application host only follows: its own clock has no vote, even locally.
  */
 import type { Address, Millis } from '../../base/machine.js'
 import { MIN_VALID_WALL_TIME_MS, type WallTime } from './wall-time.js'
-import type { HostId, Identity } from '../identity.js'
+import { isApplicationHost, type HostId, type Identity } from '../identity.js'
 import type { Message } from '../wire/message.js'
 import type { Outbox } from '../outbox.js'
 import { NO_MEMBER, type MemberTable } from '../table/members.js'
@@ -285,9 +285,12 @@ export class ClusterClock {
   }
 
   private updateSkews(self: Identity): void {
+    const isFollower = isApplicationHost(self)
+    // Among many application hosts a follower seldom gets a sample, so it keeps its last one.
     for (const [hostId, { receivedAt }] of this.samples)
-      if (this.now - receivedAt > CLOCK_SAMPLE_TTL_MS) this.samples.delete(hostId)
-    this.correction = this.medianCorrection()
+      if (this.now - receivedAt > CLOCK_SAMPLE_TTL_MS && !(isFollower && this.samples.size === 1))
+        this.samples.delete(hostId)
+    this.correction = this.medianCorrection(isFollower)
     // After an unexplained jump, report no skew until a peer has been sampled again.
     if (this.unexplainedStep !== undefined && this.needsSamples) {
       this.allAgree = false
@@ -312,12 +315,13 @@ export class ClusterClock {
    * even count, the middle value closer to the local clock wins, because two nodes alone cannot
    * determine which is wrong.
    */
-  private medianCorrection(): Millis {
+  private medianCorrection(isFollower: boolean): Millis {
     const localTime = this.localTime
     const differences = [...this.samples.values()]
       .slice(-MEDIAN_SAMPLE_SIZE)
       .map(({ medianOffset }) => medianOffset + this.now - localTime)
-    if (localTime >= MIN_VALID_WALL_TIME_MS || differences.length === 0) differences.push(0)
+    const hasVote = localTime >= MIN_VALID_WALL_TIME_MS && !isFollower
+    if (hasVote || differences.length === 0) differences.push(0)
     differences.sort((a, b) => a - b)
     const low = differences[(differences.length - 1) >> 1] ?? 0
     const high = differences[differences.length >> 1] ?? 0

@@ -102,7 +102,8 @@ export function chooseStartGeneration(
 function listGenerations(members: MemberTable, from: number): number[] {
   const generations: number[] = []
   for (let index = from; index < members.end; index++) {
-    if (members.has(index)) generations.push(members.identity(index).generation)
+    if (members.has(index) && !members.isApplicationHost(index))
+      generations.push(members.identity(index).generation)
   }
   return generations
 }

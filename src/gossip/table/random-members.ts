@@ -44,3 +44,18 @@ export function pickRandomMembers(
   for (let index = SELF + 1; index < members.end; index++) if (isEligible(index)) all.push(index)
   return random.sample(all, count)
 }
+
+/** Like `pickRandomMembers`, but omits application hosts. It scans, since they may be most of the table. */
+export function pickFixedMembers(
+  members: MemberTable,
+  random: Random,
+  count: number,
+  excluded: MemberIndex,
+): MemberIndex[] {
+  const all: MemberIndex[] = []
+  for (let index = SELF + 1; index < members.end; index++) {
+    const isAlive = members.has(index) && members.state(index) === 'alive'
+    if (isAlive && index !== excluded && !members.isApplicationHost(index)) all.push(index)
+  }
+  return random.sample(all, count)
+}

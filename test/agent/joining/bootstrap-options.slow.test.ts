@@ -178,10 +178,13 @@ test.each([{ new: true }, { expect: 3 }])('a tie-breaker rejects %j', async (boo
   await expect(start).rejects.toMatchObject({ code: 'tokens.bootstrap' })
 })
 
-test.each([{ new: true }, { ephemeral: true }])('a standby agent rejects %j', async (settings) => {
-  const start = startAgent({ ...nodeSettings('a'), standby: true, ...settings })
-  await expect(start).rejects.toMatchObject({ code: 'standby.conflict' })
-})
+test.each([{ new: true }, { ephemeral: true, replace: 'db1' }, { ephemeral: true, expect: 3 }])(
+  'a standby agent rejects %j',
+  async (settings) => {
+    const start = startAgent({ ...nodeSettings('a'), standby: true, ...settings })
+    await expect(start).rejects.toMatchObject({ code: 'standby.conflict' })
+  },
+)
 
 test('a member that lost its keyring fails to start, and a token of its ring restores the key', async () => {
   const a = await startAgent({ ...nodeSettings('a'), new: true })

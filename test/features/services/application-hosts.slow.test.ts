@@ -1,4 +1,4 @@
-/** Runs the two examples of docs/services.md for application hosts, on free loopback ports. */
+/** Runs the examples of docs/services.md for application hosts, on free loopback ports. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -47,13 +47,47 @@ function waitForInstances(agent: Agent, count: number): Promise<void> {
   )
 }
 
+test('application hosts offer services and take locks, refuse rows, and vanish without a trace', async () => {
+  const db = await agents.start('db', ['--new', '--kv'])
+  await waitForMembers(db, 1)
+  await writeRow(db, 1)
+  const epoch = db.node.status(db.now()).epoch
+  const token = await db.joinToken()
+  const start = (name: string) =>
+    startWebHost(name, readExample('--standby --ephemeral'), { join: token })
+  const web1 = await start('web1')
+  const web2 = await start('web2')
+  await Promise.all([web1.joined, web2.joined, waitForInstances(db, 2), waitForInstances(web1, 2)])
+  await until(async () => (await fetch(`http://${web1.api}/readyz`)).ok)
+  await (await web1.lock('deploy')).release()
+  expect(await db.joinToken()).toBe(token)
+  await expect(web1.joinToken()).rejects.toMatchObject({ code: 'code.none' })
+  const refusal = await fetch(`http://${web1.api}/v1/kv/shop/apple`)
+  expect(await refusal.json()).toMatchObject({
+    error: { code: 'kv.off', next: expect.stringContaining('db (127.0.0.1)') },
+  })
+  await expect(runAt(web1, 'rebalance')).rejects.toThrow('db (127.0.0.1)')
+  await expect(runAt(db, 'decommission', 'db', '--to', 'web1')).rejects.toThrow('web1')
+  expect((await listFindings(web1)).filter(({ code }) => code === 'node.outside')).toEqual([])
+
+  await Promise.all([web1.stop('drain'), web2.stop('now')])
+  await until(async () => {
+    const { services } = await callAgent(`http://${db.api}`, 'GET /v1/services', {})
+    return services.every(({ state }) => state === 'down')
+  })
+  const nodeFindings = (await listFindings(db)).filter(({ what }) => what.includes('web'))
+  expect(nodeFindings).toEqual([])
+  expect(db.members().map(({ name }) => name)).toEqual(['db'])
+  expect(db.node.status(db.now()).epoch).toBe(epoch)
+})
+
 test('standby web hosts offer services and take locks, and the ring survives their loss', async () => {
   const db = await agents.start('db', ['--new', '--kv'])
   await waitForMembers(db, 1)
   await writeRow(db, 1)
   const overrides = { join: await db.joinToken() }
-  const web1 = await startWebHost('web1', readExample('--standby'), overrides)
-  const web2 = await startWebHost('web2', readExample('--standby'), overrides)
+  const web1 = await startWebHost('web1', readExample('--rack web'), overrides)
+  const web2 = await startWebHost('web2', readExample('--rack web'), overrides)
   await waitForInstances(db, 2)
   await (await web1.lock('deploy')).release()
 
@@ -75,7 +109,7 @@ test('an ephemeral cluster of web hosts removes those that an autoscaler ends', 
   const keyring = join(agents.folder, 'keyring')
   await writeKeyring(keyring, { keys: [generateKey([])], mode: undefined })
   const start = (name: string, bind = '127.0.0.1:0') =>
-    startWebHost(name, readExample('--ephemeral'), { bind, keyring, seeds: seeds.join() })
+    startWebHost(name, readExample('--cluster web'), { bind, keyring, seeds: seeds.join() })
   const stays = await start('web1', seeds[0])
   await start('web2', seeds[1])
   await start('web3', seeds[2])

@@ -112,6 +112,8 @@ export class JoinRule {
 
   /** Returns the requests that should be pending now. */
   evaluate(context: RuleContext): readonly ChangeRequest[] {
+    // It must not even replace a dead member whose name or address it has inherited.
+    if (this.deps.peers.isApplicationHost(this.self)) return []
     const isMember = findRingMember(context.record, this.self) !== undefined
     this.wasMember ||= isMember
     this.wakeAt = NEVER

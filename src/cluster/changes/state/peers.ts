@@ -21,7 +21,7 @@ import {
 import type { Address, Millis } from '../../../base/machine.js'
 import { readUtf8 } from '../../../base/utf8.js'
 import { findMetadataEntry, type MetadataSet } from '../../../gossip/wire/metadata-set.js'
-import type { HostId, Identity } from '../../../gossip/identity.js'
+import { isApplicationHost, type HostId, type Identity } from '../../../gossip/identity.js'
 import { isGone, type MemberState } from '../../../gossip/precedence.js'
 import { DowntimeTracker } from './downtime.js'
 import { LastAddresses } from './last-addresses.js'
@@ -403,6 +403,11 @@ export class Peers {
   isEphemeral(hostId: HostId): boolean {
     const entry = findMetadataEntry(this.members.getMetadata(hostId), EPHEMERAL_METADATA_KEY)
     return entry !== undefined || this.ephemeral.has(hostId)
+  }
+
+  isApplicationHost(hostId: HostId): boolean {
+    const identity = this.identity(hostId)
+    return identity !== undefined && isApplicationHost(identity)
   }
 
   /** Whether a node outside the ring has the setting `standby`. */

@@ -10,11 +10,16 @@ export function encodeStandby(isIdle: boolean): Uint8Array {
   return Uint8Array.of(Number(isIdle))
 }
 
-/** Whether a node stays outside the ring until an operator names it. */
+/** Whether a node stays outside the ring until an operator names it, or for ever. */
 export function isStandby(
-  { hostId, gone, facts }: Pick<MemberView, 'hostId' | 'gone' | 'facts'>,
+  {
+    hostId,
+    gone,
+    facts,
+    applicationHost,
+  }: Pick<MemberView, 'hostId' | 'gone' | 'facts' | 'applicationHost'>,
   record: RingRecord,
 ): boolean {
   if (gone !== null || findNamedNode(record, hostId) !== undefined) return false
-  return findMetadataValue(facts, STANDBY_METADATA_KEY)?.[0] === 1
+  return applicationHost === true || findMetadataValue(facts, STANDBY_METADATA_KEY)?.[0] === 1
 }

@@ -22,6 +22,7 @@ import { parseRowQuery, type RowQuery } from './row-query.js'
 import { RowSlicer } from './row-slicer.js'
 import { putRow, getRow, getReplicas } from './single-rows.js'
 import { getWriteCost, MAX_BATCH_COST, type RowLimits } from './write-admission.js'
+import { rejectOnApplicationHost } from '../../../agent/api/application-host.js'
 
 /** Memory reserved for a row before it is read and its size is known. Most rows are smaller. */
 const ESTIMATED_ROW_BYTES: number = 64 * 1024
@@ -144,7 +145,10 @@ class RowApi {
     handle: (kv: KeyValue, rowQuery: RowQuery) => T,
   ): T | HttpResponse {
     const { kv } = this.sources
-    if (kv === undefined) return rejectKvDisabled()
+    if (kv === undefined)
+      return (
+        rejectOnApplicationHost(this.sources, 'kv.off', 'requests for rows') ?? rejectKvDisabled()
+      )
     const rowQuery = parseRowQuery(params.keyspace, query)
     return rowQuery instanceof HttpResponse ? rowQuery : handle(kv, rowQuery)
   }

@@ -45,7 +45,8 @@ export interface JoinTokenOptions extends QueryOptions {
 
 const KEY_ROTATION_MESSAGE = msg`Rotating the cluster key. The old join token stops working once all agents
   use the new key, which waits for ring members that are down. Follow the progress with
-  ${command('key status')}, then get the new token with ${command('cluster join-token')}.`
+  ${command('key status')}, then get the new token with ${command('cluster join-token')}.
+  Give it to whatever starts new hosts, such as an autoscaler.`
 
 const MANUAL_ROTATION_MESSAGE = msg`The old join token still works. The keyring file has a new key, but agents rotate
   keys automatically only if the keyring is in their data directory. Copy the file to all agents,
@@ -104,6 +105,10 @@ async function createClusterInvitation(
   const { name, hostId, address, cluster, keyring, ownKeys } = await query('GET /v1/info', {})
   const { members } = await query('GET /v1/gossip', {})
   const self = members.find((member) => member.hostId === hostId)
+  if (self?.applicationHost === true)
+    throw new CommandFailure(
+      `${name} is an application host, which creates no join token. Run this command on a member of the ring.`,
+    )
   const getMetadata = (wanted: string, member = self): string =>
     member?.facts.find(({ key }) => key === wanted)?.text ?? ''
   const storeKind = getMetadata(STORE_KIND_METADATA_KEY)
@@ -127,7 +132,10 @@ async function createClusterInvitation(
   const others = members.filter(({ gone, liveness }) => gone === null && liveness === 'up')
   // Behind NAT, a new host in the same datacenter may reach only the internal address.
   const own = [address, getMetadata(INTERNAL_ADDRESS_METADATA_KEY)].filter((each) => each !== '')
-  const seeds = [...own, ...others.map((member) => member.address)]
+  const seeds = [
+    ...own,
+    ...others.flatMap((member) => (member.applicationHost ? [] : member.address)),
+  ]
   const code = {
     cluster,
     seeds: [...new Set(seeds)],

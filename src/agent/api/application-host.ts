@@ -1,0 +1,31 @@
+/** The response of an application host to a request that only a member of the ring can serve. */
+import { splitAddress } from '../../base/address.js'
+import { findRingMember } from '../../cluster/record/record.js'
+import { isOnApplicationHost } from '../../gossip/gossip-only.js'
+import { isLiveMember } from '../../gossip/member-status.js'
+import { errorResponse } from './error-response.js'
+import type { HttpResponse } from './http-response.js'
+import type { ApiSources } from './sources.js'
+
+const MAX_NAMED_MEMBERS = 5
+
+/**
+ * Returns undefined on any other agent.
+ * @param requests what is refused, as in "requests for rows"
+ */
+export function rejectOnApplicationHost(
+  sources: Pick<ApiSources, 'view' | 'record'>,
+  code: string,
+  requests: string,
+): HttpResponse | undefined {
+  const view = sources.view()
+  if (!isOnApplicationHost(view)) return undefined
+  const record = sources.record()?.record
+  const members = view.members
+    .filter((each) => isLiveMember(each) && record && findRingMember(record, each.hostId))
+    .slice(0, MAX_NAMED_MEMBERS)
+    .map(({ name, address }) => `${name} (${splitAddress(address)?.host})`)
+  const named = members.length === 0 ? '' : `: ${members.join(', ')}`
+  const message = `This agent is an application host, which takes no ${requests}.`
+  return errorResponse(409, code, message, `Send the request to a member of the ring${named}.`)
+}

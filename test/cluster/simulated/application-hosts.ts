@@ -1,0 +1,126 @@
+/** A simulated ring with application hosts, whose names begin with `web`. */
+import { expect } from '@jest/globals'
+import { injectFault } from '../../../simulations/engine/fault.js'
+import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { WorldOptions } from '../../../simulations/engine/world.js'
+import { at } from '../../../src/base/assert.js'
+import { Random } from '../../../src/base/random.js'
+import { Node } from '../../../src/node/node.js'
+import { findEvents } from '../../gossip/simulated/cluster-helpers.js'
+import { diagnoseAt } from './doctor-helpers.js'
+import { bootstrapCluster, createShopKeyspace, getRingEpoch } from './ring-helpers.js'
+
+export const MINUTE_MS = 60_000
+const HOUR_MS = 60 * MINUTE_MS
+
+const isWebHost = (name: string): boolean => name.startsWith('web')
+
+function getState({ node }: VirtualHost, { hostId }: VirtualHost): string {
+  const index = node?.table.indexOfHost(hostId) ?? -1
+  return node === undefined || index < 0 ? 'unknown' : node.table.state(index)
+}
+
+export function startRingWithHosts(
+  seed: number,
+  hostCount: number,
+  { size = 3, ...options }: Partial<WorldOptions> & { readonly size?: number } = {},
+) {
+  const { world, hosts } = bootstrapCluster(size, {
+    seed,
+    make: (node, now) =>
+      new Node({ ...node, standby: isWebHost(node.name), ephemeral: isWebHost(node.name) }, now),
+    ...options,
+  })
+  const members = [...hosts]
+  createShopKeyspace(world, members, size)
+  const seeds = members.map(({ address }) => address)
+  let started = 0
+  const launch = (clockOffset = 0): VirtualHost => {
+    const host = world.add(`web${++started}`)
+    host.wallClockOffset = clockOffset
+    world.start(host, seeds)
+    return host
+  }
+  const webHosts = Array.from({ length: hostCount }, () => {
+    world.run(100)
+    return launch()
+  })
+  world.run(10_000)
+  const isSeenAs = (state: string, host: VirtualHost, observers = members): boolean =>
+    observers.every((observer) => getState(observer, host) === state)
+  /** The names of the nodes that a member has marked down. */
+  const listMarkedDown = (): string[] =>
+    findEvents(world, 'member.down').flatMap(({ by, event }) =>
+      isWebHost(by) ? [] : event.member.name,
+    )
+  return { world, members, webHosts, launch, isSeenAs, listMarkedDown }
+}
+
+/** Replaces a tenth of the hosts each minute. Half of those leave, and the others are killed. */
+export function checkChurn(seed: number, hostCount: number, minutes: number): void {
+  // Without forgetting, the table would be full after a few minutes.
+  const settings = { maxMembers: Math.ceil(1.25 * hostCount) + 3 }
+  const ring = startRingWithHosts(seed, hostCount, { settings })
+  const { world, members, webHosts, launch } = ring
+  const random = Random.from(seed)
+  const epochs = members.map(getRingEpoch)
+  const perMinute = hostCount / 10
+  const ended = new Set<string>()
+  for (let minute = 1; minute <= minutes; minute++) {
+    for (let i = 0; i < perMinute; i++) {
+      const place = random.int(hostCount)
+      const old = at(webHosts, place)
+      ended.add(old.name)
+      if (i % 2 === 0) world.sendCommand(old, { kind: 'leave' })
+      else injectFault(world, { kind: i % 4 === 1 ? 'crash' : 'outage', nodes: [old.name] })
+      webHosts[place] = launch()
+      world.run(MINUTE_MS / perMinute)
+      world.crash(old)
+      expect(members.flatMap((member) => diagnoseAt(world, member))).toEqual([])
+    }
+    // A past instance stays for five minutes, and for at most two scans more.
+    for (const { node } of members)
+      expect(node?.table.size).toBeLessThanOrEqual(3 + hostCount + 6.5 * perMinute)
+    const downs = findEvents(world, 'member.down').map(({ event }) => event.member.name)
+    expect(downs.filter((name) => !ended.has(name))).toEqual([])
+    expect(findEvents(world, 'members.full')).toEqual([])
+    world.events.length = 0
+  }
+  world.run(10_000)
+  expect(webHosts.filter((host) => !ring.isSeenAs('alive', host))).toEqual([])
+  expect([...members, ...webHosts].map(getRingEpoch)).toEqual(
+    [...members, ...webHosts].map(() => epochs[0]),
+  )
+}
+
+export const HOST_FAULTS = [
+  'vanish',
+  'stall',
+  'stall again and again',
+  'have wrong clocks',
+] as const
+
+/** @returns how long the other members take to mark a dead one down */
+export function checkDetection(
+  seed: number,
+  hostCount: number,
+  fault: (typeof HOST_FAULTS)[number],
+): number | undefined {
+  const ring = startRingWithHosts(seed, hostCount)
+  const { world, members, webHosts } = ring
+  const nodes = webHosts.map(({ name }) => name)
+  const getOffsets = () => members.map(({ node }) => (node?.time(world.now) ?? 0) - world.now)
+  const offsets = getOffsets()
+  if (fault === 'vanish') injectFault(world, { kind: 'outage', nodes })
+  else if (fault === 'stall') injectFault(world, { kind: 'stall', nodes, span: HOUR_MS })
+  else if (fault === 'have wrong clocks')
+    injectFault(world, { kind: 'clock offset', nodes, offset: 2 * HOUR_MS })
+  else
+    injectFault(world, { kind: 'intermittent stall', nodes, stop: 4000, run: 200, span: HOUR_MS })
+  world.run(Random.from(seed).between(0, 20_000))
+  getOffsets().forEach((offset, i) => expect(offset).toBeCloseTo(at(offsets, i), -1))
+  expect(ring.listMarkedDown().filter((name) => !isWebHost(name))).toEqual([])
+  const dead = at(members, 2)
+  injectFault(world, { kind: 'outage', nodes: [dead.name] })
+  return world.until(() => ring.isSeenAs('down', dead, members.slice(0, 2)), 2 * MINUTE_MS)
+}
