@@ -109,6 +109,8 @@ export const EXTERNAL_STORE_METADATA_KEY = reserveKey('ownStore', 'dataPlane', '
 export const STORE_STATUS_METADATA_KEY = reserveKey('murmur.store', 'agent', 'deciding')
 /** The size of the node's data. */
 export const LOAD_METADATA_KEY = reserveKey('load', 'agent', 'informing')
+/** The rows per second that the node reads or writes as a replica. */
+export const REQUEST_RATE_METADATA_KEY = reserveKey('murmur.requests', 'agent', 'informing')
 /** The progress of the node's streaming. */
 export const STREAMING_METADATA_KEY = reserveKey('copying', 'agent', 'informing')
 /** On a ring voter: its part in the latest epochs. */

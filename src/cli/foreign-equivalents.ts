@@ -68,6 +68,7 @@ export const NODETOOL_EQUIVALENTS: Readonly<Record<string, Equivalent>> = {
     note: 'for a key that is not text, pass its bytes with --hex',
   },
   tablestats: { commandLine: 'status', note: "Load is the size of a node's rows" },
+  toppartitions: { commandLine: 'kv top', note: 'it samples all nodes and keyspaces' },
   statusgossip: { commandLine: 'info' },
   statusbinary: { commandLine: 'health' },
   listsnapshots: { commandLine: 'snapshot list FILE' },

@@ -99,6 +99,10 @@ const node = v.looseObject({
   ...incarnationFields,
   phi,
   load,
+  requestRate: described(
+    v.optional(v.number()),
+    'The rows per second that the node reads or writes as a replica. Absent until it has served any.',
+  ),
   tokens: tokenCount,
   weight: described(
     v.optional(v.number()),

@@ -86,6 +86,28 @@ const writes = v.looseObject({
   ),
 })
 
+const topKeys = v.looseObject({
+  seconds: described(v.number(), 'The length of the sample.'),
+  requests: described(v.number(), 'The rows that clients read or wrote during it.'),
+  keys: described(
+    v.array(
+      v.looseObject({
+        keyspace: keyspaceName,
+        key: rowKey,
+        requests: described(v.number(), 'The requests for this key. It is never too high.'),
+        share: described(v.number(), 'Their fraction of all requests.'),
+        replicas: described(v.array(v.string()), "The names of the key's replicas."),
+      }),
+    ),
+    'The busiest key first.',
+  ),
+  missing: described(
+    v.array(v.looseObject({ name: nodeName, why: described(v.string(), 'The reason.') })),
+    'The agents whose requests are not in the sample.',
+  ),
+})
+
+export type TopKeysResponse = v.InferOutput<typeof topKeys>
 export type ReplicasResponse = v.InferOutput<typeof replicas>
 
-export const rowSchemas = { row, written, batch, writes, replicas } as const
+export const rowSchemas = { row, written, batch, writes, replicas, topKeys } as const

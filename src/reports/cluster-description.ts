@@ -27,6 +27,7 @@ import { listMemberServices, type ServiceInstance } from './service-metadata.js'
 import { findMemberStore } from './store-metadata.js'
 import { findUnknownMembers, isYetToJoin } from './unknown-members.js'
 import { isStandby } from '../cluster/changes/wire/standby-metadata.js'
+import { findRequestRate } from './request-rate.js'
 
 /** One agent or ring member. The API returns these fields as JSON. */
 export interface NodeDescription {
@@ -47,6 +48,8 @@ export interface NodeDescription {
   readonly phi: number | null
   /** The data size in bytes that the node has published, or null if it has not. */
   readonly load: number | null
+  /** The rows per second that the node reads or writes as a replica. Absent until it has served any. */
+  readonly requestRate?: number | undefined
   readonly tokens: number
   /** The node's weight. Present only if it differs from what its token count implies. */
   readonly weight?: number | undefined
@@ -152,6 +155,7 @@ export function listNodeStatuses(
 function createNodeStatus(member: StatusMember, record: RingRecord | undefined): NodeDescription {
   const ringMember = record && findRingMember(record, member.hostId)
   const store = findMemberStore(member)
+  const requestRate = findRequestRate(member)
   return {
     hostId: member.hostId,
     name: member.name,
@@ -170,6 +174,7 @@ function createNodeStatus(member: StatusMember, record: RingRecord | undefined):
     build: findBuild(member),
     ...summarizeServices(member),
     ...(store && { store }),
+    ...(requestRate !== undefined && { requestRate }),
     ...describeWeight(ringMember),
   }
 }

@@ -67,7 +67,14 @@ test('the client has a method for every API route', () => {
   // Unlocking is a method of the object that `lock` returns, and a session only multiplexes locks.
   const internalRoutes = ['writes', 'unlock', 'session']
   const backupRoutes = ['snapshot', 'raiseFencingFloor']
-  const nonClientRoutes = [...backupRoutes, 'rights', 'dashboard', 'runbook', 'scrapeTargets']
+  const nonClientRoutes = [
+    ...backupRoutes,
+    'rights',
+    'dashboard',
+    'runbook',
+    'scrapeTargets',
+    'topKeys',
+  ]
   const names = Object.values(routes).map(({ name }) => name)
   expect(new Set(names.filter((name) => !(name in Client.prototype)))).toEqual(
     new Set([...internalRoutes, ...nonClientRoutes]),

@@ -85,6 +85,8 @@ import {
   REQUIRED_VALUE_BYTES,
 } from '../../src/store/size-limits.js'
 import { protocolSettings } from '../../src/gossip/protocol-settings.js'
+import { MAX_CONCURRENT_SAMPLES } from '../../src/features/kv/agent/key-sampler.js'
+import { MAX_COUNTED_BYTES, MAX_COUNTED_KEYS } from '../../src/features/kv/core/key-counts.js'
 
 const formatCount = (count: number): string => count.toLocaleString('en-US')
 const formatSeconds = (millis: number): string => `${millis / 1000} s`
@@ -109,6 +111,8 @@ const limits: Readonly<Record<string, string>> = {
   'Unread batch responses': formatBytes(MAX_UNSENT_BATCH_BYTES),
   "Rows waiting for a node's disk": formatBytes(MAX_PENDING_STORE_BYTES),
   'Hints per replica, on each coordinator': formatBytes(MAX_HINT_BYTES_PER_REPLICA),
+  'Keys that `murmur kv top` counts at once': `${formatCount(MAX_COUNTED_KEYS)}, or ${formatBytes(MAX_COUNTED_BYTES)}`,
+  'Concurrent samples of `murmur kv top`, per agent': formatCount(MAX_CONCURRENT_SAMPLES),
   'Rows per disk write': formatBytes(MAX_GROUP_COMMIT_BYTES),
   'Services per agent': formatCount(MAX_SERVICES),
   'Service definitions per agent, at most half of `maxMetadataBytes`':

@@ -23,10 +23,12 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     'reports/findings/lock-findings.ts',
     'reports/findings/security-findings.ts',
     'reports/repair-metadata.ts',
+    'reports/request-rate.ts',
     'reports/suspected.ts',
     'reports/vote-metadata.ts',
     'reports/waiting.ts',
     'gossip/setting-conflicts.ts',
+    `${KV}/key-counts.ts`,
   ],
   'They are for users of the library, and an agent does not run them': [
     `${KV}/contract/`,
@@ -93,7 +95,7 @@ const NON_DECIDING_FUNCTIONS: Readonly<Record<string, readonly string[]>> = {
   'locks/session-table.ts': ['timeSinceRenewal'],
   'locks/configuration-probe.ts': ['get isPending'],
   'locks/lock-queries.ts': ['resolveLockValue', 'showsLiveHolder'],
-  [`${KV}/requests/data-plane.ts`]: ['close', 'getLatencies'],
+  [`${KV}/requests/data-plane.ts`]: ['close', 'getLatencies', 'get servedRows'],
 }
 
 const REJOIN: DirectedTest = [

@@ -5,12 +5,15 @@ import type { RepairNow } from '../core/repair/repair-now.js'
 import type { StoreReplica } from '../core/repair/store-replica.js'
 import type { KeyValue } from '../core/requests/key-value.js'
 import type { Snapshots } from '../core/streaming/snapshots.js'
+import type { KeySampler } from './key-sampler.js'
 import type { StoreConnection } from './store-connection.js'
 import type { StoreProber } from './store-prober.js'
 
 export interface RowStores {
   /** Absent without --kv. */
   readonly kv?: KeyValue | undefined
+  /** Absent without --kv. */
+  readonly keySampler?: KeySampler | undefined
   /** Reads all rows of the cluster. Absent without --kv. */
   readonly snapshots?: Snapshots | undefined
   /** The external store that this agent serves. Absent without --external-data. */

@@ -3,7 +3,7 @@ import { errorResponse, noRingResponse } from '../../../agent/api/error-response
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { Handlers } from '../../../agent/api/route-handler.js'
 import type { Throughput } from '../../../agent/api/throughput.js'
-import type { RouteSet } from '../../../agent/feature.js'
+import type { AgentSources, RouteSet } from '../../../agent/feature.js'
 import { command, msg, setting } from '../../../base/message.js'
 import { getKeyspaceLabel, getNodeName } from '../../../cluster/record/record.js'
 import { findMemberStore, isStoreWithoutRepair } from '../../../reports/store-metadata.js'
@@ -11,11 +11,16 @@ import { createExternalStoreHandlers } from './external-store-handlers.js'
 import { createKvHandlers } from './kv-handlers.js'
 import type { KvSources } from './kv-sources.js'
 import { serveSnapshot } from './snapshot-handlers.js'
+import { serveTopKeys } from './top-keys.js'
 
-export function createKvRoutes(sources: KvSources, throughput: Throughput): RouteSet[] {
+export function createKvRoutes(
+  sources: KvSources & AgentSources,
+  throughput: Throughput,
+): RouteSet[] {
   const handlers: Partial<Handlers> = {
     ...createKvHandlers(sources, throughput),
     'POST /v1/repair': ({ body: { keyspace } }) => triggerRepair(keyspace, sources),
+    'GET /v1/top-keys': ({ query }) => serveTopKeys(query, sources),
     'GET /v1/snapshot': ({ query }) =>
       serveSnapshot(sources, {
         partial: query.partial === 'true',

@@ -332,6 +332,7 @@ function collectCounters(
     { name: 'tombstones_purged', value: purgedTombstones },
     { name: 'repair_rows', value: rowsSent },
     { name: 'hints_delivered', value: hintReplayer.deliveredRows },
+    { name: 'replica_requests', value: keyValue.servedRows },
     { name: 'writes_missed', value: keyValue.missedWrites },
   ]
 }

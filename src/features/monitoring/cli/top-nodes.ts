@@ -65,16 +65,26 @@ export function formatTopNodes(
   const shown = sorted.slice(from, from + capacity)
   const locations = formatLocations(sorted)
   const showLocation = locations.size > 0
+  const showRate = sorted.some(({ requestRate }) => requestRate !== undefined)
   const cells = shown.map((node) => [
     formatStateLetters(node),
     node.name,
     formatShare(getShownShare(node)),
     formatLoad(node.load),
+    ...(showRate ? [String(node.requestRate ?? '')] : []),
     formatPhi(node.phi),
     ...(showLocation ? [locations.get(node.hostId) ?? ''] : []),
     options.notes.get(node.hostId) ?? '',
   ])
-  const head = ['--', 'Node', 'Owns', 'Load', 'Phi', ...(showLocation ? ['Location'] : [])]
+  const head = [
+    '--',
+    'Node',
+    'Owns',
+    'Load',
+    ...(showRate ? ['Req/s'] : []),
+    'Phi',
+    ...(showLocation ? ['Location'] : []),
+  ]
   const [titles = '', ...lines] = formatTable([head, ...cells])
   return [
     colours.dim(titles),

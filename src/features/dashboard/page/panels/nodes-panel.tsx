@@ -43,9 +43,14 @@ function listColumns(view: DashboardView): TableColumn[] {
     ['Address', 'wide'],
     ['Version', 'wide'],
     ...(storesData(view) ? [['Load', 'number wide'] as const] : []),
+    ...(hasRequestRates(view) ? [['Req/s', 'number'] as const] : []),
     ['Owns', 'owns'],
     'Can stop',
   ]
+}
+
+function hasRequestRates({ status }: DashboardView): boolean {
+  return status.nodes.some(({ requestRate }) => requestRate !== undefined)
 }
 
 export function NodesPanel({ view, selectedHostId, onSelect }: NodesPanelProps) {
@@ -160,6 +165,9 @@ function RackSummary({ rack, view, unsafeToStop, isOpen, onToggle }: RackSummary
       {storesData(view) && (
         <td class="number wide">{formatOptionalBytes(sumKnown(nodes.map(({ load }) => load)))}</td>
       )}
+      {hasRequestRates(view) && (
+        <td class="number">{sumKnown(nodes.map(({ requestRate }) => requestRate ?? null))}</td>
+      )}
       <td>
         <div class="share">
           <span>{formatShare(sumKnown(nodes.map(getShownShare)))}</span>
@@ -246,6 +254,7 @@ function NodeRow({ node, view, fullRatio, isUnsafeToStop, isSelected, onSelect }
           {formatVersion(node, view)}
         </td>
         {storesData(view) && <td class="number wide">{formatOptionalBytes(load)}</td>}
+        {hasRequestRates(view) && <td class="number">{node.requestRate}</td>}
         <td>
           <div class="share">
             <span>{formatShare(share)}</span>

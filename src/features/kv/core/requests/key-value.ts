@@ -203,6 +203,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private readonly writeSemaphores: Map<HostId, ByteSemaphore>
   /** The number of acknowledged writes that replicas have missed, counted once per replica. */
   missedWrites = 0
+  /** Called for each row that a client reads or writes through this node. */
+  readonly requestListeners = new Set<(request: GetRequest) => void>()
   private lastRequestAt: Millis = -BUSY_WINDOW_MS
   private readonly startedAt: Millis
   private cancelTimer: () => void = () => undefined
@@ -235,6 +237,11 @@ export class KeyValue implements Pick<Service, 'answer'> {
     store.restoreRow = (key) => this.corruptRows.restore(key)
     store.hasCorruptRows = () => this.corruptRows.hasCorruptRows
     store.onLostRowOverwritten = (key) => this.corruptRows.onOverwritten(key)
+  }
+
+  /** The rows that this node has read or written as a replica. */
+  get servedRows(): number {
+    return this.plane.servedRows
   }
 
   /** This node's datacenter. */
@@ -308,6 +315,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     timeoutMs: Millis,
     batcher: WriteBatcher | undefined,
   ): Promise<PutResult> {
+    for (const listener of this.requestListeners) listener(request)
     if (this.isFull) return { kind: 'busy' }
     const now = this.time.now()
     this.lastRequestAt = now
@@ -333,6 +341,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     timeoutMs: Millis,
     batcher: Batcher<GetRequest, DoneEffect> | undefined,
   ): Promise<GetResult> {
+    for (const listener of this.requestListeners) listener(request)
     if (this.isFull) return { kind: 'busy' }
     const now = this.time.now()
     this.lastRequestAt = now

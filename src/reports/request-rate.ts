@@ -1,0 +1,17 @@
+/** The rows per second that a node reads or writes as a replica, as it gossips them. */
+import { decodePrefix, encodeToBytes, roundedVarint } from '../base/codec.js'
+import { findMetadataValue, REQUEST_RATE_METADATA_KEY } from '../base/metadata-keys.js'
+import { isLiveMember } from '../gossip/member-status.js'
+import type { MemberView } from '../gossip/view.js'
+
+export function encodeRequestRate(rate: number): Uint8Array {
+  return encodeToBytes(roundedVarint, rate, 8)
+}
+
+/** Returns undefined if the member is down, or has published no rate since its start. */
+export function findRequestRate(
+  member: Pick<MemberView, 'facts' | 'liveness' | 'gone'>,
+): number | undefined {
+  const value = findMetadataValue(member.facts, REQUEST_RATE_METADATA_KEY)
+  return value && isLiveMember(member) ? decodePrefix(roundedVarint, value) : undefined
+}
