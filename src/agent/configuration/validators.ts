@@ -17,6 +17,8 @@ export function validateName(value: string): string | undefined {
 export function validateAddress(value: string): string | undefined {
   if (splitAddress(value) !== undefined) return undefined
   const quoted = JSON.stringify(value)
+  if (/^\[.*%.*\]/.test(value))
+    return `${quoted} has an IPv6 zone, which is not supported; use an address that is not link-local`
   return `${quoted} is not valid; expected HOST:PORT with a port from 0 to 65535 (IPv6: [::1]:7946)`
 }
 

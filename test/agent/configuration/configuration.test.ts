@@ -138,6 +138,9 @@ test('an empty environment variable counts as unset', async () => {
 
 test.each([
   ['conf.toml', 'x', 'conf.toml: expected a mapping of setting names to values'],
+  ['conf.yaml', 'tags: { role: web }', /murmur tag set/],
+  ['conf.yaml', 'datacenter: east', /\bdc\b/],
+  ['conf.yaml', 'seeds: ["[fe80::2%lo]:7946"]', /IPv6 zone/],
   ['conf.json', '{', /^conf\.json: /],
   ['conf.yaml', 'a: [', /^conf\.yaml: /],
   ['conf.yaml', '- a', 'conf.yaml: expected a mapping of setting names to values'],

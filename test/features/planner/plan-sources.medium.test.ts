@@ -9,6 +9,7 @@ import { importRingJson } from '../../../src/features/planner/cli/agent-formats.
 import { createFailurePlan } from '../../../src/features/planner/cli/plan-failures.js'
 import { createPlanInput } from '../../../src/features/planner/cli/plan-input.js'
 import { FakeContext, nodeStatus } from '../../cli/fake-context.js'
+import { parseCassandraText } from '../../../src/features/planner/cli/cassandra-formats.js'
 
 interface NodeOwnership {
   readonly name: string
@@ -121,6 +122,10 @@ test.each([
     { name: '10.0.0.2', dc: 'eu', rack: 'eu-central-1b', tokens: 1, effective: 1 },
     { name: 'fd00::3', dc: 'us', rack: 'r1', tokens: 1, effective: 0 },
   ])
+})
+
+test('properties after a shell prompt are refused with the line of the prompt', () => {
+  expect(() => parseCassandraText(`\n[root@db1 conf]# cat it\n${PROPERTIES}`)).toThrow(/^line 2 /)
 })
 
 test.each([

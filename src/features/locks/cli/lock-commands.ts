@@ -102,6 +102,7 @@ const ON_NOTES = `
 The command runs once per event, one run at a time. It receives the event's name in MURMUR_EVENT, the
 node in MURMUR_NODE and MURMUR_HOST_ID, and the event as one line of JSON on standard input. <event>
 can be a comma-separated list, and each name can end with *. docs/api.md lists the events.
+member.* includes member.facts, which reports every change of any agent's metadata.
 
 With --once, start the same murmur on against several agents. Only the first one to acquire a lock
 for the event runs the command. If that agent dies within 30 seconds, another one runs the command
@@ -109,14 +110,14 @@ again, even if it had finished, so the command must be idempotent.
 
 Examples:
   murmur on member.down --once -- ./page-on-call.sh
-  murmur on 'member.*' -- jq -r .node
+  murmur on member.up,member.down,member.left -- jq -r .node
 `
 
 function defineOnCommand(program: Command, context: CommandContext): void {
   program
     .command('on')
     .description('run a command for each matching event')
-    .argument('<event>', 'event names, such as member.down or member.*')
+    .argument('<event>', 'event names, such as member.down or member.up,member.down')
     .argument('<command...>', 'after --: the command to run')
     .usage('[options] <event> -- <command...>')
     .addOption(apiOption())

@@ -50,6 +50,7 @@ const STATE_BY_LETTER: Readonly<Record<string, NodeState>> = {
   L: 'leaving',
   M: 'moving',
 }
+const PROPERTY_START = /^[\w.\\:-]+\s*=\s*[^:=]+:/
 /** Java's properties: the key ends at an unescaped `=`, `:` or space. */
 const PROPERTY_LINE = /^((?:\\.|[^\s=:\\])+)\s*[=:\s]\s*([^:]+):([^:]+)$/
 
@@ -67,7 +68,12 @@ export function parseCassandraText(text: string): ImportedRing | undefined {
   if (lines.some((line) => SINGLE_TOKEN_HEADER.test(line)))
     return parseStatusTable(lines, SINGLE_TOKEN_HEADER)
   const firstEntry = lines.find((line) => !isPropertiesComment(line)) ?? ''
-  if (/^[\w.\\:-]+\s*=\s*[^:=]+:/.test(firstEntry)) return parseProperties(lines)
+  if (PROPERTY_START.test(firstEntry)) return parseProperties(lines)
+  if (lines.some((line) => PROPERTY_START.test(line)))
+    throw new LineError(
+      lines.indexOf(firstEntry),
+      'does not belong in a cassandra-topology.properties; delete it if it is a shell prompt',
+    )
   rejectUnknownTable(lines)
   return undefined
 }
