@@ -528,3 +528,22 @@ test('only the commands of structured advice can be copied', () => {
     'patronictl list',
   ])
 })
+
+test('the command of a value with invisible characters is visible, and has their bytes', () => {
+  const { request } = writeRowDraft({ keyspace: 'shop', key: 'a' }, null)
+  const { command } = request({ values: { value: "it's\n\\\u200e" }, isRiskAccepted: false })
+  expect(command).toBe(String.raw`murmur kv put shop a $'it\'s\x0a\\\xe2\x80\x8e'`)
+})
+
+test.each([
+  [drafts.rebalanceDraft, { bar: '1,05' }],
+  [drafts.rebalanceDraft, { bar: '' }],
+  [drafts.keyspaceDraft('create', '', '', ['dc1']), { name: 'my shop', replication: '3' }],
+])('invalid input %# is refused before it is sent', ({ request }, values) => {
+  expect(request({ values, isRiskAccepted: false }).problem).toBeDefined()
+})
+
+test('only the cancellation of a join has a warning', () => {
+  expect(drafts.cancelDraft('a1', 'join n7').description).toBeDefined()
+  expect(drafts.cancelDraft('a1', 'leave n7').description).toBeUndefined()
+})

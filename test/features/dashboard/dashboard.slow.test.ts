@@ -101,7 +101,11 @@ describeWithBrowser(
     /**
      * Waits until `count` rows of the node table show `response` in the last column (safe to stop).
      */
-    const waitForCanStop = (target: Page, expected: 'yes' | 'no', count: number): Promise<void> =>
+    const waitForCanStop = (
+      target: Page,
+      expected: 'yes' | 'no' | 'unknown',
+      count: number,
+    ): Promise<void> =>
       target
         .getByRole('row', { name: new RegExp(`^n\\d .* ${expected}$`) })
         .nth(count - 1)
@@ -380,6 +384,148 @@ describeWithBrowser(
         },
       )
 
+      /** Opens a tab, which records the changes that it submits instead of sending them. */
+      async function openGuardedPage(editPreview = (json: string) => json) {
+        const tab = await openPage(cluster.url('n1'))
+        const submitted: string[] = []
+        await tab.route(/v1\/changes$/, async (route) => {
+          const body = route.request().postData() ?? ''
+          if (!body.includes('"dry":true')) {
+            submitted.push(body)
+            return route.fulfill({ status: 202, json: {} })
+          }
+          const response = await route.fetch()
+          return route.fulfill({ response, body: editPreview(await response.text()) })
+        })
+        return { tab, submitted, dialog: tab.getByRole('dialog') }
+      }
+
+      test('takes no change from Enter alone, however often it is pressed', async () => {
+        const { tab, submitted, dialog } = await openGuardedPage()
+        await clickButton('n4', tab)
+        for (const name of ['Decommission n4', 'Alter shop']) {
+          await tab.getByRole('button', { name }).press('Enter')
+          if (name === 'Alter shop') await dialog.getByLabel('Replication factor').fill('dc1=2')
+          await dialog.waitFor()
+          await tab.keyboard.press('Enter')
+          await dialog.getByRole('button', { name }).waitFor()
+          for (let i = 0; i < 3; i++) await tab.keyboard.press('Enter')
+          await clickButton('Close', tab)
+          await dialog.waitFor({ state: 'detached' })
+        }
+        await tab.close()
+        expect(submitted).toEqual([])
+      })
+
+      test('submits a change only if its outcome is still the one shown, at whatever epoch', async () => {
+        let epoch = 100
+        let joiner = 'n2'
+        const { tab, submitted, dialog } = await openGuardedPage((json) =>
+          json.replace(/"epoch": ?\d+/, `"epoch":${epoch++}`).replaceAll('"n2"', `"${joiner}"`),
+        )
+        await clickButton('n4', tab)
+        await clickButton('Decommission n4', tab)
+        await dialog.getByLabel('To confirm').fill('n4')
+        joiner = 'n9'
+        await dialog.getByRole('button', { name: 'Decommission n4' }).click()
+        await dialog.getByRole('cell', { name: 'n9', exact: true }).first().waitFor()
+        expect(submitted).toEqual([])
+        await dialog.getByRole('button', { name: 'Decommission n4' }).click()
+        await until(() => submitted.length === 1)
+        expect(await tab.evaluate("document.activeElement.closest('dialog') !== null")).toBe(true)
+        await tab.close()
+      })
+
+      test('calls no node safe to stop while its agent does not respond, and reports a failed lookup', async () => {
+        const tab = await openPage(cluster.url('n1'))
+        await waitForCanStop(tab, 'yes', 5)
+        await tab.route('**/v1/**', (route) => route.abort())
+        await waitForCanStop(tab, 'unknown', 5)
+        await tab.getByRole('searchbox', { name: 'Key' }).fill('a')
+        await clickButton('Find', tab)
+        await tab.locator('.key output', { hasText: /\w/ }).waitFor()
+        await tab.getByRole('heading', { name: 'Keyspaces' }).scrollIntoViewIfNeeded()
+        const banner = await tab.getByRole('region', { name: 'State' }).boundingBox()
+        expect(banner?.y).toBeGreaterThanOrEqual(0)
+        await tab.unrouteAll()
+        await waitForCanStop(tab, 'yes', 5)
+        await tab.close()
+      })
+
+      test('shows no remaining time for a movement that waits for a node', async () => {
+        const tab = await browser.newPage()
+        const stream = {
+          node: 'n2',
+          ranges: 2,
+          rangesDone: 1,
+          fraction: 0.5,
+          bytes: 9,
+          bytesLeft: 9,
+        }
+        const copies = [{ ...stream, secondsLeft: 9, waitsFor: [] }]
+        const move = {
+          id: 'a1',
+          kind: 'leave',
+          what: 'leave n5',
+          hostIds: [],
+          stage: 'prepare',
+          since: 3,
+          share: 0.1,
+        }
+        const moves = [{ ...move, copies, waitsFor: 'waits for n4', next: 'Start n4.' }]
+        await tab.route(/v1\/moves/, (route) =>
+          route.fulfill({ json: { ...IDLE_MOVES, epoch: 2, moves } }),
+        )
+        await tab.goto(cluster.url('n1'))
+        const text = await tab.locator('.moves').innerText()
+        await tab.close()
+        expect(text).toContain('waits for n4')
+        expect(text).not.toMatch(/remaining|left/)
+      })
+
+      const editResponses = (tab: Page, url: RegExp, edit: (json: string) => string) =>
+        tab.route(url, async (route) => {
+          const response = await route.fetch()
+          await route.fulfill({ response, body: edit(await response.text()) })
+        })
+
+      test('keeps a lookup in its keyspace when another one sorts first', async () => {
+        const tab = await openPage(cluster.url('n1'))
+        await tab.getByRole('searchbox', { name: 'Key' }).fill('a')
+        await clickButton('Find', tab)
+        await editResponses(tab, /v1\/cluster/, (json) =>
+          json.replace(
+            /"keyspaces": ?\[([^]*?"shop"[^]*?\})\s*\]/,
+            (_, shop: string) => `"keyspaces":[${shop.replace('"shop"', '"cart"')},${shop}]`,
+          ),
+        )
+        await tab.getByRole('option', { name: 'cart' }).waitFor({ state: 'attached' })
+        expect(await tab.locator('.key select').inputValue()).toBe('shop')
+        await tab.unrouteAll({ behavior: 'ignoreErrors' })
+        await tab.close()
+      })
+
+      test('cuts off neither the nodes nor the settings at any width', async () => {
+        const tab = await browser.newPage()
+        await editResponses(tab, /v1\/status/, (json) =>
+          json.replaceAll('"load"', '"requestRate":12345,"load"'),
+        )
+        await tab.goto(cluster.url('n1'))
+        await tab.getByRole('columnheader', { name: 'Req/s' }).waitFor()
+        await clickButton('n2', tab)
+        await tab.getByText('Cluster settings', { exact: true }).click()
+        await tab.locator('table.settings').waitFor()
+        for (const width of [390, 700, 960, 1024, 1130, 1200, 1280]) {
+          await tab.setViewportSize({ width, height: 800 })
+          const hidden =
+            await tab.evaluate(`[...document.querySelectorAll('table:has(.owns), table.settings')]
+            .map(({ parentElement: box }) => box.scrollWidth - box.clientWidth)`)
+          expect({ width, hidden }).toEqual({ width, hidden: [0, 0] })
+        }
+        await tab.unrouteAll({ behavior: 'ignoreErrors' })
+        await tab.close()
+      })
+
       test("on a phone, the table of nodes fits with a cloud host's default name", async () => {
         const tab = await openPage(cluster.url('n1'), PHONE)
         const name = tab.getByRole('button', { name: 'n2', exact: true }).first()
@@ -447,7 +593,7 @@ describeWithBrowser(
       field.form.requestSubmit()
     })()`)
       await dialog.getByRole('status').getByText('unseen').waitFor()
-      await clickButton('Cancel')
+      await clickButton('Close')
       expect(writeRequests.length).toBeGreaterThan(0)
       expect(writeRequests.filter((body) => !body.includes('"dry":true'))).toEqual([])
 
@@ -477,6 +623,7 @@ describeWithBrowser(
       expect(await banner.locator('.impact').textContent()).toContain('QUORUM')
       expect(await banner.locator('.action').textContent()).toContain('n3')
       expect(await banner.innerText()).not.toMatch(/--replace|murmur remove/)
+      await banner.getByText(/^Cause: .*process/).waitFor()
       await banner.locator('summary').click()
       await banner.locator('code', { hasText: '--replace n3' }).waitFor()
       await banner.locator('code', { hasText: 'murmur remove n3' }).waitFor()
@@ -524,11 +671,13 @@ describeWithBrowser(
 
     /** Decommissions n5. The page must show when that is complete. */
     async function expectDecommission(): Promise<void> {
+      const ownPage = await openPage(cluster.url('n5'))
       await clickButton('n5')
       await clickButton('Decommission n5')
       const dialog = page.getByRole('dialog')
       await dialog.getByText('murmur decommission n5').waitFor()
       await dialog.getByRole('cell', { name: 'shop' }).first().waitFor()
+      await dialog.getByLabel('To confirm').fill('n5')
       await dialog.getByRole('button', { name: 'Decommission n5' }).click()
       await waitForText(/remaining|streaming is complete/)
       await clickButton('Close')
@@ -559,6 +708,10 @@ describeWithBrowser(
         [page.locator('#nodes-title'), change].map((each) => each.boundingBox()),
       )
       expect(boxes[0]?.y).toBeLessThan(boxes[1]?.y ?? 0)
+      await ownPage.getByRole('heading', { name: 'n5 has left the cluster.' }).waitFor()
+      await ownPage.close()
+      // Its selection has ended.
+      expect(await page.locator('.ring .dimmed').count()).toBe(0)
       // A node that has left is not drawn, and so is not in the legend.
       await waitForFigure('Nodes up', /^4 of 4$/)
       expect(await page.locator('.legend .node.down').count()).toBe(0)
@@ -575,7 +728,10 @@ describeWithBrowser(
         return (await picture.count()) === 1
       })
       await waitForText(/Showing the ring at [\d:]+, epoch \d+\./)
-      await page.keyboard.press('End')
+      // A lookup shows the replicas of that time.
+      await page.getByRole('searchbox', { name: 'Key' }).fill('then')
+      await Promise.all([page.waitForRequest(/endpoints.*epoch=/), clickButton('Find')])
+      await page.getByRole('slider').press('End')
       await picture.waitFor({ state: 'detached' })
     }
 

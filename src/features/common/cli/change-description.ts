@@ -122,10 +122,11 @@ function explainRatification({ votes }: ChangeSteps): string | undefined {
 }
 
 function describeStreaming({ what, phase, streams = [], result }: ChangeSteps): string | undefined {
-  const receivers = streams.map(({ node }) => node)
+  // After a change of replication, a stream may only compare the ranges that its node already has.
+  const receivers = what.startsWith('alter ') ? [] : streams.map(({ node }) => node)
   if (result === undefined) {
     if (phase !== 'moving') return undefined
-    if (streams.length === 0) return 'ranges are passing to their new replicas'
+    if (receivers.length === 0) return 'ranges are passing to their new replicas'
     const fraction = streams.reduce((sum, each) => sum + each.fraction, 0) / streams.length
     return describeReceipt(receivers, `${formatShare(fraction, 0)} of `)
   }

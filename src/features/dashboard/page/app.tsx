@@ -38,6 +38,7 @@ export function App() {
   // latest version.
   const pastEntry =
     draggedEntry && (historyEntries.find(({ id }) => id === draggedEntry.id) ?? draggedEntry)
+  const isOutdated = liveState.unreachableSince !== undefined
   // Memoized, because these panels change only with the next view and not with each event.
   const panels = useMemo(() => {
     if (view === undefined) return null
@@ -45,10 +46,15 @@ export function App() {
       <div class="columns">
         <RingPanel view={view} pastEntry={pastEntry} selectedHostId={selected} onSelect={toggle} />
         <div>
-          <MovesPanel moves={view.moves} />
-          <ChangeStepsPanel changes={changes} events={events} view={view} />
+          {!isOutdated && <MovesPanel moves={view.moves} />}
+          {!isOutdated && <ChangeStepsPanel changes={changes} events={events} view={view} />}
           <FiguresPanel view={view} />
-          <NodesPanel view={view} selectedHostId={selected} onSelect={toggle} />
+          <NodesPanel
+            view={view}
+            isOutdated={isOutdated}
+            selectedHostId={selected}
+            onSelect={toggle}
+          />
           <OwnershipChangePanel change={changes[0]} />
           <ServicesPanel time={view.time} />
           <KeyspacesPanel view={view} />
@@ -57,24 +63,21 @@ export function App() {
         </div>
       </div>
     )
-  }, [view, pastEntry, selected])
+  }, [view, pastEntry, selected, isOutdated])
   if (authError !== undefined) return <SignIn error={authError} onSignedIn={() => live.resume()} />
   if (view === undefined) {
-    const isUnreachable = liveState.unreachableSince !== undefined
     return (
-      <main class="quiet">
-        {isUnreachable ? 'Cannot reach the agent. Retrying …' : 'Loading …'}
-      </main>
+      <main class="quiet">{isOutdated ? 'Cannot reach the agent. Retrying …' : 'Loading …'}</main>
     )
   }
   return (
     <ChangeProvider
       self={{ hostId: view.self.hostId, clusterId: view.cluster.clusterId }}
-      roles={liveState.unreachableSince === undefined ? view.access.roles : NO_ROLES}
+      roles={isOutdated ? NO_ROLES : view.access.roles}
       onSubmitted={() => live.refreshSoon()}
     >
       <PageHeader liveState={liveState} view={view} onTokenChange={() => live.resume()} />
-      <main>
+      <main class={isOutdated ? 'outdated' : undefined}>
         <HeadlinePanel liveState={liveState} view={view} />
         {panels}
         <HistoryPanel
@@ -103,7 +106,7 @@ function useSelectedNode(
     addEventListener('hashchange', follow)
     return () => removeEventListener('hashchange', follow)
   }, [])
-  const nodes = view?.status.nodes ?? []
+  const nodes = view?.status.nodes.filter(({ state }) => state !== 'left') ?? []
   const findByName = (name: string | undefined) => nodes.filter((node) => node.name === name)
   const selected = (nodes.find(({ hostId }) => hostId === wanted) ?? findByName(wanted)[0])?.hostId
   const toggle = (hostId: string): void => {

@@ -5,10 +5,15 @@ import type { PreviewResponse } from '../../../../client/change-schemas.js'
 import { CLUSTER_ID_HEADER, HOST_ID_HEADER } from '../../../../client/identity-headers.js'
 import { DROP_WAIT_MS } from '../../../../client/keyspace-drop.js'
 import { getResponseSchema } from '../../../../client/route-types.js'
-import { isErrorResponse, formatRequestError, sendJsonRequest as request, RESPONSE_TIMEOUT_MS } from '../live/api.js'
+import {
+  isErrorResponse,
+  formatRequestError,
+  sendJsonRequest as request,
+  RESPONSE_TIMEOUT_MS,
+} from '../live/api.js'
 import { CopyableCommand, AgentMessage } from '../message.js'
 import type { ChangeDraft, DraftInput } from './draft.js'
-import { Preview } from './preview.js'
+import { Preview, summarizeOutcome } from './preview.js'
 
 export interface ChangeTarget {
   readonly hostId: string
@@ -28,18 +33,20 @@ interface ChangeDialogProps {
 }
 
 const SUBMITTED_MESSAGE = 'Submitted. The change continues even if you close this page.'
+const OUTDATED_MESSAGE = 'Not submitted, because the cluster has changed. This is the new preview.'
 const UNKNOWN_OUTCOME_MESSAGE =
   'No response from the agent. The change may have been applied; check before you retry.'
 
 /** The dialog's progress: nothing sent yet, previewed, rejected or submitted. */
 type Stage =
   | { readonly kind: 'open' }
-  | { readonly kind: 'previewed'; readonly preview: PreviewResponse }
+  | { readonly kind: 'previewed'; readonly preview: PreviewResponse; readonly hasChanged: boolean }
   | { readonly kind: 'rejected'; readonly message: string }
   | { readonly kind: 'submitted' }
 
 export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDialogProps) {
   const dialogRef = useRef<HTMLDialogElement>(null)
+  const statusRef = useRef<HTMLDivElement>(null)
   const initialValues = Object.fromEntries(
     (draft.fields ?? []).map(({ name, value }) => [name, value]),
   )
@@ -60,28 +67,35 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
       updateStage({ kind: 'rejected', message: problem })
       return
     }
-    if (!dry) setSent(true)
-    try {
-      const response = await request({
-        ...build(dry),
+    const post = (isDry: boolean) =>
+      request({
+        ...build(isDry),
         headers: buildIdentityHeaders(draft, target),
         timeoutMs: RESPONSE_TIMEOUT_MS + DROP_WAIT_MS,
       })
-      if (dry)
-        updateStage({
-          kind: 'previewed',
-          preview: v.parse(getResponseSchema('POST /v1/changes'), response),
-        })
+    let mayBeApplied = false
+    if (!dry) setSent(true)
+    try {
+      // The preview on the screen may be old, so it is repeated just before the change.
+      const preview = draft.hasPreview
+        ? v.parse(getResponseSchema('POST /v1/changes'), await post(true))
+        : undefined
+      const isAsShown =
+        preview === undefined ||
+        (stage.kind === 'previewed' &&
+          summarizeOutcome(preview) === summarizeOutcome(stage.preview))
+      if (preview !== undefined && (dry || !isAsShown))
+        updateStage({ kind: 'previewed', preview, hasChanged: !dry })
       else {
+        mayBeApplied = true
+        await post(false)
         updateStage({ kind: 'submitted' })
         onSubmitted()
       }
     } catch (error) {
-      updateStage({
-        kind: 'rejected',
-        message:
-          dry || isErrorResponse(error) ? formatRequestError(error) : UNKNOWN_OUTCOME_MESSAGE,
-      })
+      const isUnknown = mayBeApplied && !isErrorResponse(error)
+      const message = isUnknown ? UNKNOWN_OUTCOME_MESSAGE : formatRequestError(error)
+      updateStage({ kind: 'rejected', message })
     }
     if (!dry) setSent(false)
   }
@@ -111,13 +125,27 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
           event.preventDefault()
           // Pressing Enter twice must submit the change only once.
           if (isSent || stage.kind === 'submitted') return
-          if (!canSubmit || isConfirmed) void send(draft.hasPreview && !canSubmit)
+          if (canSubmit && !isConfirmed) return
+          // A further Enter must not submit the next preview unseen, and the controls may disappear.
+          if (canSubmit || document.activeElement instanceof HTMLButtonElement)
+            statusRef.current?.focus()
+          void send(draft.hasPreview && !canSubmit)
+        }}
+        onKeyDown={(event) => {
+          if (event.key !== 'Enter' || event.target instanceof HTMLTextAreaElement) return
+          // In a field, Enter only previews. The key may also still be down from opening the dialog.
+          const isInField =
+            event.target instanceof HTMLInputElement && event.target.name !== 'confirm'
+          if (event.repeat || (isInField && canSubmit)) event.preventDefault()
         }}
       >
         <h2 id="change-title">{draft.title}</h2>
         {draft.description !== undefined && <p class="free-text">{draft.description}</p>}
         <Fields draft={draft} input={input} isSent={isSent} onInputChange={setInput} />
-        <div role="status">
+        <div role="status" ref={statusRef} tabIndex={-1}>
+          {stage.kind === 'previewed' && stage.hasChanged && (
+            <p class="critical">{OUTDATED_MESSAGE}</p>
+          )}
           {stage.kind === 'previewed' && <Preview preview={stage.preview} />}
           {stage.kind === 'rejected' && (
             <p class="critical">
@@ -157,7 +185,7 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
             </button>
           )}
           <button type="button" onClick={() => dialogRef.current?.close()}>
-            {stage.kind === 'submitted' ? 'Close' : 'Cancel'}
+            Close
           </button>
         </p>
       </form>

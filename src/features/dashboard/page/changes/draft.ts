@@ -3,6 +3,7 @@
  * the API request from their values.
  */
 import { toCommandLabel } from '../../../../base/change-labels.js'
+import { escapeText } from '../../../../base/escape-text.js'
 import { shellQuote } from '../../../../base/shell-quote.js'
 import type { NodeResponse } from '../../../../client/response-schemas.js'
 import {
@@ -73,9 +74,23 @@ function createRingRequest(body: ChangeBody, command: string): DraftRequest {
   return { build, command }
 }
 
+/** The page shows invisible characters as escapes, which a shell decodes only in `$'...'`. */
+function quoteVisibly(text: string): string {
+  if (escapeText(text) === text) return shellQuote(text)
+  const escaped = Array.from(text.replaceAll(/['\\]/g, '\\$&'), (character) =>
+    escapeText(character) === character
+      ? character
+      : Array.from(
+          new TextEncoder().encode(character),
+          (byte) => `\\x${byte.toString(16).padStart(2, '0')}`,
+        ).join(''),
+  )
+  return `$'${escaped.join('')}'`
+}
+
 /** Builds a `murmur` command line, skipping empty arguments. */
 function formatCommand(...args: readonly string[]): string {
-  return ['murmur', ...args.filter((word) => word !== '').map(shellQuote)].join(' ')
+  return ['murmur', ...args.filter((word) => word !== '').map(quoteVisibly)].join(' ')
 }
 
 /**
@@ -84,7 +99,7 @@ function formatCommand(...args: readonly string[]): string {
  */
 export function formatCommandWithText(command: string, ...texts: readonly string[]): string {
   const end = texts.some((text) => text.startsWith('-')) ? ' --' : ''
-  return [`murmur ${command}${end}`, ...texts.map(shellQuote)].join(' ')
+  return [`murmur ${command}${end}`, ...texts.map(quoteVisibly)].join(' ')
 }
 
 /** The request uses the host ID, because two nodes may share a name. */
@@ -93,6 +108,7 @@ export function decommissionDraft(node: NodeRef): ChangeDraft {
   return {
     title: `Decommission ${name}`,
     risk: 'Force, even if fewer nodes or racks remain than the replication factor needs',
+    confirmationText: name,
     hasPreview: true,
     request: ({ isRiskAccepted: force }) =>
       createRingRequest(
@@ -175,23 +191,28 @@ export const bootstrapDraft: ChangeDraft = {
 }
 
 export function cancelDraft(id: string, what: string): ChangeDraft {
-  return createSimpleDraft(
-    `Cancel: ${toCommandLabel(what) || id}`,
-    { kind: 'cancel', id },
-    ['cancel', id],
-    true,
-  )
+  const title = `Cancel: ${toCommandLabel(what) || id}`
+  const draft = createSimpleDraft(title, { kind: 'cancel', id }, ['cancel', id], true)
+  const description =
+    'If the join has started, the node is banned and its agent exits. It can join again only with ' +
+    'an empty data directory.'
+  return what.startsWith('join ') ? { ...draft, description } : draft
 }
 
 export const rebalanceDraft: ChangeDraft = {
   title: 'Rebalance the ring',
   fields: [{ name: 'bar', label: 'Max. imbalance (ratio to fair share)', value: '1.05' }],
   hasPreview: true,
-  request: ({ values: { bar = '' } }) =>
-    createRingRequest(
-      { kind: 'rebalance', bar: Number(bar) },
+  request: ({ values: { bar = '' } }) => {
+    const ratio = Number(bar)
+    const request = createRingRequest(
+      { kind: 'rebalance', bar: ratio },
       formatCommand('rebalance', '--max-imbalance', bar),
-    ),
+    )
+    return ratio >= 1.001 && ratio <= 10
+      ? request
+      : { ...request, problem: 'The imbalance must be a number from 1.001 to 10, such as 1.05.' }
+  },
 }
 
 /**
@@ -220,9 +241,11 @@ export function keyspaceDraft(
         { kind, keyspace: named, replication: factors ?? {} },
         formatCommand('keyspace', kind, named, '--replication', wanted),
       )
-      return factors === undefined
-        ? { ...request, problem: `Replication factor: ${formatReplicationError(wanted)}` }
-        : request
+      if (factors === undefined)
+        return { ...request, problem: `Replication factor: ${formatReplicationError(wanted)}` }
+      return /^\w{1,48}$/.test(named)
+        ? request
+        : { ...request, problem: 'The name must have 1 to 48 letters, digits and underscores.' }
     },
   }
 }

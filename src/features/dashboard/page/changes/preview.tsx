@@ -105,3 +105,12 @@ function OwnershipChanges({ plan }: { readonly plan: NonNullable<PreviewResponse
     </>
   )
 }
+
+/**
+ * What an operator agrees to. It omits the epoch and the sizes, which change all the time in a busy
+ * cluster.
+ */
+export function summarizeOutcome({ verdict, warnings = [], plan }: PreviewResponse): string {
+  const shares = plan?.nodes.map(({ name, ownership }) => `${name} ${formatShare(ownership.after)}`)
+  return JSON.stringify([verdict, warnings.map(({ code }) => code), shares?.sort()])
+}

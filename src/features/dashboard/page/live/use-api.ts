@@ -1,7 +1,7 @@
 /** A hook for panels that need API data beyond the shared view. */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type * as v from 'valibot'
-import type { ClientError } from '../../../../client/client-error.js'
+import { ClientError } from '../../../../client/client-error.js'
 import {
   buildHttpRequest,
   type ResponseSchema,
@@ -61,6 +61,9 @@ export function useApi<R extends Route>(
         if (isActive) setResult({ data: response, path })
       } catch (error) {
         if (isActive && isErrorResponse(error)) setResult({ error, path })
+        // Without a response, the last one to the same request stays.
+        else if (isActive && error instanceof ClientError)
+          setResult((last) => (last.path === path ? last : { error, path }))
         // An agent that is stopping or overloaded rejects requests that would succeed later.
         const isTransient = !isErrorResponse(error) || error.status === 408 || error.status >= 500
         if (isActive && isTransient) timer = setTimeout(() => void fetchData(), RETRY_DELAY_MS)

@@ -28,6 +28,9 @@ export interface DashboardView {
   readonly access: v.InferOutput<ResponseSchema<'GET /v1/access'>>
 }
 
+/** This long after its start, an agent has found all members and knows their state. */
+export const STARTUP_MS = 15_000
+
 /** Whether any node reports a data size, which a cluster without a data store never does. */
 export function storesData({ status }: DashboardView): boolean {
   return status.nodes.some(({ load }) => load !== null)

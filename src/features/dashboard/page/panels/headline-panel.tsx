@@ -16,8 +16,10 @@ import { findSuggestedDraft } from '../changes/steps.js'
 import { AgentMessage } from '../message.js'
 import { formatStepTexts, StepList } from '../step-list.js'
 import type { LiveState } from '../live/live.js'
-import type { DashboardView } from '../live/view.js'
+import { STARTUP_MS, type DashboardView } from '../live/view.js'
 import { formatTimeOfDay } from '../format.js'
+import { useApi } from '../live/use-api.js'
+import { findOutages } from './outages.js'
 
 interface HeadlinePanelProps {
   readonly liveState: LiveState
@@ -41,6 +43,9 @@ export function HeadlinePanel({ liveState, view }: HeadlinePanelProps) {
           <p class="impact">
             <AgentMessage text={impact} />
           </p>
+        )}
+        {code === 'node.down' && findings.length === 1 && (
+          <DownCause node={first?.node} time={view.time} />
         )}
         {action !== undefined && (
           <p class="action">
@@ -67,6 +72,16 @@ export function HeadlinePanel({ liveState, view }: HeadlinePanelProps) {
       )}
     </section>
   )
+}
+
+function DownCause({ node, time }: { readonly node: string | undefined; readonly time: number }) {
+  const { data, isStale } = useApi(
+    'GET /v1/explain/:node',
+    node === undefined ? undefined : { node },
+    time,
+  )
+  const outage = isStale ? undefined : findOutages(data?.evidence ?? []).at(-1)
+  return outage?.to === null ? <p class="soft wide">Cause: {outage.cause}.</p> : null
 }
 
 function summarizeDetails(steps: number, findings: number): string {
@@ -128,9 +143,22 @@ interface BannerState extends Omit<Headline, 'advice'> {
 export function getBannerState(liveState: LiveState, view: DashboardView): BannerState {
   const headline =
     getUnreachableHeadline(liveState, view) ?? createHeadline(view.doctor, view.moves)
-  const isWell = headline.code === '' && view.doctor.unknown === undefined
+  const isWell =
+    liveState.unreachableSince === undefined &&
+    headline.code === '' &&
+    view.doctor.unknown === undefined
+  if (isWell && isUnsureOfLockVoters(view)) {
+    const cause = `${view.self.name} has just started, and cannot tell yet which nodes can stop.`
+    return { ...headline, cause, tone: 'warn' }
+  }
   const tone = headline.isCritical ? 'bad' : isWell ? 'ok' : 'warn'
   return { ...headline, tone }
+}
+
+/** After its start, an agent assumes that the lock voters have just started too, and still wait. */
+function isUnsureOfLockVoters({ self, doctor }: DashboardView): boolean {
+  const reasons = doctor.needed.flatMap((node) => node.reasons)
+  return self.uptime * 1000 < STARTUP_MS && reasons.some(({ code }) => code === 'locks.frozen')
 }
 
 /**
@@ -147,16 +175,24 @@ function RunbookLink({ code }: { readonly code: string }) {
 
 /** Returns the headline for an unresponsive agent, which warns that the page may be outdated. */
 function getUnreachableHeadline(
-  { unreachableSince }: LiveState,
+  { unreachableSince, events }: LiveState,
   { self }: DashboardView,
 ): Omit<Headline, 'advice'> | undefined {
   if (unreachableSince === undefined) return undefined
+  const last = events.findLast(({ event }) => event === 'agent.ready' || event === 'agent.stopping')
+  const hasLeft = last?.['how'] === 'leave'
   return {
-    cause: `${self.name} has not responded since ${formatTimeOfDay(unreachableSince, Date.now())}.`,
+    cause: hasLeft
+      ? `${self.name} has left the cluster.`
+      : `${self.name} has not responded since ${formatTimeOfDay(unreachableSince, Date.now())}.`,
     impact: 'This page shows the last known state, which may be outdated.',
-    steps: ['Check that the agent is running, or open the dashboard of another agent.'],
+    steps: [
+      hasLeft
+        ? 'Open the dashboard of another agent.'
+        : 'Check that the agent is running, or open the dashboard of another agent.',
+    ],
     code: '',
-    isCritical: true,
+    isCritical: !hasLeft,
     findings: [],
   }
 }

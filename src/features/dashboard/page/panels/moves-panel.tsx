@@ -22,7 +22,7 @@ export function MovesPanel({ moves: response }: { readonly moves: MovesResponse 
       <h2 id="moves-title">Ring changes</h2>
       <ul class="moves">
         {[...groupBy(moves, ({ id, batch }) => batch ?? id)].map(([id, parts]) => (
-          <MoveItem key={id} parts={parts} />
+          <MoveItem key={id} parts={parts} isFrozen={response.frozen} />
         ))}
         {intents.map(({ id, what, stateSince, startsAt, why }) => (
           <li key={id}>
@@ -48,20 +48,30 @@ export function MovesPanel({ moves: response }: { readonly moves: MovesResponse 
 }
 
 /** The parts of a batch stream and finish together, but each can be cancelled alone. */
-function MoveItem({ parts }: { readonly parts: readonly Move[] }) {
+function MoveItem({
+  parts,
+  isFrozen,
+}: {
+  readonly parts: readonly Move[]
+  readonly isFrozen: boolean
+}) {
   const [first] = parts
   if (first === undefined) return null
   const move = { ...first, copies: parts.flatMap(({ copies }) => copies) }
   const others = parts.slice(1).map(({ what }) => getChangeSubject(what))
+  // Only a movement with an obstacle has advice. The other streams go on, but cannot end it.
+  const isBlocked = isFrozen || Boolean(move.next)
+  const obstacle = move.waitsFor ?? 'waits for a majority of the ring voters'
   const title = [toCommandLabel(first.what), ...others].join(', ')
   return (
     <li>
       <p>
-        <strong>{title}</strong>: {formatRemainingTime(move)}
+        <strong>{title}</strong>:{' '}
+        {isBlocked ? <AgentMessage text={`${obstacle}.`} /> : formatRemainingTime(move)}
       </p>
       <progress aria-label={title} value={estimateProgress(move)} />
       <span class="soft">
-        {formatStreamingState(move)} {formatSince(move.stageSince)}
+        {isBlocked ? '' : formatStreamingState(move)} {formatSince(move.stageSince)}
       </span>
       {move.stage !== 'back' && (
         <p class="buttons">

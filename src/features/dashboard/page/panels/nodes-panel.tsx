@@ -10,7 +10,7 @@ import {
 } from '../../../../cli/layout/ownership.js'
 import { formatPhi } from '../../../../cli/layout/phi.js'
 import { describeBuild, formatCoarseDuration, formatOptionalBytes, formatShare } from '../format.js'
-import { storesData, type ViewNode, type DashboardView } from '../live/view.js'
+import { STARTUP_MS, storesData, type ViewNode, type DashboardView } from '../live/view.js'
 import { groupByRack, type Rack } from '../ring/node-layout.js'
 import { NodeDetail } from './node-detail.js'
 import { ShareBar, ShareBarLegend } from './share-bar.js'
@@ -19,6 +19,8 @@ import { getReplicaLiveness, isStoreDown } from '../../../../base/store-status.j
 
 interface NodesPanelProps {
   readonly view: DashboardView
+  /** Whether the agent has stopped responding since the view. */
+  readonly isOutdated: boolean
   readonly selectedHostId: string | undefined
   readonly onSelect: (hostId: string) => void
 }
@@ -35,7 +37,7 @@ const COLLAPSE_THRESHOLD = 60
  */
 const MIN_FULL_RATIO = 1.35
 
-/** Phones hide the columns of class `wide`; the details of a node repeat their content. */
+/** A narrow table hides the columns of class `wide`; the details of a node repeat their content. */
 function listColumns(view: DashboardView): TableColumn[] {
   return [
     'Node',
@@ -43,7 +45,7 @@ function listColumns(view: DashboardView): TableColumn[] {
     ['Address', 'wide'],
     ['Version', 'wide'],
     ...(storesData(view) ? [['Load', 'number wide'] as const] : []),
-    ...(hasRequestRates(view) ? [['Req/s', 'number'] as const] : []),
+    ...(hasRequestRates(view) ? [['Req/s', 'number rate'] as const] : []),
     ['Owns', 'owns'],
     'Can stop',
   ]
@@ -53,10 +55,11 @@ function hasRequestRates({ status }: DashboardView): boolean {
   return status.nodes.some(({ requestRate }) => requestRate !== undefined)
 }
 
-export function NodesPanel({ view, selectedHostId, onSelect }: NodesPanelProps) {
+export function NodesPanel({ view, isOutdated, selectedHostId, onSelect }: NodesPanelProps) {
   const [searchInput, setQuery] = useState('')
   const racks = groupByRack(view.status.nodes)
-  const unsafeToStop = new Set(view.doctor.needed.map(({ hostId }) => hostId))
+  const isKnown = !isOutdated && view.doctor.unknown === undefined
+  const unsafeToStop = isKnown ? new Set(view.doctor.needed.map(({ hostId }) => hostId)) : undefined
   const count = racks.reduce((sum, { nodes }) => sum + nodes.length, 0)
   // With fewer nodes the search field is hidden, so a leftover query could not be cleared.
   const query = count > COLLAPSE_THRESHOLD ? searchInput : ''
@@ -91,10 +94,10 @@ export function NodesPanel({ view, selectedHostId, onSelect }: NodesPanelProps) 
   )
 }
 
-interface RackRowsProps extends NodesPanelProps {
+interface RackRowsProps extends Omit<NodesPanelProps, 'isOutdated'> {
   readonly rack: Rack<ViewNode>
-  /** The host IDs of the nodes that are not safe to stop. */
-  readonly unsafeToStop: ReadonlySet<string>
+  /** The host IDs of the nodes that are not safe to stop; undefined if that is unknown. */
+  readonly unsafeToStop: ReadonlySet<string> | undefined
   /** Filters nodes by part of a name or the start of an address; '' for no filter. */
   readonly query: string
   /** The multiple of its fair share that fills a node's bar. */
@@ -132,7 +135,7 @@ function RackRows({ query, showsRackName, isCollapsible, ...rest }: RackRowsProp
         <NodeRow
           key={node.hostId}
           {...{ node, view, onSelect, fullRatio }}
-          isUnsafeToStop={unsafeToStop.has(node.hostId)}
+          isUnsafeToStop={unsafeToStop?.has(node.hostId)}
           isSelected={node.hostId === selectedHostId}
         />
       ))}
@@ -148,8 +151,10 @@ interface RackSummaryProps extends Pick<RackRowsProps, 'rack' | 'view' | 'unsafe
 function RackSummary({ rack, view, unsafeToStop, isOpen, onToggle }: RackSummaryProps) {
   const { nodes } = rack
   const stoppable = nodes.filter(
-    ({ hostId, liveness }) => liveness !== 'down' && !unsafeToStop.has(hostId),
+    ({ hostId, liveness }) => liveness !== 'down' && unsafeToStop?.has(hostId) === false,
   )
+  const canStop =
+    stoppable.length === nodes.length ? 'yes' : `${stoppable.length} of ${nodes.length}`
   return (
     <tr class="sum">
       <th scope="rowgroup">
@@ -166,16 +171,14 @@ function RackSummary({ rack, view, unsafeToStop, isOpen, onToggle }: RackSummary
         <td class="number wide">{formatOptionalBytes(sumKnown(nodes.map(({ load }) => load)))}</td>
       )}
       {hasRequestRates(view) && (
-        <td class="number">{sumKnown(nodes.map(({ requestRate }) => requestRate ?? null))}</td>
+        <td class="number rate">{sumKnown(nodes.map(({ requestRate }) => requestRate ?? null))}</td>
       )}
       <td>
         <div class="share">
           <span>{formatShare(sumKnown(nodes.map(getShownShare)))}</span>
         </div>
       </td>
-      <td>
-        {stoppable.length === nodes.length ? 'yes' : `${stoppable.length} of ${nodes.length}`}
-      </td>
+      <td>{unsafeToStop === undefined ? 'unknown' : canStop}</td>
     </tr>
   )
 }
@@ -209,7 +212,7 @@ interface NodeRowProps {
   readonly node: ViewNode
   readonly view: DashboardView
   readonly fullRatio: number
-  readonly isUnsafeToStop: boolean
+  readonly isUnsafeToStop: boolean | undefined
   readonly isSelected: boolean
   readonly onSelect: (hostId: string) => void
 }
@@ -218,12 +221,13 @@ function NodeRow({ node, view, fullRatio, isUnsafeToStop, isSelected, onSelect }
   const { hostId, name, liveness, state, since, load, address } = node
   const share = getShownShare(node)
   const fairShare = node.fairShare ?? 0
-  const canStop = liveness === 'down' ? '' : isUnsafeToStop ? 'no' : 'yes'
+  const verdict = isUnsafeToStop === undefined ? 'unknown' : isUnsafeToStop ? 'no' : 'yes'
+  const canStop = liveness === 'down' ? '' : verdict
   const health = isStoreDown(node) ? `store ${node.store?.state}` : getReplicaLiveness(node)
   // `since` concerns the agent, not its store.
   const when =
     since && !isStoreDown(node) && !node.unknown
-      ? ` for ${formatCoarseDuration(view.time - Date.parse(since))}`
+      ? ` for ${isFoundAtStart(node, view) ? 'over ' : ''}${formatCoarseDuration(view.time - Date.parse(since))}`
       : ''
   return (
     <>
@@ -254,7 +258,7 @@ function NodeRow({ node, view, fullRatio, isUnsafeToStop, isSelected, onSelect }
           {formatVersion(node, view)}
         </td>
         {storesData(view) && <td class="number wide">{formatOptionalBytes(load)}</td>}
-        {hasRequestRates(view) && <td class="number">{node.requestRate}</td>}
+        {hasRequestRates(view) && <td class="number rate">{node.requestRate}</td>}
         <td>
           <div class="share">
             <span>{formatShare(share)}</span>
@@ -278,6 +282,16 @@ function NodeRow({ node, view, fullRatio, isUnsafeToStop, isSelected, onSelect }
       )}
     </>
   )
+}
+
+/** Whether the node ran before this agent started, which therefore knows only a part of its time. */
+function isFoundAtStart(
+  { generation, since }: ViewNode,
+  { status, self, time }: DashboardView,
+): boolean {
+  const own = status.nodes.find(({ hostId }) => hostId === self.hostId)
+  const foundAfter = Date.parse(since ?? '') - (time - self.uptime * 1000)
+  return generation < (own?.generation ?? 0) && foundAfter < STARTUP_MS
 }
 
 /** A suspect's phi, against the threshold at which the agent marks it down. */

@@ -12,6 +12,8 @@ interface KeyFormProps {
   readonly keyspaces: readonly string[]
   readonly keyspace: string
   readonly onKeyspace: (name: string) => void
+  /** The epoch of the ring that is shown; undefined for the present. */
+  readonly epoch: number | undefined
   /** The time of the last view. */
   readonly time: number
   readonly onFound: (found: EndpointsResponse | undefined) => void
@@ -20,13 +22,13 @@ interface KeyFormProps {
 }
 
 export function KeyForm(props: KeyFormProps) {
-  const { keyspaces, keyspace, time, onKeyspace, onFound, children } = props
+  const { keyspaces, keyspace, epoch, time, onKeyspace, onFound, children } = props
   const [key, setKey] = useState('')
   const [submittedKey, setSubmittedKey] = useState('')
   // Refetched with each view, since the key may move and its replicas may go down or recover.
   const { data, error, isStale } = useApi(
     'GET /v1/endpoints',
-    submittedKey === '' ? undefined : { keyspace: keyspace || 'any', key: submittedKey },
+    submittedKey === '' ? undefined : { keyspace: keyspace || 'any', key: submittedKey, epoch },
     time,
   )
   // Hide a stale response, so that one key's row is never shown for another key.
@@ -40,6 +42,8 @@ export function KeyForm(props: KeyFormProps) {
         onSubmit={(event) => {
           event.preventDefault()
           setSubmittedKey(key)
+          // Otherwise the lookup would follow whichever keyspace sorts first.
+          onKeyspace(keyspace)
         }}
       >
         <label>
@@ -72,7 +76,9 @@ export function KeyForm(props: KeyFormProps) {
         </output>
       </form>
       {children}
-      {found !== undefined && keyspaces.includes(keyspace) && <RowVersions row={row} time={time} />}
+      {found !== undefined && epoch === undefined && keyspaces.includes(keyspace) && (
+        <RowVersions row={row} time={time} />
+      )}
     </>
   )
 }

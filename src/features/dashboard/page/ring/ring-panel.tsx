@@ -77,6 +77,7 @@ export function RingPanel({ view, pastEntry, selectedHostId, onSelect }: RingPan
       <KeyForm
         keyspaces={names}
         keyspace={keyspace}
+        epoch={epoch ?? undefined}
         time={view.time}
         onKeyspace={setSelectedKeyspace}
         onFound={setFound}
