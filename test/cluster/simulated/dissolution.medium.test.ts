@@ -18,6 +18,7 @@ import {
 /**
  * Adds the hosts of two rings, which cannot reach each other. The first host of each bootstraps it.
  * A name that ends with `disk` has one, and one that ends with `old` runs the previous release.
+ * One that begins with `web` is an application host.
  */
 function createRings(olderNames: readonly string[], youngerNames: readonly string[]) {
   const world = new World({
@@ -28,6 +29,7 @@ function createRings(olderNames: readonly string[], youngerNames: readonly strin
           ...options,
           expect: [olderNames[0], youngerNames[0]].includes(name) ? 1 : 0,
           ephemeral: !name.endsWith('disk'),
+          standby: name.startsWith('web'),
           lockTtl: 5000,
           ...(name.endsWith('old') && { features: BASE_FEATURE_LEVEL }),
         },
@@ -75,6 +77,18 @@ test('the younger ring dissolves although it is larger, and every hold ends', ()
   const next = clients.acquire(nth(older, 0), 'another')
   clients.waitForGrant(next)
   expect(clients.getFencingToken(next)).toBeGreaterThan(Math.max(...tokens))
+})
+
+test('an application host follows its dissolving ring, and does not hold it up', () => {
+  const { world, older, younger } = splitWithHolders(['a'], ['x', 'y'])
+  const host = world.add('web')
+  partitionHosts(world, [...younger, host])
+  world.start(host, [nth(younger, 0).address])
+  world.run(5000)
+  healPartition(world)
+  waitForRingRecord(world, world.hosts, ({ members }) => members.length === 3)
+  expect(listDissolved(world)).toEqual(['web', 'x', 'y'])
+  expect(getRingView(host).clusterId).toBe(getRingView(nth(older, 0)).clusterId)
 })
 
 test('no lock is granted until a holder that has missed the dissolution has stopped', () => {

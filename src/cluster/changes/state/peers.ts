@@ -402,7 +402,7 @@ export class Peers {
   /** Whether a node persists nothing, so that its host ID never returns after it stops. */
   isEphemeral(hostId: HostId): boolean {
     const entry = findMetadataEntry(this.members.getMetadata(hostId), EPHEMERAL_METADATA_KEY)
-    return entry !== undefined || this.ephemeral.has(hostId)
+    return entry !== undefined || this.ephemeral.has(hostId) || this.isApplicationHost(hostId)
   }
 
   isApplicationHost(hostId: HostId): boolean {
