@@ -264,9 +264,9 @@
     wake(now) {
       return this.invoke("wake", now, () => this.machine.wake(now));
     }
-    command(command, now) {
+    command(command2, now) {
       const { machine } = this;
-      if (command.kind === "leave") return this.invoke("leave", now, () => machine.leave?.(now) ?? []);
+      if (command2.kind === "leave") return this.invoke("leave", now, () => machine.leave?.(now) ?? []);
       if (machine.publish === void 0)
         throw new ProtocolError(
           `the scenario makes ${this.name} publish metadata, but the protocol has no publish()`
@@ -275,7 +275,7 @@
       return this.invoke(
         "publish",
         now,
-        () => machine.publish?.(command.key, command.value, now) ?? []
+        () => machine.publish?.(command2.key, command2.value, now) ?? []
       );
     }
     closed(peer, why, now) {
@@ -1748,12 +1748,12 @@
       const random = this.random.fork(`${addressForIndex(host.index)} life ${host.startCount}`);
       const node = this.options.createMachine(host, host.clock.at(this.scheduler.now), random);
       host.node = node;
-      for (const command of commands) this.sendCommand(host, command);
+      for (const command2 of commands) this.sendCommand(host, command2);
       return node;
     }
     /** Sends a command to a host's machine, and performs the effects. */
-    sendCommand(host, command) {
-      this.driver.stepMachine(host, (machine, now) => machine.command(command, now));
+    sendCommand(host, command2) {
+      this.driver.stepMachine(host, (machine, now) => machine.command(command2, now));
     }
     /** Runs one step of a host's machine now, even if the host is paused. */
     drive(host, step) {
@@ -2341,6 +2341,66 @@
     return present === null ? "no longer exists; remove it" : `was renamed to ${present}`;
   }
 
+  // src/base/shell-quote.ts
+  function shellQuote(argument) {
+    return /^[\w@%+=:,./-]+$/.test(argument) ? argument : `'${argument.replaceAll("'", "'\\''")}'`;
+  }
+
+  // src/base/message.ts
+  var StructuredMessage = class {
+    parts;
+    constructor(parts) {
+      const merged = [];
+      for (const part of parts) {
+        const last = merged.at(-1);
+        if (typeof part === "string" && typeof last === "string") merged.splice(-1, 1, last + part);
+        else if (part !== "") merged.push(part);
+      }
+      this.parts = merged;
+    }
+    /** The message in the default style, for help texts and other outputs that have no style. */
+    get text() {
+      return renderMessage(this);
+    }
+    toString() {
+      return this.text;
+    }
+    toJSON() {
+      return this.text;
+    }
+  };
+  function command(fixed, ...args) {
+    return new StructuredMessage([{ command: toArguments(fixed, args) }]);
+  }
+  function toArguments(fixed, args) {
+    return [...fixed.split(" ").filter((word) => word !== ""), ...args.map(String)];
+  }
+  function renderMessage(text2, style = {}) {
+    if (typeof text2 === "string") return text2;
+    return text2.parts.map((part) => renderPart(part, style)).join("");
+  }
+  function renderPart(part, style) {
+    if (typeof part === "string") return part;
+    if ("command" in part) return style.formatCommand?.(part) ?? formatCommandLine(part.command);
+    const flag = `--${part.setting.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+    const asFlag = part.value === void 0 ? flag : `${flag} ${quoteArgument(part.value)}`;
+    return style.formatSetting?.(part) ?? asFlag;
+  }
+  function formatCommandLine(args) {
+    return `\`${["murmur", ...separateNodeNames(args)].map(quoteArgument).join(" ")}\``;
+  }
+  var NODE_COMMANDS = /^(decommission|drain|explain|forget|leave|remove|replace)$/;
+  function separateNodeNames(args) {
+    const [name = "", ...rest] = args;
+    const firstFlag = rest.findIndex((word) => word.startsWith("--"));
+    const nodes = firstFlag < 0 ? rest : rest.slice(0, firstFlag);
+    if (!NODE_COMMANDS.test(name) || !nodes.some((node) => node.startsWith("-"))) return args;
+    return [name, ...rest.slice(nodes.length), "--", ...nodes];
+  }
+  function quoteArgument(word) {
+    return /^~\/[\w./-]*$/.test(word) ? word : shellQuote(word);
+  }
+
   // src/base/settings.ts
   function resolveSettings(declarations, input) {
     const problems = Object.keys(input).filter((name) => !Object.hasOwn(declarations, name)).map((name) => unknownSettingProblem(declarations, name));
@@ -2436,11 +2496,17 @@
       return describeValue(input);
     }
   }
+  var FOREIGN_SETTINGS = /* @__PURE__ */ new Map([
+    ["tags", `give a running agent tags with ${command("tag set KEY=VALUE").text}`],
+    ["datacenter", "its name here is dc"]
+  ]);
   function unknownSettingProblem(declarations, key) {
     const suggestion = suggestName(declarations, key);
     const present = FORMER_SETTINGS.get(key);
     if (present === null || present !== void 0 && present === suggestion)
       return { setting: key, says: `${key}: ${describeRenaming(present)}` };
+    const foreign = "dc" in declarations ? FOREIGN_SETTINGS.get(key) : void 0;
+    if (foreign !== void 0) return { setting: key, says: `${key}: unknown setting; ${foreign}` };
     const hint = suggestion === void 0 ? "" : `, did you mean ${suggestion}?`;
     return { setting: key, says: `${key}: unknown setting${hint}` };
   }
