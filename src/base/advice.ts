@@ -132,7 +132,8 @@ export const SAFE_STOP_CLAUSE = msg`with the command ${SAFE_STOP_COMMAND} on its
 
 /** Placeholder for a directory that the operator chooses. */
 const EMPTY_DIR_PLACEHOLDER = 'EMPTY-DIR'
-const JOIN_TOKEN_HINT = msg`. Get TOKEN from ${remoteCommand('cluster join-token')} on another host`
+/** Explains `--join FILE`. Other users could see a token that is given on the command line. */
+export const JOIN_TOKEN_HINT = msg`. FILE has the output of ${remoteCommand('cluster join-token')} on another host`
 
 /**
  * The recommended steps of a report. `next` holds the same steps as one text, for API responses.
@@ -314,7 +315,7 @@ function buildStartFlags(
   dataDir: string,
 ): string[] {
   return [
-    ...(seeds === undefined ? ['--join', 'TOKEN'] : ['--seeds', seeds.join()]),
+    ...(seeds === undefined ? ['--join', 'FILE'] : ['--seeds', seeds.join()]),
     ...['--data-dir', dataDir],
     ...(dc === undefined ? [] : ['--dc', dc]),
     ...(rack === undefined ? [] : ['--rack', rack]),

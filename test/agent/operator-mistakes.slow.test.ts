@@ -100,7 +100,7 @@ test('--new does not bootstrap a second ring while the cluster is down, and leav
   expect(rejection).toMatchObject({
     next: expect.stringContaining(`\`dataDir: ${old}\` and without`),
   })
-  expect(rejection).toMatchObject({ next: expect.stringContaining('join: TOKEN') })
+  expect(rejection).toMatchObject({ next: expect.stringContaining('join: FILE') })
   expect(existsSync(data)).toBe(false)
   // An earlier release did not record the other members. With such a manifest, --new only warns.
   const manifest = readFileSync(join(old, 'witness.json'), 'utf8')

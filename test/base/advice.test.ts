@@ -15,7 +15,7 @@ const REPLACED: AdvisedStep = { do: 'replace', node: "n'3", rack: 'r 7', when: '
 
 test('an advised command is complete and shell-quoted', () => {
   expect(formatStep(REPLACED)).toContain(
-    "`murmur agent --replace 'n'\\''3' --join TOKEN --data-dir EMPTY-DIR --rack 'r 7'`",
+    "`murmur agent --replace 'n'\\''3' --join FILE --data-dir EMPTY-DIR --rack 'r 7'`",
   )
   expect(getStepCommand(REPLACED)).toContain("n'3")
 })
@@ -25,7 +25,7 @@ test('a replacement command uses --seeds instead of a join token if seeds are gi
   expect(getStepCommand(step)?.join(' ')).toBe(
     "murmur agent --replace n'3 --seeds a:1,b:2 --data-dir EMPTY-DIR --rack r 7 --kv",
   )
-  expect(formatStep(step)).not.toContain('TOKEN')
+  expect(formatStep(step)).not.toContain('FILE')
 })
 
 test('a step starts with its precondition and ends with its risk', () => {

@@ -35,7 +35,7 @@ test('without encryption, the command has the seeds and a reachable bind address
 })
 
 test('with a join token, the command adds --encryption accept if a member only accepts encryption', () => {
-  const joinFlags = '--join TOKEN --data-dir EMPTY-DIR'
+  const joinFlags = '--join FILE --data-dir EMPTY-DIR'
   expect(formatStartFlags('blue', '10.0.0.1', 'require', 'prefer')).toBe(`${joinFlags} --kv`)
   expect(formatStartFlags('blue', '10.0.0.1', 'require', 'accept')).toBe(
     `${joinFlags} --encryption accept --kv`,

@@ -2,9 +2,14 @@
  * Advice for operators on how to rejoin a cluster with an empty data directory, without
  * bootstrapping a second ring by accident.
  */
-import { manualStep, SAFE_STOP_CLAUSE, type AdvisedStep } from '../../base/advice.js'
+import {
+  manualStep,
+  JOIN_TOKEN_HINT,
+  SAFE_STOP_CLAUSE,
+  type AdvisedStep,
+} from '../../base/advice.js'
 import type { Address } from '../../base/machine.js'
-import { joinMessages, msg, remoteCommand, setting } from '../../base/message.js'
+import { joinMessages, msg, setting } from '../../base/message.js'
 import { getLastKnownAddress, type AddressLookup } from '../../cluster/record/member-address.js'
 import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
 import { getCommandLineName } from '../../cluster/recovery-advice.js'
@@ -97,15 +102,12 @@ export function adviseRejoin(
   const missing = findMissingJoinSetting(settings, peerAddresses)
   const flags = [
     ...(replaces === undefined ? [] : [setting('replace', replaces)]),
-    ...(missing === 'join' ? [setting('join', 'TOKEN')] : []),
+    ...(missing === 'join' ? [setting('join', 'FILE')] : []),
     ...(missing === 'seeds' ? [setting('seeds', (peerAddresses ?? []).join())] : []),
   ]
   const withFlags = flags.length === 0 ? '' : msg` with ${joinMessages(flags, ' and ')}`
   const withoutNew = settings.new ? msg`, and without ${setting('new')}` : ''
-  const tokenHint =
-    missing === 'join'
-      ? msg`. To get the TOKEN, run ${remoteCommand('cluster join-token')} on another host`
-      : ''
+  const tokenHint = missing === 'join' ? JOIN_TOKEN_HINT : ''
   return manualStep(msg`Start this agent again${withFlags}${withoutNew}${tokenHint}`)
 }
 

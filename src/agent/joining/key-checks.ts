@@ -74,8 +74,8 @@ function createLostKeyringError(dataDir: string, { others }: NodeManifest): Oper
     : new OperatorError(
         'keyring.missing',
         `There is no keyring ${file}, and the other members reject this node's messages without it.`,
-        msg`Start this agent with ${setting('join', 'TOKEN')}, which contains the key. Run
-          ${remoteCommand('cluster join-token')} on another host to get the token.`,
+        msg`Start this agent with ${setting('join', 'FILE')}, where FILE has the output of
+          ${remoteCommand('cluster join-token')} on another host. That token contains the key.`,
       )
 }
 

@@ -90,7 +90,7 @@ export const NODE_FINDINGS = {
         { do: 'reconnect', nodes: ['n3'], when: 'running' },
         'If n3 is permanently lost, [start a replacement](replace.md#replace-a-dead-node) ' +
           'with the same `--dc` and `--rack`: ' +
-          '`murmur agent --replace n3 --join TOKEN --data-dir EMPTY-DIR`',
+          '`murmur agent --replace n3 --join FILE --data-dir EMPTY-DIR`',
         'As a last resort, run `murmur remove n3`. Data stored only on n3 is lost, and n3 ' +
           'cannot rejoin with its disk',
       ],
@@ -185,7 +185,7 @@ export const NODE_FINDINGS = {
         'if its join had started and was then cancelled.',
       check: '`murmur describecluster` lists banned nodes.',
       fix: [
-        'Stop the agent. To reuse the host, run `murmur agent --join TOKEN --data-dir EMPTY-DIR`',
+        'Stop the agent. To reuse the host, run `murmur agent --join FILE --data-dir EMPTY-DIR`',
         'If the node is stopped but still listed, run `murmur forget n9`',
       ],
     },

@@ -31,12 +31,12 @@ test.each([
   {
     scenario: '--join if the key was in the data directory',
     settings: ENCRYPTED,
-    flags: ['--join TOKEN'],
+    flags: ['--join FILE'],
   },
   {
     scenario: '--join and --new if the node had bootstrapped the ring',
     settings: { ...ENCRYPTED, new: true },
-    flags: ['--join TOKEN', '--new'],
+    flags: ['--join FILE', '--new'],
   },
   {
     scenario: 'only --replace if seeds are set',
@@ -51,7 +51,7 @@ test.each([
   {
     scenario: '--join if the seeds require a key',
     settings: { ...ENCRYPTED, seeds: PEER_ADDRESSES },
-    flags: ['--join TOKEN'],
+    flags: ['--join FILE'],
   },
 ])('rejoin advice names $scenario', ({ settings, flags }) => {
   const step = adviseRejoin(settings, { peerAddresses: PEER_ADDRESSES, replaces: 'n3' })
@@ -91,7 +91,7 @@ test('--replace without seeds or a join token gives a warning', () => {
   const emptyDirectory = { restored: null, restoredRing: { record: null }, isStale: false }
   const settings = { ...UNENCRYPTED, replace: 'n3' }
   expect(checkReplaceSetting(settings, emptyDirectory)?.steps).toMatchObject([
-    { how: expect.stringContaining('--join TOKEN') },
+    { how: expect.stringContaining('--join FILE') },
   ])
   expect(
     checkReplaceSetting({ ...settings, seeds: PEER_ADDRESSES }, emptyDirectory),

@@ -38,7 +38,7 @@ test('databases.full names the largest key and how to shrink it', () => {
     CONSUL_ADDRESS,
     true,
   )
-  expect(withAuth?.next).toContain("`curl -H 'X-Consul-Token: TOKEN' -X DELETE")
+  expect(withAuth?.next).toContain('`curl -H @FILE -X DELETE')
   const other = documentWithKey('service/old/config', UNRESERVED_BYTES)
   expect(
     checkStoreCapacity(other, serializeDocument(other).length, CONSUL_ADDRESS, false),

@@ -88,13 +88,13 @@ export function checkStoreCapacity(
   const [, folder] = HISTORY_KEY_PATTERN.exec(largest) ?? []
   // Rounded down to 10 %, so that most updates do not change the finding.
   const percent = Math.floor((size / UNRESERVED_BYTES) * 10) * 10
-  const token = requiresToken ? "-H 'X-Consul-Token: TOKEN' " : ''
+  const token = requiresToken ? '-H @FILE ' : ''
   const steps =
     folder !== undefined
       ? [
           `Run ${formatPatronictlCommand(folder, 'edit-config -s max_timelines_history=20')}`,
           `On the host of this agent, run \`curl ${token}-X DELETE http://${address}/v1/kv/${largest}\`` +
-            `${requiresToken ? ", with Patroni's TOKEN" : ''}. Patroni then writes the key again`,
+            `${requiresToken ? ", where FILE has the line `X-Consul-Token: TOKEN` with Patroni's token" : ''}. Patroni then writes the key again`,
         ]
       : // The database with the largest key is probably in use, so the command does not name it.
         [

@@ -49,8 +49,8 @@ const RUN_ELSEWHERE: Readonly<Record<string, readonly string[]>> = {
 
 /** These start an agent, and do not end. The simulated operator starts one with the same settings. */
 const NOT_RUN = [
-  'agent --join TOKEN --data-dir EMPTY-DIR',
-  'agent --replace n3 --join TOKEN --data-dir EMPTY-DIR',
+  'agent --join FILE --data-dir EMPTY-DIR',
+  'agent --replace n3 --join FILE --data-dir EMPTY-DIR',
 ]
 
 /** Their sections name no command of ours: the work is on the host, or in another program. */
