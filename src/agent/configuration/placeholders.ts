@@ -27,13 +27,14 @@ export function checkNoPlaceholder(requested: Configuration): void {
   const removal = origins.of[key] === 'flag' ? ', and remove the flag' : ''
   const caution =
     key === 'cluster'
-      ? ' If agents run under the literal name, first stop them all, or two rings would exist.'
+      ? msg` That starts another cluster. To join one that has the literal name, use ${setting('join', 'FILE')} without ${setting('cluster')}.
+        If its agents are ephemeral, you can instead stop them all first.`
       : ''
   throw new OperatorError(
     'setting.placeholder',
     msg`${setting(key)} contains a placeholder, which the agent does not expand.`,
     origins.of[key] === 'program'
-      ? `Pass the value itself.${caution}`
-      : `Put the value itself into the environment variable ${getVariableName(key)}${removal}.${caution}`,
+      ? msg`Pass the value itself.${caution}`
+      : msg`Put the value itself into the environment variable ${getVariableName(key)}${removal}.${caution}`,
   )
 }

@@ -36,6 +36,8 @@ test('a new node refuses a placeholder, and a node that has run keeps it', async
 
 test('a new node accepts the cluster name in its join token', async () => {
   const token = encodeJoinToken({ cluster: '${APP}', seeds: ['127.0.0.1:1'], key: generateKey([]) })
+  const refused = await check({ cluster: '${APP}' })
+  expect(refused.notes.join()).toContain('--join FILE')
   expect(await check({ join: token })).toMatchObject({ cluster: '${APP}', problems: [] })
 })
 
