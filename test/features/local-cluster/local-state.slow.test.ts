@@ -603,6 +603,8 @@ test('startup continues if a replaced node exits, but fails if any other node ex
         )
       writeFileSync(err, 'error The disk is full. (data.unwritable)\n')
       await expect(waitForStart()).rejects.toThrow('n2 exited')
+      writeFileSync(err, 'error This agent has no key. (keyring.none)\n')
+      await expect(waitForStart()).rejects.toThrow(`local up --dir ${dir} -- --encryption off`)
       writeFileSync(err, 'error This node was replaced. (self.banned)\n')
       expect((await waitForStart())?.nodes).toHaveLength(1)
       expect(messages).toEqual([expect.stringMatching(/^n2 was removed or replaced/)])

@@ -1,5 +1,7 @@
 /** Waits for a local cluster to converge (every agent sees all others up) and to become stable. */
 import { resolve } from 'node:path'
+import { command, msg } from '../../../base/message.js'
+import { NO_KEY_FLAGS } from '../../../reports/start-flags.js'
 import type { ClusterStatus } from '../../../reports/status.js'
 import { parseApiUrl, callAgent } from '../../../cli/client/api.js'
 import type { MovesResponse } from '../../../client/change-schemas.js'
@@ -7,6 +9,7 @@ import { createTransport } from '../../../client/socket.js'
 import { CommandFailure, ReservedPortFailure } from '../../../cli/failure.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
 import { listRunningAgents } from './cluster.js'
+import { getDirArguments } from './invocation.js'
 import { readStderrTail } from './process.js'
 import { isRunning } from '../../../cli/client/local-agents.js'
 import { readLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
@@ -188,6 +191,12 @@ function checkStillRunning(dir: string, agent: LocalAgent): void {
   const stderrTail = readStderrTail(dir, agent.name)
   const why = stderrTail === '' ? '' : `: ${stderrTail}`
   const sentence = `${agent.name} exited unexpectedly${why} (logs: ${resolve(dir, agent.name, 'log')}).`
+  if (stderrTail.includes('keyring.none'))
+    throw new CommandFailure(
+      msg`${sentence} To start afresh, stop this cluster and delete ${dir}. To keep its data,
+        start it with --secure if it had that flag, and otherwise with
+        ${command('local up', ...getDirArguments(dir), '--', ...NO_KEY_FLAGS)}.`,
+    )
   throw stderrTail.includes('self.banned')
     ? new AgentBanned(sentence, agent)
     : new CommandFailure(sentence)
