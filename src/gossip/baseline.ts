@@ -10,7 +10,7 @@ export interface BaselineSwitches {
   readonly noUrgentRounds?: boolean
   /** A new member is gossiped as often as any update, however many duplicates arrive. */
   readonly noFeedback?: boolean
-  /** A rumor ends at its send limit, even while members are suspected. */
+  /** A rumor ends at its send limit, even under packet loss. */
   readonly noSpentRumors?: boolean
   /** Gossip that a member is alive is believed, so a joining node contacts only its seeds. */
   readonly trustsRumors?: boolean

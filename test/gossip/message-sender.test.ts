@@ -97,8 +97,9 @@ function sendAllRumors(sender: Sender): Rumor[] {
 describe('a metadata rumor that has reached its send limit', () => {
   const SEND_LIMIT = 4
 
-  /** Member 3 is suspected from the start. */
+  /** Member 3 is suspected from the start, and others miss acks. */
   function spend(sizes: readonly number[], sender = createSender()): Sender {
+    sender.rumors.spent.hasSignOfLoss = true
     sender.members.set(3, 'suspect', 0, 0)
     sender.members.setMetadata(SELF, createMetadata(sizes), sizes.length)
     sender.rumors.spread(SELF, RUMOR_CONTENT.metadata | RUMOR_CONTENT.state)

@@ -117,6 +117,7 @@ describe('gossip rounds', () => {
     fixture.members.set(3, 'suspect', 0, 0)
     fixture.members.setMetadata(2, [{ key: 'k', version: 1, value: new Uint8Array(250) }], 1)
     fixture.rumors.spent.add(2, 0, 8)
+    fixture.rumors.spent.hasSignOfLoss = true
     expect(collectSent(fixture, 60_000)).toEqual([])
     fixture.rumors.spread(1, RUMOR_CONTENT.state)
     const sent = collectSent(fixture, 60_000)

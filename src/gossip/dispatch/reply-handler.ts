@@ -112,6 +112,7 @@ export class ReplyHandler {
   /** Handles a message from the member itself, or its ack forwarded by a relay. */
   handleSignOfLife(index: MemberIndex, incarnation: number, now: Millis): void {
     this.heardAt.set(index, now)
+    this.deps.prober.handleSignOfLife(index)
     this.deps.crashDetector.handleSignOfLife(index, now)
     this.deps.detector.handleDirectMessage(index, incarnation, now)
   }

@@ -1,8 +1,8 @@
 /**
  * A metadata rumor is spent once it has reached its send limit. Under heavy packet loss, all its sends
  * can miss a member, which would then wait for anti-entropy, whose datagrams are lost too. So a spent
- * rumor is kept for a while, and is piggybacked while any member is suspected. Loss causes suspicions,
- * so a lossy network gets more sends, and a healthy one gets none.
+ * rumor is kept for a while, and is piggybacked while any member is suspected, and others miss acks
+ * too. A lossy network thus gets more sends, a healthy one none, and one with dead members few.
  *
  * Spent rumors cause no message of their own, and come after all pending rumors.
  */
@@ -28,6 +28,8 @@ export class SpentRumors {
   /** Newest first, and at most one per member. Bounded by `MAX_SPENT_RUMORS`. */
   private rumors: SpentRumor[] = []
   private datagramCount = 0
+  /** The value of `Prober.hasSignOfLoss` after the last step. */
+  hasSignOfLoss = false
 
   get size(): number {
     return this.rumors.length

@@ -37,3 +37,17 @@ test('without loss, an update costs the same bytes as without spent rumors', () 
   })
   expect(withSpent).toEqual(without)
 })
+
+test('beside a member that keeps pausing, spent rumors add less than 3 % to steady updates', () => {
+  const [withSpent = 0, without = 0] = [undefined, { noSpentRumors: true }].map((baseline) => {
+    const world = publish(1, 0, baseline)
+    const pauses = { stop: 1000, run: 500, span: 20_000 }
+    injectFault(world, { kind: 'intermittent stall', nodes: [`n${SIZE}`], ...pauses })
+    for (let i = 1; i <= 20; i++) {
+      injectFault(world, { kind: 'publish', node: `n${i}`, key: 'k', value: 'v'.repeat(200) })
+      world.run(1000)
+    }
+    return world.hosts.reduce((total, { bytesSent }) => total + bytesSent, 0)
+  })
+  expect(withSpent / without).toBeLessThan(1.03)
+})
