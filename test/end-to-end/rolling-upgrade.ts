@@ -296,6 +296,11 @@ try {
   ringLevels = [...ringLevels, BASE_FEATURE_LEVEL]
   await upgrade('n1')
   await upgrade('n2')
+  if (values.founder !== undefined) {
+    // Until the ring has risen, a change needs a majority of one build, so n3 precedes the joins.
+    await reweightNode('n5', 0.75, 'n1')
+    await upgrade('n3')
+  }
   await addNode('new')
   await addNode('old')
   await reweightNode('n4', 0.75, 'n1')

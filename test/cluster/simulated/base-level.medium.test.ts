@@ -5,8 +5,10 @@ import { createInitialRecord } from '../../../simulations/engine/preloaded-ring.
 import { World } from '../../../simulations/engine/world.js'
 import { toRingChange } from '../../../src/agent/api/change-input.js'
 import { HttpResponse } from '../../../src/agent/api/http-response.js'
+import { BUILD_METADATA_KEY } from '../../../src/base/metadata-keys.js'
+import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.js'
 import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { explainUnavailableLocks } from '../../../src/features/locks/agent/lock-error.js'
 import { Node } from '../../../src/node/node.js'
 import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
@@ -59,6 +61,22 @@ test('the member that was down during the rise follows, and only then can level 
   submitChange(world, first, { kind: 'upgrade', features: 14 })
   waitForRingRecord(world, hosts, ({ features }) => features === 14)
   expect(findEvents(world, 'ring.outgrown')).toEqual([])
+})
+
+test('a voter starts no ballot for the rise while voters of the last release would outvote it', () => {
+  const { world, hosts, first, start } = startStoredRing(12, 0)
+  const publishBuild = (host: VirtualHost, featureLevel: number) => {
+    const value = encodeBuild({ version: '0.0.0', commit: null, featureLevel })
+    world.sendCommand(host, { kind: 'publish', key: BUILD_METADATA_KEY, value })
+  }
+  for (const host of hosts) {
+    start(host)
+    publishBuild(host, host === first ? MAX_FEATURE_LEVEL : BASE_FEATURE_LEVEL)
+  }
+  world.run(60_000)
+  expect(findEvents(world, 'ring.proposed')).toEqual([])
+  publishBuild(nth(hosts, 1), MAX_FEATURE_LEVEL)
+  waitForRingRecord(world, hosts, ({ features }) => features === BASE_FEATURE_LEVEL)
 })
 
 test('without a quorum, a ring of level 1 has no lock voters and says so, until a member returns', () => {

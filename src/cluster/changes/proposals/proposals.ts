@@ -51,6 +51,7 @@ import type { RingProposer } from '../paxos/ring-proposer.js'
 import type { Proposal, LostBallot } from '../paxos/ring-proposer.js'
 import {
   getQuorumStatus,
+  isOutvotedByLastRelease,
   measureAgreement,
   countVotersAhead,
   estimateGossipRounds,
@@ -251,6 +252,11 @@ export class Proposals {
     if (present.length < needed)
       this.blocked = addQuorumWaits([...proposable, ...omitted], this.blocked)
     if (!mayPropose || this.deps.proposer.isBallotInFlight || agreeing < needed) return
+    // Its ballots could not succeed, and would keep the other voters from starting theirs.
+    if (isOutvotedByLastRelease(current.record, peers)) {
+      this.dueAt = now + RECHECK_INTERVAL_MS
+      return
+    }
     // Planning a batch takes long. Its ballot needs a current clock, and must yield to one that has
     // begun meanwhile.
     if (isFirstPlan && proposable.length > 1) return this.scheduleReplan(now)

@@ -2,12 +2,15 @@
  * What gossip says about the ring voters: which are up, whether they agree, and whose turn it is to
  * propose. This only decides when to start a ballot. Safety does not depend on it.
  */
+import { BUILD_METADATA_KEY } from '../../../base/metadata-keys.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { ChangeRequest } from '../../change-request.js'
 import type { Peers } from '../state/peers.js'
 import { rankHash } from '../../plan/member-rank.js'
+import { BASE_FEATURE_LEVEL } from '../../record/features.js'
 import type { EncodedRecord } from '../../record/record-codec.js'
 import { majority, findRingMember, getRingVoters, type RingRecord } from '../../record/record.js'
+import { decodeBuild } from '../wire/build-metadata.js'
 import { hashRequestIds } from '../wire/ring-metadata.js'
 
 export interface QuorumStatus {
@@ -31,6 +34,20 @@ export function getQuorumStatus(record: RingRecord, self: HostId, peers: Peers):
   const voters = getRingVoters(record).map(({ hostId }) => hostId)
   const present = voters.filter((id) => id === self || peers.isPresent(id))
   return { present, needed: majority(voters.length) }
+}
+
+/**
+ * Whether voters of the last release would reject every record that this build plans. Below the base
+ * level they keep the ring's own rules, whereas this build first raises the level.
+ */
+export function isOutvotedByLastRelease(record: RingRecord, peers: Peers): boolean {
+  if (record.features >= BASE_FEATURE_LEVEL) return false
+  const voters = getRingVoters(record)
+  const older = voters.filter(({ hostId }) => {
+    const build = decodeBuild(peers.getPublishedValue(hostId, BUILD_METADATA_KEY))
+    return build !== null && build.featureLevel <= BASE_FEATURE_LEVEL
+  })
+  return voters.length - older.length < majority(voters.length)
 }
 
 // ANCHOR: agreement
