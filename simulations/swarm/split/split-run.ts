@@ -71,7 +71,9 @@ class SplitRun {
       const isHighest = contenders.holds.every(
         (each) => each === holder || each.token < holder.token,
       )
-      return isHighest && !earlier.includes(holder) ? null : 'tokens'
+      // If a mishap costs the older ring its majority, that ring is abandoned, and the other keeps its holds.
+      const mayKeepHold = scenario.mishap !== 'none' && !this.hasEndedHolds
+      return isHighest && (mayKeepHold || !earlier.includes(holder)) ? null : 'tokens'
     }
     // The rings of a third side may dissolve one after the other.
     this.runUntil(() => findViolation() === null, HEALING_MS * scenario.sides.length)
@@ -143,6 +145,10 @@ class SplitRun {
     this.runUntil(() => false, mishapSpan)
     if (mishap === 'crash') this.start([victim])
     world.network.passes = () => true
+  }
+
+  private get hasEndedHolds(): boolean {
+    return this.world.hosts.some(({ node }) => node?.record?.record.locks?.cutoff !== undefined)
   }
 
   /** Whether the record of each host lists exactly these hosts. */
