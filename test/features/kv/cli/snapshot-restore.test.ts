@@ -9,6 +9,7 @@ import { configurationOf } from '../../../../src/agent/configuration/configurati
 import { Random } from '../../../../src/base/random.js'
 import { callAgent, parseApiUrl } from '../../../../src/cli/client/api.js'
 import { runCli } from '../../../../src/cli/run.js'
+import { RESPOND_ASYNC } from '../../../../src/client/keyspace-drop.js'
 import { clusterSettings } from '../../../../src/cluster/cluster-settings.js'
 import { runAgent, type Agent } from '../../../../src/compose/agent.js'
 import { createGrant } from '../../../../src/features/security/api/grants.js'
@@ -191,4 +192,19 @@ test('a restore without a majority of the voters fails, or with --partial warns 
     fencingFloor: null,
     hasNote: true,
   })
+})
+
+test('a restore is refused while the drop of one of its keyspaces is pending', async () => {
+  const first = await startAgent({ expect: 3 })
+  const joining = { expect: 3, seeds: [first.address] }
+  const others = [await startAgent(joining), await startAgent(joining)]
+  await until(() => getEpoch(first) !== null, 'a ring of three')
+  for (const name of KEYSPACES)
+    await murmur(first, ['keyspace', 'create', name, '--replication', '1', '--wait'])
+  await Promise.all(others.map((agent) => agent.stop('now')))
+  const body = { kind: 'drop', keyspace: 'shop' } as const
+  await callAgent(getUrl(first), 'POST /v1/changes', { body }, { headers: RESPOND_ASYNC })
+  const file = createOlderFile(KEYSPACES)
+  await expect(restore(first, file, '--keyspace', 'shop')).rejects.toThrow('Nothing was restored')
+  expect(await restore(first, file, '--keyspace', 'cart')).toMatchObject({ written: 0 })
 })

@@ -5,6 +5,7 @@ import { command, msg, setting } from '../../../../base/message.js'
 import { toSentence } from '../../../../base/sentence.js'
 import { callAgent } from '../../../../cli/client/api.js'
 import { CommandFailure } from '../../../../cli/failure.js'
+import type { ClusterResponse } from '../../../../client/change-schemas.js'
 import type { ChangeBody } from '../../../../client/request-schemas.js'
 
 /** The changes that a restore makes to the ring. */
@@ -33,6 +34,20 @@ export async function checkPreconditions(url: string, plan: RestorePlan): Promis
       url,
       namesNewKeyspace(change, plan.changes) ? { ...change, value: '' } : change,
     )
+}
+
+/** @throws {CommandFailure} if one of the keyspaces would vanish, together with the restored rows */
+export function checkPendingDrops(
+  { pendingDrops }: ClusterResponse,
+  names: readonly string[],
+): void {
+  const drop = pendingDrops?.find(({ keyspace }) => names.includes(keyspace))
+  if (drop === undefined) return
+  throw refuse(
+    msg`The drop of keyspace ${escapeText(drop.keyspace)} is still pending. Wait for it with
+      ${command('wait', escapeText(drop.id))}, then run the restore again.`,
+    'change.refused',
+  )
 }
 
 /** Whether a change is a setting that names a keyspace which one of `changes` creates. */
