@@ -5,6 +5,7 @@ import { exp, ln } from '../../src/base/math.js'
 import { Random } from '../../src/base/random.js'
 import type { Delay } from '../engine/delay.js'
 import { FAULT_FREE_LINK, Links, type LinkEndpoint, type LinkOverride } from '../engine/links.js'
+import { maximum } from '../engine/statistics.js'
 
 /** A distribution without a maximum is cut off where it has this probability left. */
 const TAIL_PROBABILITY = 1e-4
@@ -25,13 +26,13 @@ export class RoundTrips {
     this.links = new Links(Random.from(0), FAULT_FREE_LINK, overrides)
     const links = [FAULT_FREE_LINK, ...overrides.map(({ link }) => link)]
     const ranges = links.flatMap(({ delay }) => (delay === undefined ? [] : [findRange(delay)]))
-    this.longest = 2 * Math.max(...ranges.map(({ to }) => to))
-    this.jitter = 2 * Math.max(...ranges.map(({ from, to }) => to - from))
+    this.longest = 2 * (maximum(ranges.map(({ to }) => to)) ?? 0)
+    this.jitter = 2 * (maximum(ranges.map(({ from, to }) => to - from)) ?? 0)
     // The duplicate of a lost datagram is a late one.
     const hasLate = links.some(
       ({ late = 0, loss = 0, repeated = 0 }) => late > 0 || loss * repeated > 0,
     )
-    this.lateness = hasLate ? 2 * Math.max(...links.map(({ lateMax = 0 }) => lateMax)) : 0
+    this.lateness = hasLate ? 2 * (maximum(links.map(({ lateMax = 0 }) => lateMax)) ?? 0) : 0
   }
 
   /** The longest round trip between two hosts, of datagrams that are not late. */

@@ -71,7 +71,7 @@ const SMALL_CLUSTER = { size: 4, maxFactor: 3 }
 
 /** The highest fraction of datagrams that any of these links loses or delivers late. */
 export function findWorstLoss(links: readonly LinkOverride[]): number {
-  return Math.max(0, ...links.map(({ link }) => (link.loss ?? 0) + (link.late ?? 0)))
+  return links.reduce((worst, { link }) => Math.max(worst, (link.loss ?? 0) + (link.late ?? 0)), 0)
 }
 
 /** The time for an update to reach every member. Rumors may miss any, so anti-entropy decides. */

@@ -5,7 +5,7 @@
 import { Argument, InvalidArgumentError, Option, type Command } from 'commander'
 import { usageError } from '../../src/cli/failure.js'
 import { namedScenarios } from '../scenarios/built-in/catalogue.js'
-import { linkOptions } from '../scenarios/built-in/link-options.js'
+import { commonOptions } from '../scenarios/built-in/common-options.js'
 import type { NamedScenario } from '../scenarios/built-in/named.js'
 import { createSettingOption } from '../../src/cli/agent-command.js'
 import type { CommandContext } from '../../src/cli/command-context.js'
@@ -119,7 +119,8 @@ function addCommonOptions(command: Command): Command {
       '--fanout <N,...>',
       'members that receive each gossip round; short for --set gossipFanout',
     )
-    .option('--delay <TIME,...>', linkOptions.delay.why)
+    .option('--delay <TIME,...>', commonOptions.delay.why)
+    .option('--duration <TIME,...>', commonOptions.duration.why)
     .option(
       '--set <KEY=VALUE>',
       'override a setting of the nodes (suspicionFactor=2) or a field of a scenario file ' +
@@ -142,7 +143,7 @@ function addCommonOptions(command: Command): Command {
     .option('--measure <NAME,...>', 'run a sweep, print these measures, and plot the first')
     .option(
       '--against <NAME>',
-      'run a sweep, and put this swept option, setting or field, or this measure, on the x axis',
+      'run a sweep, and put this swept option, setting, field or parameter of a protocol, or this measure, on the x axis',
     )
     .addOption(
       new Option('--all-measures', 'run to the end, and print every measure').conflicts('measure'),

@@ -4,6 +4,7 @@
  */
 import * as v from 'valibot'
 import { parseQuantity } from '../../src/base/quantity.js'
+import { MAX_UNSKIPPED_MS } from '../engine/scenario.js'
 import { QUANTITY_PATTERNS } from '../engine/units.js'
 
 export const name = v.pipe(
@@ -23,7 +24,8 @@ export const names = v.pipe(
   v.minLength(1, 'must not be empty'),
 )
 
-const MAX_DURATION_MS = 30 * 86_400_000
+const DAY_MS = 86_400_000
+export const MAX_RUN_DAYS = 3650
 
 /** A number of this unit, or a string with any unit of its kind. The metadata names the unit. */
 function quantity(
@@ -49,7 +51,27 @@ export const signedSpan = quantity(
 export const span = v.pipe(
   signedSpan,
   v.minValue(0, 'cannot be negative'),
-  v.maxValue(MAX_DURATION_MS, 'must be at most 30 days'),
+  v.maxValue(MAX_UNSKIPPED_MS, 'must be at most 30 days'),
+)
+
+const RUN_TIME_MESSAGE =
+  'must be a duration: a number of milliseconds, or a string such as 250 ms, 20 s, 1.5 min, 40 d'
+
+/** A time of the run, which may be long if idle time is skipped. Only these can be given in days. */
+export const runTime = v.pipe(
+  v.union(
+    [
+      signedSpan,
+      v.pipe(
+        v.string(),
+        v.regex(/^\d+(?:\.\d+)? ?d$/, RUN_TIME_MESSAGE),
+        v.transform((days) => Math.round(Number.parseFloat(days) * DAY_MS)),
+      ),
+    ],
+    RUN_TIME_MESSAGE,
+  ),
+  v.minValue(0, 'cannot be negative'),
+  v.maxValue(MAX_RUN_DAYS * DAY_MS, `must be at most ${MAX_RUN_DAYS} days`),
 )
 
 const SHARE_MESSAGE = 'must be a fraction from 0 to 1, or a percentage such as 30%'

@@ -1,5 +1,6 @@
 /** Interprets the measurements of a simulation: its main result, and murmur's trade-offs. */
-import { formatBytes } from '../../src/base/quantity.js'
+import { formatList } from '../../src/base/format-list.js'
+import { formatBytes, formatCount } from '../../src/base/quantity.js'
 import { streamThroughput } from '../../src/cluster/stream-throughput.js'
 import type { Scenario } from '../engine/scenario.js'
 import type { RunMeasurements } from '../scenarios/measures/measured.js'
@@ -17,25 +18,35 @@ import type { VariantResult } from './run-plan.js'
 /** The results of murmur, and of the protocol that it is compared with, if any. */
 export interface Results {
   readonly ours: Summary
-  readonly baseline?: { readonly name: string; readonly summary: Summary } | undefined
+  readonly baseline?: Contender | undefined
+}
+
+interface Contender {
+  readonly name: string
+  readonly summary: Summary
 }
 
 /** One run does not show a difference below this ratio. */
 const MIN_CLEAR_RATIO = 1.25
 
 /**
- * Answers the scenario's question, the main sentence first. Compares murmur with the first other
- * protocol, which is plain SWIM by default.
+ * Answers the scenario's question, the main sentence first. That ranks all protocols. The others
+ * compare murmur with the first other protocol, which is plain SWIM by default.
  */
 export function describeAnswer(
   { measures, scenario }: SimulationPlan,
-  [ours, other]: readonly VariantResult[],
+  variants: readonly VariantResult[],
 ): string[] {
+  const [ours, other] = variants
   if (ours === undefined) return []
   const baseline = other && { name: other.variant.name, summary: other.measured.summary }
   const results: Results = { ours: ours.measured.summary, baseline }
+  const contenders = variants.map(({ variant, measured: { summary } }, index) => ({
+    name: index === 0 ? 'Murmuration' : variant.name,
+    summary,
+  }))
   return [
-    describeWinner(measures, results) ?? [],
+    describeWinner(measures, contenders) ?? [],
     describeConclusion(measures, results).split('\n'),
     describeDataLoss(ours.measured.summary) ?? [],
     describeMovedBytes(scenario, ours.measured) ?? [],
@@ -47,34 +58,66 @@ export function describeAnswer(
 }
 
 /**
- * Returns a sentence that says which protocol did better in the scenario's first measure, or
- * undefined if there is nothing to compare.
+ * Returns a sentence that says which protocol did best in the scenario's first measure, and at what
+ * cost; undefined if there is nothing to compare.
  */
 export function describeWinner(
   measures: readonly string[],
-  { ours, baseline }: Results,
+  contenders: readonly Contender[],
 ): string | undefined {
-  const key = measures.find((each) => ours[each] !== undefined)
-  if (key === undefined || baseline?.summary[key] === undefined) return undefined
-  const one = { name: 'Murmuration', value: ours[key] ?? Infinity }
-  const other = { name: baseline.name, value: baseline.summary[key] ?? Infinity }
-  const [best, worst] = one.value <= other.value ? [one, other] : [other, one]
-  const isClear = worst.value > MIN_CLEAR_RATIO * best.value
-  const both = `${one.name} and ${other.name}`
+  const key = measures.find((each) => contenders[0]?.summary[each] !== undefined)
+  if (key === undefined) return undefined
+  const ranked = contenders
+    .filter(({ summary }) => summary[key] !== undefined)
+    .map((each) => ({ ...each, value: each.summary[key] ?? Infinity }))
+    .sort((one, other) => (one.value === other.value ? 0 : one.value - other.value))
+  const [best, next] = ranked
+  if (best === undefined || next === undefined) return undefined
+  const close = ranked.filter(({ value }) => value <= MIN_CLEAR_RATIO * best.value)
+  const closeNames = formatList(close.map(({ name }) => name))
   const { mistakes, achievement } = getMeasure(key)
   if (mistakes !== undefined) {
-    if (isClear) return `In this run, ${best.name} had fewer ${mistakes} than ${worst.name}.`
-    return `In this run, ${both} had ${worst.value === 0 ? 'no' : 'about equally many'} ${mistakes}.`
+    const others = ranked.length > 2 ? 'the others' : next.name
+    if (close.length === 1) return `In this run, ${best.name} had fewer ${mistakes} than ${others}.`
+    const amount = close.length < ranked.length ? 'the fewest' : 'about equally many'
+    return `In this run, ${closeNames} had ${best.value === 0 ? 'no' : amount} ${mistakes}.`
   }
   if (achievement === undefined || best.value === Infinity) return undefined
-  if (worst.value === Infinity)
-    return `In this run, ${best.name} ${achievement}, but ${worst.name} did not finish.`
-  if (!isClear) return `In this run, ${both} ${achievement} about equally fast.`
+  const cost = describeCost(key, best.summary)
+  if (close.length > 1) {
+    const others = formatList(close.slice(1).map(({ name }) => name))
+    return `In this run, ${best.name} ${achievement} first${cost}, and ${others} almost as fast.`
+  }
+  if (next.value === Infinity) {
+    const unfinished = formatList(ranked.slice(1).map(({ name }) => name))
+    return `In this run, ${best.name} ${achievement}${cost}, but ${unfinished} did not finish.`
+  }
   const pace =
     best.value === 0
       ? 'faster than'
-      : `${Number((worst.value / best.value).toPrecision(2))} times as fast as`
-  return `In this run, ${best.name} ${achievement} ${pace} ${worst.name}.`
+      : `${Number((next.value / best.value).toPrecision(2))} times as fast as`
+  const rival = ranked.length > 2 ? `the next, ${next.name}` : next.name
+  return `In this run, ${best.name} ${achievement} ${pace} ${rival}${cost}.`
+}
+
+/** Returns a clause with the price of a time; '' if the run has not measured it. */
+function describeCost(key: string, summary: Summary): string {
+  const cite = (name: string, format: (value: string) => string): string[] =>
+    typeof summary[name] === 'number' ? [format(formatMeasure(summary, name))] : []
+  const costs =
+    getMeasure(key).needs === 'fact'
+      ? [
+          ...cite('factMessages', (value) => `${value} messages`),
+          ...cite('factBytes', (value) => `${value} per node`),
+        ]
+      : [
+          ...cite(
+            typeof summary['ringBytes'] === 'number' ? 'ringBytes' : 'steadyBytesPerSecond',
+            (value) => `${value} per node`,
+          ),
+          ...cite('falseAlarms', (value) => formatCount(Number(value), 'false alarm')),
+        ]
+  return costs.length === 0 ? '' : `, with ${formatList(costs)}`
 }
 
 /**

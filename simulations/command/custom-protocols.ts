@@ -1,9 +1,14 @@
 /** Loads custom protocols from the modules named in `--compare ./mine.mjs`. */
 import { basename, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { getOrCompute } from '../../src/base/cache.js'
 import { errorMessage } from '../../src/base/error-details.js'
+import type { SimulatedProtocol } from '../../src/base/simulated-protocol.js'
+import type { CustomProtocolCode } from '../protocols/configurations.js'
 import { importProtocol } from '../protocols/custom/import-protocol.js'
-import { configureCustomProtocol } from '../protocols/protocol-names.js'
+import { readOwnMeasures } from '../protocols/custom/own-measures.js'
+import { configureCustomProtocol, type VariantOrProblems } from '../protocols/protocol-names.js'
+import { keepsAllMembers } from '../scenarios/role-trials.js'
 import { usageError } from '../../src/cli/failure.js'
 import type { ProtocolFlag, ProtocolModules } from './plan.js'
 import { isModulePath, parseComparedProtocols, type ComparedProtocol } from './protocol-list.js'
@@ -24,15 +29,36 @@ export async function loadComparedModules(
     const protocol = await importProtocol(href).catch((thrown: unknown) => {
       throw usageError(`${flag} ${file} cannot be loaded: ${errorMessage(thrown)}.`)
     })
-    const declaration = {
-      name: basename(file).replace(/\.m?js$/, ''),
-      description: `the protocol in ${file}`,
-      settings: protocol.settings ?? {},
-      conflicts: () => [],
-    }
-    const configure = (given: ComparedProtocol['settings']) =>
-      configureCustomProtocol(declaration, { url: href }, given)
-    return [file, configure] as const
+    const name = basename(file).replace(/\.m?js$/, '')
+    const loaded = { name, description: `the protocol in ${file}`, protocol, code: { url: href } }
+    return [file, (given: ComparedProtocol['settings']) => configureModule(loaded, given)] as const
   })
   return new Map(await Promise.all(modules))
+}
+
+interface LoadedModule {
+  readonly name: string
+  readonly description: string
+  readonly protocol: SimulatedProtocol
+  readonly code: CustomProtocolCode
+}
+
+/** Returns a custom protocol with these settings, or what is wrong with them or with its measures. */
+export function configureModule(
+  { name, description, protocol, code }: LoadedModule,
+  given: ComparedProtocol['settings'],
+): VariantOrProblems {
+  const declaration = { name, description, settings: protocol.settings ?? {}, conflicts: () => [] }
+  const result = configureCustomProtocol(declaration, code, given)
+  if (result.kind === 'refused') return result
+  const configured = { protocol, settings: result.variant.implementation?.settings ?? {} }
+  const trials = new Map<boolean, boolean>()
+  const tryOnce = (hasGraph: boolean): boolean =>
+    getOrCompute(trials, hasGraph, () => keepsAllMembers(configured, hasGraph))
+  try {
+    const variant = { ...result.variant, own: readOwnMeasures(protocol), keepsAllMembers: tryOnce }
+    return { kind: 'variant', variant }
+  } catch (thrown) {
+    return { kind: 'refused', problems: [{ setting: 'measures', says: errorMessage(thrown) }] }
+  }
 }

@@ -6,6 +6,7 @@ import type { Fault } from '../engine/fault.js'
 import type { Delay } from '../engine/delay.js'
 import type { LinkOverride } from '../engine/links.js'
 import { getFaultDuration } from '../engine/scenario.js'
+import type { PlannedGraph } from '../engine/graph.js'
 
 const SHORT = { dropZeros: true }
 
@@ -99,9 +100,13 @@ function describeEffect(fault: Fault): string {
 }
 
 /** For example `links between east and west have 20 ms median delay, 5 % loss`. */
-export function describeLink({ between, from, to, link }: LinkOverride): string {
+export function describeLink({ between, isOneWay, from, to, link }: LinkOverride): string {
   const ends = [
-    between === undefined ? '' : ` between ${between.join(' and ')}`,
+    between === undefined
+      ? ''
+      : isOneWay
+        ? ` from ${between.join(' to ')}`
+        : ` between ${between.join(' and ')}`,
     from === undefined ? '' : ` from ${formatList(from)}`,
     to === undefined ? '' : ` to ${formatList(to)}`,
   ].join('')
@@ -166,4 +171,19 @@ function formatRounded(value: number): string {
 
 export function formatCores(cores: number): string {
   return `${cores} CPU ${cores === 1 ? 'core' : 'cores'}`
+}
+
+export function describeGraph(graph: PlannedGraph): string {
+  switch (graph.kind) {
+    case 'ring':
+      return 'a ring'
+    case 'grid':
+      return graph.columns === undefined ? 'a grid' : `a grid of ${graph.columns} columns`
+    case 'tree':
+      return `a tree of ${graph.children} children per node`
+    case 'random':
+      return `a random graph of ${graph.picks} picks per node`
+    case 'edges':
+      return `a graph of ${graph.edges.length} edges`
+  }
 }

@@ -3,13 +3,19 @@ import { formatList } from '../../src/base/format-list.js'
 import { DEFAULT_VARIANT } from '../protocols/configurations.js'
 import {
   getClusterSize,
-  getFaultPhaseEnd,
+  getPlannedEnd,
   listChangedSettings,
   type Scenario,
 } from '../engine/scenario.js'
 import { formatTable } from '../../src/cli/layout/table.js'
 import { capitalize } from './conclusion.js'
-import { describeFault, describeLink, formatCores, formatScenarioTime } from './describe-fault.js'
+import {
+  describeFault,
+  describeGraph,
+  describeLink,
+  formatCores,
+  formatScenarioTime,
+} from './describe-fault.js'
 import type { SimulationPlan } from './plan.js'
 
 const MAX_PRINTED_STEPS = 30
@@ -24,6 +30,7 @@ export interface SweepExtent {
 
 export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: SweepExtent): string {
   const { scenario, variants, seed } = plan
+  const { graph, links } = scenario
   const runs = combinations * seeds * variants.length
   const [first = '', ...others] = variants.map(({ name }) => name)
   const otherNames =
@@ -38,15 +45,21 @@ export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: Swee
   const runCountText = runs === 1 ? '' : ` That makes ${runs} runs: ${factors.join(' x ')}.`
   const subject = seeds * combinations > 1 ? 'The first run' : 'It'
   return [
-    `${scenario.name}: ${describeCluster(scenario)}, for ${formatScenarioTime(getDuration(scenario))} of virtual time, ` +
+    `${scenario.name}: ${describeCluster(scenario)}, for ${formatScenarioTime(getPlannedEnd(scenario))} of virtual time, ` +
       `with seed ${seed}${protocols}.${runCountText}`,
     `The nodes have ${describeSettings(scenario)}.`,
     ...(scenario.cores === undefined ? [] : [`They share ${formatCores(scenario.cores)}.`]),
-    ...scenario.links.map((link) => `${capitalize(describeLink(link))}.`),
+    ...(graph === undefined ? [] : [`They form ${describeGraph(graph)}.`]),
+    ...links.slice(0, MAX_PRINTED_STEPS).map((link) => `${capitalize(describeLink(link))}.`),
+    ...(links.length > MAX_PRINTED_STEPS
+      ? [`${links.length - MAX_PRINTED_STEPS} more entries describe links.`]
+      : []),
     ...formatSteps(scenario, subject),
-    scenario.ring === undefined
-      ? `All nodes must have converged ${formatScenarioTime(scenario.recoveryPhase)} after the last fault.`
-      : 'It continues until every node has the final ring.',
+    scenario.duration !== undefined
+      ? 'It ends then, whether or not the nodes have converged.'
+      : scenario.ring === undefined
+        ? `All nodes must have converged ${formatScenarioTime(scenario.recoveryPhase)} after the last fault.`
+        : 'It continues until every node has the final ring.',
     'Nothing was run.',
   ]
     .map((line) => `${line}\n`)
@@ -96,8 +109,4 @@ function formatSteps(scenario: Scenario, subject: string): string[] {
     ...formatTable(rows),
     ...(rest > 0 ? [`  and ${rest} more`] : []),
   ]
-}
-
-function getDuration(scenario: Scenario): number {
-  return getFaultPhaseEnd(scenario) + scenario.recoveryPhase
 }

@@ -3,12 +3,14 @@
  * still valid, so these cause warnings instead of errors.
  */
 import { findClosestName } from '../../src/base/closest-name.js'
+import { groupBy } from '../../src/base/group-by.js'
 import type { Millis } from '../../src/base/machine.js'
 import type { FaultStep } from '../engine/fault.js'
 import {
   createLinkMatcher,
   groupAlikeNodes,
   listRepresentativeLinks,
+  SelectorIndex,
   type LinkMatcher,
   type LinkSelector,
   type LocatedNode,
@@ -33,6 +35,8 @@ export interface NetworkDescription {
 }
 
 export function listIdleLinkSettings({ nodes, links, steps }: NetworkDescription): FileProblem[] {
+  if (links.length + steps.length === 0) return []
+  const listCandidates = indexNodes(nodes)
   const faults = steps
     .flatMap(({ at, fault, path }) => (isLinkFault(fault) ? [{ at, fault, path }] : []))
     .sort((one, other) => one.at - other.at)
@@ -43,7 +47,9 @@ export function listIdleLinkSettings({ nodes, links, steps }: NetworkDescription
     ),
   ]
   const selectNothing = [
-    ...links.filter((link) => listSelected(nodes, createLinkMatcher(link), [link]).length === 0),
+    ...links.filter(
+      (link) => listSelected(listCandidates(link), createLinkMatcher(link), [link]).length === 0,
+    ),
     ...faults
       .filter(
         ({ fault }) => listSelected(nodes, matchFault(fault), listSelectors(fault)).length === 0,
@@ -55,8 +61,20 @@ export function listIdleLinkSettings({ nodes, links, steps }: NetworkDescription
       path: entry.path,
       message: `selects no link${'between' in entry ? explainDatacenters(entry, nodes) : '.'}`,
     })),
-    ...listIdleProperties(overrides, nodes),
+    ...listIdleProperties(overrides, listCandidates),
   ]
+}
+
+/** Returns the nodes at the ends of the links that a selector may select. */
+type CandidateLookup = (selector: LinkSelector) => readonly LocatedNode[]
+
+function indexNodes(nodes: readonly LocatedNode[]): CandidateLookup {
+  const byDatacenter = groupBy(nodes, ({ dc }) => dc)
+  const byName = new Map(nodes.map((node) => [node.name, node]))
+  return ({ between, from, to }) => {
+    if (from && to) return [...new Set([...from, ...to])].flatMap((name) => byName.get(name) ?? [])
+    return between ? [...new Set(between)].flatMap((dc) => byDatacenter.get(dc) ?? []) : nodes
+  }
 }
 
 /** Returns a matching link of each kind that the selectors distinguish. */
@@ -81,27 +99,31 @@ function explainDatacenters({ between }: LinkSelector, nodes: readonly LocatedNo
 /** @param overrides in the order in which they take effect */
 function listIdleProperties(
   overrides: readonly TimedOverride[],
-  nodes: readonly LocatedNode[],
+  listCandidates: CandidateLookup,
 ): FileProblem[] {
-  const matchers = overrides.map((each): TimedOverride & { matches: LinkMatcher } => ({
-    ...each,
-    matches: createLinkMatcher(each),
-  }))
+  const numbered = overrides.map((each, position) => ({ ...each, position }))
+  const index = new SelectorIndex(numbered)
   const usesLateMax = overrides.some(({ link }) => (link.late ?? link.repeated) !== undefined)
-  return matchers.flatMap((override, index) => {
-    const { path, link, matches, start, end } = override
+  return numbered.flatMap((override) => {
+    const { path, link, position, start, end } = override
+    const nodes = listCandidates(override)
+    const matches = createLinkMatcher(override)
     const [example] = listSelected(nodes, matches, [override])
     if (example === undefined) return []
     if (Object.keys(link).length === 0) return [{ path, message: 'sets no property.' }]
-    const covering = matchers.slice(index + 1).filter((it) => it.start <= start && it.end >= end)
+    const covers = (other: typeof override): boolean =>
+      other.position > position && other.start <= start && other.end >= end
     return Object.keys(link).flatMap((property): FileProblem[] => {
       const report = (why: string) => [{ path, message: `its ${property} has no effect${why}.` }]
       if (property === 'lateMax' && !usesLateMax) return report(' without late or repeated')
       const findWinner = (pair: NodePair) =>
-        covering.findLast((later) => property in later.link && later.matches(...pair))
+        index.find(...pair).findLast((later) => covers(later) && property in later.link)
       // Most entries are cleared by one link, which saves listing all.
       if (findWinner(example) === undefined) return []
-      const selected = listSelected(nodes, matches, [override, ...covering])
+      // Two nodes need no grouping, which would read all later entries.
+      const selectors = nodes.length > 2 ? [override, ...numbered.filter(covers)] : []
+      const groups = nodes.length > 2 ? groupAlikeNodes(nodes, selectors) : nodes.map((it) => [it])
+      const selected = listRepresentativeLinks(groups).filter((pair) => matches(...pair))
       if (!selected.every(findWinner)) return []
       const winners = new Set(selected.map((pair) => findWinner(pair)?.path))
       return report(`, because it is overridden by ${[...winners].join(', ')}`)

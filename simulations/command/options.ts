@@ -15,6 +15,8 @@ export interface SimulateOptions extends ShowOptions {
   readonly fanout?: string | undefined
   /** The delay of all links. */
   readonly delay?: string
+  /** The length of a run. */
+  readonly duration?: string
   /** One or more names, separated by commas. The first is plotted. */
   readonly measure?: string
   /** The measure or the swept parameter on the x axis of a plot. */

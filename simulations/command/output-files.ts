@@ -4,7 +4,7 @@ import { dirname, resolve } from 'node:path'
 import { errorMessage } from '../../src/base/error-details.js'
 import { escapeText } from '../../src/base/escape-text.js'
 import type { CommandContext } from '../../src/cli/command-context.js'
-import { CommandFailure } from '../../src/cli/failure.js'
+import { CommandFailure, usageError } from '../../src/cli/failure.js'
 import { writeFileAtomically } from '../../src/cli/text-files.js'
 import { warn } from './ignored-input.js'
 import type { SimulateOptions } from './options.js'
@@ -25,6 +25,8 @@ export async function prepareOutputFiles(
   { report, figure }: Pick<SimulateOptions, 'report' | 'figure'>,
   { cwd }: CommandContext,
 ): Promise<void> {
+  if (report !== undefined && (/\.(?:pdf|svg)$/i.test(report) || OTHER_IMAGE_FILE.test(report)))
+    throw usageError(`--report ${report}: a report is HTML. For SVG or PDF, use --figure.`)
   for (const file of [report, figure && toFigureFile(figure)])
     if (file !== undefined) await prepareFile(resolve(cwd, file)).catch(failToWrite(file))
 }

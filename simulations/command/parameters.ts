@@ -1,8 +1,9 @@
 /** The options, settings and fields of an experiment, as its outputs name them and print their values. */
 import { parseQuantity } from '../../src/base/quantity.js'
 import type { SettingDeclarations } from '../../src/base/settings.js'
+import type { ProtocolVariant } from '../protocols/configurations.js'
 import { namedScenarios } from '../scenarios/built-in/catalogue.js'
-import { linkOptions } from '../scenarios/built-in/link-options.js'
+import { commonOptions } from '../scenarios/built-in/common-options.js'
 import { findUnit, formatQuantity, isQuantityUnit } from '../engine/units.js'
 import { findFieldUnit, isFieldPath } from './file-fields.js'
 import { simulatedSettings } from './setting-overrides.js'
@@ -10,7 +11,7 @@ import { simulatedSettings } from './setting-overrides.js'
 /** An option has the same unit in every scenario that has it. */
 const DECLARATIONS: SettingDeclarations = {
   ...simulatedSettings,
-  ...linkOptions,
+  ...commonOptions,
   ...Object.fromEntries(namedScenarios.flatMap(({ options }) => Object.entries(options))),
 }
 
@@ -21,7 +22,26 @@ const LABELS: Readonly<Record<string, string>> = {
   'nodes.count': 'nodes',
 }
 
+/** Keeps a parameter of a protocol apart from the options and settings, such as `fanout`. */
+export const PROTOCOL_PREFIX = 'protocol.'
+
+/** Returns a protocol's value of each parameter that one of the compared protocols is given. */
+export function listProtocolParameters(
+  { given = {}, implementation, inherits = {} }: ProtocolVariant,
+  compared: readonly ProtocolVariant[],
+): Record<string, string> {
+  const keys = new Set(compared.flatMap((each) => Object.keys(each.given ?? {})))
+  const entries = [...keys].flatMap((key) => {
+    // A value that follows a gossip setting is in that setting's column.
+    const own = Object.values(inherits).includes(key) ? undefined : implementation?.settings[key]
+    const value = typeof own === 'number' || typeof own === 'string' ? own : given[key]
+    return value === undefined ? [] : [[PROTOCOL_PREFIX + key, String(value)] as const]
+  })
+  return Object.fromEntries(entries)
+}
+
 export function getParameterLabel(name: string): string {
+  if (name.startsWith(PROTOCOL_PREFIX)) return name.slice(PROTOCOL_PREFIX.length)
   return LABELS[name] ?? (isFieldPath(name) ? describeField(name) : name)
 }
 

@@ -3,7 +3,7 @@ import { usageError } from '../../src/cli/failure.js'
 import { findScope, listScopeMeasures, type RunScope } from '../scenarios/measures/scope.js'
 import { INFORMED_CURVE, resolveMeasure } from './measure-option.js'
 import type { SimulateOptions } from './options.js'
-import type { SimulationPlan } from './plan.js'
+import { listMainMeasures, type SimulationPlan } from './plan.js'
 import { toTranscriptFilter } from './show.js'
 
 export interface RequestedMeasures {
@@ -20,7 +20,7 @@ export function resolveRequestedMeasures(
   plan: SimulationPlan,
 ): RequestedMeasures {
   const resolve = (flag: string, name: string): string => {
-    const key = resolveMeasure(name, plan.scenario, flag)
+    const key = resolveMeasure(name, plan, flag)
     if (key === INFORMED_CURVE && options.against !== undefined)
       throw usageError(`${flag} ${name} is a curve over time, but --against needs two numbers.`)
     if (key === INFORMED_CURVE && (options.figure ?? options.report) === undefined)
@@ -36,7 +36,7 @@ export function resolveRequestedMeasures(
   const scope =
     reportsWholeRuns(options) && options.endEarly !== true
       ? 'all'
-      : findScope(needed.length > 0 ? needed : plan.measures)
+      : findScope(needed.length > 0 ? needed : listMainMeasures(plan))
   return { measures, against, scope }
 }
 
@@ -47,11 +47,9 @@ export function reportsWholeRuns(options: SimulateOptions): boolean {
 }
 
 /** Returns the command that repeats a run as far as it went, and so gives the same trace hash. */
-export function formatRepeatCommand(
-  { command, measures }: SimulationPlan,
-  scope: RunScope,
-): string {
-  if (String(scope) === String(findScope(measures))) return command
+export function formatRepeatCommand(plan: SimulationPlan, scope: RunScope): string {
+  const { command } = plan
+  if (String(scope) === String(findScope(listMainMeasures(plan)))) return command
   const flag = scope === 'all' ? '--all-measures' : `--measure ${listScopeMeasures(scope).join()}`
   return `${command} ${flag}`
 }

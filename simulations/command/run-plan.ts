@@ -7,7 +7,7 @@ import { ProtocolError } from '../protocols/custom/custom-node.js'
 import type { RunScope } from '../scenarios/measures/scope.js'
 import type { Scenario } from '../engine/scenario.js'
 import type { TranscriptFilter } from '../swarm/transcript.js'
-import { estimateMemory, findMemoryProblem, maxConcurrentRuns } from './memory.js'
+import { estimateMemory, findMemoryProblem, maxConcurrentRuns, shortenToScope } from './memory.js'
 import { warn } from './ignored-input.js'
 import type { SimulationPlan } from './plan.js'
 import { withProgress } from './progress.js'
@@ -42,7 +42,7 @@ export async function runPlan(
   const batch: RunBatch = {
     tasks: tasks.entries(),
     totalWork: tasks.length * estimateWork({ scenario, scope }),
-    maxThreads: limitThreadsByMemory([scenario], variants),
+    maxThreads: limitThreadsByMemory([shortenToScope(scenario, scope)], variants),
     onResult: (run, result) => void results.set(run, result),
   }
   await runBatch(batch, () => scenario.name, context)
@@ -59,7 +59,7 @@ export async function runPlan(
  */
 export function limitThreadsByMemory(
   scenarios: Iterable<Scenario>,
-  protocols: readonly Pick<ProtocolVariant, 'implementation'>[],
+  protocols: readonly ProtocolVariant[],
 ): number {
   let threads = Infinity
   for (const scenario of scenarios) {

@@ -1,6 +1,6 @@
 /** Reads a scenario file in YAML or JSON, of any kind: gossip, ring changes or locks. */
 import { escapeText } from '../../src/base/escape-text.js'
-import { basename, extname, resolve } from 'node:path'
+import { basename, dirname, extname, resolve } from 'node:path'
 import { errorMessage } from '../../src/base/error-details.js'
 import { findClosestName } from '../../src/base/closest-name.js'
 import type { RingScenario } from '../swarm/ring/ring-scenario.js'
@@ -15,6 +15,7 @@ import type { FileProblem } from './file-problems.js'
 import { parseGossipScenario, type GossipFileResult } from './gossip-file.js'
 import { isLockScenario, parseLockScenario } from './lock-file.js'
 import { isRingScenario, parseRingScenario } from './ring-file.js'
+import { inlineAliases } from './yaml-aliases.js'
 
 const MAX_PRINTED_PROBLEMS = 50
 /** Twenty times what the swarm writes for a thousand nodes. */
@@ -43,12 +44,14 @@ export async function readScenarioFile(file: string, cwd: string): Promise<Loade
   // The name is printed, and becomes a cell of CSV, in which a leading `=` would start a formula.
   const defaultName = basename(file, extname(file)).replace(/^[=+@-]|[\p{C}\p{Zl}\p{Zp}]/gu, '_')
   const parseGossip = (fields: FieldOverrides, subject: string): GossipFile => {
-    const parsed = parseGossipScenario(value, defaultName, fields)
+    const parsed = parseGossipScenario(value, defaultName, fields, dirname(resolve(cwd, file)))
     return parsed.kind === 'invalid' ? throwProblems(subject, parsed.problems) : parsed
   }
   if (!isRingScenario(value) && !isLockScenario(value)) {
-    const withFields = (fields: FieldOverrides) => parseGossip(fields, `with --set, ${file}`)
-    return { ...parseGossip({}, file), withFields }
+    const plain = parseGossip({}, file)
+    const withFields = (fields: FieldOverrides) =>
+      Object.keys(fields).length === 0 ? plain : parseGossip(fields, `with --set, ${file}`)
+    return { ...plain, withFields }
   }
   const parsed = (isRingScenario(value) ? parseRingScenario : parseLockScenario)(value, defaultName)
   return parsed.kind === 'invalid' ? throwProblems(file, parsed.problems) : parsed
@@ -69,6 +72,7 @@ function parseDocument(text: string, file: string): unknown {
     const document = parseYamlDocument(text)
     const [error] = document.errors
     if (error !== undefined) throw error
+    inlineAliases(document)
     return toPlainValue(document)
   } catch (thrown) {
     throw usageError(

@@ -3,7 +3,11 @@
  * command that reproduces it.
  */
 import type { ProtocolVariant } from '../protocols/configurations.js'
-import { getMeasure, measureDeclarations } from '../scenarios/measures/declarations.js'
+import {
+  collectOwnMeasures,
+  getMeasure,
+  measureDeclarations,
+} from '../scenarios/measures/declarations.js'
 import { formatMeasure, isUnfinished } from '../scenarios/measures/labels.js'
 import type { RunScope } from '../scenarios/measures/scope.js'
 import type { Summary } from '../scenarios/measures/summary.js'
@@ -12,7 +16,7 @@ import type { Colours } from '../../src/cli/command-context.js'
 import { describeAnswer } from './conclusion.js'
 import { describeRunConditions } from './conditions.js'
 import type { SimulateJson } from './outcome.js'
-import type { SimulationPlan } from './plan.js'
+import { listMainMeasures, type SimulationPlan } from './plan.js'
 import type { VariantResult } from './run-plan.js'
 import { formatDefinitions, formatIndentedTable, formatParagraph } from './text-layout.js'
 
@@ -37,7 +41,9 @@ export function formatSummary(
   const isComplete = outcome.measures['complete'] === true
   const summaries = variants.map(({ measured }) => measured.summary)
   const keys = (
-    allMeasures ? Object.keys(measureDeclarations) : addCoverage(plan.measures, summaries)
+    allMeasures
+      ? Object.keys({ ...measureDeclarations, ...collectOwnMeasures(plan.variants) })
+      : addCoverage(listMainMeasures(plan), summaries)
   ).filter((key) => summaries.some((summary) => summary[key] !== undefined))
   const lines = [
     ...(isComplete ? [...formatAnswer(describeAnswer(plan, variants), colours), ''] : []),
@@ -91,8 +97,9 @@ function formatByMeasure(
   colours: Colours,
 ): string[] {
   const head = ['', ...variants.map(({ variant }) => variant.name)]
+  const own = collectOwnMeasures(variants.map(({ variant }) => variant))
   const rows = keys.map((key) => [
-    getMeasure(key).description,
+    getMeasure(key, own).description,
     ...variants.map((variant) => formatCell(variant, key)),
   ])
   return variants.length > 1

@@ -27,6 +27,15 @@ export class EventHeap<T> {
     return this.size === 0 ? Infinity : (this.times[0] ?? 0)
   }
 
+  /** The earliest event, which can be replaced by one that takes over its place in the order. */
+  get first(): T {
+    return assertDefined(this.events[this.slots[0] ?? 0], 'an event in the heap')
+  }
+
+  set first(event: T) {
+    this.events[this.slots[0] ?? 0] = event
+  }
+
   push(time: number, event: T): void {
     assert(Number.isInteger(time), 'event times are integers')
     if (this.size === this.slots.length) this.grow()

@@ -36,6 +36,7 @@ interface SkippingWorld {
  *
  * @param getMaxJump returns the longest time by which the next jump may delay periodic work
  * @param onJump is called after each jump
+ * @param mustBecomeIdle false for a user's scenario, whose links may be too poor for an idle moment
  */
 export function skipIdleTime(
   world: SkippingWorld,
@@ -43,6 +44,7 @@ export function skipIdleTime(
   end: Millis,
   getMaxJump = (): Millis => Infinity,
   onJump?: (duration: Millis) => void,
+  mustBecomeIdle = true,
 ): void {
   const jumpWhenIdle = (waitedMs: Millis): void => {
     const { now } = world
@@ -50,7 +52,7 @@ export function skipIdleTime(
       Math.min(MAX_GROWTH * (now - start), end - RUN_AFTER_JUMP_MS - now, getMaxJump()),
     )
     if (duration < MIN_JUMP_MS) return
-    assert(waitedMs < MAX_BUSY_MS, 'an undisturbed cluster becomes idle')
+    assert(!mustBecomeIdle || waitedMs < MAX_BUSY_MS, 'an undisturbed cluster becomes idle')
     if (!world.isIdle)
       return world.after(POLL_INTERVAL_MS, () => jumpWhenIdle(waitedMs + POLL_INTERVAL_MS))
     world.skip(duration)

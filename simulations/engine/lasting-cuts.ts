@@ -1,5 +1,6 @@
 /** The links that pass nothing for a whole run, and the sides into which they split the nodes. */
 import { at } from '../../src/base/assert.js'
+import { memoize } from '../../src/base/cache.js'
 import { groupAlikeNodes, type LocatedNode } from './link-selection.js'
 import { LinkTable } from './link-table.js'
 import { FAULT_FREE_LINK, type Link, type LinkOverride } from './links.js'
@@ -55,6 +56,26 @@ export class LastingCuts<Node extends LocatedNode> {
       else for (const node of start) sides.push([node])
     }
     return sides
+  }
+
+  /** Returns two nodes of one side that can exchange messages neither directly nor through a third. */
+  findDistantPair(): readonly [Node, Node] | undefined {
+    const sideOf = new Map(this.listSides().flatMap((side) => side.map((node) => [node, side])))
+    // Two nodes of a group stand for all of its pairs.
+    const nodes = this.groups.flatMap((group) => group.slice(0, 2))
+    const listNeighbours = memoize((node: Node) =>
+      nodes.filter((other) => other !== node && !this.isCut(node, other)),
+    )
+    for (const [index, one] of nodes.entries()) {
+      const near = new Set(listNeighbours(one))
+      const isDistant = (other: Node): boolean =>
+        sideOf.get(other) === sideOf.get(one) &&
+        !near.has(other) &&
+        !listNeighbours(other).some((third) => near.has(third))
+      const other = nodes.slice(index + 1).find(isDistant)
+      if (other !== undefined) return [one, other]
+    }
+    return undefined
   }
 
   /** An exchange needs both directions. */

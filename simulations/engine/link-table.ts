@@ -1,48 +1,58 @@
-/** The properties of all links: a default, and overrides of which the later ones win. */
+/**
+ * The properties of all links: a default, and overrides of which the later ones win. That of a graph
+ * counts as the last, because no fault creates an edge.
+ */
+import { getOrCompute } from '../../src/base/cache.js'
 import {
-  createLinkMatcher,
   groupAlikeNodes,
   listRepresentativeLinks,
-  type LinkMatcher,
+  SelectorIndex,
   type LinkSelector,
   type LocatedNode,
 } from './link-selection.js'
 
 type Override<Link> = LinkSelector & { readonly link: Partial<Link> }
 
+/** The cache starts again when it has this many links. */
+const MAX_CACHED_LINKS = 300_000
+
+/** A number for a node that some override names, and the datacenter for any other. */
+type NodeKey = number | string
+
 export class LinkTable<Link> {
   private readonly base: Link
-  /** Bounded by the scenario. */
-  private readonly overrides: readonly { matches: LinkMatcher; link: Partial<Link> }[]
+  /** Undefined without overrides. */
+  private readonly overrides: SelectorIndex<Override<Link>> | undefined
   /** The nodes that some override names; bounded by the scenario. */
-  private readonly namedNodes: ReadonlySet<string>
-  /** Caches the links between all other nodes, by their datacenters; bounded by their pairs. */
-  private readonly byDatacenters = new Map<string, Map<string, Link>>()
+  private readonly namedNodes: ReadonlyMap<string, number>
+  /** By sender and receiver; bounded by `MAX_CACHED_LINKS`. */
+  private readonly cache = new Map<NodeKey, Map<NodeKey, Link>>()
+  private cachedCount = 0
 
   constructor(base: Link, overrides: readonly Override<Link>[]) {
     this.base = base
-    this.overrides = overrides.map((each) => ({
-      matches: createLinkMatcher(each),
-      link: each.link,
-    }))
-    this.namedNodes = new Set(overrides.flatMap(({ from = [], to = [] }) => [...from, ...to]))
+    const ordered = overrides.toSorted((a, b) => (a.offGraph ? 1 : 0) - (b.offGraph ? 1 : 0))
+    this.overrides = overrides.length === 0 ? undefined : new SelectorIndex(ordered)
+    const names = overrides.flatMap(({ from = [], to = [], offGraph }) => [
+      ...from,
+      ...to,
+      ...(offGraph?.keys() ?? []),
+    ])
+    this.namedNodes = new Map(names.map((name, index) => [name, index]))
   }
 
   get(from: LocatedNode, to: LocatedNode): Link {
-    if (this.overrides.length === 0) return this.base
-    const { namedNodes, byDatacenters } = this
-    if (namedNodes.has(from.name) || namedNodes.has(to.name)) return this.compute(from, to)
-    const cached = byDatacenters.get(from.dc)?.get(to.dc)
+    const { overrides, namedNodes, cache } = this
+    if (overrides === undefined) return this.base
+    const sender = namedNodes.get(from.name) ?? from.dc
+    const receiver = namedNodes.get(to.name) ?? to.dc
+    const cached = cache.get(sender)?.get(receiver)
     if (cached !== undefined) return cached
-    const link = this.compute(from, to)
-    const row = byDatacenters.get(from.dc) ?? new Map<string, Link>()
-    byDatacenters.set(from.dc, row.set(to.dc, link))
-    return link
-  }
-
-  private compute(from: LocatedNode, to: LocatedNode): Link {
-    let link = this.base
-    for (const each of this.overrides) if (each.matches(from, to)) link = { ...link, ...each.link }
+    const link = overrides
+      .find(from, to)
+      .reduce((sum, each) => ({ ...sum, ...each.link }), this.base)
+    if (++this.cachedCount % MAX_CACHED_LINKS === 0) cache.clear()
+    getOrCompute(cache, sender, () => new Map<NodeKey, Link>()).set(receiver, link)
     return link
   }
 }

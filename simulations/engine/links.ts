@@ -56,7 +56,7 @@ export class Links {
   private readonly random: Random
   private base: Link
   /** Later overrides take precedence; bounded by the scenario. */
-  private readonly overrides: LinkOverride[] = []
+  private readonly overrides: LinkOverride[]
   private table: LinkTable<Link>
   /**
    * The arrival time of the last frame for each pair of hosts; bounded, because past entries are
@@ -70,7 +70,7 @@ export class Links {
   constructor(random: Random, link: Link, overrides: readonly LinkOverride[] = []) {
     this.random = random
     this.base = link
-    this.overrides.push(...overrides)
+    this.overrides = [...overrides]
     this.table = new LinkTable(link, overrides)
   }
 

@@ -64,6 +64,10 @@ export class NetworkFaults {
     return 1 - deliveryRate
   }
 
+  get isEmpty(): boolean {
+    return this.active.length === 0
+  }
+
   getLag(from: number, to: number): Micros {
     let lag = 0
     for (const fault of this.active)

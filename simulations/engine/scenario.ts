@@ -11,6 +11,7 @@ import type { BaselineSwitches } from '../../src/gossip/baseline.js'
 import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
 import type { Profile } from '../../src/gossip/settings.js'
 import type { Fault, FaultStep } from './fault.js'
+import type { PlannedGraph } from './graph.js'
 import { listLinks } from './link-table.js'
 import { FAULT_FREE_LINK, type LinkOverride } from './links.js'
 
@@ -79,6 +80,8 @@ export interface Scenario {
   readonly dnsLag?: Millis
   /** If set, all nodes share this many CPU cores, and their work costs what it costs an agent. */
   readonly cores?: number
+  /** Without it, all nodes are neighbours. */
+  readonly graph?: PlannedGraph
   /** Later overrides take precedence. */
   readonly links: readonly LinkOverride[]
   readonly settings: { readonly profile: Profile } & Partial<ProtocolSettings>
@@ -92,6 +95,8 @@ export interface Scenario {
   readonly faultPhase: Millis
   /** The duration of the recovery phase, by whose end all live nodes must agree. */
   readonly recoveryPhase: Millis
+  /** The length of the run, in place of the two phases and any overtime. */
+  readonly duration?: Millis
   /** Whether time jumps ahead between steps while the nodes only probe, see `idle-time.ts`. */
   readonly skipsIdleTime?: boolean
   /** Whether `murmur simulate` adds the checks of `swarm/gossip/checks.ts`. */
@@ -115,6 +120,14 @@ export function getFaultPhaseEnd({ steps, faultPhase }: Scenario): Millis {
     faultPhase,
   )
 }
+
+/** When a run ends, unless it ends early or gets overtime. */
+export function getPlannedEnd(scenario: Scenario): Millis {
+  return scenario.duration ?? getFaultPhaseEnd(scenario) + scenario.recoveryPhase
+}
+
+/** Only a run that skips idle time can last longer. */
+export const MAX_UNSKIPPED_MS: Millis = 30 * 86_400_000
 
 /** The times at which a node starts, a fault begins or ends, or the fault phase ends, in order. */
 export function listStepTimes({ nodes, steps, faultPhase }: Scenario): Millis[] {

@@ -31,6 +31,37 @@ export function findRolesByTrial(configured: ConfiguredProtocol): ProtocolRole[]
   ]
 }
 
+/** The size of the formed cluster in which `keepsAllMembers` tries a protocol. */
+export const FORMED_TRIAL_NODES = 256
+const MAX_FORMED_TRIAL_STEPS = 200_000
+
+/** The update comes last, because it ends the run of a protocol without `publish`. */
+const FORMED_TRIAL = createScenario('formed', {
+  nodes: createNodes(FORMED_TRIAL_NODES),
+  steps: [
+    { at: 1000, fault: { kind: 'crash', nodes: ['n5'] } },
+    { at: 30_000, fault: { kind: 'publish', node: 'n1', key: 'key', value: 'value' } },
+  ],
+  faultPhase: 30_000,
+  recoveryPhase: 5000,
+})
+
+/** Whether each node of a protocol lists or judges all others, so that its memory is quadratic. */
+export function keepsAllMembers(configured: ConfiguredProtocol, hasGraph: boolean): boolean {
+  const trial: Scenario = hasGraph ? { ...FORMED_TRIAL, graph: { kind: 'ring' } } : FORMED_TRIAL
+  try {
+    const run = new CustomProtocolRun(trial, 1, configured, { isTrial: true })
+    while (run.steps < MAX_FORMED_TRIAL_STEPS) {
+      if (run.roster.hasListedAll || listShownRoles(run.recorded).length > 0) return true
+      if (run.now >= run.end) break
+      run.step(1000, 10_000)
+    }
+  } catch (thrown) {
+    if (!(thrown instanceof ProtocolError)) throw thrown
+  }
+  return false
+}
+
 /** Returns the role if the protocol shows it. */
 function runTrial(
   role: ProtocolRole,
@@ -38,7 +69,7 @@ function runTrial(
   configured: ConfiguredProtocol,
 ): ProtocolRole[] {
   try {
-    const run = new CustomProtocolRun(trial, 1, configured)
+    const run = new CustomProtocolRun(trial, 1, configured, { isTrial: true })
     while (run.step(1000) && run.now < run.end)
       if (listShownRoles(run.recorded).includes(role)) return [role]
   } catch (thrown) {

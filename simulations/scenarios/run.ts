@@ -18,6 +18,7 @@ import { ScenarioOperator } from '../engine/ring-requests.js'
 import {
   getClusterSize,
   getFaultPhaseEnd,
+  getPlannedEnd,
   listStepTimes,
   type Scenario,
 } from '../engine/scenario.js'
@@ -43,6 +44,8 @@ export interface RunOptions {
   readonly onSetup?: (fraction: number) => void
   /** Lets the run continue for up to `limit` after its planned end. */
   readonly overtime?: { readonly limit: Millis; readonly isNeeded: () => boolean }
+  /** Whether it is an error if a scenario that skips idle time finds none; true by default. */
+  readonly mustBecomeIdle?: boolean
   /** Records the nodes' messages. */
   readonly transcript?: { listen(world: World, hasFailed: () => boolean): void } | undefined
 }
@@ -98,6 +101,7 @@ export class GossipRun {
   /** Moves only during overtime. */
   end: Millis
   private readonly latestEnd: Millis
+  private readonly faultsEndAt: Millis
   private readonly scenario: Scenario
   private readonly seed: number
   private readonly options: RunOptions
@@ -133,12 +137,13 @@ export class GossipRun {
     this.inspector = new Inspector(this.world, scenario, CLUSTER_NAME, factories)
     const { violations } = this.inspector
     options.transcript?.listen(this.world, () => violations.length > 0)
-    this.end = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
+    this.faultsEndAt = getFaultPhaseEnd(scenario)
+    this.end = getPlannedEnd(scenario)
     this.latestEnd = this.end + (options.overtime?.limit ?? 0)
     this.prepare()
     this.ring = ring && {
       operator: new ScenarioOperator(this.world, ring),
-      streams: new SizedStreams(this.world, ring, getFaultPhaseEnd(scenario)),
+      streams: new SizedStreams(this.world, ring, this.faultsEndAt),
     }
     // Preloading the nodes has already advanced time by a few milliseconds.
     this.nextCheckAt = (Math.floor(this.world.now / CHECK_INTERVAL_MS) + 1) * CHECK_INTERVAL_MS
@@ -192,7 +197,16 @@ export class GossipRun {
     }
     for (const { at, fault } of scenario.steps) this.scheduleAt(at, () => injectFault(world, fault))
     const times = scenario.skipsIdleTime === true ? listStepTimes(scenario) : []
-    for (const [i, end] of times.entries()) skipIdleTime(world, times[i - 1] ?? 0, end)
+    const { mustBecomeIdle } = this.options
+    for (const [i, end] of times.entries())
+      skipIdleTime(
+        world,
+        times[i - 1] ?? 0,
+        Math.min(end, this.end),
+        undefined,
+        undefined,
+        mustBecomeIdle,
+      )
   }
 
   /** Calls `callback` at the given time, or immediately if that has passed. */
@@ -200,7 +214,10 @@ export class GossipRun {
     this.world.after(Math.max(0, time - this.world.now), callback)
   }
 
+  /** A run whose duration cuts the recovery phase short never is, so its nodes need not agree. */
   private get isFinished(): boolean {
+    const { duration = Infinity, recoveryPhase } = this.scenario
+    if (duration < this.faultsEndAt + recoveryPhase) return false
     return this.world.now >= this.end || this.canStopEarly
   }
 
@@ -208,7 +225,7 @@ export class GossipRun {
     const { world, scenario } = this
     if (world.now % SEED_RESOLVE_INTERVAL_MS === 0 && scenario.settled !== true) this.resolveSeeds()
     this.nodeMillis += CHECK_INTERVAL_MS * world.live.length
-    const sinceFaults = world.now - getFaultPhaseEnd(this.scenario)
+    const sinceFaults = world.now - this.faultsEndAt
     if (sinceFaults < 0) return
     if (!this.isConverged()) this.convergence = null
     else this.convergence ??= { checkedAt: world.now, reachedAt: this.tally.lastChangeAt }
@@ -243,8 +260,7 @@ export class GossipRun {
   }
 
   private computeMeasures(): RunMeasures {
-    const { world, convergence } = this
-    const faultsEndAt = getFaultPhaseEnd(this.scenario)
+    const { world, convergence, faultsEndAt } = this
     return {
       seconds: world.now / 1000,
       nodeHours: this.nodeMillis / 3_600_000,

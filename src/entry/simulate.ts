@@ -16,14 +16,19 @@ export type {
   SimulationResult,
   SweepGroup,
 } from '../../simulations/command/library/types.js'
-export type { Distribution } from '../../simulations/command/sweep/tally.js'
+export type { Distribution, OwnMeasureSeries } from '../../simulations/command/sweep/tally.js'
 export type { Violation } from '../../simulations/checkers/check.js'
 export type { InformedSample } from '../../simulations/scenarios/measures/informed.js'
-export type { MeasureName } from '../../simulations/scenarios/measures/declarations.js'
+export type {
+  MeasureName,
+  OwnMeasureName,
+} from '../../simulations/scenarios/measures/declarations.js'
 
 export type {
+  ObservedNode,
   SimulatedEffect,
   SimulatedMachine,
+  SimulatedMeasure,
   SimulatedMember,
   SimulatedMemberEvent,
   SimulatedNode,

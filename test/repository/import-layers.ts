@@ -127,6 +127,7 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
       (file) => `src/agent/${file}.ts`,
     ),
     ...['simulations', ...cliOutputModules, 'src/features/common/cli/file-lock.ts'],
+    'src/features/kv/cli/rows/csv.ts',
   ],
   'simulations/replay': [...AGENT_LAYERS, 'src/features/recording', ...cliOutputModules],
 }

@@ -52,6 +52,15 @@ import { MAX_GROUP_COMMIT_BYTES } from '../../src/features/kv/core/store/commit-
 import { MAX_CONFIGURATION_BYTES } from '../../src/agent/configuration/configuration-file.js'
 import { MAX_NESTING_DEPTH } from '../../src/base/json.js'
 import { MAX_TOPOLOGY_BYTES } from '../../src/features/planner/cli/topology-source.js'
+import { MAX_RUN_DAYS } from '../../simulations/command/common-schema.js'
+import {
+  MAX_EDGE_FILE_BYTES,
+  MAX_LATENCY_MS,
+  MAX_MATRIX_FILE_BYTES,
+} from '../../simulations/command/data-files.js'
+import { MAX_PICKS } from '../../simulations/command/scenario-schema.js'
+import { MAX_EXPANDED_SIZE } from '../../simulations/command/yaml-aliases.js'
+import { MAX_UNSKIPPED_MS } from '../../simulations/engine/scenario.js'
 import { MAX_SCENARIO_BYTES } from '../../simulations/command/scenario-file.js'
 import { HELD_STREAM_IDLE_TIMEOUT_MS, STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.js'
 import {
@@ -178,6 +187,12 @@ const limits: Readonly<Record<string, string>> = {
   'Unread RPC response timeout': formatSeconds(SEND_STALL_TIMEOUT_MS),
   'Configuration file': formatBytes(MAX_CONFIGURATION_BYTES),
   'Scenario file': formatBytes(MAX_SCENARIO_BYTES),
+  'Scenario file with its aliases expanded': `${formatCount(MAX_EXPANDED_SIZE)} values and characters`,
+  "A scenario's latency matrix": `${formatBytes(MAX_MATRIX_FILE_BYTES)}, and ${formatSeconds(MAX_LATENCY_MS)} in a cell`,
+  "A scenario's file of edges": formatBytes(MAX_EDGE_FILE_BYTES),
+  'Picks per node in a random graph': formatCount(MAX_PICKS),
+  "Time of a scenario's step": `${MAX_UNSKIPPED_MS / 86_400_000} days; ${formatCount(MAX_RUN_DAYS)} days with \`skipsIdleTime\``,
+  'Span of a fault or of the recovery phase, and `--duration`': `${MAX_UNSKIPPED_MS / 86_400_000} days`,
   'Topology file': formatBytes(MAX_TOPOLOGY_BYTES),
   'Nesting in these files': formatCount(MAX_NESTING_DEPTH),
   'Snapshot in a recording': formatBytes(MAX_SNAPSHOT_BYTES),

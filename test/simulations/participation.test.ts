@@ -9,7 +9,13 @@ import { measureDeclarations } from '../../simulations/scenarios/measures/declar
 import { findRolesByTrial } from '../../simulations/scenarios/role-trials.js'
 import type { SimulatedProtocol } from '../../src/base/simulated-protocol.js'
 
-const TRAFFIC = ['steadyBytesPerSecond', 'bytesPerSecond', 'mostBytesPerSecond']
+const TRAFFIC = [
+  'steadyBytesPerSecond',
+  'bytesPerSecond',
+  'mostBytesPerSecond',
+  'totalMessages',
+  'totalBytes',
+]
 
 const idle: SimulatedProtocol = {
   start: () => ({ wakeAt: Infinity, wake: () => [], receive: () => [] }),

@@ -186,19 +186,23 @@
     const legend = `<g transform="translate(${width / 2 - 150} ${height - 12})" text-anchor="start" font-size="13"><circle cx="4" r="4"/><text x="14" y="4">knows</text><circle cx="78" r="4" fill="none" stroke="currentColor"/><text x="88" y="4">does not</text><path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">who told whom</text></g>`;
     return `<svg xmlns="http://www.w3.org/2000/svg" role="img" aria-label="Who told whom, as a tree for each protocol" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" fill="currentColor" font-family="Inter, system-ui, sans-serif" font-size="14" text-anchor="middle">${clock.join("")}${panels.join("")}${legend}</svg>`;
   }
-  function renderTree({ colour, nodes, rings }, timed) {
+  function renderTree({ colour, nodes, rings, edges = [] }, timed) {
     const radius = 156;
     const size = Math.max(1, Math.min(7, 40 / Math.sqrt(nodes.length))).toFixed(1);
     const points = nodes.map(({ x, y }) => [(x * radius).toFixed(1), (y * radius).toFixed(1)]);
     const hops = rings.map((ring) => `<circle r="${(ring * radius).toFixed(1)}"/>`);
-    const waiting = [];
+    const waiting = edges.map(
+      (ends) => `<path d="M${ends.map((end) => (end * radius).toFixed(1)).join(" ")}" stroke-opacity=".25"/>`
+    );
     const informed = [];
     for (const [i, { name, time, toldBy }] of nodes.entries()) {
       const [x, y] = points[i] ?? [];
       const tooltip = `<title>${toXmlText(name)}${time === null ? "" : `, ${formatClock(time)}`}</title>`;
       const dot = `<circle cx="${x}" cy="${y}" r="${size}"`;
       const isCrashed = i === 0 && time === null;
-      waiting.push(isCrashed ? `<path d="M-6-6 6 6M-6 6 6-6" stroke-width="3"/>` : `${dot}/>`);
+      waiting.push(
+        isCrashed ? `<path d="M${x} ${y}m-6-6l12 12m-12 0l12-12" stroke-width="3"/>` : `${dot}/>`
+      );
       if (time === null) continue;
       const line = toldBy === null ? "" : `<path d="M${points[toldBy]?.join(" ")} ${x} ${y}"/>`;
       informed.push(timed(`${line}${dot} class="knows">${tooltip}</circle>`, time, Infinity));
@@ -232,17 +236,21 @@
     machine;
     /** The members that this node considers up, including itself. */
     table;
+    /** Whether other nodes have the same `table` object. */
+    isTableShared = true;
     /** When `publish` was last called, by the node's clock. */
     publishedAt;
     maxActions;
     /** What the node has done in the present second of its clock. */
-    actions = { second: 0, wakes: 0, messages: 0 };
-    /** @param table the members that are known to be up from the start */
+    second = 0;
+    wakes = 0;
+    messages = 0;
+    /** @param table the members that are known to be up from the start; copied before a change */
     constructor(name, table, nodeCount, start) {
       this.maxActions = MAX_ACTIONS_PER_SECOND + MAX_ACTIONS_PER_PEER * nodeCount;
       this.name = name;
       this.table = table;
-      table.setUp(name, true);
+      this.setUp(name, true);
       const machine = this.callGuarded("start", start);
       if (!isMachine(machine))
         throw new ProtocolError("start() must return an object with receive() and wake()");
@@ -253,6 +261,14 @@
       if (typeof at2 === "number" && !Number.isNaN(at2))
         return at2 > LATEST_TIME ? Infinity : Math.max(0, at2);
       throw new ProtocolError(`wakeAt of ${this.name} must be a time, not ${String(at2)}`);
+    }
+    /** What the protocol's `observe` sees of this node. */
+    get state() {
+      const { machine } = this;
+      return this.callGuarded(
+        "state",
+        () => typeof machine.state === "function" ? machine.state.call(machine) : machine.state
+      );
     }
     /** Only murmur's protocol exposes phi. */
     phi() {
@@ -287,33 +303,42 @@
     }
     invoke(method, now, call) {
       const effects = this.callGuarded(method, call);
-      if (!Array.isArray(effects))
+      if (!isList(effects))
         throw this.createResultError(method, "a value that is not a list of effects");
-      const valid = effects.map((effect) => {
+      let messages = 0;
+      for (const effect of effects) {
         if (!isEffect(effect))
           throw this.createResultError(
             method,
             `${formatTruncated(effect)}, which is not a valid effect`
           );
-        if (effect.kind !== "event") return effect;
-        const { kind, member } = effect.event;
-        if (kind === "up" || kind === "down") this.table.setUp(member, kind === "up");
-        return effect;
-      });
-      this.countActions(method === "wake", valid, now);
-      return valid;
+        if (effect.kind !== "event") messages++;
+        else if (effect.event.kind === "up" || effect.event.kind === "down")
+          this.setUp(effect.event.member, effect.event.kind === "up");
+      }
+      this.countActions(method === "wake", messages, now);
+      return effects;
+    }
+    setUp(member, isUp) {
+      if (this.table.isUp(member) === isUp) return;
+      if (this.isTableShared) this.table = this.table.copy();
+      this.isTableShared = false;
+      this.table.setUp(member, isUp);
     }
     /** @throws {ProtocolError} if the node is so busy that its run would never end */
-    countActions(hasWoken, effects, now) {
+    countActions(hasWoken, sent, now) {
       const second = Math.floor(now / 1e3);
-      if (second !== this.actions.second) this.actions = { second, wakes: 0, messages: 0 };
-      const { actions, name } = this;
-      if (hasWoken) actions.wakes++;
-      for (const { kind } of effects) if (kind !== "event") actions.messages++;
-      if (actions.wakes + actions.messages <= this.maxActions) return;
+      if (second !== this.second) {
+        this.second = second;
+        this.wakes = this.messages = 0;
+      }
+      if (hasWoken) this.wakes++;
+      this.messages += sent;
+      const { name, wakes, messages } = this;
+      if (wakes + messages <= this.maxActions) return;
       const advice = hasWoken && this.wakeAt < now + 1 ? `At ${now} ms, wake() left wakeAt at ${this.wakeAt}. Set it to a later time, or to Infinity.` : "Check that a node does not answer or forward the same message again and again.";
       throw new ProtocolError(
-        `${name} woke ${actions.wakes} times and sent ${actions.messages} messages within a simulated second. ${advice}`
+        `${name} woke ${wakes} times and sent ${messages} messages within a simulated second. ${advice}`
       );
     }
     callGuarded(method, call) {
@@ -327,6 +352,9 @@
       return new ProtocolError(`${method}() of ${this.name} returned ${description}`);
     }
   };
+  function isList(value) {
+    return Array.isArray(value);
+  }
   function isMachine(value) {
     if (typeof value !== "object" || value === null) return false;
     return ["receive", "wake"].every((method) => typeof Reflect.get(value, method) === "function");
@@ -355,15 +383,16 @@
   var WARM_UP_ROUNDS = 12;
   var Random = class _Random {
     seed;
-    a;
-    b;
-    c;
+    // The state is kept signed, because V8 allocates a box for each field that exceeds 31 bits.
+    a = 0;
+    b = 0;
+    c = 0;
     counter = 1;
     constructor(seed, a, b, c) {
-      this.seed = seed;
-      this.a = a;
-      this.b = b;
-      this.c = c;
+      this.seed = seed | 0;
+      this.a = a | 0;
+      this.b = b | 0;
+      this.c = c | 0;
       for (let i = 0; i < WARM_UP_ROUNDS; i++) this.bits();
     }
     /** @param seed any integer; only the low 53 bits are used */
@@ -494,6 +523,35 @@
     return at(HEX_BY_BYTE, word >>> 8 & 255) + at(HEX_BY_BYTE, word & 255);
   }
 
+  // simulations/engine/addresses.ts
+  var PREFIX = "10.";
+  var SUFFIX = ":7946";
+  var ZERO = "0".charCodeAt(0);
+  var DOT = ".".charCodeAt(0);
+  function addressForIndex(index) {
+    return [`${PREFIX}${index >> 16}`, index >> 8 & 255, `${index & 255}${SUFFIX}`].join(".");
+  }
+  function parseHostIndex(address) {
+    if (!address.startsWith(PREFIX)) return Infinity;
+    let index = 0;
+    let position = PREFIX.length;
+    for (let part = 0; part < 3; part++) {
+      if (part > 0 && address.charCodeAt(position++) !== DOT) return Infinity;
+      const start = position;
+      let octet = 0;
+      for (; position < address.length; position++) {
+        const digit = address.charCodeAt(position) - ZERO;
+        if (digit < 0 || digit > 9) break;
+        if (position > start && octet === 0) return Infinity;
+        octet = 10 * octet + digit;
+      }
+      if (position === start || octet > 255) return Infinity;
+      index = 256 * index + octet;
+    }
+    const hasSuffix = position + SUFFIX.length === address.length && address.startsWith(SUFFIX, position);
+    return hasSuffix ? index : Infinity;
+  }
+
   // src/base/machine.ts
   var NEVER = Number.POSITIVE_INFINITY;
   var STREAM_IDLE_TIMEOUT_MS = 5e3;
@@ -607,10 +665,35 @@
   // simulations/engine/host.ts
   var MAX_BACKLOG = 200;
   var MAX_RELIABLE_BACKLOG = 1e5;
+  var STEADY_CLOCK = new HostClock();
   var VirtualHost = class {
-    name;
+    // Every step reads these fields. They come first, so that they share two cache lines.
     /** The position in the kernel's list of hosts. */
     index;
+    /** The source address of the host's packets. */
+    address;
+    /** Use `detachClock` to change it. */
+    clock = STEADY_CLOCK;
+    /** The state machine of the process; undefined while the process is not running. */
+    node;
+    /** The number of starts. Inputs scheduled before the latest start are dropped. */
+    startCount = 0;
+    /** The process handles no input until then, because it is stopped or busy. */
+    pausedUntil = 0;
+    /** The sockets neither send nor receive until then, while timers keep firing. */
+    blockedUntil = 0;
+    /** The processing time of each input; 0 unless the host is slow. */
+    timePerInput = 0;
+    /** The cores shared with other hosts. If undefined, steps take no time. */
+    processor;
+    /** When the timer fires next. */
+    armedAt = NEVER;
+    /** The wake-up time that the state machine requested in its last step. */
+    dueAt = 0;
+    bytesSent = 0;
+    packetsSent = 0;
+    meter;
+    name;
     dc;
     /** Comes from the settings, so it may change with a restart. */
     rack;
@@ -618,10 +701,8 @@
     isStandby;
     isGossipOnly;
     seedNames;
-    clock = new HostClock();
-    hostId;
-    /** The source address of the host's packets. */
-    address;
+    /** A function until the first use, which most protocols never make. */
+    identity;
     /** The advertised address, if it differs from `address`. */
     advertised;
     /** The cluster name, if it differs from the world's. */
@@ -641,45 +722,25 @@
     /** Whether a bare node's process exits when the node signals that it may or must stop. */
     exitsOnStop = true;
     /** Bounded by the keys of a node. */
-    disk = /* @__PURE__ */ new Map();
+    storedDisk;
     /** A backup of the disk, taken at each start but the first; bounded like the disk. */
-    backupDisk = /* @__PURE__ */ new Map();
+    backupDisk;
     /** The most recently lost disk and its identity, in case it is found again. */
     lostDisk;
-    /** The state machine of the process; undefined while the process is not running. */
-    node;
     /** The agent that has this node; undefined if the node runs bare, or not at all. */
     agent;
     /** Whether the whole machine is off, so that connections time out instead of being refused. */
     isPoweredOff = false;
     /** When the process last exited. */
     diedAt = 0;
-    /** The number of starts. Inputs scheduled before the latest start are dropped. */
-    startCount = 0;
-    /** The process handles no input until then, because it is stopped or busy. */
-    pausedUntil = 0;
-    /** The sockets neither send nor receive until then, while timers keep firing. */
-    blockedUntil = 0;
-    /** The processing time of each input; 0 unless the host is slow. */
-    timePerInput = 0;
-    /** The cores shared with other hosts. If undefined, steps take no time. */
-    processor;
-    /** The CPU time that its processes have used on a `processor`. */
-    cpu = new CpuMeter();
     /** Set while the process is loading, and so has neither a state machine nor sockets. */
     onLoaded;
-    /** When the timer fires next. */
-    armedAt = NEVER;
-    /** The wake-up time that the state machine requested in its last step. */
-    dueAt = 0;
     /** Inputs taken from the backlog since the timer was last checked. */
     inputsSinceTimer = 0;
     /** Iterations of the event loop since the timer was last checked. */
     ticksSinceTimer = 0;
     /** The inputs that were waiting when the current iteration began, and still are. */
     inputsLeftInTick = 0;
-    bytesSent = 0;
-    packetsSent = 0;
     /** Inputs that arrived while the process was paused; bounded by the two limits above. */
     backlog = [];
     datagramsInBacklog = 0;
@@ -692,15 +753,41 @@
       this.isStandby = location.standby ?? false;
       this.isGossipOnly = location.gossipOnly ?? false;
       this.seedNames = location.seeds;
-      this.hostId = hostId;
+      this.identity = hostId;
       this.address = address;
+    }
+    get hostId() {
+      if (typeof this.identity === "function") this.identity = this.identity(this.index);
+      return this.identity;
+    }
+    set hostId(hostId) {
+      this.identity = hostId;
+    }
+    get disk() {
+      return this.storedDisk ??= /* @__PURE__ */ new Map();
+    }
+    set disk(disk) {
+      this.storedDisk = disk;
+    }
+    /** The CPU time that its processes have used on a `processor`. */
+    get cpu() {
+      return this.meter ??= new CpuMeter();
+    }
+    /** Forgets the work for which the process has not had a core yet. */
+    forgiveCpuDebt() {
+      if (this.meter !== void 0) this.meter.owed = 0;
+    }
+    /** Returns a clock that may be changed without affecting other hosts. */
+    detachClock() {
+      if (this.clock === STEADY_CLOCK) this.clock = new HostClock();
+      return this.clock;
     }
     /** Swaps the disk, and with it the host's identity. */
     changeDisk(hostId, disk) {
       this.lostDisk = { hostId: this.hostId, disk: this.disk };
       this.hostId = hostId;
       this.disk = disk;
-      this.backupDisk = /* @__PURE__ */ new Map();
+      this.backupDisk = void 0;
     }
     /** Swaps in the most recently lost disk, with its identity. */
     reattachLostDisk() {
@@ -750,7 +837,7 @@
       this.onLoaded = void 0;
       this.backlog = [];
       this.datagramsInBacklog = 0;
-      this.cpu.endProcess();
+      this.meter?.endProcess();
     }
     /** Resets the per-process state for a new start. The disk is retained. */
     resetForStart() {
@@ -765,12 +852,12 @@
       this.onLoaded = void 0;
       this.armedAt = NEVER;
       this.dueAt = 0;
-      if (this.disk.size > 0) this.backupDisk = new Map(this.disk);
+      if (this.storedDisk?.size) this.backupDisk = new Map(this.disk);
     }
     write(key, bytes) {
       if (bytes === null) this.disk.delete(key);
       else this.disk.set(key, bytes);
-      if (this.backupDisk.size === 0) this.backupDisk = new Map(this.disk);
+      if (!this.backupDisk?.size) this.backupDisk = new Map(this.disk);
     }
   };
   function isDatagram(input) {
@@ -803,47 +890,80 @@
     }
   }
 
+  // src/base/cache.ts
+  function getOrCompute(cache, key, compute) {
+    const cached = cache.get(key);
+    if (cached !== void 0) return cached;
+    const value = compute(key);
+    if (value !== void 0) cache.set(key, value);
+    return value;
+  }
+
   // simulations/engine/link-selection.ts
-  function createLinkMatcher({ between, from, to }) {
+  function createLinkMatcher(selector) {
+    const { between, isOneWay = false, from, to, offGraph } = selector;
     const senders = from && new Set(from);
     const receivers = to && new Set(to);
-    return (sender, receiver) => (senders?.has(sender.name) ?? true) && (receivers?.has(receiver.name) ?? true) && (between === void 0 || connects(between, sender.dc, receiver.dc));
+    const leads = (one, other) => between === void 0 || between[0] === one.dc && between[1] === other.dc;
+    return (sender, receiver) => (senders?.has(sender.name) ?? true) && (receivers?.has(receiver.name) ?? true) && (leads(sender, receiver) || !isOneWay && leads(receiver, sender)) && offGraph?.get(sender.name)?.has(receiver.name) !== true;
   }
-  function connects([one, other], from, to) {
-    return one === from && other === to || one === to && other === from;
+  var SelectorIndex = class {
+    /** By the most selective condition of each selector; bounded by the selectors. */
+    buckets = /* @__PURE__ */ new Map();
+    constructor(selectors) {
+      for (const [position, selector] of selectors.entries()) {
+        const entry = { position, selector, matches: createLinkMatcher(selector) };
+        for (const key of new Set(listKeys(selector)))
+          getOrCompute(this.buckets, key, () => []).push(entry);
+      }
+    }
+    /** Returns the selectors that select a link, in their given order. */
+    find(from, to) {
+      const keys = [ANY_LINK, `from ${from.name}`, `to ${to.name}`, toPairKey([from.dc, to.dc])];
+      return keys.flatMap((key) => this.buckets.get(key)?.filter(({ matches }) => matches(from, to)) ?? []).sort((one, other) => one.position - other.position).map(({ selector }) => selector);
+    }
+  };
+  var ANY_LINK = "";
+  function listKeys({ between, from, to }) {
+    if (between !== void 0) return [toPairKey(between)];
+    return from?.map((name) => `from ${name}`) ?? to?.map((name) => `to ${name}`) ?? [ANY_LINK];
+  }
+  function toPairKey([one, other]) {
+    return one < other ? `between ${one} ${other}` : `between ${other} ${one}`;
   }
 
   // simulations/engine/link-table.ts
+  var MAX_CACHED_LINKS = 3e5;
   var LinkTable = class {
     base;
-    /** Bounded by the scenario. */
+    /** Undefined without overrides. */
     overrides;
     /** The nodes that some override names; bounded by the scenario. */
     namedNodes;
-    /** Caches the links between all other nodes, by their datacenters; bounded by their pairs. */
-    byDatacenters = /* @__PURE__ */ new Map();
+    /** By sender and receiver; bounded by `MAX_CACHED_LINKS`. */
+    cache = /* @__PURE__ */ new Map();
+    cachedCount = 0;
     constructor(base, overrides) {
       this.base = base;
-      this.overrides = overrides.map((each) => ({
-        matches: createLinkMatcher(each),
-        link: each.link
-      }));
-      this.namedNodes = new Set(overrides.flatMap(({ from = [], to = [] }) => [...from, ...to]));
+      const ordered = overrides.toSorted((a, b) => (a.offGraph ? 1 : 0) - (b.offGraph ? 1 : 0));
+      this.overrides = overrides.length === 0 ? void 0 : new SelectorIndex(ordered);
+      const names = overrides.flatMap(({ from = [], to = [], offGraph }) => [
+        ...from,
+        ...to,
+        ...offGraph?.keys() ?? []
+      ]);
+      this.namedNodes = new Map(names.map((name, index) => [name, index]));
     }
     get(from, to) {
-      if (this.overrides.length === 0) return this.base;
-      const { namedNodes, byDatacenters } = this;
-      if (namedNodes.has(from.name) || namedNodes.has(to.name)) return this.compute(from, to);
-      const cached = byDatacenters.get(from.dc)?.get(to.dc);
+      const { overrides, namedNodes, cache } = this;
+      if (overrides === void 0) return this.base;
+      const sender = namedNodes.get(from.name) ?? from.dc;
+      const receiver = namedNodes.get(to.name) ?? to.dc;
+      const cached = cache.get(sender)?.get(receiver);
       if (cached !== void 0) return cached;
-      const link = this.compute(from, to);
-      const row2 = byDatacenters.get(from.dc) ?? /* @__PURE__ */ new Map();
-      byDatacenters.set(from.dc, row2.set(to.dc, link));
-      return link;
-    }
-    compute(from, to) {
-      let link = this.base;
-      for (const each of this.overrides) if (each.matches(from, to)) link = { ...link, ...each.link };
+      const link = overrides.find(from, to).reduce((sum, each) => ({ ...sum, ...each.link }), this.base);
+      if (++this.cachedCount % MAX_CACHED_LINKS === 0) cache.clear();
+      getOrCompute(cache, sender, () => /* @__PURE__ */ new Map()).set(receiver, link);
       return link;
     }
   };
@@ -865,7 +985,7 @@
     random;
     base;
     /** Later overrides take precedence; bounded by the scenario. */
-    overrides = [];
+    overrides;
     table;
     /**
      * The arrival time of the last frame for each pair of hosts; bounded, because past entries are
@@ -878,7 +998,7 @@
     constructor(random, link, overrides = []) {
       this.random = random;
       this.base = link;
-      this.overrides.push(...overrides);
+      this.overrides = [...overrides];
       this.table = new LinkTable(link, overrides);
     }
     /** The default link, before overrides. */
@@ -991,6 +1111,9 @@
       for (const fault of this.active) deliveryRate *= 1 - computeLossRate(fault, from, to, now);
       return 1 - deliveryRate;
     }
+    get isEmpty() {
+      return this.active.length === 0;
+    }
     getLag(from, to) {
       let lag = 0;
       for (const fault of this.active)
@@ -1088,7 +1211,12 @@
     faults = new NetworkFaults();
     connections = new IdleConnections();
     scheduler;
-    /** The index of each address ever used; bounded by the run. */
+    /**
+     * So many first addresses have the index of their host. Parsing one is faster than finding it in a
+     * table that exceeds the processor's cache.
+     */
+    regularCount = 0;
+    /** The index of each other address ever used; bounded by the run. */
     addressIndexes = /* @__PURE__ */ new Map();
     /** The current host of each address, by index; bounded by the run. */
     owners = [];
@@ -1104,19 +1232,24 @@
     }
     /** Returns the host that currently has this address. */
     at(address) {
-      const index = this.addressIndexes.get(address);
+      const index = this.findIndex(address);
       return index === void 0 ? void 0 : this.owners[index];
     }
     /** Like `at`, by the index of the address. */
     owner(index) {
       return this.owners[index];
     }
+    findIndex(address) {
+      const index = parseHostIndex(address);
+      return index < this.regularCount ? index : this.addressIndexes.get(address);
+    }
     /** Returns the index of an address, and assigns one if the address is new. */
     registerAddress(address) {
-      const existing = this.addressIndexes.get(address);
+      const existing = this.findIndex(address);
       if (existing !== void 0) return existing;
       const index = this.owners.length;
-      this.addressIndexes.set(address, index);
+      if (index === this.regularCount && parseHostIndex(address) === index) this.regularCount++;
+      else this.addressIndexes.set(address, index);
       this.owners.push(void 0);
       return index;
     }
@@ -1124,18 +1257,20 @@
       const size = bytes.length + DATAGRAM_OVERHEAD_BYTES;
       from.bytesSent += size;
       from.packetsSent++;
-      this.onSent?.({ at: now / 1e3, from, to, bytes, via: "datagram" });
-      const destination = this.addressIndexes.get(to) ?? UNKNOWN_ADDRESS;
+      const destination = this.findIndex(to) ?? UNKNOWN_ADDRESS;
+      const isKnownAddress = destination !== UNKNOWN_ADDRESS;
+      this.onSent?.({ at: now / 1e3, from, to, isKnownAddress, size, bytes, via: "datagram" });
       const target = this.owners[destination];
       if (target === void 0 || !this.passes(from, target)) return;
-      if (this.faults.refuses(from.index, target.index, "datagrams")) return;
-      const loss = this.faults.getLossRate(from.index, target.index, now);
+      const faults = this.faults.isEmpty ? void 0 : this.faults;
+      if (faults?.refuses(from.index, target.index, "datagrams") === true) return;
+      const loss = faults?.getLossRate(from.index, target.index, now) ?? 0;
       const link = this.links.getLink(from, target);
       if (loss === 1 || link.loss === 1 || bytes.length > (link.datagramLimit ?? Infinity)) return;
       const sentAt = this.links.enqueue(link, from, target, size, now);
       const first = sentAt === NEVER ? NEVER : this.links.drawDatagramArrival(link, loss, sentAt);
       if (first === NEVER) return;
-      const lag = this.faults.getLag(from.index, target.index);
+      const lag = faults?.getLag(from.index, target.index) ?? 0;
       this.scheduler.deliver(first + lag, "datagram", destination, from.address, bytes);
       const second = this.links.drawDuplicateArrival(link, sentAt);
       if (second === NEVER) return;
@@ -1147,7 +1282,8 @@
       const size = bytes.length + (isOpen ? SEGMENT_OVERHEAD_BYTES : STREAM_OVERHEAD_BYTES);
       from.bytesSent += size;
       from.packetsSent += isOpen ? SEGMENT_PACKETS : STREAM_PACKETS;
-      this.onSent?.({ at: now / 1e3, from, to, bytes, via: "stream" });
+      const isKnownAddress = target !== void 0 || this.findIndex(to) !== void 0;
+      this.onSent?.({ at: now / 1e3, from, to, isKnownAddress, size, bytes, via: "stream" });
       if (target === void 0 || !this.passes(from, target) || !this.passes(target, from)) {
         return this.failStream(from, to, "lost", now);
       }
@@ -1377,18 +1513,21 @@
     }
     /** @returns when the process may continue; undefined if it need not wait for a core */
     queueTurn(host) {
-      const { cpu, processor } = host;
-      if (!host.paysAgentCosts) cpu.owed = 0;
-      if (processor === void 0 || cpu.owed < TIME_SLICE_US) return void 0;
+      const { processor } = host;
+      if (!host.paysAgentCosts) host.forgiveCpuDebt();
+      if (processor === void 0) return void 0;
+      const { cpu } = host;
+      if (cpu.owed < TIME_SLICE_US) return void 0;
       if (host.node !== void 0 && this.isPaused(host)) return void 0;
       cpu.owed -= TIME_SLICE_US;
       return processor.work(this.scheduler.now, TIME_SLICE_US);
     }
     /** @returns when the step's messages leave, which is later if it takes more than a turn */
     chargeStep(host, effects) {
-      const { cpu, processor } = host;
+      const { processor } = host;
       const { now } = this.scheduler;
       if (processor === void 0 || !host.paysAgentCosts) return now;
+      const { cpu } = host;
       const isReply = this.currentSender !== void 0;
       cpu.chargeStep(effects, isReply ? 0 : this.deps.countPlannedBytes(effects), now);
       return processor.estimateEnd(now, Math.floor(cpu.owed / TIME_SLICE_US));
@@ -1458,13 +1597,12 @@
     }
     /** Tasks cannot be cancelled, so the task of a superseded timer runs and does nothing. */
     armTimer(host) {
-      const { startCount } = host;
       host.armedAt = host.dueAt;
-      this.scheduler.schedule(host.armedAt, () => {
-        const isCurrent = host.isRunningSince(startCount) && host.armedAt === this.scheduler.now;
-        if (isCurrent) this.fireTimer(host);
-      });
+      this.scheduler.schedule(host.armedAt, this.onTimer, host, host.startCount, void 0);
     }
+    onTimer = (host, startCount) => {
+      if (host.isRunningSince(startCount) && host.armedAt === this.scheduler.now) this.fireTimer(host);
+    };
     fireTimer(host) {
       host.armedAt = NEVER;
       const machine = this.deps.getMachine(host);
@@ -1497,6 +1635,13 @@
     /** The time of the earliest event; Infinity if there is none. */
     get nextTime() {
       return this.size === 0 ? Infinity : this.times[0] ?? 0;
+    }
+    /** The earliest event, which can be replaced by one that takes over its place in the order. */
+    get first() {
+      return assertDefined(this.events[this.slots[0] ?? 0], "an event in the heap");
+    }
+    set first(event) {
+      this.events[this.slots[0] ?? 0] = event;
     }
     push(time, event) {
       assert(Number.isInteger(time), "event times are integers");
@@ -1576,24 +1721,54 @@
   }
 
   // simulations/engine/scheduler.ts
+  var OPEN_CHAINS = 1024;
   var VirtualScheduler = class {
     nowMicros = 0;
-    tasks = new EventHeap();
+    chains = new EventHeap();
+    /** The last entry of some chains, by the low bits of their times. A displaced chain never grows again. */
+    tails = Array.from({ length: OPEN_CHAINS });
+    /** The time of each tail, or -1. Reading it from the entry would miss the processor's cache. */
+    tailTimes = new Float64Array(OPEN_CHAINS).fill(-1);
+    /** Entries are used again, because most would live long enough to burden the old generation. */
+    free;
     get now() {
       return this.nowMicros;
     }
-    schedule(time, task) {
-      this.tasks.push(time, task);
+    schedule(time, run, a, b, c) {
+      const entry = this.free ?? { run, a, b, c, next: void 0 };
+      this.free = entry.next;
+      entry.run = run;
+      entry.a = a;
+      entry.b = b;
+      entry.c = c;
+      entry.next = void 0;
+      const index = time & OPEN_CHAINS - 1;
+      const tail = this.tailTimes[index] === time ? this.tails[index] : void 0;
+      if (tail === void 0) this.chains.push(time, entry);
+      else tail.next = entry;
+      this.tails[index] = entry;
+      this.tailTimes[index] = time;
     }
     /** Whether a task is scheduled at or before `time`. */
     hasTaskBy(time) {
-      return this.tasks.nextTime <= time;
+      return this.chains.nextTime <= time;
     }
     /** Runs the earliest task, at its time or, if a jump has passed that, now. */
     runNextTask() {
-      this.nowMicros = Math.max(this.nowMicros, this.tasks.nextTime);
-      const task = this.tasks.pop();
-      task();
+      const { chains, tails } = this;
+      const time = chains.nextTime;
+      const entry = chains.first;
+      this.nowMicros = Math.max(this.nowMicros, time);
+      if (entry.next === void 0) {
+        chains.pop();
+        const index = time & OPEN_CHAINS - 1;
+        if (tails[index] === entry) tails[index] = void 0;
+      } else chains.first = entry.next;
+      const { a, b, c } = entry;
+      entry.a = entry.b = entry.c = void 0;
+      entry.next = this.free;
+      this.free = entry;
+      entry.run(a, b, c);
     }
     /** Advances to `time`, if that is still ahead. Earlier tasks that have not run will run late. */
     advanceTo(time) {
@@ -1670,18 +1845,23 @@
     processor;
     /** When the last of the messages sent so far arrives. */
     lastArrivalAt = 0;
+    drawFirstHostId = (index) => this.drawHostId(`host ${index}`);
     constructor(options) {
       this.options = options;
       this.random = Random.from(options.seed);
       const defaultLink = { ...FAULT_FREE_LINK, ...options.link };
       const links = new Links(this.random.fork("network"), defaultLink, options.links);
+      const createReceiver = (via) => (to, from, bytes) => {
+        const host = this.network.owner(to);
+        if (host !== void 0) this.driver.deliver(host, from, bytes, via);
+      };
+      const receiveDatagram = createReceiver("datagram");
+      const receiveFrame = createReceiver("stream");
       this.network = new Network(links, {
         deliver: (time, via, toIndex, from, bytes) => {
           this.lastArrivalAt = Math.max(this.lastArrivalAt, time);
-          this.scheduler.schedule(time, () => {
-            const host = this.network.owner(toIndex);
-            if (host !== void 0) this.driver.deliver(host, from, bytes, via);
-          });
+          const receive = via === "datagram" ? receiveDatagram : receiveFrame;
+          this.scheduler.schedule(time, receive, toIndex, from, bytes);
         },
         close: (time, host, peer, why) => this.driver.scheduleInput(host, time, { kind: "closed", peer, why })
       });
@@ -1720,7 +1900,7 @@
     /** Adds a host without starting it. */
     add(name, location = {}) {
       const index = this.hosts.length;
-      const hostId = this.drawHostId(`host ${index}`);
+      const hostId = this.drawFirstHostId;
       const fullLocation = { ...DEFAULT_LOCATION, ...location };
       const host = new VirtualHost(name, index, fullLocation, hostId, addressForIndex(index));
       host.processor = this.processor;
@@ -1732,6 +1912,9 @@
     /** Returns the host with this name, which must exist. */
     host(name) {
       return assertDefined(this.hostsByName.get(name), `host ${name}`);
+    }
+    hasHost(name) {
+      return this.hostsByName.has(name);
     }
     /** Returns what a host's monotonic clock shows now. */
     readClock(host) {
@@ -1831,12 +2014,12 @@
      */
     jumpClock(host, by) {
       if (by < 0) host.wallClockOffset += by;
-      else host.clock.jump(this.scheduler.now, by);
+      else host.detachClock().jump(this.scheduler.now, by);
       this.driver.resetTimer(host);
     }
     /** @param rate clock seconds per second of virtual time */
     setClockRate(host, rate) {
-      host.clock.setRate(this.scheduler.now, rate);
+      host.detachClock().setRate(this.scheduler.now, rate);
       this.driver.resetTimer(host);
     }
     /** Calls `callback` after `delay` of virtual time. */
@@ -1926,9 +2109,6 @@
       return hostIdFromWords(random.bits(), random.bits(), random.bits(), random.bits());
     }
   };
-  function addressForIndex(index) {
-    return `10.${index >> 16}.${index >> 8 & 255}.${index & 255}:7946`;
-  }
 
   // src/base/utf8.ts
   function utf8Length(text2) {
@@ -2522,6 +2702,12 @@
   // simulations/protocols/built-in.ts
   function defineBuiltIn(declared) {
     const { name, description, roles, settings, conflicts = () => [], roundMs, start } = declared;
+    const resolved = /* @__PURE__ */ new WeakMap();
+    const resolveOnce = (given) => {
+      const values = resolved.get(given) ?? resolveSettings(settings, given).values;
+      resolved.set(given, values);
+      return values;
+    };
     return {
       name,
       description,
@@ -2529,7 +2715,7 @@
       settings,
       ...roundMs && { roundMs: (given) => roundMs(resolveSettings(settings, given).values) },
       conflicts: (given) => conflicts(resolveSettings(settings, given).values),
-      start: (node) => start(node, resolveSettings(settings, node.settings).values)
+      start: (node) => start(node, resolveOnce(node.settings))
     };
   }
   var shortText = text(1024);
@@ -2563,22 +2749,43 @@
       why: "Rounds for which a node passes an update on; 0 means no limit."
     }
   };
+  var NO_RUMORS = /* @__PURE__ */ new Map();
+  var lastAddition;
+  function addRumor(before, rumor, firstRound) {
+    const last = lastAddition;
+    if (last?.before === before && last.rumor === rumor && last.after.get(rumor) === firstRound)
+      return last.after;
+    lastAddition = { before, rumor, after: new Map(before).set(rumor, firstRound) };
+    return lastAddition.after;
+  }
   var EpidemicNode = class {
     wakeAt;
     mode;
-    node;
+    name;
+    random;
+    /** The addresses of the initial members. All nodes share the list. */
+    addresses;
+    /** This node's position in that list; -1 if it joined later. */
+    position;
     settings;
+    /** Undefined without a graph. */
+    neighbours;
     /** The first round in which this node passes each rumor on; bounded by the scenario's updates. */
-    firstRounds = /* @__PURE__ */ new Map();
+    firstRounds = NO_RUMORS;
     constructor(mode, node, settings) {
       this.mode = mode;
-      this.node = node;
+      const { addresses, positions } = getAddressBook(node.initialMembers ?? []);
+      this.name = node.name;
+      this.random = node.random;
+      this.addresses = addresses;
+      this.neighbours = node.hasGraph === true ? node.neighbours : void 0;
+      this.position = positions.get(node.name) ?? -1;
       this.settings = settings;
       this.wakeAt = Math.ceil(node.now / settings.period) * settings.period;
     }
     publish(_key, _value, now) {
       const round2 = Math.ceil(now / this.settings.period);
-      this.firstRounds.set(`${now} ${this.node.name}`, round2);
+      this.learn(`${now} ${this.name}`, round2);
       return [];
     }
     // ANCHOR: epidemic
@@ -2589,47 +2796,71 @@
       const kind = this.mode === "push" ? "push" : "pull";
       const rumors = this.mode === "pull" ? [] : this.listRumors(round2);
       if (kind === "push" && rumors.length === 0) return [];
-      const peers = this.pickRandomPeers();
-      return peers.map((peer) => send(peer, kind, rumors));
+      const bytes = encode(kind, rumors);
+      return this.pickRandomPeers().map((to) => ({ kind: "send", to, bytes }));
     }
     receive(from, bytes, now) {
       const round2 = this.getRound(now);
-      const [kind, ...received] = decode(bytes);
+      const { kind, rumors: received } = decode(bytes);
       const fresh = received.filter((rumor) => !this.firstRounds.has(rumor));
-      for (const rumor of fresh) this.firstRounds.set(rumor, round2 + 1);
+      for (const rumor of fresh) this.learn(rumor, round2 + 1);
       const effects = fresh.map(reportReceipt);
       const reply = kind === "pull" ? this.listRumors(round2) : [];
-      if (reply.length > 0) effects.push(send(from, "push", reply));
+      if (reply.length > 0) effects.push({ kind: "send", to: from, bytes: encode("push", reply) });
       return effects;
     }
     // ANCHOR_END: epidemic
+    learn(rumor, firstRound) {
+      this.firstRounds = addRumor(this.firstRounds, rumor, firstRound);
+    }
     getRound(now) {
       return Math.floor(now / this.settings.period);
     }
     /** The rumors that this node passes on in a round. */
     listRumors(round2) {
+      if (this.firstRounds.size === 0) return [];
       const limit = this.settings.rounds === 0 ? Infinity : this.settings.rounds;
       const rumors = [];
       for (const [rumor, first] of this.firstRounds)
         if (round2 >= first && round2 < first + limit) rumors.push(rumor);
       return rumors;
     }
-    /** Draws from the shared member list, because a copy per node would take quadratic memory. */
     pickRandomPeers() {
-      const { name, random, initialMembers = [] } = this.node;
-      const peers = /* @__PURE__ */ new Set();
-      while (peers.size < Math.min(this.settings.fanout, initialMembers.length - 1)) {
-        const member = random.pick(initialMembers);
-        if (member.name !== name) peers.add(member.address);
+      const { addresses, neighbours, random } = this;
+      if (neighbours !== void 0)
+        return random.sample(neighbours, this.settings.fanout).map(({ address }) => address);
+      const peers = [];
+      while (peers.length < Math.min(this.settings.fanout, addresses.length - 1)) {
+        const peer = random.int(addresses.length);
+        if (peer !== this.position && !peers.includes(peer)) peers.push(peer);
       }
-      return [...peers];
+      return peers.map((peer) => at(addresses, peer));
     }
   };
-  function send(to, kind, rumors) {
-    return { kind: "send", to, bytes: encodeUtf8([kind, ...rumors].join("\n")) };
+  var addressBooks = /* @__PURE__ */ new WeakMap();
+  function getAddressBook(members) {
+    const book = addressBooks.get(members) ?? {
+      addresses: members.map(({ address }) => address),
+      positions: new Map(members.map(({ name }, position) => [name, position]))
+    };
+    addressBooks.set(members, book);
+    return book;
+  }
+  var lastMessages = {};
+  function encode(kind, rumors) {
+    const last = lastMessages[kind];
+    if (last?.rumors.length === rumors.length && rumors.every((each, i) => each === last.rumors[i]))
+      return last.bytes;
+    const bytes = encodeUtf8([kind, ...rumors].join("\n"));
+    lastMessages[kind] = { kind, rumors, bytes };
+    return bytes;
   }
   function decode(bytes) {
-    return (readUtf8(bytes) ?? "").split("\n");
+    const { push, pull } = lastMessages;
+    if (bytes === push?.bytes) return push;
+    if (bytes === pull?.bytes) return pull;
+    const [kind = "", ...rumors] = (readUtf8(bytes) ?? "").split("\n");
+    return { kind, rumors, bytes };
   }
   function reportReceipt(rumor) {
     const space = rumor.indexOf(" ");
@@ -2701,9 +2932,10 @@
     receivers = [];
     /** The node that told each receiver; bounded by the nodes of the world. */
     senders = [];
-    /** Names of the nodes that have the update; bounded by the nodes of the world. */
-    informed = /* @__PURE__ */ new Set();
-    /** The number of messages between the origin and each node; bounded by the nodes of the world. */
+    /**
+     * The number of messages between the origin and each node that has the update; NaN if no chain of
+     * messages leads there. Bounded by the nodes of the world.
+     */
     hopsByNode = /* @__PURE__ */ new Map();
     maxHops = 0;
     constructor(kind, about, since, audience) {
@@ -2713,7 +2945,6 @@
       this.waiting = new Set(audience);
       this.waiting.delete(about);
       this.hopsByNode.set(about, 0);
-      if (kind !== "fall") this.informed.add(about);
     }
     /**
      * Records that a node received the update.
@@ -2724,13 +2955,12 @@
       if (this.waiting.delete(name)) {
         this.delays.push(now - this.since);
         this.receivers.push(name);
-        this.senders.push(sender !== void 0 && this.informed.has(sender) ? sender : null);
-        this.informed.add(name);
         const senderHops = sender === void 0 ? void 0 : this.hopsByNode.get(sender);
-        if (senderHops !== void 0) {
-          this.hopsByNode.set(name, senderHops + 1);
-          this.maxHops = Math.max(this.maxHops, senderHops + 1);
-        }
+        const isCarried = senderHops !== void 0 && (sender !== this.about || this.kind !== "fall");
+        this.senders.push(isCarried ? sender ?? null : null);
+        const hops = (senderHops ?? NaN) + 1;
+        this.hopsByNode.set(name, hops);
+        if (hops > this.maxHops) this.maxHops = hops;
       }
       return this.isComplete;
     }

@@ -54,15 +54,16 @@
   var WARM_UP_ROUNDS = 12;
   var Random = class _Random {
     seed;
-    a;
-    b;
-    c;
+    // The state is kept signed, because V8 allocates a box for each field that exceeds 31 bits.
+    a = 0;
+    b = 0;
+    c = 0;
     counter = 1;
     constructor(seed2, a, b, c) {
-      this.seed = seed2;
-      this.a = a;
-      this.b = b;
-      this.c = c;
+      this.seed = seed2 | 0;
+      this.a = a | 0;
+      this.b = b | 0;
+      this.c = c | 0;
       for (let i = 0; i < WARM_UP_ROUNDS; i++) this.bits();
     }
     /** @param seed any integer; only the low 53 bits are used */

@@ -1,9 +1,10 @@
 /** Runs simulations and sweeps for programs, with the same results as `murmur simulate`. */
 import { assertDefined, at } from '../../../src/base/assert.js'
 import { ignoresSetting } from '../../protocols/configurations.js'
+import { collectOwnMeasures } from '../../scenarios/measures/declarations.js'
 import type { Summary } from '../../scenarios/measures/summary.js'
 import { getClusterSize } from '../../engine/scenario.js'
-import { estimateMemory, findMemoryProblem, maxConcurrentRuns } from '../memory.js'
+import { estimateMemory, findMemoryProblem, maxConcurrentRuns, shortenToScope } from '../memory.js'
 import { estimateWork, executeBatch, type RunBatch } from '../runner/runner.js'
 import { createRunTask, findProtocolProblem, type RunResult, type RunTask } from '../runner/task.js'
 import { toSeriesLines, type SeriesLine } from '../series.js'
@@ -62,15 +63,20 @@ export async function sweep(options: ParameterSweepOptions): Promise<SweepGroup[
   validateSweep(options)
   // A seed that is listed again would give the same run.
   const seeds = [...new Set(options.seeds ?? DEFAULT_SEEDS)]
-  const resolved = await Promise.all(protocols.map(resolveProtocolChoice))
-  const groups = expandParameters(vary).flatMap((parameters) =>
-    resolved.map((protocol) => ({ parameters, protocol })),
+  const groups = await Promise.all(
+    expandParameters(vary).flatMap((parameters) =>
+      protocols.map(async (choice) => ({
+        parameters,
+        protocol: await resolveProtocolChoice(choice, parameters),
+      })),
+    ),
   )
+  const own = collectOwnMeasures(groups.map(({ protocol }) => protocol.variant))
   const createTask = ({ parameters, protocol }: PlannedGroup, seed: number): RunTask => {
     const scenario = resolveScenario(options, parameters, seed)
     const problem = findProtocolProblem(scenario, protocol.variant)
     if (problem !== undefined) throw new RangeError(problem)
-    return createRunTask(scenario, seed, protocol.variant, resolveScope(options, scenario))
+    return createRunTask(scenario, seed, protocol.variant, resolveScope(options, scenario, own))
   }
   function* generateTasks(): Generator<[number, RunTask]> {
     let run = 0
@@ -82,7 +88,10 @@ export async function sweep(options: ParameterSweepOptions): Promise<SweepGroup[
   const batch: RunBatch = {
     tasks: generateTasks(),
     totalWork: samples.reduce((sum, task) => sum + estimateWork(task) * seeds.length, 0),
-    maxThreads: samples.reduce((limit, task) => Math.min(limit, getThreadLimit(task)), threads),
+    maxThreads: samples.reduce(
+      (limit, task, i) => Math.min(limit, getThreadLimit(task, at(groups, i).protocol)),
+      threads,
+    ),
     onResult: (run, result) => {
       const index = Math.floor(run / seeds.length)
       const { scenario } = at(samples, index)
@@ -151,8 +160,12 @@ function expandParameters(vary: NonNullable<ParameterSweepOptions['vary']>): Par
 }
 
 /** Returns how many such runs can use worker threads at once. */
-function getThreadLimit({ scenario, implementation }: RunTask): number {
-  const protocols = implementation === undefined ? [] : [{ implementation }]
+function getThreadLimit(
+  { scenario: whole, scope, implementation }: RunTask,
+  { variant }: ResolvedProtocol,
+): number {
+  const scenario = shortenToScope(whole, scope)
+  const protocols = [variant]
   const problem = findMemoryProblem(scenario, protocols)
   if (problem !== undefined) throw new RangeError(problem)
   // Functions cannot be sent to another thread.
@@ -162,7 +175,9 @@ function getThreadLimit({ scenario, implementation }: RunTask): number {
 
 function extractOutcome({ traceHash, outcome, summary, warnings = [] }: RunResult) {
   const violations = outcome?.violations ?? []
-  const measures = Object.entries(summary).filter(([, value]) => value !== null)
+  const measures = Object.entries(summary).flatMap(([name, value]) =>
+    value === null ? [] : [[name, value] as const],
+  )
   return {
     traceHash,
     passed: violations.length === 0,
@@ -176,12 +191,12 @@ function summarizeGroup(
   { parameters, protocol }: PlannedGroup,
   finished: readonly FinishedRun[],
 ): SweepGroup {
-  const tally = new GroupTally(protocol.name, {})
+  const tally = new GroupTally(protocol.name, {}, [], { own: protocol.variant.own })
   for (const [run, { summary, series }] of finished.entries()) {
     tally.add(summary)
     for (const line of series) tally.addSeriesLine(run, line)
   }
-  const { spreads: measures, informed, unfinished } = tally.group
+  const { spreads: measures, informed, unfinished, own } = tally.group
   const runs = finished.map(({ result }) => result)
   return {
     parameters,
@@ -192,5 +207,6 @@ function summarizeGroup(
     measures,
     unfinished,
     informed,
+    ...(own && { own }),
   }
 }

@@ -4,7 +4,8 @@ import { UPDATE_NAMES } from '../../scenarios/measures/declarations.js'
 import type { Propagation, UpdateKind } from '../../scenarios/measures/propagation.js'
 import { selectApplicable, type VariantResult } from '../run-plan.js'
 import type { Datum } from './drawing.js'
-import { renderFigureCard } from './html.js'
+import { placeOnGraph, type GraphDrawing } from './graph-layout.js'
+import { renderFigureCard, renderPlayerControls } from './html.js'
 import { getProtocolStyle } from './protocol-style.js'
 import { layOutSpread } from './spread-layout.js'
 
@@ -31,24 +32,33 @@ interface Animation {
 }
 
 /** Returns '' if no update propagated, or if there are too many nodes. */
-export function renderAnimationSection(nodes: number, results: readonly VariantResult[]): string {
+export function renderAnimationSection(
+  nodes: number,
+  results: readonly VariantResult[],
+  graph?: GraphDrawing,
+): string {
   const shown = results.slice(0, Math.floor(MAX_DOTS / nodes))
   const count = Math.floor(MAX_DOTS / (nodes * shown.length))
   const animations = selectAnimations(shown).slice(0, count)
   if (animations.length === 0 || nodes > MAX_NODES) return ''
   const spreads = animations.map(({ runs }) =>
-    runs.map(({ protocol, propagation }) =>
-      layOutSpread(protocol, getProtocolStyle(protocol).colour, propagation),
-    ),
+    runs.map(({ protocol, propagation }) => {
+      const spread = layOutSpread(protocol, getProtocolStyle(protocol).colour, propagation)
+      return graph === undefined ? spread : placeOnGraph(spread, graph)
+    }),
   )
   const updates = animations.map(({ name }) => `<option>${escapeXml(name)}</option>`)
   const controls =
-    `<div class="film"><select aria-label="Update">${updates.join('')}</select>` +
-    '<select aria-label="First protocol"></select><select aria-label="Second protocol"></select>' +
-    '<button type="button">Play</button><input type="range" min="0" aria-label="Time">' +
+    `<div class="film"><select autocomplete="off" aria-label="Update">${updates.join('')}</select>` +
+    '<select autocomplete="off" aria-label="First protocol"></select><select autocomplete="off" aria-label="Second protocol"></select>' +
+    renderPlayerControls(0) +
     `<script type="application/json">${JSON.stringify(spreads).replaceAll('<', '\\u003c')}</script></div>`
+  const layout =
+    graph === undefined
+      ? 'The update is about the node at the centre, and each ring is one hop further.'
+      : 'The grey lines are the edges of the graph.'
   const caption =
-    'The update is about the node at the centre, and each ring is one hop further. A line leads ' +
+    `${layout} A line leads ` +
     'from a node to those that it told first; a node without one decided by its own probe or ' +
     'timer. The protocols share one clock, which slows down while many nodes are being told.'
   const data = animations.flatMap(({ runs }) => runs.flatMap(listReceipts))

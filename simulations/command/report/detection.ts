@@ -1,6 +1,6 @@
 /** Plots how long each survivor took to detect a crash, by protocol variant. */
 import * as Plot from '@observablehq/plot'
-import { UNFINISHED } from '../../scenarios/measures/labels.js'
+import { formatMeasureValue, UNFINISHED } from '../../scenarios/measures/labels.js'
 import type { VariantResult } from '../run-plan.js'
 import { palette, type Drawing } from './drawing.js'
 import { getProtocolStyle } from './protocol-style.js'
@@ -29,7 +29,9 @@ export function plotDetectionTimes(results: readonly VariantResult[]): Drawing |
   if (detected.length === 0) return undefined
   const longest = detected.reduce((most, { delays }) => Math.max(most, delays.at(-1) ?? 0), 0)
   const unfinished = rows.flatMap(({ name, coverage }) =>
-    coverage < 100 ? `${name} ${UNFINISHED}, reaching ${coverage} % of the nodes.` : [],
+    coverage < 100
+      ? `${name} ${UNFINISHED}, reaching ${formatMeasureValue(coverage, 'percent')} of the nodes.`
+      : [],
   )
   const chart = {
     label: 'Crash detection time by protocol',

@@ -6,6 +6,7 @@ import { plotFalseAlarms } from './alarms.js'
 import { plotDetectionTimes } from './detection.js'
 import type { Drawing } from './drawing.js'
 import { plotPropagation } from './infection.js'
+import { plotOwnMeasures } from './own-measures.js'
 import { plotPhi } from './phi.js'
 import { plotEpochs, plotOwnership } from './ring-plots.js'
 import { plotDistinctTables } from './tables.js'
@@ -36,5 +37,8 @@ export function createPlots(plan: SimulationPlan, results: readonly VariantResul
       figure !== plan.figure && (plan.scenario.ring === undefined || RING_PLOTS.includes(figure)),
   )
   const plotFunctions = [plotByFigure[plan.figure], ...others.map(([, draw]) => draw)]
-  return plotFunctions.flatMap((draw) => draw(plan, results) ?? [])
+  return [
+    ...plotFunctions.flatMap((draw) => draw(plan, results) ?? []),
+    ...plotOwnMeasures(results),
+  ]
 }

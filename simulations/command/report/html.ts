@@ -26,6 +26,8 @@ export function renderReportHtml(
   .plot svg { display: block; width: 100%; height: auto }
   .plot .narrow { display: none; max-width: 440px }
   @media (max-width: 680px) { .plot .full { display: none } .plot .narrow { display: block } }
+  .scrolls { display: none }
+  @media (max-width: 680px) { .scrolls { display: block } }
   .tools { display: flex; flex-wrap: wrap; gap: 4px 16px; padding-top: 8px; font-size: 13px }
   .tools > * { color: var(--accent); background: none; border: 0; padding: 4px 0; font: inherit;
     cursor: pointer; text-decoration: underline; text-underline-offset: 3px }
@@ -37,6 +39,7 @@ export function renderReportHtml(
   .film + .plot .panels svg { max-width: 460px; margin: 0 auto }
   .film input { flex: 1 1 180px; min-width: 0; accent-color: var(--accent) }
   .film button { min-width: 72px }
+  .film [data-step] { min-width: 44px }
   .film :is(button, select) { font: inherit; color: var(--ink); background: var(--field);
     border: 1px solid var(--line); border-radius: 8px; padding: 4px 12px; max-width: 100% }
 `
@@ -83,6 +86,24 @@ function renderDownloadLinks(title: string, data: Drawing['data']): string {
     .join('')
   const link = `data:text/csv;charset=utf-8,${encodeURIComponent(table)}`
   return `<p class="tools"><a download="${file}.csv" href="${link}">Data (CSV)</a><button type="button" data-save="svg">Save as SVG</button><button type="button" data-save="png">Save as PNG</button></p>`
+}
+
+/** On a narrow screen, the table scrolls and says so. */
+export function renderWideTable(table: string): string {
+  return `<div class="wide" tabindex="0">${table}</div><p class="soft scrolls">Scroll sideways for more columns.</p>`
+}
+
+/**
+ * The buttons and the slider of an animation. A browser must not restore their values when the
+ * reader comes back, because the script starts anew.
+ */
+export function renderPlayerControls(lastFrame: number): string {
+  return (
+    '<button type="button">Play</button>' +
+    `<input type="range" min="0" max="${lastFrame}" value="${lastFrame}" autocomplete="off" aria-label="Time">` +
+    '<button type="button" data-step="-1" aria-label="Previous frame">‹</button>' +
+    '<button type="button" data-step="1" aria-label="Next frame">›</button>'
+  )
 }
 
 export function renderConditions(conditions: string): string {

@@ -10,14 +10,24 @@ export function createPageScript(): string {
   const colours = JSON.stringify({ svg: themeVariablesCss('svg'), png: lightThemeCss('svg') })
   return `(() => {
 const colours = ${colours}, heading = ${HEADING_HEIGHT_PX}, sharp = 3
-${SAVE_PLOT_SCRIPT}${createPlayerScript()}${ANIMATION_SCRIPT}${REPLAY_SCRIPT}})()`
+${SAVE_PLOT_SCRIPT}${createPlayerScript()}${ANIMATION_SCRIPT}${REPLAY_SCRIPT}${STEP_SCRIPT}})()`
 }
 
 const SAVE_PLOT_SCRIPT = `
 /** The plot with its colours and its title, as a file needs them. */
 function fileOf(figure, kind) {
-  const svg = figure.querySelector('svg').cloneNode(true)
-  const { width, height } = figure.querySelector('svg').viewBox.baseVal
+  const panels = [...figure.querySelectorAll('.panels svg')]
+  const [first, ...others] = panels.length > 0 ? panels : [figure.querySelector('svg')]
+  const svg = first.cloneNode(true)
+  let { width, height } = first.viewBox.baseVal
+  // The further panels are the key to the colours of the first.
+  for (const panel of others) {
+    const box = panel.viewBox.baseVal
+    const copy = svg.appendChild(panel.cloneNode(true))
+    for (const [key, value] of Object.entries({ x: width, width: box.width, height: box.height })) copy.setAttribute(key, value)
+    width += box.width
+    height = Math.max(height, box.height)
+  }
   const title = figure.parentElement.querySelector('h2').textContent
   const make = (name, text, given = {}) => {
     const made = document.createElementNS('http://www.w3.org/2000/svg', name)
@@ -62,15 +72,18 @@ for (const button of document.querySelectorAll('[data-save]'))
 
 const ANIMATION_SCRIPT = `
 for (const film of document.querySelectorAll('.film:not([data-labels])')) {
-  const [update, first, second, button, slider, data] = film.children
-  const updates = JSON.parse(data.textContent)
+  const [update, first, second, button, slider] = film.children
+  const updates = JSON.parse(film.lastElementChild.textContent)
   const picture = film.nextElementSibling
   const player = createSpreadPlayer({ picture, button, slider })
+  let isLoaded = false
   const load = () => {
+    const shouldPlay = isLoaded ? button.textContent === 'Pause' : !matchMedia('(prefers-reduced-motion: reduce)').matches
+    isLoaded = true
     const menus = [first, second].filter((menu) => !menu.hidden)
     picture.classList.toggle('single', menus.length === 1)
     player.load(menus.map((menu) => updates[update.selectedIndex][menu.selectedIndex]))
-    if (!matchMedia('(prefers-reduced-motion: reduce)').matches) player.play()
+    if (shouldPlay) player.play()
   }
   first.onchange = second.onchange = load
   update.onchange = () => {
@@ -123,4 +136,13 @@ for (const film of document.querySelectorAll('.film[data-labels]')) {
   show(labels.length - 1)
   if (labels.length > 1 && !matchMedia('(prefers-reduced-motion: reduce)').matches) play()
 }
+`
+
+const STEP_SCRIPT = `
+for (const button of document.querySelectorAll('[data-step]'))
+  button.onclick = () => {
+    const slider = button.parentElement.querySelector('input')
+    slider.value = Number(slider.value) + Number(button.dataset.step)
+    slider.dispatchEvent(new Event('input'))
+  }
 `

@@ -6,7 +6,11 @@ import { at } from '../../../src/base/assert.js'
 import { formatCount } from '../../../src/base/quantity.js'
 import { renderCard } from '../../../src/features/common/core/markup/html.js'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
-import { getMeasure, measureDeclarations } from '../../scenarios/measures/declarations.js'
+import {
+  collectOwnMeasures,
+  getMeasure,
+  measureDeclarations,
+} from '../../scenarios/measures/declarations.js'
 import {
   selectComparisonColumns,
   formatMeasure,
@@ -21,12 +25,14 @@ import type { SimulationPlan } from '../plan.js'
 import type { VariantResult } from '../run-plan.js'
 import { createPlots } from './drawings.js'
 import { renderAnimationSection } from './animation.js'
+import { drawGraph } from './graph-layout.js'
 import {
   renderPlotCard,
   renderConditions,
   renderFactList,
   renderReportHtml,
   renderTableRow,
+  renderWideTable,
   type ReportHead,
 } from './html.js'
 import { renderRingReplay } from './ring-replay.js'
@@ -49,8 +55,9 @@ export function renderReport(
   }
   return renderReportHtml(head, [
     renderViolations(outcome),
+    renderComparison(results, conditions),
     ...(ring === undefined
-      ? [renderAnimationSection(outcome.nodes, results)]
+      ? [renderAnimationSection(outcome.nodes, results, drawGraph(plan.scenario, plan.seed))]
       : [
           renderRingReplay(ring, plan.scenario),
           renderCard('Results', renderMeasureTable(results, plan.measures)),
@@ -58,7 +65,6 @@ export function renderReport(
     renderRunDetails(plan, results, outcome),
     ...createPlots(plan, results).map((each) => renderPlotCard(each, conditions)),
     renderCard('Figures', renderMeasureTable(results, otherMeasures)),
-    renderComparison(results, conditions),
     renderSettings(plan),
   ])
 }
@@ -124,7 +130,10 @@ function renderMeasureTable(results: readonly VariantResult[], keys: readonly st
 
 function renderComparison(results: readonly VariantResult[], conditions: string): string {
   if (results.length < 2) return ''
-  const columns = selectComparisonColumns(results.map(({ measured }) => measured.summary))
+  const columns = [
+    ...selectComparisonColumns(results.map(({ measured }) => measured.summary)),
+    ...Object.keys(collectOwnMeasures(results.map(({ variant }) => variant))),
+  ]
   const head = columns
     .map((key) => `<th scope="col" class="number">${escapeXml(getMeasure(key).header)}</th>`)
     .join('')
@@ -136,7 +145,7 @@ function renderComparison(results: readonly VariantResult[], conditions: string)
   const table = `<table><tr><th></th>${head}</tr>${rows.join('')}</table>`
   return renderCard(
     'Comparison with other protocols',
-    `${renderConditions(conditions)}<div class="wide">${table}</div>`,
+    `${renderConditions(conditions)}${renderWideTable(table)}`,
   )
 }
 

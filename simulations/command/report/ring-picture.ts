@@ -4,6 +4,7 @@
  */
 import { at } from '../../../src/base/assert.js'
 import { formatList } from '../../../src/base/format-list.js'
+import type { Millis } from '../../../src/base/machine.js'
 import { formatCount, formatSeconds } from '../../../src/base/quantity.js'
 import {
   svgElement,
@@ -36,7 +37,9 @@ const BANDS = { outerPx: 126, widthPx: 64, maxStepPx: 20 }
 /** A narrower range would be invisible. */
 const MIN_ARC_WIDTH = 0.001
 
-const ROW_HEIGHT_PX = 66
+/** A row has this much room besides its lines of text. */
+const ROW_HEAD_PX = 36
+const LINE_HEIGHT_PX = 15
 const LETTERS_PER_LINE = 58
 const BAR = { x: 160, width: 160 }
 
@@ -63,8 +66,11 @@ function listHeldEpochs({ nodes }: RingFrame): number[] {
 /** Says in a few words whether the nodes agree. */
 export function describeFrame(frame: RingFrame, { finalEpoch, steps }: RingRecording): string {
   const members = frame.nodes.filter(isFinalMember)
-  if (members.every(({ epoch }) => epoch === finalEpoch)) return 'All nodes have the final ring'
   const held = listHeldEpochs(frame)
+  if (members.every(({ epoch }) => epoch === finalEpoch))
+    return held.length > 1
+      ? 'Only leaving nodes lack the final ring'
+      : 'All nodes have the final ring'
   if (held.length > 1) return `The nodes hold ${held.length} different rings`
   if (frame.nodes.some(({ isProposing }) => isProposing)) return 'A majority ratifies the plan'
   const current = steps.findLast(({ from, to }) => from <= frame.at && frame.at < to)
@@ -105,6 +111,7 @@ export function drawCirclePanel(frame: RingFrame, recorded: RingRecording): stri
 class NodeLayout {
   readonly dotRadius: number
   readonly isNamed: boolean
+  readonly nameSize: number
   private readonly lanes: number
   private readonly spokes: number
 
@@ -114,6 +121,7 @@ class NodeLayout {
     const gap = Math.min((2 * Math.PI * NODE_RADIUS_PX) / this.spokes, LANES_WIDTH_PX / this.lanes)
     this.dotRadius = Number(Math.min(8, 0.36 * gap).toFixed(1))
     this.isNamed = count <= MAX_NAMED_NODES
+    this.nameSize = count <= (2 * MAX_NAMED_NODES) / 3 ? 13 : 10
   }
 
   /** The position of a node as a fraction of the circle. It may lie between two nodes. */
@@ -186,10 +194,10 @@ function drawPartition({ nodes }: RingFrame, layout: NodeLayout): string[] {
 function drawNode(node: NodeView, index: number, layout: NodeLayout): string[] {
   const { x, y } = layout.locate(index)
   const isMarked = node.role !== 'staying'
-  const label = toPoint(layout.getTurn(index), NODE_RADIUS_PX + 27)
+  const label = toPoint(layout.getTurn(index), NODE_RADIUS_PX + 29)
   const font = {
     'text-anchor': 'middle',
-    'font-size': 10,
+    'font-size': layout.nameSize,
     fill: isMarked ? palette.text : palette.muted,
   }
   const name = `${ROLE_SIGNS[node.role]}${node.name}`
@@ -255,26 +263,44 @@ function listRowEpochs({ epochs, proposals }: RingRecording): number[] {
   return [...new Set([...epochs, ...proposals].map(({ epoch }) => epoch))]
 }
 
+/** Returns the top of each row, and the bottom of the last. A row has room for its final text. */
+function layOutRows(recorded: RingRecording): number[] {
+  const texts = listRowEpochs(recorded).map((epoch) => describeEpoch(epoch, recorded, Infinity))
+  const tops = [0]
+  for (const text of [describeRequests(recorded), ...texts]) {
+    // The text of an epoch that is not ratified yet may take one more line.
+    const lines = wrapWithUnits(text, LETTERS_PER_LINE).length + 1
+    tops.push(at(tops, tops.length - 1) + ROW_HEAD_PX + LINE_HEIGHT_PX * lines)
+  }
+  return tops
+}
+
 export function measureListPanel(recorded: RingRecording): number {
-  return ROW_HEIGHT_PX * (listRowEpochs(recorded).length + 1)
+  return layOutRows(recorded).at(-1) ?? 0
+}
+
+/** Returns '' if the epoch has been neither proposed nor ratified by then. */
+function describeEpoch(epoch: number, { epochs, proposals }: RingRecording, now: Millis): string {
+  const isDue = (each: { epoch: number; at: Millis }) => each.epoch === epoch && each.at <= now
+  const ratified = epochs.find(isDue)
+  const proposers = [...new Set(proposals.filter(isDue).map(({ by }) => by))]
+  if (ratified === undefined && proposers.length === 0) return ''
+  const proposed = proposers.length === 0 ? '' : `Proposed by ${formatList(proposers)}. `
+  const reasons =
+    epoch === 1 ? ['the ring before the change'] : (ratified?.reasons ?? ['not ratified yet'])
+  return `${proposed}${capitalize(reasons.join('; '))}.`
 }
 
 /** How many nodes know the requests, and how many hold each epoch. */
 export function drawListPanel(frame: RingFrame, recorded: RingRecording): string[] {
   const running = frame.nodes.filter(({ isStopped }) => !isStopped)
-  const rows = listRowEpochs(recorded).map((epoch): Row | undefined => {
-    const ratified = recorded.epochs.find((each) => each.epoch === epoch && each.at <= frame.at)
-    const proposers = frame.proposals.flatMap((each) => (each.epoch === epoch ? each.by : []))
-    if (ratified === undefined && proposers.length === 0) return undefined
-    const proposed =
-      proposers.length === 0 ? '' : `Proposed by ${formatList([...new Set(proposers)])}. `
-    const reasons =
-      epoch === 1 ? ['the ring before the change'] : (ratified?.reasons ?? ['not ratified yet'])
+  const rows = listRowEpochs(recorded).map((epoch): Row => {
+    const isRatified = recorded.epochs.some((each) => each.epoch === epoch && each.at <= frame.at)
     return {
-      title: `Epoch ${epoch}${epoch === recorded.finalEpoch && ratified ? ', final' : ''}`,
+      title: `Epoch ${epoch}${epoch === recorded.finalEpoch && isRatified ? ', final' : ''}`,
       colour: getEpochColour(epoch),
       count: running.filter((node) => node.epoch === epoch).length,
-      text: `${proposed}${capitalize(reasons.join('; '))}.`,
+      text: describeEpoch(epoch, recorded, frame.at),
     }
   })
   const requests: Row = {
@@ -283,8 +309,9 @@ export function drawListPanel(frame: RingFrame, recorded: RingRecording): string
     count: running.filter(({ isInformed }) => isInformed).length,
     text: describeRequests(recorded),
   }
+  const tops = layOutRows(recorded)
   return [requests, ...rows].flatMap((row, i) =>
-    row ? drawRow(row, ROW_HEIGHT_PX * i, running.length) : [],
+    row.text === '' ? [] : drawRow(row, at(tops, i), running.length),
   )
 }
 
@@ -305,8 +332,7 @@ function describeRequests({ nodes }: RingRecording): string {
 }
 
 function drawRow({ title, colour, count, text }: Row, top: number, total: number): string[] {
-  const [first = '', second = '', third] = wrapWithUnits(text, LETTERS_PER_LINE)
-  const lines = [first, third === undefined ? second : `${second} …`]
+  const lines = wrapWithUnits(text, LETTERS_PER_LINE)
   return [
     svgText(4, top + 18, title, { 'font-size': 14, 'font-weight': 600, fill: colour }),
     svgRect(BAR.x, top + 8, BAR.width, 11, { fill: colour, opacity: 0.12 }),
@@ -315,8 +341,7 @@ function drawRow({ title, colour, count, text }: Row, top: number, total: number
       fill: count === 0 ? palette.muted : palette.text,
     }),
     svgElement('g', { fill: palette.muted, 'font-size': 12 }, [
-      svgTooltip(text),
-      ...lines.map((line, i) => svgText(4, top + 36 + 15 * i, line)),
+      ...lines.map((line, i) => svgText(4, top + ROW_HEAD_PX + LINE_HEIGHT_PX * i, line)),
     ]),
   ]
 }

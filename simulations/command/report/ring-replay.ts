@@ -6,7 +6,7 @@ import { getOrCompute } from '../../../src/base/cache.js'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import type { Scenario } from '../../engine/scenario.js'
 import type { RingRecording } from '../../scenarios/measures/ring-recorder.js'
-import { renderFigureCard } from './html.js'
+import { renderFigureCard, renderPlayerControls } from './html.js'
 import { createRingFrames } from './ring-frames.js'
 import {
   CIRCLE_PANEL_HEIGHT_PX,
@@ -47,9 +47,7 @@ export function renderRingReplay(recorded: RingRecording, scenario: Scenario): s
     (frame) => `${formatFrameTime(frame)}: ${describeFrame(frame, recorded)}`,
   )
   const last = frames.length - 1
-  const controls =
-    `<div class="film" data-labels="${escapeXml(JSON.stringify(labels))}"><button type="button">Play</button>` +
-    `<input type="range" min="0" max="${last}" value="${last}" aria-label="Time"></div>`
+  const controls = `<div class="film" data-labels="${escapeXml(JSON.stringify(labels))}">${renderPlayerControls(last)}</div>`
   const data = recorded.nodes.flatMap(({ name, role, applied }) =>
     applied.map(({ at, epoch }) => ({ node: name, role, epoch, ms: Math.round(at * 1000) / 1000 })),
   )

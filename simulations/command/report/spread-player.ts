@@ -25,6 +25,8 @@ export interface Spread {
   readonly nodes: readonly SpreadNode[]
   /** The radius of each hop. */
   readonly rings: readonly number[]
+  /** The ends of each edge, if the nodes lie on their graph. */
+  readonly edges?: readonly (readonly [x1: number, y1: number, x2: number, y2: number])[]
 }
 
 /** Returns the markup of something that is visible from one time until just before another. */
@@ -175,19 +177,24 @@ export function renderSpreads(
   )
 }
 
-function renderTree({ colour, nodes, rings }: Spread, timed: TimedRenderer): string {
+function renderTree({ colour, nodes, rings, edges = [] }: Spread, timed: TimedRenderer): string {
   const radius = 156
   const size = Math.max(1, Math.min(7, 40 / Math.sqrt(nodes.length))).toFixed(1)
   const points = nodes.map(({ x, y }) => [(x * radius).toFixed(1), (y * radius).toFixed(1)])
   const hops = rings.map((ring) => `<circle r="${(ring * radius).toFixed(1)}"/>`)
-  const waiting: string[] = []
+  const waiting = edges.map(
+    (ends) =>
+      `<path d="M${ends.map((end) => (end * radius).toFixed(1)).join(' ')}" stroke-opacity=".25"/>`,
+  )
   const informed: string[] = []
   for (const [i, { name, time, toldBy }] of nodes.entries()) {
     const [x, y] = points[i] ?? []
     const tooltip = `<title>${toXmlText(name)}${time === null ? '' : `, ${formatClock(time)}`}</title>`
     const dot = `<circle cx="${x}" cy="${y}" r="${size}"`
     const isCrashed = i === 0 && time === null
-    waiting.push(isCrashed ? `<path d="M-6-6 6 6M-6 6 6-6" stroke-width="3"/>` : `${dot}/>`)
+    waiting.push(
+      isCrashed ? `<path d="M${x} ${y}m-6-6l12 12m-12 0l12-12" stroke-width="3"/>` : `${dot}/>`,
+    )
     if (time === null) continue
     const line = toldBy === null ? '' : `<path d="M${points[toldBy]?.join(' ')} ${x} ${y}"/>`
     informed.push(timed(`${line}${dot} class="knows">${tooltip}</circle>`, time, Infinity))

@@ -1,5 +1,6 @@
 /** Plots the mean fraction of informed nodes over time, beside each protocol's model. */
 import * as Plot from '@observablehq/plot'
+import type { InformedSample } from '../../scenarios/measures/informed.js'
 import type { Theory } from '../../scenarios/measures/theory.js'
 import { formatParameter } from '../parameters.js'
 import type { RunGroup } from '../sweep/tally.js'
@@ -19,8 +20,8 @@ interface TimeRange {
 }
 
 /**
- * Draws one curve per group of runs. Time takes the x axis, so if several parameters vary, the
- * first is fixed at its last value.
+ * Draws one curve per group of runs. Time takes the x axis, so if several parameters or
+ * protocols vary, the first parameter is fixed at its last value.
  *
  * @returns undefined if no run had a metadata update
  */
@@ -32,7 +33,8 @@ export function plotInformed(
   const measured = allGroups.filter(({ informed }) => informed.length > 0)
   const last = measured.at(-1)
   if (last === undefined) return undefined
-  const fixed = parameters.length > 1 ? parameters.slice(0, 1) : []
+  const hasProtocols = measured.some(({ protocol }) => protocol !== last.protocol)
+  const fixed = parameters.length > 1 || hasProtocols ? parameters.slice(0, 1) : []
   const groups = measured.filter(({ varied }) =>
     fixed.every((name) => varied[name] === last.varied[name]),
   )
@@ -42,13 +44,18 @@ export function plotInformed(
     'Nodes that have the update',
     ...fixed.map((name) => formatParameter(name, last.varied[name] ?? '')),
   ].join(', ')
-  const runsLegend = last.runs === 1 ? 'One run each' : `Mean of ${last.runs} runs`
+  const runsLegend =
+    last.runs === 1
+      ? 'One run each'
+      : `Mean of ${last.runs} runs; shaded: its 95 % confidence interval`
   const models = [...new Set(groups.flatMap((group) => getTheory(group)?.name ?? []))]
   const modelLegend = models.length === 0 ? '' : `; dashed: ${models.join(', or ')}`
   const chart = {
     label: title,
     area: HEIGHT_PX,
-    x: createTimeScale(range),
+    x: isSlowAtFirst(groups, range)
+      ? { domain: [0, range.end], label: 'ms since the update' }
+      : createTimeScale(range),
     y: { label: '% of nodes', percent: true, grid: true, domain: [0, 100] },
     marks: [
       ...curves.flatMap((curve) => drawCurve(curve, range, getTheory)),
@@ -65,7 +72,13 @@ export function plotInformed(
     caption: 'The further left a curve is, the sooner the nodes know.',
     chart,
     data: groups.flatMap(({ varied, protocol, informed }) =>
-      informed.map((sample) => ({ ...varied, protocol, ...sample })),
+      informed.map(({ ms, fraction, margin = null }) => ({
+        ...varied,
+        protocol,
+        ms,
+        fraction,
+        margin,
+      })),
     ),
   }
 }
@@ -74,6 +87,13 @@ export function plotInformed(
 function computeTimeRange(groups: readonly RunGroup[]): TimeRange {
   const times = groups.flatMap(({ informed }) => informed.map(({ ms }) => ms))
   return { start: Math.min(...times) * 0.8, end: Math.max(...times) * 1.25 }
+}
+
+/** Whether a logarithmic axis would leave all curves at its right end. */
+function isSlowAtFirst(groups: readonly RunGroup[], { end }: TimeRange): boolean {
+  return groups.every(({ informed }) =>
+    informed.every(({ ms, fraction }) => fraction < 0.5 || ms > end / 30),
+  )
 }
 
 function createTimeScale({ start, end }: TimeRange): Plot.ScaleOptions {
@@ -97,6 +117,14 @@ function drawCurve(
   const predicted = (theory?.coverage ?? []).filter(({ after }) => after >= start && after <= end)
   const samples = [{ ms: start, fraction: 0 }, ...group.informed]
   return [
+    Plot.areaY(group.informed, {
+      x: 'ms',
+      y1: ({ fraction, margin = 0 }: InformedSample) => Math.max(0, fraction - margin),
+      y2: ({ fraction, margin = 0 }: InformedSample) => Math.min(1, fraction + margin),
+      curve: 'step-after',
+      fill: stroke,
+      fillOpacity: 0.15,
+    }),
     Plot.line(predicted, {
       x: 'after',
       y: 'share',

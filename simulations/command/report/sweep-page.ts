@@ -6,7 +6,6 @@ import { formatCount } from '../../../src/base/quantity.js'
 import { renderCard } from '../../../src/features/common/core/markup/html.js'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import { DEFAULT_VARIANT } from '../../protocols/configurations.js'
-import { measureDeclarations } from '../../scenarios/measures/declarations.js'
 import { formatMeasureValue } from '../../scenarios/measures/labels.js'
 import { describeSweepConditions } from '../conditions.js'
 import { formatParameterValue, getParameterLabel } from '../parameters.js'
@@ -17,18 +16,20 @@ import {
   describeUnfinished,
   describeGroup,
   describeSweepAnswer,
-  isEverPositive,
+  isEverNonZero,
+  listMeasured,
   selectMeasures,
   MEAN_HEADERS,
   formatMeanCells,
 } from '../sweep/sweep-text.js'
-import type { RunGroup } from '../sweep/tally.js'
+import { getGroupMeasure, type RunGroup } from '../sweep/tally.js'
 import {
   renderConditions,
   renderPlotCard,
   renderFactList,
   renderReportHtml,
   renderTableRow,
+  renderWideTable,
   type ReportHead,
 } from './html.js'
 import { createSweepPlots } from './sweep-drawings.js'
@@ -80,7 +81,7 @@ function judgeSweep(
   const [measure] = selectMeasures(plan, sweep, groups)
   // With two measures on the axes, the best value of one says nothing about the trade-off.
   const isRanked = measure !== undefined && sweep.against === undefined && runs === planned
-  const hasLoss = isEverPositive('ringLostQuorumPercent', groups)
+  const hasLoss = isEverNonZero('ringLostQuorumPercent', groups)
   const answer = [
     ...(hasLoss ? [describeWorstLoss(groups)] : []),
     ...(isRanked ? describeLeaders(measure, groups) : []),
@@ -100,9 +101,12 @@ function judgeSweep(
 
 function describeWorstLoss(groups: readonly RunGroup[]): string {
   const [lost, lostQuorum] = ['ringLostPercent', 'ringLostQuorumPercent'].map((name) =>
-    Math.max(...groups.map(({ spreads }) => spreads[name]?.most ?? 0)),
+    formatMeasureValue(
+      Math.max(...groups.map(({ spreads }) => spreads[name]?.most ?? 0)),
+      'percent of data',
+    ),
   )
-  return `Data was lost: in a run, up to ${lostQuorum} % lost its quorum, and up to ${lost} % all its replicas.`
+  return `Data was lost: in a run, up to ${lostQuorum} lost its quorum, and up to ${lost} all its replicas.`
 }
 
 function formatOutcome({ runs, planned, failures }: SweepOutcome): string {
@@ -124,10 +128,15 @@ function describePassedChecks({ variants, combinations, seeds, scope }: Sweep): 
 }
 
 function renderGroupTable(group: RunGroup): string {
-  const heads = [...MEAN_HEADERS, 'median', 'p95', 'worst'].map(
-    (each) => `<th scope="col" class="number">${each}</th>`,
-  )
-  const rows = Object.entries(measureDeclarations).flatMap(([name, { description, unit }]) => {
+  const heads = [
+    ...MEAN_HEADERS,
+    'median',
+    'p95',
+    'worst',
+    ...(group.theory ? ['theory'] : []),
+  ].map((each) => `<th scope="col" class="number">${each}</th>`)
+  const rows = listMeasured([group]).flatMap((name) => {
+    const { description, unit } = getGroupMeasure(name, [group])
     const distribution = group.spreads[name]
     const unfinished = describeUnfinished(group, name)
     if (unfinished !== undefined) return [renderTableRow(escapeXml(description), [unfinished])]
@@ -135,11 +144,12 @@ function renderGroupTable(group: RunGroup): string {
     const cells = [distribution.median, distribution.p95, distribution.worst].map((value) =>
       formatMeasureValue(value, unit),
     )
+    if (group.theory) cells.push(formatMeasureValue(group.theory[name], unit))
     return [
       renderTableRow(escapeXml(description), [...formatMeanCells(distribution, unit), ...cells]),
     ]
   })
   const table = `<table><tr><th></th>${heads.join('')}</tr>${rows.join('')}</table>`
   const label = escapeXml(describeGroup(group, true))
-  return `<details><summary>${label}</summary>${table}</details>`
+  return `<details><summary>${label}</summary>${renderWideTable(table)}</details>`
 }

@@ -6,7 +6,12 @@ import { chooseTimeUnit } from '../../scenarios/measures/labels.js'
 import { capitalize } from '../conclusion.js'
 import { formatParameter, getParameterLabel } from '../parameters.js'
 import { describeUnfinishedGroups } from '../sweep/sweep-text.js'
-import { toStatisticsColumns, type Distribution, type RunGroup } from '../sweep/tally.js'
+import {
+  getGroupMeasure,
+  toStatisticsColumns,
+  type Distribution,
+  type RunGroup,
+} from '../sweep/tally.js'
 import { assignStyles } from './curve-styles.js'
 import type { Datum, LegendEntry } from './drawing.js'
 import { createValueAxis, type ValueAxis } from './value-axis.js'
@@ -33,6 +38,7 @@ const UNIT_LABELS: Readonly<Record<MeasureUnit, string>> = {
   'bytes/s': 'bytes/s',
   messages: 'messages',
   count: 'count per run',
+  number: '',
   rounds: 'rounds',
   hops: 'hops',
   percent: '% of nodes',
@@ -41,7 +47,7 @@ const UNIT_LABELS: Readonly<Record<MeasureUnit, string>> = {
 }
 
 export function createPlotInput(measure: string, groups: readonly RunGroup[]): MeasurePlotInput {
-  const { description, unit } = getMeasure(measure)
+  const { description, header, unit } = getGroupMeasure(measure, groups)
   const time = chooseTimeUnit(Math.max(...groups.map(({ spreads }) => spreads[measure]?.most ?? 0)))
   const points = groups.flatMap((group) => {
     const distribution = group.spreads[measure]
@@ -53,7 +59,7 @@ export function createPlotInput(measure: string, groups: readonly RunGroup[]): M
   return {
     measure,
     title: capitalize(description),
-    unit: unit === 'ms' ? time.name : UNIT_LABELS[unit],
+    unit: unit === 'ms' ? time.name : UNIT_LABELS[unit] || header,
     groups,
     points,
     warning: unfinished && `No point: ${unfinished}`,
@@ -86,11 +92,13 @@ function toDisplayUnit(
 /** Times are in seconds, whatever the unit of the plot. */
 export function toDataRows({ measure, points }: MeasurePlotInput): Datum[] {
   const { unit } = getMeasure(measure)
-  return points.map(({ group: { varied, protocol, spreads } }) => ({
+  const hasTheory = points.some(({ group }) => group.theory?.[measure] !== undefined)
+  return points.map(({ group: { varied, protocol, spreads, theory } }) => ({
     ...varied,
     protocol,
     unit: UNIT_LABELS[unit],
     ...toStatisticsColumns(toDisplayUnit(assertDefined(spreads[measure], 'a point'), unit, 1000)),
+    ...(hasTheory && { theory: theory?.[measure] ?? null }),
   }))
 }
 
@@ -157,8 +165,11 @@ export function clampIntervals(points: readonly SweepPoint[], { floor }: ValueAx
 }
 
 /** @param notes explanations of the plot's other marks */
-export function describeMeans(points: readonly SweepPoint[], notes: readonly string[]): string {
-  const runs = points.map((point) => point.runs)
+export function describeMeans(
+  points: readonly Pick<SweepPoint, 'runs'>[],
+  notes: readonly string[],
+): string {
+  const runs = [...new Set(points.map((point) => point.runs))]
   const fewest = Math.min(...runs)
   const maximum = Math.max(...runs)
   const count = fewest === maximum ? `${maximum}` : `${fewest} to ${maximum}`

@@ -12,7 +12,10 @@ export function plotDistinctTables(
 ): Drawing | undefined {
   const points = results.flatMap(toPoints)
   if ((results[0]?.measured.recorded.tables.length ?? 0) < 2) return undefined
-  const counts = [...new Set(points.map(({ tables }) => tables))].filter((count) => count > 0)
+  const peaks = results.map(({ measured }) => measured.recorded.mostTables)
+  const counts = [...new Set([...points.map(({ tables }) => tables), ...peaks])].filter(
+    (count) => count > 0,
+  )
   const legend = styleResults(results)
   const ticks = roundTicks([1, 2, ...counts])
   const channels = { x: 'seconds', y: 'tables' }
@@ -30,6 +33,12 @@ export function plotDistinctTables(
     marks: [
       numberedAxis('y', ticks),
       ...createFaultMarks(plan.scenario),
+      ...legend.map(({ colour, measured }) =>
+        Plot.ruleY([Math.max(1, measured.recorded.mostTables)], {
+          stroke: colour,
+          strokeDasharray: '2 4',
+        }),
+      ),
       // The first protocol is drawn last, on top. Markers go where the curves leave the axis.
       ...legend.toReversed().flatMap((curve, index) => [
         Plot.lineY(toPoints(curve), { ...channels, curve: 'step-after', stroke: curve.colour }),
@@ -45,6 +54,7 @@ export function plotDistinctTables(
       ]),
     ],
     legend,
+    note: 'Dotted: the peak, which may fall between two samples.',
   }
   return {
     title: 'Distinct member tables',

@@ -1,6 +1,6 @@
 /** Shared parts of the time-series plots: the time axis, and markers for faults. */
 import * as Plot from '@observablehq/plot'
-import { getFaultPhaseEnd, getFaultDuration, type Scenario } from '../../engine/scenario.js'
+import { getFaultDuration, getPlannedEnd, type Scenario } from '../../engine/scenario.js'
 import type { VariantResult } from '../run-plan.js'
 import { palette } from './drawing.js'
 
@@ -9,6 +9,9 @@ const MAX_FAULT_BANDS = 60
 
 /** The fraction of the time axis that a label may take. */
 const LABEL_WIDTH_FRACTION = 0.25
+
+/** The ticks of a logarithmic axis reach this many decades up and down. */
+const MAX_EXPONENT = 40
 
 interface Band {
   readonly from: number
@@ -24,7 +27,7 @@ export function createFaultMarks(scenario: Scenario): Plot.Markish[] {
       return { from: at / 1000, to: (at + getFaultDuration(fault)) / 1000, what }
     })
     .slice(0, MAX_FAULT_BANDS)
-  const seconds = (getFaultPhaseEnd(scenario) + scenario.recoveryPhase) / 1000
+  const seconds = getPlannedEnd(scenario) / 1000
   const periods = bands.filter(({ from, to }) => to > from)
   const instants = bands.filter(({ from, to }) => to === from)
   return [
@@ -65,7 +68,7 @@ export function secondsAxis(
   scenario: Scenario,
   results: readonly VariantResult[],
 ): Plot.ScaleOptions {
-  const plannedEnd = getFaultPhaseEnd(scenario) + scenario.recoveryPhase
+  const plannedEnd = getPlannedEnd(scenario)
   const end = Math.max(plannedEnd, ...results.map(({ measured }) => measured.until))
   return { label: 'simulated seconds', domain: [0, end / 1000] }
 }
@@ -73,21 +76,24 @@ export function secondsAxis(
 /** The ticks ..., 1, 2, 5, 10, 20, ... of a logarithmic axis for these values. */
 export function roundTicks(values: readonly number[]): number[] {
   const known = values.filter((value) => !Number.isNaN(value))
-  const minimum = Math.min(...known)
-  const maximum = Math.max(...known)
-  const decades = [0.001, 0.01, 0.1, 1, 10, 100, 1000, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9]
-  const all = decades.flatMap((decade) => [decade, 2 * decade, 5 * decade])
+  const minimum = known.reduce((min, value) => Math.min(min, value), Infinity)
+  const maximum = known.reduce((max, value) => Math.max(max, value), -Infinity)
+  const exponents = Array.from({ length: 2 * MAX_EXPONENT }, (_, i) => i - MAX_EXPONENT)
+  const all = exponents.flatMap((exponent) =>
+    [1, 2, 5].map((digit) => Number(`${digit}e${exponent}`)),
+  )
   return all.filter((tick) => tick >= minimum && tick <= maximum * 1.001)
 }
 
 /** An axis with a label at every tick. The default logarithmic axis omits most labels. */
 export function numberedAxis(axis: 'x' | 'y', ticks: readonly number[]): Plot.Markish {
-  const text = { text: formatCount, labelArrow: 'none' } as const
+  const text = { text: formatTick, labelArrow: 'none' } as const
   return axis === 'x' ? Plot.axisX(ticks, text) : Plot.axisY(ticks, text)
 }
 
 /** `500`, `2k`, `10k`, `1M`. */
-function formatCount(count: number): string {
+export function formatTick(count: number): string {
+  if (count >= 1e10 || (count > 0 && count < 0.001)) return count.toExponential()
   if (count >= 1e6) return `${count / 1e6}M`
   return count >= 1000 ? `${count / 1000}k` : String(count)
 }

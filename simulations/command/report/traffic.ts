@@ -1,5 +1,6 @@
 /** Plots the bytes per second that nodes send over time. */
 import * as Plot from '@observablehq/plot'
+import { TRAFFIC_WINDOW_MS } from '../../scenarios/measures/recorder.js'
 import type { SimulationPlan } from '../plan.js'
 import type { VariantResult } from '../run-plan.js'
 import { drawMarkers, pickMarkedPoints, styleResults } from './curve-styles.js'
@@ -60,10 +61,15 @@ export function plotTraffic(
 
 /**
  * Converts times to seconds. Zero becomes NaN, because a logarithmic axis cannot show it; the line
- * breaks there.
+ * breaks there, and where time was skipped.
  */
 function toPoints({ variant, measured }: VariantResult) {
-  return measured.recorded.traffic.map(({ at, mean, most }) => ({
+  const windows = measured.recorded.traffic.flatMap((window, index, all) => {
+    const before = all[index - 1]?.at ?? window.at
+    const isAfterGap = window.at - before > TRAFFIC_WINDOW_MS
+    return isAfterGap ? [{ at: before + TRAFFIC_WINDOW_MS, mean: 0, most: 0 }, window] : [window]
+  })
+  return windows.map(({ at, mean, most }) => ({
     protocol: variant.name,
     seconds: at / 1000,
     mean: mean > 0 ? mean : NaN,

@@ -33,6 +33,10 @@ export function createValueAxis(
   // A logarithmic scale cannot show 0, so the axis is then linear below 1.
   const hasZero = minimum <= 0
   const smallest = Math.max(Math.min(...typical), hasZero ? 1 : 0)
+  if (minimum < 0) {
+    const domain = [minimum, Math.max(0, maximum)]
+    return { scale: { grid: true, label: unit, domain, nice: true }, marks: [], floor: minimum }
+  }
   if (Math.max(...typical) <= LOG_SCALE_RATIO * smallest) {
     const scale = { grid: true, label: unit, domain: [0, maximum || 1], nice: true }
     return { scale, marks: [], floor: 0 }
@@ -42,8 +46,9 @@ export function createValueAxis(
   const floor = hasZero ? 0 : minimum * 0.8
   const top = Math.max(maximum * 1.25, power)
   const allTicks = roundTicks([hasZero ? 1 : floor, top])
-  const mainTicks =
-    allTicks.length > MAX_TICKS ? allTicks.filter((tick) => /^[0.]*10*$/.test(`${tick}`)) : allTicks
+  const powers = allTicks.filter((tick) => tick.toExponential().startsWith('1e'))
+  const step = Math.ceil(powers.length / MAX_TICKS)
+  const mainTicks = allTicks.length > MAX_TICKS ? powers.filter((_, i) => i % step === 0) : allTicks
   const ticks = hasZero ? [0, ...mainTicks] : mainTicks
   const label = `${unit} (logarithmic${hasZero ? ' above 1' : ''})`
   return {

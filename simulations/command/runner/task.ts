@@ -18,7 +18,8 @@ import {
 } from '../../scenarios/measures/measured.js'
 import type { RunScope } from '../../scenarios/measures/scope.js'
 import { findBuiltInProtocol } from '../../protocols/catalogue.js'
-import type { Scenario } from '../../engine/scenario.js'
+import { cutLinksOffGraph } from '../../scenarios/sparse-links.js'
+import { getPlannedEnd, MAX_UNSKIPPED_MS, type Scenario } from '../../engine/scenario.js'
 import { swarmChecks } from '../../swarm/gossip/checks.js'
 import { ChainCheck } from '../../swarm/ring/checkers/chain-check.js'
 import { Transcript, type TranscriptFilter } from '../../swarm/transcript.js'
@@ -47,7 +48,13 @@ export function findProtocolProblem(
   scenario: Scenario,
   { name, implementation }: ProtocolVariant,
 ): string | undefined {
-  if (scenario.ring === undefined || implementation === undefined) return undefined
+  if (implementation === undefined) return undefined
+  if (
+    scenario.skipsIdleTime === true &&
+    getPlannedEnd(scenario) > MAX_UNSKIPPED_MS + scenario.recoveryPhase
+  )
+    return `${name} cannot skip idle time, so its runs last at most 30 days`
+  if (scenario.ring === undefined) return undefined
   return `${name} has no ring: ${scenario.name} runs only the agent's code, such as murmur, swim and lifeguard`
 }
 
@@ -129,7 +136,13 @@ async function startRun(
 ): Promise<MeasurableRun> {
   if (implementation === undefined) {
     const extraChecks = checked ? listExtraChecks(scenario) : []
-    return new MeasuredRun(scenario, seed, { checked, transcript, onSetup, scope, extraChecks })
+    return new MeasuredRun(cutLinksOffGraph(scenario, seed), seed, {
+      checked,
+      transcript,
+      onSetup,
+      scope,
+      extraChecks,
+    })
   }
   const { settings } = implementation
   if ('builtIn' in implementation) {
@@ -138,7 +151,8 @@ async function startRun(
       implementation.builtIn,
     )
     const options = { onSetup, scope, roles: protocol.roles }
-    return new CustomProtocolRun(scenario, seed, { protocol, settings }, options)
+    const linked = protocol.roles.includes('failures') ? cutLinksOffGraph(scenario, seed) : scenario
+    return new CustomProtocolRun(linked, seed, { protocol, settings }, options)
   }
   const protocol =
     'module' in implementation ? implementation.module : await importProtocol(implementation.url)

@@ -2,7 +2,9 @@
 import type { SettingDeclarations } from '../../../src/base/settings.js'
 import { usageError } from '../../../src/cli/failure.js'
 import type { SimulateOptions } from '../options.js'
-import { toBareValue } from '../parameters.js'
+import { findMeasure } from '../measure-option.js'
+import { listProtocolParameters, PROTOCOL_PREFIX, toBareValue } from '../parameters.js'
+import type { SimulationPlan } from '../plan.js'
 
 export interface Combination {
   /** The scenario options given on the command line. */
@@ -59,16 +61,29 @@ export function expandCombinations(
 }
 
 /**
- * Returns the swept option, setting or field that `--against` names; undefined if it names a measure.
+ * Returns the swept option, setting, field or protocol's parameter that `--against` names; undefined
+ * if it names a measure.
  * @throws {CommandFailure} if that parameter has only one value
  */
 export function findAxisParameter(
   { against }: SimulateOptions,
   { given, set, varied }: Combination,
+  plan: SimulationPlan,
 ): string | undefined {
   const name = against === 'fanout' ? 'gossipFanout' : against?.replace(/^settings\./, '')
   if (name === undefined || Object.hasOwn(varied, name)) return name
-  if (Object.hasOwn(given, name) || set.some((text) => text.startsWith(`${name}=`)))
+  const key = against?.startsWith(PROTOCOL_PREFIX) ? against : `${PROTOCOL_PREFIX}${against}`
+  const { variants } = plan
+  const ofProtocols = findMeasure(name, plan) === undefined ? variants : []
+  const values = new Set(
+    ofProtocols.flatMap((variant) => listProtocolParameters(variant, variants)[key] ?? []),
+  )
+  if (values.size > 1) return key
+  if (
+    values.size === 1 ||
+    Object.hasOwn(given, name) ||
+    set.some((text) => text.startsWith(`${name}=`))
+  )
     throw usageError(`--against ${against}: an axis needs several values, separated by commas.`)
   return undefined
 }

@@ -145,17 +145,28 @@ async function prepareFolder(path: string, command: string): Promise<boolean> {
 
 /** One line per measure and group of runs; empty without runs. */
 function formatSummaryCsv(groups: readonly RunGroup[]): string {
-  const rows = groups.flatMap(({ varied, ignored, protocol, spreads, unfinished }) => {
-    const values = Object.entries(varied).map(
-      ([key, value]) => [key, ignored.includes(key) ? null : value] as const,
-    )
-    const group = { ...Object.fromEntries(values), protocol }
-    return [...Object.keys(spreads), ...Object.keys(unfinished)].map((figure) => {
-      // Released columns keep their places, so a newer one comes last.
-      const { most = null, ...released } = toStatisticsColumns(spreads[figure])
-      return { ...group, figure, ...released, unfinished: unfinished[figure] ?? 0, most }
-    })
-  })
+  const names = [...new Set(groups.flatMap(({ parameters = {} }) => Object.keys(parameters)))]
+  const rows = groups.flatMap(
+    ({ varied, ignored, protocol, spreads, unfinished, theory, parameters }) => {
+      const values = Object.entries(varied).map(
+        ([key, value]) => [key, ignored.includes(key) ? null : value] as const,
+      )
+      const group = { ...Object.fromEntries(values), protocol }
+      return [...Object.keys(spreads), ...Object.keys(unfinished)].map((figure) => {
+        // Released columns keep their places, so a newer one comes last.
+        const { most = null, ...released } = toStatisticsColumns(spreads[figure])
+        return {
+          ...group,
+          figure,
+          ...released,
+          unfinished: unfinished[figure] ?? 0,
+          most,
+          theory: theory?.[figure] ?? null,
+          ...Object.fromEntries(names.map((name) => [name, parameters?.[name] ?? null])),
+        }
+      })
+    },
+  )
   const [first] = rows
   if (first === undefined) return ''
   const lines = [Object.keys(first), ...rows.map((row) => Object.values(row))]

@@ -1,10 +1,9 @@
 /** Says which protocol leads for which values of a sweep, as far as the confidence intervals allow. */
 import { formatList } from '../../../src/base/format-list.js'
 import { groupBy } from '../../../src/base/group-by.js'
-import { getMeasure } from '../../scenarios/measures/declarations.js'
 import { capitalize } from '../conclusion.js'
 import { formatParameter } from '../parameters.js'
-import type { RunGroup } from './tally.js'
+import { getGroupMeasure, hasMissedNodes, type RunGroup } from './tally.js'
 
 /** A heading counts further combinations, and the text below it lists them. */
 const MAX_HEADING_COMBINATIONS = 3
@@ -21,7 +20,9 @@ export interface Ranking {
 
 /** Returns one ranking for each combination in which several protocols have the measure. */
 export function rankProtocols(name: string, groups: readonly RunGroup[]): Ranking[] {
-  const sign = getMeasure(name).better === 'less' ? 1 : -1
+  const { better } = getGroupMeasure(name, groups)
+  if (better === undefined) return []
+  const sign = better === 'less' ? 1 : -1
   const applicable = groups.filter(
     ({ spreads, unfinished }) => name in spreads || name in unfinished,
   )
@@ -29,7 +30,8 @@ export function rankProtocols(name: string, groups: readonly RunGroup[]): Rankin
   return [...combinations.values()].flatMap((rivals) => {
     const [first, second] = rivals
     if (first === undefined || second === undefined) return []
-    const intervals = rivals.flatMap(({ protocol, spreads: { [name]: distribution } }) => {
+    const finished = rivals.filter((group) => !hasMissedNodes(group, name))
+    const intervals = finished.flatMap(({ protocol, spreads: { [name]: distribution } }) => {
       if (distribution === undefined) return []
       const { meanLow, meanHigh } = distribution
       const ends = [sign * (meanLow ?? -Infinity), sign * (meanHigh ?? Infinity)]
@@ -62,7 +64,7 @@ export function describeLeaders(name: string, groups: readonly RunGroup[]): stri
     .map(([verdict, where]) => `With ${listCombinations(where)}: ${verdict}.`)
   const hasIntervals = groups.some(({ runs }) => runs > 1)
   return [
-    `${capitalize(getMeasure(name).description)}: ${clauses.join('; ')}.`,
+    `${capitalize(getGroupMeasure(name, groups).description)}: ${clauses.join('; ')}.`,
     ...details,
     hasIntervals
       ? "A protocol leads if the 95 % confidence interval of its mean is better than every other's, without overlap."

@@ -19,6 +19,8 @@ export interface Sweep extends RequestedMeasures {
   ) => SimulationPlan
   /** The options and settings that vary. The first is the x axis of a plot. */
   readonly parameters: readonly string[]
+  /** Whether `--against` names that axis. */
+  readonly hasNamedAxis?: boolean
   /** The command that reproduces the sweep. */
   readonly command: string
 }

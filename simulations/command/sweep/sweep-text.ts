@@ -1,5 +1,6 @@
 /** Formats the outcome of a sweep as text: the distributions of the scenario's key measures. */
 import {
+  collectOwnMeasures,
   getMeasure,
   measureDeclarations,
   type MeasureUnit,
@@ -16,7 +17,7 @@ import { capitalize, describeStreamingTime, describeTradeOffs } from '../conclus
 import { describeSweepConditions } from '../conditions.js'
 import { INFORMED_CURVE } from '../measure-option.js'
 import { formatParameter, formatParameterValue, getParameterLabel } from '../parameters.js'
-import type { SimulationPlan } from '../plan.js'
+import { listMainMeasures, type SimulationPlan } from '../plan.js'
 import {
   formatAnswer,
   formatHeading,
@@ -25,9 +26,8 @@ import {
   type TextStyle,
 } from '../summary-table.js'
 import { countFreeColumns, formatIndentedTable, formatParagraph } from '../text-layout.js'
-import { findGroupTheory } from './group-theory.js'
 import type { Sweep, SweepOutcome } from './plan.js'
-import type { RunGroup, Distribution } from './tally.js'
+import { getGroupMeasure, hasMissedNodes, type RunGroup, type Distribution } from './tally.js'
 
 /** The drawing of a range takes the columns that its table leaves, or is omitted. */
 const MAX_STRIP_COLUMNS = 24
@@ -40,11 +40,17 @@ export function selectMeasures(
   groups: readonly RunGroup[],
 ): string[] {
   const selected = [...measures, against ?? []].flat().filter((name) => name !== INFORMED_CURVE)
-  const main = selected.length === 0 ? plan.measures : selected
+  const main = selected.length === 0 ? listMainMeasures(plan) : selected
   const coverage = main.flatMap((name) =>
-    groups.some(({ unfinished }) => name in unfinished) ? (getMeasure(name).coverage ?? []) : [],
+    groups.some((group) => hasMissedNodes(group, name)) ? (getMeasure(name).coverage ?? []) : [],
   )
   return [...new Set([...main.filter((name) => isMeasured(name, groups)), ...coverage])]
+}
+
+/** The names of all measures that some group has, in the order in which they are printed. */
+export function listMeasured(groups: readonly RunGroup[]): string[] {
+  const names = Object.keys({ ...collectOwnMeasures(groups), ...measureDeclarations })
+  return names.filter((name) => isMeasured(name, groups))
 }
 
 function isMeasured(name: string, groups: readonly RunGroup[]): boolean {
@@ -84,8 +90,8 @@ export function describeGroup(
   return [...values, ...(namesProtocol || ignored.length > 0 ? [protocol] : [])].join(', ')
 }
 
-export function isEverPositive(name: string, groups: readonly RunGroup[]): boolean {
-  return groups.some(({ spreads }) => (spreads[name]?.most ?? 0) > 0)
+export function isEverNonZero(name: string, groups: readonly RunGroup[]): boolean {
+  return groups.some(({ spreads }) => spreads[name]?.percentiles.some((value) => value !== 0))
 }
 
 /** Includes the commands that reproduce the sweep and its failed runs. */
@@ -98,9 +104,7 @@ export function formatSweepResult(
   const { colours, allMeasures } = style
   const { groups, runs, planned, failures } = outcome
   const main = selectMeasures(plan, sweep, groups)
-  const names = allMeasures
-    ? Object.keys(measureDeclarations).filter((name) => isMeasured(name, groups))
-    : main
+  const names = allMeasures ? listMeasured(groups) : main
   const answer = describeSweepAnswer(plan, sweep, outcome)
   const lines = [
     ...(answer.length === 0 ? [] : [...formatAnswer(answer, colours), '']),
@@ -109,7 +113,7 @@ export function formatSweepResult(
       `${describeSweepConditions(sweep)}, ${formatCount(runs, 'run')}`,
       colours,
     ),
-    ...names.flatMap((name) => ['', ...formatMeasureTable(name, sweep, groups, colours)]),
+    ...names.flatMap((name) => ['', ...formatMeasureTable(name, groups, colours)]),
     ...(runs < planned ? [] : describeUnmeasured(plan, sweep, groups)),
     ...formatLegend(sweep.variants, colours),
     '',
@@ -143,22 +147,26 @@ function describeUnmeasured(
   { measures }: Sweep,
   groups: readonly RunGroup[],
 ): string[] {
-  const ofScenario = listMeasures(plan.scenario)
-  return (measures.length > 0 ? measures : plan.measures)
+  const own = Object.keys(collectOwnMeasures(groups))
+  const ofScenario = [...own, ...listMeasures(plan.scenario)]
+  return (measures.length > 0 ? measures : own.length > 0 ? own : plan.measures)
     .filter((name) => ofScenario.includes(name) && !isMeasured(name, groups))
-    .flatMap((name) => ['', `${getMeasure(name).description}: ${INAPPLICABLE} to these runs`])
+    .flatMap((name) => [
+      '',
+      `${getGroupMeasure(name, groups).description}: ${INAPPLICABLE} to these runs`,
+    ])
 }
 
 /** Gives the lowest and the highest mean of a measure, and names the groups that have none. */
 function describeRange(name: string, groups: readonly RunGroup[]): string {
-  const { description, unit } = getMeasure(name)
+  const { description, unit } = getGroupMeasure(name, groups)
   const hasProtocols = new Set(groups.map(({ protocol }) => protocol)).size > 1
   const means = groups
     .flatMap((group) => {
       const distribution = group.spreads[name]
       const label = describeGroup(group, hasProtocols)
       return distribution
-        ? [{ value: distribution.mean, text: formatMean(distribution.mean, unit), label }]
+        ? [{ value: distribution.mean, text: formatMeasureValue(distribution.mean, unit), label }]
         : []
     })
     .sort((one, other) => one.value - other.value)
@@ -182,7 +190,7 @@ function listTradeOffs({ variants }: Sweep, groups: readonly RunGroup[]): string
     const entries = Object.keys(measureDeclarations).map((name) => {
       const value = mean(matching.flatMap(({ spreads }) => spreads[name]?.mean ?? []))
       const isPartial = matching.some(({ unfinished }) => name in unfinished)
-      return [name, value === null || isPartial ? null : Math.round(value)] as const
+      return [name, value === null || isPartial ? null : value] as const
     })
     return Object.fromEntries(entries)
   }
@@ -202,27 +210,19 @@ function formatVerdict(
   return [`Invariant checks of murmur: ${verdict}`]
 }
 
-function formatMeasureTable(
-  name: string,
-  sweep: Sweep,
-  groups: readonly RunGroup[],
-  colours: Colours,
-): string[] {
-  const { description, unit } = getMeasure(name)
-  if (!isEverPositive(name, groups) && groups.every(({ spreads }) => name in spreads))
+function formatMeasureTable(name: string, groups: readonly RunGroup[], colours: Colours): string[] {
+  const { description, unit } = getGroupMeasure(name, groups)
+  if (!isEverNonZero(name, groups) && groups.every(({ spreads }) => name in spreads))
     return [`${description}: 0 in all runs`]
   const maximum = Math.max(...groups.map(({ spreads }) => spreads[name]?.most ?? 0))
-  const predictions = groups.map((group) =>
-    name === 'factRounds' ? findGroupTheory(sweep, group)?.rounds : undefined,
-  )
-  const hasTheory = predictions.some((rounds) => rounds !== undefined)
-  const rows = groups.map((group, index) => {
+  const hasTheory = groups.some(({ theory }) => theory?.[name] !== undefined)
+  const rows = groups.map((group) => {
     const distribution = group.spreads[name]
     const figures = [distribution?.median, distribution?.p95, distribution?.worst]
     return [
       ...getGroupLabel(group),
       ...formatMeanCells(distribution, unit),
-      ...(hasTheory ? [predictions[index]?.toFixed(2) ?? '-'] : []),
+      ...(hasTheory ? [group.theory?.[name]?.toFixed(2) ?? '-'] : []),
       ...figures.map((value) => formatMeasureValue(value, unit)),
     ]
   })
@@ -263,13 +263,8 @@ export function formatMeanCells(
   const margin =
     distribution.meanHigh === null
       ? '-'
-      : `± ${formatMean(distribution.meanHigh - distribution.mean, unit)}`
-  return [formatMean(distribution.mean, unit), margin]
-}
-
-function formatMean(value: number, unit: MeasureUnit): string {
-  const isCount = unit !== 'ms' && unit !== 'bytes' && unit !== 'bytes/s'
-  return formatMeasureValue(isCount ? Math.round(value * 100) / 100 : Math.round(value), unit)
+      : `± ${formatMeasureValue(distribution.meanHigh - distribution.mean, unit)}`
+  return [formatMeasureValue(distribution.mean, unit), margin]
 }
 
 /** The values and the protocol that distinguish a group from the others. */
@@ -294,7 +289,7 @@ function renderRangeStrip(
   maximum: number,
   columns: number,
 ): string {
-  if (distribution === undefined || maximum === 0) return ''
+  if (distribution === undefined || maximum === 0 || distribution.least < 0) return ''
   const toColumn = (value: number): number => Math.round((value / maximum) * (columns - 1))
   const from = toColumn(distribution.least)
   const median = toColumn(distribution.median)

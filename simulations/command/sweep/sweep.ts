@@ -9,6 +9,7 @@ import { createColours, type CommandContext } from '../../../src/cli/command-con
 import { CommandFailure } from '../../../src/cli/failure.js'
 import { describeSweepConditions } from '../conditions.js'
 import { warn } from '../ignored-input.js'
+import { shortenToScope } from '../memory.js'
 import type { SimulateOptions } from '../options.js'
 import { writeOutputFile } from '../output-files.js'
 import type { SimulationPlan } from '../plan.js'
@@ -19,6 +20,7 @@ import { formatCsvLine, toSeriesLines } from '../series.js'
 import { SweepCollector } from './collector.js'
 import { DataFolder, type RunRow, type SweepIdentity } from './data-folder.js'
 import { EARLIER_RELEASE_FOLDER, readEarlierRuns } from './earlier-release.js'
+import { findGroupTheory } from './group-theory.js'
 import { identifyBuild, SweepRuns } from './runs.js'
 import { formatSweepResult } from './sweep-text.js'
 import type { Sweep, SweepOutcome } from './plan.js'
@@ -42,10 +44,10 @@ export async function runSweep(
   const { combinations, variants, seeds } = sweep
   const plans = combinations.map((combination) => sweep.buildPlan(combination, seeds.at(0)))
   const maxThreads = limitThreadsByMemory(
-    plans.map(({ scenario }) => scenario),
+    plans.map(({ scenario }) => shortenToScope(scenario, sweep.scope)),
     variants,
   )
-  const first = at(plans, 0)
+  const first = { ...at(plans, 0), variants }
   const runs = new SweepRuns(sweep)
   const identity = { command: sweep.command, build: identifyBuild(), columns: runs.columns }
   const collector = new SweepCollector(
@@ -64,7 +66,7 @@ export async function runSweep(
       await resumeFrom(folder, data, identity, runs, collector, context)
     const batch = { ...planMissingRuns(sweep, plans, runs, collector), maxThreads }
     await runBatch(batch, () => `${collector.finished} of ${runs.count} runs`, context)
-    outcome = await collector.finish()
+    outcome = await collector.finish((group) => findGroupTheory(sweep, group)?.rounds)
     const isPartlyDone = outcome.runs > 0 && outcome.runs < outcome.planned
     if (collector.isSaving && isPartlyDone) keptBackup = backup?.path
   } finally {

@@ -2,6 +2,7 @@
  * What each measure of a run means. Tables, conclusions, figures and data files derive from these
  * declarations. The names are fields of the JSON and CSV output, so they must not change.
  */
+import { OWN_PREFIX, type OwnMeasures } from '../../protocols/custom/own-measures.js'
 import type { UpdateKind } from './propagation.js'
 
 export type MeasureUnit =
@@ -9,6 +10,7 @@ export type MeasureUnit =
   | 'bytes'
   | 'bytes/s'
   | 'count'
+  | 'number'
   | 'messages'
   | 'rounds'
   | 'hops'
@@ -35,7 +37,8 @@ export interface Measure {
   /** A short name, for the column of a table. */
   readonly header: string
   readonly unit: MeasureUnit
-  readonly better: 'less' | 'more'
+  /** A protocol's own measure may not say. */
+  readonly better?: 'less' | 'more'
   readonly needs: MeasuredEvent
   /** The measure that says how far a run got if it never reached this value. */
   readonly coverage?: string
@@ -67,6 +70,12 @@ export type MeasureName =
   | keyof typeof OTHER_MEASURES
   | keyof typeof RING_MEASURES
 
+/**
+ * The name of a measure that a custom protocol declares.
+ * @since 0.12.0
+ */
+export type OwnMeasureName = `own.${string}`
+
 /** @param last the wording that is particular to the time until the last node knows */
 function declareSpread(needs: UpdateKind, last: Partial<Measure> = {}): Record<string, Measure> {
   const { prefix, noun, short } = UPDATE_NAMES[needs]
@@ -95,16 +104,20 @@ function declareCoverage(needs: MeasuredEvent, description: string): Measure {
   return { description, header: 'reached', unit: 'percent', better: 'more', needs }
 }
 
-/** The unit of a cost is also its header. */
-function declareUpdateCost(unit: MeasureUnit, description: string): Measure {
+function declareUpdateCost(unit: MeasureUnit, description: string, header: string = unit): Measure {
   return {
     description,
-    header: unit,
+    header,
     unit,
     better: 'less',
     needs: 'fact',
     coverage: 'factCoverage',
   }
+}
+
+function declareTotal(unit: MeasureUnit): Measure {
+  const description = `${unit} per node in the whole run`
+  return { description, header: `all ${unit} per node`, unit, better: 'less', needs: 'message' }
 }
 
 function declareTraffic(statistic: string, header: string): Measure {
@@ -121,8 +134,16 @@ const OTHER_MEASURES = {
     better: 'less',
     needs: 'fact',
   },
-  factMessages: declareUpdateCost('messages', 'messages per node until all have the update'),
-  factBytes: declareUpdateCost('bytes', 'bytes per node until all have the update'),
+  factMessages: declareUpdateCost(
+    'messages',
+    'messages per node until the last receipt of the update',
+    'messages per node',
+  ),
+  factBytes: declareUpdateCost(
+    'bytes',
+    'bytes per node until the last receipt of the update',
+    'bytes per node',
+  ),
   wholeMs: {
     description: 'time until every node sees all others',
     header: 'formed',
@@ -163,9 +184,11 @@ const OTHER_MEASURES = {
     'peak number of distinct member tables',
     'distinct tables',
   ),
-  steadyBytesPerSecond: declareTraffic('median', 'traffic'),
+  steadyBytesPerSecond: declareTraffic('median', 'traffic per node'),
   bytesPerSecond: declareTraffic('mean', 'mean traffic'),
   mostBytesPerSecond: declareTraffic('peak', 'peak traffic'),
+  totalMessages: declareTotal('messages'),
+  totalBytes: declareTotal('bytes'),
   detectionCoverage: declareCoverage('fall', 'nodes that learned of the crash'),
   departureCoverage: declareCoverage('departure', 'nodes that learned of the departure'),
   arrivalCoverage: declareCoverage('arrival', 'nodes that learned of the join'),
@@ -192,7 +215,11 @@ const RING_MEASURES = {
   ringProposers: declareRingMeasure('count', 'nodes that proposed an epoch', 'proposers'),
   ringProposals: declareRingMeasure('count', 'proposals', 'proposals'),
   ringCompeting: declareRingMeasure('count', 'proposals that competed for an epoch', 'competing'),
-  ringBytes: declareRingMeasure('bytes', 'bytes per node until all have the final ring', 'bytes'),
+  ringBytes: declareRingMeasure(
+    'bytes',
+    'bytes per node until all have the final ring',
+    'bytes per node',
+  ),
   ringMovedPercent: declareRingMeasure('percent of data', 'data that moved', 'moved'),
   ringMinimumPercent: declareRingMeasure(
     'percent of data',
@@ -235,7 +262,21 @@ export const measureDeclarations: Readonly<Record<string, Measure>> = {
   ...RING_MEASURES,
 }
 
-/** A data folder of another release may name a measure that this one lacks. */
-export function getMeasure(name: string): Measure {
-  return measureDeclarations[name] ?? declareCount('every step', name, name)
+/**
+ * A data folder of another release may name a measure that this one lacks.
+ * @param own the measures that the compared protocols declare
+ */
+export function getMeasure(name: string, own: OwnMeasures = {}): Measure {
+  if (!name.startsWith(OWN_PREFIX))
+    return measureDeclarations[name] ?? declareCount('every step', name, name)
+  const header = name.slice(OWN_PREFIX.length)
+  const { description = header, better } = own[name] ?? {}
+  return { description, header, unit: 'number', needs: 'every step', ...(better && { better }) }
+}
+
+/** Merges the own measures of some protocols, or of groups of their runs. */
+export function collectOwnMeasures(
+  sources: readonly { readonly own?: OwnMeasures }[],
+): OwnMeasures {
+  return Object.fromEntries(sources.flatMap(({ own = {} }) => Object.entries(own)))
 }

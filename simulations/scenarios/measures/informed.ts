@@ -1,6 +1,7 @@
 /** Averages the fraction of nodes that have a metadata update, over time and over many runs. */
 import type { Millis } from '../../../src/base/machine.js'
 import { exp, ln } from '../../../src/base/math.js'
+import { toMeanInterval } from './interval.js'
 
 /** A point of the curve. */
 export interface InformedSample {
@@ -8,6 +9,11 @@ export interface InformedSample {
   readonly ms: Millis
   /** The mean fraction of the other nodes that have the update by then, from 0 to 1. */
   readonly fraction: number
+  /**
+   * The half-width of the 95 % confidence interval of that mean; absent for a single update.
+   * @since 0.12.0
+   */
+  readonly margin?: number
 }
 
 /** Times are rounded up to a geometric series, which bounds the memory for any number of runs. */
@@ -18,6 +24,8 @@ export class InformedCurve {
   private updates = 0
   /** The sum of the fractions gained in each bin; bounded by the logarithm of a run's length. */
   private readonly gains: number[] = []
+  /** Likewise for the squares of the fractions. */
+  private readonly squareGains: number[] = []
   private lastFraction = 0
   private lastSource: string | undefined
 
@@ -35,6 +43,8 @@ export class InformedCurve {
     }
     const bin = ms <= FIRST_BIN_MS ? 0 : Math.ceil(ln(ms / FIRST_BIN_MS) / ln(BIN_RATIO))
     this.gains[bin] = (this.gains[bin] ?? 0) + fraction - this.lastFraction
+    this.squareGains[bin] =
+      (this.squareGains[bin] ?? 0) + fraction * fraction - this.lastFraction * this.lastFraction
     this.lastFraction = fraction
   }
 
@@ -44,12 +54,19 @@ export class InformedCurve {
    */
   getSamples(lostUpdates = 0): InformedSample[] {
     const samples: InformedSample[] = []
+    const count = this.updates + lostUpdates
     let sum = 0
+    let squares = 0
     for (const [bin, gain] of this.gains.entries()) {
       if (!(gain > 0)) continue
       sum += gain
+      squares += this.squareGains[bin] ?? 0
       const ms = Number((FIRST_BIN_MS * exp(bin * ln(BIN_RATIO))).toPrecision(3))
-      samples.push({ ms, fraction: Number((sum / (this.updates + lostUpdates)).toFixed(6)) })
+      // Twelve digits remove only the error of the sums.
+      const fraction = Number((sum / count).toFixed(12))
+      const distances = Math.max(0, Number((squares - (sum * sum) / count).toFixed(12)))
+      const { meanHigh: margin } = toMeanInterval(count, 0, distances)
+      samples.push({ ms, fraction, ...(margin !== null && { margin }) })
     }
     return samples
   }

@@ -11,10 +11,31 @@ export interface MeanInterval {
 }
 
 export function computeMeanInterval(samples: readonly number[]): MeanInterval {
-  const n = samples.length
   const sampleMean = mean(samples) ?? 0
-  if (n < 2) return { deviation: null, meanLow: null, meanHigh: null }
   const squares = samples.reduce((sum, each) => sum + (each - sampleMean) * (each - sampleMean), 0)
+  return toMeanInterval(samples.length, sampleMean, squares)
+}
+
+/** The mean of samples that are not retained, by Welford's method. */
+export class RunningMean {
+  count = 0
+  mean = 0
+  private squares = 0
+
+  add(value: number): void {
+    const distance = value - this.mean
+    this.mean += distance / ++this.count
+    this.squares += distance * (value - this.mean)
+  }
+
+  get interval(): MeanInterval {
+    return toMeanInterval(this.count, this.mean, this.squares)
+  }
+}
+
+/** @param squares the sum of the squared distances of `n` samples from their mean */
+export function toMeanInterval(n: number, sampleMean: number, squares: number): MeanInterval {
+  if (n < 2) return { deviation: null, meanLow: null, meanHigh: null }
   const deviation = Math.sqrt(squares / (n - 1))
   const halfWidth = (studentT(n - 1) * deviation) / Math.sqrt(n)
   return { deviation, meanLow: sampleMean - halfWidth, meanHigh: sampleMean + halfWidth }

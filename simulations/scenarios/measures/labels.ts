@@ -61,19 +61,31 @@ export function formatMeasureValue(value: number | null | undefined, unit: Measu
   switch (unit) {
     case 'ms':
       if (value >= HOUR_MS) return formatSeconds(value / 1000)
-      return value < 1000 ? `${value} ms` : `${(value / 1000).toFixed(2)} s`
+      return value < 999.5 ? `${round(value, 0)} ms` : `${(value / 1000).toFixed(2)} s`
     case 'bytes/s':
-      return value < 10_000 ? `${value} B/s` : `${(value / 1000).toFixed(1)} KB/s`
+      return value < 10_000 ? `${round(value, 0)} B/s` : `${(value / 1000).toFixed(1)} KB/s`
     case 'bytes':
-      return value < 10_000 ? `${value} B` : `${(value / 1000).toFixed(1)} KB`
+      return value < 10_000 ? `${round(value, 0)} B` : `${(value / 1000).toFixed(1)} KB`
     case 'percent':
+      // Only complete coverage is 100.
+      return `${round(value < 100 ? Math.min(value, 99.99) : value, 2)} %`
     case 'percent of data':
     case 'percent of fair share':
-      return `${value} %`
+      return `${round(value, 2)} %`
     case 'count':
     case 'messages':
     case 'rounds':
     case 'hops':
-      return String(value)
+      return String(round(value, 2))
+    case 'number': {
+      const size = Math.abs(value)
+      if (size >= 1e9 || (size > 0 && size < 0.001)) return value.toExponential(3)
+      return String(size >= 1000 ? Math.round(value) : Number(value.toPrecision(4)))
+    }
   }
+}
+
+/** Keeps two significant digits of a value that would otherwise become 0. */
+function round(value: number, decimals: number): number {
+  return Number(value.toFixed(decimals)) || Number(value.toPrecision(2))
 }

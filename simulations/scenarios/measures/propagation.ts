@@ -44,9 +44,10 @@ export class PropagationTracker {
   private readonly receivers: string[] = []
   /** The node that told each receiver; bounded by the nodes of the world. */
   private readonly senders: (string | null)[] = []
-  /** Names of the nodes that have the update; bounded by the nodes of the world. */
-  private readonly informed = new Set<string>()
-  /** The number of messages between the origin and each node; bounded by the nodes of the world. */
+  /**
+   * The number of messages between the origin and each node that has the update; NaN if no chain of
+   * messages leads there. Bounded by the nodes of the world.
+   */
   private readonly hopsByNode = new Map<string, number>()
   private maxHops = 0
 
@@ -57,7 +58,6 @@ export class PropagationTracker {
     this.waiting = new Set(audience)
     this.waiting.delete(about)
     this.hopsByNode.set(about, 0)
-    if (kind !== 'fall') this.informed.add(about)
   }
 
   /**
@@ -69,14 +69,13 @@ export class PropagationTracker {
     if (this.waiting.delete(name)) {
       this.delays.push(now - this.since)
       this.receivers.push(name)
-      // A message from a node that lacks the update, such as a suspicion, has not carried it.
-      this.senders.push(sender !== undefined && this.informed.has(sender) ? sender : null)
-      this.informed.add(name)
       const senderHops = sender === undefined ? undefined : this.hopsByNode.get(sender)
-      if (senderHops !== undefined) {
-        this.hopsByNode.set(name, senderHops + 1)
-        this.maxHops = Math.max(this.maxHops, senderHops + 1)
-      }
+      // A message from a node that lacks the update, such as a suspicion, has not carried it.
+      const isCarried = senderHops !== undefined && (sender !== this.about || this.kind !== 'fall')
+      this.senders.push(isCarried ? (sender ?? null) : null)
+      const hops = (senderHops ?? NaN) + 1
+      this.hopsByNode.set(name, hops)
+      if (hops > this.maxHops) this.maxHops = hops
     }
     return this.isComplete
   }

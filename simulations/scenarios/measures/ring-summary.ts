@@ -7,7 +7,7 @@ import {
   type RingNodeHistory,
   type RingRecording,
 } from './ring-recorder.js'
-import type { Summary } from './summary.js'
+import { toTime, type Summary } from './summary.js'
 
 export function summarizeRing(recorded: RingRecording): Summary {
   const { nodes, epochs, proposals, plannedEpoch, finalEpoch, bytes, comparison } = recorded
@@ -19,15 +19,14 @@ export function summarizeRing(recorded: RingRecording): Summary {
   const ifFinal = (count: number): number | null => (finalEpoch === null ? null : count)
   return {
     ringFinalMs: findLatest(finalTimes),
-    // Rounded down, so that only complete coverage is 100.
-    ringCoverage: Math.floor((1000 * reached) / finalTimes.length) / 10,
+    ringCoverage: (100 * reached) / finalTimes.length,
     ringRequestsMs: findLatest(informed.map(({ gossipDelay }) => gossipDelay)),
     ringRatifiedMs: findLatest([epochs.find(({ epoch }) => epoch === plannedEpoch)?.at ?? null]),
     ringEpochs: ifFinal(epochs.length - 1),
     ringProposers: ifFinal(countProposers(proposals)),
     ringProposals: ifFinal(proposals.length),
     ringCompeting: ifFinal(countCompeting(proposals)),
-    ringBytes: bytes === null ? null : Math.round(bytes / running),
+    ringBytes: bytes === null ? null : bytes / running,
     ringMovedPercent: comparison && toPercent(comparison.moved),
     ringMinimumPercent: comparison && toPercent(comparison.minimum),
     ringLostQuorumPercent: comparison && toPercent(comparison.lostQuorum),
@@ -59,7 +58,7 @@ export function findAppliedAt({ applied }: RingNodeHistory, epoch: number | null
 
 function findLatest(times: readonly (Millis | null)[]): Millis | null {
   const latest = Math.max(...times.map((time) => time ?? Infinity))
-  return Number.isFinite(latest) ? Math.round(latest) : null
+  return Number.isFinite(latest) ? toTime(latest) : null
 }
 
 function countProposers(proposals: readonly RecordedProposal[]): number {
@@ -72,7 +71,6 @@ function countCompeting(proposals: readonly RecordedProposal[]): number {
   return byEpoch.filter((ofEpoch) => countProposers(ofEpoch) > 1).flat().length
 }
 
-/** One join moves a thousandth of a large ring, so two decimals are needed. */
 function toPercent(fraction: number): number {
-  return Math.round(10_000 * fraction) / 100
+  return 100 * fraction
 }

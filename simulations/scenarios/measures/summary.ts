@@ -3,6 +3,7 @@
  * scenario.
  */
 import type { Millis } from '../../../src/base/machine.js'
+import { toMicros } from '../../engine/clock.js'
 import { LastingCuts } from '../../engine/lasting-cuts.js'
 import { findLastingLoss, getFaultPhaseEnd, type Scenario } from '../../engine/scenario.js'
 import { sortAscending, mean, maximum, quantile } from '../../engine/statistics.js'
@@ -40,10 +41,10 @@ export function summarizeRun(
     ...(settled
       ? {}
       : {
-          wholeMs: roundOrNull(recorded.formedAt),
-          wholeCoverage: toPercent(recorded.formedFraction),
+          wholeMs: toTime(recorded.formedAt),
+          wholeCoverage: 100 * recorded.formedFraction,
         }),
-    agreedMs: roundOrNull(computeConvergenceTime(recorded, scenario)),
+    agreedMs: toTime(computeConvergenceTime(recorded, scenario)),
     falseAlarms: alarms.falseAlarms,
     falseAlarmsAtHealthy: alarms.falseAlarmsAtHealthy,
     troubledCalledDown: alarms.impairedMarkedDown,
@@ -51,9 +52,11 @@ export function summarizeRun(
     refutations: alarms.refutations,
     viewSizes: recorded.viewSizes,
     mostTables: recorded.mostTables,
-    steadyBytesPerSecond: roundOrNull(quantile(sortAscending(traffic.map((w) => w.mean)), 0.5)),
-    bytesPerSecond: roundOrNull(mean(traffic.map((window) => window.mean))),
-    mostBytesPerSecond: roundOrNull(maximum(traffic.map((window) => window.most))),
+    steadyBytesPerSecond: quantile(sortAscending(traffic.map((w) => w.mean)), 0.5),
+    bytesPerSecond: mean(traffic.map((window) => window.mean)),
+    mostBytesPerSecond: maximum(traffic.map((window) => window.most)),
+    totalMessages: recorded.totalCost.messages,
+    totalBytes: recorded.totalCost.bytes,
   }
 }
 
@@ -70,23 +73,18 @@ function summarizePropagation(recorded: RunRecording, kind: UpdateKind, name: st
   const allDelays = sortAscending(updates.flatMap(listAllDelays))
   const received = allDelays.filter(Number.isFinite).length
   return {
-    [`${name}FirstMs`]: roundOrNull(quantile(firstDelays, 0.5)),
-    [`${name}MedianMs`]: roundOrNull(quantile(allDelays, 0.5)),
-    [`${name}P99Ms`]: roundOrNull(quantile(allDelays, 0.99)),
-    [`${name}LastMs`]: roundOrNull(quantile(allDelays, 1)),
+    [`${name}FirstMs`]: toTime(quantile(firstDelays, 0.5)),
+    [`${name}MedianMs`]: toTime(quantile(allDelays, 0.5)),
+    [`${name}P99Ms`]: toTime(quantile(allDelays, 0.99)),
+    [`${name}LastMs`]: toTime(quantile(allDelays, 1)),
     [`${name}Missed`]: updates.reduce((sum, { audience }) => sum + audience, 0) - received,
-    [`${name}Coverage`]: toPercent(received / allDelays.length),
+    [`${name}Coverage`]: (100 * received) / allDelays.length,
   }
 }
 
 /** The delay of every node that should have received the update. */
 function listAllDelays({ delays, audience, superseded }: Propagation): Millis[] {
   return Array.from({ length: audience + superseded }, (_, i) => delays[i] ?? Infinity)
-}
-
-/** Rounds down to a tenth, so that only complete coverage is 100. */
-function toPercent(fraction: number): number {
-  return Math.floor(1000 * fraction) / 10
 }
 
 /**
@@ -99,7 +97,7 @@ function countRoundsAndHops({ propagations }: RunRecording, gossipPeriod: Millis
   if (slowest === null) return {}
   const hops = maximum(updates.map((update) => update.hops))
   return {
-    factRounds: roundOrNull(Math.floor(slowest / gossipPeriod) + 1),
+    factRounds: slowest === Infinity ? null : Math.floor(slowest / gossipPeriod) + 1,
     factHops: hops === 0 ? null : hops,
   }
 }
@@ -108,12 +106,10 @@ function countRoundsAndHops({ propagations }: RunRecording, gossipPeriod: Millis
 function computeUpdateCost({ propagations, updateCost }: RunRecording): Summary {
   const updates = propagations.filter(({ kind, audience }) => kind === 'fact' && audience > 0)
   if (updates.length === 0) return {}
-  if (updates.some(({ delays, audience }) => delays.length < audience))
-    return { factMessages: null, factBytes: null }
   const participants = updates.reduce((sum, { audience }) => sum + audience + 1, 0)
   return {
-    factMessages: Math.round((100 * updateCost.messages) / participants) / 100,
-    factBytes: Math.round(updateCost.bytes / participants),
+    factMessages: updateCost.messages / participants,
+    factBytes: updateCost.bytes / participants,
   }
 }
 
@@ -141,6 +137,7 @@ function computeConvergenceTime(
   return agreement === undefined ? null : Math.max(agreement.from, informedAt) - faultsEndAt
 }
 
-function roundOrNull(value: number | null): number | null {
-  return value === null || value === Infinity ? null : Math.round(value)
+/** Removes the error of floating point from a time, which is a whole number of microseconds. */
+export function toTime(value: Millis | null): Millis | null {
+  return value === null || value === Infinity ? null : toMicros(value) / 1000
 }

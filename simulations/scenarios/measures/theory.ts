@@ -52,12 +52,13 @@ export function findTheory(
 
 /**
  * The link between any two nodes when the scenario's only update is published. Undefined if the
- * links differ or the scenario has other faults, which no model here covers.
+ * links differ, or the scenario has a graph or other faults, which no model here covers.
  */
-function findUniformLink({ nodes, links, steps, settled, cores }: Scenario): Link | undefined {
+function findUniformLink(scenario: Scenario): Link | undefined {
+  const { nodes, links, steps, settled, cores, graph } = scenario
   const [update, ...others] = steps.filter(({ fault }) => fault.kind === 'publish')
   if (update === undefined || others.length > 0) return undefined
-  if (settled !== true || nodes.length < 2 || cores !== undefined) return undefined
+  if (settled !== true || nodes.length < 2 || (cores ?? graph) !== undefined) return undefined
   const isExtra = (name: string): boolean =>
     nodes.some((node) => node.isExtra && node.name === name)
   const overrides: LinkOverride[] = [...links]

@@ -39,14 +39,35 @@ describe('describeWinner', () => {
   test.each([
     { ours: 100, swim: 400, names: ['murmur', 'swim'], numbers: [4] },
     { ours: 400, swim: 100, names: ['swim', 'murmur'], numbers: [4] },
-    { ours: 110, swim: 100, names: ['murmur', 'swim'], numbers: [] },
+    { ours: 110, swim: 100, names: ['swim', 'murmur'], numbers: [] },
     { ours: null, swim: 9000, names: ['swim', 'murmur'], numbers: [] },
   ])('names the better one first, given $ours ms and $swim ms', ({ ours, swim, ...expected }) => {
     const text =
-      describeWinner(['factLastMs'], versusSwim({ factLastMs: ours }, { factLastMs: swim })) ?? ''
+      describeWinner(
+        ['factLastMs'],
+        [
+          { name: 'murmur', summary: { factLastMs: ours } },
+          { name: 'swim', summary: { factLastMs: swim } },
+        ],
+      ) ?? ''
     expect({ names: text.toLowerCase().match(/murmur|swim/g), numbers: numbersIn(text) }).toEqual(
       expected,
     )
+  })
+
+  test('names the fastest of all, with its cost', () => {
+    const text =
+      describeWinner(
+        ['factLastMs'],
+        [
+          { name: 'murmur', summary: { factLastMs: 900 } },
+          { name: 'swim', summary: { factLastMs: null } },
+          { name: 'rapid', summary: {} },
+          { name: 'push', summary: { factLastMs: 300, factMessages: 7, factBytes: 420 } },
+        ],
+      ) ?? ''
+    expect(text.match(/murmur|swim|rapid|push/g)).toEqual(['push', 'murmur'])
+    expect(numbersIn(text)).toEqual([3, 7, 420])
   })
 })
 

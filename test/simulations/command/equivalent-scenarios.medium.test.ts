@@ -5,7 +5,7 @@ import { parseGossipScenario } from '../../../simulations/command/gossip-file.js
 import { listIdleLinkSettings } from '../../../simulations/command/idle-links.js'
 import { selectVariants } from '../../../simulations/command/plan.js'
 import { MeasuredRun } from '../../../simulations/scenarios/measures/measured.js'
-import { applyLinkDelay } from '../../../simulations/scenarios/built-in/link-options.js'
+import { applyCommonOptions } from '../../../simulations/scenarios/built-in/common-options.js'
 import { at } from '../../../src/base/assert.js'
 import { Random } from '../../../src/base/random.js'
 
@@ -25,7 +25,10 @@ function parse(fields: object) {
 }
 
 function measure(fields: object, seed: number, delayOption?: string) {
-  const built = applyLinkDelay(parse(fields).buildScenario(seed), delayOption)
+  const built = applyCommonOptions(
+    parse(fields).buildScenario(seed),
+    delayOption === undefined ? {} : { delay: delayOption },
+  )
   if (built.kind === 'refused') throw new Error(JSON.stringify(built.problems))
   // A checked run has no overtime, in which a fault would have ended and a field would not.
   const run = new MeasuredRun(applyVariant(built.scenario, SWIM), seed, { checked: true })

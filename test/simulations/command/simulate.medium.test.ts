@@ -22,6 +22,7 @@ import { drawRingScenario } from '../../../simulations/swarm/ring/generators/dra
 import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.js'
 import { until } from '../../harness/until.js'
 import { FakeContext } from '../../cli/fake-context.js'
+import { createScenario } from '../../../simulations/scenarios/built-in/cluster.js'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 
@@ -204,7 +205,8 @@ describe('simulate input validation', () => {
 
 function createClusterSpec(count: number, settled: boolean) {
   const node = { name: 'n', dc: 'dc1', rack: 'r1', startAt: 0 }
-  return { nodes: Array.from({ length: count }, () => node), settled, steps: [] }
+  const nodes = Array.from({ length: count }, () => node)
+  return createScenario('large', { nodes, settled, steps: [], faultPhase: 0, recoveryPhase: 0 })
 }
 
 describe('a scenario file', () => {
@@ -259,7 +261,10 @@ describe('a scenario file', () => {
     expect(parsed.kind === 'invalid' ? parsed.problems : parsed).toEqual([
       { path: 'steps.0.fault.nodes.0', message: expect.stringContaining('unknown node n4') },
       { path: 'settings.profile', message: 'must be one of lan, calm, wan' },
-      { path: 'settings.indirectProbs', message: expect.stringContaining('did you mean indirectProbes?') },
+      {
+        path: 'settings.indirectProbs',
+        message: expect.stringContaining('did you mean indirectProbes?'),
+      },
     ])
   })
 

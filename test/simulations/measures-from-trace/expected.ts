@@ -17,7 +17,9 @@ interface Spread {
 }
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)
-const round = (value: number): number | null => (Number.isFinite(value) ? Math.round(value) : null)
+/** The clock counts microseconds. */
+const round = (value: number): number | null =>
+  Number.isFinite(value) ? Math.round(1000 * value) / 1000 : null
 const findRank = (values: readonly number[], share: number): number =>
   values.toSorted((a, b) => (a === b ? 0 : a - b))[Math.ceil(share * values.length) - 1] ?? NaN
 const countMissed = ({ arrivals, isSuperseded }: Spread): number =>
@@ -62,11 +64,18 @@ export class ExpectedMeasures {
 
   /**
    * The messages of the last receiver's step count in part, so a cost lies between two bounds.
-   * @returns undefined if an update never reached all nodes
+   * If an update misses a node, the count runs from its publication to the last receipt of any update.
    */
-  boundCost(name: 'factMessages' | 'factBytes'): { low: number; high: number } | undefined {
-    const updates = this.spreads['fact'] ?? []
-    if (updates.some(countMissed)) return undefined
+  boundCost(name: 'factMessages' | 'factBytes'): { low: number; high: number } {
+    const spreads = this.spreads['fact'] ?? []
+    const missedFrom = Math.min(...spreads.filter(countMissed).map(({ since }) => since))
+    const receipts = spreads.flatMap(({ since }, i) =>
+      (this.listDelays('fact')[i] ?? []).filter(Number.isFinite).map((delay) => since + delay),
+    )
+    const lastReceiptAt = round(Math.max(0, ...receipts)) ?? 0
+    const updates = spreads.map((spread) =>
+      spread.endsAt < missedFrom ? spread : { ...spread, endsAt: lastReceiptAt },
+    )
     const totals = new Map<string, number>()
     const cost = { low: 0, high: 0 }
     for (const { at, by, total } of this.trace.sends) {
@@ -76,8 +85,7 @@ export class ExpectedMeasures {
       if (updates.some(({ since, endsAt }) => since <= at && at <= endsAt)) cost.high += amount
     }
     const participants = sum(updates.map(({ arrivals }) => arrivals.length + 1))
-    const rounding = name === 'factBytes' ? 0.5 : 0.005
-    return { low: cost.low / participants - rounding, high: cost.high / participants + rounding }
+    return { low: cost.low / participants, high: cost.high / participants }
   }
 
   /** A later value of the same key stands for the update that it overwrites. */
@@ -175,8 +183,7 @@ export class ExpectedMeasures {
       [`${prefix}P99Ms`]: round(findRank(all, 0.99)),
       [`${prefix}LastMs`]: round(Math.max(...all)),
       [`${prefix}Missed`]: sum((this.spreads[prefix] ?? []).map(countMissed)),
-      [`${prefix}Coverage`]:
-        Math.floor(1000 * (all.filter(Number.isFinite).length / all.length)) / 10,
+      [`${prefix}Coverage`]: (100 * all.filter(Number.isFinite).length) / all.length,
     }
   }
 
@@ -209,7 +216,7 @@ export class ExpectedMeasures {
       mostTables: findMost('distinct'),
       ...(scenario.settled !== true && {
         wholeMs: round(states.find(({ formed }) => formed === 1)?.at ?? Infinity),
-        wholeCoverage: Math.floor(1000 * findMost('formed')) / 10,
+        wholeCoverage: 100 * findMost('formed'),
       }),
     }
   }
@@ -250,8 +257,10 @@ export class ExpectedMeasures {
       return sum(bytes) / running.length
     })
     return {
-      steadyBytesPerSecond: Math.round(findRank(means, 0.5)),
-      bytesPerSecond: Math.round(sum(means) / means.length),
+      steadyBytesPerSecond: findRank(means, 0.5),
+      bytesPerSecond: sum(means) / means.length,
+      totalMessages: this.trace.sends.length / names.length,
+      totalBytes: sum(sends.map((own) => own.at(-1)?.total ?? 0)) / names.length,
       mostBytesPerSecond: Math.max(...seconds.flat()),
     }
   }

@@ -32,7 +32,7 @@ function carries(message: string, { at, node, value }: Update): boolean {
 
 function createSubject(name: string, roundMs: number, traced: TracedProtocol): Subject {
   const applicable = !traced.roles.includes('failures')
-    ? /^fact|BytesPerSecond$/i
+    ? /^fact|^total|BytesPerSecond$/i
     : traced.roles.includes('updates')
       ? /./
       : /^(?!fact|agreedMs)/
@@ -85,8 +85,8 @@ describe.each(SUBJECTS)('$name', ({ roundMs, applicable, run }) => {
       const costs = { factMessages, factBytes }
       for (const name of COSTS.filter((each) => applicable.test(each))) {
         const bounds = expected.boundCost(name)
-        const clamped = bounds && Math.min(bounds.high, Math.max(bounds.low, costs[name] ?? NaN))
-        expect([name, costs[name]]).toEqual([name, clamped ?? null])
+        const clamped = Math.min(bounds.high, Math.max(bounds.low, costs[name] ?? NaN))
+        expect([name, costs[name]]).toEqual([name, clamped])
       }
     })
 

@@ -13,6 +13,7 @@ import { assertDefined, at } from '../../../src/base/assert.js'
 import { Random } from '../../../src/base/random.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
+import { toTime } from '../../../simulations/scenarios/measures/summary.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-rebalance-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -105,7 +106,7 @@ test('the replay of a rebalance shows the nodes disagree, and ends when they agr
   expect(held[0]).toEqual([1])
   expect(held.some(({ length }) => length > 1)).toBe(true)
   expect(held.at(-1)).toEqual([recorded.finalEpoch])
-  expect(Math.round(at(frames, frames.length - 1).at)).toBe(summary['ringFinalMs'])
+  expect(toTime(at(frames, frames.length - 1).at)).toBe(summary['ringFinalMs'])
   for (const { at: time, nodes } of frames)
     expect(nodes.filter(({ isCutOff }) => isCutOff)).toHaveLength(time < 2000 ? 1 : 0)
 

@@ -32,6 +32,7 @@ import type { NodeEvent } from '../../../src/node/node.js'
 import { Placement } from '../../../src/ring/placement.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { sample } from '../../harness/soak.js'
+import { toTime } from '../../../simulations/scenarios/measures/summary.js'
 
 type Options = Readonly<Record<string, number | string>>
 
@@ -182,9 +183,9 @@ describe.each(CASES)('rebalance with %j and seed %d', (options, seed) => {
       ballots.some(({ by, epoch }) => epoch === one.epoch && by !== one.by),
     )
     expect(summary).toMatchObject({
-      ringFinalMs: Math.round(finalAt - requestedAt),
-      ringRatifiedMs: Math.round(findFirst(({ epoch }) => epoch >= lastStart) - requestedAt),
-      ringRequestsMs: Math.round(Math.max(...delays)),
+      ringFinalMs: toTime(finalAt - requestedAt),
+      ringRatifiedMs: toTime(findFirst(({ epoch }) => epoch >= lastStart) - requestedAt),
+      ringRequestsMs: toTime(Math.max(...delays)),
       ringCoverage: 100,
       ringEpochs: finalEpoch - 1,
       ringProposers: new Set(ballots.map(({ by }) => by)).size,

@@ -1,0 +1,75 @@
+/** Draws a small graph as it is, for the animation of an update that spreads on it. */
+import { at } from '../../../src/base/assert.js'
+import { countGridColumns, Graph, type PlannedGraph } from '../../engine/graph.js'
+import type { Scenario } from '../../engine/scenario.js'
+import type { Spread } from './spread-player.js'
+
+/** A larger graph is drawn as the tree of who told whom. */
+const MAX_NODES = 400
+const MAX_EDGES = 1000
+
+interface Point {
+  readonly x: number
+  readonly y: number
+}
+
+export interface GraphDrawing {
+  readonly positions: ReadonlyMap<string, Point>
+  readonly edges: NonNullable<Spread['edges']>
+}
+
+/** Returns undefined if the scenario has no graph, or a large one. */
+export function drawGraph({ nodes, graph }: Scenario, seed: number): GraphDrawing | undefined {
+  if (graph === undefined || nodes.length > MAX_NODES) return undefined
+  const built = new Graph(graph, nodes.length, seed)
+  const points = placeNodes(graph, nodes.length).map(({ x, y }) => ({
+    x: Number(x.toFixed(3)),
+    y: Number(y.toFixed(3)),
+  }))
+  const edges = points.flatMap((from, index) =>
+    built
+      .listNeighbours(index)
+      .filter((other) => other > index)
+      .map((other) => [from.x, from.y, at(points, other).x, at(points, other).y] as const),
+  )
+  const positions = new Map(nodes.map(({ name }, index) => [name, at(points, index)]))
+  return edges.length > MAX_EDGES ? undefined : { positions, edges }
+}
+
+/** Moves the nodes of a spread to their places. Those that it never reached take the free ones. */
+export function placeOnGraph(spread: Spread, { positions, edges }: GraphDrawing): Spread {
+  const reached = new Set(spread.nodes.map(({ name }) => name))
+  const free = [...positions].flatMap(([name, point]) => (reached.has(name) ? [] : point))
+  const nodes = spread.nodes.map((node) => ({
+    ...node,
+    ...(positions.get(node.name) ?? free.pop()),
+  }))
+  return { ...spread, nodes, edges, rings: [] }
+}
+
+/** The coordinates are from -1 to 1. A graph without a shape of its own lies on a circle. */
+function placeNodes(graph: PlannedGraph, size: number): Point[] {
+  const indexes = Array.from({ length: size }, (_, index) => index)
+  const spread = (index: number, count: number): number => (2 * index + 1) / count - 1
+  if (graph.kind === 'grid') {
+    const columns = Math.min(size, countGridColumns(graph, size))
+    const rows = Math.ceil(size / columns)
+    return indexes.map((i) => ({
+      x: spread(i % columns, columns),
+      y: spread(Math.floor(i / columns), rows),
+    }))
+  }
+  if (graph.kind === 'tree') {
+    const levels: number[][] = []
+    for (let width = 1; indexes.length > 0; width *= graph.children)
+      levels.push(indexes.splice(0, width))
+    return levels.flatMap((level, depth) =>
+      level.map((_, i) => ({ x: spread(i, level.length), y: spread(depth, levels.length) })),
+    )
+  }
+  return indexes.map((i) => {
+    const angle = (2 * Math.PI * i) / size
+    // oxlint-disable-next-line murmur/same-everywhere -- rounding removes the digits that may differ
+    return { x: Math.sin(angle), y: -Math.cos(angle) }
+  })
+}
