@@ -28,6 +28,15 @@ export const FIGURES = {
   'fan-out':
     'convergence --nodes 500 --loss 0,20,40 --fanout 1,3,6 --seeds 1-3 --measure factLastMs',
   cost: 'convergence --nodes 100 --fanout 1,2,3,6 --compare push,pull,push-pull --measure factLastMs --against messages --seeds 1-10',
+  averaging: `${study('averaging')} --set links.0.link.loss=0,0.1,0.3 --measure variance,factor`,
+  rumor: `${study('rumor')}:k=1,2,3,4,5 --seeds 1-8 --measure missed --against k`,
+  'rumor-traffic': `${study('rumor')}:k=1,2,3,4,5 --seeds 1-8 --measure missed --against traffic`,
+  cyclon: `${study('cyclon')} --seeds 1-3`,
   'trade-off':
     'loss --nodes 12 --loss 40 --span 30s --protocols murmur,no-liveness-connections:suspicionFactor=0.2,1.4,4,swim:suspicionMult=1,2,5,lifeguard:suspicionMult=1,5,cassandra:phi_convict_threshold=1,1.5,2,8 --measure detectionLastMs --against falseAlarms --seeds 1-10',
+}
+
+/** @param {string} name */
+function study(name) {
+  return `examples/studies/${name}.yaml --protocols examples/studies/${name}.mjs`
 }
