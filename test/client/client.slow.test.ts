@@ -75,7 +75,16 @@ test('the client has a method for every API route', () => {
     'scrapeTargets',
     'topKeys',
   ]
-  const names = Object.values(routes).map(({ name }) => name)
+  // A route's name is its operation ID, which generated clients depend on.
+  const methodsByRoute: Readonly<Record<string, keyof Client>> = {
+    repair: 'repairStatus',
+    sayHealth: 'reportHealth',
+    copies: 'dataPlaneTasks',
+    serve: 'reportStoreEpoch',
+    endServing: 'reportStoreStopped',
+    description: 'openApi',
+  }
+  const names = Object.values(routes).map(({ name }) => methodsByRoute[name] ?? name)
   expect(new Set(names.filter((name) => !(name in Client.prototype)))).toEqual(
     new Set([...internalRoutes, ...nonClientRoutes]),
   )
