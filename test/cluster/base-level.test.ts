@@ -65,5 +65,7 @@ test.each([
 
 test('nodes of both releases bootstrap the record that 0.11.0 builds', () => {
   const nodes = SPECS.map((spec, i) => createJoiningNode(spec, 2, i < 2 ? 13 : 14))
-  expect(createFirstRecord(nodes, 0).digest).toBe('53da095070b372974a1d2e8bff7ecf6b074a422145f61cce5b649b5d6765066e')
+  expect(createFirstRecord(nodes, 0).digest).toBe(
+    '53da095070b372974a1d2e8bff7ecf6b074a422145f61cce5b649b5d6765066e',
+  )
 })

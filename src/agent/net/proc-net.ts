@@ -1,6 +1,5 @@
 /** Reads Linux's socket tables. */
 import { closeSync, openSync, readSync } from 'node:fs'
-// oxlint-disable-next-line murmur/scoped -- it only yields to the event loop
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { formatIpv6 } from '../../base/address.js'
 import type { Millis } from '../../base/machine.js'

@@ -57,7 +57,7 @@ export async function callApi<R extends Route>(
 export async function sendJsonRequest({
   path,
   ...options
-}: HttpRequestSpec & Pick<RequestOptions, 'headers'>): Promise<unknown> {
+}: HttpRequestSpec & Pick<RequestOptions, 'headers' | 'timeoutMs'>): Promise<unknown> {
   const sentAt = Date.now()
   const response = await sendAuthorized(path, options)
   updateClockOffset(sentAt, Date.parse(response.headers.get('date') ?? ''))
