@@ -66,6 +66,8 @@ interface Seed {
   tries: number
   /** The instance that last responded at this address, or 0. */
   instanceId: InstanceId
+  /** Whether the address may have led to a member before this node took its present host ID. */
+  wasUsed: boolean
   /** The seed counts as belonging to another cluster while `tries` is below this. */
   foreignUntil: number
   /** Whether the last ping was acked by a node that this node does not admit. */
@@ -154,7 +156,13 @@ export class SeedList {
   getHistory(address: Address, now: Millis): 'joined' | 'never joined' | undefined {
     const seed = this.find(address)
     if (seed === undefined || seed.isFallback || this.isInDoubt(seed, now)) return undefined
-    return seed.instanceId === NO_INSTANCE ? 'never joined' : 'joined'
+    return seed.instanceId === NO_INSTANCE && !seed.wasUsed ? 'never joined' : 'joined'
+  }
+
+  /** Takes over the history of the seeds that this node has carried to a new host ID. */
+  inheritHistory(former: SeedList, now: Millis): void {
+    for (const seed of this.seeds)
+      seed.wasUsed = former.getHistory(seed.address, now) !== 'never joined'
   }
 
   /** Whether no seed is resolved yet, or the first ping to one is still pending. */
@@ -330,6 +338,7 @@ function createSeed(address: Address): Seed {
     target: NO_INSTANCE,
     tries: 0,
     instanceId: 0,
+    wasUsed: false,
     foreignUntil: 0,
     isRejected: false,
     wasBanned: false,

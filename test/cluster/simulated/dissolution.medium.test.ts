@@ -135,12 +135,26 @@ test.each([
   expect([listDissolved(world), findEvents(world, 'lock.lost')]).toEqual([[], []])
 })
 
-test("a ring with the same name at a dead member's address stays apart", () => {
-  const { world, older, younger, start } = createRings(['a', 'b', 'c'], ['staging'])
+test.each([
+  { situation: 'nothing else has happened', happen: () => undefined },
+  {
+    situation: 'a member has rejoined under a new host ID',
+    happen: (world: World, paused: VirtualHost) => {
+      const formerId = paused.node?.self
+      world.stall(paused, 25_000)
+      world.run(35_000)
+      expect(paused.node?.self).not.toBe(formerId)
+    },
+  },
+])("a ring at a dead member's address stays apart if $situation", ({ happen }) => {
+  const { world, older, younger, start } = createRings(['a', 'b', 'c', 'd'], ['staging'])
   const dead = nth(older, 2)
   const stranger = nth(younger, 0)
   start(older, older)
+  world.run(15_000)
   world.crash(dead)
+  world.run(20_000)
+  happen(world, nth(older, 1))
   const { address } = dead
   world.move(dead, stranger.address)
   world.move(stranger, address)
@@ -150,6 +164,29 @@ test("a ring with the same name at a dead member's address stays apart", () => {
   expect(findEvents(world, 'cluster.foreign').length).toBeGreaterThan(0)
   expect(listDissolved(world)).toEqual([])
   expect(getRingRecord(nth(older, 0)).locks?.cutoff).toBeUndefined()
+})
+
+test.each([
+  { lister: 'the instance that bootstrapped the ring', index: 0, dissolved: ['x'] },
+  { lister: 'an instance that joined later', index: 1, dissolved: [] },
+])('a local port that was silent for $lister dissolves $dissolved', ({ index, dissolved }) => {
+  const { world, older, younger } = createRings(['a', 'b'], ['x'])
+  for (const [i, host] of world.hosts.entries()) world.move(host, `127.0.0.1:${7946 + i}`)
+  const other = nth(younger, 0)
+  for (const [i, host] of older.entries()) {
+    const seeds = [...older.slice(0, i), ...(i === index ? [other] : [])]
+    world.start(
+      host,
+      seeds.map(({ address }) => address),
+    )
+    world.run(15_000)
+  }
+  world.start(other, [])
+  world.run(5000)
+  healPartition(world)
+  world.run(40_000)
+  expect(findEvents(world, 'cluster.foreign').length).toBeGreaterThan(0)
+  expect(listDissolved(world)).toEqual(dissolved)
 })
 
 test('a leftover of an older ring joins the younger one, which keeps its holds', () => {
