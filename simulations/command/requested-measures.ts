@@ -40,15 +40,19 @@ export function resolveRequestedMeasures(
   return { measures, against, scope }
 }
 
-/** Whether some output has room for more than the printed measures. */
+/** Whether the runs have a given length, or some output has room for more than the printed measures. */
 export function reportsWholeRuns(options: SimulateOptions): boolean {
-  const { allMeasures, json, csv, data, report } = options
-  return (allMeasures ?? json ?? csv ?? data ?? report ?? toTranscriptFilter(options)) !== undefined
+  const { allMeasures, json, csv, data, report, duration } = options
+  return (
+    (allMeasures ?? json ?? csv ?? data ?? report ?? duration ?? toTranscriptFilter(options)) !==
+    undefined
+  )
 }
 
 /** Returns the command that repeats a run as far as it went, and so gives the same trace hash. */
 export function formatRepeatCommand(plan: SimulationPlan, scope: RunScope): string {
-  const { command } = plan
+  const isCutShort = scope !== 'all' && plan.options.some(([name]) => name === 'duration')
+  const command = isCutShort ? `${plan.command} --end-early` : plan.command
   if (String(scope) === String(findScope(listMainMeasures(plan)))) return command
   const flag = scope === 'all' ? '--all-measures' : `--measure ${listScopeMeasures(scope).join()}`
   return `${command} ${flag}`

@@ -57,7 +57,8 @@ export function findDurationProblem(
   { nodes, steps, ring }: Pick<Scenario, 'nodes' | 'ring'> & { readonly steps: readonly Step[] },
   duration: Millis,
 ): string | undefined {
-  if (ring !== undefined) return 'a ring change lasts until every node has the final ring'
+  if (ring !== undefined)
+    return 'a ring change takes no --duration, because it lasts until every node has the final ring'
   const describe = (what: string, at: Millis): string =>
     `the run would end before ${what} at ${formatQuantity(at, 'ms')}`
   const step = steps.find(({ at }) => at > duration)

@@ -117,7 +117,7 @@ function declareUpdateCost(unit: MeasureUnit, description: string, header: strin
 
 function declareTotal(unit: MeasureUnit): Measure {
   const description = `${unit} per node in the whole run`
-  return { description, header: `all ${unit} per node`, unit, better: 'less', needs: 'message' }
+  return { description, header: `all ${unit}/node`, unit, better: 'less', needs: 'message' }
 }
 
 function declareTraffic(statistic: string, header: string): Measure {
@@ -137,12 +137,12 @@ const OTHER_MEASURES = {
   factMessages: declareUpdateCost(
     'messages',
     'messages per node until the last receipt of the update',
-    'messages per node',
+    'messages/node',
   ),
   factBytes: declareUpdateCost(
     'bytes',
     'bytes per node until the last receipt of the update',
-    'bytes per node',
+    'bytes/node',
   ),
   wholeMs: {
     description: 'time until every node sees all others',
@@ -184,7 +184,7 @@ const OTHER_MEASURES = {
     'peak number of distinct member tables',
     'distinct tables',
   ),
-  steadyBytesPerSecond: declareTraffic('median', 'traffic per node'),
+  steadyBytesPerSecond: declareTraffic('median', 'traffic/node'),
   bytesPerSecond: declareTraffic('mean', 'mean traffic'),
   mostBytesPerSecond: declareTraffic('peak', 'peak traffic'),
   totalMessages: declareTotal('messages'),
@@ -218,7 +218,7 @@ const RING_MEASURES = {
   ringBytes: declareRingMeasure(
     'bytes',
     'bytes per node until all have the final ring',
-    'bytes per node',
+    'bytes/node',
   ),
   ringMovedPercent: declareRingMeasure('percent of data', 'data that moved', 'moved'),
   ringMinimumPercent: declareRingMeasure(

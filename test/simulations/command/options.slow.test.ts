@@ -58,6 +58,7 @@ const COMMON_VALUES: Record<string, string[]> = {
   '--profile': ['wan'],
   '--fanout': ['1'],
   '--delay': ['40ms'],
+  '--duration': ['3min'],
   '--set': ['probePeriod=700'],
   '--compare': ['swim'],
   '--protocols': ['swim'],

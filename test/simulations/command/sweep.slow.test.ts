@@ -50,7 +50,7 @@ test('seed lists accept ranges and single seeds without expanding them', () => {
 test('combinations form the cross product, labelled only by the values that vary', () => {
   const given = { nodes: '10,20', crash: 'one' }
   const combinations = expandCombinations(detectionScenario.options, given, [
-    'relays=2',
+    'indirectProbes=2',
     'gossipPeriod=100,200',
   ])
   expect(combinations.map(({ varied }) => Object.values(varied).join())).toEqual([
@@ -61,13 +61,13 @@ test('combinations form the cross product, labelled only by the values that vary
   ])
   expect(combinations[1]).toMatchObject({
     given: { nodes: '10', crash: 'one' },
-    set: ['relays=2', 'gossipPeriod=200'],
+    set: ['indirectProbes=2', 'gossipPeriod=200'],
   })
 })
 
 describe('--compare with per-protocol settings', () => {
   test('accepts setting names from memberlist, the papers and murmur', () => {
-    const spec = 'swim:suspicionMult=4,probeInterval=500,lifeguard:k=1,murmur:relays=2'
+    const spec = 'swim:suspicionMult=4,probeInterval=500,lifeguard:k=1,murmur:indirectProbes=2'
     const [, swim, lifeguard, murmur] = selectVariants(spec)
     expect(swim?.settings).toMatchObject({
       probePeriod: 500,
@@ -147,7 +147,7 @@ describe('a sweep', () => {
   test('writes means with confidence intervals, and a vector PDF with an embedded font', () => {
     const [head, ...lines] = read('results/summary.csv').trimEnd().split('\n')
     expect(head).toBe(
-      'nodes,protocol,figure,runs,least,median,mean,p95,worst,deviation,meanLow,meanHigh,unfinished,most',
+      'nodes,protocol,figure,runs,least,median,mean,p95,worst,deviation,meanLow,meanHigh,unfinished,most,theory',
     )
     const line = lines.find((each) => each.startsWith('3,swim,detectionLastMs,2,')) ?? ''
     const [least = 0, , mean = 0, , worst = 0, , , high = 0] = line.split(',').slice(4).map(Number)
