@@ -1,5 +1,6 @@
 /** The defaults and limits of `murmur kv top`, which the command and its route share. */
 export const DEFAULT_SAMPLE_SECONDS = 5
-export const MAX_SAMPLE_SECONDS = 60
+/** The response must come before the API closes the connection as idle. */
+export const MAX_SAMPLE_SECONDS = 30
 export const DEFAULT_TOP_KEYS = 10
 export const MAX_TOP_KEYS = 100

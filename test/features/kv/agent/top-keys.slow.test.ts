@@ -1,6 +1,8 @@
 /** Tests `murmur kv top` and the replicas' request rates, with real agents. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import { API_IDLE_TIMEOUT_MS } from '../../../../src/agent/api/connection-gate.js'
 import { at } from '../../../../src/base/assert.js'
+import { MAX_SAMPLE_SECONDS } from '../../../../src/base/key-sample-limits.js'
 import { Random } from '../../../../src/base/random.js'
 import { callAgent } from '../../../../src/cli/client/api.js'
 import type { Agent } from '../../../../src/compose/agent.js'
@@ -106,8 +108,12 @@ test('an agent with too many samples is named, and takes part again afterwards',
   expect(await sample(host, 1)).toEqual({ seconds: 1, requests: 0, keys: [], missing: [] })
 })
 
-test.each(['seconds=0', 'seconds=61', 'count=101'])('%s is rejected', async (query) => {
+test.each(['seconds=0', 'seconds=31', 'count=101'])('%s is rejected', async (query) => {
   expect((await fetch(`http://${host.api}/v1/top-keys?${query}`)).status).toBe(400)
+})
+
+test('the longest sample ends well before the API closes its connection as idle', () => {
+  expect(MAX_SAMPLE_SECONDS * 1000).toBeLessThanOrEqual(API_IDLE_TIMEOUT_MS / 2)
 })
 
 test('the command outlasts the usual timeout, and names a member that is down', async () => {
