@@ -508,7 +508,9 @@ describeWithBrowser(
       test('cuts off neither the nodes nor the settings at any width', async () => {
         const tab = await browser.newPage()
         await editResponses(tab, /v1\/status/, (json) =>
-          json.replaceAll('"load"', '"requestRate":12345,"load"'),
+          json
+            .replaceAll('"load"', '"requestRate":12345,"load"')
+            .replaceAll('"n3"', '"ip-172-31-20-154.eu-west-1.compute.internal"'),
         )
         await tab.goto(cluster.url('n1'))
         await tab.getByRole('columnheader', { name: 'Req/s' }).waitFor()
