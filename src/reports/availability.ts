@@ -4,6 +4,7 @@
  * As a replica, it also needs a store that the other stores reach.
  */
 import type { Millis, WallMillis } from '../base/machine.js'
+import { withoutGossipOnly } from '../gossip/gossip-only.js'
 import type { HostId } from '../gossip/identity.js'
 import { getMemberStatus, isLiveMember } from '../gossip/member-status.js'
 import type { Evidence, GossipView, MemberView } from '../gossip/view.js'
@@ -54,7 +55,7 @@ export function findAvailability(
   const { nonVoting, impairedReplicas, absentReplicas } = findAbsentMembers(record, view, ring)
   // On agents without the built-in store, the ring's data may be held by their services.
   const storeKinds = getStoreKinds(view)
-  const unhealthy = listClusterServices(view).filter(
+  const unhealthy = listClusterServices(withoutGossipOnly(view)).filter(
     ({ state, hostId }) => state !== 'up' && state !== 'down' && storeKinds.get(hostId) !== 'kv',
   )
   const notServing = new Set([...absentReplicas, ...toHostIds(unhealthy)])
@@ -85,8 +86,8 @@ export function findAvailability(
       ...listBlockedLinks(view),
     ],
     brokenLinks: links,
-    unreliableNotes: doubts.flatMap(({ name, doubt }) =>
-      doubt ? describeExclusion(name, doubt) : [],
+    unreliableNotes: doubts.flatMap(({ name, doubt, applicationHost }) =>
+      doubt && !applicationHost ? describeExclusion(name, doubt) : [],
     ),
     replicaNotes: [
       ...unhealthy.map(({ name, node, state }) => `${name} on ${node} is ${state}`),
