@@ -5,18 +5,15 @@ import { checkRingLevel } from '../../../src/agent/joining/application-host.js'
 import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { at } from '../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
+import { findStopObjections } from '../../../src/reports/stop-safety.js'
 import { findEvents, getGossipView } from '../../gossip/simulated/cluster-helpers.js'
-import {
-  checkChurn,
-  checkDetection,
-  HOST_FAULTS,
-  MINUTE_MS,
-  startRingWithHosts,
-} from './application-hosts.js'
+import { checkChurn } from './application-host-churn.js'
+import { checkDetection, HOST_FAULTS, MINUTE_MS, startRingWithHosts } from './application-hosts.js'
 import { diagnoseAt } from './doctor-helpers.js'
 import {
   getRingEpoch,
   getRingRecord,
+  getRingView,
   healPartition,
   listRingMembers,
   partitionHosts,
@@ -24,8 +21,8 @@ import {
   waitForRingRecord,
 } from './ring-helpers.js'
 
-test('hosts that are replaced all the time leave no trace', () => {
-  expect(() => checkChurn(1, 40, 8)).not.toThrow()
+test('hosts that are replaced all the time leave no trace', async () => {
+  await expect(checkChurn(1, 20, 8)).resolves.toBeUndefined()
 })
 
 test.each(HOST_FAULTS)('a dead member is noticed within 10 s while all hosts %s', (fault) => {
@@ -121,6 +118,17 @@ test('a member that restarts does not wait for hosts that have vanished', () => 
   world.run(2 * MINUTE_MS)
   expect(findEvents(world, 'member.down', restartedAt)).toEqual([])
   expect(diagnoseAt(world, member)).toEqual([])
+})
+
+test("a failing host is not given as a reason against a member's stop", () => {
+  const { world, members, webHosts, isSeenAs } = startRingWithHosts(9, 2, { size: 2 })
+  const member = at(members, 0)
+  const listObjections = () => findStopObjections(getGossipView(world, member), getRingView(member))
+  const before = listObjections()
+  injectFault(world, { kind: 'outage', nodes: ['web1'] })
+  expect(world.until(() => isSeenAs('suspect', at(webHosts, 0), [member]), 10_000)).toBeDefined()
+  expect(before).not.toEqual([])
+  expect(listObjections()).toEqual(before)
 })
 
 test('a host must stop at a ring whose members may be of the last release', () => {

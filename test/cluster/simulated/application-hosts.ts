@@ -7,13 +7,12 @@ import { at } from '../../../src/base/assert.js'
 import { Random } from '../../../src/base/random.js'
 import { Node } from '../../../src/node/node.js'
 import { findEvents } from '../../gossip/simulated/cluster-helpers.js'
-import { diagnoseAt } from './doctor-helpers.js'
-import { bootstrapCluster, createShopKeyspace, getRingEpoch } from './ring-helpers.js'
+import { bootstrapCluster, createShopKeyspace } from './ring-helpers.js'
 
 export const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 
-const isWebHost = (name: string): boolean => name.startsWith('web')
+export const isWebHost = (name: string): boolean => name.startsWith('web')
 
 function getState({ node }: VirtualHost, { hostId }: VirtualHost): string {
   const index = node?.table.indexOfHost(hostId) ?? -1
@@ -54,43 +53,6 @@ export function startRingWithHosts(
       isWebHost(by) ? [] : event.member.name,
     )
   return { world, members, webHosts, launch, isSeenAs, listMarkedDown }
-}
-
-/** Replaces a tenth of the hosts each minute. Half of those leave, and the others are killed. */
-export function checkChurn(seed: number, hostCount: number, minutes: number): void {
-  // Without forgetting, the table would be full after a few minutes.
-  const settings = { maxMembers: Math.ceil(1.25 * hostCount) + 3 }
-  const ring = startRingWithHosts(seed, hostCount, { settings })
-  const { world, members, webHosts, launch } = ring
-  const random = Random.from(seed)
-  const epochs = members.map(getRingEpoch)
-  const perMinute = hostCount / 10
-  const ended = new Set<string>()
-  for (let minute = 1; minute <= minutes; minute++) {
-    for (let i = 0; i < perMinute; i++) {
-      const place = random.int(hostCount)
-      const old = at(webHosts, place)
-      ended.add(old.name)
-      if (i % 2 === 0) world.sendCommand(old, { kind: 'leave' })
-      else injectFault(world, { kind: i % 4 === 1 ? 'crash' : 'outage', nodes: [old.name] })
-      webHosts[place] = launch()
-      world.run(MINUTE_MS / perMinute)
-      world.crash(old)
-      expect(members.flatMap((member) => diagnoseAt(world, member))).toEqual([])
-    }
-    // A past instance stays for five minutes, and for at most two scans more.
-    for (const { node } of members)
-      expect(node?.table.size).toBeLessThanOrEqual(3 + hostCount + 6.5 * perMinute)
-    const downs = findEvents(world, 'member.down').map(({ event }) => event.member.name)
-    expect(downs.filter((name) => !ended.has(name))).toEqual([])
-    expect(findEvents(world, 'members.full')).toEqual([])
-    world.events.length = 0
-  }
-  world.run(10_000)
-  expect(webHosts.filter((host) => !ring.isSeenAs('alive', host))).toEqual([])
-  expect([...members, ...webHosts].map(getRingEpoch)).toEqual(
-    [...members, ...webHosts].map(() => epochs[0]),
-  )
 }
 
 export const HOST_FAULTS = [
