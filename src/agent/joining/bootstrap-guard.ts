@@ -107,6 +107,13 @@ export async function checkBootstrapOffline(
 
 function checkSettings(configuration: Configuration): void {
   const { replace, origins, ephemeral } = configuration
+  if (replace !== '')
+    throw new OperatorError(
+      'new.replace',
+      msg`${setting('new')} bootstraps an empty ring, so there is no member for
+        ${setting('replace', replace)} to replace.`,
+      [adviseRejoin(configuration)],
+    )
   // An ephemeral agent is empty at every start, so for it that is no sign of a lost disk.
   if (isStandingSetting(origins, 'new') && !ephemeral)
     throw new OperatorError(
@@ -119,13 +126,6 @@ function checkSettings(configuration: Configuration): void {
           output of ${remoteCommand('cluster join-token')} on another host`,
         msg`Only for the first start of a new cluster, run ${command('agent', '--new')}`,
       ).steps,
-    )
-  if (replace !== '')
-    throw new OperatorError(
-      'new.replace',
-      msg`${setting('new')} bootstraps an empty ring, so there is no member for
-        ${setting('replace', replace)} to replace.`,
-      [adviseRejoin(configuration)],
     )
 }
 
