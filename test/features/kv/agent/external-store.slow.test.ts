@@ -200,7 +200,12 @@ test('routes and tasks carry addresses, sizes reach status and dry runs, and a m
   const [n1, n2] = nodes
   const stores = await Promise.all(nodes.map(connectStore))
   for (const node of nodes) await report(node, { address: `${node.name}:9000`, bytes: 6_000_000 })
-  await until(async () => (await getStatus(n1)).nodes.every(({ load }) => load === 6_000_000))
+  // Gossip carries a store's size and its state separately.
+  await until(async () =>
+    (await getStatus(n1)).nodes.every(
+      ({ load, store }) => load === 6_000_000 && store?.state === 'up',
+    ),
+  )
   const { writers = [] } = await callAgent(urlOf(n1), 'GET /v1/ranges', { keyspace: 'shop' })
   expect(writers).toHaveLength(3)
   for (const { name, store } of writers)
