@@ -1,6 +1,6 @@
 /**
- * Tests the warning about a key of the wrong type. It is emitted once per process, so each call
- * runs in a new realm, which has no `process` object, like a browser.
+ * Tests that a key of the wrong type is rejected. Each call runs in a new realm, which has its own
+ * `Uint8Array` and no `process` object, like a browser's frame.
  */
 import { beforeAll, expect, test } from '@jest/globals'
 import { build } from 'esbuild'
@@ -32,20 +32,14 @@ beforeAll(async () => {
   script = new Script(outputFiles[0]?.text ?? '')
 })
 
-function call(name: string, ...keys: unknown[]) {
+function call(name: string, ...keys: unknown[]): unknown[] {
   const results: unknown[] = []
-  const warnings: string[] = []
-  const console = { warn: (text: string) => warnings.push(text) }
-  script.runInNewContext({ name, keys, results, console })
-  return { results, warnings }
+  script.runInNewContext({ name, keys, results })
+  return results
 }
 
-test.each(NAMES)('%s warns once about keys that are neither strings nor bytes', (name) => {
+test.each(NAMES)('%s throws for keys that are neither strings nor bytes', (name) => {
   for (const key of [17, { id: 17 }, ['user', '17'], new ArrayBuffer(4)])
-    expect(call(name, key, key).warnings).toHaveLength(1)
-  expect(call(name, '', 'user:17', Buffer.from('a'), new Uint8Array(3)).warnings).toEqual([])
-})
-
-test('a numeric key keeps the token 0 that released versions gave it', () => {
-  expect(call('tokenOf', 17).results).toEqual([{ hi: 0, lo: 0 }])
+    expect(() => call(name, key)).toThrow(expect.objectContaining({ name: 'TypeError' }))
+  expect(call(name, '', 'user:17', Buffer.from('a'), new Uint8Array(3))).toHaveLength(4)
 })

@@ -160,8 +160,8 @@ describe('a clock', () => {
 
   test('that drifted keeps its offset after returning to the normal rate (seed 24)', () => {
     const { world, hosts } = formCluster(6, { seed: 24 })
-    const { clock } = nth(hosts, 1)
-    const getOffset = (): number => clock.at(world.now * 1000) - world.now
+    const host = nth(hosts, 1)
+    const getOffset = (): number => host.clock.at(world.now * 1000) - world.now
     injectFault(world, { kind: 'drift', nodes: ['n2'], rate: 1.05, span: 10_000 })
     world.run(10_000)
     expect(getOffset()).toBeCloseTo(500, 3)
