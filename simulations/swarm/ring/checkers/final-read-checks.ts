@@ -1,6 +1,8 @@
 /** Checks that reads and snapshots return every acknowledged row once the faults have ended. */
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
 import type { Millis } from '../../../../src/base/machine.js'
+import { HOLD_TIMEOUT_MS } from '../../../../src/features/kv/core/streaming/snapshot-barrier.js'
+import { RoundTrips } from '../../../checkers/round-trips.js'
 import type { VirtualHost } from '../../../engine/host.js'
 import { findDataAgent } from '../simulated-parts/data-agent.js'
 import type { SnapshotBounds } from './history.js'
@@ -14,6 +16,8 @@ const READ_ALL_TIMEOUT_MS: Millis = 60_000
 /** A snapshot shares each node's rate limit with repair, and may take as long. */
 const SNAPSHOT_TIMEOUT_MS: Millis = 120_000
 const SNAPSHOT_RETRY_MS: Millis = 1000
+/** A simulated frame takes this many of its link's delays, as if it opened a connection. */
+const DELAYS_PER_FRAME = 3
 
 interface TakenSnapshot {
   readonly rows: NonNullable<SnapshotRows>
@@ -59,7 +63,10 @@ export async function checkSnapshot(cluster: RingCluster): Promise<void> {
   )
   const snapshot = await awaitSnapshot(cluster)
   if (snapshot === undefined) {
-    reportStall(cluster, 'no snapshot can be taken')
+    const { longest } = new RoundTrips(cluster.scenario.links)
+    if (DELAYS_PER_FRAME * longest > HOLD_TIMEOUT_MS)
+      checks.exemptions.allow('a node whose round trip outlasts a hold is down for a snapshot')
+    else reportStall(cluster, 'no snapshot can be taken')
     return
   }
   checks.count('snapshots')

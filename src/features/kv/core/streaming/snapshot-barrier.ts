@@ -29,7 +29,7 @@ import type { BarrierRequest, BarrierResponse } from './streaming-codec.js'
 /** How long a step that holds nothing waits for a node. Three of them outlast a pause of 5 s. */
 export const BARRIER_CALL_TIMEOUT_MS: Millis = 2500
 /** Shorter than a hold, so that a slow node is found late before the holds of the others expire. */
-const HOLD_TIMEOUT_MS: Millis = MAX_ACK_HOLD_MS - 50
+export const HOLD_TIMEOUT_MS: Millis = MAX_ACK_HOLD_MS - 50
 
 export type BarrierResult =
   /** The ID of the open scan on each node. */
