@@ -142,6 +142,10 @@ const HOSTED_PLANE: DirectedTest = [
   `${KV}/hosted-plane.test.ts`,
   'a read returns the last write despite clock skew',
 ]
+const DISSOLUTION: DirectedTest = [
+  'cluster/simulated/dissolution.medium.test.ts',
+  'the younger ring dissolves although it is larger',
+]
 const CAN_SERVE: DirectedTest = [`${KV}/replica.test.ts`, 'a data plane can serve only']
 
 /**
@@ -175,8 +179,10 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
   },
   // No agent with locks rejoins under a new host ID.
   'locks/caller-queues.ts': { listRequests: REJOIN },
-  'locks/lock-subsystem.ts': { resign: REJOIN },
   'locks/proposer.ts': { resign: REJOIN },
+  // Nor do two rings meet in these swarms.
+  'locks/lock-subsystem.ts': { resign: REJOIN, 'get latestTokenTime': DISSOLUTION },
+  'locks/acceptor.ts': { 'get highestBallot': DISSOLUTION },
   'cluster/plan/affected-ranges.ts': {
     // No scenario changes the replication strategy.
     canQuorumMissWrite: ['cluster/affected-ranges.test.ts', 'match a range-by-range comparison'],
