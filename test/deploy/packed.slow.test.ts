@@ -48,7 +48,10 @@ test('the packed package has its command and entry points, and its agent with a 
   const run = (...args: string[]) =>
     waitForExit(spawn(process.execPath, args, { cwd: project, timeout: TEST_TIMEOUT_MS }))
 
-  expect(await run('--input-type=module', '--eval', script)).toMatchObject({ code: 0, out: '1\n' })
+  expect(await run('--input-type=module', '--eval', script)).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/^\d{14,}\n$/),
+  })
   const { out } = await run(join(installed, 'dist/murmur.js'), 'version', '--json')
   const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string }
   expect(JSON.parse(out)).toMatchObject({ version })
