@@ -205,7 +205,8 @@ export function withDelayedReplies(random: Random, scenario: LockScenario): Lock
     link,
     clockRates: [],
     steps,
-    faultPhase: faultPhaseMs,
+    // Frames stay in order, so the last delayed one holds up its link for another period.
+    faultPhase: faultPhaseMs + periodMs,
   }
 }
 
