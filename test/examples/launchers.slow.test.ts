@@ -122,6 +122,14 @@ async function stop(child: ChildProcess, signal: NodeJS.Signals): Promise<void> 
   if (child.kill(signal)) await once(child, 'exit')
 }
 
+/** Waits until each of these programs has failed, because it would have bootstrapped a second ring. */
+async function expectRefusals(programs: readonly ChildProcess[]): Promise<void> {
+  await until(() => programs.every(({ exitCode }) => exitCode === 1))
+  await until(() => warnings.split("code: 'application.unclear'").length > programs.length)
+  const pids = new Set(readJournal().map(({ pid }) => pid))
+  expect(programs.filter(({ pid = 0 }) => pids.has(pid))).toEqual([])
+}
+
 function readJournal(event?: Entry['event']): Entry[] {
   const lines = readFileSync(join(home, 'journal'), 'utf8').split('\n').slice(0, -1)
   return lines
@@ -185,7 +193,7 @@ test.each([
   expectOneLeaderAtATime()
 })
 
-test('a side script and a staging copy leave a server its ring and its data directories', async () => {
+test('a side script and a staging copy are refused, and leave a server its ring and its data directories', async () => {
   const server = writeApplication('shop', 'shop', true)
   const shop = dirname(server)
   const first = startNode(server, shop)
@@ -199,9 +207,8 @@ test('a side script and a staging copy leave a server its ring and its data dire
     startNode(write('shop/cron.mjs', `import '${server}'`), shop),
     startNode(writeApplication('staging', 'shop', true), join(home, 'staging')),
   ]
-  await until(() => others.every(leads) || hasPeer())
+  await expectRefusals(others)
   expect(hasPeer()).toBe(false)
-  await Promise.all(others.map((child) => stop(child, 'SIGTERM')))
 
   const second = startNode(server, shop)
   await until(() => hasPeer() || leads(second))
@@ -217,7 +224,7 @@ test('a server returns to its data directory after a side script has held it', a
   }
   await stop(await start(server), 'SIGTERM')
   const cron = await start(write('shop/cron.mjs', `import '${server}'`))
-  await stop(await start(server), 'SIGTERM')
+  await expectRefusals([startNode(server, dirname(server))])
   await stop(cron, 'SIGTERM')
   const { pid } = await start(server)
   expect(readFileSync(join(home, 'shop/murmur-data/agent.pid'), 'utf8')).toBe(`${pid}\n`)
