@@ -160,19 +160,25 @@ describe('a file that would exhaust the parser', () => {
       Array.from({ length: 300 }, (_, i) => `${' '.repeat(i)}a:\n`).join(''),
       'it is nested more than 100 levels',
     ],
-    ['that refers to itself', 'seeds: &a [*a]\n', 'it is nested more than 100 levels'],
-    ['that refers to itself twice', 'seeds: &a [*a, *a]\n', 'it is nested more than 100 levels'],
+    ['that refers to itself', 'seeds: &a [*a]\n', 'it is nested more than 100 levels', '*a'],
+    [
+      'that refers to itself twice',
+      'seeds: &a [*a, *a]\n',
+      'it is nested more than 100 levels',
+      '*a',
+    ],
     [
       'with exponential aliases',
       `a: &a [1, 2]\n${aliasBomb.join('')}`,
       'the YAML aliases expand to more than 100',
+      'its aliases expand to more than',
     ],
     [
       'too large',
       '#'.repeat(MAX_CONFIGURATION_BYTES + 1),
       `it is larger than ${MAX_CONFIGURATION_BYTES} bytes`,
     ],
-  ])('is rejected with the reason: YAML %s', async (_, text, expected) => {
+  ])('is rejected with the reason: YAML %s', async (_, text, expected, ofScenario = expected) => {
     writeFileSync(file('bad.yaml'), text)
     expect(await load('bad.yaml')).toEqual({
       kind: 'refused',
@@ -180,7 +186,7 @@ describe('a file that would exhaust the parser', () => {
     })
     if (expected.startsWith('it is larger')) return
     expect(await runCommand('simulate bad.yaml')).toBe(2)
-    expect(context.err.text).toContain(expected)
+    expect(context.err.text).toContain(ofScenario)
   })
 
   test('is rejected if it is deeply nested JSON', async () => {

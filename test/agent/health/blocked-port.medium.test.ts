@@ -16,7 +16,7 @@ import { setUpAgentFixture } from '../agent-fixture.js'
 const { base, start } = setUpAgentFixture({ api: 'off' })
 
 test('a member responds over both protocols, and over UDP no longer once it has stopped', async () => {
-  const agent = await start('a', { expect: 1 })
+  const agent = await start('a', { expect: 1, encryption: 'off' })
   await until(() => agent.ring().members.length === 1)
   const socket = await bindUdp('127.0.0.1', 0)
   const datagrams = new DatagramTransport(socket, new EndpointParser(4), () => undefined)

@@ -83,12 +83,11 @@ test('it is no violation that nothing is granted after the only voter detects it
     ],
     faultPhase: 4550,
   }
-  const { violations, counts } = runLockScenario(scenario, 10)
-  expect(violations).toEqual([])
-  expect(counts['stale lock voters']).toBe(1)
-  // With this seed the disk predates the node becoming a voter, and no peer remembers a later
-  // write.
-  expect(runLockScenario(scenario, 2).violations).toEqual([])
+  // The disk is detected in about one run of six. In others it predates the node becoming a voter,
+  // and no peer remembers a later write.
+  const runs = Array.from({ length: 30 }, (_, i) => runLockScenario(scenario, i + 1))
+  expect(runs.flatMap((run) => run.violations)).toEqual([])
+  expect(new Set(runs.map((run) => run.counts['stale lock voters']))).toEqual(new Set([0, 1]))
 })
 
 test('a late reply to one register read is not taken as a reply to the next read', () => {
