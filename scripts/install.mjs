@@ -24,7 +24,7 @@ import { runNpmSync, runNpmAsync, getRegistryUrl, root } from './run.mjs'
 /** The dev dependencies that are needed to bundle the CLI. */
 export const BUNDLING_PACKAGES = [
   ...['@bomb.sh/tab', '@observablehq/plot', 'cli-progress', 'commander', 'esbuild', 'linkedom'],
-  ...['markdown-it', 'pdfmake', 'picocolors', 'preact'],
+  ...['get-east-asian-width', 'markdown-it', 'pdfmake', 'picocolors', 'preact'],
 ]
 /**
  * No dependency needs its install script, since native code is prebuilt. The project's own script

@@ -34,6 +34,15 @@ describe('wide and zero-width characters', () => {
     expect(clip('🐦🐦🐦', 4)).toBe('🐦…')
   })
 
+  test.each([
+    ['a flag, which is two characters', '🇯🇵'],
+    ['a vertical comma', '\ufe10'],
+    ['an archaic kana', '\u{1b001}'],
+    ['a squared ideograph', '\u{1f210}'],
+  ])('%s takes two columns', (_, text) => {
+    expect(visibleLength(text)).toBe(2)
+  })
+
   test('stay aligned in a table', () => {
     expect(
       formatPaddedTable([

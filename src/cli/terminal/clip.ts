@@ -1,7 +1,11 @@
 /**
  * Clips, wraps and pads lines by their width on a terminal. Colour sequences take no columns; East
  * Asian characters and emoji take two.
+ *
+ * `string-width` and `cli-truncate` would do this with `Intl.Segmenter`, which crashes a Node that has
+ * only English locale data, as Fedora's can: https://github.com/nodejs/node/issues/51752
  */
+import { eastAsianWidth } from 'get-east-asian-width'
 
 const COLOUR_SEQUENCES = /\u001b\[[0-9;]*m/g
 /** Splits a line into colour sequences and characters. */
@@ -14,8 +18,6 @@ const RESET = '\u001b[0m'
  */
 const PRINTABLE_ASCII = /^[ -~]*$/
 const COMBINING_MARK = /[\p{Mn}\p{Me}]/u
-const WIDE_CHARACTER =
-  /[\p{Emoji_Presentation}\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97c\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]/u
 
 /** Cuts a line to `width` columns. A cut line ends in `…`, with its colours reset. */
 export function clip(line: string, width: number): string {
@@ -82,5 +84,5 @@ export function padToWidth(text: string, width: number): string {
 }
 
 function characterWidth(character: string): number {
-  return COMBINING_MARK.test(character) ? 0 : WIDE_CHARACTER.test(character) ? 2 : 1
+  return COMBINING_MARK.test(character) ? 0 : eastAsianWidth(character.codePointAt(0) ?? 0)
 }
