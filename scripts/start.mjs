@@ -6,13 +6,13 @@ import './node-version.mjs'
 import { spawn } from 'node:child_process'
 import { constants } from 'node:os'
 import { build } from './build.mjs'
-import { installRuntimePackages } from './install.mjs'
+import { install } from './install.mjs'
 import { root } from './run.mjs'
 
 /** Ctrl-C arrives twice, from the terminal and from npm. Signals within this time count as one. */
 const SIGNAL_DEBOUNCE_MS = 1_000
 
-await installRuntimePackages()
+install()
 if (await build({ library: false }))
   runCli(['local', 'up', '--watch', '--sample', '--dir', '.murmur'])
 else {

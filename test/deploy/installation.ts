@@ -4,27 +4,20 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import * as v from 'valibot'
-import { withResolvedUrls, type Entries } from '../../scripts/install.mjs'
-import { getRegistryUrl } from '../../scripts/run.mjs'
 
 const PackageLock = v.object({
   packages: v.record(v.string(), v.object({ dev: v.optional(v.boolean()) })),
 })
 
 /**
- * Creates a repository whose only commit has the working tree, with its uncommitted changes. Its lock
- * file names the packages' URLs, which spares npm the download of their metadata.
+ * Creates a repository whose only commit has the working tree, with its uncommitted changes.
  * @returns the commit
  */
 export function commitWorkingTree(repository: string): string {
-  const git = (args: readonly string[], input = ''): string =>
-    execFileSync('git', ['--git-dir', repository, ...args], { input, encoding: 'utf8' }).trim()
+  const git = (args: readonly string[]): string =>
+    execFileSync('git', ['--git-dir', repository, ...args], { encoding: 'utf8' }).trim()
   git(['init', '--bare', '--quiet'])
   git(['--work-tree', '.', 'add', '--all'])
-  const lock = JSON.parse(readFileSync('package-lock.json', 'utf8')) as { packages: Entries }
-  lock.packages = withResolvedUrls(lock.packages, getRegistryUrl())
-  const blob = git(['hash-object', '-w', '--stdin'], JSON.stringify(lock))
-  git(['update-index', '--cacheinfo', `100644,${blob},package-lock.json`])
   const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.org']
   const commit = git([...author, 'commit-tree', '-m', 'The working tree', git(['write-tree'])])
   git(['update-ref', 'HEAD', commit])

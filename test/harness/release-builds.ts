@@ -4,18 +4,10 @@
  * not build it concurrently.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync } from 'node:fs'
-import { renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import {
-  BUNDLING_PACKAGES,
-  findDifference,
-  selectNeededPackages,
-  withResolvedUrls,
-  type Entries,
-} from '../../scripts/install.mjs'
-import { getRegistryUrl } from '../../scripts/run.mjs'
+import { findDifference, NPM_CI, readLockPackages } from '../../scripts/install.mjs'
 
 export { LAST_RELEASE } from '../released/fixtures.js'
 
@@ -61,31 +53,10 @@ function extractSources(commit: string, folder: string): void {
   rmSync(archive)
 }
 
-/**
- * Shares this checkout's packages if they include the versions that the commit's build needs, and
- * otherwise installs only those.
- */
+/** Shares this checkout's packages if they include those of the commit, and otherwise installs them. */
 function provideDependencies(folder: string): void {
-  const tools = [...BUNDLING_PACKAGES, 'typescript-native', '@types/node']
-  const needed = selectNeededPackages(readLockedPackages(folder), tools)
-  if (findDifference(needed, readLockedPackages(root)) === null)
+  const readLock = (project: string) => readLockPackages(join(project, 'package-lock.json'))
+  if (findDifference(readLock(folder), readLock(root)) === null)
     symlinkSync('../../../node_modules', join(folder, 'node_modules'))
-  else installPackages(withResolvedUrls(needed, getRegistryUrl()), folder)
-}
-
-/** npm runs in a project of its own, because the commit's manifest lists all packages. */
-function installPackages(packages: Entries, folder: string): void {
-  const project = mkdtempSync(join(folder, 'packages-'))
-  const lock = { lockfileVersion: 3, packages }
-  writeFileSync(join(project, 'package.json'), JSON.stringify(packages['']))
-  writeFileSync(join(project, 'package-lock.json'), JSON.stringify(lock))
-  const flags = ['--include=dev', '--ignore-scripts', '--no-audit', '--no-fund']
-  execFileSync('npm', ['ci', ...flags], { cwd: project, stdio: 'pipe' })
-  renameSync(join(project, 'node_modules'), join(folder, 'node_modules'))
-  rmSync(project, { recursive: true })
-}
-
-function readLockedPackages(folder: string): Entries {
-  const text = readFileSync(join(folder, 'package-lock.json'), 'utf8')
-  return (JSON.parse(text) as { packages: Entries }).packages
+  else execFileSync('npm', NPM_CI, { cwd: folder, stdio: 'pipe' })
 }

@@ -8,7 +8,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { findDifference, withResolvedUrls } from '../../scripts/install.mjs'
+import { findDifference } from '../../scripts/install.mjs'
 import { checkNodeVersion } from '../../scripts/node-version.mjs'
 
 /** Copies the given project files into a new temporary directory. */
@@ -89,22 +89,6 @@ describe('the dependency installer', () => {
     const { stderr } = spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })
     rmSync(folder, { recursive: true })
     expect(stderr).toBe('')
-  })
-
-  test('derives registry URLs from real package names, including aliases', () => {
-    const packages = {
-      '': { name: 'own' },
-      'node_modules/a/node_modules/@b/c': { version: '1.0.0', integrity: 'sha512-c' },
-      'node_modules/alias': { name: 'd', version: '2.0.0', integrity: 'sha512-d' },
-      'node_modules/a/node_modules/inside': { version: '3.0.0' },
-    }
-    const entries = Object.values(withResolvedUrls(packages, 'https://example.org/npm/'))
-    expect(entries.map(({ resolved }) => resolved)).toEqual([
-      undefined,
-      'https://example.org/npm/@b/c/-/c-1.0.0.tgz',
-      'https://example.org/npm/d/-/d-2.0.0.tgz',
-      undefined,
-    ])
   })
 
   test('reports a missing lock file', () => {
