@@ -2,7 +2,7 @@
 import { readFileSync, statSync } from 'node:fs'
 import { at } from '../../src/base/assert.js'
 import { decodeTextFile } from '../../src/client/text-encoding.js'
-import { parseCells } from '../../src/features/kv/cli/rows/csv.js'
+import { parseCsv } from '../../src/features/kv/cli/rows/csv.js'
 import type { Edge } from '../engine/graph.js'
 import type { LinkOverride } from '../engine/links.js'
 import type { PlannedNode } from '../engine/scenario.js'
@@ -59,8 +59,9 @@ export interface LatencyMatrix {
 /** @throws {Error} if the file cannot be read, or is no square table of times with its names */
 export function readLatencyMatrix(path: string, isRoundTrip: boolean): LatencyMatrix {
   const [head, ...rows] = readLines(path, MAX_MATRIX_FILE_BYTES).map(({ number, text }) => {
-    const cells = parseCells(text, { delimiter: ',', hasEscapes: false })
-    const [name = '', ...values] = cells.map((cell) => cell.text.trim())
+    const [cells] = parseCsv(text, ',')
+    if (cells === undefined) throw new TypeError(`line ${number}: a quote is not closed`)
+    const [name = '', ...values] = cells.map((cell) => cell.trim())
     return { number, site: toDatacenter(name), values }
   })
   const sites = head?.values.map(toDatacenter) ?? []

@@ -7,7 +7,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { STORE_FILE } from '../../simulations/command/sweep/run-store.js'
 import { FORMER_SETTINGS } from '../../src/base/former-settings.js'
-import { parseCells } from '../../src/features/kv/cli/rows/csv.js'
+import { parseCsv } from '../../src/features/kv/cli/rows/csv.js'
 import type { CommandResult } from '../harness/live-cluster.js'
 import { LAST_RELEASE, readJsonLines } from './fixtures.js'
 
@@ -115,10 +115,10 @@ function listCsvFields(source: string, text: string): string[] {
   const [header = [], ...rows] = text
     .trim()
     .split(/\r?\n/)
-    .map((line) => parseCells(line, { delimiter: ',', hasEscapes: false }))
-  return header.flatMap(({ text: name }, index) => [
+    .map((line) => parseCsv(line, ',').flat())
+  return header.flatMap((name, index) => [
     `${source} ${name}`,
     `${source} ${name} is column ${index + 1}`,
-    ...(rows.some((row) => row[index]?.text) ? [`${source} ${name} has values`] : []),
+    ...(rows.some((row) => row[index]) ? [`${source} ${name} has values`] : []),
   ])
 }

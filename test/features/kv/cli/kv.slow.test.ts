@@ -325,24 +325,26 @@ test('import splits large rows to fit the request limit, and the last row of a k
   expect([store.get('k3'), store.get('quoted')]).toEqual(['193'.repeat(7000), quoted])
 })
 
-test('import warns about a possible header before it writes, and continues', async () => {
+test('import refuses an apparent header, and writes nothing', async () => {
   writeFileSync(join(folder, 'open.csv'), 'name,price\napple,1\n')
   const context = new FakeContext()
   context.cwd = folder
   const store = new Map<string, string>()
-  let rowsAtWarning: number | undefined
-  const write = context.err.write.bind(context.err)
-  context.err.write = (text) => {
-    rowsAtWarning ??= store.size
-    write(text)
-  }
-  expect(await runKvWithStore(store, context, ['import', 'shop', 'open.csv'])).toBe(0)
-  expect(context.err.text).toMatch(/open\.csv: .*"name", "price".*--header/)
-  expect(rowsAtWarning).toBe(0)
-  expect([...store]).toEqual([
-    ['name', 'price'],
-    ['apple', '1'],
-  ])
+  expect(await runKvWithStore(store, context, ['import', 'shop', 'open.csv'])).toBe(2)
+  expect(context.err.text).toContain('--header')
+  expect(store.size).toBe(0)
+})
+
+test('a late refusal of a pipe reports its line and exactly the rows that were written', async () => {
+  const context = new FakeContext()
+  const lines = Array.from({ length: 3000 }, (_, i) => `k${i},${'x'.repeat(40)}\n`)
+  context.input = Readable.from(
+    [...lines, 'last,\\N\n', 'later,1\n'].map((line) => Buffer.from(line)),
+  )
+  const store = new Map<string, string>()
+  expect(await runKvWithStore(store, context, ['import', 'shop', '-'])).toBe(1)
+  expect(store.size).toBe(3000)
+  expect(context.err.text).toMatch(/\b3001\b.*--escapes.*\b3,?000\b/s)
 })
 
 test('import reads standard input', async () => {

@@ -1,7 +1,4 @@
-/**
- * Tests the parser for import files as spreadsheets, databases and scripts write them, and its
- * warnings.
- */
+/** Tests the reader of import files as spreadsheets, databases and scripts write them. */
 import { afterAll, describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -11,31 +8,36 @@ import { Readable } from 'node:stream'
 import { gzipSync } from 'node:zlib'
 import { createLineReport } from '../../../../src/features/kv/cli/rows/line-counts.js'
 import type { FileOptions } from '../../../../src/features/kv/cli/rows/options.js'
+import { InputRefusal, type RefusalReason } from '../../../../src/features/kv/cli/rows/refusal.js'
 import { openRowsFile } from '../../../../src/features/kv/cli/rows/rows-file.js'
 import { FakeContext } from '../../../cli/fake-context.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-rows-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-interface ParsedFile {
-  readonly rows: readonly (readonly [string, string])[]
-  readonly size: number | undefined
-  readonly notices: readonly string[]
+/** @param chunkBytes how many bytes of a pipe arrive at a time */
+function open(name: string, content: string | Uint8Array, options: FileOptions, chunkBytes = 9999) {
+  const context = new FakeContext()
+  context.cwd = folder
+  const bytes = Buffer.from(content)
+  const chunks = Array.from({ length: Math.ceil(bytes.length / chunkBytes) }, (_, i) =>
+    bytes.subarray(i * chunkBytes, (i + 1) * chunkBytes),
+  )
+  if (name === '-') context.input = Readable.from(chunks)
+  else writeFileSync(join(folder, name), content)
+  return openRowsFile(name, options, context)
 }
 
 async function parseFile(
   name: string,
   content: string | Uint8Array,
   options: FileOptions = {},
-): Promise<ParsedFile> {
-  const context = new FakeContext()
-  context.cwd = folder
-  if (name === '-') context.input = Readable.from([Buffer.from(content)])
-  else writeFileSync(join(folder, name), content)
-  const { rows, size, notices } = await openRowsFile(name, options, context)
-  const pairs: [string, string][] = []
-  for await (const batch of rows) for (const { key, value } of batch) pairs.push([key, value])
-  return { rows: pairs, size, notices }
+  chunkBytes?: number,
+) {
+  const file = await open(name, content, options, chunkBytes)
+  const rows: [string, string][] = []
+  for await (const batch of file.rows) for (const { key, value } of batch) rows.push([key, value])
+  return { rows, lateRefusal: file.lateRefusal }
 }
 
 const utf16be = (text: string): Buffer => Buffer.from(`\uFEFF${text}`, 'utf16le').swap16()
@@ -67,15 +69,14 @@ describe('import file formats', () => {
       format: 'UTF-16 without a byte-order mark',
       name: 'a.csv',
       content: Buffer.from('apple,0.80\ngrüne Birne,1.20', 'utf16le'),
+      options: { encoding: 'utf-16le' },
     },
     {
-      format: 'UTF-8, to which PowerShell added a line',
+      format: 'two files joined',
       name: 'a.csv',
-      content: Buffer.concat([
-        Buffer.from('apple,0.80\n'),
-        Buffer.from('grüne Birne,1.20\r\n', 'utf16le'),
-      ]),
+      content: '\uFEFFapple,0.80\n\uFEFFgrüne Birne,1.20',
     },
+    { format: 'mixed line ends', name: 'a.csv', content: '\r\napple,0.80\rgrüne Birne,1.20\n' },
     { format: 'CR alone', name: 'a.csv', content: 'apple,0.80\rgrüne Birne,1.20\r' },
     { format: 'a semicolon', name: 'a.csv', content: 'apple;0.80\ngrüne Birne;1.20\n' },
     { format: 'a tab', name: 'a.tsv', content: 'apple\t0.80\ngrüne Birne\t1.20\n' },
@@ -154,9 +155,7 @@ describe('import file formats', () => {
     },
     { format: 'standard input', name: '-', content: 'apple,0.80\ngrüne Birne,1.20\n' },
   ])('parses the same rows from: $format', async ({ name, content, options = {} }) => {
-    const { rows, notices } = await parseFile(name, content, options)
-    expect(rows).toEqual(FRUIT_ROWS)
-    expect(notices).toEqual([])
+    expect((await parseFile(name, content, options)).rows).toEqual(FRUIT_ROWS)
   })
 })
 
@@ -170,21 +169,15 @@ describe('a value in an import file', () => {
     ['may hold a lone quote', 'a,5"', '5"'],
     ['stays as written if it spans several cells', 'a,"x, y",z', '"x, y",z'],
     ['may be missing', 'a', ''],
+    ['keeps a last empty cell', 'a,x,', 'x,'],
+    ['keeps a CR in quotes', 'a,"x\ry"', 'x\ry'],
+    ['keeps its backslashes', 'a,C:\\new\\\\x', 'C:\\new\\\\x'],
+    ['may be JSON', 'a,{"b":"say \\"hi\\"","c":["","d"]}', '{"b":"say \\"hi\\"","c":["","d"]}'],
   ])('%s', async (_, line, value) => {
-    const { rows } = await parseFile('value.csv', `${line}\nb,1\n`)
+    const { rows } = await parseFile('value.csv', `${line}\nb,1\n`, { header: false })
     expect(rows).toEqual([
       ['a', value],
       ['b', '1'],
-    ])
-  })
-
-  test('with an unclosed quote does not swallow the following lines', async () => {
-    const { rows } = await parseFile('stray.csv', 'a,"x\nb,1\nc,"y\n"d",2\n')
-    expect(rows).toEqual([
-      ['a', '"x'],
-      ['b', '1'],
-      ['c', '"y'],
-      ['d', '2'],
     ])
   })
 })
@@ -228,7 +221,7 @@ describe('database exports', () => {
       name: 'notes.txt',
       content:
         '1\tplain\n2\ta 3" pipe\n3\tC:\\\\temp, "new"\n4\ttwo\\\nlines\\\tand a tab\n5\t\\N\n',
-      options: { delimiter: 'tab' },
+      options: { delimiter: 'tab', escapes: true },
     },
     {
       exporter: 'MySQL, --batch',
@@ -236,197 +229,137 @@ describe('database exports', () => {
       content: '1\tplain\n2\ta 3" pipe\n3\tC:\\\\temp, "new"\n4\ttwo\\nlines\\tand a tab\n5\t\n',
       options: { escapes: true },
     },
-  ])('are parsed to the original values: $exporter', async ({ name, content, options = {} }) => {
-    const { rows, notices } = await parseFile(name, content, options)
-    expect(rows).toEqual(EXPORTED_ROWS)
-    const escapesNotice = expect.stringContaining('--no-escapes')
-    expect(notices).toEqual(options.escapes === undefined ? [escapesNotice] : [])
-  })
-
-  test('are unescaped even if only the end of a long file reveals the escaping', async () => {
-    const lines = Array.from({ length: 20_000 }, (_, i) => `key ${i},a\\\\b\n`)
-    const { rows } = await parseFile('long.csv', `${lines.join('')}last,"5\\" long"\n`)
-    expect([rows[0], rows.at(-1)]).toEqual([
-      ['key 0', 'a\\b'],
-      ['last', '5" long'],
-    ])
-  })
-
-  test('keep ambiguous backslashes literally, with a warning', async () => {
-    const { rows, notices } = await parseFile('open.csv', 'a1,"C:\\\\temp"\na2,x\n')
-    expect(rows[0]).toEqual(['a1', 'C:\\\\temp'])
-    expect(notices).toEqual([expect.stringContaining('--escapes')])
-    expect((await parseFile('open.csv', 'a1,C:\\Users\na2,\\\\host\\share\n')).notices).toEqual([])
+  ])('are parsed to the original values: $exporter', async ({ name, content, options }) => {
+    expect((await parseFile(name, content, options ?? { escapes: true })).rows).toEqual(
+      EXPORTED_ROWS,
+    )
+    if (options === undefined) await expect(open(name, content, {})).rejects.toThrow('--escapes')
   })
 })
 
-describe('a file that is not a table', () => {
-  test.each([
-    ['.env', 'DB_HOST=localhost\nDB_PORT=5432\n', "--delimiter '='"],
-    ['.env', '# where it runs\nDB_HOST=localhost\n', 'configuration or JSON'],
-    ['shop.yaml', 'shop:\n  name: "corner"\n  open: true\n', 'configuration or JSON'],
-    ['psql.txt', ' id | name\n----+------\n  1 | apple\n(1 row)\n', 'psql --csv'],
-    ['mysql.txt', '+----+\n| id |\n+----+\n|  1 |\n+----+\n', 'psql --csv'],
-    ['psql.out', '1|apple\n2|pear\n', "--delimiter '|'"],
-    ['pipes.csv', '1|apple\n2|pear\n', "--delimiter '|'"],
-  ])('gets a warning: %s with %j', async (name, content, expected) => {
-    expect((await parseFile(name, content)).notices).toEqual([expect.stringContaining(expected)])
-    expect((await parseFile(name, content, { delimiter: 'none' })).notices).toEqual([])
+test.each<[string, string, string, FileOptions, string[]]>([
+  ['a word list', 'a.txt', 'apple \r\n\r\npear, green\r\n', {}, ['apple=1', 'pear, green=3']],
+  ['a list with commas', 'a.txt', 'a,b\nc,d\n', {}, ['a,b=1', 'c,d=2']],
+  ['a piped list', '-', 'a\nb,c\n"d\n', {}, ['a=1', 'b,c=2', '"d=3']],
+  ['keys in brackets', '-', '[1]\n{a}\n17\n', {}, ['[1]=1', '{a}=2', '17=3']],
+  ['one number', '-', '17\n', {}, ['17=1']],
+  ['words above words', '-', 'alice,admin\nbob,editor\n', {}, ['alice=admin', 'bob=editor']],
+  ['numbered keys', 'a.csv', 'key1,value1\nkey2,value2\n', {}, ['key1=value1', 'key2=value2']],
+  ['decimal commas', '-', 'Apfel;0,80\nBirne;1,20\n', {}, ['Apfel=0,80', 'Birne=1,20']],
+  ['quoted semicolons', '-', 'a,"x; y"\nb,"z; y"\n', {}, ['a=x; y', 'b=z; y']],
+  ['JSON values', 'a.tsv', 'a\t[1,2]\nb\t[3,4]\n', {}, ['a=[1,2]', 'b=[3,4]']],
+  ['empty keys', 'a.csv', 'apple,1\n,2\n\n,\npear,3\n', {}, ['apple=1', 'pear=3']],
+  ['a padded title', 'a.csv', 'Stock,\n,\nfruit,note\na,x\n', { header: true }, ['a=x']],
+  ['two titles', 'a.csv', 'Stock\nMay\nid;note\nk1;x\n', { header: true }, ['k1=x']],
+  ['a title with commas', '-', 'Stock, May\nid;note\nk;x, y\n', { columns: 'id,note' }, ['k=x, y']],
+  [
+    'numbers below a title',
+    'a.csv',
+    'T\nprice,name\n1,a\n',
+    { header: true, columns: '2,1' },
+    ['a=1'],
+  ],
+  ['a header below sep=', 'a.csv', 'sep=;\nname;price\na;1\n', { header: true }, ['a=1']],
+  ['one column', 'a.csv', 'name\napple\n', { header: true }, ['apple=']],
+  ['nothing', 'a.csv', '', { columns: 'name,price' }, []],
+])('is not ambiguous: %s', async (_, name, content, options, expected) => {
+  const { rows } = await parseFile(name, content, options)
+  expect(rows.map((row) => row.join('='))).toEqual(expected)
+})
+
+/** Rows that are longer than the head from which the format is chosen. */
+const createFiller = (end = ''): string =>
+  Array.from({ length: 700 }, (_, i) => `k${i},${'x'.repeat(99)}${end}\n`).join('')
+
+describe('ambiguous input', () => {
+  const [none, comma, data] = [{ delimiter: 'none' }, { delimiter: ',' }, { header: false }]
+  const header = { header: true }
+
+  test.each<[RefusalReason, number, string, string, FileOptions, FileOptions]>([
+    ['json', 1, '-', '{"key":"a","value":1}\n{"key":"b","value":2}\n', {}, none],
+    ['json', 1, 'a.txt', '{"a":1,"b":2}', {}, none],
+    ['json', 2, 'a.csv', '\n[\n  {\n    "key": "a"\n  }\n]\n', {}, none],
+    ['json', 1, '-', '[1,2]\n[3,4]\n', {}, none],
+    ['header', 1, 'a.csv', 'fruit,price\napple,1\n', {}, data],
+    ['header', 1, '-', 'key,value\napple,red\n', {}, header],
+    ['header', 1, 'a.csv', ',price\napple,1\n', {}, header],
+    ['header', 2, 'a.csv', 'Prices of March\nname,price\napple,1\n', {}, header],
+    ['header', 2, 'a.csv', 'Stock,2024-05-01,\nid,a,b\nk,x,7\n', header, { columns: 'id,a' }],
+    ['header', 3, 'a.csv', 'name\nAlice\nSmith, John\nZoe\n', header, { columns: 'name' }],
+    ['delimiter', 1, 'a.csv', 'a;x,1\nc;y,2\n', {}, comma],
+    ['delimiter', 1, 'a.csv', '1|apple\n2|pear\n', {}, { delimiter: '|' }],
+    ['delimiter', 1, 'a.txt', 'apple\t1\npear\t2\n', {}, { delimiter: 'tab' }],
+    ['delimiter', 1, '-', 'a,1\nb\nc,3\n', {}, comma],
+    ['escapes', 2, 'a.tsv', '1\tx\n2\t\\N\n', {}, { escapes: false }],
+    ['escapes', 1, 'a.csv', '1,"5\\" long"\n', {}, { escapes: true }],
+    ['escapes', 1, 'a.csv', '1,x\\', { escapes: true }, {}],
+    ['quote', 2, '-', '1,x\n2,"x\n3,y\n', comma, none],
+    ['quote', 1, 'a.csv', '1,"x\n2,y\n3,"z\n"4",2\n', {}, none],
+  ])('is refused for its %s at line %i of %s: %j', async (reason, line, name, text, flags, fix) => {
+    await expect(open(name, text, flags)).rejects.toMatchObject({ reason, line, exitCode: 2 })
+    expect((await parseFile(name, text, fix)).rows).not.toEqual([])
+  })
+
+  test.each<[RefusalReason, string]>([
+    ['escapes', `${createFiller()}last,\\N\n`],
+    ['columns', `${createFiller(',,')}last,1,2,\n`],
+    ['quote', `${createFiller()}last,"1\n`],
+    ['encoding', `${createFiller()}last,\0\n`],
+  ])('is refused for late %s: a file before its first row, a pipe there', async (reason, text) => {
+    await expect(open('a.csv', text, {})).rejects.toMatchObject({ reason, line: 701 })
+    expect((await parseFile('-', text)).lateRefusal).toMatchObject({ reason, line: 701 })
   })
 })
 
-describe('a word list', () => {
-  test('uses the line number as the value of each word', async () => {
-    const { rows, notices } = await parseFile('words.txt', 'apple \r\n\r\npear, green\r\n')
-    expect(rows).toEqual([
-      ['apple', '1'],
-      ['pear, green', '3'],
-    ])
-    expect(notices).toEqual([])
-  })
-
-  test('gets a warning if it is JSON, but not for quoted words', async () => {
-    const ring = { strategy: 'Simple', nodes: [{ name: 'n1', tokens: ['-42', '7'] }, null, 1.5] }
-    for (const text of [JSON.stringify(ring, null, 2), '{"apple":1}\n{"pear":2}\n'])
-      expect((await parseFile('ring.json', text)).notices).toEqual([
-        expect.stringContaining('JSON'),
-      ])
-    expect((await parseFile('words.txt', '"apple"\n"pear"\n17\n')).notices).toEqual([])
-  })
-
-  test('gets a warning that suggests --delimiter if it looks like a table', async () => {
-    const { rows, notices } = await parseFile('words.txt', 'apple\t1\npear\t2\n')
-    expect(rows[0]).toEqual(['apple\t1', '1'])
-    expect(notices).toEqual([expect.stringContaining('--delimiter tab')])
-  })
-})
-
-describe('ambiguous import files', () => {
-  test.each<{ ambiguity: string; content: string; flag: string; explicitOptions: FileOptions }>([
-    {
-      ambiguity: 'a header',
-      content: 'name,price\napple,1\n',
-      flag: '--header',
-      explicitOptions: { header: false },
-    },
-    {
-      ambiguity: 'more columns than two',
-      content: 'apple,5,1\npear,,2\n',
-      flag: '--columns',
-      explicitOptions: { columns: '1,2' },
-    },
-    {
-      ambiguity: 'a title',
-      content: 'Prices of March\nname,price\napple,1\n',
-      flag: 'Use --header',
-      explicitOptions: { columns: 'name,price' },
-    },
-    {
-      ambiguity: 'two delimiters',
-      content: 'a;x,1\nc;y,2\n',
-      flag: "--delimiter ';'",
-      explicitOptions: { delimiter: ',' },
-    },
-    {
-      ambiguity: 'decimal commas',
-      content: 'apple;0,80\npear;1,20\n',
-      flag: "--delimiter ','",
-      explicitOptions: { delimiter: ';' },
-    },
-  ])(
-    'get a warning that names the deciding flag for $ambiguity',
-    async ({ content, flag, explicitOptions }) => {
-      const ambiguous = await parseFile('open.csv', content)
-      expect(ambiguous.notices).toEqual([expect.stringContaining(flag)])
-      expect((await parseFile('open.csv', content, explicitOptions)).notices).toEqual([])
-    },
+test('a pipe gives the rows or the refusal of a file, however its bytes arrive', () => {
+  const unit = fc.constantFrom(...'aü1,,;\t"\\ \r\n\n'.split(''), '\r\n', '\\N', 'id,b\n', '\uFEFF')
+  const read = (name: string, text: string, options: FileOptions, chunkBytes?: number) =>
+    parseFile(name, text, options, chunkBytes).then(
+      ({ rows }) => rows,
+      (error: unknown) => (error instanceof InputRefusal ? 'refused' : Promise.reject(error)),
+    )
+  const flags = fc.record({ header: fc.boolean(), escapes: fc.boolean() }, { requiredKeys: [] })
+  return fc.assert(
+    fc.asyncProperty(
+      fc.string({ unit, maxLength: 16 }),
+      flags,
+      fc.integer({ min: 1, max: 5 }),
+      async (text, chosen, size) => {
+        const options = { ...chosen, delimiter: ',' }
+        expect(await read('-', text, options, size)).toEqual(await read('a.csv', text, options))
+      },
+    ),
+    { seed: 1, numRuns: 400 },
   )
+})
 
-  test('--header skips a title line, and an empty file needs no columns', async () => {
-    const titled = 'Prices of March,\n,\nname,price\napple,1\n'
-    expect((await parseFile('open.csv', titled, { header: true })).rows).toEqual([['apple', '1']])
-    expect((await parseFile('keys.csv', 'name\napple\n', { header: true })).rows).toEqual([
-      ['apple', ''],
-    ])
-    expect((await parseFile('empty.csv', '', { columns: 'name,price' })).rows).toEqual([])
-  })
-
-  test('--columns by number refers to the header below a title line', async () => {
-    const titled = 'Prices of March\nprice,name\n1,apple\n'
-    const { rows } = await parseFile('open.csv', titled, { header: true, columns: '2,1' })
-    expect(rows).toEqual([['apple', '1']])
-  })
-
-  test('warns about rows above the detected header', async () => {
-    const names = 'name\nAlice\nBob\nSmith, John\nZoe\n'
-    const { notices } = await parseFile('open.csv', names, { header: true })
-    expect(notices).toEqual([expect.stringMatching(/line 4.* the 3 rows above.*--columns/)])
-    const { rows } = await parseFile('open.csv', names, { header: true, columns: 'name' })
-    expect(rows.map(([key]) => key)).toEqual(['Alice', 'Bob', 'Smith', 'Zoe'])
-  })
-
-  test.each<[string, FileOptions]>([
-    ['name\napple,1\npear,2\n', {}],
-    ['name,\napple,1\npear,2\n', {}],
-    ['name\napple,1\npear,2\n', { columns: '1,2' }],
-  ])('warns that a data row was taken as the header of %j with %j', async (content, options) => {
-    const { notices } = await parseFile('open.csv', content, { header: true, ...options })
-    expect(notices).toEqual([expect.stringMatching(/line 2.* the row above.*--columns NAME,2/)])
-    const advised = await parseFile('open.csv', content, { header: true, columns: 'name,2' })
-    expect([advised.rows.join(' '), advised.notices]).toEqual(['apple,1 pear,2', []])
-  })
-
-  test('does not warn about a sep= line above the header', async () => {
-    const { notices } = await parseFile('open.csv', 'sep=;\nname;price\napple;1\n', {
-      header: true,
-    })
-    expect(notices).toEqual([])
-  })
-
-  test('warns about trailing empty columns on standard input', async () => {
-    const { rows, notices } = await parseFile('-', 'apple,1,,\npear,2,,\n')
-    expect([rows[0], notices]).toEqual([['apple', '1,,'], [expect.stringContaining('--columns')]])
-  })
-
-  test.each<{ title: string; content: string; advised: FileOptions }>([
-    { title: 'a padded title', content: 'Stock,\n,\nid,note\nk1,x\n', advised: { header: true } },
-    { title: 'two titles', content: 'Stock\nMay\nid;note\nk1;x\n', advised: { header: true } },
-    {
-      title: 'a title with a date',
-      content: 'Stock,2024-05-01,\nid,note,shelf\nk1,x,7\n',
-      advised: { columns: 'id,note' },
-    },
-  ])('warns about a header below $title', async ({ content, advised }) => {
-    const { notices } = await parseFile('stock.csv', content)
-    const [flag] = Object.keys(advised)
-    expect(notices).toContainEqual(expect.stringMatching(`"id", "note".* Use --${flag} `))
-    expect((await parseFile('stock.csv', content, advised)).rows).toEqual([['k1', 'x']])
-  })
-
-  test('does not warn about a header if the first row resembles the second', async () => {
-    expect((await parseFile('open.csv', 'key1,some\nkey2,words\n')).notices).toEqual([])
-  })
-
-  test('skips rows with an empty key, with a warning', async () => {
-    const { rows, notices } = await parseFile('open.csv', 'apple,1\n,2\n\n,\npear,3\n')
-    expect(rows.map(([key]) => key)).toEqual(['apple', 'pear'])
-    expect(notices).toEqual([expect.stringContaining('empty key')])
-  })
-
-  test('warns about extra columns that appear only at the end of a long file', async () => {
-    const lines = Array.from({ length: 20_000 }, (_, i) => `key ${i},${i}\n`)
-    const { size, notices } = await parseFile('long.csv', `${lines.join('')}last,1,2\n`)
-    expect(size).toBe(20_001)
-    expect(notices).toEqual([expect.stringContaining('up to 3 columns')])
-  })
-
-  test('does not treat decimal commas as delimiters', async () => {
-    const { rows } = await parseFile('prices.csv', 'Apfel;0,80\nBirne;1,20\n')
-    expect(rows).toEqual([
-      ['Apfel', '0,80'],
-      ['Birne', '1,20'],
-    ])
-  })
+test('any rows survive quoting or escaping, with any delimiter and line end', () => {
+  const unit = fc.constantFrom(...'aü1,;\t§"\\ \nN'.split(''))
+  const cell = fc.string({ unit, maxLength: 6 })
+  const table = fc.array(
+    fc.tuple(
+      cell.map((key) => `k${key}`),
+      cell,
+    ),
+    { minLength: 1, maxLength: 5 },
+  )
+  return fc.assert(
+    fc.asyncProperty(
+      table,
+      fc.constantFrom(',', ';', '\t', '§'),
+      fc.constantFrom('\n', '\r\n', '\r'),
+      fc.boolean(),
+      async (rows, delimiter, end, escapes) => {
+        const encode = (text: string): string =>
+          escapes ? text.replace(/[,;\t§"\\\n]/g, '\\$&') : `"${text.replaceAll('"', '""')}"`
+        const lines = rows.map((row) => `${row.map(encode).join(delimiter)}\n`)
+        const options = { delimiter, escapes, doubleEscapes: false, header: false }
+        const parsed = await parseFile('-', lines.join('').replaceAll('\n', end), options, 3)
+        expect(parsed.rows).toEqual(rows)
+      },
+    ),
+    { seed: 1, numRuns: 300 },
+  )
 })
 
 describe('an unreadable import file', () => {
@@ -443,7 +376,7 @@ describe('an unreadable import file', () => {
       fault: 'gzip-compressed',
       name: 'a.csv.gz',
       content: gzipSync('a,1\n'),
-      expected: /not a text file/,
+      expected: /decompress/,
     },
     {
       fault: 'invalid UTF-8',
@@ -512,8 +445,11 @@ describe('an export of cqlsh on Python 3.10 or later', () => {
     expect(rows.map(([, value]) => value)).toEqual(values)
   })
 
-  test.each([{}, { escapes: true }])('is rejected as ambiguous with the flags %j', (options) =>
-    expect(parseFile('a.csv', content, options)).rejects.toThrow(/line 4 .*--double-escapes/),
+  test.each([
+    [{}, { reason: 'escapes', line: 1 }],
+    [{ escapes: true }, { reason: 'double-escapes', line: 4 }],
+  ])('is refused as ambiguous with the flags %j', (options, refusal) =>
+    expect(open('a.csv', content, options)).rejects.toMatchObject(refusal),
   )
 
   test('is decoded once with --no-double-escapes', async () => {
@@ -546,33 +482,3 @@ test('every line of a file is counted once, under what became of it', () =>
       },
     ),
   ))
-
-test.each([
-  { oddity: 'spaces after the commas', content: '1, a\n2, b\n', options: {}, notice: /space/ },
-  {
-    oddity: 'spaces after the commas below its header',
-    content: 'id,n\n1, a\n2, b\n',
-    options: { header: true },
-    notice: /^line 2 .*space/,
-  },
-  {
-    oddity: 'a space before one chosen key',
-    content: '1,2,3\n4,5, 6\n',
-    options: { columns: '3,1' },
-    notice: /^line 2 .*space/,
-  },
-  {
-    oddity: 'a closing fence',
-    content: 'id,n\n1,2\n```\n',
-    options: { columns: 'id,n' },
-    notice: /^line 3 /,
-  },
-])('a file with $oddity gets a notice', async ({ content, options, notice }) => {
-  const { notices } = await parseFile('a.csv', content, options)
-  expect(notices).toEqual([expect.stringMatching(notice)])
-})
-
-test('a space inside quotes or in an unused column gets no notice', async () => {
-  const { notices } = await parseFile('a.csv', '1," 2", 3\n4," 5", 6\n', { columns: '1,2' })
-  expect(notices).toEqual([])
-})

@@ -1,187 +1,103 @@
-/**
- * Determines the format of an import file from the flags, or else from its name and first lines.
- */
+/** Determines the format of an import file from the flags, its name and its head. */
 import { findClosestName } from '../../../../base/closest-name.js'
 import { escapeText } from '../../../../base/escape-text.js'
 import { usageError } from '../../../../cli/failure.js'
-import { parseCells, CsvRecordReader } from './csv.js'
-import type { Line } from './lines.js'
+import { chooseDelimiter, parseDelimiterFlag } from './delimiter.js'
+import { countEscapings } from './escapes.js'
+import { findHeader } from './header.js'
 import type { FileOptions } from './options.js'
+import { isBlank, splitRecords, type Dialect, type FileRecord } from './records.js'
+import type { ByteSource } from './source.js'
 
-export interface FileFormat {
-  /** The cell separator. Undefined for a plain list in which each line is a key. */
-  readonly delimiter: string | undefined
-  /** Whether a backslash escapes what follows it. */
-  readonly hasEscapes: boolean
+export interface FileFormat extends Dialect {
   /** The number of leading lines to skip: the header and anything above it. */
   readonly skippedLines: number
-  /** The number of rows above the header that are skipped because they look like a title. */
-  readonly titleRows: number
-  /** Whether the user has specified where the data rows begin. */
-  readonly isHeaderKnown: boolean
-  /**
-   * Zero-based column indexes. If undefined, the first cell is the key and the rest of the line is
-   * the value.
-   */
+  /** Zero-based. If undefined, the first cell is the key and the rest of the line is the value. */
   readonly columns: readonly [key: number, value: number | undefined] | undefined
+  /** Whether the columns after the second are the empty ones that a spreadsheet adds. */
+  readonly isPadded: boolean
+  /** Whether the head shows that the text was not escaped twice. */
+  readonly isEscapedOnce: boolean
 }
-
-const DELIMITERS = [',', ';', '\t']
-const DELIMITER_NAMES: ReadonlyMap<string, string> = new Map([
-  ['comma', ','],
-  ['semicolon', ';'],
-  ['tab', '\t'],
-  ['\\t', '\t'],
-])
 
 /** The first line of some files made for Excel: it names the delimiter. */
-const EXCEL_SEPARATOR_LINE = /^sep=(.)$/i
+const EXCEL_SEPARATOR_LINE = /^sep=([^"\n])\n/i
 
 /**
- * @param lines the first lines of the file
- * @throws {CommandFailure} if the flags do not match these lines
+ * @param head the text at the start of the source
+ * @throws {CommandFailure} if the flags do not match the head, or leave it ambiguous
  */
-export function detectFormat(
-  name: string,
-  lines: readonly Line[],
-  options: FileOptions,
-): FileFormat {
-  const declaredDelimiter = EXCEL_SEPARATOR_LINE.exec(lines[0]?.text ?? '')?.[1]
-  const rest = declaredDelimiter === undefined ? lines : lines.slice(1)
-  const linesBeforeTable = lines.length - rest.length
-  const delimiter = detectDelimiter(
-    name,
-    rest,
-    declaredDelimiter === undefined ? options : { delimiter: declaredDelimiter, ...options },
-  )
+export function resolveFormat(source: ByteSource, head: string, options: FileOptions): FileFormat {
   const hasEscapes = options.escapes ?? options.doubleEscapes === true
-  const rows = parseRecords(rest, { delimiter, hasEscapes }).map(({ text, number }) => {
-    const cells = delimiter === undefined ? [] : parseCells(text, { delimiter, hasEscapes })
-    return { number, names: cells.map((cell) => cell.text.trim()) }
-  })
-  const isHeaderKnown = options.header !== undefined
-  // A row with only its first cell filled is a title, not the header.
-  const likelyHeader =
-    rows.find(({ names }) => options.header === true && names.slice(1).some(Boolean)) ?? rows[0]
-  const first =
-    options.header === true ? (likelyHeader?.number ?? linesBeforeTable) : linesBeforeTable
-  const titles = rows.filter(({ number }) => number < first).length
-  const format = { delimiter, hasEscapes, skippedLines: first, titleRows: titles, isHeaderKnown }
-  if (options.columns === undefined) return { ...format, columns: undefined }
-  if (delimiter === undefined)
-    throw usageError('--columns cannot be combined with --delimiter none.')
-  const requested = options.columns.split(',').map((each) => each.trim())
+  const requested = options.columns?.split(',').map((each) => each.trim()) ?? []
   if (requested.length > 2) throw usageError('--columns needs exactly two columns: KEY,VALUE.')
   const named = requested.filter((each) => !/^\d+$/.test(each))
-  // The header need not be the first row: there may be a title above it.
-  const findHeader = (hasColumn: (names: readonly string[], column: string) => boolean) =>
-    rows.find(({ names }) => named.length > 0 && named.every((each) => hasColumn(names, each)))
-  const header =
-    findHeader((names, column) => names.includes(column)) ??
-    findHeader((names, column) => findColumn(names, column) >= 0) ??
-    likelyHeader
-  // A header that was found by a name need not name all columns.
-  const width = (named.length > 0 ? rows : [header]).reduce(
-    (maxCount, row) => Math.max(maxCount, row?.names.length ?? 0),
-    0,
+  const declared = EXCEL_SEPARATOR_LINE.exec(head)?.[1]
+  const linesAbove = declared === undefined ? 0 : 1
+  const readHead = (delimiter: string | undefined): readonly FileRecord[] =>
+    splitRecords(source.hasMore ? head : `${head}\n`, { delimiter, hasEscapes })
+      .records.slice(linesAbove)
+      .filter((record) => !isBlank(record))
+  const findsColumns = (delimiter: string): boolean =>
+    named.length > 0 && findNamedHeader(readHead(delimiter), named) !== undefined
+  const delimiter =
+    options.delimiter === undefined
+      ? (declared ??
+        chooseDelimiter(source, head, { ...options, escapes: hasEscapes }, findsColumns))
+      : parseDelimiterFlag(options.delimiter)
+  if (delimiter === undefined && requested.length > 0)
+    throw usageError('--columns cannot be combined with --delimiter none.')
+  const records = readHead(delimiter)
+  const findHeaderRecord = (): FileRecord | undefined => {
+    if (named.length > 0)
+      return (
+        findNamedHeader(records, named) ??
+        records.find(({ cells }) => cells.length > 1) ??
+        records[0]
+      )
+    if (delimiter === undefined) return options.header === true ? records[0] : undefined
+    return findHeader(source.name, records, options.header)
+  }
+  const header = findHeaderRecord()
+  const skippedLines = header?.line ?? linesAbove
+  const rows = records.filter(({ line }) => line > skippedLines)
+  const width = records.reduce((most, { cells }) => Math.max(most, cells.length), 0)
+  const names = header ?? records[0]
+  const [key, value] = requested.map((each) =>
+    names === undefined ? 0 : resolveColumn(each, listNames(names), width, source.name),
   )
-  const [key = 0, value] = requested.map((each) =>
-    header ? resolveColumn(each, header.names, width, name) : 0,
+  return {
+    delimiter,
+    hasEscapes,
+    skippedLines,
+    columns: key === undefined ? undefined : [key, value],
+    isPadded: key === undefined && isPadded(rows),
+    isEscapedOnce: hasEscapes && rows.some(({ text, cells }) => countEscapings(text, cells) === 1),
+  }
+}
+
+function isPadded(rows: readonly FileRecord[]): boolean {
+  const width = rows[0]?.cells.length ?? 0
+  return (
+    width > 2 && rows.every(({ cells }) => cells.length === width && !cells.slice(2).some(Boolean))
   )
-  const columns = [key, value] as const
-  if (named.length === 0) return { ...format, columns }
-  // A column name identifies the header, so nothing above it is guessed to be a title.
-  const skippedLines = header?.number ?? linesBeforeTable
-  return { ...format, columns, skippedLines, titleRows: 0, isHeaderKnown: true }
 }
 
-/** Parses a few lines into records, dropping blank ones. */
-export function parseRecords(
-  lines: readonly Line[],
-  format: Pick<FileFormat, 'delimiter' | 'hasEscapes'>,
-): readonly Line[] {
-  const { delimiter, hasEscapes } = format
-  if (delimiter === undefined) return lines.filter((line) => !isBlank(line, format))
-  const records = new CsvRecordReader({ delimiter, hasEscapes })
-  const all = [...lines.flatMap((line) => records.pushLine(line)), ...records.flush()]
-  return all.filter((record) => !isBlank(record, format))
-}
-
-/**
- * Whether a record has only delimiters and whitespace, which is how spreadsheets write an empty
- * row.
- */
-export function isBlank({ text }: Line, { delimiter }: Pick<FileFormat, 'delimiter'>): boolean {
-  return (delimiter === undefined ? text : text.replaceAll(delimiter, '')).trim() === ''
-}
-
-/** Returns the other plausible delimiters that also occur in every line. */
-export function findAlternativeDelimiters(
-  delimiter: string | undefined,
-  lines: readonly Line[],
-): readonly string[] {
-  const all = delimiter === undefined ? [...DELIMITERS, '|', '='] : [...DELIMITERS, '|']
-  return all.filter((each) => each !== delimiter && splitsEveryRecord(lines, each))
-}
-
-function splitsEveryRecord(lines: readonly Line[], delimiter: string): boolean {
-  const records = parseRecords(lines, { delimiter, hasEscapes: false })
-  return records.length > 0 && countMultiCellRecords(records, delimiter) === records.length
-}
-
-function countMultiCellRecords(records: readonly Line[], delimiter: string): number {
-  return records.filter(({ text }) => parseCells(text, { delimiter, hasEscapes: false }).length > 1)
-    .length
-}
-
-function detectDelimiter(
-  name: string,
-  lines: readonly Line[],
-  { delimiter, columns }: FileOptions,
-): string | undefined {
-  if (delimiter !== undefined) return parseDelimiterFlag(delimiter)
-  if (/\.(tsv|tab)$/i.test(name)) return findCommonestDelimiter(lines, ['\t', ',', ';'])
-  const isTable = /\.csv$/i.test(name) || columns !== undefined
-  if (isTable) return findCommonestDelimiter(lines, DELIMITERS)
-  // A pipe has no file extension to go by.
-  return name === '-' && DELIMITERS.some((each) => splitsEveryRecord(lines, each))
-    ? findCommonestDelimiter(lines, DELIMITERS)
-    : undefined
-}
-
-function parseDelimiterFlag(delimiter: string): string | undefined {
-  if (delimiter === 'none') return undefined
-  const resolved = DELIMITER_NAMES.get(delimiter.toLowerCase()) ?? delimiter
-  if (resolved.length === 1 && !/["\r\n]/.test(resolved)) return resolved
-  const given = JSON.stringify(delimiter)
-  throw usageError(`--delimiter ${given} is invalid: use a single character, tab or none.`)
-}
-
-/**
- * Returns the delimiter that splits the most lines. A tie goes to the first candidate, unless that
- * is a decimal comma as in `apple;0,80`.
- */
-function findCommonestDelimiter(lines: readonly Line[], delimiters: readonly string[]): string {
-  const counts = delimiters.map((each) => {
-    return countMultiCellRecords(parseRecords(lines, { delimiter: each, hasEscapes: false }), each)
-  })
-  const maxCount = Math.max(...counts)
-  const tied = delimiters.filter((_, i) => counts[i] === maxCount)
-  const [first = ','] = tied
-  const decimalCommaAlternative = tied.find(
-    (each) => first === ',' && hasOnlyDecimalCommas(lines, each),
+/** Returns the first record with these names. There may be a title above it. */
+function findNamedHeader(
+  records: readonly FileRecord[],
+  named: readonly string[],
+): FileRecord | undefined {
+  const find = (hasColumn: (names: readonly string[], column: string) => boolean) =>
+    records.find((record) => named.every((each) => hasColumn(listNames(record), each)))
+  return (
+    find((names, column) => names.includes(column)) ??
+    find((names, column) => findColumn(names, column) >= 0)
   )
-  return maxCount === 0 ? first : (decimalCommaAlternative ?? first)
 }
 
-/** Whether every comma is a decimal comma: between digits, and after the given delimiter. */
-function hasOnlyDecimalCommas(lines: readonly Line[], delimiter: string): boolean {
-  return lines.every(({ text }) => {
-    const comma = text.indexOf(',')
-    if (comma < 0) return true
-    const before = text.indexOf(delimiter)
-    return before >= 0 && before < comma && !/(^|\D),|,(\D|$)/.test(text)
-  })
+function listNames({ cells }: FileRecord): string[] {
+  return cells.map((cell) => cell.trim())
 }
 
 /**

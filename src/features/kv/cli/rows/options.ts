@@ -9,7 +9,7 @@ export interface KvOptions extends QueryOptions {
   readonly fencingToken?: string
 }
 
-/** The format of an import file. Omitted options are guessed from the file. */
+/** The format of an import file. An input is refused if an omitted option is not evident. */
 export interface FileOptions {
   /** Whether the first row names the columns. */
   readonly header?: boolean

@@ -1,7 +1,4 @@
-/**
- * Reads the bytes of a file or a pipe; `-` is standard input. A file can be read twice, a pipe
- * cannot.
- */
+/** Reads the bytes of a file or a pipe; `-` is standard input. */
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
@@ -10,23 +7,19 @@ import { errorCodes } from '../../../../base/error-details.js'
 import type { CommandContext } from '../../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../../cli/failure.js'
 
-/**
- * The size of the prefix from which encoding and format are guessed. It holds hundreds of typical
- * rows.
- */
+/** The size of the prefix that decides the format. It holds hundreds of typical rows. */
 const HEAD_BYTES = 64 * 1024
 const CHUNK_BYTES = 256 * 1024
 
 export interface ByteSource {
   /** The name to use in messages. */
   readonly name: string
-  /** The first bytes. */
+  /** The first bytes: the same number for a file and for a pipe. */
   readonly head: Uint8Array
   /** Whether more bytes follow the head. */
   readonly hasMore: boolean
-  /** Whether `bytes` can be called more than once. */
-  readonly isRereadable: boolean
-  /** All bytes, the head included. */
+  readonly isPipe: boolean
+  /** All bytes, the head included. A pipe that is longer than its head can be read only once. */
   readonly bytes: () => AsyncIterable<Uint8Array>
 }
 
@@ -49,7 +42,7 @@ export async function openSource(
   const bytes = (): AsyncGenerator<Uint8Array, void> =>
     withReadErrors(name, createReadStream(path, { highWaterMark: CHUNK_BYTES }))
   if (!isFile) return openPipe(name, bytes())
-  const source = { name, isRereadable: true, bytes }
+  const source = { name, isPipe: false, bytes }
   for await (const first of bytes())
     return { ...source, head: first.subarray(0, HEAD_BYTES), hasMore: first.length > HEAD_BYTES }
   return { ...source, head: new Uint8Array(), hasMore: false }
@@ -67,7 +60,7 @@ async function openPipe(name: string, input: AsyncIterable<Uint8Array>): Promise
   const chunks = withReadErrors(name, input)
   const first: Uint8Array[] = []
   let hasMore = true
-  for (let size = 0; hasMore && size < HEAD_BYTES; size += first.at(-1)?.length ?? 0) {
+  for (let size = 0; hasMore && size <= HEAD_BYTES; size += first.at(-1)?.length ?? 0) {
     const next = await chunks.next()
     if (next.done === true) hasMore = false
     else first.push(next.value)
@@ -76,7 +69,7 @@ async function openPipe(name: string, input: AsyncIterable<Uint8Array>): Promise
     yield* first
     yield* chunks
   }
-  return { name, head: Buffer.concat(first), hasMore, isRereadable: false, bytes }
+  return { name, head: Buffer.concat(first).subarray(0, HEAD_BYTES), hasMore, isPipe: true, bytes }
 }
 
 async function* withReadErrors(

@@ -1,0 +1,115 @@
+/** Chooses the delimiter of an import file from the flags, its extension and its head. */
+import { extname } from 'node:path'
+import { usageError } from '../../../../cli/failure.js'
+import type { FileOptions } from './options.js'
+import { InputRefusal } from './refusal.js'
+import type { ByteSource } from './source.js'
+
+const DELIMITERS = [',', ';', '\t']
+const DELIMITER_NAMES: ReadonlyMap<string, string> = new Map([
+  ['comma', ','],
+  ['semicolon', ';'],
+  ['tab', '\t'],
+  ['\\t', '\t'],
+])
+/** A cell that is quoted correctly with any of the delimiters. */
+const QUOTED_CELL = /(?<=^|[,;\t])"[^"]*(?:""[^"]*)*"(?=[,;\t]|$)/gm
+
+/** @returns undefined for `none` */
+export function parseDelimiterFlag(delimiter: string): string | undefined {
+  if (delimiter === 'none') return undefined
+  const resolved = DELIMITER_NAMES.get(delimiter.toLowerCase()) ?? delimiter
+  if (resolved.length === 1 && !/["\r\n]/.test(resolved)) return resolved
+  const given = JSON.stringify(delimiter)
+  throw usageError(`--delimiter ${given} is invalid: use a single character, tab or none.`)
+}
+
+/**
+ * Returns the delimiter that splits the most lines, or undefined for a list of keys.
+ *
+ * @param head the text at the start of the source
+ * @param findsColumns whether a delimiter yields the names in `--columns`
+ * @throws {InputRefusal} if the input is JSON, or two readings are plausible
+ */
+export function chooseDelimiter(
+  { name, isPipe, hasMore }: ByteSource,
+  head: string,
+  { columns, escapes }: FileOptions,
+  findsColumns: (delimiter: string) => boolean,
+): string | undefined {
+  const firstLine = head.slice(0, Math.max(0, head.search(/\S/))).split('\n').length
+  if (isJson(head)) throw new InputRefusal(name, 'json', firstLine, JSON_PROBLEM)
+  const refuse = (problem: string, ...choices: readonly string[]): InputRefusal => {
+    const flags = choices.map((each) => `--delimiter ${formatFlag(each)}`).join(' or ')
+    return new InputRefusal(name, 'delimiter', firstLine, `starts ${problem}. Use ${flags}.`)
+  }
+  const lines = listUnquotedLines(head, hasMore, escapes === true)
+  const count = (delimiter: string): number =>
+    lines.filter((line) => splits(line, delimiter)).length
+  const splitsAll = (delimiter: string): boolean =>
+    lines.length > 0 && count(delimiter) === lines.length
+  const extension = extname(name).toLowerCase()
+  const isTsv = extension === '.tsv' || extension === '.tab'
+  if (isTsv && count('\t') > 0) return '\t'
+  const naming = DELIMITERS.filter(findsColumns)
+  const candidates = naming.length > 0 ? naming : DELIMITERS
+  const most = Math.max(...candidates.map(count))
+  const [best = ',', rival] = candidates.filter((each) => count(each) === most)
+  if (!isTsv && extension !== '.csv' && columns === undefined) {
+    if (extension !== '' || !(isPipe || name === '/dev/stdin')) {
+      // Spreadsheets and MySQL give tables with tabs the extension .txt.
+      if (splitsAll('\t')) throw refuse('a list of keys, but each has a tab', '\t', 'none')
+      return undefined
+    }
+    if (most <= lines.length / 2) return undefined
+    if (most < lines.length)
+      throw refuse('a table or a list: most lines split, but not all', best, 'none')
+  }
+  if (most === 0 && splitsAll('|')) throw refuse('a table with one column, or with bars', best, '|')
+  if (most > 0 && rival !== undefined)
+    throw refuse('a table with two possible delimiters', best, rival)
+  return most === 0 && isTsv ? '\t' : best
+}
+
+/** Returns the complete records that are not empty, without their quoted or escaped text. */
+function listUnquotedLines(head: string, hasMore: boolean, hasEscapes: boolean): string[] {
+  const text = (hasEscapes ? head.replace(/\\[^]/g, '_') : head).replace(QUOTED_CELL, '_')
+  // The head may end within a quoted cell, whose lines are no records.
+  const lines = (hasMore ? text.replace(/(?<=^|[,;\t])"(?:[^"]|"")*$(?![^])/m, '') : text).split(
+    /[\n\r]/,
+  )
+  const complete = hasMore && lines.length > 1 ? lines.slice(0, -1) : lines
+  return complete.filter((line) => /[^\s,;]/.test(line))
+}
+
+/** A decimal comma after another delimiter, as in `apple;0,80`, does not split. */
+function splits(line: string, delimiter: string): boolean {
+  const other = line.search(/[;\t]/)
+  if (delimiter !== ',' || other < 0) return line.includes(delimiter)
+  return line.slice(0, other).includes(',') || /\D,|,(?!\d)/.test(line.slice(other))
+}
+
+const JSON_PROBLEM =
+  'starts JSON, which is not supported. Convert it to KEY,VALUE lines, for example with @csv of jq. ' +
+  'If each line is a key, use --delimiter none.'
+
+/** Whether the text starts like a JSON document or JSON Lines. A key such as `[1]` or `{a}` does not. */
+function isJson(head: string): boolean {
+  const text = head.trimStart()
+  if (/^[[{][\s[{]*"/.test(text)) return true
+  const [firstLine = ''] = text.split('\n', 1)
+  return [text, firstLine].some((each) => each.includes(',') && isJsonArray(each))
+}
+
+function isJsonArray(text: string): boolean {
+  try {
+    return Array.isArray(JSON.parse(text))
+  } catch {
+    return false
+  }
+}
+
+function formatFlag(delimiter: string): string {
+  if (delimiter === 'none') return delimiter
+  return delimiter === '\t' ? 'tab' : `'${delimiter}'`
+}

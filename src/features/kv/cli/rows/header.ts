@@ -1,0 +1,73 @@
+/** Finds the header of a table whose columns the flags do not name. */
+import { escapeText, truncateText } from '../../../../base/escape-text.js'
+import { isFilled, type FileRecord } from './records.js'
+import { InputRefusal } from './refusal.js'
+
+/** How many records at the top of a file are searched for a header. */
+const MAX_LEADING_RECORDS = 20
+/** How many characters of a line are quoted in a refusal. */
+const MAX_QUOTED_CHARS = 60
+const USUAL_KEY_NAME = /^(?:key|id|uuid|name|\w+[_ ]id)$/i
+const NAME_THE_COLUMNS = 'Use --columns with a name from the header, as in --columns NAME,2'
+
+/**
+ * Returns the record that `--header` stands for.
+ *
+ * @param records the first records that are not blank
+ * @param flag true for `--header`, false for `--no-header`
+ * @throws {InputRefusal} if it is unclear whether a record is data
+ */
+export function findHeader(
+  name: string,
+  records: readonly FileRecord[],
+  flag: boolean | undefined,
+): FileRecord | undefined {
+  if (flag === false) return undefined
+  const leading = records.slice(0, MAX_LEADING_RECORDS)
+  const refuse = ({ line, text }: FileRecord, problem: string): InputRefusal => {
+    const quoted = escapeText(truncateText(text, MAX_QUOTED_CHARS))
+    return new InputRefusal(name, 'header', line, `(${quoted}) ${problem}.`)
+  }
+  // Titles, dates and remarks above a table fill fewer cells than its header.
+  const widths = leading.map(({ cells }) => cells.filter(isFilled).length)
+  const widest = widths.indexOf(Math.max(...widths))
+  const first = Math.max(
+    0,
+    leading.findIndex(({ cells }) => cells.slice(1).some(isFilled)),
+  )
+  const apparent = leading.find(
+    (record, i) => [first, widest].includes(i) && looksLikeHeader(record, leading.slice(i + 1)),
+  )
+  const [above, header] = [leading[first - 1], leading[first]]
+  if (apparent !== undefined && apparent !== header)
+    throw refuse(
+      apparent,
+      `looks like a header below a title. ${NAME_THE_COLUMNS}, or --no-header if all lines are data`,
+    )
+  if (flag === undefined) {
+    if (apparent === undefined) return undefined
+    throw refuse(
+      apparent,
+      'looks like a header. Use --header to skip it, or --no-header if it is data',
+    )
+  }
+  const isBelowText = above !== undefined && above.line + above.lineCount === header?.line
+  if (isBelowText && apparent === undefined)
+    throw refuse(header, `may be data, or a header below a title. ${NAME_THE_COLUMNS}`)
+  return header
+}
+
+/**
+ * Whether a record has only words, and either the usual ones or a word without digits above a column
+ * in which each cell has some. Words above words, as in `alice,admin`, are data.
+ */
+function looksLikeHeader({ cells }: FileRecord, below: readonly FileRecord[]): boolean {
+  const names = cells.map((cell) => cell.trim())
+  if (!names.filter(isFilled).every((each) => /\p{L}/u.test(each) && !/["\\{]/.test(each)))
+    return false
+  if (USUAL_KEY_NAME.test(names[0] ?? '')) return true
+  return names.some((each, column) => {
+    const values = below.map((record) => record.cells[column] ?? '').filter(isFilled)
+    return /^\D+$/.test(each) && values.length > 0 && values.every((value) => /\d/.test(value))
+  })
+}

@@ -1,0 +1,130 @@
+/** Splits the text of an import file into records, each with its line number and its source text. */
+import { parseCsv, quoteCell } from './csv.js'
+import { maskEscapes, unmaskEscapes } from './escapes.js'
+import { MAX_LINE_LENGTH } from './lines.js'
+import { InputRefusal } from './refusal.js'
+
+export interface Dialect {
+  /** Undefined for a list, in which each line is a key. */
+  readonly delimiter: string | undefined
+  /** Whether a backslash escapes what follows it, as in the exports of databases. */
+  readonly hasEscapes: boolean
+}
+
+export interface FileRecord {
+  /** The number of its first line, from 1. */
+  readonly line: number
+  readonly lineCount: number
+  readonly text: string
+  /** Without enclosing quotes, but with their escapes. */
+  readonly cells: readonly string[]
+  /** What follows the first cell and its delimiter, as it is written. */
+  readonly rest: string
+}
+
+/**
+ * Yields the records that each chunk completes.
+ * @throws {InputRefusal} if a quote is not closed, or a record is too long
+ */
+export async function* readRecords(
+  name: string,
+  chunks: AsyncIterable<string>,
+  dialect: Dialect,
+): AsyncGenerator<readonly FileRecord[], void> {
+  let pending = ''
+  let line = 1
+  const take = (text: string): readonly FileRecord[] => {
+    const { records, remainder } = splitRecords(text, dialect, line)
+    const swallowing = records.find((record) => swallowsLines(record, dialect))
+    if (swallowing !== undefined) throw refuseQuote(name, swallowing.line, swallowing.text)
+    for (const { lineCount } of records) line += lineCount
+    pending = remainder
+    return records
+  }
+  for await (const chunk of chunks) {
+    yield take(pending + chunk)
+    if (pending.length <= MAX_LINE_LENGTH) continue
+    if (pending.includes('\n')) throw refuseQuote(name, line, pending)
+    throw new InputRefusal(name, 'length', line, 'exceeds the maximum row size.')
+  }
+  if (pending !== '') yield take(`${pending}\n`)
+  if (pending === '') return
+  if (pending.includes('"')) throw refuseQuote(name, line, pending)
+  throw new InputRefusal(name, 'escapes', line, 'ends in a backslash, as if the input was cut off.')
+}
+
+/** Returns the records that end in `text`, and the text after them. */
+export function splitRecords(
+  text: string,
+  { delimiter, hasEscapes }: Dialect,
+  firstLine = 1,
+): { readonly records: readonly FileRecord[]; readonly remainder: string } {
+  const isMasked = hasEscapes && delimiter !== undefined
+  const unmask = (each: string): string => (isMasked ? unmaskEscapes(each, delimiter) : each)
+  // MySQL does not escape a CR within a value.
+  const lineEnds = isMasked ? ['\n'] : ['\n', '\r']
+  const linePattern = isMasked ? /\n/g : /[\n\r]/g
+  const source = isMasked ? maskEscapes(text, delimiter) : text
+  const complete = source.slice(0, Math.max(...lineEnds.map((end) => source.lastIndexOf(end))) + 1)
+  const table =
+    delimiter === undefined
+      ? complete
+          .split(linePattern)
+          .slice(0, -1)
+          .map((key) => [key])
+      : parseCsv(complete, delimiter, lineEnds)
+  const ends = [...complete.matchAll(linePattern)].map(({ index }) => index)
+  let [start, endCount, line] = [0, 0, firstLine]
+  const records = table.map((cells): FileRecord => {
+    endCount += cells.join('').split(linePattern).length
+    const end = ends[endCount - 1] ?? complete.length
+    const written = source.slice(start, end)
+    const original = unmask(written)
+    const record = {
+      line,
+      lineCount: original.split('\n').length,
+      text: original,
+      cells: cells.map(unmask),
+      rest: delimiter === undefined ? '' : unmask(sliceAfterKey(written, cells, delimiter)),
+    }
+    start = end + 1
+    line += record.lineCount
+    return record
+  })
+  return { records, remainder: unmask(source.slice(start)) }
+}
+
+function sliceAfterKey(text: string, [key = '']: readonly string[], delimiter: string): string {
+  return text.split(delimiter).slice(key.split(delimiter).length).join(delimiter)
+}
+
+/** Whether a cell spans lines without being quoted correctly, so that a later row's quote ended it. */
+function swallowsLines(
+  { text, cells }: FileRecord,
+  { delimiter = '', hasEscapes }: Dialect,
+): boolean {
+  if (!/[\n\r]/.test(text)) return false
+  const mask = (each: string): string => (hasEscapes ? maskEscapes(each, delimiter) : each)
+  const lineEnd = hasEscapes ? /\n/ : /[\n\r]/
+  return cells.map(mask).some((cell) => lineEnd.test(cell) && !mask(text).includes(quoteCell(cell)))
+}
+
+function refuseQuote(name: string, line: number, text: string): InputRefusal {
+  const escapes = text.includes('\\"') ? ' If \\" stands for a quote, use --escapes.' : ''
+  const advice = 'Close it. If it is data, enclose its cell in quotes, and double those within.'
+  return new InputRefusal(
+    name,
+    'quote',
+    line,
+    `has a quote that is not closed. ${advice}${escapes}`,
+  )
+}
+
+/** Whether a record has only whitespace in its cells, which is how spreadsheets write an empty row. */
+export function isBlank({ cells }: FileRecord): boolean {
+  return !cells.some(isFilled)
+}
+
+export function isFilled(cell: string): boolean {
+  return cell.trim() !== ''
+}
