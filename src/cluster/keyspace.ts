@@ -3,7 +3,8 @@
  * caller may specify a replication; the default is three replicas in every datacenter.
  */
 import { findClosestName } from '../base/closest-name.js'
-import { findIntendedName, splitDatacenterFactor } from '../base/datacenter-names.js'
+import { findIntendedName } from '../base/datacenter-names.js'
+import { formatReplicationError, parseReplicationOption } from '../base/replication-option.js'
 import { getPlacement, getAdHocPlacement, type Placement } from '../ring/placement.js'
 import {
   describeReplication,
@@ -97,34 +98,21 @@ export function parseKeyspace(
     }
   }
   const dcs = [...new Set(ring.members.map(({ dc }) => dc))].sort()
-  const replication = parseReplicationOption(spec ?? String(DEFAULT_REPLICATION_FACTOR), dcs)
+  const replication = resolveReplication(spec ?? String(DEFAULT_REPLICATION_FACTOR), dcs)
   if (typeof replication === 'string') return { kind: 'refused', says: replication }
   const from = spec === undefined ? 'default' : 'asked'
   return { kind: 'keyspace', keyspace: { name, replication, from } }
 }
 
 /** @returns the replication, or an error message if the text is invalid */
-function parseReplicationOption(text: string, dcs: readonly string[]): Replication | string {
-  const [, factorText] = /^simple:(.*)$/i.exec(text) ?? []
-  if (factorText !== undefined) {
-    const factor = parseFactor(factorText)
-    return factor === undefined ? formatReplicationError(text) : { kind: 'simple', factor }
-  }
-  if (!text.includes('=')) {
-    const factor = parseFactor(text)
-    const factors = factor && new Map(dcs.map((dc) => [dc, factor]))
-    return factors === undefined ? formatReplicationError(text) : { kind: 'network', factors }
-  }
-  return parseNetworkReplication(text, dcs)
-}
-
-function parseNetworkReplication(text: string, dcs: readonly string[]): Replication | string {
+function resolveReplication(text: string, dcs: readonly string[]): Replication | string {
+  const options = parseReplicationOption(text, dcs)
+  if (typeof options === 'string') return options
   const factors = new Map<string, ReplicationFactor>()
-  for (const part of text.split(',')) {
-    const [dc = '', factorText = ''] = splitDatacenterFactor(part, dcs) ?? []
+  for (const [dc, factorText] of Object.entries(options)) {
     const factor = parseFactor(factorText)
-    if (factor === undefined) return formatReplicationError(part)
-    if (factors.has(dc)) return `${dc} is named twice in the replication`
+    if (factor === undefined) return formatReplicationError(text)
+    if (dc === 'replication_factor') return { kind: 'simple', factor }
     if (!dcs.includes(dc) && (factor.all > 0 || findIntendedName(dc, dcs) !== undefined)) {
       const closest = findClosestName(dc, dcs)
       const hint =
@@ -134,8 +122,4 @@ function parseNetworkReplication(text: string, dcs: readonly string[]): Replicat
     factors.set(dc, factor)
   }
   return { kind: 'network', factors }
-}
-
-function formatReplicationError(text: string): string {
-  return `${JSON.stringify(text)} is not a valid replication: expected a value such as 3, dc1=3,dc2=2 or simple:3`
 }

@@ -5,11 +5,8 @@
 import * as v from 'valibot'
 import { escapeText } from '../../../base/escape-text.js'
 import { groupBy } from '../../../base/group-by.js'
+import { parseReplicationOption } from '../../../base/replication-option.js'
 import { usageError } from '../../../cli/failure.js'
-import {
-  formatReplicationError,
-  parseReplicationFactors,
-} from '../../../client/replication-factors.js'
 import { DEFAULT_REPLICATION_FACTOR } from '../../../cluster/keyspace.js'
 import type { Quorums } from '../../../reports/cluster-description.js'
 import {
@@ -208,8 +205,8 @@ function withWeights(nodes: readonly NodeWithTokens[], strategy: Strategy): Node
 
 /** @param text `3` for every datacenter, `dc1=3,dc2=2` or `simple:3` */
 function parseFactors(text: string, dcs: readonly string[]): ReplicationOptions {
-  const factors = parseReplicationFactors(text, dcs)
-  if (factors === undefined) throw usageError(escapeText(formatReplicationError(text)))
+  const factors = parseReplicationOption(text, dcs)
+  if (typeof factors === 'string') throw usageError(escapeText(`--replication: ${factors}.`))
   return factors
 }
 

@@ -6,11 +6,8 @@ import { toCommandLabel } from '../../../../base/change-labels.js'
 import { escapeText } from '../../../../base/escape-text.js'
 import { shellQuote } from '../../../../base/shell-quote.js'
 import type { NodeResponse } from '../../../../client/response-schemas.js'
-import {
-  listDataDatacenters,
-  parseReplicationFactors,
-  formatReplicationError,
-} from '../../../../client/replication-factors.js'
+import { parseReplicationOption } from '../../../../base/replication-option.js'
+import { listDataDatacenters } from '../../../../client/replication-factors.js'
 import { buildHttpRequest, type HttpRequestSpec } from '../../../../client/route-types.js'
 import type { ChangeBody } from '../../../../client/request-schemas.js'
 
@@ -236,13 +233,13 @@ export function keyspaceDraft(
     request: ({ values }) => {
       const named = values['name'] ?? name
       const wanted = (values['replication'] ?? '').trim().replaceAll(/ *= */g, '=')
-      const factors = parseReplicationFactors(wanted, dcs)
+      const factors = parseReplicationOption(wanted, dcs)
       const request = createRingRequest(
-        { kind, keyspace: named, replication: factors ?? {} },
+        { kind, keyspace: named, replication: typeof factors === 'string' ? {} : factors },
         formatCommand('keyspace', kind, named, '--replication', wanted),
       )
-      if (factors === undefined)
-        return { ...request, problem: `Replication factor: ${formatReplicationError(wanted)}` }
+      if (typeof factors === 'string')
+        return { ...request, problem: `Replication factor: ${factors}.` }
       return /^\w{1,48}$/.test(named)
         ? request
         : { ...request, problem: 'The name must have 1 to 48 letters, digits and underscores.' }
