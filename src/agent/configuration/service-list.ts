@@ -1,65 +1,51 @@
 /**
- * Splits the setting `service` into services. A line break always separates two. A comma can also
- * occur in a value, even without quotes. A comma therefore separates
- * only if it is outside quotes, an address or nothing follows, and none of these rules applies:
- *
- * | After | The comma stays in the value if it precedes | Example |
- * |---|---|---|
- * | any unquoted value | a name with a dot | `text.peers=a.example:1,b.example:2` |
- * | an unquoted command | an address with a further argument | `command=ping a,b:1 --fast` |
- * | an unquoted command | the next item of a list of endpoints | `command=etcdctl e1:2379,e2:2379` |
- *
- * Quoting the value, or writing one service per line, avoids the ambiguity.
+ * Splits the setting `service` into services. A line break always separates two. A comma does if it
+ * is outside quotes, and an address or nothing follows. It stays in an unquoted value before a name
+ * with a dot, as in `text.peers=a.example:1,b.example:2`. An unquoted command takes the rest of its
+ * line, so such a comma in it is refused: the address may be an argument or another service.
  */
-import { isLoopback } from '../../base/address.js'
 import {
   COMMAND_PREFIX,
   isBlank,
   matchQuotedOption,
   startsWithSeparator,
-  startsWithService,
 } from './service-syntax.js'
 
-export function splitServiceList(list: string): string[] {
-  return list.split('\n').flatMap(splitLine)
-}
-
-function splitLine(line: string): string[] {
+export function splitServiceList(list: string): string[] | { readonly problem: string } {
   const services: string[] = []
-  let start = 0
-  for (;;) {
-    const end = findEndOfService(line, start)
-    services.push(line.slice(start, end))
-    if (end === line.length) return services
-    start = end + 1
-  }
+  for (const line of list.split('\n'))
+    for (let start = 0; start <= line.length;) {
+      const { end, isInCommand } = findEndOfService(line, start)
+      if (isInCommand && !isBlank(line.slice(end + 1)))
+        return { problem: describeAmbiguousComma(line.slice(end)) }
+      services.push(line.slice(start, end))
+      start = end + 1
+    }
+  return services
 }
 
-/** Returns the offset of the comma that ends the service at `start`, or the length of the line. */
-function findEndOfService(line: string, start: number): number {
+function describeAmbiguousComma(rest: string): string {
+  return (
+    `${JSON.stringify(rest)} may be part of the command, or another service; ` +
+    "put the command in quotes, as in command='check a:1,b:2', or give each service its own flag or line"
+  )
+}
+
+/** Finds the comma that may end the service at `start`, or else the end of the line. */
+function findEndOfService(line: string, start: number): { end: number; isInCommand: boolean } {
   const folded = foldCase(line)
   let isInCommand = false
-  let offset = start
-  while (offset < line.length) {
+  for (let offset = start; offset < line.length; offset++) {
     const rest = folded.slice(offset)
-    const isWordStart = /\s/.test(line.charAt(offset - 1))
-    const quoted = isWordStart ? matchQuotedOption(rest) : undefined
-    if (quoted !== undefined) {
-      offset += quoted.length
-      continue
-    }
-    if (isWordStart && rest.startsWith(COMMAND_PREFIX)) isInCommand = true
-    if (startsWithSeparator(rest)) {
-      const before = line.slice(start, offset)
-      const after = line.slice(offset + 1)
-      const isInValue = isInCommand
-        ? continuesCommand(before, after)
-        : continuesValue(before, after)
-      if (!isInValue) return offset
-    }
-    offset++
+    const isOptionStart = /\s/.test(line.charAt(offset - 1))
+    const quoted = isOptionStart ? matchQuotedOption(rest) : undefined
+    if (quoted !== undefined) offset += quoted.length - 1
+    else if (isOptionStart && rest.startsWith(COMMAND_PREFIX)) isInCommand = true
+    else if (startsWithSeparator(rest))
+      if (isInCommand || !continuesValue(line.slice(start, offset), rest.slice(1)))
+        return { end: offset, isInCommand }
   }
-  return line.length
+  return { end: line.length, isInCommand }
 }
 
 /** Separators are recognized in any letter case. Changing only ASCII preserves the offsets. */
@@ -67,37 +53,7 @@ function foldCase(text: string): string {
   return text.replace(/[A-Z]/g, (letter) => letter.toLowerCase())
 }
 
-/** Whether the comma between `before` and `after` is part of an option's unquoted value. */
+/** Whether a comma stands between an option's unquoted value and a name with a dot, which is a host. */
 function continuesValue(before: string, after: string): boolean {
-  const isAfterUnquotedValue = /=[^\s'"]*$/.test(before)
-  return isAfterUnquotedValue && startsWithDottedName(after)
-}
-
-/** Whether the comma between `before` and `after` is part of an unquoted command. */
-function continuesCommand(before: string, after: string): boolean {
-  if (isBlank(after)) return false
-  return (
-    startsWithDottedName(after.trimStart()) ||
-    !startsWithService(foldCase(after)) ||
-    isInEndpointList(before, after)
-  )
-}
-
-/** A name such as `a.example` is taken for a host, not a service. */
-function startsWithDottedName(text: string): boolean {
-  return /^[\w-]*\./.test(text)
-}
-
-/** Captures the host of a final `HOST:PORT`. A range such as `80:90` has none. */
-const LAST_ENDPOINT_PATTERN = /(?<![\w.-])((?!\d+:)[\w.-]+|\[[\da-f:]+\]):\d+$/i
-/** Captures the host of an initial `HOST:PORT` that has no options. */
-const NEXT_ENDPOINT_PATTERN = /^([\w-]+):\d+\s*(?:,|$)/
-
-/** Whether the comma stands between two `HOST:PORT`. */
-function isInEndpointList(before: string, after: string): boolean {
-  const previousHost = LAST_ENDPOINT_PATTERN.exec(before)?.[1]
-  const nextHost = NEXT_ENDPOINT_PATTERN.exec(after)?.[1]
-  if (previousHost === undefined || nextHost === undefined) return false
-  // In `curl localhost:80,web:81`, `web` is a service: lists do not mix loopback with other hosts.
-  return !isLoopback(previousHost) || isLoopback(nextHost)
+  return /=[^\s'"]*$/.test(before) && /^[\w-]*\./.test(after)
 }

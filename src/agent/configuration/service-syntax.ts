@@ -64,17 +64,6 @@ export function startsWithSeparator(text: string): boolean {
   return isBlank(rest) || ADDRESS_PATTERN.test(rest)
 }
 
-/** Whether `text` starts with an address that is followed by an option, a comma or nothing. */
-export function startsWithService(text: string): boolean {
-  const address = ADDRESS_PATTERN.exec(text)?.[0]
-  if (address === undefined) return false
-  const rest = text.slice(address.length)
-  const next = rest.trimStart()
-  return (
-    next === '' || next.startsWith(',') || next.startsWith(COMMAND_PREFIX) || startsWithOption(rest)
-  )
-}
-
 export function isBlank(text: string): boolean {
   return text.trim() === ''
 }

@@ -17,38 +17,37 @@ test.each([
   { list: 'web:80, db:10.0.0.1:5432\nlast:1,', services: ['web:80', 'db:10.0.0.1:5432', 'last:1'] },
   { list: 'web:80 tag=a,3d:90', services: ['web:80 tag=a', '3d:90'] },
   { list: 'web:80,a.b:90 tag=x, c.d:91', services: ['web:80', 'a.b:90 tag=x', 'c.d:91'] },
-  { list: 'a:1 command=ctl e1:2,b:2 tag=x', services: ['a:1 command=ctl e1:2', 'b:2 tag=x'] },
   { list: 'a:1 tag="x",b.c:2', services: ['a:1 tag="x"', 'b.c:2'] },
   { list: 'web:80 tag=a,b', services: ['web:80 tag=a,b'] },
-  {
-    list: 'a:1 command=ctl --to=e1:2,e2:3\nb:2',
-    services: ['a:1 command=ctl --to=e1:2,e2:3', 'b:2'],
-  },
+  { list: 'a:1 command=ctl x,y,\nb:2', services: ['a:1 command=ctl x,y', 'b:2'] },
   { list: 'a:1 text.to="e1:2,e2:3",b:2', services: ['a:1 text.to="e1:2,e2:3"', 'b:2'] },
   { list: "a:1 command='ctl e1:2,e2:3',b:2", services: ["a:1 command='ctl e1:2,e2:3'", 'b:2'] },
   { list: 'a:1 tag="x command=y",b:2', services: ['a:1 tag="x command=y"', 'b:2'] },
   { list: "a:1 tag=it's,b:2 tag=it's", services: ["a:1 tag=it's", "b:2 tag=it's"] },
-])(
-  'the service list $list is split outside quotes and lists of endpoints',
-  ({ list, services }) => {
-    expect(configurationOf({ service: list }).service).toEqual(services)
-  },
-)
+])('the service list $list is split outside quotes', ({ list, services }) => {
+  expect(configurationOf({ service: list }).service).toEqual(services)
+})
 
 test.each([
   'kafka-topics --bootstrap-server k1,k2:9092 --list',
-  'kafka-topics --list --bootstrap-server localhost:9092,localhost:9093',
-  'etcdctl endpoint health --endpoints=http://e1:2379,http://e2:2379',
-  'mongosh mongodb://10.0.0.1:27017,m2:27017,m3:27017',
-  'check --peers [fd00::1]:7000,n2:7000',
-])('the hosts in the command %s do not start another service', (command) => {
+  'etcdctl --endpoints=e1:2379,e2:2379',
+  'check a.example,b.example:2',
+  'curl localhost:80, web:81 tag=x',
+])('the command %s is refused, unless it is quoted or an item of a list', (command) => {
+  expect(() => parseServices(`db:1 command=${command}`)).toThrow(/service: .*command='/)
+  for (const service of [`db:1 command='${command}'`, [`db:1 command=${command}`]])
+    expect(parseServices(service)).toMatchObject([{ command }])
+})
+
+test('a list of URLs in a command needs no quotes', () => {
+  const command = 'etcdctl endpoint health --endpoints=http://e1:2379,http://e2:2379'
   expect(parseServices(`db:1 command=${command}`)).toMatchObject([{ command }])
 })
 
 /** How released versions split a list. */
 const RELEASED_SEPARATOR = /\n|,(?=\s*(?:(?:\d[\d-]*)?[a-z][\w-]*:(?:[^\s,]+:)?\d+(?:[\s,]|$)|$))/i
 
-test('a list of services is split as released versions split it', () => {
+test('a list of services is split as released versions split it, or refused after a command', () => {
   const services = [
     'web:80',
     'db:10.0.0.1:5432',
@@ -59,7 +58,6 @@ test('a list of services is split as released versions split it', () => {
     'db:5432 every=2 command=check -w 5,4 -c 80:90,95:99',
     'web:80 command=curl -f http://localhost:8080',
     'web:80 command=nc -z 127.0.0.1:80',
-    'web:80 command=check a.example,b.example:2 --quiet',
     'web:80 command=sh -c "exit 0"',
   ]
   for (const first of services)
@@ -67,7 +65,9 @@ test('a list of services is split as released versions split it', () => {
       for (const second of [...services, '']) {
         const list = `${first}${separator}${second}`
         const released = list.split(RELEASED_SEPARATOR).map((service) => service.trim())
-        expect(configurationOf({ service: list }).service).toEqual(released.filter(Boolean))
+        const isAmbiguous = first.includes('command=') && separator !== '\n' && second !== ''
+        if (isAmbiguous) expect(() => configurationOf({ service: list })).toThrow('service:')
+        else expect(configurationOf({ service: list }).service).toEqual(released.filter(Boolean))
       }
 })
 
