@@ -115,6 +115,28 @@ describe('plan', () => {
     }
   })
 
+  test.each([
+    [{ tokens: 16 }, { tokens: 32 }],
+    [{ tokens: 256 }, { tokens: 512 }],
+    [{ tokens: 16, weight: 1 }, { tokens: 32 }],
+    [{ tokens: 16 }, { tokens: 16, weight: 2 }],
+  ])('beside %j, a node with %j owns twice as much, and keeps it', async (small, large) => {
+    const nodes = [
+      { name: 'small', ...small },
+      { name: 'large', ...large },
+    ]
+    const topology = { strategy: 'SimpleStrategy', replication: 1, nodes }
+    await writeFile(join(folder, 'sizes.json'), JSON.stringify(topology))
+    const json = await runCli('plan', 'change', '--rebalance', '--topology', 'sizes.json', '--json')
+    const Shares = v.object({
+      moved: v.number(),
+      nodes: v.array(v.object({ name: v.string(), before: v.object({ effective: v.number() }) })),
+    })
+    const { moved, nodes: shares } = v.parse(Shares, JSON.parse(json))
+    expect(moved).toBe(0)
+    expect(shares.find(({ name }) => name === 'large')?.before.effective).toBeCloseTo(2 / 3, 1)
+  })
+
   test('change applies several changes in command-line order', async () => {
     const changes = ['--remove', 'n1', '--replace', 'n2=m2', '--rf', 'dc1=2', '--rack', 'n3=r1']
     const json: unknown = JSON.parse(await plan('change', ...changes, '--rebalance', '--json'))

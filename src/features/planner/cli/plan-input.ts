@@ -9,12 +9,14 @@ import { parseReplicationOption } from '../../../base/replication-option.js'
 import { usageError } from '../../../cli/failure.js'
 import { DEFAULT_REPLICATION_FACTOR } from '../../../cluster/keyspace.js'
 import type { Quorums } from '../../../reports/cluster-description.js'
+import { rebalance } from '../../../ring/rebalance.js'
 import {
   describeReplication,
   parseReplication,
   type Replication,
   type Strategy,
 } from '../../../ring/replication.js'
+import { Ring } from '../../../ring/ring.js'
 import { parseTopology, type Topology, type TopologyProblem } from '../../../ring/topology.js'
 import { DEFAULT_TOKENS } from '../../../ring/weight.js'
 import type { ClusterContext } from '../core/agent-planner.js'
@@ -59,22 +61,63 @@ function convertFile(content: unknown, sourceName: string, options: PlanOptions)
   ])
     if (value !== undefined)
       throw usageError(`${flag} does not apply to ${sourceName}, which is a topology file.`)
-  const topology = parseTopologyOrThrow(content, sourceName)
+  const { topology, assumptions } = parseFile(content, sourceName)
   return {
     topology,
     members: topology.nodes.map(({ id, dc, rack }) => ({ name: id, dc, rack })),
     keyspaces: [],
-    assumptions: v.is(WithTokenCount, content) ? [{ code: 'tokens.allocated' }] : [],
+    assumptions,
   }
 }
 
-/** A topology file in which some node has a count instead of its tokens. */
-const WithTokenCount = v.object({
-  nodes: v.pipe(
-    v.array(v.object({ tokens: v.unknown() })),
-    v.someItem(({ tokens }) => typeof tokens === 'number'),
+/** The fields of a topology file that give its nodes' sizes. `parseTopology` reports what is invalid. */
+const NodeSizes = v.object({
+  strategy: v.string(),
+  nodes: v.array(
+    v.object({
+      dc: v.optional(v.string()),
+      weight: v.optional(v.number()),
+      tokens: v.union([
+        v.pipe(v.number(), v.minValue(1)),
+        v.pipe(v.array(v.unknown()), v.nonEmpty()),
+      ]),
+    }),
   ),
 })
+
+/**
+ * A count without a weight implies one, as for an agent. A count with another weight is an agent
+ * after `reweight`, whose tokens have moved. Listed tokens are taken as they are.
+ */
+function parseFile(
+  content: unknown,
+  sourceName: string,
+): Pick<PlanInput, 'topology' | 'assumptions'> {
+  if (!v.is(NodeSizes, content) || !content.nodes.some(hasCount))
+    return { topology: parseTopologyOrThrow(content, sourceName), assumptions: [] }
+  const getImpliedWeight = createWeightRule(content.nodes, content.strategy)
+  const needsWeight = (node: SizedNode): boolean =>
+    hasCount(node) && node.weight === undefined && getImpliedWeight(node) !== 1
+  const nodes = content.nodes.map((node) =>
+    needsWeight(node) ? { ...node, weight: getImpliedWeight(node) } : node,
+  )
+  const topology = parseTopologyOrThrow({ ...content, nodes }, sourceName)
+  const isReweighted =
+    nodes.every(hasCount) && nodes.some((node) => (node.weight ?? 1) !== getImpliedWeight(node))
+  return {
+    topology: isReweighted ? rebalanceTopology(topology) : topology,
+    assumptions: [
+      { code: 'tokens.allocated' },
+      ...assumeIf(content.nodes.some(needsWeight), 'weights.inferred'),
+    ],
+  }
+}
+
+function rebalanceTopology(topology: Topology): Topology {
+  const { ring } = rebalance(Ring.of(topology.nodes), topology.replication)
+  const byId = new Map(ring.claims().map((node) => [node.id, node]))
+  return { ...topology, nodes: topology.nodes.map((node) => byId.get(node.id) ?? node) }
+}
 
 function convertRing(ring: ImportedRing, sourceName: string, options: PlanOptions): PlanInput {
   const { members } = ring
@@ -182,23 +225,43 @@ function addCluster(input: PlanInput, live: ImportedCluster, options: PlanOption
 
 type NodeWithTokens = ImportedNode & { readonly tokens: readonly string[] | number }
 
-function countTokens({ tokens }: NodeWithTokens): number {
+interface SizedNode {
+  readonly dc?: string | undefined
+  readonly weight?: number | undefined
+  readonly tokens: readonly unknown[] | number
+}
+
+function hasCount({ tokens }: SizedNode): boolean {
+  return typeof tokens === 'number'
+}
+
+function countTokens({ tokens }: SizedNode): number {
   return typeof tokens === 'number' ? tokens : tokens.length
 }
 
 /**
- * Returns the nodes as a topology file lists them. A node without a weight gets its token count,
- * relative to the nodes that share its data.
+ * Returns the weight that a node's token count implies, relative to the nodes that share its data.
+ * Those with no other weight than 1 set the scale, if there are any.
  */
+function createWeightRule(
+  nodes: readonly SizedNode[],
+  strategy: string,
+): (node: SizedNode) => number {
+  const getGroup = ({ dc = 'dc1' }: SizedNode): string => (strategy === 'SimpleStrategy' ? '' : dc)
+  const getScale = (peers: readonly SizedNode[]): number => {
+    const plain = peers.filter(({ weight = 1 }) => weight === 1)
+    const typical = plain.length > 0 ? plain : peers
+    return findMedian(typical.map((node) => countTokens(node) / (node.weight ?? 1)))
+  }
+  const scales = new Map([...groupBy(nodes, getGroup)].map(([dc, peers]) => [dc, getScale(peers)]))
+  return (node) => inferWeight(countTokens(node), scales.get(getGroup(node)) ?? 1)
+}
+
+/** Returns the nodes as a topology file lists them, each with its own weight or the implied one. */
 function withWeights(nodes: readonly NodeWithTokens[], strategy: Strategy): NodeWithTokens[] {
-  const getGroup = ({ dc }: NodeWithTokens): string => (strategy === 'SimpleStrategy' ? '' : dc)
-  const typicalCounts = new Map(
-    [...groupBy(nodes, getGroup)].map(([dc, peers]) => [dc, findMedian(peers.map(countTokens))]),
-  )
+  const getImpliedWeight = createWeightRule(nodes, strategy)
   return nodes.map((node) => {
-    const { name, dc, rack, tokens } = node
-    const weight =
-      node.weight ?? inferWeight(countTokens(node), typicalCounts.get(getGroup(node)) ?? 1)
+    const { name, dc, rack, tokens, weight = getImpliedWeight(node) } = node
     return { name, dc, rack, tokens, ...(weight !== 1 && { weight }) }
   })
 }
