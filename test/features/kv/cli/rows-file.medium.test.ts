@@ -244,7 +244,7 @@ test.each<[string, string, string, FileOptions, string[]]>([
   ['keys in brackets', '-', '[1]\n{a}\n17\n', {}, ['[1]=1', '{a}=2', '17=3']],
   ['one number', '-', '17\n', {}, ['17=1']],
   ['words above words', '-', 'alice,admin\nbob,editor\n', {}, ['alice=admin', 'bob=editor']],
-  ['numbered keys', 'a.csv', 'key1,value1\nkey2,value2\n', {}, ['key1=value1', 'key2=value2']],
+  ['numbered keys', 'a.csv', 'key1,some\nkey2,2\n', {}, ['key1=some', 'key2=2']],
   ['decimal commas', '-', 'Apfel;0,80\nBirne;1,20\n', {}, ['Apfel=0,80', 'Birne=1,20']],
   ['quoted semicolons', '-', 'a,"x; y"\nb,"z; y"\n', {}, ['a=x; y', 'b=z; y']],
   ['JSON values', 'a.tsv', 'a\t[1,2]\nb\t[3,4]\n', {}, ['a=[1,2]', 'b=[3,4]']],

@@ -59,13 +59,16 @@ export function findHeader(
 
 /**
  * Whether a record has only words, and either the usual ones or a word without digits above a column
- * in which each cell has some. Words above words, as in `alice,admin`, are data.
+ * in which each cell has some. Words above words, as in `alice,admin`, are data, and so is `key1`
+ * above `key2`.
  */
 function looksLikeHeader({ cells }: FileRecord, below: readonly FileRecord[]): boolean {
   const names = cells.map((cell) => cell.trim())
   if (!names.filter(isFilled).every((each) => /\p{L}/u.test(each) && !/["\\{]/.test(each)))
     return false
-  if (USUAL_KEY_NAME.test(names[0] ?? '')) return true
+  const [key = ''] = names
+  if (USUAL_KEY_NAME.test(key)) return true
+  if (key.replace(/\d+/g, '0') === below[0]?.cells[0]?.replace(/\d+/g, '0')) return false
   return names.some((each, column) => {
     const values = below.map((record) => record.cells[column] ?? '').filter(isFilled)
     return /^\D+$/.test(each) && values.length > 0 && values.every((value) => /\d/.test(value))

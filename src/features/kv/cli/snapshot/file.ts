@@ -134,8 +134,8 @@ export async function verifyChecksums(
   source: ByteSource,
   skipsCorruptBlocks: boolean,
 ): Promise<void> {
-  const { name, head, isRereadable, bytes } = source
-  if (!isRereadable) return
+  const { name, head, isPipe, bytes } = source
+  if (isPipe) return
   if (!startsWithBlock(head))
     return pipeline(bytes(), createLenientGunzip().resume()).catch((error: unknown) => {
       throw toSnapshotFailure(name, error)
