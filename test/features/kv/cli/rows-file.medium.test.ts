@@ -293,6 +293,7 @@ describe('ambiguous input', () => {
     ['escapes', 2, 'a.tsv', '1\tx\n2\t\\N\n', {}, { escapes: false }],
     ['escapes', 1, 'a.csv', '1,"5\\" long"\n', {}, { escapes: true }],
     ['escapes', 1, 'a.csv', '1,x\\', { escapes: true }, {}],
+    ['quote', 1, 'a.csv', '"tis,said "he"\n', comma, none],
     ['quote', 2, '-', '1,x\n2,"x\n3,y\n', comma, none],
     ['quote', 1, 'a.csv', '1,"x\n2,y\n3,"z\n"4",2\n', {}, none],
   ])('is refused for its %s at line %i of %s: %j', async (reason, line, name, text, flags, fix) => {

@@ -35,8 +35,8 @@ export async function* readRecords(
   let line = 1
   const take = (text: string): readonly FileRecord[] => {
     const { records, remainder } = splitRecords(text, dialect, line)
-    const swallowing = records.find((record) => swallowsLines(record, dialect))
-    if (swallowing !== undefined) throw refuseQuote(name, swallowing.line, swallowing.text)
+    const runaway = records.find((record) => hasRunawayQuote(record, dialect))
+    if (runaway !== undefined) throw refuseQuote(name, runaway.line, runaway.text)
     for (const { lineCount } of records) line += lineCount
     pending = remainder
     return records
@@ -98,15 +98,18 @@ function sliceAfterKey(text: string, [key = '']: readonly string[], delimiter: s
   return text.split(delimiter).slice(key.split(delimiter).length).join(delimiter)
 }
 
-/** Whether a cell spans lines without being quoted correctly, so that a later row's quote ended it. */
-function swallowsLines(
-  { text, cells }: FileRecord,
-  { delimiter = '', hasEscapes }: Dialect,
-): boolean {
-  if (!/[\n\r]/.test(text)) return false
+/**
+ * Whether a cell spans lines, or the key spans a delimiter, without being quoted correctly. The
+ * library has then taken an unrelated quote for its end.
+ */
+function hasRunawayQuote({ text, cells }: FileRecord, { delimiter, hasEscapes }: Dialect): boolean {
+  if (delimiter === undefined || !text.includes('"')) return false
   const mask = (each: string): string => (hasEscapes ? maskEscapes(each, delimiter) : each)
   const lineEnd = hasEscapes ? /\n/ : /[\n\r]/
-  return cells.map(mask).some((cell) => lineEnd.test(cell) && !mask(text).includes(quoteCell(cell)))
+  return cells.map(mask).some((cell, column) => {
+    const spans = lineEnd.test(cell) || (column === 0 && cell.includes(delimiter))
+    return spans && !mask(text).includes(quoteCell(cell))
+  })
 }
 
 function refuseQuote(name: string, line: number, text: string): InputRefusal {
