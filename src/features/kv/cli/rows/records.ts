@@ -1,8 +1,8 @@
 /** Splits the text of an import file into records, each with its line number and its source text. */
 import { parseCsv, quoteCell } from './csv.js'
 import { maskEscapes, unmaskEscapes } from './escapes.js'
-import { MAX_LINE_LENGTH } from './lines.js'
 import { InputRefusal } from './refusal.js'
+import { MAX_LINE_LENGTH } from './source.js'
 
 export interface Dialect {
   /** Undefined for a list, in which each line is a key. */

@@ -10,6 +10,8 @@ import { CommandFailure, usageError } from '../../../../cli/failure.js'
 /** The size of the prefix that decides the format. It holds hundreds of typical rows. */
 const HEAD_BYTES = 64 * 1024
 const CHUNK_BYTES = 256 * 1024
+/** In characters. Exceeds the largest possible row: its key, its value and any quoting. */
+export const MAX_LINE_LENGTH = 4 * 1024 * 1024
 
 export interface ByteSource {
   /** The name to use in messages. */

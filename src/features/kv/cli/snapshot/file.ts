@@ -16,10 +16,10 @@ import { tryParseJson } from '../../../../base/json.js'
 import { snapshotLines } from '../../../../client/snapshot-lines.js'
 import type { CommandContext } from '../../../../cli/command-context.js'
 import { CommandFailure, usageError } from '../../../../cli/failure.js'
-import { splitLines } from '../rows/lines.js'
 import { openSource, toReadFailure, type ByteSource } from '../rows/source.js'
 import { CORRUPT, decodeBlocks, startsWithBlock } from './blocks.js'
 import { GapTracker } from './gap-tracker.js'
+import { splitLines } from './lines.js'
 
 export type SnapshotHeader = v.InferOutput<typeof snapshotLines.header>
 

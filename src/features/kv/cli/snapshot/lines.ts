@@ -3,15 +3,13 @@
  * memory.
  */
 import { CommandFailure } from '../../../../cli/failure.js'
+import { MAX_LINE_LENGTH } from '../rows/source.js'
 
-export interface Line {
+interface Line {
   readonly text: string
-  /** Counted from 1; for a record of several lines, the number of the first. */
+  /** Counted from 1. */
   readonly number: number
 }
-
-/** In characters. Exceeds the largest possible row: its key, its value and any quoting. */
-export const MAX_LINE_LENGTH = 4 * 1024 * 1024
 
 /**
  * Yields the lines that each chunk completes.
