@@ -272,7 +272,9 @@ const createFiller = (end = ''): string =>
   Array.from({ length: 700 }, (_, i) => `k${i},${'x'.repeat(99)}${end}\n`).join('')
 
 describe('ambiguous input', () => {
-  const [none, comma, data] = [{ delimiter: 'none' }, { delimiter: ',' }, { header: false }]
+  const none = { delimiter: 'none' }
+  const comma = { delimiter: ',' }
+  const data = { header: false }
   const header = { header: true }
 
   test.each<[RefusalReason, number, string, string, FileOptions, FileOptions]>([
@@ -317,7 +319,10 @@ test('a pipe gives the rows or the refusal of a file, however its bytes arrive',
   const read = (name: string, text: string, options: FileOptions, chunkBytes?: number) =>
     parseFile(name, text, options, chunkBytes).then(
       ({ rows }) => rows,
-      (error: unknown) => (error instanceof InputRefusal ? 'refused' : Promise.reject(error)),
+      (error: unknown) => {
+        if (error instanceof InputRefusal) return 'refused'
+        throw error
+      },
     )
   const flags = fc.record({ header: fc.boolean(), escapes: fc.boolean() }, { requiredKeys: [] })
   return fc.assert(

@@ -38,7 +38,8 @@ export function findHeader(
   const apparent = leading.find(
     (record, i) => [first, widest].includes(i) && looksLikeHeader(record, leading.slice(i + 1)),
   )
-  const [above, header] = [leading[first - 1], leading[first]]
+  const above = leading[first - 1]
+  const header = leading[first]
   if (apparent !== undefined && apparent !== header)
     throw refuse(
       apparent,

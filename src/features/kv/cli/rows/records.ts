@@ -74,7 +74,9 @@ export function splitRecords(
           .map((key) => [key])
       : parseCsv(complete, delimiter, lineEnds)
   const ends = [...complete.matchAll(linePattern)].map(({ index }) => index)
-  let [start, endCount, line] = [0, 0, firstLine]
+  let start = 0
+  let endCount = 0
+  let line = firstLine
   const records = table.map((cells): FileRecord => {
     endCount += cells.join('').split(linePattern).length
     const end = ends[endCount - 1] ?? complete.length
