@@ -70,6 +70,8 @@ interface QueryOptions {
   readonly zone?: string
   readonly agent?: string
   readonly packet?: Packet
+  /** The instances of every service. */
+  readonly instances?: readonly DetailedServiceInstance[]
 }
 
 function createOptRecord(udpPayloadSize: number, fields: Partial<OptAnswer> = {}): OptAnswer {
@@ -84,7 +86,8 @@ async function query(name: string, options: QueryOptions = {}) {
   const data: DnsZoneData = {
     zone,
     getSelf: () => ({ node: agent, dc: 'dc1', dcs: ['dc1', 'US'] }),
-    getInstances: (service) => INSTANCES.filter((each) => each.name === service),
+    getInstances: (service) =>
+      options.instances ?? INSTANCES.filter((each) => each.name === service),
     getNodeHost: (node, dc) =>
       NODES.find((each) => each.name === node && (dc ?? each.dc) === each.dc)?.host,
   }
@@ -297,4 +300,32 @@ describe('a DNS query', () => {
     const packet = { additionals: [createOptRecord(512, { flags: 0x8000 })] }
     expect((await query(name, { packet })).additionals).toMatchObject([{ flag_do: true }])
   })
+})
+
+describe.each(['A', 'SRV'] as const)('a truncated answer of type %s', (type) => {
+  test.each(['web.murmur.internal', 'blue.web.murmur.internal', 'blue.web.service.consul'])(
+    'to %s reads only the instances that fit, until they change',
+    async (name) => {
+      const read = new Set<object>()
+      const instances = createFleet('web', 600).map(
+        (instance) =>
+          new Proxy(
+            { ...instance, tags: ['blue'] },
+            {
+              get: (target, key): unknown => (read.add(target), Reflect.get(target, key)),
+            },
+          ),
+      )
+      const options = { type, zone: name.endsWith('consul') ? 'consul' : 'murmur.internal' }
+      await query(name, { ...options, instances })
+      read.clear()
+      const { answers } = await query(name, { ...options, instances })
+      expect(answers.length).toBeGreaterThan(5)
+      expect(read.size).toBeLessThanOrEqual(answers.length + 1)
+      const changed = instances.map((each, i) =>
+        i < 2 ? each : { ...each, state: 'failing' as const },
+      )
+      expect((await query(name, { ...options, instances: changed })).answers).toHaveLength(2)
+    },
+  )
 })

@@ -45,12 +45,15 @@ export function encodeResponse(response: DnsResponse): Buffer {
 }
 
 /** Returns the longest prefix of the answers that fits. Their owner must be the queried name. */
-export function takeAnswersThatFit(answers: readonly Answer[], freeBytes: number): Answer[] {
+export function takeAnswersThatFit(all: Iterable<Answer>, freeBytes: number) {
+  const answers: Answer[] = []
   let size = 0
-  return answers.filter((answer) => {
+  for (const answer of all) {
     size += POINTER_BYTES + encodeRecordBody(answer).length
-    return size <= freeBytes
-  })
+    if (size > freeBytes) return { answers, isComplete: false }
+    answers.push(answer)
+  }
+  return { answers, isComplete: true }
 }
 
 /** Encodes everything after the owner name. */

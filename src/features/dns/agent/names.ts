@@ -10,6 +10,8 @@
  * `[.service][.DATACENTER].consul`, and means the local datacenter unless it names another.
  */
 import { isIP, isIPv4 } from 'node:net'
+import { BoundedMap } from '../../../base/bounded-map.js'
+import { getOrCompute, memoize } from '../../../base/cache.js'
 import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
 
 /** The data that the DNS server serves. All names that it is asked for are in lower case. */
@@ -18,6 +20,7 @@ export interface DnsZoneData {
   readonly zone: string
   /** This agent's name and datacenter, and all datacenters that it knows. */
   getSelf(): { readonly node: string; readonly dc: string; readonly dcs: readonly string[] }
+  /** Returns a new list after any change, because what is derived from a list is cached with it. */
   getInstances(name: string): readonly DetailedServiceInstance[]
   /**
    * Returns a node's host if the node is up, '' if it is not, and undefined if it is unknown.
@@ -84,7 +87,7 @@ function matchRelativeName(
   dc: string | undefined,
 ): NameMatch | undefined {
   const getInstances = (service: string): readonly DetailedServiceInstance[] =>
-    data.getInstances(service).filter((each) => dc === undefined || each.dc.toLowerCase() === dc)
+    dc === undefined ? data.getInstances(service) : select(data.getInstances(service), 'dc', dc)
   const node = removeSuffix(name, 'node')
   const address = removeSuffix(name, 'addr')
   // If no node or address matches, fall through: a service may be named `node` or `addr`.
@@ -109,11 +112,27 @@ function matchService(
   for (const { service, tag, isSrvOnly } of listServiceReadings(name)) {
     const all = getInstances(service)
     if (all.length === 0) continue
-    const hasTag = ({ tags }: DetailedServiceInstance): boolean =>
-      tag === '' || tags.some((each) => each.toLowerCase() === tag)
-    return { kind: 'service', instances: all.filter(hasTag), isSrvOnly }
+    return { kind: 'service', instances: tag === '' ? all : select(all, 'tags', tag), isSrvOnly }
   }
   return undefined
+}
+
+/** Clients choose the tags, so their number is unbounded. */
+const MAX_SELECTIONS_PER_LIST = 64
+const getSelections = memoize<
+  readonly DetailedServiceInstance[],
+  BoundedMap<string, readonly DetailedServiceInstance[]>
+>(() => new BoundedMap(MAX_SELECTIONS_PER_LIST))
+
+/** Returns the instances with a datacenter or a tag, as the same list each time. */
+function select(
+  all: readonly DetailedServiceInstance[],
+  field: 'dc' | 'tags',
+  value: string,
+): readonly DetailedServiceInstance[] {
+  return getOrCompute(getSelections(all), `${field} ${value}`, () =>
+    all.filter((instance) => [instance[field]].flat().some((each) => each.toLowerCase() === value)),
+  )
 }
 
 /**

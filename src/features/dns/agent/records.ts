@@ -1,6 +1,8 @@
 /** Builds the DNS records that answer a question. Only instances that are up get records. */
 import { isIP } from 'node:net'
 import type { Answer, Question, RecordType } from 'dns-packet'
+import { at } from '../../../base/assert.js'
+import { getOrCompute, memoize } from '../../../base/cache.js'
 import { Random } from '../../../base/random.js'
 import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
 import { findApex, formatAddressName, type DnsZoneData, type NameMatch } from './names.js'
@@ -13,9 +15,22 @@ export interface RecordSource {
 }
 
 export interface RecordSet {
-  /** In the order in which they are kept if not all fit. */
-  readonly answers: readonly Answer[]
-  readonly additionals: readonly Answer[]
+  /** In the order in which they are kept if not all fit. Only those that are read are built. */
+  readonly answers: Iterable<Answer>
+  readonly listAdditionals?: () => Promise<readonly Answer[]>
+}
+
+type Instances = readonly DetailedServiceInstance[]
+
+/** The distinct hosts that a name denotes. */
+interface Hosts {
+  readonly ips: readonly TypedIp[]
+  readonly names: readonly string[]
+}
+
+interface TypedIp {
+  readonly type: 'A' | 'AAAA'
+  readonly ip: string
 }
 
 /** Disables caching, because instances can change at any time. */
@@ -30,12 +45,13 @@ export async function buildRecords(
   match: NameMatch,
   source: RecordSource,
 ): Promise<RecordSet> {
-  if (match.kind === 'hosts') return buildAddressRecords(question, match.hosts, source)
-  const up = match.instances.filter(({ state }) => state === 'up')
+  if (match.kind === 'hosts')
+    return buildAddressRecords(question, classifyHosts(match.hosts), source)
   // RFC 8482 allows answering ANY with only one type of record.
   if (match.isSrvOnly ? wantsType(question, 'SRV') : question.type === 'SRV')
-    return buildSrvRecords(question, up, source)
-  return buildAddressRecords(question, match.isSrvOnly ? [] : up.map(({ host }) => host), source)
+    return buildSrvRecords(question, match.instances, source)
+  if (match.isSrvOnly) return { answers: [] }
+  return buildAddressRecords(question, getUpHosts(match.instances), source)
 }
 
 export function buildApexRecords(question: Question, data: DnsZoneData): RecordSet {
@@ -43,7 +59,7 @@ export function buildApexRecords(question: Question, data: DnsZoneData): RecordS
   const server = getTargetName(data.getNodeHost(data.getSelf().node.toLowerCase()) ?? '', data)
   const records = [createSoaRecord(name)]
   if (server !== undefined) records.push({ type: 'NS', name, ttl: RECORD_TTL_S, data: server })
-  return { answers: records.filter(({ type }) => wantsType(question, type)), additionals: [] }
+  return { answers: records.filter(({ type }) => wantsType(question, type)) }
 }
 
 export function createSoaRecord(apex: string): Answer {
@@ -58,41 +74,83 @@ export function createSoaRecord(apex: string): Answer {
  */
 async function buildAddressRecords(
   question: Question,
-  hosts: readonly string[],
+  { ips, names }: Hosts,
   source: RecordSource,
 ): Promise<RecordSet> {
   const { name } = question
-  const resolved = await Promise.all(hosts.map((host) => resolveHost(host, source)))
-  const addresses = [...new Set(resolved.flat())]
-  const alias = addresses.length === 0 ? hosts.find(isHostName) : undefined
+  const resolved = new Set(
+    (await Promise.all(names.map((host) => resolveHost(host, source)))).flat(),
+  )
+  const all =
+    resolved.size === 0
+      ? ips
+      : [...ips.filter(({ ip }) => !resolved.has(ip)), ...[...resolved].map(toTypedIp)]
+  const alias = all.length === 0 ? names[0] : undefined
   if (alias !== undefined)
-    return { answers: [{ type: 'CNAME', name, ttl: RECORD_TTL_S, data: alias }], additionals: [] }
-  // If not all addresses fit, each response has a different sample.
-  source.random.shuffle(addresses)
-  const records = addresses.map((ip) => createAddressRecord(name, ip))
-  return { answers: records.filter(({ type }) => wantsType(question, type)), additionals: [] }
+    return { answers: [{ type: 'CNAME', name, ttl: RECORD_TTL_S, data: alias }] }
+  const wanted = all.filter(({ type }) => wantsType(question, type))
+  return { answers: drawAddressRecords(name, wanted, source.random) }
 }
 
-async function buildSrvRecords(
+/**
+ * Yields the records in random order, so that each response has a different sample if not all fit.
+ * @param remaining is emptied
+ */
+function* drawAddressRecords(
+  name: string,
+  remaining: TypedIp[],
+  random: Random,
+): Generator<Answer> {
+  while (remaining.length > 0) {
+    const drawn = random.int(remaining.length)
+    yield createAddressRecord(name, at(remaining, drawn))
+    remaining[drawn] = at(remaining, remaining.length - 1)
+    remaining.pop()
+  }
+}
+
+const listUp = (instances: Instances): Instances => instances.filter(({ state }) => state === 'up')
+
+const getUpHosts = memoize((instances: Instances) =>
+  classifyHosts(listUp(instances).map(({ host }) => host)),
+)
+
+function classifyHosts(hosts: readonly string[]): Hosts {
+  const distinct = [...new Set(hosts)]
+  return { ips: distinct.filter(isUsableIp).map(toTypedIp), names: distinct.filter(isHostName) }
+}
+
+/** The results of `rankEndpoints` for the instances that are up, by the name of the agent. */
+const getRankings = memoize<Instances, Map<string, Instances>>(() => new Map())
+
+function buildSrvRecords(
   { name }: Question,
-  instances: readonly DetailedServiceInstance[],
+  instances: Instances,
   source: RecordSource,
-): Promise<RecordSet> {
+): RecordSet {
   const { data } = source
-  const answers = rankEndpoints(instances, data.getSelf().node).flatMap((instance): Answer[] => {
-    const target = getTargetName(instance.host, data)
-    if (target === undefined) return []
-    const fields = { priority: 1, weight: getWeight(instance), port: instance.port, target }
-    return [{ type: 'SRV', name, ttl: RECORD_TTL_S, data: fields }]
-  })
-  const additionals = await Promise.all(
-    [...new Set(instances.map(({ host }) => host))].map(async (host) => {
+  const ranked = getOrCompute(getRankings(instances), data.getSelf().node, (agent) =>
+    rankEndpoints(listUp(instances), agent),
+  )
+  const listAdditionals = async (): Promise<Answer[]> => {
+    const byHost = [...new Set(listUp(instances).map(({ host }) => host))].map(async (host) => {
       const target = getTargetName(host, data)
       if (target === undefined) return []
-      return (await resolveHost(host, source)).map((ip) => createAddressRecord(target, ip))
-    }),
-  )
-  return { answers, additionals: additionals.flat() }
+      const ips = await resolveHost(host, source)
+      return ips.map((ip) => createAddressRecord(target, toTypedIp(ip)))
+    })
+    return (await Promise.all(byHost)).flat()
+  }
+  return { answers: listSrvRecords(name, ranked, data), listAdditionals }
+}
+
+function* listSrvRecords(name: string, instances: Instances, data: DnsZoneData): Generator<Answer> {
+  for (const instance of instances) {
+    const target = getTargetName(instance.host, data)
+    if (target === undefined) continue
+    const fields = { priority: 1, weight: getWeight(instance), port: instance.port, target }
+    yield { type: 'SRV', name, ttl: RECORD_TTL_S, data: fields }
+  }
 }
 
 /**
@@ -132,12 +190,17 @@ function getTargetName(host: string, { zone }: DnsZoneData): string | undefined 
   return HOST_NAME_PATTERN.test(name) ? name : undefined
 }
 
-function createAddressRecord(name: string, ip: string): Answer {
-  return { type: isIP(ip) === 4 ? 'A' : 'AAAA', name, ttl: RECORD_TTL_S, data: ip }
+function toTypedIp(ip: string): TypedIp {
+  return { type: isIP(ip) === 4 ? 'A' : 'AAAA', ip }
+}
+
+function createAddressRecord(name: string, { type, ip }: TypedIp): Answer {
+  return { type, name, ttl: RECORD_TTL_S, data: ip }
 }
 
 function wantsType(question: Question, type: RecordType): boolean {
-  return [type, 'ANY'].includes(question.type)
+  const asked: string = question.type
+  return asked === type || asked === 'ANY'
 }
 
 /** Other hosts cannot use a link-local address with a zone index. */

@@ -71,9 +71,9 @@ export async function buildDnsResponse(
   // A service without healthy instances still exists, and resolvers cache NXDOMAIN differently.
   const code = records === undefined ? RCODE.nameError : RCODE.ok
   const response = createResponse(AUTHORITATIVE_ANSWER | code)
-  if (records === undefined || records.answers.length === 0)
-    return encodeResponse({ ...response, authorities: [createSoaRecord(apex)] })
-  return encodeRecords(response, records, transport, edns, source.random)
+  const positive =
+    records && (await encodeRecords(response, records, transport, edns, source.random))
+  return positive ?? encodeResponse({ ...response, authorities: [createSoaRecord(apex)] })
 }
 
 function getSizeLimit(transport: DnsTransport, edns: OptAnswer | undefined): number {
@@ -84,23 +84,25 @@ function getSizeLimit(transport: DnsTransport, edns: OptAnswer | undefined): num
 /**
  * Adds as many answers as fit, because some resolvers use a truncated response without retrying
  * over TCP. Additional records are added only if all fit; a client can look them up itself.
+ * @returns undefined if there are no answers
  */
-function encodeRecords(
+async function encodeRecords(
   empty: DnsResponse,
   records: RecordSet,
   transport: DnsTransport,
   edns: OptAnswer | undefined,
   random: Random,
-): Buffer {
+): Promise<Buffer | undefined> {
   const maxBytes = getSizeLimit(transport, edns)
   // Over TCP a retry would not help, so the response is not marked as truncated.
   const truncationFlag = transport === 'udp' ? TRUNCATED_RESPONSE : 0
-  const answers = takeAnswersThatFit(records.answers, maxBytes - encodeResponse(empty).length)
+  const freeBytes = maxBytes - encodeResponse(empty).length
+  const { answers, isComplete } = takeAnswersThatFit(records.answers, freeBytes)
   // Clients tend to use the first answer.
   random.shuffle(answers)
-  if (answers.length < records.answers.length)
-    return encodeResponse({ ...empty, flags: empty.flags | truncationFlag, answers })
-  const additionals = [...records.additionals, ...empty.additionals]
+  if (!isComplete) return encodeResponse({ ...empty, flags: empty.flags | truncationFlag, answers })
+  if (answers.length === 0) return undefined
+  const additionals = [...((await records.listAdditionals?.()) ?? []), ...empty.additionals]
   const complete = encodeResponse({ ...empty, answers, additionals })
   return complete.length <= maxBytes ? complete : encodeResponse({ ...empty, answers })
 }
