@@ -8,6 +8,7 @@ import { renderPlanPage } from '../../../src/features/planner/core/plan-report.j
 import { drawPlan } from '../../../src/features/planner/core/plan-diagram.js'
 import { sumMovements, createPlacement, planChange, type Plan } from '../../../src/ring/plan.js'
 import { OFFLINE_PLANNER, type WhatIf } from '../../../src/ring/what-if.js'
+import { formatToken, tokenOf } from '../../../src/ring/token.js'
 import { Ring } from '../../../src/ring/ring.js'
 import { renderOwnershipChart } from '../../../src/ring/terminal-chart.js'
 import { parseTopology, type Topology, type TopologyProblem } from '../../../src/ring/topology.js'
@@ -322,4 +323,32 @@ test('a plan that ends with a rebalance does not advise one', () => {
   expect(hot.map(({ says: message }) => message)).toEqual([
     expect.stringMatching(/even after the rebalance$/),
   ])
+})
+
+describe('the page of a large plan', () => {
+  const createTopology = (nodeCount: number, tokenCount: number) => ({
+    strategy: 'NetworkTopologyStrategy',
+    replication: { dc1: 3 },
+    nodes: Array.from({ length: nodeCount }, (_, i) => {
+      const tokens = Array.from({ length: tokenCount }, (_, k) => formatToken(tokenOf(`${i} ${k}`)))
+      return node(`n${i}`, `r${i % 3}`, ...tokens)
+    }),
+  })
+  const countOwnerArcs = (page: string, owner = ''): number =>
+    page.split(`, owner ${owner}`).length - 1
+
+  test('has at most 2 MB, although all bands are full', () => {
+    const plan = createPlan(createTopology(1000, 16), {
+      kind: 'copies',
+      dc: 'dc1',
+      factor: { all: 7, transient: 0 },
+    })
+    expect(Buffer.byteLength(renderPlanPage(plan, 'plan'))).toBeLessThan(2e6)
+  })
+
+  test('has every range while that fits', () => {
+    expect(countOwnerArcs(renderPlanPage(createPlan(createTopology(16, 256)), 'plan'))).toBe(
+      16 * 256,
+    )
+  })
 })
