@@ -109,6 +109,20 @@ export function withKeyspace(parent: EncodedRecord, replicationFactor = 3): Enco
   ])
 }
 
+/** Adds `shop` and further keyspaces of the same replication, all in one epoch. */
+export function withKeyspaces(parent: EncodedRecord, count: number): EncodedRecord {
+  const { record } = withKeyspace(parent)
+  const shop = assertDefined(record.keyspaces[0], 'a keyspace')
+  const others = Array.from({ length: count - 1 }, (_, i) => ({
+    ...shop,
+    name: `tenant${1000 + i}`,
+  }))
+  return assertDefined(
+    encodeRecord({ ...record, keyspaces: [shop, ...others] }),
+    'a record that fits',
+  )
+}
+
 /**
  * Returns planner inputs in which every member has applied the record and finished all streaming.
  */

@@ -82,6 +82,7 @@ export class ExternalDataPlane implements DataPlaneHooks {
       // Repair halves any segment that takes too long, as it may if the size is unknown or capped.
       getStoredBytes: () => Math.min(this.connection.bytes ?? 0, MAX_SEGMENTED_BYTES),
       isBusy: () => false,
+      hasWriters: () => false,
       // A store catches up only by comparing its ranges.
       findAwaitingRepair: (behind) => new Map(behind.map((hostId) => [hostId, 0])),
       time: host.clock,

@@ -319,6 +319,7 @@ export class RowServices {
       getStoredBytes,
       findAwaitingRepair: () => findReplicasAwaitingRepair(common.cluster),
       isBusy: () => this.keyValue.isBusy,
+      hasWriters: () => this.keyValue.hasWriters,
     })
   }
 

@@ -35,6 +35,7 @@ interface RepairerOptions {
   readonly storedBytes?: number
   readonly isRowMissingOnN3?: boolean
   readonly downReplica?: string
+  readonly clients?: 'readers' | 'writers' | undefined
   /** Replaces parts of n1's view of the cluster. */
   readonly view?: Partial<ClusterView>
 }
@@ -47,6 +48,7 @@ function startRepairer({
   storedBytes = 0,
   isRowMissingOnN3 = false,
   downReplica,
+  clients,
   view,
 }: RepairerOptions) {
   const time = new VirtualTime()
@@ -94,7 +96,8 @@ function startRepairer({
       const missedAt = getMissedAt?.()
       return new Map(missedAt === undefined ? [] : [[hostIdFor('n3'), missedAt]])
     },
-    isBusy: () => false,
+    isBusy: () => clients !== undefined,
+    hasWriters: () => clients === 'writers',
     time: time.clock(),
   })
   repairer.start()
@@ -340,5 +343,30 @@ test.each([true, false])(
     await runFor(10_000)
     repairer.stop()
     expect([...comparesFuture]).toEqual([isBehind])
+  },
+)
+
+test.each([
+  { clients: undefined, roundMs: 10, pauseMs: 0 },
+  { clients: 'readers', roundMs: 10, pauseMs: 90 },
+  { clients: 'readers', roundMs: 500, pauseMs: 1000 },
+  { clients: 'writers', roundMs: 10, pauseMs: 1000 },
+] as const)(
+  'beside $clients, a round of $roundMs ms is followed by a pause of $pauseMs ms',
+  async ({ clients, roundMs, pauseMs }) => {
+    const starts: number[] = []
+    const { repairer, runFor } = startRepairer({
+      clients,
+      onRequestToN3: async (time, { operation }) => {
+        if (operation.kind !== 'sketch') return
+        starts.push(time.now)
+        await time.clock().sleep(roundMs)
+      },
+    })
+    repairer.triggerRepair()
+    await runFor(8000)
+    repairer.stop()
+    const [first = 0, second = 0] = starts
+    expect(second - first).toBe(roundMs + pauseMs)
   },
 )

@@ -13,22 +13,20 @@ export interface TombstoneCount {
 }
 
 export class TombstoneCounts {
-  /** Bounded by the node's repair segments. */
-  private counts: readonly TombstoneCount[] = []
+  /** By the keyspace's label. Bounded by the node's repair segments. */
+  private readonly counts = new Map<string, readonly TombstoneCount[]>()
+  /** The record under which the node owns the ranges of all counts. */
+  private record: RepairRoundView['record']
 
   /**
    * Adds a count. It replaces those of overlapping ranges, since other leaders may split segments
    * differently. Counts of ranges that the node no longer owns are dropped.
    */
-  add(count: TombstoneCount, { record, self }: RepairRoundView): void {
+  add(count: TombstoneCount, view: RepairRoundView): void {
+    if (view.record !== this.record) this.dropUnowned(view)
     const { keyspace, range } = count
-    const others = this.counts.filter((other) => {
-      const location = { keyspace: other.keyspace, token: other.range.right }
-      const replicaPlan = record && getReplicaPlan(record, location)
-      const isOwned = replicaPlan !== undefined && includesReplica(replicaPlan.reads, self)
-      return isOwned && (other.keyspace !== keyspace || !rangesOverlap(other.range, range))
-    })
-    this.counts = [...others, count]
+    const others = this.counts.get(keyspace)?.filter((other) => !rangesOverlap(other.range, range))
+    this.counts.set(keyspace, [...(others ?? []), count])
   }
 
   /**
@@ -36,7 +34,18 @@ export class TombstoneCounts {
    * @param keyspace the keyspace's label
    */
   getTotal(keyspace: string): number {
-    const matching = this.counts.filter((count) => count.keyspace === keyspace)
-    return matching.reduce((sum, { tombstones }) => sum + tombstones, 0)
+    return this.counts.get(keyspace)?.reduce((sum, { tombstones }) => sum + tombstones, 0) ?? 0
+  }
+
+  private dropUnowned({ record, self }: RepairRoundView): void {
+    this.record = record
+    for (const [keyspace, counts] of this.counts) {
+      const owned = counts.filter(({ range }) => {
+        const replicaPlan = record && getReplicaPlan(record, { keyspace, token: range.right })
+        return replicaPlan !== undefined && includesReplica(replicaPlan.reads, self)
+      })
+      if (owned.length === 0) this.counts.delete(keyspace)
+      else this.counts.set(keyspace, owned)
+    }
   }
 }

@@ -70,6 +70,8 @@ const MAX_IN_FLIGHT_OPERATIONS = 4096
  * off.
  */
 const BUSY_WINDOW_MS: Millis = 500
+/** For this long after a write the node expects another, so that rare writers are spared too. */
+const WRITERS_WINDOW_MS: Millis = 60_000
 /**
  * The timeout for fetching a corrupt row from other replicas. It is shorter than the timeout of a
  * client waiting for that row.
@@ -206,6 +208,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
   /** Called for each row that a client reads or writes through this node. */
   readonly requestListeners = new Set<(request: GetRequest) => void>()
   private lastRequestAt: Millis = -BUSY_WINDOW_MS
+  private lastWriteAt: Millis = -WRITERS_WINDOW_MS
   private readonly startedAt: Millis
   private cancelTimer: () => void = () => undefined
   /** When the timer fires; `NEVER` if it is not set. */
@@ -265,6 +268,11 @@ export class KeyValue implements Pick<Service, 'answer'> {
   /** Whether this node has recently served clients, as a coordinator or as a replica. */
   get isBusy(): boolean {
     return this.time.now() - this.lastRequestAt < BUSY_WINDOW_MS
+  }
+
+  /** Whether clients have lately written to this node's store. */
+  get hasWriters(): boolean {
+    return this.time.now() - this.lastWriteAt < WRITERS_WINDOW_MS
   }
 
   /**
@@ -518,6 +526,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
         else this.readBatch(effect)
         break
       case 'bid':
+        this.lastWriteAt = this.time.now()
         void this.localRows
           .presentToken(effect.key, effect.bid)
           .then((value) => this.reportRead(effect.ticket, value))
@@ -624,6 +633,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
   }
 
   private write(effect: EffectOf<'write'>): void {
+    this.lastWriteAt = this.time.now()
     const { ticket, entry, origin, operation } = effect
     const clients = operation === undefined ? undefined : this.clients.get(operation)
     clients?.beginWrite([entry])
@@ -647,6 +657,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
   }
 
   private writeBatch({ ticket, commands, operation }: EffectOf<'batch'>): void {
+    this.lastWriteAt = this.time.now()
     const { plane, time } = this
     const entries = listEntries(commands)
     const clients = operation === undefined ? undefined : this.clients.get(operation)
