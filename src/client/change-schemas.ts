@@ -516,6 +516,11 @@ const keyspace = v.looseObject({
       '"replication_factor": "3" }`.',
   ),
   changing: described(v.optional(v.boolean()), 'Whether a `keyspace alter` is in progress.'),
+  label: described(v.optional(v.string()), '`NAME@EPOCH`, as in `/v1/ranges`.'),
+  servedLike: described(
+    v.optional(v.string()),
+    'The first keyspace for which `/v1/ranges` has the same `served` and `writers` at this epoch. It may be this one.',
+  ),
 })
 
 const hostIds = v.pipe(v.array(v.string()), v.readonly())

@@ -2,17 +2,20 @@
  * The write and read replicas of each range at one epoch, and since when they apply. Users who run
  * an external store route its requests by these while ranges move.
  */
-import { assertDefined } from '../base/assert.js'
+import { assertDefined, at } from '../base/assert.js'
+import { groupBy } from '../base/group-by.js'
 import type { HostId } from '../gossip/identity.js'
+import { describeReplication } from '../ring/replication.js'
 import type { Ring } from '../ring/ring.js'
 import { compareTokens, formatToken, type Token } from '../ring/token.js'
+import { replicationAfter } from '../cluster/plan/layout.js'
 import {
   getReplicaPlan,
   getKeyspaceRings,
   isSameReplicaPlan,
   type ReplicaPlan,
 } from '../cluster/plan/replica-plan.js'
-import type { RingRecord } from '../cluster/record/record.js'
+import { getKeyspaceLabel, type RingRecord } from '../cluster/record/record.js'
 
 export interface ReplicaSets {
   /**
@@ -76,6 +79,35 @@ export function computeKeyReplicaSets(
   if (plans === undefined) return undefined
   const [since] = findLastChangeEpochs(recent, keyspace, [token], [plans])
   return toReplicaSets(plans, since)
+}
+
+/**
+ * Maps the name of each keyspace to that of the first one with the same served ranges. Such keyspaces
+ * had the same replication in all the records from which `since` derives.
+ *
+ * @param history as for `computeServedRanges`
+ */
+export function matchServedRanges(history: readonly RingRecord[]): ReadonlyMap<string, string> {
+  const recent = history.slice(-1 - LOOK_BACK_RECORDS)
+  const replications = recent.map(
+    ({ keyspaces, moves }) =>
+      new Map(
+        keyspaces.map((keyspace) => {
+          const all = [
+            keyspace.replication,
+            ...moves.map((move) => replicationAfter(move, keyspace)),
+          ]
+          return [getKeyspaceLabel(keyspace), all.map(describeReplication)]
+        }),
+      ),
+  )
+  const groups = groupBy(recent.at(-1)?.keyspaces ?? [], (keyspace) => {
+    const label = getKeyspaceLabel(keyspace)
+    return JSON.stringify(replications.map((byLabel) => byLabel.get(label)))
+  })
+  return new Map(
+    [...groups.values()].flatMap((group) => group.map(({ name }) => [name, at(group, 0).name])),
+  )
 }
 
 /** Returns the distinct tokens of all these rings, ascending. */

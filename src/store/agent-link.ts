@@ -1,4 +1,5 @@
 /** What a store needs of its agent. `FollowedAgent` provides it over HTTP. */
+import { getOrCompute } from '../base/cache.js'
 import type { Client, DataPlaneTask, StoreProbe } from '../client/client.js'
 import type { DeepReadonly } from '../client/response-types.js'
 import type { AgentRing } from './ring-binding.js'
@@ -11,6 +12,13 @@ export interface WatchedRecord {
 }
 
 export type AgentTask = DeepReadonly<DataPlaneTask>
+
+interface AgentKeyspace {
+  readonly name: string
+  readonly label?: string | undefined
+  /** A keyspace with the same routes. */
+  readonly servedLike?: string | undefined
+}
 
 export interface AgentLink {
   readonly client: Pick<
@@ -26,7 +34,7 @@ export interface AgentLink {
     storeProbes(...options: Parameters<Client['storeProbes']>): AsyncIterable<StoreProbe>
   }
   fetchHostId(): Promise<string>
-  fetchCluster(): Promise<AgentRing & { readonly keyspaces: readonly { readonly name: string }[] }>
+  fetchCluster(): Promise<AgentRing & { readonly keyspaces: readonly AgentKeyspace[] }>
   fetchRanges(keyspace: string): Promise<ServedRanges & { readonly epoch: number | null }>
   /** Returns `streamThroughput` in bytes per second, or 0 for no limit. */
   fetchStreamThroughput(): Promise<number>
@@ -35,19 +43,27 @@ export interface AgentLink {
 }
 
 /**
- * Returns the routes of all keyspaces. It starts again if the epoch changes between two.
+ * Returns the routes of all keyspaces, and fetches equal ones once. It starts again if the epoch
+ * changes between two responses.
  * @param checkRing rejects if the store must not follow this ring
  */
 export async function fetchRoutes(
-  agent: AgentLink,
+  agent: Pick<AgentLink, 'fetchCluster' | 'fetchRanges'>,
   checkRing: (ring: AgentRing) => Promise<void>,
 ): Promise<StoreRoutes> {
   const cluster = await agent.fetchCluster()
   await checkRing(cluster)
+  const requests = new Map<string, ReturnType<AgentLink['fetchRanges']>>()
   const responses = await Promise.all(
-    cluster.keyspaces.map(async ({ name }) => [name, await agent.fetchRanges(name)] as const),
+    cluster.keyspaces.map(async ({ name, label, servedLike = name }) => {
+      const ranges = await getOrCompute(requests, servedLike, () => agent.fetchRanges(servedLike))
+      return [name, servedLike === name ? ranges : { ...ranges, label: label ?? null }] as const
+    }),
   )
-  const [epoch = cluster.epoch, other] = new Set(responses.map(([, each]) => each.epoch))
+  const epochs = responses.map(([, each]) => each.epoch)
+  // Which routes are equal is known only for the epoch of the cluster's report.
+  if (requests.size < responses.length) epochs.push(cluster.epoch)
+  const [epoch = cluster.epoch, other] = new Set(epochs)
   if (other !== undefined) return fetchRoutes(agent, checkRing)
   return new StoreRoutes(epoch ?? 0, new Map(responses))
 }

@@ -1,4 +1,5 @@
 /** The routes that a store enforces, and how they follow those of its agent. */
+import { memoize } from '../base/cache.js'
 import type { DeepReadonly } from '../client/response-types.js'
 import type { RouteResponse } from '../client/route-types.js'
 
@@ -17,6 +18,12 @@ export type ServedRanges = DeepReadonly<
 >
 type Writer = NonNullable<ServedRanges['writers']>[number]
 
+/** Keyspaces with the same routes share one list, and so the result. */
+const sortRoutes = memoize((served: readonly RangeRoute[]) => {
+  const routes = served.toSorted((a, b) => (BigInt(a.range[1]) < BigInt(b.range[1]) ? -1 : 1))
+  return { routes, lastTokens: routes.map(({ range }) => BigInt(range[1])) }
+})
+
 /** The routes of one keyspace at one epoch. */
 export class KeyspaceRoutes {
   readonly epoch: number
@@ -29,8 +36,9 @@ export class KeyspaceRoutes {
   constructor(epoch: number, { label, served = [] }: ServedRanges) {
     this.epoch = epoch
     this.label = label ?? ''
-    this.routes = served.toSorted((a, b) => (BigInt(a.range[1]) < BigInt(b.range[1]) ? -1 : 1))
-    this.lastTokens = this.routes.map(({ range }) => BigInt(range[1]))
+    const { routes, lastTokens } = sortRoutes(served)
+    this.routes = routes
+    this.lastTokens = lastTokens
   }
 
   find(token: bigint): RangeRoute {

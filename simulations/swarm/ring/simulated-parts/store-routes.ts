@@ -4,6 +4,7 @@
  */
 import type { AgentAssembly } from '../../../../src/agent/assembly.js'
 import { assertDefined } from '../../../../src/base/assert.js'
+import { createClusterReport } from '../../../../src/agent/api/ring-reports.js'
 import type { Entry } from '../../../../src/base/storage.js'
 import type { StoreProbe, StoreProbeAnswer, StoreProgress } from '../../../../src/client/client.js'
 import { findKeyspace } from '../../../../src/cluster/keyspace.js'
@@ -81,7 +82,11 @@ export class SimulatedStoreRoutes implements StoreApi {
   getCluster(): ReturnType<StoreApi['getCluster']> {
     const current = this.node.record
     if (current === undefined) return { clusterId: null, generation: 0, epoch: null, keyspaces: [] }
-    const { generation, epoch, keyspaces } = current.record
+    const { generation, epoch } = current.record
+    const { keyspaces } = createClusterReport({
+      ring: () => this.node.lazyRingView(),
+      view: () => this.node.view(this.deps.process.now),
+    })
     return { clusterId: getClusterId(current.record, current.digest), generation, epoch, keyspaces }
   }
 
