@@ -73,6 +73,7 @@ import {
   MAX_BATCH_NODES,
   MAX_PLANNED_TOKENS,
 } from '../../src/cluster/changes/proposals/gathering.js'
+import { MAX_KEYSPACES } from '../../src/cluster/plan/keyspaces.js'
 import { MAX_BANNED_NODES } from '../../src/cluster/plan/move-effects.js'
 import { MAX_RECORD_LIST_LENGTH } from '../../src/cluster/record/record.js'
 import {
@@ -147,6 +148,7 @@ const limits: Readonly<Record<string, string>> = {
   'Lock watchers': formatCount(MAX_LOCK_WATCHERS),
   'Locks visible to a watcher': formatCount(MAX_WATCHED_LOCKS),
   'Shards per group': formatCount(MAX_SHARDS),
+  Keyspaces: formatCount(MAX_KEYSPACES),
   'Shard groups': formatCount(MAX_SHARED_GROUPS),
   'Shard request or response': formatBytes(MAX_SHARE_PAYLOAD_BYTES),
   '`answer` at `close()`, or after its shard has lost the lock':

@@ -26,7 +26,7 @@ import {
  * The planner compares every range under each replication, so its work grows with the number of
  * keyspaces.
  */
-const MAX_KEYSPACES = 256
+export const MAX_KEYSPACES = 256
 
 export function planCreateKeyspace(
   record: RingRecord,
