@@ -7,7 +7,7 @@ import type { Suspicions } from './detector/suspicions.js'
 import type { ReplyHandler } from './dispatch/reply-handler.js'
 import type { AntiEntropy } from './dissemination/anti-entropy.js'
 import type { NodeMetadata } from './dissemination/node-metadata.js'
-import { isApplicationHost, isGossipOnly } from './identity.js'
+import { isApplicationHost, isGossipOnly, type HostId } from './identity.js'
 import type { FullTables } from './membership/full-tables.js'
 import type { LocalMember } from './membership/local-member.js'
 import type { SeedList } from './membership/seeds.js'
@@ -58,20 +58,23 @@ interface ViewDeps {
   readonly replyHandler: ReplyHandler
 }
 
+/** @param only limits `members` to these hosts, which is cheaper in a large cluster */
 export function buildGossipView(
   deps: ViewDeps,
   cluster: string,
   phiThreshold: number,
   now: Millis,
+  only?: readonly HostId[],
 ): GossipView {
   const { members, localMember, antiEntropy, health, seeds, counters } = deps
   const observers =
     members.present > MAX_MEMBERS_FOR_OBSERVERS ? undefined : deps.monitoredPeers.findAllObservers()
-  const views: MemberView[] = []
-  for (let index = SELF; index < members.end; index++) {
-    if (members.has(index))
-      views.push(buildMemberView(deps, index, observers?.get(index) ?? [], now))
-  }
+  const indexes =
+    only?.map((hostId) => members.indexOfHost(hostId)) ??
+    Array.from({ length: members.end }, (_, index) => index)
+  const views = indexes
+    .filter((index) => index !== NO_MEMBER && members.has(index))
+    .map((index) => buildMemberView(deps, index, observers?.get(index) ?? [], now))
   views.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
   const fullTable = deps.fullTables.find(now)
   const search = deps.awaited.viewSearch(now)
@@ -84,7 +87,7 @@ export function buildGossipView(
     differing: antiEntropy.listDifferingMembers().map((index) => members.identity(index).hostId),
     hasRecentChange: now - deps.transitions.changedAt < RECENT_CHANGE_MS,
     ...(search && { search }),
-    ...(seeds.includesOthers && views.length === 1 && { isUnjoined: true }),
+    ...(seeds.includesOthers && members.size === 1 && { isUnjoined: true }),
     health: health.score,
     phiThreshold,
     toleratedSilence: deps.suspicions.tolerance(SELF, now),

@@ -125,14 +125,18 @@ export function listDownMembers({ members }: RingRecord, view: GossipView): Reco
  * Describes every agent and ring member, sorted by host ID.
  *
  * @param awaitsRecord whether this node has no record, but knows that a ring exists
+ * @param only the ring members to describe if the view lacks them; by default all
  */
 export function listNodeStatuses(
   view: GossipView,
   record: RingRecord | undefined,
   awaitsRecord = false,
+  only?: readonly HostId[],
 ): NodeDescription[] {
   const gossiped = new Set(view.members.map(({ hostId }) => hostId))
-  const others = record?.members.filter(({ hostId }) => !gossiped.has(hostId)) ?? []
+  const ringMembers =
+    record && (only?.flatMap((hostId) => findRingMember(record, hostId) ?? []) ?? record.members)
+  const others = ringMembers?.filter(({ hostId }) => !gossiped.has(hostId)) ?? []
   const all = [
     ...withoutGossipOnly(view).members,
     ...others.map((member) => ({

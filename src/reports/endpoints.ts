@@ -1,8 +1,10 @@
 /** The response to `GET /v1/endpoints`: the replicas of one key, with the state of each. */
+import type { HostId } from '../gossip/identity.js'
 import type { GossipView } from '../gossip/view.js'
 import { describeReplication } from '../ring/replication.js'
 import { formatToken, tokenOf } from '../ring/token.js'
 import { findKeyspaceLabel, getKeyspacePlacement, type Keyspace } from '../cluster/keyspace.js'
+import { getTokenRing } from '../cluster/plan/layout.js'
 import type { RingRecord } from '../cluster/record/record.js'
 import { listNodesMissingTokens } from './ring-status.js'
 import { computeKeyReplicaSets, type ReplicaSets } from './served-ranges.js'
@@ -48,6 +50,20 @@ export type Endpoint = Pick<
   'hostId' | 'name' | 'address' | 'dc' | 'rack' | 'liveness' | 'state' | 'services' | 'store'
 >
 
+/** Returns the hosts that the report on a key describes. */
+export function listKeyReplicas(
+  keyspace: Keyspace,
+  key: Uint8Array,
+  current: EncodedRecord,
+): HostId[] {
+  const token = tokenOf(key)
+  const label = findKeyspaceLabel(keyspace, current)
+  const sets = label === null ? undefined : computeKeyReplicaSets([current.record], label, token)
+  const replicas = getKeyspacePlacement(getTokenRing(current.record), keyspace).replicasOf(token)
+  return [...new Set([...replicas.map(({ id }) => id), ...(sets?.writes.flat() ?? [])])]
+}
+
+/** @param view if there is a record, it needs only the members of `listKeyReplicas` */
 export function createEndpointsReport(
   view: GossipView,
   keyspace: Keyspace,
@@ -56,8 +72,9 @@ export function createEndpointsReport(
   history: readonly EncodedRecord[] = [],
 ): Endpoints {
   const known = resolveKnownRing(view, current)
+  const only = current && listKeyReplicas(keyspace, key, current)
   const nodes = new Map(
-    listNodeStatuses(view, known.current?.record).map((node) => [node.hostId, node]),
+    listNodeStatuses(view, current?.record, false, only).map((node) => [node.hostId, node]),
   )
   const token = tokenOf(key)
   const label = findKeyspaceLabel(keyspace, current)
@@ -105,7 +122,9 @@ export function findWriteReplicas(
   replicaSets: readonly ReplicaSets[],
   nodes: readonly NodeDescription[],
 ): readonly Endpoint[] {
-  const writing = new Set(replicaSets.flatMap(({ writes }) => writes.flat()))
+  const writing = new Set<HostId>()
+  for (const { writes } of replicaSets)
+    for (const set of writes) for (const id of set) writing.add(id)
   return nodes.filter(({ hostId }) => writing.has(hostId)).map(toEndpoint)
 }
 

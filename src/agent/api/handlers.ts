@@ -26,6 +26,7 @@ import { createInfoReport } from './info.js'
 import { compressResponse } from './compression.js'
 import { parseWatchPosition, RecordStream } from './record-stream.js'
 import { errorResponse, noRingResponse } from './error-response.js'
+import type { HostId } from '../../gossip/identity.js'
 import { serveEndpoints, serveRanges, serveRing, serveStatus } from './ring-responses.js'
 import { createMovesReport } from './moves-report.js'
 import {
@@ -53,14 +54,20 @@ export function createKernelRoutes(
     sources.streams,
   )
   const countCritical = createCriticalCounter(sources)
-  const redacted = { ...sources, view: () => redactStoreAddresses(sources.view()) }
+  const redacted: AgentSources = {
+    ...sources,
+    view: (only) => redactStoreAddresses(sources.view(only)),
+  }
   const getRoles = async (request: IncomingMessage): Promise<readonly Role[]> =>
     checksUsers && !(await isOwner(request.socket))
       ? ['read']
       : (access?.getGrant(request)?.roles ?? ROLES)
   /** Stores call each other at the addresses in routes and tasks, so their role gets those whole. */
-  const getRouteSources = async (request: IncomingMessage): Promise<AgentSources> =>
-    !hasPrivateStoreAddress(sources.view()) || (await getRoles(request)).includes('rows')
+  const getRouteSources = async (
+    request: IncomingMessage,
+    only?: readonly HostId[],
+  ): Promise<AgentSources> =>
+    !hasPrivateStoreAddress(sources.view(only)) || (await getRoles(request)).includes('rows')
       ? sources
       : redacted
   const handlers: Partial<Handlers> = {
@@ -75,8 +82,10 @@ export function createKernelRoutes(
 
     'GET /v1/status': ({ query }) => serveStatus(query, redacted, countCritical),
     'GET /v1/ring': ({ query }) => serveRing(query, redacted),
-    'GET /v1/endpoints': async ({ query, request }) =>
-      serveEndpoints(query, await getRouteSources(request)),
+    'GET /v1/endpoints': ({ query, request }) =>
+      serveEndpoints(query, sources, async (only) =>
+        (await getRouteSources(request, only)).view(only),
+      ),
     // Compressed, because a large ring yields megabytes of mostly repeated host IDs.
     'GET /v1/ranges': async ({ query, request }) =>
       compressResponse(serveRanges(query, await getRouteSources(request)), request),

@@ -8,16 +8,18 @@ import { toSentence } from '../../base/sentence.js'
 import { findClosestName } from '../../base/closest-name.js'
 import { encodeUtf8 } from '../../base/utf8.js'
 import { adviseOnDownMembers } from '../../reports/outage.js'
-import { createEndpointsReport } from '../../reports/endpoints.js'
+import { createEndpointsReport, listKeyReplicas } from '../../reports/endpoints.js'
 import { createRangesReport } from '../../reports/ranges.js'
 import type { EncodedRecord } from '../../cluster/record/record-codec.js'
 import { findKeyspace, parseKeyspace, type Keyspace } from '../../cluster/keyspace.js'
+import { getTokenRing } from '../../cluster/plan/layout.js'
 import { createRingStatus } from '../../reports/ring-status.js'
 import { getMemberLoads } from '../../cluster/changes/wire/load-metadata.js'
 import { describeBalance } from '../../reports/balance.js'
 import { createClusterStatus } from '../../reports/status.js'
 import { resolveKnownRing } from '../../reports/known-ring.js'
-import type { MemberView } from '../../gossip/view.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { GossipView, MemberView } from '../../gossip/view.js'
 import { formatIsoTime } from '../events/iso-time.js'
 import { getMemberApiAddress } from './api-metadata.js'
 import { errorResponse } from './error-response.js'
@@ -77,12 +79,20 @@ interface EndpointsQuery extends RingQuery {
   readonly hex?: string
 }
 
-export function serveEndpoints(query: EndpointsQuery, sources: ApiSources) {
+/** @param getView returns what the caller may see of some members, or of all */
+export function serveEndpoints(
+  query: EndpointsQuery,
+  sources: ApiSources,
+  getView: (only?: readonly HostId[]) => Promise<GossipView>,
+) {
   const key = parseKey(query)
   if (key instanceof HttpResponse) return key
-  return withRequiredKeyspace(query, sources, (keyspace, encoded) =>
-    createEndpointsReport(sources.view(), keyspace, key, encoded, sources.ring().history),
-  )
+  return withRequiredKeyspace(query, sources, async (keyspace, encoded) => {
+    const { history } = sources.ring()
+    // Without a record, the ring is made of the tokens that all members publish.
+    const view = await getView(encoded && listKeyReplicas(keyspace, key, encoded))
+    return createEndpointsReport(view, keyspace, key, encoded, history)
+  })
 }
 
 export function serveRanges(query: RingQuery, sources: ApiSources) {
@@ -119,7 +129,8 @@ function withOptionalKeyspace<T>(
   if (existing !== undefined && replication === undefined) return respond(existing, encoded)
   const names = encoded?.record.keyspaces.map((each) => each.name) ?? []
   if (replication === undefined && names.length > 0) return rejectUnknownKeyspace(name, names)
-  const parsed = parseKeyspace(resolveKnownRing(sources.view(), encoded).ring, name, replication)
+  const ring = encoded ? getTokenRing(encoded.record) : resolveKnownRing(sources.view()).ring
+  const parsed = parseKeyspace(ring, name, replication)
   return parsed.kind === 'keyspace'
     ? respond(parsed.keyspace, encoded)
     : rejectKeyspace(toSentence(parsed.says), '')

@@ -51,7 +51,8 @@ export interface DataPlaneStatus {
 export interface ApiSources {
   /** Owns the timers of request handlers. */
   readonly scope: Scope
-  view(): GossipView
+  /** @param only the members that are needed. The view may lack all others */
+  view(only?: readonly HostId[]): GossipView
   /** The current ring record, or undefined if there is none yet. */
   record(): EncodedRecord | undefined
   /** The node's full ring state, including past records. */

@@ -41,7 +41,7 @@ interface ConnectivityMonitorDeps {
   readonly isTokenSelfAddressed?: boolean
   readonly findings: Pick<LocalFindings, 'report' | 'clear'>
   readonly log: Log['say']
-  readonly view: () => GossipView
+  readonly view: (only?: readonly HostId[]) => GossipView
   /** Separate from `view`, which is too expensive to build each time a member comes up. */
   readonly seeds: () => readonly SeedView[]
   readonly identity: (hostId: HostId) => Identity | undefined
@@ -278,8 +278,8 @@ export class ConnectivityMonitor implements MemberObservations {
   /**
    * The gossip view, with self-routed seeds marked. Gossip itself sees them only as unresponsive.
    */
-  view(): GossipView {
-    const view = this.deps.view()
+  view(only?: readonly HostId[]): GossipView {
+    const view = this.deps.view(only)
     const seeds = view.seeds.map((seed): SeedView =>
       this.selfRoutedSeeds.has(seed.address) ? { ...seed, leadsTo: 'self' } : seed,
     )

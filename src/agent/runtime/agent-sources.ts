@@ -34,7 +34,7 @@ export function createAgentSources(
     ...parts,
     scope: scopes.features,
     features,
-    view: () => getSurroundings().view(),
+    view: (only) => getSurroundings().view(only),
     record: () => node.namedRecord,
     ring: () => node.lazyRingView(),
     notInRingFinding: () => joinStatus.findReasonNotInRing(),

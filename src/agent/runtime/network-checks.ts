@@ -91,7 +91,7 @@ function createConnectivityMonitor(
     isTokenSelfAddressed: components.isTokenSelfAddressed,
     findings,
     log: new LastingConditions(scopes.node, (level, text) => log.say(level, text)).sayOnce,
-    view: () => node.view(monotonic()),
+    view: (only) => node.view(monotonic(), only),
     seeds: () => node.seeds(),
     identity: (memberId) => node.identityOf(memberId),
     getRoute: (to) => transport.endpoints.getRoute(to),

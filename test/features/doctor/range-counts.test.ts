@@ -1,7 +1,7 @@
 /** Tests the counts of unavailable and endangered ranges. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
-import { countKeyspaceRanges } from '../../../src/features/doctor/core/range-counts.js'
+import { createRangeCounter } from '../../../src/features/doctor/core/range-counts.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.js'
 
 test.each([3, 4, 5])(
@@ -11,7 +11,7 @@ test.each([3, 4, 5])(
     const { record } = withKeyspace(bootstrapRing(...names), factor)
     const keyspace = assertDefined(record.keyspaces[0], 'a keyspace')
     const count = (...absent: string[]) =>
-      countKeyspaceRanges(record, keyspace, new Set(absent.map(hostIdFor)))
+      createRangeCounter(record, new Set(absent.map(hostIdFor))).countRanges(keyspace)
     for (const first of names) {
       const worst = Math.max(...names.map((second) => count(first, second).unavailable))
       expect(count(first)).toMatchObject({ unavailable: 0, atRisk: worst })
