@@ -24,6 +24,7 @@ export interface FakeSources
     Omit<
       ApiSources,
       | 'scope'
+      | 'history'
       | 'dataPlane'
       | 'heldLocks'
       | 'notInRingFinding'
@@ -57,6 +58,7 @@ export function withFeatures(fake: FakeSources): AgentSources {
     ...fake,
     scope: createTestScope(),
     features,
+    history: () => fake.ring().history,
     safeStop:
       fake.safeStop ??
       new SafeStop({

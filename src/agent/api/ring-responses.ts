@@ -88,7 +88,7 @@ export function serveEndpoints(
   const key = parseKey(query)
   if (key instanceof HttpResponse) return key
   return withRequiredKeyspace(query, sources, async (keyspace, encoded) => {
-    const { history } = sources.ring()
+    const history = sources.history()
     // Without a record, the ring is made of the tokens that all members publish.
     const view = await getView(encoded && listKeyReplicas(keyspace, key, encoded))
     return createEndpointsReport(view, keyspace, key, encoded, history)
@@ -97,7 +97,7 @@ export function serveEndpoints(
 
 export function serveRanges(query: RingQuery, sources: ApiSources) {
   return withRequiredKeyspace(query, sources, (keyspace, encoded) =>
-    createRangesReport(sources.view(), keyspace, encoded, sources.ring().history),
+    createRangesReport(sources.view(), keyspace, encoded, sources.history()),
   )
 }
 
@@ -145,7 +145,7 @@ function getRecordAtEpoch(
   sources: ApiSources,
 ): EncodedRecord | undefined | HttpResponse {
   if (epoch === undefined) return sources.record()
-  const { history } = sources.ring()
+  const history = sources.history()
   const found = history.find(({ record }) => String(record.epoch) === epoch)
   if (found !== undefined) return found
   const oldest = history[0]?.record.epoch

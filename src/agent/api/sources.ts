@@ -55,6 +55,8 @@ export interface ApiSources {
   view(only?: readonly HostId[]): GossipView
   /** The current ring record, or undefined if there is none yet. */
   record(): EncodedRecord | undefined
+  /** The `history` of `ring()`, without the cost of describing all peers. */
+  history(): readonly EncodedRecord[]
   /** The node's full ring state, including past records. */
   ring(): RingView
   /** The requests that were pending here when this node voted on one of the last epochs. */

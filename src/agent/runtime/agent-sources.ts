@@ -36,6 +36,7 @@ export function createAgentSources(
     features,
     view: (only) => getSurroundings().view(only),
     record: () => node.namedRecord,
+    history: () => node.records,
     ring: () => node.lazyRingView(),
     notInRingFinding: () => joinStatus.findReasonNotInRing(),
     evidence: (hostId) => node.evidence(hostId),

@@ -1,6 +1,7 @@
 /** Counts the work of requests that clients repeat. It must not grow with what they do not show. */
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import { openApi } from '../../../src/agent/api/server.js'
+import type { AgentSources } from '../../../src/agent/feature.js'
 import { buildProgram } from '../../../src/cli/program.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { Placement } from '../../../src/ring/placement.js'
@@ -16,8 +17,15 @@ import { createLargeRingSources, createRingSources } from '../large-ring.js'
 
 afterEach(() => void jest.restoreAllMocks())
 
-async function serve<T>(sources: FakeSources, use: (address: string) => Promise<T>): Promise<T> {
-  const api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(withFeatures(sources)))
+async function serve<T>(
+  sources: FakeSources,
+  use: (address: string) => Promise<T>,
+  overrides: Partial<AgentSources> = {},
+): Promise<T> {
+  const api = await openApi(
+    { host: '127.0.0.1', port: 0 },
+    Promise.resolve({ ...withFeatures(sources), ...overrides }),
+  )
   return use(api.address).finally(() => api.close())
 }
 
@@ -88,10 +96,17 @@ test.each(['', '&replication=2', '&epoch=2'])(
       return { ...whole, members }
     }
     const path = `/v1/endpoints?keyspace=shop&key=a${parameters}`
-    const response = await serve({ ...sources, view }, (address) => {
-      sizes.length = 0
-      return get(address, path)
-    })
+    const ring = jest.fn(() => sources.ring())
+    const response = await serve(
+      sources,
+      (address) => {
+        sizes.length = 0
+        ring.mockClear()
+        return get(address, path)
+      },
+      { view, ring },
+    )
+    expect(ring).not.toHaveBeenCalled()
     expect(response).toBe(await serve(sources, (address) => get(address, path)))
     expect(Math.max(...sizes)).toBeLessThanOrEqual(9)
   },
