@@ -64,7 +64,8 @@ describe.each([
 ])(
   'in $state, 256 keyspaces of one replication take no more lookups than one',
   ({ down, isJoining }) => {
-    const [one, many] = [createRing(1, isJoining), createRing(256, isJoining)]
+    const one = createRing(1, isJoining)
+    const many = createRing(256, isJoining)
     const compare = async (request: (address: string) => Promise<unknown>): Promise<void> => {
       const baseline = await countLookups(createRingSources(one, down), request)
       expect(await countLookups(createRingSources(many, down), request)).toBe(baseline)

@@ -4,16 +4,16 @@ import { Random } from '../../../src/base/random.js'
 import {
   sampleArcs,
   SLICE_COUNT,
-  type Arc,
+  type NodeArc,
 } from '../../../src/features/planner/core/arc-sampling.js'
 import { rangeFraction } from '../../../src/ring/range.js'
 import { MIN_TOKEN, offsetToken } from '../../../src/ring/token.js'
 
-function createArc(node: string, from: number, to: number): Arc {
+function createArc(node: string, from: number, to: number): NodeArc {
   return { node, range: { left: offsetToken(MIN_TOKEN, from), right: offsetToken(MIN_TOKEN, to) } }
 }
 
-function sumShares(arcs: readonly Arc[], owner: string): number {
+function sumShares(arcs: readonly NodeArc[], owner: string): number {
   return arcs.reduce((sum, { node, range }) => sum + (node === owner ? rangeFraction(range) : 0), 0)
 }
 

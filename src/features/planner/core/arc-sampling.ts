@@ -5,7 +5,7 @@ import { fractionBetween, MIN_TOKEN, offsetToken, type Token } from '../../../ri
 /** A slice is about a pixel wide. */
 export const SLICE_COUNT = 1280
 
-export interface Arc {
+export interface NodeArc {
   readonly range: Range
   /** The node in whose colour it is drawn. */
   readonly node: string
@@ -18,7 +18,10 @@ export interface Arc {
  * @param arcs in the order of drawing: a later one hides an earlier one
  * @param prominent the nodes whose widest arc gets a slice, however narrow it is
  */
-export function sampleArcs<T extends Arc>(arcs: readonly T[], prominent: ReadonlySet<string>): T[] {
+export function sampleArcs<T extends NodeArc>(
+  arcs: readonly T[],
+  prominent: ReadonlySet<string>,
+): T[] {
   const slices = Array.from({ length: SLICE_COUNT }, (): T | undefined => undefined)
   const widest = new Map<string, T>()
   for (const arc of arcs) {
@@ -40,7 +43,7 @@ export function sampleArcs<T extends Arc>(arcs: readonly T[], prominent: Readonl
 }
 
 /** Returns where an arc starts, measured in slices. */
-function getStart({ range }: Arc): number {
+function getStart({ range }: NodeArc): number {
   return fractionBetween(MIN_TOKEN, range.left) * SLICE_COUNT
 }
 
