@@ -15,15 +15,15 @@ export interface TombstoneCount {
 export class TombstoneCounts {
   /** By the keyspace's label. Bounded by the node's repair segments. */
   private readonly counts = new Map<string, readonly TombstoneCount[]>()
-  /** The record under which the node owns the ranges of all counts. */
-  private record: RepairRoundView['record']
+  /** The epoch at which the node owns the ranges of all counts. */
+  private epoch: number | undefined
 
   /**
    * Adds a count. It replaces those of overlapping ranges, since other leaders may split segments
    * differently. Counts of ranges that the node no longer owns are dropped.
    */
   add(count: TombstoneCount, view: RepairRoundView): void {
-    if (view.record !== this.record) this.dropUnowned(view)
+    if (view.record?.epoch !== this.epoch) this.dropUnowned(view)
     const { keyspace, range } = count
     const others = this.counts.get(keyspace)?.filter((other) => !rangesOverlap(other.range, range))
     this.counts.set(keyspace, [...(others ?? []), count])
@@ -38,7 +38,7 @@ export class TombstoneCounts {
   }
 
   private dropUnowned({ record, self }: RepairRoundView): void {
-    this.record = record
+    this.epoch = record?.epoch
     for (const [keyspace, counts] of this.counts) {
       const owned = counts.filter(({ range }) => {
         const replicaPlan = record && getReplicaPlan(record, { keyspace, token: range.right })
