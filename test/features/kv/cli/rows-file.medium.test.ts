@@ -260,6 +260,7 @@ test.each<[string, string, string, FileOptions, string[]]>([
     ['a=1'],
   ],
   ['a header below sep=', 'a.csv', 'sep=;\nname;price\na;1\n', { header: true }, ['a=1']],
+  ['a comma in one value', 'a.csv', 'who,says\na,x, y\nb,7\n', { header: true }, ['a=x, y', 'b=7']],
   ['one column', 'a.csv', 'name\napple\n', { header: true }, ['apple=']],
   ['nothing', 'a.csv', '', { columns: 'name,price' }, []],
 ])('is not ambiguous: %s', async (_, name, content, options, expected) => {
@@ -287,6 +288,8 @@ describe('ambiguous input', () => {
     ['header', 1, 'a.csv', ',price\napple,1\n', {}, header],
     ['header', 2, 'a.csv', 'Prices of March\nname,price\napple,1\n', {}, header],
     ['header', 2, 'a.csv', 'Stock,2024-05-01,\nid,a,b\nk,x,7\n', header, { columns: 'id,a' }],
+    ['header', 1, 'a.csv', 'Prices\napple,1\npear,2\n', {}, data],
+    ['header', 3, 'a.csv', 'Prices\n\napple,1\npear,2\n', header, data],
     ['header', 3, 'a.csv', 'name\nAlice\nSmith, John\nZoe\n', header, { columns: 'name' }],
     ['delimiter', 1, 'a.csv', 'a;x,1\nc;y,2\n', {}, comma],
     ['delimiter', 1, 'a.csv', '1|apple\n2|pear\n', {}, { delimiter: '|' }],

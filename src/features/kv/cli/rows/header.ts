@@ -28,15 +28,21 @@ export function findHeader(
     const quoted = escapeText(truncateText(text, MAX_QUOTED_CHARS))
     return new InputRefusal(name, 'header', line, `(${quoted}) ${problem}.`)
   }
-  // Titles, dates and remarks above a table fill fewer cells than its header.
+  // Titles, dates and remarks above a table fill fewer cells than its header. A row that is wider than
+  // those below it only has delimiters in its value.
   const widths = leading.map(({ cells }) => cells.filter(isFilled).length)
   const widest = widths.indexOf(Math.max(...widths))
+  const startsTable = leading
+    .slice(widest + 1)
+    .every(({ cells }) => cells.length === leading[widest]?.cells.length)
   const first = Math.max(
     0,
     leading.findIndex(({ cells }) => cells.slice(1).some(isFilled)),
   )
   const apparent = leading.find(
-    (record, i) => [first, widest].includes(i) && looksLikeHeader(record, leading.slice(i + 1)),
+    (record, i) =>
+      (i === first || (i === widest && startsTable)) &&
+      looksLikeHeader(record, leading.slice(i + 1)),
   )
   const above = leading[first - 1]
   const header = leading[first]
@@ -45,17 +51,26 @@ export function findHeader(
       apparent,
       `looks like a header below a title. ${NAME_THE_COLUMNS}, or --no-header if all lines are data`,
     )
-  if (flag === undefined) {
-    if (apparent === undefined) return undefined
+  if (flag === undefined && apparent !== undefined)
     throw refuse(
       apparent,
       'looks like a header. Use --header to skip it, or --no-header if it is data',
     )
+  if (above === undefined || header === undefined) return flag ? header : undefined
+  const isSetOff = above.line + above.lineCount < header.line
+  if (flag === undefined) {
+    if (!isSetOff && above.cells.length > 1) return undefined
+    throw refuse(
+      above,
+      'may be a title. Delete it, or use --no-header if it is a key without a value',
+    )
   }
-  const isBelowText = above !== undefined && above.line + above.lineCount === header?.line
-  if (isBelowText && apparent === undefined)
-    throw refuse(header, `may be data, or a header below a title. ${NAME_THE_COLUMNS}`)
-  return header
+  if (apparent !== undefined || (isSetOff && hasOnlyWords(header))) return header
+  throw refuse(header, `may be data, or a header below a title. ${NAME_THE_COLUMNS}`)
+}
+
+function hasOnlyWords({ cells }: FileRecord): boolean {
+  return cells.filter(isFilled).every((cell) => /\p{L}/u.test(cell) && !/["\\{]/.test(cell))
 }
 
 /**
@@ -63,15 +78,14 @@ export function findHeader(
  * in which each cell has some. Words above words, as in `alice,admin`, are data, and so is `key1`
  * above `key2`.
  */
-function looksLikeHeader({ cells }: FileRecord, below: readonly FileRecord[]): boolean {
-  const names = cells.map((cell) => cell.trim())
-  if (!names.filter(isFilled).every((each) => /\p{L}/u.test(each) && !/["\\{]/.test(each)))
-    return false
+function looksLikeHeader(record: FileRecord, below: readonly FileRecord[]): boolean {
+  if (!hasOnlyWords(record)) return false
+  const names = record.cells.map((cell) => cell.trim())
   const [key = ''] = names
   if (USUAL_KEY_NAME.test(key)) return true
   if (key.replace(/\d+/g, '0') === below[0]?.cells[0]?.replace(/\d+/g, '0')) return false
   return names.some((each, column) => {
-    const values = below.map((record) => record.cells[column] ?? '').filter(isFilled)
+    const values = below.map(({ cells }) => cells[column] ?? '').filter(isFilled)
     return /^\D+$/.test(each) && values.length > 0 && values.every((value) => /\d/.test(value))
   })
 }
