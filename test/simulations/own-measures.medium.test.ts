@@ -68,6 +68,20 @@ describe('an own measure', () => {
     expect(measures['own.sum']).toBeUndefined()
   })
 
+  test('has no mean if only some runs have a value', async () => {
+    const use: SimulatedProtocol = {
+      ...counter,
+      start: ({ random }) => ({ ...IDLE, state: random.int(2) }),
+      observe: ([first]) => ({ sum: first?.state === 1 ? 1 : undefined }),
+    }
+    const seeds = [1, 2, 3, 4, 5, 6, 7, 8]
+    const [group] = await sweep({ scenario, protocols: [{ use }], seeds })
+    const withValue = group?.own?.['own.sum']?.series.at(-1)?.runs ?? 0
+    expect(withValue).toBeGreaterThan(0)
+    expect(group?.unfinished['own.sum']).toBe(seeds.length - withValue)
+    expect(group?.measures['own.sum']).toBeUndefined()
+  })
+
   test('must be declared, with a valid name', async () => {
     const undeclared = { ...counter, observe: () => ({ other: 1 }) }
     await expect(simulate({ scenario, protocol: { use: undeclared } })).rejects.toThrow(

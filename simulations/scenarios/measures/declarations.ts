@@ -271,7 +271,14 @@ export function getMeasure(name: string, own: OwnMeasures = {}): Measure {
     return measureDeclarations[name] ?? declareCount('every step', name, name)
   const header = name.slice(OWN_PREFIX.length)
   const { description = header, better } = own[name] ?? {}
-  return { description, header, unit: 'number', needs: 'every step', ...(better && { better }) }
+  return {
+    description,
+    header,
+    unit: 'number',
+    needs: 'every step',
+    mayNotFinish: true,
+    ...(better && { better }),
+  }
 }
 
 /** Merges the own measures of some protocols, or of groups of their runs. */
