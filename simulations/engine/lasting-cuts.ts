@@ -16,6 +16,15 @@ export function isUndependable(loss: number): boolean {
   return loss > MAX_DEPENDABLE_LOSS
 }
 
+/** Returns two connected nodes that have neither a dependable link nor a common neighbour. */
+export function findSparsePair<Node extends LocatedNode>(
+  nodes: readonly Node[],
+  links: readonly LinkOverride[],
+): readonly [Node, Node] | undefined {
+  if (!links.some(({ link }) => isUndependable(link.loss ?? 0))) return undefined
+  return new LastingCuts(nodes, links, isUndependable).findDistantPair()
+}
+
 export class LastingCuts<Node extends LocatedNode> {
   private readonly table: LinkTable<Link>
   /** The nodes of a group have equal links. */

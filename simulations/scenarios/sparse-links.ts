@@ -4,7 +4,7 @@
  */
 import { at } from '../../src/base/assert.js'
 import { Graph } from '../engine/graph.js'
-import { isUndependable, LastingCuts } from '../engine/lasting-cuts.js'
+import { findSparsePair } from '../engine/lasting-cuts.js'
 import type { Scenario } from '../engine/scenario.js'
 
 /** Returns the scenario with links that lose everything, unless they are edges of its graph. */
@@ -26,8 +26,7 @@ export function listSparseLinkWarnings({
   nodes,
   links,
 }: Scenario): { code: string; message: string }[] {
-  if (!links.some(({ link }) => isUndependable(link.loss ?? 0))) return []
-  const pair = new LastingCuts(nodes, links, isUndependable).findDistantPair()
+  const pair = findSparsePair(nodes, links)
   if (pair === undefined) return []
   const message =
     `${pair[0].name} and ${pair[1].name} have no link and no common neighbour. Members must reach each other ` +

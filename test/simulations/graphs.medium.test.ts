@@ -98,10 +98,10 @@ test('a protocol that ignores the graph gets a warning', async () => {
 })
 
 test.each([
-  { nodes: 5, passed: true, codes: undefined },
-  { nodes: 8, passed: false, codes: ['links.sparse'] },
+  { nodes: 5, passed: true, agrees: true, codes: undefined },
+  { nodes: 8, passed: false, agrees: false, codes: ['links.sparse'] },
 ])('murmur on a ring of $nodes nodes passes: $passed', async ({ nodes, ...expected }) => {
-  const { passed, warnings } = await simulate({
+  const { passed, warnings, measures } = await simulate({
     scenario: {
       nodes,
       settled: true,
@@ -110,5 +110,6 @@ test.each([
       steps: [{ at: 0, fault: { kind: 'link', link: { loss: 0 }, span: 1000 } }],
     },
   })
-  expect({ passed, codes: warnings?.map(({ code }) => code) }).toEqual(expected)
+  const agrees = measures.agreedMs !== undefined
+  expect({ passed, agrees, codes: warnings?.map(({ code }) => code) }).toEqual(expected)
 })

@@ -4,7 +4,7 @@
  */
 import type { Millis } from '../../../src/base/machine.js'
 import { toMicros } from '../../engine/clock.js'
-import { LastingCuts } from '../../engine/lasting-cuts.js'
+import { findSparsePair, LastingCuts } from '../../engine/lasting-cuts.js'
 import { findLastingLoss, getFaultPhaseEnd, type Scenario } from '../../engine/scenario.js'
 import { sortAscending, mean, maximum, quantile } from '../../engine/statistics.js'
 import { UPDATE_NAMES } from './declarations.js'
@@ -117,7 +117,7 @@ function computeUpdateCost({ propagations, updateCost }: RunRecording): Summary 
  * The time from the last fault until all nodes had all updates and equal tables; null if they never
  * did. The tables must stay equal, as far as the links allow: under lasting loss, new suspicions arise
  * for ever, and the last of them would only measure the length of the run. Nodes that the links keep apart
- * are equal only until they notice, which is no convergence.
+ * or leave without a common neighbour are equal only until they notice, which is no convergence.
  */
 function computeConvergenceTime(
   { agreements, propagations, until }: RunRecording,
@@ -130,8 +130,9 @@ function computeConvergenceTime(
     (last, { since, delays }) => Math.max(last, since + (delays.at(-1) ?? 0)),
     faultsEndAt,
   )
-  const isConnected = new LastingCuts(scenario.nodes, scenario.links).listSides().length === 1
-  const mayRelapse = isConnected && findLastingLoss(scenario) > 0
+  const { nodes, links } = scenario
+  const isConnected = new LastingCuts(nodes, links).listSides().length === 1
+  const mayRelapse = isConnected && findLastingLoss(scenario) > 0 && !findSparsePair(nodes, links)
   const mustLastBeyond = mayRelapse ? informedAt + TIME_RESOLUTION_MS : until
   const agreement = agreements.find(({ to }) => to > mustLastBeyond)
   return agreement === undefined ? null : Math.max(agreement.from, informedAt) - faultsEndAt
