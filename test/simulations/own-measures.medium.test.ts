@@ -82,6 +82,13 @@ describe('an own measure', () => {
     expect(group?.measures['own.sum']).toBeUndefined()
   })
 
+  test('needs observe, whereas another export of that name does not', async () => {
+    const unobserved = { start: () => IDLE, measures: { sum: { description: 'sum' } } }
+    await expect(simulate({ scenario, protocol: { use: unobserved } })).rejects.toThrow(RangeError)
+    const other = Object.assign({}, unobserved, { measures: { sent: 0 } })
+    expect((await simulate({ scenario, protocol: { use: other } })).passed).toBe(true)
+  })
+
   test('must be declared, with a valid name', async () => {
     const undeclared = { ...counter, observe: () => ({ other: 1 }) }
     await expect(simulate({ scenario, protocol: { use: undeclared } })).rejects.toThrow(

@@ -23,10 +23,14 @@ export interface OwnSample {
 
 /**
  * Returns nothing unless the module has both exports, because either alone may mean something else.
- * @throws {ProtocolError} if a declaration is invalid
+ * @throws {ProtocolError} if a declaration is invalid, or a valid one has no `observe`
  */
 export function readOwnMeasures(protocol: SimulatedProtocol): OwnMeasures {
-  if (typeof protocol.observe !== 'function') return {}
+  if (typeof protocol.observe !== 'function') {
+    if (Object.values(protocol.measures ?? {}).some(isMeasure))
+      throw new ProtocolError('the module declares measures, but exports no function observe')
+    return {}
+  }
   const entries = Object.entries(protocol.measures ?? {}).map(([name, declared]) => {
     if (!/^[a-z]\w{0,63}$/i.test(name) || !isMeasure(declared))
       throw new ProtocolError(
