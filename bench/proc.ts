@@ -1,5 +1,5 @@
 /** Reads the kernel's counters from proc(5). */
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 
 const MILLIS_PER_TICK = 10
 
@@ -7,6 +7,21 @@ export function readCpuMillis(pid: number): number {
   const line = readFileSync(`/proc/${pid}/stat`, 'utf8')
   const [user, system] = line.slice(line.lastIndexOf(')')).split(' ').slice(12)
   return (Number(user) + Number(system)) * MILLIS_PER_TICK
+}
+
+/** Like `readCpuMillis`, to the nanosecond, but without the threads that have ended. */
+export function readExactCpuMillis(pid: number): number {
+  const nanos = readdirSync(`/proc/${pid}/task`).map((thread) =>
+    parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8')),
+  )
+  return nanos.reduce((sum, each) => sum + each, 0) / 1e6
+}
+
+/** Returns the highest resident memory of a process since the previous call. */
+export function takePeakMib(pid: number): number {
+  const [, kib] = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? []
+  writeFileSync(`/proc/${pid}/clear_refs`, '5')
+  return Number(kib) / 1024
 }
 
 /** Returns what all processes of this network namespace have sent on loopback, with headers. */

@@ -46,6 +46,7 @@ export const PARTS = {
   async failover(run) {
     for (const signal of ['SIGKILL', 'SIGTERM']) await runScript(run, 'failover', signal)
   },
+  growth: (run) => runScript(run, 'growth'),
   ring: (run) => runBundled(run, 'ring'),
   balance: (run) => runScript(run, 'balance'),
   noise: (run) => runScript(run, 'simulated', 'noise'),

@@ -181,6 +181,25 @@ export const RECORDS = {
     movedRatio: v.number(),
     passes: v.number(),
   }),
+  growth: v.object({
+    seed: v.number(),
+    suite: v.string(),
+    /** The size that differs between the two runs. */
+    limit: v.string(),
+    small: v.number(),
+    large: v.number(),
+    cases: v.array(
+      v.object({
+        name: v.string(),
+        /** Whether the job grows in proportion to the size. Otherwise it stays the same. */
+        isLinear: v.boolean(),
+        smallMs: v.number(),
+        largeMs: v.number(),
+        smallMib: v.number(),
+        largeMib: v.number(),
+      }),
+    ),
+  }),
   noise: v.object({
     noise: v.string(),
     phiThreshold: v.number(),

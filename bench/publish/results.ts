@@ -15,6 +15,7 @@ const SEPARATE_PARTS: readonly string[] = [
   'full-ring',
   'full-ring-small',
   'join',
+  'growth',
   'balance',
   'noise',
   'heavy-loss',

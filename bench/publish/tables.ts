@@ -15,6 +15,7 @@ import {
   type Cell,
 } from './cells.js'
 import { fullRing } from './full-ring-table.js'
+import { growth } from './growth-table.js'
 import { joinBesideClients } from './join-table.js'
 import type { PartName } from './parts.js'
 import type { RecordOf } from './records.js'
@@ -49,6 +50,7 @@ export const TABLES: Readonly<Record<string, (results: Results) => Table>> = {
   join: joinBesideClients,
   'full-ring': (results) => fullRing(results, 'full-ring'),
   'full-ring-small': (results) => fullRing(results, 'full-ring-small'),
+  growth,
   failover,
   noise,
   'heavy-loss': heavyLoss,

@@ -5,13 +5,14 @@
  */
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { awaitWithTimeout } from '../../test/harness/until.js'
-import { readLoopbackTraffic } from '../proc.js'
+import { readExactCpuMillis, readLoopbackTraffic } from '../proc.js'
 import { printRecord } from '../publish/records.js'
 import { emulatedAddress, AGENT_ADDRESS, CLUSTER, EmulatedCluster } from './emulated-cluster.js'
 import { RESTART_PHASE_MS, scheduleRestarts } from './restart-schedule.js'
@@ -110,11 +111,8 @@ interface ResourceUsage {
 }
 
 function readUsage({ pid }: ChildProcess): ResourceUsage {
-  const nanos = readdirSync(`/proc/${pid}/task`).map((thread) =>
-    parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8')),
-  )
   const { bytes, packets } = readLoopbackTraffic()
-  const cpu = nanos.reduce((sum, each) => sum + each, 0) / 1e6
+  const cpu = readExactCpuMillis(assertDefined(pid, 'a process ID'))
   // The loopback counters include both directions, so on average the measured member sent half.
   return { at: performance.now(), cpu, bytes: bytes / 2, packets: packets / 2 }
 }

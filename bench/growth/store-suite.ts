@@ -1,0 +1,57 @@
+/** The suite of a store library. It runs that library's example, which keeps its rows in memory. */
+import type { ChildProcess } from 'node:child_process'
+import { join } from 'node:path'
+import { assertDefined } from '../../src/base/assert.js'
+import { until } from '../../test/harness/until.js'
+import { VALUE } from './contents.js'
+import { createKeyspaces, getApi, RING_SIZE, startRing } from './real-ring.js'
+import { PROGRAMS, type Subject } from './subject.js'
+import { createCaseBuilders, range, request, single, type Suite } from './suite.js'
+
+export function externalStore(language: 'TypeScript' | 'Go'): Suite<'tokens' | 'keyspaces'> {
+  const { idle } = createCaseBuilders<'tokens' | 'keyspaces'>()
+  const getAddress = (index: number): string => `127.0.0.1:${9000 + index}`
+  const startStore = (subject: Subject, index: number): ChildProcess =>
+    subject.startServer(
+      language === 'Go'
+        ? [join(PROGRAMS, 'go-store')]
+        : [process.execPath, join(PROGRAMS, 'store.mjs')],
+      { MURMUR_API: getApi(index), STORE_PORT: 9000 + index, STORE_SECRET: 'growth' },
+    )
+  const put = (index = 0) => request(getAddress(index), 'PUT /rows/key', VALUE)
+  const awaitStore = (index: number) =>
+    until(() =>
+      put(index).then(
+        () => true,
+        () => false,
+      ),
+    )
+  let first: ChildProcess | undefined
+  return {
+    name: `${language} store`,
+    limits: {
+      tokens: { small: [16, 16], large: [900, 1024] },
+      keyspaces: { small: [1, 1], large: [230, 256] },
+    },
+    start: (subject, { tokens }) => startRing(subject, { externalData: true, tokens }),
+    fill: createKeyspaces,
+    async finishStart(subject) {
+      ;[first] = range(RING_SIZE).map((index) => startStore(subject, index))
+      for (const index of range(RING_SIZE)) await awaitStore(index)
+    },
+    cases: [
+      { name: 'put', job: [], call: () => put() },
+      { name: 'get', job: [], call: () => request(getAddress(0), 'GET /rows/key') },
+      idle(),
+      single({
+        name: 'restart',
+        job: ['tokens'],
+        async call(subject) {
+          await subject.kill(assertDefined(first, 'a store'))
+          first = startStore(subject, 0)
+          await awaitStore(0)
+        },
+      }),
+    ],
+  }
+}
