@@ -3,6 +3,7 @@
  * placements and the member index are cached by the identity of those objects.
  */
 import { at } from '../../base/assert.js'
+import { hasSameItems } from '../../base/same-items.js'
 import { sameToken } from '../../ring/token.js'
 import { findRingMember, type RecordMember, type RingRecord } from './record.js'
 
@@ -13,11 +14,6 @@ export function shareMembers(record: RingRecord, parent: RingRecord): RingRecord
     return earlier !== undefined && isSameMember(member, earlier) ? earlier : member
   })
   return { ...record, members: hasSameItems(members, parent.members) ? parent.members : members }
-}
-
-/** Whether two lists hold the same objects in the same order. */
-export function hasSameItems(a: readonly RecordMember[], b: readonly RecordMember[]): boolean {
-  return a.length === b.length && a.every((member, i) => member === b[i])
 }
 
 function isSameMember({ tokens, ...fields }: RecordMember, other: RecordMember): boolean {
