@@ -15,7 +15,11 @@ import { handleDiscoveryCall } from '../../../src/features/consul/agent/discover
 import { noServices } from './no-services.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { isLockEvent } from '../../../src/locks/lock-event.js'
-import { encodeServices, encodeServiceHealth } from '../../../src/reports/service-metadata.js'
+import {
+  encodeServices,
+  encodeServiceHealth,
+  listClusterServices,
+} from '../../../src/reports/service-metadata.js'
 import { createTestScope } from '../../agent/test-scope.js'
 
 const WEB = { id: 'web', name: 'web', host: '', port: 80, tags: [], texts: [] }
@@ -45,9 +49,23 @@ function createFixture() {
     const index = catalogue.getIndex('services')
     world.run(2000)
     await turn()
+    const expected = listClusterServices(node.view(world.now))
+    expect(catalogue.all).toEqual(expected)
+    expect(catalogue.getInstances('WEB')).toEqual(expected.filter(({ name }) => name === 'web'))
     return [events.splice(0).sort(), catalogue.getIndex('services') > index]
   }
   return { world, node, catalogue, publish, runAndCollect }
+}
+
+function getFromConsul(catalogue: Catalogue, path: string, query = '') {
+  const call = {
+    method: 'GET',
+    path,
+    query: new URLSearchParams(query),
+    body: new Uint8Array(),
+    signal: new AbortController().signal,
+  }
+  return handleDiscoveryCall(call, { ...noServices, catalogue, warn: jest.fn() })
 }
 
 test('each change of a service or its node emits exactly one event', async () => {
@@ -82,14 +100,7 @@ test('each change of a service or its node emits exactly one event', async () =>
 test('a watch that saw a state which was reverted in the same tick is woken', async () => {
   const { catalogue, publish, runAndCollect } = createFixture()
   const query = async () => {
-    const call = {
-      method: 'GET',
-      path: '/v1/health/service/web',
-      query: new URLSearchParams('passing'),
-      body: new Uint8Array(),
-      signal: new AbortController().signal,
-    }
-    const response = await handleDiscoveryCall(call, { ...noServices, catalogue, warn: jest.fn() })
+    const response = await getFromConsul(catalogue, '/v1/health/service/web', 'passing')
     return { body: response?.body, index: Number(response?.headers['x-consul-index']) }
   }
   publish('n1', SERVICES_METADATA_KEY, encodeServices([WEB]))
@@ -103,16 +114,42 @@ test('a watch that saw a state which was reverted in the same tick is woken', as
   expect((await query()).index).toBeGreaterThan(during.index)
 })
 
-test('a change of one member does not reread the others', async () => {
-  const { node, publish, runAndCollect, world } = createFixture()
+test('a change of one member does not decode the others', async () => {
+  const { catalogue, publish, runAndCollect } = createFixture()
   for (const name of ['n2', 'n3', 'n4']) publish(name, SERVICES_METADATA_KEY, encodeServices([WEB]))
   await runAndCollect()
-  publish('n2', SERVICES_METADATA_KEY, null)
-  world.run(2000)
-  const read = jest.spyOn(node.table, 'identity')
-  await turn()
-  const memberIndexes = new Set(read.mock.calls.flat())
-  expect([...memberIndexes]).toEqual([node.table.indexOfHost(world.host('n2').hostId)])
+  const before = catalogue.all
+  publish('n2', SERVICES_METADATA_KEY, encodeServices([{ ...WEB, port: 81 }]))
+  await runAndCollect()
+  expect(catalogue.all.filter((each) => !before.includes(each))).toMatchObject([{ node: 'n2' }])
+})
+
+test('other metadata leaves the list of a service the same, so DNS keeps its ranking', async () => {
+  const { catalogue, publish, runAndCollect } = createFixture()
+  publish('n2', SERVICES_METADATA_KEY, encodeServices([WEB]))
+  await runAndCollect()
+  const before = catalogue.getInstances('web')
+  for (const name of ['n1', 'n2']) publish(name, 'other', Uint8Array.of(1))
+  await runAndCollect()
+  expect(catalogue.getInstances('web')).toBe(before)
+})
+
+test.each([
+  ['/v1/catalog/nodes', 0],
+  ['/v1/catalog/node/n2', 1],
+  ['/v1/health/node/n2', 1],
+  ['/v1/agent/services', 1],
+  ['/v1/catalog/services', 4],
+])('%s reads the instances of %i nodes', async (path, count) => {
+  const { catalogue } = createFixture()
+  const readAll = jest.spyOn(catalogue, 'all', 'get')
+  const readNode = jest.spyOn(catalogue, 'getNodeInstances')
+  const response = await getFromConsul(catalogue, path)
+  expect([response?.status, readAll.mock.calls.length, readNode.mock.calls.length]).toEqual([
+    200,
+    0,
+    count,
+  ])
 })
 
 test('a failed gossip-only member is listed as down until it is forgotten', () => {

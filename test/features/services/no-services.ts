@@ -13,6 +13,7 @@ export const noServices: ServiceSources = {
     flushChanges: () => undefined,
     getNodeHost: () => undefined,
     getInstances: () => [],
+    getNodeInstances: () => [],
     waitForChange: () => Promise.resolve(),
   },
   local: {

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
-import type { CatalogueNode } from '../../services/agent/catalogue.js'
+import type { CatalogueNode } from '../../services/agent/catalogue-members.js'
 import { ConsulError, formatJson, MIN_SESSION_TTL_MS, textResponse } from './call.js'
 import { NANOS_PER_MS } from './duration.js'
 import { QUERY_PARAMETERS } from './fields.js'
@@ -109,7 +109,7 @@ function localHealthQuery(key: 'id' | 'name'): DiscoveryRoute {
 function getLocalCatalogue({ catalogue }: DiscoveryRequest): LocalCatalogue {
   const node = catalogue.nodes.find(({ isSelf }) => isSelf)
   if (node === undefined) throw new ConsulError(500, 'This agent has left the cluster.')
-  return { node, instances: catalogue.all.filter(({ hostId }) => hostId === node.hostId) }
+  return { node, instances: catalogue.getNodeInstances(node.hostId) }
 }
 
 function renderLocalChecks({ node, instances }: LocalCatalogue) {

@@ -4,7 +4,7 @@ import { groupBy } from '../../../base/group-by.js'
 import type { Millis } from '../../../base/machine.js'
 import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
 import type { IndexScope } from '../../services/agent/catalogue-indexes.js'
-import type { CatalogueNode } from '../../services/agent/catalogue.js'
+import type { CatalogueNode } from '../../services/agent/catalogue-members.js'
 import { blockingQueryHeaders, ConsulError, formatJson } from './call.js'
 import { QUERY_PARAMETERS } from './fields.js'
 import {
@@ -30,29 +30,34 @@ interface NodeEntry {
   readonly instances: readonly DetailedServiceInstance[]
 }
 
+/** What matches the query's filters. A route asks only for what it shows. */
+interface Selection {
+  readonly listNodes: () => CatalogueNode[]
+  readonly listEntries: () => NodeEntry[]
+  readonly findEntry: (nameOrId: string) => NodeEntry | undefined
+}
+
 export const CATALOGUE_ROUTES: DiscoveryRoutes = {
   'catalog/datacenters': blockingQuery(
     'everything',
-    (_entries, { catalogue }) => catalogue.self.dcs,
+    (_selection, { catalogue }) => catalogue.self.dcs,
   ),
-  'catalog/nodes': blockingQuery('everything', (entries) =>
-    entries.map(({ node }) => renderNode(node)),
-  ),
-  'catalog/node/NODE': blockingQuery('everything', (entries, { argument }) => {
-    const entry = findNode(entries, argument)
+  'catalog/nodes': blockingQuery('everything', ({ listNodes }) => listNodes().map(renderNode)),
+  'catalog/node/NODE': blockingQuery('everything', ({ findEntry }, { argument }) => {
+    const entry = findEntry(argument)
     if (entry === undefined) return null
     const services = entry.instances.map((each) => [each.id, renderService(each)] as const)
     return { Node: renderNode(entry.node), Services: Object.fromEntries(services) }
   }),
-  'catalog/node-services/NODE': blockingQuery('everything', (entries, { argument }) => {
-    const entry = findNode(entries, argument)
+  'catalog/node-services/NODE': blockingQuery('everything', ({ findEntry }, { argument }) => {
+    const entry = findEntry(argument)
     return entry
       ? { Node: renderNode(entry.node), Services: entry.instances.map(renderService) }
       : null
   }),
-  'catalog/services': blockingQuery('services', (entries) => {
+  'catalog/services': blockingQuery('services', ({ listEntries }) => {
     const byName = groupBy(
-      entries.flatMap(({ instances }) => instances),
+      listEntries().flatMap(({ instances }) => instances),
       ({ name }) => name,
     )
     return Object.fromEntries(
@@ -62,13 +67,13 @@ export const CATALOGUE_ROUTES: DiscoveryRoutes = {
       ]),
     )
   }),
-  'catalog/service/NAME': blockingQuery('service', (entries) =>
-    entries.flatMap(({ node, instances }) =>
+  'catalog/service/NAME': blockingQuery('service', ({ listEntries }) =>
+    listEntries().flatMap(({ node, instances }) =>
       instances.map((each) => renderCatalogEntry(node, each)),
     ),
   ),
-  'health/service/NAME': blockingQuery('service', (entries) =>
-    entries.flatMap(({ node, instances }) =>
+  'health/service/NAME': blockingQuery('service', ({ listEntries }) =>
+    listEntries().flatMap(({ node, instances }) =>
       instances.map((instance) => ({
         Node: renderNode(node),
         Service: renderService(instance),
@@ -76,19 +81,21 @@ export const CATALOGUE_ROUTES: DiscoveryRoutes = {
       })),
     ),
   ),
-  'health/checks/NAME': blockingQuery('service', (entries) =>
-    entries.flatMap(({ node, instances }) =>
+  'health/checks/NAME': blockingQuery('service', ({ listEntries }) =>
+    listEntries().flatMap(({ node, instances }) =>
       instances.flatMap((each) => renderServiceChecks(node, each)),
     ),
   ),
-  'health/node/NODE': blockingQuery('everything', (entries, { argument }) => {
-    const entry = findNode(entries, argument)
+  'health/node/NODE': blockingQuery('everything', ({ findEntry }, { argument }) => {
+    const entry = findEntry(argument)
     return entry ? renderChecks(entry) : []
   }),
-  'health/state/STATE': blockingQuery('everything', (entries, { argument: state }) => {
+  'health/state/STATE': blockingQuery('everything', ({ listEntries }, { argument: state }) => {
     if (!CHECK_STATES.includes(state))
       throw new ConsulError(400, `Invalid state: expected one of ${CHECK_STATES.join(', ')}`)
-    return entries.flatMap(renderChecks).filter(({ Status }) => state === 'any' || Status === state)
+    return listEntries()
+      .flatMap(renderChecks)
+      .filter(({ Status }) => state === 'any' || Status === state)
   }),
 }
 
@@ -98,7 +105,7 @@ export const CATALOGUE_ROUTES: DiscoveryRoutes = {
  */
 function blockingQuery(
   dependsOn: 'service' | 'services' | 'everything',
-  render: (entries: readonly NodeEntry[], request: DiscoveryRequest) => unknown,
+  render: (selection: Selection, request: DiscoveryRequest) => unknown,
 ): DiscoveryRoute {
   const handle = async (request: DiscoveryRequest): Promise<HttpResponse> => {
     const { call, argument, catalogue, getParameter } = request
@@ -116,8 +123,8 @@ function blockingQuery(
       await catalogue.waitForChange(scope, Math.min(waitMs, MAX_BLOCKING_WAIT_MS), call.signal)
     }
     catalogue.flushChanges()
-    const instances = dependsOn === 'service' ? catalogue.getInstances(argument) : catalogue.all
-    const body = formatJson(call, render(selectEntries(request, instances), request))
+    const selection = select(request, dependsOn === 'service' ? argument : undefined)
+    const body = formatJson(call, render(selection, request))
     return new HttpResponse(200, body, blockingQueryHeaders(catalogue.getIndex(scope)))
   }
   return { parameters: ['index', 'wait', 'tag', 'passing', 'near'], handle }
@@ -126,26 +133,38 @@ function blockingQuery(
 /**
  * Applies the query's filters. The order is stable, because Traefik matches the instances in
  * successive responses by position.
+ *
+ * @param service the only service to include
  */
-function selectEntries(
-  { call, catalogue, getParameter }: DiscoveryRequest,
-  instances: readonly DetailedServiceInstance[],
-): NodeEntry[] {
+function select({ call, catalogue, getParameter }: DiscoveryRequest, service?: string): Selection {
   const dc = getParameter(QUERY_PARAMETERS.dc)
   const tags = call.query.getAll('tag').filter((tag) => tag !== '')
   const onlyPassing = getParameter(QUERY_PARAMETERS.passing) === true
   const matches = (node: CatalogueNode, instance: DetailedServiceInstance): boolean =>
     tags.every((tag) => instance.tags.some((each) => equalsIgnoreCase(each, tag))) &&
     (!onlyPassing || aggregateStatus(renderChecks({ node, instances: [instance] })) === 'passing')
-  const byHost = groupBy(instances, ({ hostId }) => hostId)
-  return sortNodes(catalogue.nodes, getParameter(QUERY_PARAMETERS.near))
-    .filter((node) => !dc || node.dc === dc)
-    .map((node) => ({
-      node,
-      instances: (byHost.get(node.hostId) ?? [])
-        .filter((instance) => matches(node, instance))
-        .sort((a, b) => compareText(a.id, b.id)),
-    }))
+  const byHost =
+    service === undefined
+      ? undefined
+      : groupBy(catalogue.getInstances(service), ({ hostId }) => hostId)
+  const listNodes = (): CatalogueNode[] =>
+    sortNodes(catalogue.nodes, getParameter(QUERY_PARAMETERS.near)).filter(
+      (node) => !dc || node.dc === dc,
+    )
+  const toEntry = (node: CatalogueNode): NodeEntry => ({
+    node,
+    instances: (byHost ? (byHost.get(node.hostId) ?? []) : catalogue.getNodeInstances(node.hostId))
+      .filter((instance) => matches(node, instance))
+      .sort((a, b) => compareText(a.id, b.id)),
+  })
+  return {
+    listNodes,
+    listEntries: () => listNodes().map(toEntry),
+    findEntry(nameOrId) {
+      const node = findNode(listNodes(), nameOrId)
+      return node && toEntry(node)
+    },
+  }
 }
 
 /**
@@ -168,11 +187,11 @@ function sortNodes(nodes: readonly CatalogueNode[], near: string | undefined): C
 }
 
 /** Finds a node by name or ID. A live node takes precedence over a down one with the same name. */
-function findNode(entries: readonly NodeEntry[], nameOrId: string): NodeEntry | undefined {
-  const found = entries.filter(
-    ({ node }) => equalsIgnoreCase(node.name, nameOrId) || node.hostId === nameOrId,
+function findNode(nodes: readonly CatalogueNode[], nameOrId: string): CatalogueNode | undefined {
+  const found = nodes.filter(
+    ({ name, hostId }) => equalsIgnoreCase(name, nameOrId) || hostId === nameOrId,
   )
-  return found.find(({ node }) => !node.isDown) ?? found[0]
+  return found.find(({ isDown }) => !isDown) ?? found[0]
 }
 
 function renderChecks({ node, instances }: NodeEntry): ConsulCheck[] {

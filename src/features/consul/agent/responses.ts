@@ -5,7 +5,7 @@ import type {
   DetailedServiceInstance,
   ServiceOptions,
 } from '../../../reports/service-metadata.js'
-import type { CatalogueNode } from '../../services/agent/catalogue.js'
+import type { CatalogueNode } from '../../services/agent/catalogue-members.js'
 
 export const DEFAULT_SERVICE_OPTIONS: ServiceOptions = {
   weights: { passing: 1, warning: 1 },

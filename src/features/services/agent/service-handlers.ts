@@ -27,11 +27,9 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
   }
   return {
     'GET /v1/services': ({ query: { name, tag } }) => {
-      const found = services.catalogue.all.filter(
-        (each) =>
-          (name === undefined || each.name.toLowerCase() === name.toLowerCase()) &&
-          (tag === undefined || each.tags.includes(tag)),
-      )
+      const { catalogue } = services
+      const named = name === undefined ? catalogue.all : catalogue.getInstances(name)
+      const found = named.filter(({ tags }) => tag === undefined || tags.includes(tag))
       return { services: found.map(toServiceEntry) }
     },
     'PUT /v1/services/:id': async ({ params: { id }, body }) => {
