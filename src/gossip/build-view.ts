@@ -1,6 +1,6 @@
 /** Builds the immutable view of the member table that the API, the CLI and tests read. */
 import type { Millis } from '../base/machine.js'
-import type { ClockView, GossipView, Liveness, MemberView } from './view.js'
+import type { ClockView, GossipView, Liveness, MemberView, MetadataEntryView } from './view.js'
 import type { Counters } from './counters.js'
 import type { FailureDetector } from './detector/failure-detector.js'
 import type { Suspicions } from './detector/suspicions.js'
@@ -29,7 +29,7 @@ import {
 } from './table/members.js'
 import { isGone, type MemberState } from './precedence.js'
 
-/** Views of larger clusters omit each member's observers, the members that monitor it. */
+/** Partial views, and those of larger clusters, omit each member's observers, which monitor it. */
 const MAX_MEMBERS_FOR_OBSERVERS = 64
 
 /** The time that the news of a member's arrival or departure may need to reach all others. */
@@ -68,7 +68,9 @@ export function buildGossipView(
 ): GossipView {
   const { members, localMember, antiEntropy, health, seeds, counters } = deps
   const observers =
-    members.present > MAX_MEMBERS_FOR_OBSERVERS ? undefined : deps.monitoredPeers.findAllObservers()
+    only || members.present > MAX_MEMBERS_FOR_OBSERVERS
+      ? undefined
+      : deps.monitoredPeers.findAllObservers()
   const indexes =
     only?.map((hostId) => members.indexOfHost(hostId)) ??
     Array.from({ length: members.end }, (_, index) => index)
@@ -165,9 +167,7 @@ export function buildHostView(
   const { hostId, name, address, dc, rack } = table.identity(index)
   const state = table.state(index)
   const gone = isGone(state) ? state : null
-  const facts = metadata.flatMap(({ key, version, value }) =>
-    value === null ? [] : [{ key, version, value }],
-  )
+  const facts = metadata.filter((entry): entry is MetadataEntryView => entry.value !== null)
   return { hostId, name, address, dc, rack, liveness: toLiveness(state), gone, facts }
 }
 

@@ -5,7 +5,6 @@
 import type { StoreStatus } from '../base/store-status.js'
 import { withoutGossipOnly } from '../gossip/gossip-only.js'
 import type { HostId, Identity } from '../gossip/identity.js'
-import { decodeTags } from '../gossip/tags.js'
 import type { GossipView, Liveness, MemberView } from '../gossip/view.js'
 import { tokenCountToWeight } from '../ring/weight.js'
 import { getMemberLoad } from '../cluster/changes/wire/load-metadata.js'
@@ -53,8 +52,6 @@ export interface NodeDescription {
   readonly tokens: number
   /** The node's weight. Present only if it differs from what its token count implies. */
   readonly weight?: number | undefined
-  /** Tags that operators gave the node. */
-  readonly tags?: Readonly<Record<string, string>> | undefined
   /** The build that the node runs; null if it is unknown. */
   readonly build?: BuildInfo | null | undefined
   /** The services that run next to the node's agent. Absent if there are none. */
@@ -74,14 +71,18 @@ export interface Quorums {
   readonly absentReplicas: readonly HostId[]
 }
 
+/** Leaves out the services, of which a node may have hundreds to decode. */
+type BriefDescription = Omit<NodeDescription, 'services'>
+
 export interface ClusterDescription {
-  readonly nodes: readonly NodeDescription[]
+  readonly nodes: readonly BriefDescription[]
   /** Counts the nodes, the gossip-only members, and those application hosts that are up. */
   readonly memberCounts: NodeCounts
 }
 
 export function describeCluster(view: GossipView, ring: RingView): ClusterDescription {
-  const nodes = listNodeStatuses(view, ring.current?.record, ring.awaitsRecord)
+  const described = describeMembers(view, ring.current?.record, ring.awaitsRecord)
+  const nodes = described.map(({ node }) => node)
   const hostIds = new Set(nodes.map(({ hostId }) => hostId))
   const gossipOnly = view.members
     .filter(({ hostId }) => !hostIds.has(hostId))
@@ -133,6 +134,16 @@ export function listNodeStatuses(
   awaitsRecord = false,
   only?: readonly HostId[],
 ): NodeDescription[] {
+  const described = describeMembers(view, record, awaitsRecord, only)
+  return described.map(({ member, node }) => ({ ...node, ...summarizeServices(member) }))
+}
+
+function describeMembers(
+  view: GossipView,
+  record: RingRecord | undefined,
+  awaitsRecord = false,
+  only?: readonly HostId[],
+): { readonly member: StatusMember; readonly node: BriefDescription }[] {
   const gossiped = new Set(view.members.map(({ hostId }) => hostId))
   const ringMembers =
     record && (only?.flatMap((hostId) => findRingMember(record, hostId) ?? []) ?? record.members)
@@ -148,15 +159,16 @@ export function listNodeStatuses(
   all.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
   const unknown = findUnknownMembers(record, view)
   const isJoining = isYetToJoin(view, record, awaitsRecord)
-  return all.map((member) => {
+  const describe = (member: StatusMember): BriefDescription => {
     const node = createNodeStatus(member, record)
     if (unknown.has(node.hostId)) return { ...node, unknown: true }
     // Without a record every node counts as normal, but this one has yet to join a ring that exists.
     return isJoining && node.hostId === view.self ? { ...node, state: 'joining' } : node
-  })
+  }
+  return all.map((member) => ({ member, node: describe(member) }))
 }
 
-function createNodeStatus(member: StatusMember, record: RingRecord | undefined): NodeDescription {
+function createNodeStatus(member: StatusMember, record: RingRecord | undefined): BriefDescription {
   const ringMember = record && findRingMember(record, member.hostId)
   const store = findMemberStore(member)
   const requestRate = findRequestRate(member)
@@ -174,9 +186,7 @@ function createNodeStatus(member: StatusMember, record: RingRecord | undefined):
     phi: member.phi,
     load: member.gone === null ? getMemberLoad(member) : null,
     tokens: record === undefined ? member.tokenCount : (ringMember?.tokens.length ?? 0),
-    tags: decodeTags(member.facts),
     build: findBuild(member),
-    ...summarizeServices(member),
     ...(store && { store }),
     ...(requestRate !== undefined && { requestRate }),
     ...describeWeight(ringMember),

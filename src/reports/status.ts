@@ -1,6 +1,7 @@
 /** The response to `GET /v1/status`: the nodes with their ownership, and what they wait for. */
 import { withoutGossipOnly } from '../gossip/gossip-only.js'
 import type { HostId } from '../gossip/identity.js'
+import { decodeTags } from '../gossip/tags.js'
 import type { GossipView, MemberView } from '../gossip/view.js'
 import { getPlacement } from '../ring/placement.js'
 import {
@@ -40,6 +41,8 @@ import {
 
 /** One node as `murmur status` shows it. */
 export interface NodeStatus extends NodeDescription {
+  /** Tags that operators gave the node. */
+  readonly tags?: Readonly<Record<string, string>> | undefined
   /**
    * Fraction of the ring, 0..1: the ranges of the node's own tokens or, for a keyspace, all ranges
    * that it replicates. Null if its tokens are not known, or this agent has yet to join.
@@ -165,7 +168,11 @@ export function describeNodes(
   const effective = keyspace ? shares : getCommonShares(ring, replications)
   // Before there is a record, a member without a share is one whose tokens have not arrived.
   const missingShare = current === undefined ? null : 0
-  const described = listNodeStatuses(view, record, awaitsRecord)
+  const metadata = new Map(view.members.map(({ hostId, facts }) => [hostId, facts]))
+  const described = listNodeStatuses(view, record, awaitsRecord).map((node) => ({
+    ...node,
+    tags: decodeTags(metadata.get(node.hostId) ?? []),
+  }))
   // The provisional ring says nothing about the ring that this agent is going to join.
   if (isYetToJoin(view, record, awaitsRecord)) {
     const nodes = described.map((node) => ({
