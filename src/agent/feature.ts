@@ -90,8 +90,8 @@ export interface FeatureState {
   drain?(): Promise<void>
   /** The last step, once peers know of the stop: finishes what they have already asked for. */
   finish?(): Promise<void>
-  /** Returns the URLs that the members' applications have published. */
-  readonly getMemberUrls?: () => ReadonlyMap<HostId, string>
+  /** Returns the URL that a member's application has published. */
+  readonly getMemberUrl?: (hostId: HostId) => string | undefined
   /** Returns the locks that a stop would release. */
   readonly getHeldLocks?: ApiSources['heldLocks']
 }

@@ -1,11 +1,15 @@
 /** Finds the nodes that own a key, for applications that partition their work by the ring. */
+import { getOrCompute, memoize } from '../base/cache.js'
 import { findClosestName } from '../base/closest-name.js'
 import { findKeyspace, parseKeyspace, type Keyspace } from '../cluster/keyspace.js'
+import { getTokenRing } from '../cluster/plan/layout.js'
 import type { Node } from '../node/node.js'
 import type { EncodedRecord } from '../cluster/record/record-codec.js'
+import type { RingRecord } from '../cluster/record/record.js'
+import { listNodeStatuses } from '../reports/cluster-description.js'
 import { toEndpoint, type Endpoint } from '../reports/endpoints.js'
 import type { HostId } from '../gossip/identity.js'
-import { getPlacement, type Placement } from '../ring/placement.js'
+import { getPlacement } from '../ring/placement.js'
 import type { Ring } from '../ring/ring.js'
 import { tokenOf } from '../ring/token.js'
 import { monotonic } from './system/clock.js'
@@ -27,31 +31,43 @@ const LIVENESS_RANK = { up: 0, suspect: 1, down: 2 }
  */
 const DEFAULT_KEYSPACE_PLACEHOLDER = 'any'
 
+/** After that many lookups of nodes that were not cached, it is cheaper to describe all at once. */
+const MAX_MISSES = 4
+
+const getDefaultPlacement = memoize((ring: Ring) =>
+  getPlacement(ring, createDefaultKeyspace(ring, DEFAULT_KEYSPACE_PLACEHOLDER).replication),
+)
+
+interface RankedNode {
+  readonly node: ProgramNode
+  readonly rank: number
+}
+
 /**
- * Data derived from one membership view and one ring record. Cached until either changes, because
- * computing it takes a millisecond.
+ * Data derived from one membership view and one ring record, and cached until either changes. In a
+ * large cluster, some metadata changes all the time, so a node is described only when it is needed.
  */
 interface OwnershipCache {
   /** The digest of the membership view. */
   readonly digest: number
   readonly record: EncodedRecord | undefined
+  readonly namedRecord: RingRecord | undefined
   readonly ring: Ring
-  readonly nodes: ReadonlyMap<HostId, ProgramNode>
-  /** Nodes with a service that is not up. */
-  readonly unhealthy: ReadonlySet<HostId>
-  /** The replicas of each range under the default replication. */
-  readonly defaultPlacement: Placement
+  readonly nodes: Map<HostId, RankedNode>
+  misses: number
+  /** Set once `nodes` is complete. */
+  all?: readonly ProgramNode[]
 }
 
 export class KeyOwners {
   private readonly node: Node
-  private readonly getUrls: () => ReadonlyMap<HostId, string> | undefined
+  private readonly getUrl: (hostId: HostId) => string | undefined
   private cache: OwnershipCache | undefined
 
-  /** @param getUrls returns the URLs that the members' applications have published */
-  constructor(node: Node, getUrls: KeyOwners['getUrls']) {
+  /** @param getUrl returns the URL that a member's application has published */
+  constructor(node: Node, getUrl: KeyOwners['getUrl']) {
     this.node = node
-    this.getUrls = getUrls
+    this.getUrl = getUrl
   }
 
   /** The current ring. Returns the same object until the membership or the ring record changes. */
@@ -60,12 +76,12 @@ export class KeyOwners {
   }
 
   listNodes(): ProgramNode[] {
-    return [...this.refreshCache().nodes.values()]
+    return [...this.describeAll(this.refreshCache())]
   }
 
   /** Returns the node with this host ID, or undefined if it is unknown. */
   findNode(hostId: HostId): ProgramNode | undefined {
-    return this.refreshCache().nodes.get(hostId)
+    return this.findRanked(this.refreshCache(), [hostId])[0]?.node
   }
 
   /**
@@ -73,47 +89,57 @@ export class KeyOwners {
    * @throws {RangeError} for an unknown keyspace
    */
   findOwners(key: string | Uint8Array, keyspace?: string): readonly ProgramNode[] {
-    const { ring, nodes, defaultPlacement, unhealthy } = this.refreshCache()
-    const rank = ({ hostId, liveness }: ProgramNode): number =>
-      LIVENESS_RANK[liveness] + (unhealthy.has(hostId) ? 0.5 : 0)
+    const cache = this.refreshCache()
+    const { ring } = cache
     const placement =
       keyspace === undefined
-        ? defaultPlacement
+        ? getDefaultPlacement(ring)
         : getPlacement(ring, this.resolveKeyspace(ring, keyspace).replication)
-    return placement
-      .replicasOf(tokenOf(key))
-      .flatMap(({ id }) => nodes.get(id) ?? [])
-      .sort((a, b) => rank(a) - rank(b))
+    const hostIds = placement.replicasOf(tokenOf(key)).map(({ id }) => id)
+    return this.findRanked(cache, hostIds)
+      .sort((a, b) => a.rank - b.rank)
+      .map(({ node }) => node)
   }
 
   private refreshCache(): OwnershipCache {
     const { record, table } = this.node
     const { digest } = table
     if (this.cache?.digest === digest && this.cache.record === record) return this.cache
-    const now = monotonic()
-    const urls = this.getUrls()
-    const statuses = this.node.status(now).nodes
-    const nodes = statuses.map((node) => {
-      const url = urls?.get(node.hostId) ?? ''
-      return [node.hostId, url === '' ? toEndpoint(node) : { ...toEndpoint(node), url }] as const
-    })
-    const ring = this.node.ring(now)
-    const defaultPlacement = getPlacement(
-      ring,
-      createDefaultKeyspace(ring, DEFAULT_KEYSPACE_PLACEHOLDER).replication,
+    const ring = record ? getTokenRing(record.record) : this.node.ring(monotonic())
+    const namedRecord = this.node.namedRecord?.record
+    return (this.cache = { digest, record, namedRecord, ring, nodes: new Map(), misses: 0 })
+  }
+
+  /** Leaves out the hosts that are unknown. */
+  private findRanked(cache: OwnershipCache, hostIds: readonly HostId[]): RankedNode[] {
+    if (cache.all === undefined && !hostIds.every((hostId) => cache.nodes.has(hostId))) {
+      if (cache.misses++ < MAX_MISSES) this.describe(cache, hostIds)
+      else this.describeAll(cache)
+    }
+    return hostIds.map((hostId) => cache.nodes.get(hostId)).filter((each) => each !== undefined)
+  }
+
+  private describeAll(cache: OwnershipCache): readonly ProgramNode[] {
+    return (cache.all ??= this.describe(cache).map(({ node }) => node))
+  }
+
+  /** Describes some nodes, or all, and adds them to the cache. */
+  private describe(
+    { nodes, namedRecord: record }: OwnershipCache,
+    only?: readonly HostId[],
+  ): RankedNode[] {
+    const awaitsRecord = record === undefined && this.node.lazyRingView().awaitsRecord
+    const view = this.node.view(monotonic(), only)
+    return listNodeStatuses(view, record, awaitsRecord, only).map((status) =>
+      getOrCompute(nodes, status.hostId, (hostId) => {
+        const url = this.getUrl(hostId) ?? ''
+        const isHealthy = (status.services ?? []).every(({ state }) => state === 'up')
+        return {
+          node: { ...toEndpoint(status), ...(url !== '' && { url }) },
+          rank: LIVENESS_RANK[status.liveness] + (isHealthy ? 0 : 0.5),
+        }
+      }),
     )
-    const unhealthyNodes = statuses.filter(({ services = [] }) =>
-      services.some(({ state }) => state !== 'up'),
-    )
-    const unhealthy = new Set(unhealthyNodes.map(({ hostId }) => hostId))
-    return (this.cache = {
-      digest,
-      record,
-      ring,
-      nodes: new Map(nodes),
-      unhealthy,
-      defaultPlacement,
-    })
   }
 
   private resolveKeyspace(ring: Ring, name: string): Keyspace {

@@ -121,7 +121,7 @@ test('the uptime does not include the time that the features took to open', asyn
 test('the owner of a key has the URL that a feature knows for it', async () => {
   const url = 'http://10.0.0.1:3000'
   const feature: Feature = {
-    open: ({ node }) => ({ getMemberUrls: () => new Map([[node.self, url]]) }),
+    open: ({ node }) => ({ getMemberUrl: (hostId) => (hostId === node.self ? url : undefined) }),
   }
   const cluster = await AssembledCluster.form(1, { features: [feature] })
   expect(cluster.agent('n1').owners.findOwners('cart')).toMatchObject([{ name: 'n1', url }])

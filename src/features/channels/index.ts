@@ -92,12 +92,9 @@ function openChannels(host: Host): ChannelsState {
       const text = `The agent stops without waiting longer for ${count} calls of \`answer\` or \`ask\`.`
       warnApplication(host.log, 'unfinished calls', text)
     },
-    getMemberUrls: () =>
-      new Map(
-        [...node.getMetadata(APPLICATION_METADATA_KEY)].map(([hostId, bytes]) => [
-          hostId,
-          decodeApplicationMetadata(bytes)?.url ?? '',
-        ]),
-      ),
+    getMemberUrl(hostId) {
+      const bytes = node.getMemberMetadata(hostId, APPLICATION_METADATA_KEY)
+      return bytes && decodeApplicationMetadata(bytes)?.url
+    },
   }
 }
