@@ -97,6 +97,8 @@ export interface Chapter<File = unknown> {
   /** What the reader writes: `swim` is `mine/swim.ts`. */
   readonly file: string
   readonly part?: ChapterPart<File>
+  /** The file of an earlier chapter that the checks need, although the skeleton does not. */
+  readonly needs?: string
   readonly checks: readonly AnyCheck[]
   readonly omission: Omission<File>
   readonly planted: readonly Planted<File>[]

@@ -2,6 +2,7 @@
 import { runCli } from '../../src/cli/run.js'
 import type { Output } from '../../src/cli/command-context.js'
 import { figureOf } from '../course/figure.js'
+import { hunt } from '../course/hunt/hunt.js'
 import { reportOf } from '../course/report.js'
 import { chapters, shownAs, solution } from '../course/subjects.js'
 import { answer, type Answer } from './answer.js'
@@ -15,6 +16,7 @@ const MINE = 'npm run mine --'
 export async function perform(line: string): Promise<Answer> {
   if (line.startsWith(`${LESSON} `)) return answer(words(line.slice(LESSON.length)))
   if (line.startsWith(`${MURMUR} `)) return { text: await murmur(words(line.slice(MURMUR.length))) }
+  if (line.startsWith(`${MINE} hunt `)) return hunted(words(line.slice(MINE.length)))
   if (line.startsWith(`${MINE} `)) return checked(words(line.slice(MINE.length)))
   throw new Error(`${line}: the book shows only \`${LESSON} ...\` and \`${MURMUR} ...\``)
 }
@@ -36,6 +38,14 @@ async function checked([number, ...how]: readonly string[]): Promise<Answer> {
   if (as !== 'solution') return { text }
   const svg = await figureOf(last, await solution(last.number))
   return { text, figure: { name: `mine-${last.number}.svg`, svg } }
+}
+
+/** Handles `hunt NODE SEEDS FIRST --as solution`. */
+async function hunted([, name = '', seeds, first]: readonly string[]): Promise<Answer> {
+  let text = ''
+  const say = (line: string): string => (text += `${line}\n`)
+  await hunt(await solution(Infinity), { name, seeds: Number(seeds), first: Number(first), say })
+  return { text }
 }
 
 function words(text: string): string[] {

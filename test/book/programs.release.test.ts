@@ -119,30 +119,49 @@ describe('an external program used as a course part', () => {
     expect(() => nextRing(firstRing(['n1']), new Map())).toThrow(form)
   })
 
-  test.each(['melt n1 5', 'cut n1 5', 'cut n9 5 n1', 'drift n1 -5 2', 'stall n1 5 0 0'])(
-    'names the valid faults if it responds to `call inject` with "return %s"',
+  function loadFaults(script: string): ReturnType<typeof faultsProgram> {
+    writeFileSync(join(folder, `${++scripts}.sh`), `read line; ${script}; read line`)
+    return faultsProgram({ folder, run: `sh ${scripts}.sh` })
+  }
+
+  test.each(['5 melt n1 5', '5 crash n1', '5 write n1', '5 leave'])(
+    'names the valid steps if it responds to `call scenario` with "return %s"',
     (words) => {
-      writeFileSync(join(folder, `${++scripts}.sh`), `read line; echo return ${words}; read line`)
-      const [injectFault] = faultsProgram({ folder, run: `sh ${scripts}.sh` })
-      const nodes = clusterOf(() => ({}))(2, SEED)
-      expect(() => injectFault(nodes, Random.from(SEED))).toThrow('`cut NODES SPAN FROM`')
+      const [drawScenario] = loadFaults(`echo return ${words}`)
+      expect(() => drawScenario(['n1'], Random.from(SEED))).toThrow('`AT FAULT NODES SPAN`')
     },
   )
 
-  test('injects each documented fault of chapter 35', () => {
-    const words = 'cut n1 9 n2,n3 lag n1 9 n2 4 stall n1,n2 9 2 1 drift n3 9 1.5 duplicate n1 9 1 7'
-    writeFileSync(join(folder, `${++scripts}.sh`), `read line; echo return ${words}; read line`)
-    const [injectFault] = faultsProgram({ folder, run: `sh ${scripts}.sh` })
-    const faults: unknown[] = []
-    const nodes = clusterOf(() => ({}))(3, SEED)
-    injectFault({ ...nodes, fault: (fault) => faults.push(fault) }, Random.from(SEED))
-    expect(faults).toEqual([
-      { kind: 'cut', from: ['n2', 'n3'], to: ['n1'], span: 9 },
-      { kind: 'lag', from: ['n2'], to: ['n1'], by: 4, span: 9 },
-      { kind: 'intermittent stall', nodes: ['n1', 'n2'], stop: 2, run: 1, span: 9 },
-      { kind: 'drift', nodes: ['n3'], rate: 1.5, span: 9 },
-      { kind: 'duplicate', nodes: ['n1'], share: 1, late: 7, span: 9 },
+  test('reads each documented step of chapter 35', () => {
+    const words = '1 write n1 a 2 read n2 a 3 leave n4 4.5 join n4 5 slow-disk n1,n2 9'
+    const [drawScenario] = loadFaults(`echo return ${words}`)
+    expect(drawScenario(['n1'], Random.from(SEED))).toEqual([
+      { at: 1, kind: 'write', node: 'n1', key: 'a' },
+      { at: 2, kind: 'read', node: 'n2', key: 'a' },
+      { at: 3, kind: 'leave', node: 'n4' },
+      { at: 4.5, kind: 'join', node: 'n4' },
+      { at: 5, kind: 'slow-disk', nodes: ['n1', 'n2'], span: 9 },
     ])
+  })
+
+  test('offers the documented history of chapter 35', () => {
+    const [, findViolation] = loadFaults(
+      'echo call operations; read a; echo call verdicts; read b; echo "$a $b"',
+    )
+    const read = { kind: 'read', node: 'n1', key: 'a', value: '', start: 1, end: 2 } as const
+    const verdicts = [{ at: 3, by: 'n1', peer: 'n2', isDown: true }]
+    expect(findViolation({ operations: [{ ...read, isOk: true }], verdicts, end: 9 })).toBe(
+      'read n1 a  1 2 ok return 3 n1 n2 down',
+    )
+  })
+
+  test('lets the shrinker of chapter 35 try steps by their indices', () => {
+    const [, , shrink] = loadFaults(
+      'echo call fails 0 2; read a; [ "$a" = "return yes" ] && echo return 2',
+    )
+    expect(shrink(['a', 'b', 'c'], (steps) => steps.join() === 'a,c')).toEqual(['c'])
+    const [, , invalid] = loadFaults('echo return 3')
+    expect(() => invalid(['a', 'b', 'c'], () => true)).toThrow('`return INDEX...`')
   })
 
   test.each(['return 0', 'return 0 0g', 'return x 00'])(

@@ -129,12 +129,12 @@ const CASES = [
   {
     file: 'faults',
     load: (recipe: Recipe) => {
-      const [injectFault, findViolation] = faultsProgram(recipe)
-      return { injectFault, findViolation }
+      const [drawScenario, findViolation, shrink] = faultsProgram(recipe)
+      return { drawScenario, findViolation, shrink }
     },
     mistake: 'the property examines only the final state',
-    edit: ['it.at > now - CALM_MS', 'it.at > now + CALM_MS'],
-    breaks: 'it detects a false alarm',
+    edit: ['it.at > end - CALM_MS', 'it.at > end + CALM_MS'],
+    breaks: 'it finds jitters',
   },
 ] as const
 

@@ -2,16 +2,16 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Random } from '../../../src/base/random.js'
 import { runWithoutResponses } from '../chapters/32.1.js'
 import { CONFIG_CLIENTS, getChanges, startConfigService } from '../chapters/32.2.js'
 import { callAdminApi } from '../chapters/32.js'
 import { Rollout } from '../chapters/33.js'
 import { measureMinutes, SLOW_NODE_SCHEDULE } from '../chapters/34.1.js'
+import { Mistake } from '../given/cluster.js'
+import { hunt } from '../hunt/hunt.js'
 import type * as alerts from '../solution/alerts.js'
 import type * as io from '../solution/io.js'
 import type * as upgrade from '../solution/upgrade.js'
-import type * as faults from '../solution/faults.js'
 import { counted, curves, lanes, turnsOf, type Figures, type Turn } from './draw.js'
 import { drawLinks } from './links.js'
 import { MEMBERSHIP, membership } from './ring.js'
@@ -181,28 +181,9 @@ export const ofRunning: Figures = {
     )
   },
 
-  35: ({ cluster, file }, seed) => {
-    const nodes = cluster(8, seed)
-    nodes.run(10_000)
-    ;(file('faults') as typeof faults).injectFault(nodes, Random.from(seed))
-    nodes.run(40_000)
-    return lanes({
-      title: 'The number of peers that each node sees as down, from the start of the fault',
-      states: ['all up', 'peers down'],
-      lanes: nodes.names.map((name) => {
-        const down = new Set<string>()
-        const turns = turnsOf(nodes, name, 10_000, { state: 'all up' }, (event) => {
-          if (!('peer' in event)) return undefined
-          if (event.kind === 'down') down.add(event.peer)
-          else down.delete(event.peer)
-          return down.size === 0
-            ? { state: 'all up' }
-            : { state: 'peers down', label: String(down.size) }
-        })
-        return [name, turns]
-      }),
-      to: 40,
-      axis: 'seconds',
-    })
+  35: async (subject) => {
+    const { svg } = await hunt(subject, { name: 'empty', seeds: 20 })
+    if (svg !== undefined) return svg
+    throw new Mistake('The figure needs a test that finds the bug empty, and shrinks the failure.')
   },
 }

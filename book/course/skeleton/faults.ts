@@ -1,17 +1,23 @@
-/** A randomized fault, and a property that must hold once the cluster has recovered. */
+/** A randomized test of a whole node: a scenario, a property and a shrinker. */
 import type { Random } from '../../../src/base/random.js'
-import type { Cluster } from '../given/cluster.js'
+import type { History, Step } from '../given/scenario.js'
 
 // ANCHOR: faults
-/** Injects the fault, ten seconds after the start. The run then goes on for a minute. */
-export function injectFault(_nodes: Cluster, _random: Random): void {
-  // 1. Pick a target and a duration at random: nodes.fault({ kind: ..., nodes: [...] }).
+/** Draws what happens in one run. `names` are n1 to n6. */
+export function drawScenario(_names: readonly string[], _random: Random): Step[] {
+  // 2. Clients. 3. Crashes. 4. Partitions. 5. Ring changes. 6. An aimed fault.
+  return []
 }
 
-/** Checks the property at the end of the run. */
-export function findViolation(_nodes: Cluster): string | undefined {
-  // 2. Examine nodes.told. Describe a violation in one sentence, or return undefined.
-  // 3. Look for a false alarm long after the fault.
+/** Describes a violation in one sentence, or returns undefined if there is none. */
+export function findViolation(_history: History): string | undefined {
+  // 1. No read is stale. 7. The failure detector recovers, and raises no false alarm.
   return undefined
+}
+
+/** Returns as few of the steps as it can, for which `fails` is still true. */
+export function shrink<T>(steps: readonly T[], _fails: (steps: readonly T[]) => boolean): T[] {
+  // 8. Leave out whatever the failure does not need.
+  return [...steps]
 }
 // ANCHOR_END: faults

@@ -1,24 +1,38 @@
-//! A randomized fault, and a property that must hold once the cluster has recovered.
+//! A randomized test of a whole node: a scenario, a property and a shrinker.
 #![allow(unused)] // Until the steps are written.
 
-use part::faults::{Fault, Kind, Verdict};
+use part::faults::{Action, Fails, FaultKind, History, Operation, Step};
 use part::{Millis, Random};
 
 fn main() {
-    part::faults::serve(inject_fault, find_violation)
+    part::faults::serve(draw_scenario, find_violation, shrink)
 }
 
 // ANCHOR: faults
-/// Returns the faults to inject, ten seconds after the start. The run then goes on for a minute.
-fn inject_fault(names: &[String], random: &mut Random) -> Vec<Fault> {
-    // 1. Pick a target and a duration at random.
+/// Draws what happens in one run. `names` are n1 to n6.
+fn draw_scenario(names: &[String], random: &mut Random) -> Vec<Step> {
+    // 2. Clients. 3. Crashes. 4. Partitions. 5. Ring changes. 6. An aimed fault.
     Vec::new()
 }
 
-/// Checks the property at the end of the run, which is `now`.
-fn find_violation(told: &[Verdict], now: Millis) -> Option<String> {
-    // 2. Examine `told`. Describe a violation in one sentence, or return `None`.
-    // 3. Look for a false alarm long after the fault.
+/// Describes a violation in one sentence, or returns `None`.
+fn find_violation(history: &History) -> Option<String> {
+    // 1. No read is stale. 7. The failure detector recovers, and raises no false alarm.
     None
+}
+
+/// Returns as few of the steps as it can, for which `fails(&steps)` is still true.
+/// Each step is given as its index in the scenario.
+fn shrink(steps: Vec<usize>, fails: Fails) -> Vec<usize> {
+    // 8. Leave out whatever the failure does not need.
+    steps
+}
+
+/// Given: from one to `most` different nodes.
+fn draw_nodes(names: &[String], most: usize, random: &mut Random) -> Vec<String> {
+    let mut nodes = names.to_vec();
+    random.shuffle(&mut nodes);
+    nodes.truncate(1 + random.between(0.0, most as f64) as usize);
+    nodes
 }
 // ANCHOR_END: faults

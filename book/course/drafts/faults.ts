@@ -1,0 +1,10 @@
+/** The scenario of chapter 35 as it is after each step. */
+import type { Test } from '../hunt/search.js'
+import { drawClients, drawCrashes, drawPartitions, drawRingChanges } from '../solution/faults.js'
+
+const LAYERS = [drawClients, drawCrashes, drawPartitions, drawRingChanges]
+
+/** Returns a `drawScenario` with the clients, and that many kinds of fault. */
+export function withFaultKinds(count: number): Test['drawScenario'] {
+  return (names, random) => LAYERS.slice(0, count + 1).flatMap((draw) => draw(names, random))
+}
