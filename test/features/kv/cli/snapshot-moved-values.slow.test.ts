@@ -3,30 +3,32 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import * as v from 'valibot'
 import { Client } from '../../../../src/client/client.js'
 import { snapshotLines } from '../../../../src/client/snapshot-lines.js'
+import { getAgentPorts } from '../../../../src/features/local-cluster/cli/ports.js'
 import { ensureBuilt, freeBasePort, LiveCluster } from '../../../harness/live-cluster.js'
 import { MovedValues } from '../../../harness/moved-values.js'
+import { SlowLink } from '../../../harness/slow-link.js'
 
 const cluster = new LiveCluster()
+let link: SlowLink
 let movers: MovedValues
+
+async function runLocal(...args: string[]): Promise<void> {
+  const { code, err } = await cluster.murmur('local', ...args)
+  if (code !== 0) throw new Error(err)
+}
 
 beforeAll(async () => {
   await ensureBuilt()
-  const flags = [
-    '-n',
-    '5',
-    '--expect',
-    '5',
-    '--base-port',
-    String(await freeBasePort()),
-    '--detach',
-  ]
-  const up = await cluster.murmur('local', 'up', ...flags, '--', '--kv', '--min-free-disk', '1')
-  if (up.code !== 0) throw new Error(up.err)
-  const client = new Client({ agents: cluster.url('n2') })
+  const basePort = await freeBasePort()
+  link = new SlowLink(getAgentPorts(basePort, 4).gossip)
+  const flags = ['-n', '4', '--expect', '4', '--base-port', String(basePort), '--detach']
+  await runLocal('up', ...flags, '--', '--kv', '--min-free-disk', '1')
+  await runLocal('add', '--', '--advertise', await link.open())
+  const client = new Client({ agents: cluster.url('n5') })
   await client.ensureKeyspace('shop', { dc1: 3 })
   // `snapshot-barrier.medium.test.ts` checks the default timeout, in virtual time.
   const options = { timeout: 30_000 }
-  movers = new MovedValues(8, (key, value) =>
+  movers = new MovedValues(32, (key, value) =>
     value === null ? client.delete('shop', key, options) : client.put('shop', key, value, options),
   )
   await movers.start()
@@ -35,6 +37,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await movers.stop()
   await cluster.close()
+  link.close()
 })
 
 /** @returns what the snapshot says of itself, and the moved values that it lacks */
@@ -52,17 +55,26 @@ async function save() {
 
 const COMPLETE = { pointInTime: true, short: [], missing: [] }
 
-test('every snapshot has every value, although a node pauses as it begins', async () => {
-  for (let i = 0; i < 10; i++) {
-    process.kill(cluster.pid('n5'), 'SIGSTOP')
-    setTimeout(() => process.kill(cluster.pid('n5'), 'SIGCONT'), 100)
-    expect(await save()).toMatchObject(COMPLETE)
-  }
+// A value is lost only if it moves between the first scan and the last. A pause does not bring that
+// about, because no scan opens until all nodes respond. Here n5 opens its scan late, while the writes
+// that it coordinates are not delayed.
+test('every snapshot has every value, although one node opens its scan late', async () => {
+  link.delayMs = 200
+  const saved = []
+  for (let i = 0; i < 5; i++) saved.push(await save())
+  link.delayMs = 0
+  expect(saved).toMatchObject(saved.map(() => COMPLETE))
   expect([movers.failures, movers.moveCount > 0]).toEqual([[], true])
 })
 
+test('a node that pauses as a snapshot begins is waited for', async () => {
+  process.kill(cluster.pid('n4'), 'SIGSTOP')
+  setTimeout(() => process.kill(cluster.pid('n4'), 'SIGCONT'), 100)
+  expect(await save()).toEqual({ ...COMPLETE, away: [] })
+})
+
 test('a node that has just died counts as down', async () => {
-  process.kill(cluster.pid('n5'), 'SIGKILL')
-  expect(await save()).toEqual({ ...COMPLETE, away: ['n5'] })
+  process.kill(cluster.pid('n4'), 'SIGKILL')
+  expect(await save()).toEqual({ ...COMPLETE, away: ['n4'] })
   expect(movers.failures).toEqual([])
 })
