@@ -272,13 +272,6 @@ export const directedBugs: readonly DirectedBug[] = [
     wrong: `!replicas.members.every(({ id }) => isUnreadable(id))`,
   },
   {
-    bug: 'a node acknowledges writes while a snapshot opens its scans',
-    foundBy: ['features/kv/core/snapshot-barrier.medium.test.ts', 'with one replica'],
-    file: 'features/kv/core/requests/ack-gate.ts',
-    right: `if (this.holds.size === 0) acknowledge()`,
-    wrong: `if (this.holds.size >= 0) acknowledge()`,
-  },
-  {
     bug: 'a snapshot counts a hold that has expired',
     foundBy: ['features/kv/core/snapshot-barrier.medium.test.ts', 'a hold has expired'],
     file: 'features/kv/core/streaming/snapshot-barrier.ts',

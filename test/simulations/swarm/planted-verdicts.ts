@@ -133,4 +133,11 @@ export const verdictBugs: readonly PlantedBug[] = [
     right: ` || hidesQuorum('EACH_QUORUM')`,
     wrong: ``,
   },
+  {
+    // Its scenario has one replica and sixty busy clients. Drawn drills write too rarely.
+    bug: 'a node acknowledges writes while a snapshot opens its scans',
+    file: 'features/kv/core/requests/ack-gate.ts',
+    right: `if (this.holds.size === 0) acknowledge()`,
+    wrong: `if (this.holds.size >= 0) acknowledge()`,
+  },
 ]
