@@ -61,7 +61,7 @@ const COMPLETE = { pointInTime: true, short: [], missing: [] }
 test('every snapshot has every value, although one node opens its scan late', async () => {
   link.delayMs = 200
   const saved = []
-  for (let i = 0; i < 5; i++) saved.push(await save())
+  for (let i = 0; i < 10; i++) saved.push(await save())
   link.delayMs = 0
   expect(saved).toMatchObject(saved.map(() => COMPLETE))
   expect([movers.failures, movers.moveCount > 0]).toEqual([[], true])
