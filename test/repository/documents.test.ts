@@ -3,7 +3,7 @@
  * events that it names exist.
  */
 import { describe, expect, test } from '@jest/globals'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { addSimulations } from '../../simulations/command/commands.js'
@@ -60,7 +60,10 @@ describe.each(PAGES)('%s', (page) => {
   test('has no broken links to files', () => {
     const links = [...text.matchAll(/\]\(([^)#\s]+)[^)]*\)/g)].map((match) => match[1] ?? '')
     const local = links.filter((link) => !link.startsWith('http'))
-    const missing = local.filter((link) => !existsSync(join(root, dirname(page), link)))
+    // The manual's site cannot publish a folder.
+    const missing = local.filter(
+      (link) => !statSync(join(root, dirname(page), link), { throwIfNoEntry: false })?.isFile(),
+    )
     expect(missing).toEqual([])
   })
 
