@@ -98,13 +98,15 @@ function checkRecovery(count: number): Check {
   }
 }
 
-/** At worst, each of the two nodes leaves and rejoins separately. Each move has three epochs. */
-const CHANGES = 4
+/** The largest minority of ten, so that no smaller number of accusers passes for a majority. */
+const MINORITY = ['n1', 'n2', 'n3', 'n4']
+/** At worst, each of them leaves and rejoins separately. Each move has three epochs. */
+const CHANGES = 2 * MINORITY.length
 const STAGES = 3
 
-/** The two see all others as down for longer than the timeout, then rediscover them one by one. */
+/** The four see all others as down for longer than the timeout, then rediscover them one by one. */
 const survivesPartition: Check = {
-  promise: 'two of ten nodes return from a one-minute partition without removing a healthy node',
+  promise: 'four of ten nodes return from a one-minute partition without removing a healthy node',
   question:
     'If healthy nodes were removed: did they fail, or was the observer isolated? If one was removed twice: when did its timer last start?',
   shipped: false,
@@ -112,18 +114,18 @@ const survivesPartition: Check = {
     const nodes = cluster(10, seed)
     nodes.run(5000)
     const from = nodes.now
-    nodes.fault({ kind: 'partition', sides: [['n1', 'n2']], span: 60_000 })
+    nodes.fault({ kind: 'partition', sides: [MINORITY], span: 60_000 })
     nodes.run(90_000)
-    const others = nodes.names.slice(2).map(nodes.addressOf)
+    const others = nodes.names.slice(MINORITY.length).map(nodes.addressOf)
     // Every node emits each ring, so collect them by epoch.
     const rings = new Map<number, readonly string[]>()
     for (const { at, event } of nodes.told)
       if (at > from && event.kind === 'ring') rings.set(event.epoch, namesIn(event.members))
     const wrong = [...rings.values()].filter((ring) => others.some((each) => !ring.includes(each)))
     const { count } = countNodesWithRing(nodes, nodes.names)
-    const saw = `${wrong.length} of ${rings.size} rings lack one of the eight; in the end ${count} of 10 have the full ring`
+    const saw = `${wrong.length} of ${rings.size} rings lack one of the six; in the end ${count} of 10 have the full ring`
     const inOrder = [...rings].sort(([a], [b]) => a - b).map(([, ring]) => ring)
-    const twice = nodes.names.slice(0, 2).find((name) => {
+    const twice = MINORITY.find((name) => {
       const has = inOrder.map((ring) => ring.includes(nodes.addressOf(name)))
       return has.filter((is, place) => !is && has[place - 1] !== false).length > 1
     })
@@ -204,7 +206,7 @@ const drafts: readonly Draft<typeof solution>[] = [
     bug: 'a node acts on its own timeout alone',
     section: 'Why a majority must agree',
     breaks: survivesPartition.promise,
-    sees: /4 of 12 rings lack one of the eight/,
+    sees: /6 of 18 rings lack one of the six/,
     plant: () => ({ Recovery: RemoveAfterTimeout }),
   },
 ]
@@ -263,13 +265,13 @@ export const chapter = chapterOf<typeof solution>({
       }),
     },
     {
-      bug: 'the report of one node is enough for a removal',
+      bug: 'the reports of four nodes are enough for a removal, even among ten',
       violates: "No removal on one node's word",
-      breaks: 'two of ten',
+      breaks: 'four of ten',
       plant: ({ Recovery }) => ({
         Recovery: class extends Recovery {
-          protected override isMajority(count: number): boolean {
-            return count > 0
+          protected override isMajority(count: number, members: number): boolean {
+            return count >= MINORITY.length || super.isMajority(count, members)
           }
         },
       }),
