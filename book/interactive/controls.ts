@@ -29,6 +29,15 @@ export function shape(
   return element
 }
 
+/** Creates a control whose value the browser does not restore after "back", unknown to its figure. */
+export function createControl<Name extends 'input' | 'select'>(
+  name: Name,
+): HTMLElementTagNameMap[Name] {
+  const control = document.createElement(name)
+  control.autocomplete = 'off'
+  return control
+}
+
 export interface Slider {
   readonly element: HTMLElement
   readonly value: number
@@ -48,7 +57,7 @@ export function slider(
 ): Slider {
   const element = document.createElement('label')
   const words = document.createElement('span')
-  const input = document.createElement('input')
+  const input = createControl('input')
   input.type = 'range'
   input.min = String(range.min)
   input.max = String(range.max)
@@ -80,7 +89,7 @@ export function menu<T extends string>(
 ): { readonly element: HTMLElement; readonly value: T } {
   const element = document.createElement('label')
   const name = document.createElement('span')
-  const select = document.createElement('select')
+  const select = createControl('select')
   name.textContent = label
   select.append(...choices.map((choice) => new Option(choice, choice)))
   select.value = initial

@@ -12,7 +12,7 @@ import {
 } from '../../simulations/lessons/toys/rumor-cluster.js'
 import { PropagationTracker } from '../../simulations/scenarios/measures/propagation.js'
 import { EPIDEMIC_MODES } from '../../simulations/protocols/epidemic.js'
-import { button, menu, placesFor, row, said, slider } from './controls.js'
+import { button, createControl, menu, placesFor, row, said, slider } from './controls.js'
 
 const NODES = 60
 const MAX_ROUNDS = 60
@@ -42,7 +42,7 @@ function createFigure(into: HTMLElement): void {
   let seed = 1
   const picture = document.createElement('div')
   const playButton = document.createElement('button')
-  const time = document.createElement('input')
+  const time = createControl('input')
   time.type = 'range'
   time.setAttribute('aria-label', 'Time')
   const player = createSpreadPlayer({ picture, button: playButton, slider: time })

@@ -44,6 +44,7 @@ function frame(): SVGElement[] {
     }),
   )
   const names = [
+    shape('text', { x: LEFT - 6, y: TOP + 4, 'text-anchor': 'end' }, 'phi'),
     shape('text', { x: x(20) + 4, y: TOP + 10 }, 'pause'),
     shape('text', { x: x(40) + 4, y: TOP + 10 }, 'death'),
   ]
@@ -96,6 +97,7 @@ function build(place: HTMLElement): void {
         class: 'line s1',
         'stroke-dasharray': '7 3',
       }),
+      shape('text', { x: LEFT + 4, y: level - 6 }, `threshold ${given.threshold}`),
       shape('polyline', { points: points.join(' '), class: 'line s0' }),
     )
     words.say(verdict(curve))

@@ -1,5 +1,6 @@
 // What mdBook's pages lack for those who use a keyboard or listen: places that scroll can be reached,
-// the bar at the top is a landmark with real buttons, and files that the text names are links.
+// the bar at the top is a landmark with real buttons, a link skips the contents, the match of a search
+// is unfolded, and files that the text names are links.
 ;(() => {
   const scrollable = (element) =>
     element.scrollWidth > element.clientWidth || element.scrollHeight > element.clientHeight
@@ -22,25 +23,57 @@
     }
   }
 
+  // A search result leads to a section. Unfold only the first match of each word there, because
+  // the other boxes may hold answers that the reader has not asked for.
+  function revealMatches() {
+    const heading = document.querySelector('main :target')
+    const elements = [...document.querySelectorAll('main :is(h1, h2, h3, h4, mark)')]
+    const seen = new Set()
+    for (const element of elements.slice(elements.indexOf(heading) + 1)) {
+      if (element.localName !== 'mark') break
+      const word = element.textContent.toLowerCase()
+      const box = element.closest('details:not([open])')
+      if (box !== null && !seen.has(word) && element.closest('summary') === null) {
+        box.open = true
+        element.scrollIntoView({ block: 'center' })
+      }
+      seen.add(word)
+    }
+  }
+
   const bar = document.getElementById('mdbook-menu-bar')
   if (bar !== null) bar.setAttribute('role', 'banner')
 
-  // mdBook's is a label, which takes no key and may not say whether it is expanded.
+  // mdBook opens the contents with a label, which takes no key and may have no role. A button
+  // stands in its place and clicks it, so that mdBook's own listeners still do the work.
   const label = document.getElementById('mdbook-sidebar-toggle')
-  const anchor = document.getElementById('mdbook-sidebar-toggle-anchor')
-  if (label !== null && anchor !== null) {
-    const toggle = document.createElement('button')
-    for (const { name, value } of label.attributes) {
-      if (name !== 'for') toggle.setAttribute(name, value)
-    }
-    const tell = () => toggle.setAttribute('aria-expanded', String(anchor.checked))
-    toggle.type = 'button'
-    toggle.replaceChildren(...label.childNodes)
-    toggle.addEventListener('click', () => anchor.click())
-    anchor.addEventListener('change', tell)
-    tell()
-    label.replaceWith(toggle)
-  }
+  const checkbox = label.control
+  const toggle = document.createElement('button')
+  for (const name of ['class', 'title', 'aria-label', 'aria-controls'])
+    toggle.setAttribute(name, label.getAttribute(name))
+  const showState = () => toggle.setAttribute('aria-expanded', String(checkbox.checked))
+  toggle.type = 'button'
+  toggle.append(...label.childNodes)
+  toggle.addEventListener('click', () => label.click())
+  checkbox.addEventListener('change', showState)
+  // After "back", the browser would check it again without an event, which leaves a blank area.
+  checkbox.autocomplete = 'off'
+  showState()
+  label.before(toggle)
+  label.classList.add('hidden')
+
+  const skipLink = document.createElement('a')
+  skipLink.className = 'skip-link'
+  skipLink.href = '#mdbook-content'
+  skipLink.textContent = 'Skip to the text'
+  document.body.prepend(skipLink)
+
+  // mdBook turns the page on these keys, even where they should scroll.
+  document.querySelector('main').addEventListener('keydown', (event) => {
+    const isArrow = event.key === 'ArrowLeft' || event.key === 'ArrowRight'
+    if (isArrow && event.target.closest('pre, .table-wrapper, button, summary') !== null)
+      event.stopPropagation()
+  })
 
   // Files of the repository that the text names. Read from a checkout, the page lies in its dist/book.
   const checkout = /^(file:.*\/)dist\/book\//.exec(location.href)?.[1]
@@ -74,6 +107,7 @@
   for (const code of document.querySelectorAll('main code.language-console'))
     code.classList.toggle('report', /^\$ npm run mine|^(\$ .*\n)+$/.test(code.textContent))
 
+  addEventListener('load', revealMatches)
   addEventListener('load', reach)
   addEventListener('resize', reach)
 })()

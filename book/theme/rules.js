@@ -30,7 +30,8 @@
   }
 
   const toggle = document.createElement('input')
-  Object.assign(toggle, { type: 'checkbox', checked: readChoice() })
+  // With `autocomplete`, "back" would restore the switch, but not the boxes.
+  Object.assign(toggle, { type: 'checkbox', autocomplete: 'off', checked: readChoice() })
   toggle.setAttribute('role', 'switch')
   toggle.addEventListener('change', () => {
     show(toggle.checked)

@@ -3006,10 +3006,15 @@
     for (const place of places) place.replaceChildren();
     return places;
   }
+  function createControl(name) {
+    const control = document.createElement(name);
+    control.autocomplete = "off";
+    return control;
+  }
   function slider(label, range, unit, onChange) {
     const element = document.createElement("label");
     const words = document.createElement("span");
-    const input = document.createElement("input");
+    const input = createControl("input");
     input.type = "range";
     input.min = String(range.min);
     input.max = String(range.max);
@@ -3035,7 +3040,7 @@
   function menu(label, choices, initial, onChange) {
     const element = document.createElement("label");
     const name = document.createElement("span");
-    const select = document.createElement("select");
+    const select = createControl("select");
     name.textContent = label;
     select.append(...choices.map((choice) => new Option(choice, choice)));
     select.value = initial;
@@ -3104,7 +3109,7 @@
     let seed = 1;
     const picture = document.createElement("div");
     const playButton = document.createElement("button");
-    const time = document.createElement("input");
+    const time = createControl("input");
     time.type = "range";
     time.setAttribute("aria-label", "Time");
     const player = createSpreadPlayer({ picture, button: playButton, slider: time });

@@ -906,10 +906,15 @@ ${formatTextTable(rows)}${end}`;
     element.textContent = content;
     return element;
   }
+  function createControl(name) {
+    const control = document.createElement(name);
+    control.autocomplete = "off";
+    return control;
+  }
   function slider(label, range, unit, onChange) {
     const element = document.createElement("label");
     const words = document.createElement("span");
-    const input = document.createElement("input");
+    const input = createControl("input");
     input.type = "range";
     input.min = String(range.min);
     input.max = String(range.max);
@@ -997,6 +1002,7 @@ ${formatTextTable(rows)}${end}`;
       })
     );
     const names = [
+      shape("text", { x: LEFT - 6, y: TOP + 4, "text-anchor": "end" }, "phi"),
       shape("text", { x: x(20) + 4, y: TOP + 10 }, "pause"),
       shape("text", { x: x(40) + 4, y: TOP + 10 }, "death")
     ];
@@ -1047,6 +1053,7 @@ ${formatTextTable(rows)}${end}`;
           class: "line s1",
           "stroke-dasharray": "7 3"
         }),
+        shape("text", { x: LEFT + 4, y: level - 6 }, `threshold ${given.threshold}`),
         shape("polyline", { points: points.join(" "), class: "line s0" })
       );
       words.say(verdict(curve));
