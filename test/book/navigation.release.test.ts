@@ -143,7 +143,7 @@ describeIfAvailable('navigation (needs Chromium and mdBook)', () => {
 
   test('a search result unfolds the rule with its match, and no other', async () => {
     const page = await open('book/index.html?search=relayAt', PHONE)
-    await page.locator('#mdbook-searchresults a').first().click()
+    await page.locator('#mdbook-searchresults a[href$="#indirect-probes"]').click()
     await page.waitForURL(/highlight=/)
     expect(await page.locator('details[open]').count()).toBe(1)
     await until(() => isOnScreen(page.locator('details[open] mark').first()))
