@@ -27,17 +27,26 @@ export function renderReportHtml(
   .plot .narrow { display: none; max-width: 440px }
   @media (max-width: 680px) { .plot .full { display: none } .plot .narrow { display: block } }
   .scrolls { display: none }
-  @media (max-width: 680px) { .scrolls { display: block } }
+  @media (max-width: 680px) {
+    .scrolls, .stacked :is(table, tbody, tr, th) { display: block }
+    .stacked tr:first-child { display: none }
+    .stacked tr { padding: 8px 0; border-top: 1px solid var(--line) }
+    .stacked :is(th, td) { padding: 2px 0; border: 0 }
+    .stacked th { font-weight: 600 }
+    .stacked small { font-weight: 400 }
+    .stacked td { display: flex; justify-content: space-between; gap: 16px }
+    .stacked td::before { content: attr(data-heading); white-space: normal; text-align: left }
+  }
   .tools { display: flex; flex-wrap: wrap; gap: 4px 16px; padding-top: 8px; font-size: 13px }
   .tools > * { color: var(--accent); background: none; border: 0; padding: 4px 0; font: inherit;
     cursor: pointer; text-decoration: underline; text-underline-offset: 3px }
-  .film { display: flex; flex-wrap: wrap; gap: 8px 16px; align-items: center; padding-bottom: 8px }
+  .film { display: flex; flex-wrap: wrap; gap: 8px; align-items: center; padding-bottom: 8px }
   .film + .plot svg { max-width: 820px; margin: auto }
   .film + .plot.single svg { max-width: 420px }
   .film + .plot .panels { display: grid; gap: 8px 32px; align-items: start;
     grid-template-columns: repeat(auto-fit, minmax(min(100%, 340px), 1fr)) }
   .film + .plot .panels svg { max-width: 460px; margin: 0 auto }
-  .film input { flex: 1 1 180px; min-width: 0; accent-color: var(--accent) }
+  .film input { flex: 1 1 80px; min-width: 0; accent-color: var(--accent) }
   .film button { min-width: 72px }
   .film [data-step] { min-width: 44px }
   .film :is(button, select) { font: inherit; color: var(--ink); background: var(--field);
@@ -122,8 +131,18 @@ export function renderFactList(
   return `<dl class="facts">${rows.join('')}</dl>${reproduce}`
 }
 
-/** @param head the row header, as HTML */
-export function renderTableRow(head: string, cells: readonly string[]): string {
-  const data = cells.map((cell) => `<td class="number">${escapeXml(cell)}</td>`)
+/**
+ * @param head the row header, as HTML
+ * @param headings those of the columns, which a `stacked` table repeats in each row on a narrow screen
+ */
+export function renderTableRow(
+  head: string,
+  cells: readonly string[],
+  headings: readonly string[] = [],
+): string {
+  const data = cells.map((cell, i) => {
+    const heading = headings[i] === undefined ? '' : ` data-heading="${escapeXml(headings[i])}"`
+    return `<td class="number"${heading}>${escapeXml(cell)}</td>`
+  })
   return `<tr><th scope="row">${head}</th>${data.join('')}</tr>`
 }

@@ -32,7 +32,6 @@ import {
   renderFactList,
   renderReportHtml,
   renderTableRow,
-  renderWideTable,
   type ReportHead,
 } from './html.js'
 import { renderRingReplay } from './ring-replay.js'
@@ -134,18 +133,23 @@ function renderComparison(results: readonly VariantResult[], conditions: string)
     ...selectComparisonColumns(results.map(({ measured }) => measured.summary)),
     ...Object.keys(collectOwnMeasures(results.map(({ variant }) => variant))),
   ]
-  const head = columns
-    .map((key) => `<th scope="col" class="number">${escapeXml(getMeasure(key).header)}</th>`)
+  const headings = columns.map((key) => getMeasure(key).header)
+  const head = headings
+    .map((heading) => `<th scope="col" class="number">${escapeXml(heading)}</th>`)
     .join('')
   const rows = results.map(({ variant, measured }) => {
     const { name, description } = variant
     const cells = columns.map((key) => formatMeasure(measured.summary, key))
-    return renderTableRow(`${escapeXml(name)}<small>${escapeXml(description)}</small>`, cells)
+    return renderTableRow(
+      `${escapeXml(name)}<small>${escapeXml(description)}</small>`,
+      cells,
+      headings,
+    )
   })
   const table = `<table><tr><th></th>${head}</tr>${rows.join('')}</table>`
   return renderCard(
     'Comparison with other protocols',
-    `${renderConditions(conditions)}${renderWideTable(table)}`,
+    `${renderConditions(conditions)}<div class="wide stacked" tabindex="0">${table}</div>`,
   )
 }
 
