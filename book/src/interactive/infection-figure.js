@@ -2643,6 +2643,7 @@
   }
   function parseList(setting, input) {
     const items = typeof input === "string" ? splitList(input, setting.between) : [input].flat();
+    if ("problem" in items) return { value: setting.default, problem: items.problem };
     const values = [];
     for (const item of items) {
       const value = typeof item === "string" ? item : convertMapping(setting, item);
@@ -2658,9 +2659,9 @@
     const isMapping = typeof item === "object" && item !== null && !Array.isArray(item);
     return isMapping ? fromMapping?.({ ...item }) : void 0;
   }
-  function splitList(list, between = /,/) {
-    const parts = typeof between === "function" ? between(list) : list.split(between);
-    return parts.map((part) => part.trim()).filter((part) => part !== "");
+  function splitList(list, between) {
+    const parts = between?.(list) ?? list.split(",");
+    return "problem" in parts ? parts : parts.map((part) => part.trim()).filter((part) => part !== "");
   }
   function rejectValue(setting, input, suffix = "") {
     const what = input === null ? "has no value" : `${quoteValue(input)} is not valid`;
