@@ -253,3 +253,22 @@ test.each(
     expect([faulty.writes, healthy.writes]).toEqual([earlierWrites + 1, 0])
   },
 )
+
+test('a write passes a proxy whose agent is dead, and uses one that routes only the API', async () => {
+  const client = new Client({
+    agents: ['127.0.0.1:1', '127.0.0.1:2'],
+    fetch: (input, init) => {
+      const { port, pathname } = new URL(input instanceof Request ? input.url : input)
+      const isWrite = init?.method === 'PUT'
+      if (isWrite) written.push(port)
+      const isRouted = port === '2' && pathname.startsWith('/v1/')
+      const status = !isRouted ? 503 : isWrite ? 200 : 404
+      return Promise.resolve(
+        new Response(status === 200 ? JSON.stringify(WRITTEN) : '', { status }),
+      )
+    },
+  })
+  const written: string[] = []
+  await client.put('k', 'x', 'v')
+  expect(written).toEqual(['2'])
+})
