@@ -85,7 +85,7 @@ describe('an own measure', () => {
   test('needs observe, whereas another export of that name does not', async () => {
     const unobserved = { start: () => IDLE, measures: { sum: { description: 'sum' } } }
     await expect(simulate({ scenario, protocol: { use: unobserved } })).rejects.toThrow(RangeError)
-    const other = Object.assign({}, unobserved, { measures: { sent: 0 } })
+    const other = Object.defineProperty({ start: () => IDLE }, 'measures', { value: { sent: 0 } })
     expect((await simulate({ scenario, protocol: { use: other } })).passed).toBe(true)
   })
 
