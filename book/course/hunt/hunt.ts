@@ -22,7 +22,6 @@ export interface Findings {
 }
 
 const DEFAULT_SEEDS = 50
-const SEEDS_PER_LINE = 50
 
 export async function hunt(
   subject: Subject,
@@ -31,6 +30,8 @@ export async function hunt(
   const test = getTest(subject)
   const target: Target =
     name === 'mine' ? subject : await buildTarget(BUG_NAMES.find((bug) => bug === name))
+  // With modules that are external programs, a seed takes seconds.
+  const seedsPerLine = name === 'mine' ? 10 : 50
   let failure: Run | undefined
   let failures = 0
   for (let done = 1; done <= seeds; done++) {
@@ -39,7 +40,7 @@ export async function hunt(
       failure ??= run
       failures++
     }
-    if (done % SEEDS_PER_LINE === 0 || done === seeds) say(`${failures} of ${done} seeds fail.`)
+    if (done % seedsPerLine === 0 || done === seeds) say(`${failures} of ${done} seeds fail.`)
   }
   if (failure === undefined) return { failures }
   say(`The first is seed ${failure.seed}: ${String(failure.violation)}.`)
