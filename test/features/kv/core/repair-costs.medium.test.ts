@@ -55,6 +55,14 @@ test('a segment with lost rows comes first at once, and again when its back-off 
   expect(lead(1000)).toBe(lost)
 })
 
+test('a mismatch that a routine round leaves is repaired after a minute, without a turn', () => {
+  const { schedule, lead } = createSchedule()
+  const disputed = assertDefined(schedule.takeNext(0), 'a segment')
+  schedule.onRoundEnded(disputed, { ...CLEAN_RESULT, isEqual: false }, 0)
+  expect(lead(59_999)).not.toBe(disputed)
+  expect(lead(60_000, false)).toBe(disputed)
+})
+
 test('an urgent segment precedes routine ones as soon as its leader is down', () => {
   const { schedule, state, lead } = createSchedule()
   const urgent = assertDefined(
