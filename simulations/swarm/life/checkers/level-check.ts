@@ -103,7 +103,7 @@ export class LeakCheck {
     return measureState(resident, {
       closures: this.closures,
       isMember: (key) => members.has(key),
-      isLimited: (name) => limits.has(name),
+      isLimited: (name) => limits.has(name) && !limits.has(`${name}[]`),
     })
   }
 }
