@@ -76,6 +76,18 @@ describe('import file formats', () => {
       name: 'a.csv',
       content: '\uFEFFapple,0.80\n\uFEFFgrüne Birne,1.20',
     },
+    {
+      format: 'two files joined, each with its header',
+      name: '-',
+      content: 'name,price\napple,0.80\n"name","price"\ngrüne Birne,1.20\n',
+      options: { header: true },
+    },
+    {
+      format: 'columns of NULL',
+      name: 'a.tsv',
+      content: 'apple\t0.80\t\\N\ngrüne Birne\t1.20\t\\N\n',
+      options: { escapes: true },
+    },
     { format: 'mixed line ends', name: 'a.csv', content: '\r\napple,0.80\rgrüne Birne,1.20\n' },
     { format: 'CR alone', name: 'a.csv', content: 'apple,0.80\rgrüne Birne,1.20\r' },
     { format: 'a semicolon', name: 'a.csv', content: 'apple;0.80\ngrüne Birne;1.20\n' },
@@ -168,6 +180,8 @@ describe('a value in an import file', () => {
     ['may begin with a stray quote', 'a,"x" y', '"x" y'],
     ['may hold a lone quote', 'a,5"', '5"'],
     ['stays as written if it spans several cells', 'a,"x, y",z', '"x, y",z'],
+    ['may have a quote after a comma', 'a,["x,"]', '["x,"]'],
+    ['may span lines in a later cell', 'a,x,"y\nz"', 'x,"y\nz"'],
     ['may be missing', 'a', ''],
     ['keeps a last empty cell', 'a,x,', 'x,'],
     ['keeps a CR in quotes', 'a,"x\ry"', 'x\ry'],
@@ -262,6 +276,12 @@ test.each<[string, string, string, FileOptions, string[]]>([
   ['a header below sep=', 'a.csv', 'sep=;\nname;price\na;1\n', { header: true }, ['a=1']],
   ['a comma in one value', 'a.csv', 'who,says\na,x, y\nb,7\n', { header: true }, ['a=x, y', 'b=7']],
   ['one column', 'a.csv', 'name\napple\n', { header: true }, ['apple=']],
+  ['a word that is the header', 'a.txt', 'word\nword\n', { header: true }, ['word=2']],
+  ['a first value that is a word', 'a.csv', 'k,n\na,NA\nb,1\n', { header: true }, ['a=NA', 'b=1']],
+  ['a space before one value', 'a.csv', 'a, 1\nb,10\n', {}, ['a= 1', 'b=10']],
+  ['keys with bars', 'a.txt', 'a|b\nc|d\n', {}, ['a|b=1', 'c|d=2']],
+  ['an underlined title', 'a.csv', 'T\n---\nid,n\na,1\n', { columns: 'id,n' }, ['a=1']],
+  ['a quote before a column', 'a.csv', 'a,5" x,"y,z"\n', { columns: '1,3' }, ['a=y,z']],
   ['nothing', 'a.csv', '', { columns: 'name,price' }, []],
 ])('is not ambiguous: %s', async (_, name, content, options, expected) => {
   const { rows } = await parseFile(name, content, options)
@@ -295,6 +315,16 @@ describe('ambiguous input', () => {
     ['delimiter', 1, 'a.csv', '1|apple\n2|pear\n', {}, { delimiter: '|' }],
     ['delimiter', 1, 'a.txt', 'apple\t1\npear\t2\n', {}, { delimiter: 'tab' }],
     ['delimiter', 1, '-', 'a,1\nb\nc,3\n', {}, comma],
+    ['delimiter', 1, '-', '1|apple\n2|pear\n(2 rows)\n', {}, { delimiter: '|' }],
+    ['delimiter', 3, 'a.csv', 'id,n\na,1\n(1 row)\n', header, { ...header, ...comma }],
+    ['delimiter', 4, 'a.csv', '```\nid,n\na,1\n```\n', { columns: 'id,n' }, { ...data, ...comma }],
+    ['delimiter', 3, 'a.csv', 'a,1\nb,2\nc;3\n', {}, comma],
+    ['delimiter', 1, 'a.csv', 'a, 1\nb, 2\n', {}, comma],
+    ['layout', 2, '-', ' id | n\n----+---\n  1 | a\n(1 row)\n', {}, none],
+    ['layout', 1, 'a.csv', '+----+\n| id |\n+----+\n', {}, none],
+    ['layout', 1, 'a.txt', '```text\na\n```\n', {}, none],
+    ['header', 2, 'a.csv', 'Fruit,May\nname,price\na,1\n', header, { columns: 'name,price' }],
+    ['header', 3, '-', 'id,n\na,1\nn,id\n2,b\n', { columns: 'id,n' }, data],
     ['escapes', 2, 'a.tsv', '1\tx\n2\t\\N\n', {}, { escapes: false }],
     ['escapes', 1, 'a.csv', '1,"5\\" long"\n', {}, { escapes: true }],
     ['escapes', 1, 'a.csv', '1,x\\', { escapes: true }, {}],
@@ -309,12 +339,37 @@ describe('ambiguous input', () => {
   test.each<[RefusalReason, string]>([
     ['escapes', `${createFiller()}last,\\N\n`],
     ['columns', `${createFiller(',,')}last,1,2,\n`],
+    ['delimiter', `${createFiller()}(700 rows)\n`],
     ['quote', `${createFiller()}last,"1\n`],
     ['encoding', `${createFiller()}last,\0\n`],
   ])('is refused for late %s: a file before its first row, a pipe there', async (reason, text) => {
     await expect(open('a.csv', text, {})).rejects.toMatchObject({ reason, line: 701 })
     expect((await parseFile('-', text)).lateRefusal).toMatchObject({ reason, line: 701 })
   })
+})
+
+test.each(['a.csv', '-'])('columns are found in rows longer than the head of %s', async (name) => {
+  const value = 'x'.repeat(70_000)
+  const text = `${value},a\n${value},b\n`
+  const { rows } = await parseFile(name, text, { columns: '2,1' })
+  expect(rows.map(([key, each]) => [key.length, each.length])).toEqual([
+    [1, value.length],
+    [1, value.length],
+  ])
+  await expect(open(name, text, { columns: 'id,n' })).rejects.toMatchObject({ exitCode: 2 })
+})
+
+test('a value that is a JSON object is stored as it is written', () => {
+  const text = fc.string({ unit: fc.constantFrom(...'a,;"\\ '.split('')), maxLength: 4 })
+  const value = fc.oneof(text, fc.array(text, { maxLength: 3 })).map((a) => JSON.stringify({ a }))
+  return fc.assert(
+    fc.asyncProperty(fc.array(value, { minLength: 1, maxLength: 4 }), async (values) => {
+      const rows = values.map((each, i) => [`k${i}`, each])
+      const content = rows.map((row) => `${row.join(',')}\n`).join('')
+      expect((await parseFile('-', content, { delimiter: ',' }, 5)).rows).toEqual(rows)
+    }),
+    { seed: 1, numRuns: 300 },
+  )
 })
 
 test('a pipe gives the rows or the refusal of a file, however its bytes arrive', () => {

@@ -23,3 +23,20 @@ export function isStrictCsv(record: string, delimiter: string): boolean {
 export function quoteCell(cell: string): string {
   return `"${cell.replaceAll('"', '""')}"`
 }
+
+/**
+ * Hides the quotes that follow a delimiter within a value such as `["x,"]`, which the library would
+ * take for the start of a cell. A quote between two other characters shows that a line is no CSV.
+ *
+ * @param marker what to put before each such quote
+ */
+export function maskInnerQuotes(text: string, delimiter: string, marker: string): string {
+  const opening = `${delimiter}"`
+  const other = `[^"\\n\\r\\u${delimiter.charCodeAt(0).toString(16).padStart(4, '0')}]`
+  return text.replace(new RegExp(`(?<=${other})"${other}[^\\n\\r]*`, 'g'), (tail, at: number) => {
+    const isInValue = (): boolean => text.lastIndexOf(delimiter, at) > text.lastIndexOf('\n', at)
+    return tail.includes(opening) && isInValue()
+      ? tail.split(opening).join(`${delimiter}${marker}"`)
+      : tail
+  })
+}

@@ -29,7 +29,7 @@ export function parseDelimiterFlag(delimiter: string): string | undefined {
  *
  * @param head the text at the start of the source
  * @param findsColumns whether a delimiter yields the names in `--columns`
- * @throws {InputRefusal} if the input is JSON, or two readings are plausible
+ * @throws {InputRefusal} if the input is JSON or was formatted for people, or two readings are plausible
  */
 export function chooseDelimiter(
   { name, isPipe, hasMore }: ByteSource,
@@ -55,20 +55,41 @@ export function chooseDelimiter(
   const candidates = naming.length > 0 ? naming : DELIMITERS
   const most = Math.max(...candidates.map(count))
   const [best = ',', rival] = candidates.filter((each) => count(each) === most)
-  if (!isTsv && extension !== '.csv' && columns === undefined) {
-    if (extension !== '' || !(isPipe || name === '/dev/stdin')) {
-      // Spreadsheets and MySQL give tables with tabs the extension .txt.
-      if (splitsAll('\t')) throw refuse('a list of keys, but each has a tab', '\t', 'none')
-      return undefined
-    }
-    if (most <= lines.length / 2) return undefined
+  const isTable = isTsv || extension === '.csv' || columns !== undefined
+  const isList = !isTable && (extension !== '' || !(isPipe || name === '/dev/stdin'))
+  const splitsFew = most <= lines.length / 2
+  if (naming.length === 0 && (isList || splitsFew)) refuseLayout(name, head)
+  if (isList) {
+    // Spreadsheets and MySQL give tables with tabs the extension .txt.
+    if (splitsAll('\t')) throw refuse('a list of keys, but each has a tab', '\t', 'none')
+    return undefined
+  }
+  // sqlite3 and `psql -A` separate columns with bars.
+  if (splitsFew && count('|') > lines.length / 2)
+    throw refuse('a table with bars, or keys that have them', '|', isTable ? best : 'none')
+  if (!isTable) {
+    if (splitsFew) return undefined
     if (most < lines.length)
       throw refuse('a table or a list: most lines split, but not all', best, 'none')
   }
-  if (most === 0 && splitsAll('|')) throw refuse('a table with one column, or with bars', best, '|')
   if (most > 0 && rival !== undefined)
     throw refuse('a table with two possible delimiters', best, rival)
   return most === 0 && isTsv ? '\t' : best
+}
+
+/** A Markdown fence, or a rule of the tables that psql, mysql and cqlsh print. */
+const LAYOUT_LINE = /^\s*```|^(?=.*---)[-+|: ]+$/
+
+function refuseLayout(name: string, head: string): void {
+  const line = head.split('\n', 3).findIndex((each) => LAYOUT_LINE.test(each)) + 1
+  if (line === 0) return
+  throw new InputRefusal(
+    name,
+    'layout',
+    line,
+    'is a Markdown fence, or the rule of a printed table. Delete the fence, or export the table as ' +
+      'CSV, for example with `psql --csv` or COPY. If each line is a key, use --delimiter none.',
+  )
 }
 
 /** Returns the complete records that are not empty, without their quoted or escaped text. */
@@ -109,7 +130,7 @@ function isJsonArray(text: string): boolean {
   }
 }
 
-function formatFlag(delimiter: string): string {
+export function formatFlag(delimiter: string): string {
   if (delimiter === 'none') return delimiter
   return delimiter === '\t' ? 'tab' : `'${delimiter}'`
 }

@@ -12,7 +12,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   0: '\0',
 }
 /** How database exports write NULL. */
-const NULL_CELL = '\\N'
+export const NULL_CELL = '\\N'
 
 export function unescapeCell(cell: string): string {
   if (cell === NULL_CELL) return ''
@@ -35,6 +35,9 @@ export function maskEscapes(text: string, delimiter: string): string {
     return count === 0 ? escape : `\\${'\0'.repeat(count)}`
   })
 }
+
+/** Text that `unmaskEscapes` removes. */
+export const EMPTY_MASK = '\0'.repeat(4)
 
 export function unmaskEscapes(text: string, delimiter: string): string {
   return text.replace(/\0+/g, ({ length }) => `"${delimiter}\n`.charAt(length - 1))

@@ -2,16 +2,21 @@
 import { findClosestName } from '../../../../base/closest-name.js'
 import { escapeText } from '../../../../base/escape-text.js'
 import { usageError } from '../../../../cli/failure.js'
-import { chooseDelimiter, parseDelimiterFlag } from './delimiter.js'
-import { countEscapings } from './escapes.js'
+import { chooseDelimiter, formatFlag, parseDelimiterFlag } from './delimiter.js'
+import { countEscapings, NULL_CELL } from './escapes.js'
 import { findHeader } from './header.js'
 import type { FileOptions } from './options.js'
 import { isBlank, splitRecords, type Dialect, type FileRecord } from './records.js'
+import { InputRefusal } from './refusal.js'
 import type { ByteSource } from './source.js'
 
 export interface FileFormat extends Dialect {
   /** The number of leading lines to skip: the header and anything above it. */
   readonly skippedLines: number
+  /** The cells of the header, if there is one. */
+  readonly header: readonly string[]
+  /** Whether a line without a delimiter would be an exception that no flag has allowed. */
+  readonly needsDelimiter: boolean
   /** Zero-based. If undefined, the first cell is the key and the rest of the line is the value. */
   readonly columns: readonly [key: number, value: number | undefined] | undefined
   /** Whether the columns after the second are the empty ones that a spreadsheet adds. */
@@ -32,10 +37,11 @@ export function resolveFormat(source: ByteSource, head: string, options: FileOpt
   const requested = options.columns?.split(',').map((each) => each.trim()) ?? []
   if (requested.length > 2) throw usageError('--columns needs exactly two columns: KEY,VALUE.')
   const named = requested.filter((each) => !/^\d+$/.test(each))
+  const isValueRest = requested.length === 0
   const declared = EXCEL_SEPARATOR_LINE.exec(head)?.[1]
   const linesAbove = declared === undefined ? 0 : 1
   const readHead = (delimiter: string | undefined): readonly FileRecord[] =>
-    splitRecords(source.hasMore ? head : `${head}\n`, { delimiter, hasEscapes })
+    splitRecords(source.hasMore ? head : `${head}\n`, { delimiter, hasEscapes, isValueRest })
       .records.slice(linesAbove)
       .filter((record) => !isBlank(record))
   const findsColumns = (delimiter: string): boolean =>
@@ -63,24 +69,53 @@ export function resolveFormat(source: ByteSource, head: string, options: FileOpt
   const rows = records.filter(({ line }) => line > skippedLines)
   const width = records.reduce((most, { cells }) => Math.max(most, cells.length), 0)
   const names = header ?? records[0]
-  const [key, value] = requested.map((each) =>
-    names === undefined ? 0 : resolveColumn(each, listNames(names), width, source.name),
-  )
+  const [key, value] = requested.map((each) => {
+    if (names !== undefined) return resolveColumn(each, listNames(names), width, source.name)
+    // The input is empty, or its first row is longer than the head.
+    if (Number(each) > 0 || !source.hasMore) return Number(each) - 1
+    throw usageError('--columns: the first 64 KiB have no header. Give numbers from 1.')
+  })
+  const isDelimiterChosen = options.delimiter === undefined && delimiter !== undefined
+  if (isDelimiterChosen) refuseSpaces(source.name, rows, delimiter)
+  const table = header === undefined ? rows : [header, ...rows]
+  const splitsMost = table.filter(({ cells }) => cells.length > 1).length > table.length / 2
   return {
     delimiter,
     hasEscapes,
+    isValueRest,
     skippedLines,
+    header: header?.cells ?? [],
+    needsDelimiter: isDelimiterChosen && options.header !== false && splitsMost,
     columns: key === undefined ? undefined : [key, value],
-    isPadded: key === undefined && isPadded(rows),
+    isPadded: key === undefined && isPadded(rows, hasEscapes),
     isEscapedOnce: hasEscapes && rows.some(({ text, cells }) => countEscapings(text, cells) === 1),
   }
 }
 
-function isPadded(rows: readonly FileRecord[]): boolean {
+/** @throws {InputRefusal} if each delimiter of each row has a space after it */
+function refuseSpaces(name: string, rows: readonly FileRecord[], delimiter: string): void {
+  const isSpaced = ({ cells }: FileRecord): boolean =>
+    cells.length > 1 && cells.slice(1).every((cell) => cell.startsWith(' '))
+  if (rows[0] === undefined || !rows.every(isSpaced)) return
+  throw new InputRefusal(
+    name,
+    'delimiter',
+    rows[0].line,
+    `starts rows with a space after each delimiter. Remove the spaces, or use --delimiter ${formatFlag(delimiter)} to store them. If each line is a key, use --delimiter none.`,
+  )
+}
+
+function isPadded(rows: readonly FileRecord[], hasEscapes: boolean): boolean {
   const width = rows[0]?.cells.length ?? 0
   return (
-    width > 2 && rows.every(({ cells }) => cells.length === width && !cells.slice(2).some(Boolean))
+    width > 2 &&
+    rows.every(({ cells }) => cells.length === width && !fillsPadding(cells, hasEscapes))
   )
+}
+
+/** Whether a cell after the second has a value. */
+export function fillsPadding(cells: readonly string[], hasEscapes: boolean): boolean {
+  return cells.slice(2).some((cell) => cell !== '' && !(hasEscapes && cell === NULL_CELL))
 }
 
 /** Returns the first record with these names. There may be a title above it. */

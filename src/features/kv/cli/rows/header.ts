@@ -56,6 +56,9 @@ export function findHeader(
       apparent,
       'looks like a header. Use --header to skip it, or --no-header if it is data',
     )
+  const [second, ...below] = leading.slice(first + 1)
+  if (flag && second && hasUsualKeyName(second) && hasWordAboveDigits(second, below))
+    throw refuse(second, `looks like a second header. ${NAME_THE_COLUMNS}`)
   if (above === undefined || header === undefined) return flag ? header : undefined
   const isSetOff = above.line + above.lineCount < header.line
   if (flag === undefined) {
@@ -79,13 +82,39 @@ function hasOnlyWords({ cells }: FileRecord): boolean {
  * above `key2`.
  */
 function looksLikeHeader(record: FileRecord, below: readonly FileRecord[]): boolean {
+  return hasUsualKeyName(record) || hasWordAboveDigits(record, below)
+}
+
+function hasUsualKeyName(record: FileRecord): boolean {
+  return hasOnlyWords(record) && USUAL_KEY_NAME.test(record.cells[0]?.trim() ?? '')
+}
+
+function hasWordAboveDigits(record: FileRecord, below: readonly FileRecord[]): boolean {
   if (!hasOnlyWords(record)) return false
   const names = record.cells.map((cell) => cell.trim())
-  const [key = ''] = names
-  if (USUAL_KEY_NAME.test(key)) return true
-  if (key.replace(/\d+/g, '0') === below[0]?.cells[0]?.replace(/\d+/g, '0')) return false
+  if (names[0]?.replace(/\d+/g, '0') === below[0]?.cells[0]?.replace(/\d+/g, '0')) return false
   return names.some((each, column) => {
     const values = below.map(({ cells }) => cells[column] ?? '').filter(isFilled)
     return /^\D+$/.test(each) && values.length > 0 && values.every((value) => /\d/.test(value))
   })
+}
+
+/**
+ * Whether a record repeats the header, as in concatenated files. A single name may well be a key.
+ * @throws {InputRefusal} if it has the header's names in another order
+ */
+export function repeatsHeader(
+  name: string,
+  { line, cells }: FileRecord,
+  header: readonly string[],
+): boolean {
+  if (header.filter(isFilled).length < 2 || cells.length !== header.length) return false
+  if (cells.every((cell, column) => cell === header[column])) return true
+  if (!header.every((each) => cells.includes(each))) return false
+  throw new InputRefusal(
+    name,
+    'header',
+    line,
+    'repeats the header in another order. Import each table by itself, or use --no-header if all lines are data.',
+  )
 }

@@ -6,7 +6,7 @@ export interface LineCounts {
   read: number
   /** Lines that start a row with a key. */
   data: number
-  /** The header, and any title above it. */
+  /** The header, its repetitions, and any title above it. */
   header: number
   blank: number
   withoutKey: number

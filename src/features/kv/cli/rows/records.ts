@@ -1,6 +1,6 @@
 /** Splits the text of an import file into records, each with its line number and its source text. */
-import { parseCsv, quoteCell } from './csv.js'
-import { maskEscapes, unmaskEscapes } from './escapes.js'
+import { maskInnerQuotes, parseCsv, quoteCell } from './csv.js'
+import { EMPTY_MASK, maskEscapes, unmaskEscapes } from './escapes.js'
 import { InputRefusal } from './refusal.js'
 import { MAX_LINE_LENGTH } from './source.js'
 
@@ -9,6 +9,8 @@ export interface Dialect {
   readonly delimiter: string | undefined
   /** Whether a backslash escapes what follows it, as in the exports of databases. */
   readonly hasEscapes: boolean
+  /** Whether the value is the rest of the line, because no columns are chosen. */
+  readonly isValueRest: boolean
 }
 
 export interface FileRecord {
@@ -56,15 +58,18 @@ export async function* readRecords(
 /** Returns the records that end in `text`, and the text after them. */
 export function splitRecords(
   text: string,
-  { delimiter, hasEscapes }: Dialect,
+  { delimiter, hasEscapes, isValueRest }: Dialect,
   firstLine = 1,
 ): { readonly records: readonly FileRecord[]; readonly remainder: string } {
   const isMasked = hasEscapes && delimiter !== undefined
-  const unmask = (each: string): string => (isMasked ? unmaskEscapes(each, delimiter) : each)
   // MySQL does not escape a CR within a value.
   const lineEnds = isMasked ? ['\n'] : ['\n', '\r']
   const linePattern = isMasked ? /\n/g : /[\n\r]/g
-  const source = isMasked ? maskEscapes(text, delimiter) : text
+  let source = isMasked ? maskEscapes(text, delimiter) : text
+  if (isValueRest && delimiter !== undefined)
+    source = maskInnerQuotes(source, delimiter, EMPTY_MASK)
+  const hasMasks = delimiter !== undefined && source.includes('\0')
+  const unmask = (each: string): string => (hasMasks ? unmaskEscapes(each, delimiter) : each)
   const complete = source.slice(0, Math.max(...lineEnds.map((end) => source.lastIndexOf(end))) + 1)
   const table =
     delimiter === undefined

@@ -4,6 +4,7 @@ import { CommandFailure, EXIT_USAGE } from '../../../../cli/failure.js'
 export type RefusalReason =
   | 'encoding'
   | 'json'
+  | 'layout'
   | 'delimiter'
   | 'header'
   | 'columns'
