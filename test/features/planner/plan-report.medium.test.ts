@@ -200,6 +200,17 @@ describe('a plan', () => {
     expect(result.kind === 'refused' && result.says).toMatch(message)
   })
 
+  test('the warning of a small rack mentions weights if they differ', () => {
+    const mentionsWeight = (weight: number): boolean | undefined => {
+      const nodes = [node('a', 'r', '0'), node('b', 's', '9'), { ...node('c', 's', '-4'), weight }]
+      const topology = parseValidTopology({ ...validTopology, nodes, replication: { dc1: 2 } })
+      return findPlacementWarnings(createPlacement(topology))
+        .find(({ kind }) => kind === 'small-rack')
+        ?.says.includes('weight')
+    }
+    expect([1, 2].map(mentionsWeight)).toEqual([false, true])
+  })
+
   test('warns about valid but risky topologies', () => {
     const listWarningKinds = (input: unknown): string[] =>
       findPlacementWarnings(createPlacement(parseValidTopology(input))).map(({ kind }) => kind)
