@@ -6,7 +6,7 @@ import { findClosestName } from '../../src/base/closest-name.js'
 import type { RingScenario } from '../swarm/ring/ring-scenario.js'
 import type { LockScenario } from '../swarm/locks/lock-scenario.js'
 import { namedScenarios } from '../scenarios/built-in/catalogue.js'
-import { describeInvisibleSpace } from '../../src/client/text-encoding.js'
+import { describePastedText } from '../../src/client/text-encoding.js'
 import { parseYamlDocument, toPlainValue } from '../../src/agent/configuration/bounded-yaml.js'
 import { readTextFile, errorAsSentence } from '../../src/cli/text-files.js'
 import { usageError } from '../../src/cli/failure.js'
@@ -76,7 +76,7 @@ function parseDocument(text: string, file: string): unknown {
     return toPlainValue(document)
   } catch (thrown) {
     throw usageError(
-      `${file} is neither YAML nor JSON: ${errorMessage(thrown).split('\n')[0] ?? ''}${describeInvisibleSpace(text)}`,
+      `${file} is neither YAML nor JSON: ${errorMessage(thrown).split('\n')[0] ?? ''}${describePastedText(text)}`,
     )
   }
 }

@@ -52,12 +52,15 @@ export function encodeAppendedLine(existing: Uint8Array, line: string): Uint8Arr
 }
 
 /**
- * Returns a suffix for an error message if the text has a space that is invisible in editors and
- * that parsers do not treat as whitespace.
+ * Returns a suffix for a parser's error if the text has a trace of being pasted: a Markdown fence, or
+ * a space that is invisible in editors and that parsers do not treat as whitespace.
  */
-export function describeInvisibleSpace(text: string): string {
-  const line =
-    text.split('\n').findIndex((each) => /[\u00a0\u200b\u2028\u2029\ufeff]/.test(each)) + 1
+export function describePastedText(text: string): string {
+  const findLine = (pattern: RegExp): number =>
+    text.split('\n').findIndex((each) => pattern.test(each)) + 1
+  const fence = findLine(/^```/)
+  if (fence > 0) return `; line ${fence} is a Markdown fence, which must be deleted`
+  const line = findLine(/[\u00a0\u200b\u2028\u2029\ufeff]/)
   return line === 0
     ? ''
     : `; line ${line} contains a non-breaking or invisible space, perhaps pasted from a web page`

@@ -5,7 +5,7 @@
 import { expect, test } from '@jest/globals'
 import {
   readFilePrefix,
-  describeInvisibleSpace,
+  describePastedText,
   encodeAppendedLine,
   decodeTextFile,
 } from '../../src/client/text-encoding.js'
@@ -64,7 +64,11 @@ test.each([
   expect(() => decodeTextFile(bytes)).toThrow(new RegExp(`^line ${line} .*UTF-8`))
 })
 
+test('a Markdown fence is reported with its line number', () => {
+  expect(describePastedText('a: 1\n```\n')).toContain('line 2 ')
+})
+
 test('a non-breaking space is reported with its line number', () => {
-  expect(describeInvisibleSpace('a: 1\nb:\u00a02\n')).toContain('line 2 ')
-  expect(describeInvisibleSpace('a: 1\n')).toBe('')
+  expect(describePastedText('a: 1\nb:\u00a02\n')).toContain('line 2 ')
+  expect(describePastedText('a: 1\n')).toBe('')
 })

@@ -6,11 +6,7 @@
 import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { tryParseJson } from '../../base/json.js'
 import { agentSettings } from './settings.js'
-import {
-  readFilePrefix,
-  describeInvisibleSpace,
-  decodeTextFile,
-} from '../../client/text-encoding.js'
+import { readFilePrefix, describePastedText, decodeTextFile } from '../../client/text-encoding.js'
 
 export type ReadFile = (path: string) => Promise<string | Uint8Array>
 
@@ -50,7 +46,7 @@ export async function readConfigurationFile(
     return await parseContent(path, text)
   } catch (error) {
     const [firstLine = 'cannot be parsed'] = errorMessage(error).split('\n')
-    return { problem: `${path}: ${firstLine.replace(/:$/, '')}${describeInvisibleSpace(text)}` }
+    return { problem: `${path}: ${firstLine.replace(/:$/, '')}${describePastedText(text)}` }
   }
 }
 

@@ -8,7 +8,7 @@ import { resolveTargetUrl } from '../../../cli/client/target.js'
 import type { CommandContext } from '../../../cli/command-context.js'
 import { usageError } from '../../../cli/failure.js'
 import { errorAsOneLine, errorAsSentence, readTextFile } from '../../../cli/text-files.js'
-import { decodeTextFile, describeInvisibleSpace } from '../../../client/text-encoding.js'
+import { decodeTextFile, describePastedText } from '../../../client/text-encoding.js'
 import { importCluster, importRingJson, RingJson } from './agent-formats.js'
 import { LineError, parseCassandraText } from './cassandra-formats.js'
 import type { ImportedRing, ImportedCluster } from './imported-ring.js'
@@ -96,9 +96,9 @@ function parseJson(text: string, name: string): unknown {
   } catch (error) {
     throw usageError(
       /^\s*[[{/]/.test(text)
-        ? `${name} is not JSON: ${errorAsOneLine(error)}${describeInvisibleSpace(text)}.`
+        ? `${name} is not JSON: ${errorAsOneLine(error)}${describePastedText(text)}.`
         : `${name} has no known format. Expected a topology in JSON, the output of nodetool ring ` +
-            `or status, or a cassandra-topology.properties${describeInvisibleSpace(text)}.`,
+            `or status, or a cassandra-topology.properties${describePastedText(text)}.`,
     )
   }
   if (isTooDeep(json)) throw usageError(`${name} is not a valid topology: ${TOO_DEEP_MESSAGE}.`)
