@@ -13,12 +13,6 @@ const BYTES = Buffer.from(VALUE)
 
 type Limit = 'locks' | 'shards' | 'calls' | 'bytes'
 const { http, consul, command, client, library, idle } = createCaseBuilders<Limit>()
-const joinGroup = ({ agents, sizes }: Application<'shards'>, group: string) =>
-  Promise.all(
-    agents.map((agent) =>
-      agent.share(group, { parts: sizes.shards, answer: (_part, _key, bytes) => bytes }),
-    ),
-  )
 
 export const coordination: Suite<Limit> = {
   name: 'coordination',
@@ -36,19 +30,7 @@ export const coordination: Suite<Limit> = {
     single(
       library(
         'agent.share until all shards run',
-        ({ agents, sizes }) =>
-          async () => {
-            const groups = await Promise.all(
-              agents.map((agent) =>
-                agent.share('rooms', { parts: sizes.shards, answer: () => BYTES }),
-              ),
-            )
-            await until(
-              () =>
-                groups.every(({ own }) => own.length > 0) &&
-                groups.flatMap(({ own }) => own).length === sizes.shards,
-            )
-          },
+        (application) => () => startShards(application, 'rooms'),
         'shards',
       ),
     ),
@@ -91,8 +73,7 @@ export const coordination: Suite<Limit> = {
       ),
     ),
     library('share.ask', async (application) => {
-      const group = at(await joinGroup(application, 'users'), 0)
-      await until(() => range(100).every((i) => group.owner(`key${i}`) !== undefined))
+      const group = await startShards(application, 'users')
       return (i) => group.ask(`key${i % 100}`, BYTES)
     }),
     library(
@@ -130,6 +111,20 @@ export const coordination: Suite<Limit> = {
       'calls',
     ),
   ],
+}
+
+/** Returns the first agent's handle, once all shards run. */
+async function startShards({ agents, sizes }: Application<'shards'>, name: string) {
+  const parts = sizes.shards
+  const groups = await Promise.all(
+    agents.map((agent) => agent.share(name, { parts, answer: () => BYTES })),
+  )
+  await until(
+    () =>
+      groups.every(({ own }) => own.length > 0) &&
+      groups.flatMap(({ own }) => own).length === parts,
+  )
+  return at(groups, 0)
 }
 
 async function openChannel({ agents }: Application, name: string) {

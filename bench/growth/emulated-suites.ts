@@ -14,7 +14,7 @@ const RANGES = ['members', 'tokens'] as const
 const INSTANCES = [...NODES, 'services'] as const
 const EVERYTHING = [...INSTANCES, 'tokens', 'keyspaces', 'tags'] as const
 
-/** What the dashboard and Prometheus repeat. */
+/** What the dashboard and Prometheus repeat; the ranges only after a change of the ring. */
 const POLLED = [
   http('GET /v1/status', ...INSTANCES, 'tags'),
   http('GET /v1/cluster', ...RANGES, 'keyspaces'),
