@@ -76,6 +76,26 @@ describe('the eighth bug', () => {
     const subject = await solution(35, new Map([['faults', { ...faults, drawScenario }]]))
     expect(await findFailedChecks(subject, checks.slice(1, 2), 3)).toEqual([])
   })
+
+  /** The scenario that the chapter suggests. */
+  const drawPause = (nodes: readonly string[]): Step[] => [
+    { at: 1000, kind: 'partition', nodes: ['n1', 'n2'], span: 14_000 },
+    { at: 12_000, kind: 'pause', nodes, span: 5000 },
+    ...requests.map((request) => ({ ...request, at: 0 })),
+  ]
+
+  test('shows in most seeds if all nodes pause at the end of a partition', async () => {
+    expect(await countFailures(undefined, drawPause)).toBeGreaterThan(SEEDS / 2)
+  })
+
+  test("does not fail the reader's node, pass for a planted bug, or hide one", async () => {
+    const file = { ...faults, drawScenario: drawPause }
+    const subject = await solution(35, new Map([['faults', file]]))
+    const finding = (bug: BugName) => checks.filter(({ promise }) => promise.includes(bug))
+    const passing = [...checks.slice(-1), ...finding('grudge'), ...finding('jitters')]
+    expect(await findFailedChecks(subject, passing)).toEqual([])
+    expect(await findFailedChecks(subject, finding('amnesia'))).toHaveLength(1)
+  })
 })
 
 describe("the reader's node", () => {

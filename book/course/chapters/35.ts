@@ -6,8 +6,9 @@ import { shipped } from '../given/shipped.js'
 import { BUGS, buildTarget, type BugName, type Target } from '../hunt/bugs.js'
 import { EXAMPLES } from '../hunt/examples.js'
 import { drawSteps, getTest, runSeed, shrinkRun, type Run, type Test } from '../hunt/search.js'
+import { excuseSilence } from '../hunt/silence.js'
 import { MAX_STORY_STEPS } from '../hunt/story.js'
-import * as solution from '../solution/faults.js'
+import type * as solution from '../solution/faults.js'
 
 /** The budget for one bug. A test that finds it with every third seed misses it less than once in 10^6 times. */
 const SEEDS = 50
@@ -37,11 +38,6 @@ const judgesExamples: Check = {
   },
 }
 
-/** The book's detector can fall silent, as the chapter admits. To report that is no false accusation. */
-function hasRealAlarm(history: History): boolean {
-  return (solution.findLateAlarm(history) ?? solution.findLastingAlarm(history)) !== undefined
-}
-
 /** @param name the target's name for `npm run mine -- hunt` */
 function expectNoViolation(
   test: Test,
@@ -51,10 +47,9 @@ function expectNoViolation(
 ): Verdict {
   const completed = { write: 0, read: 0 }
   for (const seed of seeds) {
-    const { violation, history } = runSeed(test, target, seed)
+    const { violation, history } = runSeed(test, excuseSilence(target), seed)
     const replay = `npm run mine -- hunt ${name} 1 ${seed}`
-    if (violation !== undefined && !(name === 'book' && hasRealAlarm(history)))
-      return { ok: false, saw: `${violation} (${replay})` }
+    if (violation !== undefined) return { ok: false, saw: `${violation} (${replay})` }
     for (const { kind, isOk } of history.operations) if (isOk) completed[kind]++
   }
   const { write, read } = completed
@@ -90,7 +85,7 @@ function finds(bug: BugName, question: string): AnyCheck {
     question,
     shipped: false,
     run: async (subject, seed) => {
-      const target = await buildTarget(bug)
+      const target = excuseSilence(await buildTarget(bug))
       const [{ length }, tried] = findFailures(getTest(subject), target, seed, FINDS_NEEDED)
       return { ok: length === FINDS_NEEDED, saw: `${length} of ${tried} seeds` }
     },
@@ -141,7 +136,7 @@ const shrinksFailure: AnyCheck = {
     const test = getTest(subject)
     const mistake = solvePuzzle(test)
     if (mistake !== undefined) return { ok: false, saw: mistake }
-    const target = await buildTarget('counter')
+    const target = excuseSilence(await buildTarget('counter'))
     const [[failure]] = findFailures(test, target, seed, 1)
     if (failure === undefined) return { ok: false, saw: 'no seed fails with the bug counter' }
     const { run, attempts } = shrinkRun(test, target, failure)

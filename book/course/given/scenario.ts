@@ -73,7 +73,7 @@ export const FAULT_KINDS: readonly FaultKind[] = [
 const MAY_LEAVE = NAMES.slice(3)
 const MAX_STEPS = 2000
 const LAST_MOMENT_MS = 60_000
-const CALM_MS = 40_000
+export const CALM_MS = 40_000
 const CLIENT_TIMEOUT_MS = 3000
 
 /** @throws {Mistake} if the scenario cannot be run */

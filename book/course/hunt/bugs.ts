@@ -1,6 +1,6 @@
 /** The nodes that the test of chapter 35 hunts in: the book's, with one bug or with none. */
 import type { Address, Millis } from '../../../src/base/machine.js'
-import type { MakeCluster } from '../given/cluster.js'
+import type { Cluster, MakeCluster } from '../given/cluster.js'
 import { isNewer, packed, unpacked, type Row } from '../given/row.js'
 import type { History } from '../given/scenario.js'
 import { Rows, type Request } from '../solution/rows.js'
@@ -10,8 +10,8 @@ import { solution } from '../subjects.js'
 /** A node under test. */
 export interface Target {
   readonly cluster: MakeCluster
-  /** Plants a bug in what the property sees. */
-  readonly alter?: ((history: History) => History) | undefined
+  /** Changes what the property sees of a run on these nodes. */
+  readonly alter?: ((history: History, nodes: Cluster) => History) | undefined
 }
 
 interface Bug {

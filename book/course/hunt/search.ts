@@ -42,7 +42,8 @@ export function runSeed(
   seed: number,
   steps = drawSteps(test, seed),
 ): Run {
-  const history = alter(runScenario(cluster(NAMES.length, seed), steps))
+  const nodes = cluster(NAMES.length, seed)
+  const history = alter(runScenario(nodes, steps), nodes)
   return { seed, steps, history, violation: test.findViolation(history) }
 }
 
