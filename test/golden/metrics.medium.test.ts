@@ -21,8 +21,7 @@ const INTRODUCTION = `# Metrics
 
 Every agent serves these at \`GET /metrics\`; see [Monitoring](monitoring.md).
 Key-value metrics need \`--kv\`, and encryption metrics need a
-keyring. A gossip protocol counter appears after its first increment. Renamed metrics are also served under
-their old names.
+key. A gossip protocol counter appears after its first increment.
 `
 
 function formatSection(title: string, metrics: Readonly<Record<string, MetricDefinition>>): string {
