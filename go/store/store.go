@@ -169,11 +169,13 @@ func (s *Store) claimAgent(running context.Context) error {
 	return nil
 }
 
-// fetchRoutes returns the routes of all keyspaces. It starts again if the epoch changes between two.
+// fetchRoutes returns the routes of all keyspaces, and fetches equal ones once. It starts again if the
+// epoch changes between two responses.
 func (s *Store) fetchRoutes(ctx context.Context) (*routeTable, error) {
 	var cluster struct {
 		agentRing
-		Keyspaces []struct{ Name string }
+		// ServedLike names a keyspace with the same routes at this epoch.
+		Keyspaces []struct{ Name, Label, ServedLike string }
 	}
 	if err := s.agent.call(ctx, http.MethodGet, "/v1/cluster", nil, &cluster); err != nil {
 		return nil, err
@@ -185,18 +187,25 @@ func (s *Store) fetchRoutes(ctx context.Context) (*routeTable, error) {
 		}
 		return nil, err
 	}
-	epoch, all := cluster.Epoch, []*keyspaceRoutes{}
-	for i, keyspace := range cluster.Keyspaces {
-		var routes keyspaceRoutes
-		if err := s.agent.call(ctx, http.MethodGet, "/v1/ranges?keyspace="+url.QueryEscape(keyspace.Name), nil, &routes); err != nil {
-			return nil, err
+	fetched, all := map[string]keyspaceRoutes{}, []*keyspaceRoutes{}
+	for _, keyspace := range cluster.Keyspaces {
+		source := cmp.Or(keyspace.ServedLike, keyspace.Name)
+		routes, ok := fetched[source]
+		if !ok {
+			if err := s.agent.call(ctx, http.MethodGet, "/v1/ranges?keyspace="+url.QueryEscape(source), nil, &routes); err != nil {
+				return nil, err
+			}
+			if routes.Epoch != cluster.Epoch {
+				return s.fetchRoutes(ctx)
+			}
+			fetched[source] = routes
 		}
-		if i > 0 && routes.Epoch != epoch {
-			return s.fetchRoutes(ctx)
+		if source != keyspace.Name {
+			routes.Name, routes.Label = keyspace.Name, keyspace.Label
 		}
-		epoch, all = routes.Epoch, append(all, &routes)
+		all = append(all, &routes)
 	}
-	return newRouteTable(epoch, all), nil
+	return newRouteTable(cluster.Epoch, all), nil
 }
 
 func (s *Store) followRecords(ctx context.Context, id string) error {
