@@ -27,10 +27,7 @@ const waiting = v.looseObject({
     'The request waits. Sent again when the reason changes. When the holder changes, only ' +
       'the first seven waiters at each agent are told.',
   ),
-  why: described(
-    v.string(),
-    '`held`, `majority` (the lock voters have no quorum), `ring` or `level`.',
-  ),
+  why: described(v.string(), '`held`, `majority` (the lock voters have no quorum) or `ring`.'),
   holder: described(v.nullable(holder), 'The node that holds the lock, or null.'),
 })
 

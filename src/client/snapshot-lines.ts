@@ -11,7 +11,7 @@ import { described } from './described.js'
 const header = v.looseObject({
   snapshot: described(v.literal(1), 'The version of the format. This is the first line.'),
   cluster: clusterName,
-  clusterId: described(v.optional(v.string()), 'The ID of the ring. Absent before version 0.10.0.'),
+  clusterId: described(v.optional(v.string()), 'The ID of the ring. An old file may lack it.'),
   at: described(v.string(), 'When the snapshot was taken.'),
   epoch: described(v.number(), 'The epoch of the ring at that time.'),
   members: memberCount,

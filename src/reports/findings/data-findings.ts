@@ -349,8 +349,9 @@ export const DATA_FINDINGS = {
       background:
         "The node's data directory was rolled back. The node does not count towards any quorum " +
         'until the other replicas have [restored its writes](repair.md#stale-disks). If it has ' +
-        'also [stopped voting](#votermute), it serves no rows even then. The old disk does not ' +
-        'bring back rows that were deleted since. A restart does not clear the finding.',
+        'also [stopped voting](#votermute), it serves no rows even then. A restart does not ' +
+        'clear the finding. With two replicas, rows that were deleted since ' +
+        '[can return](repair.md#deleted-or-lost).',
       check: 'Find out whether a backup was restored there.',
       fix: [
         'Start all other replicas, and wait until `murmur repair status` no longer lists the ' +

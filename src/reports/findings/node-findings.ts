@@ -464,10 +464,7 @@ export const NODE_FINDINGS = {
     critical: true,
     cause: ({ node, aheadMs }) => `${node} started with a clock ${formatDuration(aheadMs)} ahead`,
     impact: 'The other nodes ignore this node.',
-    steps: () => [
-      'If the node runs an older version than the others, upgrade it',
-      'Correct its clock. It then rejoins automatically',
-    ],
+    steps: () => ['Correct its clock. It then rejoins automatically'],
     runbook: {
       examples: [{ node: 'n3', aheadMs: 400 * 24 * HOUR_MS }],
       background: 'If the node is gone, the finding clears after 15 minutes.',

@@ -140,7 +140,7 @@ export const STORE_FINDINGS = {
     critical: false,
     cause: ({ nodes }) => `Repair leaves out the ${describeStores(nodes)}`,
     impact: 'A replica that has missed writes may stay stale, and no report can show it.',
-    steps: () => ['Upgrade the store library, or make the store take part in repair'],
+    steps: () => ['Make the store take part in repair'],
     runbook: {
       examples: [{ nodes: ['n3'] }],
       background:

@@ -497,7 +497,7 @@ test.each<DoctorCase>([
     ringView: createRingView(fourNodeRing),
     isCritical: true,
     evidence: { node: 'n3', aheadMs: 4e10 },
-    steps: /^mend; mend$/,
+    steps: /^mend$/,
   },
   {
     condition: 'a full member table',
