@@ -1,5 +1,6 @@
 /** Estimates the size of each keyspace from the loads that the nodes gossip. */
-import { groupBy } from '../../../base/group-by.js'
+import { at } from '../../../base/assert.js'
+import { memoize } from '../../../base/cache.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { getOwnership } from '../../../ring/ownership.js'
 import type { Placement } from '../../../ring/placement.js'
@@ -24,38 +25,36 @@ export function estimateKeyspaceBytes(
   plans: readonly PlacedKeyspace[],
   loads: ReadonlyMap<HostId, MemberLoad>,
 ): { readonly estimates: KeyspaceBytes; readonly isComplete: boolean } {
-  const holdings = plans.flatMap(({ keyspace, old }) => {
-    const { effective } = getOwnership(old)
-    const hash = hashKeyspace(keyspace)
-    return old.ring.members
-      .map(({ id }, i) => ({
-        hostId: id,
-        keyspace,
-        hash,
-        share: effective[i] ?? 0,
-      }))
+  const nodes = new Map(
+    [...loads].map(([hostId, { bytes, keyspaces: listed = new Map<number, number>() }]) => {
+      const unlistedBytes = [...listed.values()].reduce((rest, size) => rest - size, bytes)
+      return [hostId, { listed, unlistedBytes, unlistedShare: 0 }]
+    }),
+  )
+  // Keyspaces with the same replication share their placement.
+  const getOwners = memoize((placement: Placement) => {
+    const { effective } = getOwnership(placement)
+    const all = placement.ring.members
+      .map(({ id }, i) => ({ node: nodes.get(id), share: at(effective, i) }))
       .filter(({ share }) => share > 0)
+    const known = all.flatMap(({ node, share }) => (node === undefined ? [] : { node, share }))
+    const knownShare = known.reduce((sum, { share }) => sum + share, 0)
+    return { known, knownShare, areAllKnown: known.length === all.length }
   })
-  const known = holdings.filter(({ hostId }) => loads.has(hostId))
-  const knownShares = new Map<RecordKeyspace, number>()
-  for (const { keyspace, share } of known)
-    knownShares.set(keyspace, (knownShares.get(keyspace) ?? 0) + share)
-  const estimates = new Map<RecordKeyspace, number>()
-  for (const [hostId, held] of groupBy(known, (holding) => holding.hostId)) {
-    const load = loads.get(hostId)
-    if (load === undefined) continue
-    const listedBytes = [...(load.keyspaces?.values() ?? [])].reduce((sum, size) => sum + size, 0)
-    const unlistedShare = held
-      .filter(({ hash }) => load.keyspaces?.has(hash) !== true)
-      .reduce((sum, { share }) => sum + share, 0)
-    for (const { keyspace, hash, share } of held) {
-      const bytes =
-        load.keyspaces?.get(hash) ?? ((load.bytes - listedBytes) * share) / unlistedShare
-      estimates.set(
-        keyspace,
-        (estimates.get(keyspace) ?? 0) + bytes / (knownShares.get(keyspace) ?? 1),
-      )
-    }
+  for (const { keyspace, old } of plans) {
+    const hash = hashKeyspace(keyspace)
+    for (const { node, share } of getOwners(old).known)
+      if (!node.listed.has(hash)) node.unlistedShare += share
   }
-  return { estimates, isComplete: known.length > 0 && known.length === holdings.length }
+  const estimates = new Map<RecordKeyspace, number>()
+  for (const { keyspace, old } of plans) {
+    const hash = hashKeyspace(keyspace)
+    const { known, knownShare } = getOwners(old)
+    let bytes = 0
+    for (const { node, share } of known)
+      bytes += node.listed.get(hash) ?? (node.unlistedBytes * share) / node.unlistedShare
+    if (known.length > 0) estimates.set(keyspace, bytes / knownShare)
+  }
+  const isComplete = estimates.size > 0 && plans.every(({ old }) => getOwners(old).areAllKnown)
+  return { estimates, isComplete }
 }
