@@ -359,6 +359,16 @@ test.each(['a.csv', '-'])('columns are found in rows longer than the head of %s'
   await expect(open(name, text, { columns: 'id,n' })).rejects.toMatchObject({ exitCode: 2 })
 })
 
+test.each(['"x""y" z', '""x""', '"x" "" y'])('%s keeps its quotes in any column', async (cell) => {
+  const read = async (line: string, options: FileOptions) =>
+    (await parseFile('a.csv', line, { header: false, ...options })).rows
+  for (const escapes of [false, true]) {
+    expect(await read(`${cell},${cell}`, { escapes })).toEqual([[cell, cell]])
+    expect(await read(`a,${cell},,`, { escapes })).toEqual([['a', cell]])
+    expect(await read(`"a,""b",${cell},c`, { escapes, columns: '2,1' })).toEqual([[cell, 'a,"b']])
+  }
+})
+
 test('a value that is a JSON object is stored as it is written', () => {
   const text = fc.string({ unit: fc.constantFrom(...'a,;"\\ '.split('')), maxLength: 4 })
   const value = fc.oneof(text, fc.array(text, { maxLength: 3 })).map((a) => JSON.stringify({ a }))

@@ -6,12 +6,35 @@ import { parse } from 'csv-parse/sync'
  * whose quote is still open is left out.
  */
 export function parseCsv(text: string, delimiter: string, lineEnds = ['\n']): string[][] {
+  const hasQuotedCell =
+    text.startsWith('"') || [delimiter, ...lineEnds].some((each) => text.includes(`${each}"`))
+  // The library is several times slower, above all if the rows differ in their number of cells.
+  if (!hasQuotedCell) return splitLines(text, lineEnds).map((line) => line.split(delimiter))
   return parse(text, {
     delimiter,
     record_delimiter: lineEnds,
     relax_column_count: true,
     relax_quotes: true,
     skip_records_with_error: true,
+  })
+}
+
+export function splitLines(text: string, lineEnds: readonly string[]): string[] {
+  const lines = text.split(new RegExp(lineEnds.join('|')))
+  return lines.at(-1) === '' ? lines.slice(0, -1) : lines
+}
+
+/**
+ * Returns the cells of a record, and those that their quotes do not enclose as they are written. The
+ * library halves the doubled quotes of such a cell too.
+ */
+export function restoreQuotes(record: string, cells: string[], delimiter: string): string[] {
+  if (!record.includes('""')) return cells
+  const parts = record.split(delimiter)
+  let end = 0
+  return cells.map((cell) => {
+    const written = parts.slice(end, (end += cell.split(delimiter).length)).join(delimiter)
+    return written === quoteCell(cell) ? cell : written
   })
 }
 
@@ -32,6 +55,7 @@ export function quoteCell(cell: string): string {
  */
 export function maskInnerQuotes(text: string, delimiter: string, marker: string): string {
   const opening = `${delimiter}"`
+  if (!text.includes(opening)) return text
   const other = `[^"\\n\\r\\u${delimiter.charCodeAt(0).toString(16).padStart(4, '0')}]`
   return text.replace(new RegExp(`(?<=${other})"${other}[^\\n\\r]*`, 'g'), (tail, at: number) => {
     const isInValue = (): boolean => text.lastIndexOf(delimiter, at) > text.lastIndexOf('\n', at)

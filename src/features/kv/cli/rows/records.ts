@@ -1,5 +1,5 @@
 /** Splits the text of an import file into records, each with its line number and its source text. */
-import { maskInnerQuotes, parseCsv, quoteCell } from './csv.js'
+import { maskInnerQuotes, parseCsv, quoteCell, restoreQuotes, splitLines } from './csv.js'
 import { EMPTY_MASK, maskEscapes, unmaskEscapes } from './escapes.js'
 import { InputRefusal } from './refusal.js'
 import { MAX_LINE_LENGTH } from './source.js'
@@ -73,25 +73,26 @@ export function splitRecords(
   const complete = source.slice(0, Math.max(...lineEnds.map((end) => source.lastIndexOf(end))) + 1)
   const table =
     delimiter === undefined
-      ? complete
-          .split(linePattern)
-          .slice(0, -1)
-          .map((key) => [key])
+      ? splitLines(complete, lineEnds).map((key) => [key])
       : parseCsv(complete, delimiter, lineEnds)
-  const ends = [...complete.matchAll(linePattern)].map(({ index }) => index)
+  const lines = splitLines(complete, lineEnds)
   let start = 0
-  let endCount = 0
+  let nextLine = 0
   let line = firstLine
   const records = table.map((cells): FileRecord => {
-    endCount += cells.join('').split(linePattern).length
-    const end = ends[endCount - 1] ?? complete.length
+    let end = start + (lines[nextLine++]?.length ?? 0)
+    // Only a quoted cell can continue on further lines.
+    const breaks = source.slice(start, end).includes('"') ? cells.join('').match(linePattern) : null
+    for (let left = breaks?.length ?? 0; left > 0; left--)
+      end += 1 + (lines[nextLine++]?.length ?? 0)
     const written = source.slice(start, end)
+    const exact = delimiter === undefined ? cells : restoreQuotes(written, cells, delimiter)
     const original = unmask(written)
     const record = {
       line,
-      lineCount: original.split('\n').length,
+      lineCount: original.includes('\n') ? original.split('\n').length : 1,
       text: original,
-      cells: cells.map(unmask),
+      cells: hasMasks ? exact.map(unmask) : exact,
       rest: delimiter === undefined ? '' : unmask(sliceAfterKey(written, cells, delimiter)),
     }
     start = end + 1
@@ -102,7 +103,11 @@ export function splitRecords(
 }
 
 function sliceAfterKey(text: string, [key = '']: readonly string[], delimiter: string): string {
-  return text.split(delimiter).slice(key.split(delimiter).length).join(delimiter)
+  // A quoted key is longer than its cell, but has the same number of delimiters.
+  let at = -1
+  for (let count = key.split(delimiter).length; count > 0; count--)
+    if ((at = text.indexOf(delimiter, at + 1)) < 0) return ''
+  return text.slice(at + 1)
 }
 
 /**
