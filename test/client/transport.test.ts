@@ -169,6 +169,22 @@ test('concurrent writes share a probe, and those of a busy client need none', as
   expect(requests.filter((each) => each.startsWith('GET'))).toEqual(['GET 1 /livez'])
 })
 
+test('a busy client sends no further writes after one that its agent has not answered', async () => {
+  let isDead = false
+  const { client, listWrites } = createHosts(2, (port) => (port === 1 && isDead ? Infinity : 10))
+  await measure(CALLS.put(client))
+  isDead = true
+  const outcomes: Promise<string>[] = []
+  for (let i = 0; i < 4; i++) {
+    const written = CALLS.batch(client)
+    outcomes.push(written.then(() => 'done').catch((error: unknown) => (error as ClientError).code))
+    await jest.advanceTimersByTimeAsync(200)
+  }
+  await measure(Promise.all(outcomes))
+  expect(await Promise.all(outcomes)).toEqual(['agent.silent', 'done', 'done', 'done'])
+  expect(listWrites().map((each) => each.split(' ')[1])).toEqual(['1', '1', '2', '2', '2'])
+})
+
 test('the time for which the application blocks its event loop counts against no agent', async () => {
   const { client, listWrites } = createHosts(2, (port) => (port === 1 ? 1000 : 0))
   const now = performance.now.bind(performance)
