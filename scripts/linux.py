@@ -192,7 +192,6 @@ def package_files(completions):
         if not os.path.basename(path).startswith(".") and not path.endswith(".musl.node"):
             yield f"usr/lib/murmur/{path}", data
     yield "usr/lib/systemd/system/murmur.service", read(content, "deploy/murmur.service")
-    yield "etc/murmur/agent.yaml", read(content, "examples/agent.yaml")
     yield "usr/share/man/man1/murmur.1.gz", gzip.compress(read(content, "share/murmur.1"), mtime=0)
     yield "usr/share/bash-completion/completions/murmur", read(content, "share/murmur.bash")
     yield f"usr/share/zsh/{completions}/_murmur", read(content, "share/murmur.zsh")
@@ -243,15 +242,16 @@ def build_deb():
     """Yields a .deb in chunks: an ar archive with three members."""
     entries = [
         *package_files("vendor-completions"),
+        # deploy/package.sh copies it to /etc. If it were a conffile, a change to it would make dpkg
+        # ask a question while the agent is stopped, and fail if nobody answers.
+        ("usr/lib/murmur/share/agent.yaml", read(content, "examples/agent.yaml")),
         ("usr/share/doc/murmur/changelog.gz", gzip.compress(CHANGELOG.encode(), mtime=0)),
         ("usr/share/lintian/overrides/murmur", LINTIAN_OVERRIDES.encode()),
     ]
     size_kib = sum((len(data) + 1023) // 1024 for _, data in entries)
-    # dpkg keeps the checksums of configuration files itself.
-    checksums = [f"{hashlib.md5(data).hexdigest()}  {path}\n" for path, data in entries if not path.startswith("etc/")]
+    checksums = [f"{hashlib.md5(data).hexdigest()}  {path}\n" for path, data in entries]
     control = {
         "control": CONTROL.replace("{size}", str(size_kib)),
-        "conffiles": "/etc/murmur/agent.yaml\n",
         "md5sums": "".join(checksums),
     }
     for name, step in DEB_STEPS.items():
@@ -316,5 +316,6 @@ if musl:
 if "deb" in formats:
     write(f"murmur_{version}_{debian}.deb", build_deb())
 if "rpm" in formats and shutil.which("rpmbuild"):
-    data = create_package_tarball(package_files("site-functions"))
+    settings = ("etc/murmur/agent.yaml", read(content, "examples/agent.yaml"))
+    data = create_package_tarball([*package_files("site-functions"), settings])
     build_rpm(data, os.path.join(folder, f"murmur-{version}-1.{redhat}.rpm"))

@@ -1,7 +1,7 @@
 /** Tests the packages' maintainer script with stand-ins for all commands that it calls. */
 import { afterAll, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -42,4 +42,21 @@ test('an upgrade restarts the agent before the warm-up, and succeeds if that is 
     0,
   )
   expect(readFileSync(calls, 'utf8')).toBe('daemon-reload\nstart\nwarm-up\n')
+})
+
+test('an installation creates the settings, and a later one keeps them', () => {
+  const root = mkdtempSync(join(folder, 'root-'))
+  for (const name of ['id', 'systemd-notify', 'timeout'])
+    writeFileSync(join(root, name), '#!/bin/sh\n', { mode: 0o755 })
+  mkdirSync(join(root, 'share'))
+  const script = readFileSync('deploy/package.sh', 'utf8')
+    .replace('home=/usr/lib/murmur', `home=${root}`)
+    .replaceAll(/\/etc\/murmur|\/run\//g, `${root}$&`)
+  const install = (example: string): string => {
+    writeFileSync(join(root, 'share/agent.yaml'), example)
+    const env = { PATH: `${root}:/usr/bin:/bin` }
+    expect(spawnSync('/bin/sh', ['-c', script, 'postinst', 'start'], { env }).status).toBe(0)
+    return readFileSync(join(root, 'etc/murmur/agent.yaml'), 'utf8')
+  }
+  expect([install('first'), install('second')]).toEqual(['first', 'first'])
 })

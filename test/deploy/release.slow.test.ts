@@ -114,14 +114,16 @@ testWithPython('the portable wheel has the native modules for Linux and macOS on
   expect(new Set(variants)).toEqual(new Set(['darwin-x64+arm64', 'linux-arm64', 'linux-x64']))
 })
 
-testWithPython('the .deb contains the unit, the command and agent.yaml as a conffile', () => {
+testWithPython('the .deb contains the unit, the command and agent.yaml, but no conffile', () => {
   const members = parseArArchive(readFileSync(join(outputDir, 'murmur_1.2.3_amd64.deb')))
   expect([...members.keys()]).toEqual(['debian-binary', 'control.tar.gz', 'data.tar.gz'])
   const readMember = (name: string): string =>
     gunzipSync(members.get(name) ?? Buffer.alloc(0)).toString('latin1')
-  expect(readMember('control.tar.gz')).toContain('\0/etc/murmur/agent.yaml\n\0')
+  // dpkg would ask about a changed one while the agent is stopped.
+  expect(readMember('control.tar.gz')).not.toContain('./conffiles')
+  expect(readMember('data.tar.gz')).not.toContain('\0./etc/')
   for (const path of [
-    'etc/murmur/agent.yaml',
+    'usr/lib/murmur/share/agent.yaml',
     'usr/lib/systemd/system/murmur.service',
     'usr/bin/murmur',
   ])
