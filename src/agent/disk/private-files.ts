@@ -19,6 +19,8 @@ const AGENT_ENTRIES = [
 const KEYRING = 'keyring'
 /** A starting agent has such a file in its home directory, which may also be its data directory. */
 export const START_MARKER_PREFIX = '.murmur-start-'
+/** The same holds for the directory with the loopback key. */
+export const USER_DIRECTORY = '.murmur'
 
 /** The sticky and set-group-ID bits, which mark a directory as shared between users, like /tmp. */
 const MULTI_USER_MODE_BITS = 0o3000
@@ -56,7 +58,8 @@ async function isShared(directory: string): Promise<boolean> {
     return true
   return (await readdir(directory)).some(
     (name) =>
-      name !== KEYRING && !AGENT_ENTRIES.includes(name) && !name.startsWith(START_MARKER_PREFIX),
+      ![KEYRING, USER_DIRECTORY, ...AGENT_ENTRIES].includes(name) &&
+      !name.startsWith(START_MARKER_PREFIX),
   )
 }
 

@@ -4,9 +4,8 @@ import { homedir, tmpdir } from 'node:os'
 import { basename, isAbsolute, join } from 'node:path'
 import type { Millis } from '../../base/machine.js'
 import type { Scope } from '../system/scope.js'
-import { PRIVATE_DIRECTORY_MODE } from './private-files.js'
+import { PRIVATE_DIRECTORY_MODE, USER_DIRECTORY } from './private-files.js'
 
-const NAME_IN_HOME = '.murmur'
 const KEEP_INTERVAL_MS: Millis = 60_000
 
 /**
@@ -41,7 +40,7 @@ export function keepUserFile(
 }
 
 async function openInHome(): Promise<string | undefined> {
-  const path = join(homedir(), NAME_IN_HOME)
+  const path = join(homedir(), USER_DIRECTORY)
   if (!isAbsolute(path)) return undefined
   await createWritable(path)
   // The home is another user's after `sudo -E`.
@@ -65,5 +64,5 @@ async function createWritable(path: string): Promise<void> {
 
 /** Whether a result of `openUserDirectory` is the one in the home directory. */
 export function isInHome(directory: string): boolean {
-  return basename(directory) === NAME_IN_HOME
+  return basename(directory) === USER_DIRECTORY
 }

@@ -1,6 +1,14 @@
 /** Tests that only the agent's user can read its files, including those from earlier runs. */
 import { expect, test } from '@jest/globals'
-import { chmodSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
@@ -32,6 +40,7 @@ test('data directories and recordings of released builds are made private at the
     for (const name of ['record', 'record.1']) writeFileSync(join(base, name), MAGIC)
     // In the Linux packages, the data directory is also the home directory.
     expect(new StartMarker(dataDir, 'script').create(1)).toBe(true)
+    mkdirSync(join(dataDir, '.murmur'), 0o700)
     chmodSync(dataDir, 0o755)
     expect(listNonPrivate(base).length).toBeGreaterThan(8)
     process.umask(0o077)
