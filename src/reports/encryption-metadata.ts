@@ -34,6 +34,10 @@ export function hasKeyring({ keys: [primary] }: EncryptionState): boolean {
   return primary !== undefined && !primary.startsWith(`${LOOPBACK_KEY_ID}:`)
 }
 
+export function hasLoopbackKey(state: EncryptionState): boolean {
+  return state.keys.length > 0 && !hasKeyring(state)
+}
+
 /** Whether the node has reported that it runs without a key. */
 export function reportsNoKey(metadata: readonly MetadataEntryView[]): boolean {
   const value = findMetadataValue(metadata, ENCRYPTION_METADATA_KEY)

@@ -27,7 +27,11 @@ import {
 } from '../cluster/recovery-advice.js'
 import { adviseOnBlockedRemoval, findBlockedRemovals } from './blocked-removals.js'
 import { findAbsentMembers } from './cluster-description.js'
-import { areKeyringsIncompatible, findEncryptionState } from './encryption-metadata.js'
+import {
+  areKeyringsIncompatible,
+  findEncryptionState,
+  hasLoopbackKey,
+} from './encryption-metadata.js'
 import { hasReported, decodeMemberFindings, getMismatchedAddresses } from './findings-metadata.js'
 import {
   countAvailableVoters,
@@ -235,6 +239,11 @@ function adviseOnKeyMismatch(
   const live = record.members.filter(({ hostId }) => !down.has(hostId))
   const theirs = mismatched[0]
   if (theirs === undefined || live.length === 0) return undefined
+  if (members.some((each) => isLiveMember(each) && hasLoopbackKey(findEncryptionState(each.facts))))
+    return manualStep(
+      msg`restart all agents under one user and home directory, so that they share a loopback key. Or
+        give all of them one keyring, as docs/security.md describes`,
+    )
   const hasMajorityHere = availableVoters >= majority(getRingVoters(record).length)
   const lacksKeyring = ({ hostId }: RecordMember): boolean => {
     const known = members.find((each) => each.hostId === hostId)

@@ -44,11 +44,14 @@ export function checkHasKey(
       msg`${setting('encryption', encryption)} requires a keyring.`,
       msg`Create ${createKeyring}.`,
     )
+  const giveKey = hasStoredRing(manifest)
+    ? msg`Stop all agents of its ring, and give them a keyring`
+    : msg`Start the first host with ${setting('new')} and the others with ${setting('join', 'FILE')},
+      or give all of them a keyring`
   throw new OperatorError(
     'keyring.none',
     `This agent has no key, and ${findAddressBeyondLoopback(configuration)} is not a loopback address. Anyone who can reach its cluster could join it, and read its rows.`,
-    msg`Start the first host with ${setting('new')} and the others with ${setting('join', 'FILE')},
-      or give all of them a keyring: create ${createKeyring}. To run without a key, set
+    msg`${giveKey}: create ${createKeyring}. To run without a key, set
       ${setting('encryption', 'off')} on every agent.`,
   )
 }

@@ -129,6 +129,14 @@ test.each([{}, { new: true }])(
   },
 )
 
+test('a ring with the loopback key needs a keyring beyond loopback, which `new` does not give it', async () => {
+  await (await startRing('a')).stop('drain')
+  await expect(start('a', { bind: '0.0.0.0:0', new: true })).rejects.toMatchObject({
+    code: 'keyring.none',
+    next: expect.not.stringContaining('`new'),
+  })
+})
+
 test.each([{}, { new: true }, { bind: '0.0.0.0:0' }])(
   'a stored ring without a key is refused with %j, and starts with encryption: off',
   async (settings) => {

@@ -661,6 +661,17 @@ test('key.unknown is listed before the quorum loss that it causes', () => {
   expect(found.map(({ code }) => code).slice(0, 2)).toEqual(['key.unknown', 'ring.frozen'])
 })
 
+test('agents with the loopback key are not told to copy a keyring, which they lack', () => {
+  const [n2, ...others] = ['n2', 'n3', 'n4'].map((name) => createMember(name, { liveness: 'down' }))
+  const peer = assertDefined(n2, 'n2')
+  const n1 = createMemberWithFinding('n1', 'key.unknown', `${peer.address} has another key`)
+  const key = { ...ACCEPT_ENCRYPTION_METADATA, value: encodeUtf8('require 0:aaaa') }
+  const view = createGossipView({ ...n1, facts: [...n1.facts, key] }, peer, ...others)
+  const found = diagnose(view, createRingView(fourNodeRing), NOW)
+  const steps = found.find(({ code }) => code === 'key.unknown')?.steps
+  expect(steps?.map((step) => step.do)).toEqual(['mend'])
+})
+
 test('node.expiring is not reported for a node that is down but has no countdown', () => {
   const encoded = applyChanges(fourNodeRing, [
     { kind: 'configure', name: 'autoReplace', value: 'true' },
