@@ -3,9 +3,12 @@ import { describe, expect, test } from '@jest/globals'
 import { configureModule } from '../../simulations/command/custom-protocols.js'
 import { simulate, sweep } from '../../simulations/command/library/simulate.js'
 import { estimateMemory, findMemoryProblem } from '../../simulations/command/memory.js'
+import { plotOwnMeasure } from '../../simulations/command/report/own-measures.js'
+import { GroupTally } from '../../simulations/command/sweep/tally.js'
 import { ProtocolError } from '../../simulations/protocols/custom/custom-node.js'
 import { createNodes, createScenario } from '../../simulations/scenarios/built-in/cluster.js'
 import { formatMeasureValue } from '../../simulations/scenarios/measures/labels.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { SimulatedNode, SimulatedProtocol } from '../../src/base/simulated-protocol.js'
 
 const IDLE = { wakeAt: Infinity, wake: () => [], receive: () => [] }
@@ -97,6 +100,33 @@ describe('an own measure', () => {
     const misnamed = { ...counter, measures: { 'a,b': { description: '' } } }
     await expect(simulate({ scenario, protocol: { use: misnamed } })).rejects.toThrow(RangeError)
   })
+})
+
+test.each<[string, (node: SimulatedNode) => SimulatedNode]>([
+  ['freeze its argument', (node) => Object.freeze(node)],
+  ['note neighbours of its own there', (node) => Object.assign(node, { neighbours: node.members })],
+])('a protocol may %s', async (_, prepare) => {
+  const sizes = new Set<number | undefined>()
+  const start = (given: SimulatedNode) => {
+    const node = prepare(given)
+    if (node.members.length === 3) sizes.add(node.seeds.length).add(node.neighbours?.length)
+    return IDLE
+  }
+  await simulate({ scenario, protocol: { use: { start } } })
+  expect([...sizes]).toEqual([3])
+})
+
+test('the logarithmic plot of an own measure has room for the whole interval', () => {
+  const own = { 'own.error': { description: 'error' } }
+  const tally = new GroupTally('mine', {}, [], { own })
+  for (const [run, last] of [0.9, 1, 1.1].entries()) {
+    tally.addSeriesLine(run, ['own.error', '', 0, 1e6])
+    tally.addSeriesLine(run, ['own.error', '', 1000, last])
+  }
+  const { chart } = assertDefined(plotOwnMeasure('own.error', [tally.group], []), 'a plot')
+  expect(chart.y?.type).toBe('log')
+  const low = tally.group.own?.['own.error']?.series.at(-1)?.meanLow
+  expect(chart.marks?.[0]).toMatchObject({ data: [{ low: 1e6 }, { low }] })
 })
 
 test('a short duration does not fail murmur, but must include every step', async () => {

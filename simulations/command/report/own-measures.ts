@@ -40,12 +40,19 @@ export function plotOwnMeasure(
   const time = chooseTimeUnit(maximum(all.map(({ ms }) => ms)) ?? 0)
   const least = all.reduce((min, { mean }) => Math.min(min, mean), Infinity)
   const isLog = least > 0 && all.some(({ mean }) => mean > LOG_SCALE_RATIO * least)
+  // An interval that includes 0 runs to the bottom of a logarithmic axis, below all others.
+  const lows = all.map(({ mean, meanLow }) => (meanLow !== null && meanLow > 0 ? meanLow : mean))
+  const floor = isLog
+    ? lows.reduce((min, low) => Math.min(min, low)) / 2
+    : least < 0
+      ? -Infinity
+      : 0
   const curves = groupIntoCurves(groups, parameters)
   const marks = curves.flatMap((curve, index) => {
     const points = getSeries(curve.groups[0]).map(({ ms, mean, meanLow, meanHigh }) => ({
       x: ms / time.ms,
       y: mean,
-      low: Math.max(isLog ? least : least < 0 ? -Infinity : 0, meanLow ?? mean),
+      low: Math.max(floor, meanLow ?? mean),
       high: meanHigh ?? mean,
     }))
     return [
