@@ -83,6 +83,10 @@ export function describeWinner(
     return `In this run, ${closeNames} had ${best.value === 0 ? 'no' : amount} ${mistakes}.`
   }
   if (achievement === undefined || best.value === Infinity) return undefined
+  if (next.value === best.value) {
+    const tied = ranked.filter(({ value }) => value === best.value).map(({ name }) => name)
+    return `In this run, ${formatList(tied)} ${achievement} equally fast.`
+  }
   const cost = describeCost(key, best.summary)
   if (close.length > 1) {
     const others = formatList(close.slice(1).map(({ name }) => name))

@@ -55,6 +55,17 @@ describe('describeWinner', () => {
     )
   })
 
+  test('prefers none of the protocols that tie', () => {
+    const contenders = [
+      { name: 'murmur', summary: { factLastMs: 300, factMessages: 7 } },
+      { name: 'swim', summary: { factLastMs: 900 } },
+      { name: 'push', summary: { factLastMs: 300, factMessages: 9 } },
+    ]
+    const text = describeWinner(['factLastMs'], contenders) ?? ''
+    expect(text.match(/murmur|swim|push/g)).toEqual(['murmur', 'push'])
+    expect(numbersIn(text)).toEqual([])
+  })
+
   test('names the fastest of all, with its cost', () => {
     const text =
       describeWinner(
