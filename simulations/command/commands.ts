@@ -3,6 +3,7 @@
  * one for scenario files, and the swarm. Their implementations are imported lazily.
  */
 import { Argument, InvalidArgumentError, Option, type Command } from 'commander'
+import { flagName } from '../../src/base/settings.js'
 import { usageError } from '../../src/cli/failure.js'
 import { namedScenarios } from '../scenarios/built-in/catalogue.js'
 import { commonOptions } from '../scenarios/built-in/common-options.js'
@@ -88,11 +89,23 @@ function addFileCommand(simulate: Command, context: CommandContext): void {
     .description('run a scenario from a YAML or JSON file')
     .argument('[FILE]', 'the scenario file; murmur simulate FILE works too')
     .allowExcessArguments(false)
+  // A mistyped scenario arrives here too, with its options.
+  const foreign = [...new Set(namedScenarios.flatMap(({ options }) => Object.keys(options)))]
+  for (const key of foreign) command.addOption(new Option(`${flagName(key)} <VALUE>`).hideHelp())
   addCommonOptions(command).action(async (file: string | undefined, options: SimulateOptions) => {
     // A bare `murmur simulate` lists what can be run.
     if (file === undefined) {
       context.out.write(simulate.helpInformation())
       return
+    }
+    const given = foreign.find((key) => key in options)
+    if (given !== undefined) {
+      const { readScenarioFile } = await import('./scenario-file.js')
+      await readScenarioFile(file, context.cwd)
+      throw usageError(
+        `${flagName(given)} is an option of built-in scenarios. For a file, set one of its fields, ` +
+          'as in --set nodes=50 or --set links.0.link.loss=30%.',
+      )
     }
     const { simulateFile } = await import('./simulation.js')
     await simulateFile(file, applyShorthands(options, command), context)

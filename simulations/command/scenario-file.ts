@@ -83,6 +83,7 @@ function parseDocument(text: string, file: string): unknown {
 
 function createUnknownScenarioError(given: string): Error {
   const closest = findClosestName(given, [...namedScenarios.map(({ name }) => name), 'swarm'])
+  if (closest === given) return usageError(`write ${given} before its options.`)
   const hint =
     closest === undefined
       ? '`murmur simulate --help` lists the scenarios. A scenario file must be named *.yaml or ' +

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
 import * as v from 'valibot'
@@ -139,6 +139,10 @@ test('Ctrl-C prints the measurements so far, marked as incomplete', async () => 
 describe('simulate input validation', () => {
   test('suggests the nearest name for an unknown scenario, option, protocol or setting', async () => {
     expect(await runExpectingUsageError('convergance')).toContain('did you mean convergence?')
+    expect(await runExpectingUsageError('convergance --nodes 5')).toContain('convergence')
+    expect(await runExpectingUsageError('detction --crash rack')).toContain('detection')
+    const file = resolve('examples/scenarios/bad-day.yaml')
+    expect(await runExpectingUsageError(`${file} --nodes 5`)).toContain('--set nodes')
     expect(await runExpectingUsageError('detection --crush one')).toContain('did you mean --crash?')
     expect(await runExpectingUsageError('detection --compare swin')).toContain('did you mean swim?')
     expect(await runExpectingUsageError('detection --set indirectProbe=2')).toContain(
