@@ -2,8 +2,11 @@
 import { rangeFraction, type Range } from '../../../ring/range.js'
 import { fractionBetween, MIN_TOKEN, offsetToken, type Token } from '../../../ring/token.js'
 
-/** A slice is about a pixel wide. */
-export const SLICE_COUNT = 1280
+/**
+ * A slice is about a pixel wide. The count is odd, because Chromium can draw a wedge in place of an
+ * thin arc that begins exactly halfway round the circle.
+ */
+export const SLICE_COUNT = 1279
 
 export interface NodeArc {
   readonly range: Range
