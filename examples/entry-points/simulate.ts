@@ -6,5 +6,7 @@ const groups = await sweep({
   vary: { nodes: [5, 15], gossipFanout: [1, 3] },
   seeds: [1, 2],
 })
-for (const { parameters, measures } of groups)
-  console.log(parameters, `${measures.factLastMs?.mean} ms, ${measures.factHops?.mean} hops`)
+for (const { parameters, measures } of groups) {
+  const { factLastMs, factHops } = measures
+  console.log(parameters, `${factLastMs?.mean.toFixed(1)} ms, ${factHops?.mean} hops`)
+}
