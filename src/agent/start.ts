@@ -265,7 +265,7 @@ class AgentStartup {
       access,
       api,
       bootstrapObstacle,
-      hasConfiguredSeeds: initial.seeds.length > 0,
+      localPeers,
       isTokenSelfAddressed: isSelfAddressed(bootstrap?.joinToken, [address, internalAddress]),
     })
     await agent.openFeatures()

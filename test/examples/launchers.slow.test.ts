@@ -193,6 +193,37 @@ test.each([
   expectOneLeaderAtATime()
 })
 
+test.each(['stopped', 'hung'])(
+  'an application without a name stays apart from another whose %s instance had its port',
+  async (fate) => {
+    const writeEphemeral = (name: string): string => {
+      const code = readFileSync(writeApplication(name, name, false), 'utf8')
+      return write(`${name}/leader.mjs`, code.replace('expect: 1', '$&, ephemeral: true'))
+    }
+    const shop = writeEphemeral('shop')
+    const first = startNode(shop, dirname(shop))
+    await until(() => hasLed('shop'))
+    if (fate === 'hung') first.kill('SIGSTOP')
+    const { pid } = startNode(shop, dirname(shop))
+    const expectedSize = fate === 'hung' ? 1 : 2
+    await until(() => readJournal('ring').some((it) => it.pid === pid && it.size === expectedSize))
+    await stop(first, fate === 'hung' ? 'SIGKILL' : 'SIGTERM')
+
+    const blog = writeEphemeral('blog')
+    startNode(blog, dirname(blog))
+    const isMerged = (): boolean => listRingSizes('blog').some((size) => size > 1)
+    await until(() => hasLed('blog') || isMerged())
+    // A further instance gives the other application the time to join.
+    const next = startNode(blog, dirname(blog))
+    await until(() => readJournal('ring').some((it) => it.pid === next.pid && (it.size ?? 0) > 1))
+    const rings = readJournal('ring').filter(({ digest }) => digest !== undefined)
+    const ofShop = rings.filter(({ file }) => file.includes('/shop/')).map(({ digest }) => digest)
+    const ofBlog = rings.filter(({ file }) => file.includes('/blog/'))
+    expect(ofBlog.filter(({ digest }) => ofShop.includes(digest))).toEqual([])
+    expect(Math.max(...listRingSizes('blog'))).toBe(2)
+  },
+)
+
 test('a side script and a staging copy are refused, and leave a server its ring and its data directories', async () => {
   const server = writeApplication('shop', 'shop', true)
   const shop = dirname(server)

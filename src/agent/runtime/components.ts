@@ -10,6 +10,7 @@ import type { Configuration } from '../configuration/configuration.js'
 import type { OpenedDataDirectory } from '../disk/data-directory.js'
 import type { Log } from '../events/log.js'
 import type { Host, NodeMachine, TransportEncryption } from '../feature.js'
+import type { LocalPeers } from '../joining/local-discovery.js'
 import type { LoadedFeatures } from '../loaded-features.js'
 import type { Resolver } from '../net/seeds.js'
 import type { AgentTransport } from '../net/transport.js'
@@ -76,8 +77,8 @@ export interface CoreComponents {
 export interface AgentComponents extends CoreComponents {
   /** Whether the join token names a ring, but only this agent's own address. */
   readonly isTokenSelfAddressed: boolean
-  /** Whether the seeds come from the settings or a join token, and not from local discovery. */
-  readonly hasConfiguredSeeds: boolean
+  /** Set if the seeds come from local discovery, and not from the settings or a join token. */
+  readonly localPeers: LocalPeers | undefined
   /** The node itself, or a feature's wrapper around it. */
   readonly machine: NodeMachine
   /** Undefined if authentication is disabled. */

@@ -10,7 +10,6 @@
  * To dissolve is to restart under a new host ID, and to join the older ring. So the younger ring goes
  * on until the older one has proved, by a record, that it works, and that it grants no lower token.
  */
-import { isLoopback, splitAddress } from '../../base/address.js'
 import { BoundedMap } from '../../base/bounded-map.js'
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
@@ -215,16 +214,6 @@ export class RingDissolution {
   private rateAddress(address: Address, now: Millis): number {
     const history = this.deps.seeds.getHistory(address, now)
     if (history === undefined) return EVIDENCE.none
-    // Local agents take any free port, so the port of a hung instance soon belongs to another
-    // application. Its silence suggests a split only if the ring was bootstrapped in spite of it.
-    const mayBeReused = isLoopback(splitAddress(address)?.host ?? '') && !this.predatesRing()
-    return history === 'never joined' && !mayBeReused ? EVIDENCE.certain : EVIDENCE.reusedSeed
-  }
-
-  /** Whether this node was already running when its ring was bootstrapped. */
-  private predatesRing(): boolean {
-    const { log, peers } = this.deps
-    const startedAt = (peers.identity(this.self)?.generation ?? Infinity) * 1000
-    return startedAt <= (log.current?.record.bootstrappedAt ?? 0)
+    return history === 'never joined' ? EVIDENCE.certain : EVIDENCE.reusedSeed
   }
 }

@@ -167,9 +167,9 @@ test.each([
 })
 
 test.each([
-  { lister: 'the instance that bootstrapped the ring', index: 0, dissolved: ['x'] },
-  { lister: 'an instance that joined later', index: 1, dissolved: [] },
-])('a local port that was silent for $lister dissolves $dissolved', ({ index, dissolved }) => {
+  { lister: 'the instance that bootstrapped the ring', index: 0 },
+  { lister: 'an instance that joined later', index: 1 },
+])('a local port that was silent for $lister dissolves the ring there', ({ index }) => {
   const { world, older, younger } = createRings(['a', 'b'], ['x'])
   for (const [i, host] of world.hosts.entries()) world.move(host, `127.0.0.1:${7946 + i}`)
   const other = nth(younger, 0)
@@ -186,7 +186,7 @@ test.each([
   healPartition(world)
   world.run(40_000)
   expect(findEvents(world, 'cluster.foreign').length).toBeGreaterThan(0)
-  expect(listDissolved(world)).toEqual(dissolved)
+  expect(listDissolved(world)).toEqual(['x'])
 })
 
 test('a leftover of an older ring joins the younger one, which keeps its holds', () => {
