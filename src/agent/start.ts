@@ -60,7 +60,12 @@ import {
   isSelfAddressed,
   resolveBootstrapOptions,
 } from './joining/bootstrap-options.js'
-import { checkHasKey, checkSeedsHaveLoopbackKey, usesLoopbackKey } from './joining/key-checks.js'
+import {
+  checkHasKey,
+  checkNoPeerHasLoopbackKey,
+  checkSeedsHaveLoopbackKey,
+  usesLoopbackKey,
+} from './joining/key-checks.js'
 import { withFreeDataDirectory } from './joining/local-directories.js'
 import {
   describeDoubt,
@@ -345,10 +350,12 @@ class AgentStartup {
     address: Address,
   ): Promise<LocalPeers> {
     const identity = await readLocalIdentity(configuration, opened)
-    const peers = await discoverLocalPeers(identity, address)
+    const loopbackKey = usesLoopbackKey(configuration)
+    const peers = await discoverLocalPeers({ ...identity, loopbackKey }, address)
     this.scopes.files.defer(() => peers.unregister())
     peers.keepRegistered(this.scopes.storage)
     if (isEmbedded(configuration)) checkNoRival(identity, peers)
+    if (!loopbackKey && identity.hasRing !== true) checkNoPeerHasLoopbackKey(peers)
     const doubt = describeDoubt(identity, peers)
     if (doubt !== undefined) this.warnOfLocalPeers(configuration, doubt)
     return peers

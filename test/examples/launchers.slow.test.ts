@@ -224,6 +224,17 @@ test.each(['stopped', 'hung'])(
   },
 )
 
+test('a new instance without a key is refused beside one that has the loopback key', async () => {
+  const script = writeApplication('shop', 'shop', true)
+  startNode(script)
+  await until(() => hasLed('shop'))
+  const code = readFileSync(script, 'utf8').replace(NAME_SETTING, "$&encryption: 'off', ")
+  const keyless = startNode(write('shop/leader.mjs', code))
+  const isRefused = (): boolean => warnings.includes("code: 'keyring.rejected'")
+  await until(() => isRefused() || readJournal().some(({ pid }) => pid === keyless.pid))
+  expect(isRefused()).toBe(true)
+})
+
 test('a side script and a staging copy are refused, and leave a server its ring and its data directories', async () => {
   const server = writeApplication('shop', 'shop', true)
   const shop = dirname(server)

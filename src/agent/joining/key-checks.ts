@@ -11,6 +11,7 @@ import { identifyNodeAt } from '../net/identity-check.js'
 import { resolveSeed, type Resolver } from '../net/seeds.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
 import { PLAINTEXT_CIPHER } from '../net/transport-cipher.js'
+import { describeAgent, type LocalPeers } from './local-discovery.js'
 
 export function usesLoopbackKey(configuration: Configuration): boolean {
   const { keyring, encryption } = configuration
@@ -103,6 +104,22 @@ export async function checkSeedsHaveLoopbackKey(
   const resolved = seeds.map((seed) => resolveSeed(seed, deps.resolver).catch(() => []))
   const addresses = (await Promise.all(resolved)).flat()
   await Promise.all(addresses.map((address) => checkSeed(address, cluster, deps)))
+}
+
+/**
+ * Stops a new node that lacks the loopback key if a local instance has it. The node would wait for
+ * that instance's ring for ever, and later instances would wait for the node.
+ *
+ * @throws {OperatorError} keyring.rejected
+ */
+export function checkNoPeerHasLoopbackKey({ peerWithLoopbackKey }: LocalPeers): void {
+  if (peerWithLoopbackKey === undefined) return
+  throw new OperatorError(
+    'keyring.rejected',
+    `This agent cannot join ${describeAgent(peerWithLoopbackKey)}, which has the key that this user's agents share on loopback.`,
+    msg`To join it, set neither ${setting('encryption')} nor ${setting('keyring')}. To change the key,
+      stop all instances, and then start them with the new setting.`,
+  )
 }
 
 async function checkSeed(

@@ -49,6 +49,8 @@ export const LocalIdentitySchema = v.object({
   /** The setting of that name. */
   application: v.optional(v.string()),
   ringId: v.optional(v.string()),
+  /** Whether the agent has the loopback key. */
+  loopbackKey: v.optional(v.boolean()),
 })
 
 export type LocalIdentity = v.InferOutput<typeof LocalIdentitySchema>
