@@ -60,6 +60,7 @@ import {
   isSelfAddressed,
   resolveBootstrapOptions,
 } from './joining/bootstrap-options.js'
+import { setClusterMark } from './joining/cluster-mark.js'
 import {
   checkHasKey,
   checkNoPeerHasLoopbackKey,
@@ -208,6 +209,8 @@ class AgentStartup {
       initial,
       loopbackEncryption,
     )
+    if (isDiscovered(requested) && address === initial.bind)
+      await setClusterMark(scopes.node, initial.cluster, address)
     const host = deferred<Host>()
     const { access, api } = await openListeners(features, security, host.promise, {
       configuration: initial,

@@ -9,6 +9,7 @@ import { OperatorError } from '../failure.js'
 import type { TransportEncryption } from '../feature.js'
 import { identifyNodeAt } from '../net/identity-check.js'
 import { PLAINTEXT_CIPHER } from '../net/transport-cipher.js'
+import { hasClusterMark } from './cluster-mark.js'
 import { adviseOnLookalike, describeAgent, type LocalPeers } from './local-discovery.js'
 import type { LocalIdentity } from './local-identity.js'
 
@@ -48,9 +49,10 @@ export async function checkDefaultPort(
   const [handshake] = (await encryption?.probeSeeds([bind])) ?? []
   const hasOtherKey = handshake === 'rejected'
   const cipher = (handshake === 'accepted' ? encryption?.cipher : undefined) ?? PLAINTEXT_CIPHER
-  // Without any directory, each process has its own key, which hides its cluster name.
+  const isMarked = await hasClusterMark(cluster, bind)
+  // Another key hides the cluster name. Without any directory, each instance has its own key.
   const isInstance = hasOtherKey
-    ? peers.failure !== undefined
+    ? (isMarked ?? peers.failure !== undefined)
     : (await identifyNodeAt(bind, cluster, localHost, cipher)) !== undefined
   // An instance that started at the same time has registered by now.
   if (await peers.isRegistered(bind)) return
@@ -60,7 +62,7 @@ export async function checkDefaultPort(
       `This program would bootstrap a ring beside the agent at ${bind}, which may be another instance of it. Both could then hold the same lock.`,
       HOME_ADVICE,
     )
-  if (hasOtherKey)
+  if (hasOtherKey && isMarked === undefined)
     warn(
       msg`If the agent at ${bind} is another instance, both can hold the same lock. ${HOME_ADVICE}`,
     )
