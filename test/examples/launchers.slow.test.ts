@@ -193,36 +193,61 @@ test.each([
   expectOneLeaderAtATime()
 })
 
-test.each(['stopped', 'hung'])(
-  'an application without a name stays apart from another whose %s instance had its port',
-  async (fate) => {
-    const writeEphemeral = (name: string): string => {
-      const code = readFileSync(writeApplication(name, name, false), 'utf8')
-      return write(`${name}/leader.mjs`, code.replace('expect: 1', '$&, ephemeral: true'))
-    }
-    const shop = writeEphemeral('shop')
-    const first = startNode(shop, dirname(shop))
-    await until(() => hasLed('shop'))
-    if (fate === 'hung') first.kill('SIGSTOP')
-    const { pid } = startNode(shop, dirname(shop))
-    const expectedSize = fate === 'hung' ? 1 : 2
-    await until(() => readJournal('ring').some((it) => it.pid === pid && it.size === expectedSize))
-    await stop(first, fate === 'hung' ? 'SIGKILL' : 'SIGTERM')
+/** Writes an ephemeral application without a name, and returns a function that starts an instance. */
+function prepareUnnamed(name: string): () => ChildProcess {
+  const script = writeApplication(name, name, false)
+  writeFileSync(script, readFileSync(script, 'utf8').replace('expect: 1', '$&, ephemeral: true'))
+  return () => startNode(script, dirname(script))
+}
 
-    const blog = writeEphemeral('blog')
-    startNode(blog, dirname(blog))
-    const isMerged = (): boolean => listRingSizes('blog').some((size) => size > 1)
-    await until(() => hasLed('blog') || isMerged())
-    // A further instance gives the other application the time to join.
-    const next = startNode(blog, dirname(blog))
-    await until(() => readJournal('ring').some((it) => it.pid === next.pid && (it.size ?? 0) > 1))
-    const rings = readJournal('ring').filter(({ digest }) => digest !== undefined)
-    const ofShop = rings.filter(({ file }) => file.includes('/shop/')).map(({ digest }) => digest)
-    const ofBlog = rings.filter(({ file }) => file.includes('/blog/'))
-    expect(ofBlog.filter(({ digest }) => ofShop.includes(digest))).toEqual([])
-    expect(Math.max(...listRingSizes('blog'))).toBe(2)
-  },
-)
+const listRingsOf = ({ pid }: ChildProcess): Entry[] =>
+  readJournal('ring').filter((entry) => entry.pid === pid)
+
+const waitForSize = (child: ChildProcess, size: number): Promise<void> =>
+  until(() => listRingsOf(child).at(-1)?.size === size)
+
+test.each<[string, (first: ChildProcess, start: () => ChildProcess) => Promise<void>]>([
+  [
+    'has stopped',
+    async (first, start) => {
+      await waitForSize(start(), 2)
+      await stop(first, 'SIGTERM')
+    },
+  ],
+  [
+    'hung while another started',
+    async (first, start) => {
+      first.kill('SIGSTOP')
+      await waitForSize(start(), 1)
+      await stop(first, 'SIGKILL')
+    },
+  ],
+  [
+    'stopped after another had rejoined',
+    async (first, start) => {
+      const others = [start(), start()] as const
+      await until(() => others.every((other) => listRingsOf(other).at(-1)?.voters === 3))
+      const [paused] = others
+      paused.kill('SIGSTOP')
+      await waitForSize(first, 2)
+      const seen = listRingsOf(paused).length
+      paused.kill('SIGCONT')
+      await waitForSize(first, 3)
+      await until(() => listRingsOf(paused).length > seen)
+      await waitForSize(paused, 3)
+      await stop(first, 'SIGTERM')
+    },
+  ],
+])('an application stays apart from one whose instance at its port %s', async (_, vacatePort) => {
+  const startShop = prepareUnnamed('shop')
+  const first = startShop()
+  await until(() => hasLed('shop'))
+  await vacatePort(first, startShop)
+
+  prepareUnnamed('blog')()
+  await until(() => hasLed('blog') || listRingSizes('blog').some((size) => size > 1))
+  expect(Math.max(...listRingSizes('blog'))).toBe(1)
+})
 
 test('a new instance without a key is refused beside one that has the loopback key', async () => {
   const script = writeApplication('shop', 'shop', true)

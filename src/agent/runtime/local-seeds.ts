@@ -16,7 +16,7 @@ const POLL_INTERVAL_MS: Millis = 100
 export function expireLocalSeeds(
   host: Pick<Host, 'scope' | 'subscribe'>,
   peers: Pick<LocalPeers, 'seeds' | 'isRunning'>,
-  lookup: Pick<SeedLookup, 'remove'>,
+  lookup: Pick<SeedLookup, 'remove' | 'republish'>,
 ): void {
   const awaited = new Set<Address>(peers.seeds)
   const remove = (seed: Address): void => {
@@ -24,6 +24,8 @@ export function expireLocalSeeds(
   }
   host.subscribe((entry) => {
     if (isEvent(entry, 'seed.joined')) remove(entry.details.address)
+    // A node that rejoins under a new host ID takes its former peers as seeds.
+    if (isEvent(entry, 'ring.changed')) lookup.republish()
   })
   const stopPolling = host.scope.every(POLL_INTERVAL_MS, async () => {
     for (const seed of awaited) if (!(await peers.isRunning(seed))) remove(seed)
