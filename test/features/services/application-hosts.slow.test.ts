@@ -81,6 +81,33 @@ test('application hosts offer services and take locks, refuse rows, and vanish w
   expect(db.node.status(db.now()).epoch).toBe(epoch)
 })
 
+test('a key rotation takes the live application hosts along, and waits for no dead one', async () => {
+  const db = await agents.start('db', ['--new'])
+  await waitForMembers(db, 1)
+  const start = async (name: string) =>
+    startWebHost(name, readExample('--standby --ephemeral'), { join: await db.joinToken() })
+  const dead = await start('dead')
+  const live = await start('live')
+  await waitForInstances(db, 2)
+  const readKeys = async (): Promise<Record<string, string>> => {
+    const { nodes } = JSON.parse(await runAt(db, 'key', 'status', '--json')) as {
+      nodes: { name: string; keys: string[] }[]
+    }
+    return Object.fromEntries(nodes.map(({ name, keys }) => [name, keys.join()]))
+  }
+  const oldKey = assertDefined((await readKeys())['db'], 'the first key')
+
+  await dead.stop('now')
+  await runAt(db, 'cluster', 'join-token', '--exchange')
+  await until(async () => {
+    const keys = await readKeys()
+    return keys['db']?.includes(oldKey) === false && keys['live'] === keys['db']
+  })
+  await start('later')
+  await waitForInstances(db, 3)
+  await (await live.lock('deploy')).release()
+})
+
 test('standby web hosts offer services and take locks, and the ring survives their loss', async () => {
   const db = await agents.start('db', ['--new', '--kv'])
   await waitForMembers(db, 1)
