@@ -195,7 +195,7 @@ function checkStillRunning(dir: string, agent: LocalAgent): void {
     throw new CommandFailure(
       msg`${sentence} To start afresh, stop this cluster and delete ${dir}. To keep its data,
         start it with --secure if it had that flag, and otherwise with
-        ${command('local up', ...getDirArguments(dir), '--', ...NO_KEY_FLAGS)}.`,
+        ${command('local up', ...getDirArguments(dir), '--', ...NO_KEY_FLAGS)} and its other agent flags.`,
     )
   throw stderrTail.includes('self.banned')
     ? new AgentBanned(sentence, agent)
