@@ -19,7 +19,7 @@ testWithMdbook(
       buildManual(assertDefined(mdbook, 'mdBook'), site)
       // `npm run site` adds the book and the library reference, which take too long to build here.
       const isBookChapter = (link: string): boolean =>
-        existsSync(link.replace(/^.*\bbook\/(.+)\.html$/, 'book/src/$1.md'))
+        existsSync(link.replace(/^.*\bbook\/(.+)\.html(#.+)?$/, 'book/src/$1.md'))
       const broken = findBrokenLinks(site).filter((link) => !isBookChapter(link))
       expect(broken.sort()).toEqual([
         'companions.html: api/index.html',
