@@ -241,7 +241,7 @@ function adviseOnKeyMismatch(
   if (theirs === undefined || live.length === 0) return undefined
   if (members.some((each) => isLiveMember(each) && hasLoopbackKey(findEncryptionState(each.facts))))
     return manualStep(
-      msg`restart all agents under one user and home directory, so that they share a loopback key. Or
+      msg`Restart all agents under one user and home directory, so that they share a loopback key. Or
         give all of them one keyring, as docs/security.md describes`,
     )
   const hasMajorityHere = availableVoters >= majority(getRingVoters(record).length)
