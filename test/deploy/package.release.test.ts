@@ -23,6 +23,7 @@ import { commitWorkingTree, copyRuntimeDependencies, installFromGit } from './in
 
 const Manifest = v.object({
   dependencies: v.record(v.string(), v.string()),
+  peerDependencies: v.record(v.string(), v.string()),
   exports: v.record(v.string(), v.object({ types: v.string() })),
 })
 
@@ -166,8 +167,12 @@ describe('the package', () => {
   })
 
   test('declares exactly the dependencies that its library modules import', () => {
-    const { dependencies } = v.parse(Manifest, JSON.parse(read(join(installed, 'package.json'))))
-    expect(Object.keys(dependencies).sort()).toEqual(collectImports('dist/index.js').packages)
+    const manifest = v.parse(Manifest, JSON.parse(read(join(installed, 'package.json'))))
+    const imported = Object.values(manifest.exports).flatMap(
+      ({ types }) => collectImports(types.replace(/\.d\.ts$/, '.js')).packages,
+    )
+    const declared = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies })
+    expect(new Set(imported)).toEqual(new Set(declared))
   })
 
   test('has declarations that need no development dependency', () => {
