@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
 import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
+import { readByteOrderMark } from '../../client/text-encoding.js'
 import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
@@ -318,7 +319,10 @@ async function loadJoinToken(text: string): Promise<JoinToken> {
 /** The error omits the path, which may be a secret token with its first character missing. */
 async function readJoinTokenFile(path: string): Promise<string> {
   try {
-    const text = (await readFile(path, 'utf8')).slice(0, MAX_TOKEN_FILE_CHARS)
+    const bytes = await readFile(path)
+    const text = new TextDecoder(readByteOrderMark(bytes))
+      .decode(bytes)
+      .slice(0, MAX_TOKEN_FILE_CHARS)
     return JOIN_TOKEN_PATTERN.exec(text)?.[0] ?? text
   } catch (error) {
     throw new OperatorError(

@@ -143,6 +143,14 @@ test('--new bootstraps an encrypted cluster, a token admits nodes, and key rotat
   await waitForRingSize(4)
 })
 
+test('a join token can be in a UTF-16 file, as Windows PowerShell writes it', async () => {
+  const a = await startAgent({ ...nodeSettings('a'), new: true })
+  const file = join(nodeSettings('a').dataDir, 'join')
+  writeFileSync(file, `\ufeff${await a.joinToken()}\r\n`, 'utf16le')
+  const b = await startAgent({ ...nodeSettings('b'), join: file })
+  await b.joined
+})
+
 test('a member rejects the token of another ring, and errors never echo a malformed token', async () => {
   const a = await startAgent({ ...nodeSettings('a'), new: true })
   const b = await startAgent({ ...nodeSettings('b'), new: true })
