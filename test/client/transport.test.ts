@@ -288,3 +288,18 @@ test('a write passes a proxy whose agent is dead, and uses one that routes only 
   await client.put('k', 'x', 'v')
   expect(written).toEqual(['2'])
 })
+
+test.each(['fetch', 'node:http'] as const)(
+  'with %s, a write uses a proxy that redirects other paths to a login page out of reach',
+  async (transport) => {
+    const location = `http://${await freeAddress()}/login`
+    const proxy = createServer((request, response) => {
+      if (request.method === 'PUT') return acknowledge(response)
+      response.writeHead(request.url?.startsWith('/v1/') === true ? 404 : 302, { location }).end()
+    })
+    servers.push(proxy.listen(0, '127.0.0.1'))
+    await once(proxy, 'listening')
+    const agents = [`127.0.0.1:${(proxy.address() as AddressInfo).port}`, await freeAddress()]
+    expect(await new Client({ agents, transport }).put('k', 'x', 'v')).toEqual(WRITTEN)
+  },
+)
