@@ -9,6 +9,10 @@ import { connect, createServer } from 'node:net'
 import { errorCodes } from '../../base/error-details.js'
 import type { Address } from '../../base/machine.js'
 import type { Scope } from '../system/scope.js'
+import { identifyApplication } from './local-identity.js'
+
+/** Node.js 20 pads the name to this length and Node.js 24 does not, so they would miss each other. */
+const SOCKET_NAME_BYTES = 108
 
 /** Keeps the mark until the scope closes. Does nothing where that is impossible. */
 export async function setClusterMark(
@@ -19,7 +23,10 @@ export async function setClusterMark(
   if (process.platform !== 'linux') return
   const server = createServer((socket) => socket.destroy()).on('error', () => undefined)
   try {
-    await once(server.listen({ path: getPath(cluster, address), exclusive: true }), 'listening')
+    await once(
+      server.listen({ path: await getPath(cluster, address), exclusive: true }),
+      'listening',
+    )
     scope.defer(() => void server.close())
   } catch {
     // A sandbox may forbid such sockets.
@@ -33,7 +40,7 @@ export async function hasClusterMark(
 ): Promise<boolean | undefined> {
   if (process.platform !== 'linux') return undefined
   try {
-    const socket = connect(getPath(cluster, address))
+    const socket = connect(await getPath(cluster, address))
     await once(socket, 'connect')
     socket.destroy()
     return true
@@ -42,6 +49,7 @@ export async function hasClusterMark(
   }
 }
 
-function getPath(cluster: string, address: Address): string {
-  return `\0murmur-${createHash('sha256').update(`${address} ${cluster}`).digest('hex')}`
+async function getPath(cluster: string, address: Address): Promise<string> {
+  const hash = createHash('sha256').update(`${address} ${await identifyApplication(cluster)}`)
+  return `\0murmur-${hash.digest('hex')}`.padEnd(SOCKET_NAME_BYTES, '\0')
 }

@@ -162,7 +162,7 @@ export function mayBeSameApplication(a: LocalIdentity, b: LocalIdentity): boolea
   )
 }
 
-function isNamed({ cluster }: LocalIdentity): boolean {
+export function isNamed({ cluster }: Pick<LocalIdentity, 'cluster'>): boolean {
   return cluster !== DEFAULT_CLUSTER_NAME
 }
 
@@ -227,6 +227,14 @@ function haveDifferentProjects(a: LocalIdentity, b: LocalIdentity): boolean {
 /** An unknown value equals nothing. */
 function areEqual(a: string | undefined, b: string | undefined): boolean {
   return a !== undefined && a === b
+}
+
+/** Unrelated applications share the default cluster name, so their package or script is added to it. */
+export async function identifyApplication(cluster: string): Promise<string> {
+  if (isNamed({ cluster })) return cluster
+  const script = findScript(process.argv[1] ?? '', process.env)
+  const found = await findPackage(script, NamedPackageSchema)
+  return `${cluster} ${found?.name ?? (await identifyScript(script))}`
 }
 
 /** Returns the script's package and its path in it or, outside a package, its file name. */

@@ -11,7 +11,7 @@ import { identifyNodeAt } from '../net/identity-check.js'
 import { PLAINTEXT_CIPHER } from '../net/transport-cipher.js'
 import { hasClusterMark } from './cluster-mark.js'
 import { adviseOnLookalike, describeAgent, type LocalPeers } from './local-discovery.js'
-import type { LocalIdentity } from './local-identity.js'
+import { isNamed, type LocalIdentity } from './local-identity.js'
 
 /** @throws {OperatorError} application.unclear */
 export function checkNoRival(self: LocalIdentity, { rival }: LocalPeers): void {
@@ -62,7 +62,7 @@ export async function checkDefaultPort(
       `This program would bootstrap a ring beside the agent at ${bind}, which may be another instance of it. Both could then hold the same lock.`,
       HOME_ADVICE,
     )
-  if (hasOtherKey && isMarked === undefined)
+  if (hasOtherKey && (isMarked === undefined || !isNamed({ cluster })))
     warn(
       msg`If the agent at ${bind} is another instance, both can hold the same lock. ${HOME_ADVICE}`,
     )

@@ -1,7 +1,7 @@
 /** Agents without a home that share no directory, in a network namespace with a free default port. */
 import { beforeAll, expect, test } from '@jest/globals'
 import { execFile, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
@@ -10,34 +10,45 @@ import { ensureBuilt } from '../../harness/built.js'
 const ISOLATE = ['--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh']
 const testIfIsolated = spawnSync('unshare', [...ISOLATE, 'true']).status === 0 ? test : test.skip
 
-/** Starts an agent of each cluster, each with the next temporary directory. */
+/** Starts an agent for each directory, as if that held its script and its temporary files. */
 const PROGRAM = `
-  const [library, ...directories] = process.argv.slice(1)
-  const { runAgent } = await import(library)
+  const { runAgent } = await import(process.argv[1])
+  const fs = await import('node:fs')
   const outcomes = []
-  for (const [i, cluster] of ['shop', 'shop', 'blog'].entries()) {
-    process.env.TMPDIR = directories[i]
+  for (const { directory, cluster } of JSON.parse(process.argv[2])) {
+    process.env.TMPDIR = directory
+    process.argv[1] = directory + '/index.js'
     const started = runAgent({ cluster, expect: 1, api: 'off', ephemeral: true })
     outcomes.push(await started.then(() => 'started', ({ code }) => code))
   }
-  console.log(JSON.stringify(outcomes))
+  const [mark] = /@murmur-\\S+/.exec(fs.readFileSync('/proc/net/unix', 'utf8'))
+  console.log(JSON.stringify({ outcomes, markBytes: mark.length }))
   process.exit()
 `
 
 beforeAll(ensureBuilt)
 
-testIfIsolated(
-  'with a temporary directory each, only a second agent of one cluster is refused',
-  async () => {
+testIfIsolated.each(['cluster', 'package'])(
+  'with a temporary directory each, only a second agent of one %s is refused',
+  async (named) => {
     const base = mkdtempSync(join(tmpdir(), 'murmur-homeless-'))
     try {
-      const directories = ['1', '2', '3'].map((name) => join(base, name))
-      for (const directory of directories) mkdirSync(directory)
+      const agents = ['shop', 'shop', 'blog'].map((name, i) => {
+        const directory = join(base, String(i))
+        mkdirSync(directory)
+        if (named === 'cluster') return { directory, cluster: name }
+        writeFileSync(join(directory, 'package.json'), JSON.stringify({ name }))
+        return { directory }
+      })
       const node = [process.execPath, '--input-type=module', '--eval', PROGRAM]
-      const args = [...ISOLATE, ...node, resolve('dist/index.js'), ...directories]
+      const args = [...ISOLATE, ...node, resolve('dist/index.js'), JSON.stringify(agents)]
       const env = { ...process.env, HOME: '/dev/null' }
       const { stdout } = await promisify(execFile)('unshare', args, { cwd: base, env })
-      expect(JSON.parse(stdout)).toEqual(['started', 'application.unclear', 'started'])
+      expect(JSON.parse(stdout)).toEqual({
+        outcomes: ['started', 'application.unclear', 'started'],
+        // The only length that all versions of Node.js leave as it is.
+        markBytes: 108,
+      })
     } finally {
       rmSync(base, { recursive: true })
     }
