@@ -260,6 +260,19 @@ test('a new instance without a key is refused beside one that has the loopback k
   expect(isRefused()).toBe(true)
 })
 
+test('a new release joins a hung instance of the former one once that has restarted', async () => {
+  const former = writeApplication('releases/old', 'shop', true)
+  const hung = startNode(former)
+  await until(() => hasLed('old'))
+  hung.kill('SIGSTOP')
+  startNode(writeApplication('releases/new', 'shop', true))
+  await until(() => listRingSizes('new').length > 0)
+  await stop(hung, 'SIGKILL')
+  startNode(former)
+  await until(() => listRingSizes('new').includes(2))
+  expect(listRingSizes('new').at(-1)).toBe(2)
+})
+
 test('a side script and a staging copy are refused, and leave a server its ring and its data directories', async () => {
   const server = writeApplication('shop', 'shop', true)
   const shop = dirname(server)

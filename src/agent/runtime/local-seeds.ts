@@ -2,6 +2,8 @@
  * Keeps the address of a discovered instance as a seed only until that instance has responded or
  * exited. Its port then goes to the next program that starts, and any node that responds for a seed
  * joins the cluster. A later instance of this application needs no ping, because it finds this one.
+ * The exception is one that restarts with a stored ring from another path: it does not look for new
+ * nodes. So a node without a ring keeps watching the ports of its seeds.
  */
 import type { Address, Millis } from '../../base/machine.js'
 import { isEvent } from '../events/events.js'
@@ -14,21 +16,31 @@ const POLL_INTERVAL_MS: Millis = 100
 
 /** Must be called before gossip starts. */
 export function expireLocalSeeds(
-  host: Pick<Host, 'scope' | 'subscribe'>,
+  host: Pick<Host, 'scope' | 'subscribe' | 'node'>,
   peers: Pick<LocalPeers, 'seeds' | 'isRunning'>,
-  lookup: Pick<SeedLookup, 'remove' | 'republish'>,
+  lookup: Pick<SeedLookup, 'add' | 'remove' | 'republish'>,
 ): void {
   const awaited = new Set<Address>(peers.seeds)
+  const listed = new Set(awaited)
   const remove = (seed: Address): void => {
-    if (awaited.delete(seed)) lookup.remove(seed)
+    if (listed.delete(seed)) lookup.remove(seed)
   }
   host.subscribe((entry) => {
-    if (isEvent(entry, 'seed.joined')) remove(entry.details.address)
+    if (isEvent(entry, 'seed.joined') && awaited.delete(entry.details.address))
+      remove(entry.details.address)
     // A node that rejoins under a new host ID takes its former peers as seeds.
     if (isEvent(entry, 'ring.changed')) lookup.republish()
   })
   const stopPolling = host.scope.every(POLL_INTERVAL_MS, async () => {
-    for (const seed of awaited) if (!(await peers.isRunning(seed))) remove(seed)
+    for (const seed of awaited) {
+      if (!(await peers.isRunning(seed))) {
+        remove(seed)
+        if (host.node.record !== undefined) awaited.delete(seed)
+      } else if (awaited.has(seed) && !listed.has(seed)) {
+        listed.add(seed)
+        await lookup.add([seed])
+      }
+    }
     if (awaited.size === 0) stopPolling()
   })
 }
