@@ -199,7 +199,7 @@ def package_files(completions):
     yield "usr/share/doc/murmur/copyright", read(content, "LICENSE") + THIRD_PARTY_NOTICE.encode()
 
 
-def create_tarball(entries, links={}):
+def create_tarball(entries, links={}, directories=()):
     """Returns a reproducible .tar.gz, in which directories precede their contents."""
     bytes = io.BytesIO()
     known = set()
@@ -223,6 +223,8 @@ def create_tarball(entries, links={}):
                 add(path, tarfile.REGTYPE, 0o755 if runs else 0o644, data)
             for path, target in links.items():
                 add(path, tarfile.SYMTYPE, 0o777, target=target)
+            for path in directories:
+                add(path, tarfile.DIRTYPE, 0o755)
     return bytes.getvalue()
 
 
@@ -232,10 +234,10 @@ def maintainer_script(step):
     return body.replace("\nset -eu\n", f"\nset -eu\ncase $1 in {step} ;; *) exit 0 ;; esac\n", 1)
 
 
-def create_package_tarball(entries):
+def create_package_tarball(entries, directories=()):
     """Returns the files of a .deb or .rpm as a .tar.gz, with a link to the command."""
     links = {"./usr/bin/murmur": "../lib/murmur/bin/murmur"}
-    return create_tarball(((f"./{path}", data) for path, data in entries), links)
+    return create_tarball(((f"./{path}", data) for path, data in entries), links, directories)
 
 
 def build_deb():
@@ -259,7 +261,8 @@ def build_deb():
     members = {
         "debian-binary": b"2.0\n",
         "control.tar.gz": create_tarball((f"./{name}", text.encode()) for name, text in control.items()),
-        "data.tar.gz": create_package_tarball(entries),
+        # Without the directory, an upgrade from a package that had it warns that dpkg could not delete it.
+        "data.tar.gz": create_package_tarball(entries, ["./etc/murmur"]),
     }
     yield b"!<arch>\n"
     for name, data in members.items():

@@ -1,7 +1,15 @@
 /** Tests the packages' maintainer script with stand-ins for all commands that it calls. */
 import { afterAll, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -52,11 +60,18 @@ test('an installation creates the settings, and a later one keeps them', () => {
   const script = readFileSync('deploy/package.sh', 'utf8')
     .replace('home=/usr/lib/murmur', `home=${root}`)
     .replaceAll(/\/etc\/murmur|\/run\//g, `${root}$&`)
-  const install = (example: string): string => {
+  const settings = join(root, 'etc/murmur/agent.yaml')
+  const install = (example: string): void => {
     writeFileSync(join(root, 'share/agent.yaml'), example)
     const env = { PATH: `${root}:/usr/bin:/bin` }
     expect(spawnSync('/bin/sh', ['-c', script, 'postinst', 'start'], { env }).status).toBe(0)
-    return readFileSync(join(root, 'etc/murmur/agent.yaml'), 'utf8')
   }
-  expect([install('first'), install('second')]).toEqual(['first', 'first'])
+  install('first')
+  install('second')
+  expect(readFileSync(settings, 'utf8')).toBe('first')
+  // A link's target may be on a volume that is not mounted yet, as while an image is built.
+  rmSync(settings)
+  symlinkSync('absent', settings)
+  install('third')
+  expect(readlinkSync(settings)).toBe('absent')
 })

@@ -121,7 +121,7 @@ testWithPython('the .deb contains the unit, the command and agent.yaml, but no c
     gunzipSync(members.get(name) ?? Buffer.alloc(0)).toString('latin1')
   // dpkg would ask about a changed one while the agent is stopped.
   expect(readMember('control.tar.gz')).not.toContain('./conffiles')
-  expect(readMember('data.tar.gz')).not.toContain('\0./etc/')
+  expect(readMember('data.tar.gz').match(/(?<=\0)\.\/etc\/[^\0]+/g)).toEqual(['./etc/murmur/'])
   for (const path of [
     'usr/lib/murmur/share/agent.yaml',
     'usr/lib/systemd/system/murmur.service',
