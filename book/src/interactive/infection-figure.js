@@ -2798,7 +2798,8 @@
       const rumors = this.mode === "pull" ? [] : this.listRumors(round2);
       if (kind === "push" && rumors.length === 0) return [];
       const bytes = encode(kind, rumors);
-      return this.pickRandomPeers().map((to) => ({ kind: "send", to, bytes }));
+      const peers = this.pickRandomPeers();
+      return peers.map((to) => ({ kind: "send", to, bytes }));
     }
     receive(from, bytes, now) {
       const round2 = this.getRound(now);
