@@ -187,7 +187,7 @@ func (s *Store) fetchRoutes(ctx context.Context) (*routeTable, error) {
 		}
 		return nil, err
 	}
-	fetched, all := map[string]keyspaceRoutes{}, []*keyspaceRoutes{}
+	epoch, fetched, all := cluster.Epoch, map[string]keyspaceRoutes{}, []*keyspaceRoutes{}
 	for _, keyspace := range cluster.Keyspaces {
 		source := cmp.Or(keyspace.ServedLike, keyspace.Name)
 		routes, ok := fetched[source]
@@ -195,17 +195,21 @@ func (s *Store) fetchRoutes(ctx context.Context) (*routeTable, error) {
 			if err := s.agent.call(ctx, http.MethodGet, "/v1/ranges?keyspace="+url.QueryEscape(source), nil, &routes); err != nil {
 				return nil, err
 			}
-			if routes.Epoch != cluster.Epoch {
+			if len(fetched) > 0 && routes.Epoch != epoch {
 				return s.fetchRoutes(ctx)
 			}
-			fetched[source] = routes
+			epoch, fetched[source] = routes.Epoch, routes
 		}
 		if source != keyspace.Name {
+			// Which routes are equal is known only for the epoch of the cluster's report.
+			if epoch != cluster.Epoch {
+				return s.fetchRoutes(ctx)
+			}
 			routes.Name, routes.Label = keyspace.Name, keyspace.Label
 		}
 		all = append(all, &routes)
 	}
-	return newRouteTable(cluster.Epoch, all), nil
+	return newRouteTable(epoch, all), nil
 }
 
 func (s *Store) followRecords(ctx context.Context, id string) error {
