@@ -65,7 +65,8 @@ export function traceFunctions(path: string, names: readonly string[]): string {
   const text = readFileSync(join('src', path), 'utf8')
   const insertions: (readonly [offset: number, text: string])[] = []
   const visit = (node: ts.Node): void => {
-    const name = ts.isFunctionLike(node) ? ts.getNameOfDeclaration(node)?.getText() : undefined
+    const declared = ts.isFunctionLike(node) ? ts.getNameOfDeclaration(node)?.getText() : undefined
+    const name = ts.isGetAccessor(node) ? `get ${declared}` : declared
     const body = ts.isFunctionLike(node) && 'body' in node ? node.body : undefined
     if (name !== undefined && body !== undefined && names.includes(name)) {
       const call = `recordCall(${JSON.stringify(`${path}: ${name}`)})`

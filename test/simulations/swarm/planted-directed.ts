@@ -43,7 +43,10 @@ export const directedBugs: readonly DirectedBug[] = [
   },
   {
     bug: 'any ring with the same name counts as part of the cluster',
-    foundBy: ['cluster/simulated/dissolution.medium.test.ts', 'stays apart'],
+    foundBy: [
+      'cluster/simulated/dissolution.medium.test.ts',
+      'stays apart if a member has rejoined',
+    ],
     file: 'cluster/changes/dissolution.ts',
     right: `record === undefined || !isRelated`,
     wrong: `record === undefined`,
