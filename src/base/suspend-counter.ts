@@ -3,10 +3,10 @@
  * meanwhile. Adding that time to the clock turns a suspend into a process pause, which leases and
  * the failure detector already allow for.
  *
- * The host's uptime counts a suspend, and nobody can set it. But it is coarse, and too slow to read
- * for every message. The wall clock is cheap and counts a suspend too, but it can be set. So a step
- * of the wall clock only prompts a reading of the uptime, and the uptime decides, up to the size of
- * that step.
+ * A suspend moves both the wall clock and the host's uptime. Each can also jump alone: the wall clock
+ * can be set, and in a container the uptime can change its source. So a jump of the uptime counts
+ * if the wall clock steps with it, by any amount and in either direction. The uptime is too slow to
+ * read for every message, so such a step also prompts its reading.
  */
 import type { Millis } from './machine.js'
 
@@ -20,14 +20,19 @@ export interface UptimeReading {
 
 /** The wall clock is read in whole milliseconds, and a little later than the monotonic clock. */
 const MIN_WALL_STEP_MS: Millis = 10
+/** How soon a jump of the uptime alone is seen, so that a later step does not make it a suspend. */
+const READ_INTERVAL_MS: Millis = 1000
 
 export class SuspendCounter {
   private readonly readUptime: () => UptimeReading
   private readonly first: UptimeReading
   /** The lead without any suspend. */
   private baseLead: Millis
-  /** The wall clock minus the monotonic clock when the uptime was last read. */
+  /** The wall clock minus the monotonic clock after its last step. */
   private wallOffset: Millis | undefined
+  private nextReadAt: Millis = 0
+  /** A jump of the uptime at the last call. A suspend may have begun after that call's wall clock. */
+  private loneJump: Millis = 0
   private suspendedMs: Millis = 0
 
   constructor(readUptime: () => UptimeReading) {
@@ -45,16 +50,20 @@ export class SuspendCounter {
    */
   count(now: Millis, wall: number): Millis {
     const offset = wall - now
-    if (this.wallOffset !== undefined && Math.abs(offset - this.wallOffset) < MIN_WALL_STEP_MS)
-      return this.suspendedMs
-    const step = Math.max(0, offset - (this.wallOffset ?? offset))
-    this.wallOffset = offset
+    const hasStepped = Math.abs(offset - (this.wallOffset ??= offset)) >= MIN_WALL_STEP_MS
+    if (hasStepped) this.wallOffset = offset
+    else this.baseLead += this.loneJump
+    this.loneJump = 0
+    if (!hasStepped && now < this.nextReadAt) return this.suspendedMs
+    this.nextReadAt = now + READ_INTERVAL_MS
     const { lead, resolution } = this.readUptime()
     const increase = lead - this.baseLead - this.suspendedMs
     const tolerance = 2 * (Math.max(resolution, this.first.resolution) + MIN_WALL_STEP_MS)
-    // No suspend explains this, so the uptime has changed its source, as it can in a container.
-    if (increase > step + tolerance) this.baseLead += increase - step
-    else if (increase < -tolerance) this.baseLead += increase
+    if (increase < -tolerance) this.baseLead += increase
+    if (!hasStepped) {
+      if (increase > tolerance) this.loneJump = increase
+      return this.suspendedMs
+    }
     const total = lead - this.baseLead
     // A fine clock looks coarse whenever it shows a round number, so the finer resolution applies.
     if (total - this.suspendedMs > Math.min(resolution, this.first.resolution))

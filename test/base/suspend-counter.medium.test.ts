@@ -6,8 +6,10 @@ const MONTH_MS = 30 * 24 * 3_600_000
 
 /** A Linux host, whose uptime is rounded down to `resolution`. */
 function createHost(resolution: number, bootedAgoMs: number) {
-  const host = { monotonic: 0, suspended: 0, wallSteps: 0, uptimeReads: 0, uptimeShift: 0 }
+  const clocks = { monotonic: 0, suspended: 0, wallSteps: 0, uptimeShift: 0 }
+  const host = { ...clocks, uptimeReads: 0, beforeRead: (): unknown => undefined }
   const counter = new SuspendCounter(() => {
+    host.beforeRead()
     host.uptimeReads++
     const uptime = bootedAgoMs + host.uptimeShift + host.monotonic + host.suspended
     return { lead: uptime - (uptime % resolution) - host.monotonic, resolution }
@@ -60,19 +62,43 @@ test('steps of the wall clock alone count as no time at all', () => {
   fc.assert(property, { seed: 1 })
 })
 
+test('a suspend counts in full, even if the wall clock is set before the next reading', () => {
+  const steps = fc.array(fc.tuple(duration, duration, wallStep))
+  const property = fc.property(resolutions, fc.nat(), steps, (resolution, bootedAgoMs, all) => {
+    const { host, count } = createHost(resolution, bootedAgoMs)
+    // A step that cancels the suspend leaves what a change of the uptime's source leaves.
+    const visible = all.filter(([, suspendMs, stepMs]) => Math.abs(suspendMs + stepMs) >= 20)
+    for (const [runMs, suspendMs, stepMs] of visible) {
+      host.monotonic += runMs
+      host.suspended += suspendMs
+      host.wallSteps += stepMs
+      expect(host.suspended - count()).toBeLessThanOrEqual(2 * resolution)
+    }
+  })
+  fc.assert(property, { seed: 1 })
+})
+
+test('a suspend counts if it begins between the readings of the wall clock and the uptime', () => {
+  const { host, count } = createHost(10, 0)
+  host.monotonic += 60_000
+  host.beforeRead = () => (host.suspended = 5000)
+  count()
+  expect(count()).toBe(5000)
+})
+
 test.each([MONTH_MS, -MONTH_MS])('an uptime that jumps by %d ms counts as no suspend', (shift) => {
   const { host, count } = createHost(10, 2 * MONTH_MS)
   host.uptimeShift = shift
+  for (; host.monotonic < 1200; host.monotonic += 100) expect(count()).toBe(0)
   host.wallSteps += 50
-  const counted = count()
-  expect(counted).toBeLessThanOrEqual(50)
+  expect(count()).toBe(0)
   host.suspended += 5000
-  expect(count()).toBe(counted + 5000)
+  expect(count()).toBe(5000)
 })
 
-test('a month without a suspend or a step of the wall clock needs no reading of the uptime', () => {
+test('without a suspend or a step of the wall clock, the uptime is read once per second', () => {
   const { host, count } = createHost(10, 0)
   const readsAtStart = host.uptimeReads
-  for (; host.monotonic < MONTH_MS; host.monotonic += 60_000) count()
-  expect(host.uptimeReads).toBe(readsAtStart)
+  for (; host.monotonic <= 60_000; host.monotonic++) count()
+  expect(host.uptimeReads - readsAtStart).toBe(60)
 })
