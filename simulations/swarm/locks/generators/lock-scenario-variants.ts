@@ -90,7 +90,7 @@ export function withSuspends(random: Random, scenario: LockScenario): LockScenar
   const added = agents.flatMap((name, turn): LockStep[] => {
     const at = turn * turnMs + random.between(0, LOCK_TTL_MS)
     const span = random.pick([0.1, 1, 3, 3]) * LOCK_TTL_MS * random.between(0.5, 1)
-    const by = random.pick([-1, 1]) * random.pick([span, 3_600_000])
+    const by = random.pick([-1, 1]) * random.pick([2 * span, 3_600_000])
     return [
       { at, action: { kind: 'suspend', nodes: [name], span } },
       { at: random.between(0, faultPhase), action: { kind: 'wall clock step', nodes: [name], by } },
@@ -101,36 +101,37 @@ export function withSuspends(random: Random, scenario: LockScenario): LockScenar
 }
 
 /**
- * Restarts an agent when only one voter has received the last message of its first ballot. The
- * voters are partitioned from each other until the restarted agent has sent its request, so no
- * other ballot intervenes, and the agent picks the same ballot number before and after the restart.
+ * Restarts an agent when only n1 has accepted its first grant, which n2 has promised and n3 has never
+ * heard of. Only n3 then tells the restarted agent the highest ballot, so it picks the same number
+ * again. The voters are partitioned from each other meanwhile, so no other ballot intervenes.
  */
 export function withMidBallotRestart(random: Random, scenario: LockScenario): LockScenario {
   const voters = ['n1', 'n2', 'n3']
   const nodes = ['n4']
+  // A round trip: one for the session, one to learn the highest ballot, and one for the promises.
   const lagMs = random.between(50, 150)
-  const cutAt = random.between(0.5, 2.5) * lagMs
-  const durationMs = random.between(1, 2) * lagMs
-  const partitionMs = cutAt + durationMs + CLIENT_STOP_MS + random.between(0, LOCK_TTL_MS)
+  const restartAt = 4 * lagMs
+  const secondSessionAt = restartAt + CLIENT_STOP_MS
+  const partitionMs = secondSessionAt + random.between(0.3, 1.3) * LOCK_TTL_MS
+  const cutFrom = (voter: string, at: Millis, until: Millis): LockStep => {
+    return { at, action: { kind: 'cut', from: nodes, to: [voter], span: until - at } }
+  }
   const steps: LockStep[] = [
     { at: 0, action: { kind: 'cut', from: voters, to: voters, span: partitionMs } },
-    {
-      at: 0,
-      action: { kind: 'lag', from: voters, to: nodes, by: lagMs, span: cutAt + durationMs },
-    },
-    {
-      at: cutAt,
-      action: { kind: 'cut', from: nodes, to: random.sample(voters, 2), span: durationMs },
-    },
-    { at: cutAt + durationMs, action: { kind: 'restart', nodes, disk: 'kept' } },
+    { at: 0, action: { kind: 'lag', from: voters, to: nodes, by: lagMs, span: partitionMs } },
+    cutFrom('n3', 0, restartAt),
+    cutFrom('n2', 2.5 * lagMs, restartAt),
+    cutFrom('n1', restartAt, partitionMs),
+    { at: restartAt, action: { kind: 'restart', nodes, disk: 'kept' } },
+    cutFrom('n2', secondSessionAt + lagMs / 2, secondSessionAt + 2 * lagMs),
   ]
-  const load = createSingleLockLoad(5 * LOCK_TTL_MS)
-  const agents = [...voters, ...nodes]
   return {
     ...scenario,
-    agents,
+    agents: [...voters, ...nodes],
     voters: 3,
-    load,
+    load: createSingleLockLoad(5 * LOCK_TTL_MS),
+    link: {},
+    maxWriteLatency: 0,
     clockRates: [],
     steps,
     faultPhase: partitionMs + LOCK_TTL_MS,
