@@ -147,3 +147,36 @@ test('a further instance joins its peers although their ring has a lookalike', a
   await register('/web', { ...RING, ringId: 'b' })
   expect(await register('/web')).toMatchObject({ rival: undefined, lookalike: expect.anything() })
 })
+
+test('of the instances that wait for an ephemeral one, the oldest becomes first when that exits', async () => {
+  const first = await register('/web')
+  const waiting = [await register('/web'), await register('/web')]
+  const ask = () => Promise.all(waiting.map((each) => each.hasBecomeFirst()))
+  await first.registerRing('web', 'ring')
+  expect(await ask()).toEqual([false, false])
+  await first.unregister()
+  expect(await ask()).toEqual([true, false])
+  await waiting[1]?.registerRing('third', 'ring')
+  expect(await ask()).toEqual([false, false])
+})
+
+test.each([
+  ['it has waited for an instance with a disk', { ephemeral: false }, {}],
+  ['it is only meant to join', {}, { expect: 0 }],
+])('an instance never becomes first if %s', async (_, firstFields, ownFields) => {
+  const first = await register('/web', firstFields)
+  const second = await register('/web', ownFields)
+  await first.unregister()
+  expect(await second.hasBecomeFirst()).toBe(false)
+})
+
+test('an instance does not become first beside the ring of another script with its cluster name', async () => {
+  const first = await register('/web')
+  const second = await register('/web')
+  await first.unregister()
+  const cron = await register('/cron', { scriptId: 'cron.js' })
+  await cron.registerRing('cron', 'ring')
+  expect(await second.hasBecomeFirst()).toBe(false)
+  await cron.unregister()
+  expect(await second.hasBecomeFirst()).toBe(true)
+})

@@ -1,14 +1,14 @@
 /** Agents without a home that share no directory, in a network namespace with a free default port. */
 import { beforeAll, expect, test } from '@jest/globals'
-import { execFile, spawnSync } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { ensureBuilt } from '../../harness/built.js'
+import { canIsolate, ISOLATE } from './isolation.js'
 
-const ISOLATE = ['--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh']
-const testIfIsolated = spawnSync('unshare', [...ISOLATE, 'true']).status === 0 ? test : test.skip
+const testIfIsolated = canIsolate ? test : test.skip
 
 /** Starts an agent for each directory, as if that held its script and its temporary files. */
 const PROGRAM = `
