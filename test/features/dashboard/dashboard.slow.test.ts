@@ -523,6 +523,9 @@ describeWithBrowser(
             await tab.evaluate(`[...document.querySelectorAll('table:has(.owns), table.settings')]
             .map(({ parentElement: box }) => box.scrollWidth - box.clientWidth)`)
           expect({ width, hidden }).toEqual({ width, hidden: [0, 0] })
+          if (width < 1130) continue
+          const omitted = await tab.locator('table:has(.owns) thead th:not(:visible)').count()
+          expect({ width, omitted }).toEqual({ width, omitted: 0 })
         }
         await tab.unrouteAll({ behavior: 'ignoreErrors' })
         await tab.close()
