@@ -334,6 +334,15 @@ describe('--if-needed', () => {
     expect(await cluster.run('n1', line)).toMatchObject(UNCHANGED)
   })
 
+  test('names the keyspace after a drop, and no command to follow it with', async () => {
+    cluster = ScriptedCluster.create()
+    const context = new FakeContext()
+    const line = ['keyspace', 'drop', 'shop', '--api', await cluster.open('n1')]
+    await cluster.finish(runCli(line, context).then((exit) => ({ exit, ids: [] })))
+    expect(context.out.text).toContain('shop')
+    expect(context.out.text).not.toContain('murmur moves')
+  })
+
   test('fails a drop that is cancelled while it waits', async () => {
     cluster = ScriptedCluster.create()
     await cluster.open('n1')
