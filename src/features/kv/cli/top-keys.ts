@@ -1,5 +1,6 @@
 /** Implements `murmur kv top`. */
 import { escapeDeep } from '../../../base/escape-text.js'
+import { toSentence } from '../../../base/sentence.js'
 import { callAgentWithBody, RESPONSE_TIMEOUT_MS } from '../../../cli/client/api.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'
 import type { CommandContext } from '../../../cli/command-context.js'
@@ -28,7 +29,7 @@ export async function printTopKeys(
   printResult(body, formatTopKeys(escapeDeep(data)), options, context)
 }
 
-function formatTopKeys({ seconds, requests, keys, missing }: TopKeysResponse): string[] {
+export function formatTopKeys({ seconds, requests, keys, missing }: TopKeysResponse): string[] {
   const rows = keys.map((each) => [
     formatShare(each.share),
     String(each.requests),
@@ -40,6 +41,8 @@ function formatTopKeys({ seconds, requests, keys, missing }: TopKeysResponse): s
   return [
     `Requests in ${seconds} s: ${requests}`,
     ...(rows.length === 0 ? [] : table),
-    ...missing.map(({ name, why }) => `Requests through ${name} are not counted: ${why}.`),
+    ...missing.map(({ name, why }) =>
+      toSentence(`Requests through ${name} are not counted: ${why}`),
+    ),
   ]
 }
