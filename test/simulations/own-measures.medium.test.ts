@@ -105,6 +105,14 @@ describe('an own measure', () => {
 test.each<[string, (node: SimulatedNode) => SimulatedNode]>([
   ['freeze its argument', (node) => Object.freeze(node)],
   ['note neighbours of its own there', (node) => Object.assign(node, { neighbours: node.members })],
+  ['redefine a list', (node) => Object.defineProperty(node, 'seeds', { value: node.seeds })],
+  [
+    'give a derived object other seeds',
+    (node) => {
+      Reflect.set(node, 'seeds', [], { __proto__: node })
+      return node
+    },
+  ],
 ])('a protocol may %s', async (_, prepare) => {
   const sizes = new Set<number | undefined>()
   const start = (given: SimulatedNode) => {
