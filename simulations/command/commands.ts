@@ -93,12 +93,16 @@ function addFileCommand(simulate: Command, context: CommandContext): void {
   const foreign = [...new Set(namedScenarios.flatMap(({ options }) => Object.keys(options)))]
   for (const key of foreign) command.addOption(new Option(`${flagName(key)} <VALUE>`).hideHelp())
   addCommonOptions(command).action(async (file: string | undefined, options: SimulateOptions) => {
-    // A bare `murmur simulate` lists what can be run.
+    const given = foreign.find((key) => key in options)
     if (file === undefined) {
+      if (given !== undefined)
+        throw usageError(
+          `${flagName(given)} needs a scenario. \`murmur simulate --help\` lists them.`,
+        )
+      // A bare `murmur simulate` lists what can be run.
       context.out.write(simulate.helpInformation())
       return
     }
-    const given = foreign.find((key) => key in options)
     if (given !== undefined) {
       const { readScenarioFile } = await import('./scenario-file.js')
       await readScenarioFile(file, context.cwd)

@@ -141,6 +141,7 @@ describe('simulate input validation', () => {
     expect(await runExpectingUsageError('convergance')).toContain('did you mean convergence?')
     expect(await runExpectingUsageError('convergance --nodes 5')).toContain('convergence')
     expect(await runExpectingUsageError('detction --crash rack')).toContain('detection')
+    expect(await runExpectingUsageError('--nodes 5')).toContain('--nodes')
     const file = resolve('examples/scenarios/bad-day.yaml')
     expect(await runExpectingUsageError(`${file} --nodes 5`)).toContain('--set nodes')
     expect(await runExpectingUsageError('detection --crush one')).toContain('did you mean --crash?')
