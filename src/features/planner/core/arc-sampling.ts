@@ -3,7 +3,7 @@ import { rangeFraction, type Range } from '../../../ring/range.js'
 import { fractionBetween, MIN_TOKEN, offsetToken, type Token } from '../../../ring/token.js'
 
 /**
- * A slice is about a pixel wide. The count is odd, because Chromium can draw a wedge in place of an
+ * A slice is about a pixel wide. The count is odd, because Chromium can draw a wedge in place of a
  * thin arc that begins exactly halfway round the circle.
  */
 export const SLICE_COUNT = 1279
