@@ -19,7 +19,7 @@ import {
 const NOISES = ['pauses', 'jitter', 'moving-pauses']
 /** Two detection times count as equal if they differ by no more than this. */
 const MATCH_TOLERANCE_SECONDS = 0.04
-const MAX_MATCH_STEPS = 6
+const MAX_MATCH_STEPS = 20
 const NOISY_FRACTION = 1 / 6
 
 const Spread = v.object({ mean: v.number(), meanHigh: v.nullish(v.number()) })
@@ -50,23 +50,22 @@ function measureNoise(noise: string, flags: string) {
   }
 }
 
-/** Finds the fixed timeout that detects a death in the given time, by the secant method. */
+/**
+ * Finds the fixed timeout that detects a death in the given time. Each factor gives other runs, so
+ * neighbouring results scatter too much for a measured slope.
+ */
 function matchFixedTimeout(noise: string, seeds: string, seconds: number) {
-  const measure = (suspicionFactor: number) => {
-    const flags = `--set slowMemberTimeout=0 --set suspicionFactor=${suspicionFactor}`
-    return { suspicionFactor, ...measureNoise(noise, `${flags} --seeds ${seeds}`) }
-  }
+  const tried = new Set<number>()
   // A dead host is suspected after about a second, and each unit of the factor adds another.
-  let slope = 1
-  let last = measure(roundFactor(seconds - 1))
-  for (let step = 0; step < MAX_MATCH_STEPS; step++) {
-    const gap = seconds - last.detectionSeconds
-    if (Math.abs(gap) <= MATCH_TOLERANCE_SECONDS) return last
-    const next = measure(roundFactor(last.suspicionFactor + gap / slope))
-    slope =
-      (next.detectionSeconds - last.detectionSeconds) /
-      (next.suspicionFactor - last.suspicionFactor)
-    last = next
+  let suspicionFactor = roundFactor(seconds - 1)
+  while (tried.size < MAX_MATCH_STEPS) {
+    const flags = `--set slowMemberTimeout=0 --set suspicionFactor=${suspicionFactor}`
+    const result = measureNoise(noise, `${flags} --seeds ${seeds}`)
+    const gap = seconds - result.detectionSeconds
+    if (Math.abs(gap) <= MATCH_TOLERANCE_SECONDS) return { suspicionFactor, ...result }
+    tried.add(suspicionFactor)
+    suspicionFactor = roundFactor(suspicionFactor + gap)
+    while (tried.has(suspicionFactor)) suspicionFactor = roundFactor(suspicionFactor + 0.01)
   }
   throw new Error(`no fixed timeout detects a death after ${seconds} s with ${noise}`)
 }
