@@ -232,7 +232,7 @@ class Routine:
         if not self.succeeds("keyspace", "create", "shop", "--replication", "3", "--wait"):
             return False
         with open(self.rows_file, "w") as rows:
-            rows.writelines(["key,value\n", *(f"k{index},{'v' * ROW_BYTES}\n" for index in range(ROWS))])
+            rows.writelines(f"k{index},{'v' * ROW_BYTES}\n" for index in range(ROWS))
         self.has_rows = True
         # The new keyspace is no part of the import.
         return self.wait_until_calm() is not None and self.measure("import", lambda: self.succeeds("kv", "import", "shop", self.rows_file))
