@@ -101,8 +101,8 @@ export function withSuspends(random: Random, scenario: LockScenario): LockScenar
 }
 
 /**
- * Restarts an agent when only n1 has accepted its first grant, which n2 has promised and n3 has never
- * heard of. Only n3 then tells the restarted agent the highest ballot, so it picks the same number
+ * Restarts an agent when only n1 has accepted its first grant, which n2 has promised and n3 has not
+ * seen. Only n3 then tells the restarted agent the highest ballot, so it picks the same number
  * again. The voters are partitioned from each other meanwhile, so no other ballot intervenes.
  */
 export function withMidBallotRestart(random: Random, scenario: LockScenario): LockScenario {
