@@ -100,12 +100,15 @@ test('concurrent `key new` commands produce one valid keyring', async () => {
   })
 })
 
-const CREATE_DATA_DIR_SCRIPT =
-  "require('fs').mkdirSync(process.argv[process.argv.indexOf('--data-dir') + 1])"
+/** Each agent fails later than the one before, and creates its data directory only then. */
+const CREATE_DATA_DIR_SCRIPT = `
+  const getFlag = (name) => process.argv[process.argv.indexOf(name) + 1]
+  const number = Number(getFlag('--name').slice(1))
+  setTimeout(() => require('fs').mkdirSync(getFlag('--data-dir')), 300 * (number - 1))`
 
 test.each([
   {
-    scenario: 'concurrently are all recorded',
+    scenario: 'concurrently are all recorded, although others exit meanwhile',
     count: 4,
     agentSource: CREATE_DATA_DIR_SCRIPT,
     names: ['n1', 'n2', 'n3', 'n4', 'n5'],

@@ -14,7 +14,7 @@ import {
   killAgent,
   setPaused,
 } from './cluster.js'
-import { listLocalAgents } from '../../../cli/client/local-agents.js'
+import { isRunning, listLocalAgents } from '../../../cli/client/local-agents.js'
 import { listActiveAgents, startAndRecordAgent, requireLocalState, stopAgents } from './cluster.js'
 import { discardFailedAgent } from './discard.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
@@ -158,12 +158,13 @@ export class LocalCommands {
 
   /** Waits until all active agents see the newly started ones, then prints their addresses. */
   private async waitUntilSeenByAll(started: readonly LocalAgent[], phrase: string): Promise<void> {
-    const running = listActiveAgents(this.dir)
-    const others = started.filter(({ name }) => !running.some((other) => other.name === name))
+    const isOther = ({ name }: LocalAgent): boolean => !started.some((each) => each.name === name)
+    const others = listActiveAgents(this.dir).filter(isOther)
     const status = await runAbortable(this.context, (stop) =>
-      waitForConvergence(this.dir, [...running, ...others], stop),
+      waitForConvergence(this.dir, started, stop, others),
     )
-    const all = running.length === 1 ? '' : `, and all ${running.length} agents see it`
+    const count = started.length + others.filter((agent) => isRunning(agent, this.dir)).length
+    const all = count === 1 ? '' : `, and all ${count} agents see it`
     for (const { name, bind, api, pid } of started) {
       const seen = status === undefined ? 'was started' : `${phrase}${all}`
       this.printSentence(`${name} ${seen} (process ${String(pid)}, gossip ${bind}, API ${api}).`)

@@ -57,18 +57,20 @@ async function pollStatus(agent: LocalAgent): Promise<ClusterStatus | undefined>
 /**
  * Waits until each of the agents sees all of them up.
  *
+ * @param bystanders further agents, which take part for as long as they run
  * @returns the status from one of the agents, or undefined if `stop` aborts
- * @throws {CommandFailure} if an agent exits, or on timeout
+ * @throws {CommandFailure} if one of `agents` exits, or on timeout
  */
 export async function waitForConvergence(
   dir: string,
   agents: readonly LocalAgent[],
   stop: AbortSignal,
+  bystanders: readonly LocalAgent[] = [],
 ): Promise<ClusterStatus | undefined> {
-  const names = agents.map((agent) => agent.name)
-  const deadline = performance.now() + CONVERGENCE_TIMEOUT_MS + STARTUP_MS_PER_AGENT * agents.length
   // The agents that do not see all others yet.
-  let pending = agents
+  let pending = [...bystanders, ...agents]
+  const names = pending.map((agent) => agent.name)
+  const deadline = performance.now() + CONVERGENCE_TIMEOUT_MS + STARTUP_MS_PER_AGENT * names.length
   while (!stop.aborted) {
     const queried = pending.slice(0, MAX_CONCURRENT_QUERIES)
     const statuses = await Promise.all(queried.map(pollStatus))
@@ -77,6 +79,8 @@ export async function waitForConvergence(
     pending = pending.filter((_, i) => i >= MAX_CONCURRENT_QUERIES || !hasConverged(statuses[i]))
     if (pending.length === 0) return statuses[0]
     for (const agent of agents) checkStillRunning(dir, agent)
+    const running = bystanders.filter((agent) => isRunning(agent, dir))
+    if (running.length < bystanders.length) return waitForConvergence(dir, agents, stop, running)
     if (performance.now() > deadline) throw notConvergedError(dir, queried, statuses)
     await abortableSleep(POLL_MS, stop)
   }
