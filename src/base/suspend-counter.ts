@@ -6,7 +6,8 @@
  * A suspend moves both the wall clock and the host's uptime. Each can also jump alone: the wall clock
  * can be set, and in a container the uptime can change its source. So a jump of the uptime counts
  * if the wall clock steps with it, by any amount and in either direction. The uptime is too slow to
- * read for every message, so such a step also prompts its reading.
+ * read for every message, so such a step also prompts its reading. Readings from different sources
+ * cannot be compared, so between them no more counts than the wall clock shows.
  */
 import type { Millis } from './machine.js'
 
@@ -14,7 +15,7 @@ import type { Millis } from './machine.js'
 export interface UptimeReading {
   /** The uptime minus the monotonic time. Only a suspend makes it grow. */
   readonly lead: Millis
-  /** Two readings without a suspend between them differ by no more than this. */
+  /** Two readings without a suspend between them differ by no more than this. It identifies the source. */
   readonly resolution: Millis
 }
 
@@ -25,7 +26,7 @@ const READ_INTERVAL_MS: Millis = 1000
 
 export class SuspendCounter {
   private readonly readUptime: () => UptimeReading
-  private readonly first: UptimeReading
+  private resolution: Millis
   /** The lead without any suspend. */
   private baseLead: Millis
   /** The wall clock minus the monotonic clock after its last step. */
@@ -37,8 +38,9 @@ export class SuspendCounter {
 
   constructor(readUptime: () => UptimeReading) {
     this.readUptime = readUptime
-    this.first = readUptime()
-    this.baseLead = this.first.lead
+    const { lead, resolution } = readUptime()
+    this.baseLead = lead
+    this.resolution = resolution
   }
 
   /**
@@ -50,7 +52,8 @@ export class SuspendCounter {
    */
   count(now: Millis, wall: number): Millis {
     const offset = wall - now
-    const hasStepped = Math.abs(offset - (this.wallOffset ??= offset)) >= MIN_WALL_STEP_MS
+    const step = offset - (this.wallOffset ??= offset)
+    const hasStepped = Math.abs(step) >= MIN_WALL_STEP_MS
     if (hasStepped) this.wallOffset = offset
     else this.baseLead += this.loneJump
     this.loneJump = 0
@@ -58,16 +61,14 @@ export class SuspendCounter {
     this.nextReadAt = now + READ_INTERVAL_MS
     const { lead, resolution } = this.readUptime()
     const increase = lead - this.baseLead - this.suspendedMs
-    const tolerance = 2 * (Math.max(resolution, this.first.resolution) + MIN_WALL_STEP_MS)
-    if (increase < -tolerance) this.baseLead += increase
-    if (!hasStepped) {
-      if (increase > tolerance) this.loneJump = increase
-      return this.suspendedMs
-    }
-    const total = lead - this.baseLead
-    // A fine clock looks coarse whenever it shows a round number, so the finer resolution applies.
-    if (total - this.suspendedMs > Math.min(resolution, this.first.resolution))
-      this.suspendedMs = total
+    const tolerance = 2 * (resolution + MIN_WALL_STEP_MS)
+    if (resolution !== this.resolution) {
+      if (hasStepped) this.suspendedMs += Math.max(0, Math.min(increase, step))
+      this.baseLead = lead - this.suspendedMs
+      this.resolution = resolution
+    } else if (increase < -tolerance) this.baseLead += increase
+    else if (hasStepped && increase > resolution) this.suspendedMs += increase
+    else if (increase > tolerance) this.loneJump = increase
     return this.suspendedMs
   }
 }

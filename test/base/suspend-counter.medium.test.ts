@@ -7,12 +7,13 @@ const MONTH_MS = 30 * 24 * 3_600_000
 /** A Linux host, whose uptime is rounded down to `resolution`. */
 function createHost(resolution: number, bootedAgoMs: number) {
   const clocks = { monotonic: 0, suspended: 0, wallSteps: 0, uptimeShift: 0 }
-  const host = { ...clocks, uptimeReads: 0, beforeRead: (): unknown => undefined }
+  const host = { ...clocks, resolution, uptimeReads: 0, beforeRead: (): unknown => undefined }
   const counter = new SuspendCounter(() => {
     host.beforeRead()
     host.uptimeReads++
     const uptime = bootedAgoMs + host.uptimeShift + host.monotonic + host.suspended
-    return { lead: uptime - (uptime % resolution) - host.monotonic, resolution }
+    const lead = uptime - (uptime % host.resolution) - host.monotonic
+    return { lead, resolution: host.resolution }
   })
   const count = (): number =>
     counter.count(host.monotonic, host.monotonic + host.suspended + host.wallSteps)
@@ -93,6 +94,31 @@ test.each([MONTH_MS, -MONTH_MS])('an uptime that jumps by %d ms counts as no sus
   host.wallSteps += 50
   expect(count()).toBe(0)
   host.suspended += 5000
+  expect(count()).toBe(5000)
+})
+
+test('a change of the source counts as no more than the wall clock steps with it', () => {
+  // Smaller steps add up until they are noticed.
+  const noticedStep = wallStep.filter((stepMs) => Math.abs(stepMs) >= 10)
+  const steps = fc.array(fc.tuple(duration, noticedStep))
+  const property = fc.property(fc.nat(), wallStep, steps, (bootedAgoMs, shiftMs, all) => {
+    const { host, count } = createHost(10, MONTH_MS + bootedAgoMs)
+    for (const [runMs, stepMs] of all) {
+      const before = count()
+      const isCoarse = host.resolution === 10
+      host.monotonic += runMs
+      host.resolution = isCoarse ? 1000 : 10
+      host.uptimeShift = isCoarse ? shiftMs : 0
+      host.wallSteps += stepMs
+      expect(count() - before).toBeLessThanOrEqual(Math.max(0, stepMs))
+    }
+  })
+  fc.assert(property, { seed: 1 })
+})
+
+test('a suspend counts if the source changes with it', () => {
+  const { host, count } = createHost(10, 0)
+  Object.assign(host, { resolution: 1000, uptimeShift: MONTH_MS, suspended: 5000 })
   expect(count()).toBe(5000)
 })
 

@@ -6,6 +6,7 @@
  * performance counter on Windows, and both keep counting. On macOS, the uptime would even mislead,
  * because libuv derives it from the wall clock.
  */
+import { readFileSync } from 'node:fs'
 import { uptime } from 'node:os'
 import type { Millis } from '../../base/machine.js'
 import type { UptimeReading } from '../../base/suspend-counter.js'
@@ -15,7 +16,10 @@ const { hrtime } = process
 
 /** /proc/uptime shows hundredths of a second. */
 const FINE_RESOLUTION_MS: Millis = 10
-/** Where /proc/uptime is hidden, libuv returns the whole seconds of CLOCK_BOOTTIME. */
+/**
+ * If it cannot read /proc/uptime, as when no file descriptor is left, libuv returns the whole seconds
+ * of CLOCK_BOOTTIME. In a container, that can be the host's uptime instead of the container's.
+ */
 const COARSE_RESOLUTION_MS: Millis = 1000
 /** A reading that takes longer was interrupted, and is repeated. */
 const MAX_READ_MS: Millis = 2
@@ -27,8 +31,18 @@ export function readUptime(): UptimeReading {
     const seconds = uptime()
     const after = readMonotonic()
     if (after - before > MAX_READ_MS && reads < MAX_READS) continue
-    const step = Number.isInteger(seconds) ? COARSE_RESOLUTION_MS : FINE_RESOLUTION_MS
+    const step = isFromProcFile(seconds) ? FINE_RESOLUTION_MS : COARSE_RESOLUTION_MS
     return { lead: seconds * 1000 - after, resolution: step + MAX_READ_MS }
+  }
+}
+
+function isFromProcFile(seconds: number): boolean {
+  if (!Number.isInteger(seconds)) return true
+  // The file also shows a whole number once in a hundred readings.
+  try {
+    return parseFloat(readFileSync('/proc/uptime', 'latin1')) === seconds
+  } catch {
+    return false
   }
 }
 
