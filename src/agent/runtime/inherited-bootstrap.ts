@@ -1,6 +1,7 @@
 /**
- * Lets an ephemeral instance bootstrap after all, if those to which it left that have exited before it
- * became a member. Their ring has ended with them, and later instances would wait for this one for ever.
+ * An ephemeral instance that finds earlier ones leaves the bootstrap to them. If they all exit before
+ * it has joined, their ring ends with them, and it bootstraps after all. Otherwise, it and all later
+ * instances would wait for ever.
  */
 import type { Millis } from '../../base/machine.js'
 import type { ApiSources } from '../api/sources.js'

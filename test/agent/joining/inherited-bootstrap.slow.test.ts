@@ -10,48 +10,68 @@ import { canIsolate, ISOLATE } from './isolation.js'
 
 const testIfIsolated = canIsolate ? test : test.skip
 
-/** Runs the first instance in a child process, and the later ones in its own. */
-const PROGRAM = `
+/** Starts instances in this process with `start`, and in child processes with `startChild`. */
+const createProgram = (steps: string): string => `
   import { fork } from 'node:child_process'
   import { once } from 'node:events'
   import { setTimeout } from 'node:timers/promises'
   const { runAgent } = await import(process.argv[2])
   const start = () => runAgent({ cluster: 'shop', expect: 1, api: 'off', ephemeral: true })
+  const startChild = () => fork(process.argv[1], process.argv.slice(2))
   if (process.send) {
     await (await start()).joined
     process.send('joined')
   } else {
-    const first = fork(process.argv[1], process.argv.slice(2))
+    const first = startChild()
     await once(first, 'message')
     first.kill('SIGSTOP')
     const second = await start()
-    first.kill('SIGKILL')
-    await once(first, 'exit')
-    const third = await start()
-    while (third.node.record?.record.members.length !== 2) await setTimeout(50)
-    const members = third.node.record.record.members.map(({ hostId }) => hostId)
-    console.log(JSON.stringify({ members, survivors: [second.hostId, third.hostId] }))
+    const killFirst = () => first.kill('SIGKILL') && once(first, 'exit')
+    const survivors = [second]
+    ${steps}
+    const listMembers = () => second.node.record?.record.members.map(({ hostId }) => hostId) ?? []
+    while (listMembers().length !== survivors.length) await setTimeout(50)
+    const hostIds = survivors.map(({ hostId }) => hostId)
+    console.log(JSON.stringify({ members: listMembers(), hostIds }))
     process.exit()
   }
 `
 
 beforeAll(ensureBuilt)
 
-testIfIsolated(
-  'if the first instance is killed before the second has reached it, the later ones form one ring',
-  async () => {
+testIfIsolated.each([
+  {
+    outcome: 'the later ones form one ring',
+    steps: `
+      await killFirst()
+      survivors.push(await start())`,
+  },
+  {
+    outcome: 'the second bootstraps again if another initial member dies',
+    steps: `
+      const third = startChild()
+      const countUp = () =>
+        second.node.status(performance.now()).nodes.filter((node) => node.liveness === 'up').length
+      while (countUp() < 2) await setTimeout(10)
+      third.kill('SIGSTOP')
+      await killFirst()
+      while (countUp() > 1) await setTimeout(50)
+      third.kill('SIGKILL')`,
+  },
+])(
+  'if the first instance is killed before the second has reached it, $outcome',
+  async ({ steps }) => {
     const base = mkdtempSync(join(tmpdir(), 'murmur-inherited-'))
     try {
-      writeFileSync(join(base, 'web.mjs'), PROGRAM)
+      writeFileSync(join(base, 'web.mjs'), createProgram(steps))
       const args = [...ISOLATE, process.execPath, 'web.mjs', resolve('dist/index.js')]
-      const options = { cwd: base, env: { ...process.env, HOME: base }, timeout: 50_000 }
+      const options = { cwd: base, env: { ...process.env, HOME: base }, timeout: 100_000 }
       const { stdout } = await promisify(execFile)('unshare', args, options)
-      const { members, survivors } = JSON.parse(stdout) as Record<string, string[]>
-      expect(members?.toSorted()).toEqual(survivors?.toSorted())
-      expect(members).toHaveLength(2)
+      const { members, hostIds } = JSON.parse(stdout) as Record<string, string[]>
+      expect(members?.toSorted()).toEqual(hostIds?.toSorted())
     } finally {
       rmSync(base, { recursive: true })
     }
   },
-  60_000,
+  110_000,
 )
