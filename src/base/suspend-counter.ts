@@ -6,17 +6,26 @@
  * A suspend moves both the wall clock and the host's uptime. Each can also jump alone: the wall clock
  * can be set, and in a container the uptime can change its source. So a jump of the uptime counts
  * if the wall clock steps with it, by any amount and in either direction. The uptime is too slow to
- * read for every message, so such a step also prompts its reading. Readings from different sources
- * cannot be compared, so between them no more counts than the wall clock shows.
+ * read for every message, so such a step also prompts its reading. Each source is compared only with
+ * itself.
  */
+import { getOrCompute } from './cache.js'
 import type { Millis } from './machine.js'
 
 /** The host's uptime, compared with its monotonic clock at the same instant. */
 export interface UptimeReading {
   /** The uptime minus the monotonic time. Only a suspend makes it grow. */
   readonly lead: Millis
-  /** Two readings without a suspend between them differ by no more than this. It identifies the source. */
+  /** Two readings without a suspend between them differ by no more than this. */
   readonly resolution: Millis
+  readonly source: string
+}
+
+/** What a source would show without any suspend. */
+interface Baseline {
+  lead: Millis
+  /** The finest so far: a fine clock looks coarse whenever it shows a round number. */
+  resolution: Millis
 }
 
 /** The wall clock is read in whole milliseconds, and a little later than the monotonic clock. */
@@ -26,9 +35,10 @@ const READ_INTERVAL_MS: Millis = 1000
 
 export class SuspendCounter {
   private readonly readUptime: () => UptimeReading
-  private resolution: Millis
-  /** The lead without any suspend. */
-  private baseLead: Millis
+  /** By source, of which a system has two. */
+  private readonly baselines = new Map<string, Baseline>()
+  /** That of the last reading. */
+  private baseline: Baseline
   /** The wall clock minus the monotonic clock after its last step. */
   private wallOffset: Millis | undefined
   private nextReadAt: Millis = 0
@@ -38,9 +48,9 @@ export class SuspendCounter {
 
   constructor(readUptime: () => UptimeReading) {
     this.readUptime = readUptime
-    const { lead, resolution } = readUptime()
-    this.baseLead = lead
-    this.resolution = resolution
+    const { lead, resolution, source } = readUptime()
+    this.baseline = { lead, resolution }
+    this.baselines.set(source, this.baseline)
   }
 
   /**
@@ -55,19 +65,22 @@ export class SuspendCounter {
     const step = offset - (this.wallOffset ??= offset)
     const hasStepped = Math.abs(step) >= MIN_WALL_STEP_MS
     if (hasStepped) this.wallOffset = offset
-    else this.baseLead += this.loneJump
+    else this.baseline.lead += this.loneJump
     this.loneJump = 0
     if (!hasStepped && now < this.nextReadAt) return this.suspendedMs
     this.nextReadAt = now + READ_INTERVAL_MS
-    const { lead, resolution } = this.readUptime()
-    const increase = lead - this.baseLead - this.suspendedMs
+    const { lead, resolution, source } = this.readUptime()
+    const baseline = getOrCompute(this.baselines, source, () => {
+      // A new source may have any origin, so it can confirm no more than the step.
+      const jump = lead - this.baseline.lead - this.suspendedMs
+      return { lead: lead - this.suspendedMs - Math.max(0, Math.min(jump, step)), resolution }
+    })
+    this.baseline = baseline
+    baseline.resolution = Math.min(baseline.resolution, resolution)
+    const increase = lead - baseline.lead - this.suspendedMs
     const tolerance = 2 * (resolution + MIN_WALL_STEP_MS)
-    if (resolution !== this.resolution) {
-      if (hasStepped) this.suspendedMs += Math.max(0, Math.min(increase, step))
-      this.baseLead = lead - this.suspendedMs
-      this.resolution = resolution
-    } else if (increase < -tolerance) this.baseLead += increase
-    else if (hasStepped && increase > resolution) this.suspendedMs += increase
+    if (increase < -tolerance) baseline.lead += increase
+    else if (hasStepped && increase > baseline.resolution) this.suspendedMs += increase
     else if (increase > tolerance) this.loneJump = increase
     return this.suspendedMs
   }

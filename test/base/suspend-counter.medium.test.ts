@@ -7,13 +7,19 @@ const MONTH_MS = 30 * 24 * 3_600_000
 /** A Linux host, whose uptime is rounded down to `resolution`. */
 function createHost(resolution: number, bootedAgoMs: number) {
   const clocks = { monotonic: 0, suspended: 0, wallSteps: 0, uptimeShift: 0 }
-  const host = { ...clocks, resolution, uptimeReads: 0, beforeRead: (): unknown => undefined }
+  const host = {
+    ...clocks,
+    resolution,
+    source: 'first',
+    uptimeReads: 0,
+    beforeRead: (): unknown => undefined,
+  }
   const counter = new SuspendCounter(() => {
     host.beforeRead()
     host.uptimeReads++
     const uptime = bootedAgoMs + host.uptimeShift + host.monotonic + host.suspended
     const lead = uptime - (uptime % host.resolution) - host.monotonic
-    return { lead, resolution: host.resolution }
+    return { lead, resolution: host.resolution, source: host.source }
   })
   const count = (): number =>
     counter.count(host.monotonic, host.monotonic + host.suspended + host.wallSteps)
@@ -107,6 +113,7 @@ test('a change of the source counts as no more than the wall clock steps with it
       const before = count()
       const isCoarse = host.resolution === 10
       host.monotonic += runMs
+      host.source = isCoarse ? 'second' : 'first'
       host.resolution = isCoarse ? 1000 : 10
       host.uptimeShift = isCoarse ? shiftMs : 0
       host.wallSteps += stepMs
@@ -116,10 +123,12 @@ test('a change of the source counts as no more than the wall clock steps with it
   fc.assert(property, { seed: 1 })
 })
 
-test('a suspend counts if the source changes with it', () => {
+test('a suspend counts if the source changes with it, in either direction', () => {
   const { host, count } = createHost(10, 0)
-  Object.assign(host, { resolution: 1000, uptimeShift: MONTH_MS, suspended: 5000 })
+  Object.assign(host, { source: 'second', uptimeShift: MONTH_MS, suspended: 5000 })
   expect(count()).toBe(5000)
+  Object.assign(host, { source: 'first', uptimeShift: 0, suspended: 65_000 })
+  expect(count()).toBe(65_000)
 })
 
 test('without a suspend or a step of the wall clock, the uptime is read once per second', () => {

@@ -14,10 +14,11 @@ import type { UptimeReading } from '../../base/suspend-counter.js'
 /** Read at load time, before the fake timers of an application's tests can replace it. */
 const { hrtime } = process
 
-/** /proc/uptime shows hundredths of a second. */
+const PROC_FILE = '/proc/uptime'
+/** That file usually shows hundredths of a second. */
 const FINE_RESOLUTION_MS: Millis = 10
 /**
- * If it cannot read /proc/uptime, as when no file descriptor is left, libuv returns the whole seconds
+ * If it cannot read the file, as when no file descriptor is left, libuv returns the whole seconds
  * of CLOCK_BOOTTIME. In a container, that can be the host's uptime instead of the container's.
  */
 const COARSE_RESOLUTION_MS: Millis = 1000
@@ -31,16 +32,18 @@ export function readUptime(): UptimeReading {
     const seconds = uptime()
     const after = readMonotonic()
     if (after - before > MAX_READ_MS && reads < MAX_READS) continue
-    const step = isFromProcFile(seconds) ? FINE_RESOLUTION_MS : COARSE_RESOLUTION_MS
-    return { lead: seconds * 1000 - after, resolution: step + MAX_READ_MS }
+    const isWhole = Number.isInteger(seconds)
+    return {
+      lead: seconds * 1000 - after,
+      resolution: (isWhole ? COARSE_RESOLUTION_MS : FINE_RESOLUTION_MS) + MAX_READ_MS,
+      source: isWhole && !canReadProcFile() ? 'CLOCK_BOOTTIME' : PROC_FILE,
+    }
   }
 }
 
-function isFromProcFile(seconds: number): boolean {
-  if (!Number.isInteger(seconds)) return true
-  // The file also shows a whole number once in a hundred readings.
+function canReadProcFile(): boolean {
   try {
-    return parseFloat(readFileSync('/proc/uptime', 'latin1')) === seconds
+    return readFileSync(PROC_FILE).length > 0
   } catch {
     return false
   }

@@ -286,7 +286,7 @@ export const lockBugs: readonly PlantedBug[] = [
   {
     bug: 'the clock of a lease does not count a suspend',
     file: 'base/suspend-counter.ts',
-    right: `      this.suspendedMs = total`,
-    wrong: `      this.suspendedMs = 0`,
+    right: `baseline.resolution) this.suspendedMs += increase`,
+    wrong: `baseline.resolution) this.suspendedMs = 0`,
   },
 ]

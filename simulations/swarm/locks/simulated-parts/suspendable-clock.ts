@@ -23,6 +23,7 @@ export class SuspendableClock {
     this.counter = new SuspendCounter(() => ({
       lead: this.missedMs - (this.uptime % UPTIME_STEP_MS),
       resolution: UPTIME_STEP_MS,
+      source: '/proc/uptime',
     }))
   }
 
