@@ -663,6 +663,28 @@ test('the wait for a new agent ends once it is on standby', () =>
     },
   ))
 
+test('the wait for a new agent fails if the ring has vanished with the other agents', () =>
+  withServer(
+    ({ url = '' }, response) =>
+      sendJson(
+        response,
+        url.startsWith('/v1/moves') ? IDLE_MOVES : { ...clusterStatus([]), epoch: null },
+      ),
+    async (api) => {
+      const added = { ...agent(1, spawnFakeAgent()), api }
+      writeLocalState(dir, stateWith(added))
+      const program = buildProgram(new FakeContext())
+      const print = (): void => undefined
+      const stop = new AbortController().signal
+      const options = { stop, print, printSentence: print, program, stallTimeoutMs: 150 }
+      await waitForOwnership(dir, added, undefined, options)
+      const before = { ...clusterStatus([nodeStatus(2)]), epoch: 1 }
+      await expect(waitForOwnership(dir, added, before, options)).rejects.toMatchObject({
+        exitCode: 1,
+      })
+    },
+  ))
+
 describe('a join that does not end', () => {
   const JOINING = nodeStatus(2, { state: 'joining' })
   const MOVE = { id: 'a', what: 'join n2', stage: 'prepare', since: 1, share: 1, waitsFor: null }

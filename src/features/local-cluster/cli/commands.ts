@@ -11,10 +11,11 @@ import {
   checkAgentFlags,
   requireLocalAgent,
   formatApiFlag,
+  isActive,
   killAgent,
   setPaused,
 } from './cluster.js'
-import { isRunning, listLocalAgents } from '../../../cli/client/local-agents.js'
+import { listLocalAgents } from '../../../cli/client/local-agents.js'
 import { listActiveAgents, startAndRecordAgent, requireLocalState, stopAgents } from './cluster.js'
 import { discardFailedAgent } from './discard.js'
 import { formatDirFlag, getInvocationName } from './invocation.js'
@@ -163,7 +164,7 @@ export class LocalCommands {
     const status = await runAbortable(this.context, (stop) =>
       waitForConvergence(this.dir, started, stop, others),
     )
-    const count = started.length + others.filter((agent) => isRunning(agent, this.dir)).length
+    const count = started.length + others.filter((agent) => isActive(agent, this.dir)).length
     const all = count === 1 ? '' : `, and all ${count} agents see it`
     for (const { name, bind, api, pid } of started) {
       const seen = status === undefined ? 'was started' : `${phrase}${all}`

@@ -8,7 +8,7 @@ import type { MovesResponse } from '../../../client/change-schemas.js'
 import { createTransport } from '../../../client/socket.js'
 import { CommandFailure, ReservedPortFailure } from '../../../cli/failure.js'
 import { abortableSleep } from '../../../client/when-aborted.js'
-import { listRunningAgents } from './cluster.js'
+import { isActive, listRunningAgents } from './cluster.js'
 import { getDirArguments } from './invocation.js'
 import { readStderrTail } from './process.js'
 import { isRunning } from '../../../cli/client/local-agents.js'
@@ -57,7 +57,7 @@ async function pollStatus(agent: LocalAgent): Promise<ClusterStatus | undefined>
 /**
  * Waits until each of the agents sees all of them up.
  *
- * @param bystanders further agents, which take part for as long as they run
+ * @param bystanders further agents, which take part for as long as they are active
  * @returns the status from one of the agents, or undefined if `stop` aborts
  * @throws {CommandFailure} if one of `agents` exits, or on timeout
  */
@@ -79,8 +79,8 @@ export async function waitForConvergence(
     pending = pending.filter((_, i) => i >= MAX_CONCURRENT_QUERIES || !hasConverged(statuses[i]))
     if (pending.length === 0) return statuses[0]
     for (const agent of agents) checkStillRunning(dir, agent)
-    const running = bystanders.filter((agent) => isRunning(agent, dir))
-    if (running.length < bystanders.length) return waitForConvergence(dir, agents, stop, running)
+    const active = bystanders.filter((agent) => isActive(agent, dir))
+    if (active.length < bystanders.length) return waitForConvergence(dir, agents, stop, active)
     if (performance.now() > deadline) throw notConvergedError(dir, queried, statuses)
     await abortableSleep(POLL_MS, stop)
   }
