@@ -19,6 +19,8 @@ export function inheritBootstrap(
 ): void {
   scope.every(POLL_INTERVAL_MS, async () => {
     if (node.record !== undefined || !(await peers.hasBecomeFirst()) || scope.isClosed) return
+    // The ring may have further members, which local discovery does not see.
+    if (node.knowsSurvivingRing()) return
     sources.command({ kind: 'found' })
     await scope.sleep(RETRY_DELAY_MS)
   })

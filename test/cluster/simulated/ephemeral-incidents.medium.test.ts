@@ -133,3 +133,17 @@ test('a new ring is bootstrapped if all instances are killed and restarted at th
   world.run(11_000)
   expect(canAcquireLock(world, nth(next, 0))).toBe(true)
 })
+
+test.each([
+  { first: 'a', survives: false },
+  { first: 'disk', survives: true },
+])('a ring survives its dead members only if one has a disk: $first', ({ first, survives }) => {
+  const { world, hosts } = startCluster(1, [first, 'b', 'c'])
+  const knowsRing = () => nth(hosts, 2).node?.knowsSurvivingRing()
+  world.crash(nth(hosts, 0))
+  world.run(1000)
+  expect(knowsRing()).toBe(true)
+  world.crash(nth(hosts, 1))
+  world.run(5000)
+  expect(knowsRing()).toBe(survives)
+})
