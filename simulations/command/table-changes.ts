@@ -2,6 +2,8 @@
 import { groupBy } from '../../src/base/group-by.js'
 import type { Millis } from '../../src/base/machine.js'
 import { exp } from '../../src/base/math.js'
+import { typicalDelay } from '../engine/delay.js'
+import type { Fault } from '../engine/fault.js'
 import type { LinkSelector } from '../engine/link-selection.js'
 import { getFaultDuration, getPlannedEnd, type Scenario } from '../engine/scenario.js'
 import { getExpectedUpdates } from '../scenarios/measures/announce.js'
@@ -9,24 +11,88 @@ import { getExpectedUpdates } from '../scenarios/measures/announce.js'
 /** Fitted to `loss` from 10 to 40 %: the suspicions of a member in each second, if all probes fail. */
 const SUSPICION_RATE = 1.3
 
-/** The fraction of all table entries whose state the scenario's faults change. */
-export function computeChangedFraction({ nodes, steps }: Scenario): number {
-  const stopped = new Set<string>()
-  let separated = 0
-  for (const { fault } of steps) {
-    const updates = getExpectedUpdates(fault)
-    if (updates?.kind === 'fall' || updates?.kind === 'departure')
-      for (const name of updates.nodes) stopped.add(name)
-    if (fault.kind !== 'partition') continue
-    const side = (fault.sides[0]?.length ?? 0) / nodes.length
-    separated = Math.max(separated, 2 * side * (1 - side))
+/** A node that is impaired for this long is suspected. */
+const SUSPECTED_AFTER_MS: Millis = 1000
+/** Fitted to `stall` and `flipflop`: an impaired node suspects a further member this often. */
+const ACCUSATION_INTERVAL_MS: Millis = 15_000
+/** A link impairs its node if it has this delay, or this share of lost packets. */
+const IMPAIRING_DELAY_MS: Millis = 500
+const IMPAIRING_LOSS = 0.5
+
+/** The fraction of all table entries that change because a member stops, starts, publishes or is cut off. */
+export function computeChangedFraction(scenario: Scenario): number {
+  const changed = listFaults(scenario).flatMap(
+    ({ fault }) => getExpectedUpdates(fault)?.nodes ?? [],
+  )
+  return Math.max(new Set(changed).size / scenario.nodes.length, computeSeparatedFraction(scenario))
+}
+
+/** The fraction of all table entries that change repeatedly, because a member returns or is impaired. */
+export function computeUnsteadyFraction(scenario: Scenario): number {
+  const impairedMs = new Map<string, Millis>()
+  const returned = new Set<string>()
+  for (const { fault, span } of listFaults(scenario)) {
+    for (const name of listImpaired(fault)) impairedMs.set(name, (impairedMs.get(name) ?? 0) + span)
+    for (const name of listReturning(fault)) returned.add(name)
   }
-  return Math.max(stopped.size / nodes.length, separated)
+  let members = returned.size
+  for (const span of impairedMs.values())
+    members += Math.min(1, span / SUSPECTED_AFTER_MS) + span / ACCUSATION_INTERVAL_MS
+  return Math.min(1, members / scenario.nodes.length + computeSeparatedFraction(scenario))
+}
+
+/** Returns the faults that begin before the run ends, with the time for which they last in it. */
+function listFaults(scenario: Scenario): { fault: Fault; span: Millis }[] {
+  const end = getPlannedEnd(scenario)
+  return scenario.steps.flatMap(({ at, fault }) =>
+    at > end ? [] : { fault, span: Math.min(getFaultDuration(fault), end - at) },
+  )
+}
+
+function listReturning(fault: Fault): readonly string[] {
+  const { kind } = fault
+  const isReturn =
+    kind === 'restart' || kind === 'rejoin' || kind === 'readdress' || kind === 'swap'
+  return isReturn ? fault.nodes : []
+}
+
+/** Returns the nodes whose probes or responses a fault holds up. Of a link, that is the smaller end. */
+function listImpaired(fault: Fault): readonly string[] {
+  const smaller = (from?: readonly string[], to?: readonly string[]): readonly string[] =>
+    (from && to && to.length < from.length ? to : (from ?? to)) ?? []
+  switch (fault.kind) {
+    case 'stall':
+    case 'intermittent stall':
+      return fault.nodes
+    case 'lossy':
+      return fault.share >= IMPAIRING_LOSS ? fault.nodes : []
+    case 'cut':
+    case 'flipflop':
+    case 'refuse':
+      return smaller(fault.from, fault.to)
+    case 'lag':
+      return fault.by >= IMPAIRING_DELAY_MS ? smaller(fault.from, fault.to) : []
+    case 'link': {
+      const { delay, loss = 0 } = fault.link
+      const isSlow = delay !== undefined && typicalDelay(delay) >= IMPAIRING_DELAY_MS
+      return isSlow || loss >= IMPAIRING_LOSS ? smaller(fault.from, fault.to) : []
+    }
+    default:
+      return []
+  }
+}
+
+function computeSeparatedFraction(scenario: Scenario): number {
+  return listFaults(scenario).reduce((most, { fault }) => {
+    if (fault.kind !== 'partition') return most
+    const side = (fault.sides[0]?.length ?? 0) / scenario.nodes.length
+    return Math.max(most, 2 * side * (1 - side))
+  }, 0)
 }
 
 /** The fraction of the members that packet loss or a graph makes suspect at some time. */
 export function computeSuspectedFraction(scenario: Scenario): number {
-  const { nodes, links, steps, graph } = scenario
+  const { nodes, links, graph } = scenario
   if (graph !== undefined) return 1
   const sizes = groupBy(nodes, ({ dc }) => dc)
   const toShare = (list: readonly unknown[] = nodes): number => list.length / nodes.length
@@ -42,8 +108,7 @@ export function computeSuspectedFraction(scenario: Scenario): number {
   const end = getPlannedEnd(scenario)
   const losses = [
     ...links.map((each) => countSuspicions(each, each.link.loss ?? 0, end)),
-    ...steps.flatMap(({ at, fault }) => {
-      const span = Math.max(0, Math.min(getFaultDuration(fault), end - at))
+    ...listFaults(scenario).flatMap(({ fault, span }) => {
       if (fault.kind === 'link') return countSuspicions(fault, fault.link.loss ?? 0, span)
       return fault.kind === 'lossy' ? countSuspicions({ to: fault.nodes }, fault.share, span) : []
     }),

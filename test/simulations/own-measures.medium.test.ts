@@ -5,6 +5,7 @@ import { simulate, sweep } from '../../simulations/command/library/simulate.js'
 import { estimateMemory, findMemoryProblem } from '../../simulations/command/memory.js'
 import { plotOwnMeasure } from '../../simulations/command/report/own-measures.js'
 import { GroupTally } from '../../simulations/command/sweep/tally.js'
+import type { Fault } from '../../simulations/engine/fault.js'
 import { ProtocolError } from '../../simulations/protocols/custom/custom-node.js'
 import { createNodes, createScenario } from '../../simulations/scenarios/built-in/cluster.js'
 import { formatMeasureValue } from '../../simulations/scenarios/measures/labels.js'
@@ -204,6 +205,37 @@ describe('the memory estimate', () => {
     expect(findMemoryProblem(planned, [result.variant], 1e9) === undefined).toBe(fits)
   })
 
+  test('counts the other faults by their nodes and their length', () => {
+    const nodes = createNodes(1000)
+    const all = nodes.map(({ name }) => name)
+    const tenth = all.slice(0, 100)
+    const estimate = (fault: Fault, at = 0): number =>
+      estimateMemory(
+        {
+          ...createScenario('fault', { ...phases, nodes, steps: [{ at, fault }] }),
+          duration: 120_000,
+        },
+        [],
+      )
+    const span = 120_000
+    const slow = { delay: { kind: 'constant', of: 2000 } } as const
+    const grave: Fault[] = [
+      { kind: 'stall', nodes: tenth, span },
+      { kind: 'cut', from: all, to: tenth, span },
+      { kind: 'lossy', nodes: tenth, way: 'out', share: 0.8, span },
+      { kind: 'link', from: tenth, link: slow, span },
+      { kind: 'restart', nodes: all, disk: 'kept' },
+    ]
+    const mild: Fault[] = [
+      { kind: 'stall', nodes: all, span: 50 },
+      { kind: 'cut', from: all, to: ['n1'], span },
+      { kind: 'lag', from: all, to: all, by: 20, span },
+    ]
+    for (const fault of grave) expect(estimate(fault)).toBeGreaterThan(3e9)
+    for (const fault of grave) expect(estimate(fault, 2 * span)).toBeLessThan(0.8e9)
+    for (const fault of mild) expect(estimate(fault)).toBeLessThan(0.8e9)
+  })
+
   test('counts loss by its share, its length and its links', () => {
     const estimate = (loss: number, span: number, to?: string[]): number => {
       const steps = [
@@ -216,6 +248,6 @@ describe('the memory estimate', () => {
     }
     expect(estimate(0.3, 60_000)).toBeGreaterThan(1.8e9)
     for (const bytes of [estimate(0.2, 2000), estimate(0.3, 1000), estimate(0.3, 60_000, ['n1'])])
-      expect(bytes).toBeLessThan(0.5e9)
+      expect(bytes - estimate(0, 1000)).toBeLessThan(0.229e9)
   })
 })

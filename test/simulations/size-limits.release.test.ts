@@ -29,7 +29,7 @@ test.each([
 )
 
 /** A small heap brings each limit within reach. */
-const SMALL_HEAP_MIB = 512
+const SMALL_HEAP_MIB = 256
 
 const sizes = namedScenarios.flatMap(({ name, options: { nodes } }) =>
   nodes?.kind === 'number' ? { name, nodes: Math.min(nodes.max, 20_000) } : [],
@@ -43,7 +43,8 @@ test.each(sizes)(
       nodes = Math.floor(0.8 * nodes)
       result = simulate(`${name} --nodes ${nodes}`, SMALL_HEAP_MIB)
     }
-    expect(result).toMatchObject({ status: 0 })
+    const { status, stderr } = result
+    expect({ status, stderr }).toMatchObject({ status: 0 })
   },
   TIMEOUT_MS,
 )
