@@ -27,7 +27,7 @@ export function computeChangedFraction(scenario: Scenario): number {
   return Math.max(new Set(changed).size / scenario.nodes.length, computeSeparatedFraction(scenario))
 }
 
-/** The fraction of all table entries that change repeatedly, because a member returns or is impaired. */
+/** The fraction of all table entries that change repeatedly, because a member returns or is suspected. */
 export function computeUnsteadyFraction(scenario: Scenario): number {
   const impairedMs = new Map<string, Millis>()
   const returned = new Set<string>()
@@ -38,7 +38,8 @@ export function computeUnsteadyFraction(scenario: Scenario): number {
   let members = returned.size
   for (const span of impairedMs.values())
     members += Math.min(1, span / SUSPECTED_AFTER_MS) + span / ACCUSATION_INTERVAL_MS
-  return Math.min(1, members / scenario.nodes.length + computeSeparatedFraction(scenario))
+  const byLinks = computeSeparatedFraction(scenario) + computeSuspectedFraction(scenario)
+  return Math.min(1, members / scenario.nodes.length + byLinks)
 }
 
 /** Returns the faults that begin before the run ends, with the time for which they last in it. */
@@ -91,7 +92,7 @@ function computeSeparatedFraction(scenario: Scenario): number {
 }
 
 /** The fraction of the members that packet loss or a graph makes suspect at some time. */
-export function computeSuspectedFraction(scenario: Scenario): number {
+function computeSuspectedFraction(scenario: Scenario): number {
   const { nodes, links, graph } = scenario
   if (graph !== undefined) return 1
   const sizes = groupBy(nodes, ({ dc }) => dc)
