@@ -248,6 +248,6 @@ describe('the memory estimate', () => {
     }
     expect(estimate(0.3, 60_000)).toBeGreaterThan(1.8e9)
     for (const bytes of [estimate(0.2, 2000), estimate(0.3, 1000), estimate(0.3, 60_000, ['n1'])])
-      expect(bytes - estimate(0, 1000)).toBeLessThan(estimate(0.3, 60_000) / 15)
+      expect(bytes).toBeLessThan(estimate(0.3, 60_000) / 7)
   })
 })
