@@ -219,7 +219,7 @@ describe('the memory estimate', () => {
       )
     const span = 120_000
     const slow = { delay: { kind: 'constant', of: 2000 } } as const
-    const grave: Fault[] = [
+    const heavy: Fault[] = [
       { kind: 'stall', nodes: tenth, span },
       { kind: 'cut', from: all, to: tenth, span },
       { kind: 'lossy', nodes: tenth, way: 'out', share: 0.8, span },
@@ -231,8 +231,8 @@ describe('the memory estimate', () => {
       { kind: 'cut', from: all, to: ['n1'], span },
       { kind: 'lag', from: all, to: all, by: 20, span },
     ]
-    for (const fault of grave) expect(estimate(fault)).toBeGreaterThan(3e9)
-    for (const fault of grave) expect(estimate(fault, 2 * span)).toBeLessThan(0.8e9)
+    for (const fault of heavy) expect(estimate(fault)).toBeGreaterThan(3e9)
+    for (const fault of heavy) expect(estimate(fault, 2 * span)).toBeLessThan(0.8e9)
     for (const fault of mild) expect(estimate(fault)).toBeLessThan(0.8e9)
   })
 
