@@ -57,8 +57,9 @@ export function createOpenApiDocument(release: string) {
 
 const API_DESCRIPTION =
   'The HTTP API of a Murmuration agent. Any agent can answer requests about the whole ' +
-  'cluster. Later versions may add fields but never rename or remove them, so ignore ' +
-  'unknown fields. If the agent has a tokens file, requests require an API token.'
+  'cluster. Later versions may add fields, so ignore unknown ones. They rename or remove a ' +
+  "field only with a step in the changelog, as with the keys of settings or of a finding's " +
+  'evidence. If the agent has a tokens file, requests require an API token.'
 
 function describeOperation(
   path: string,
