@@ -55,10 +55,13 @@ export class RoundCache {
 
   /** Adds the rows that one replica has sent, so that they are not fetched from the next. */
   update(round: string, rows: readonly StoreRow[]): void {
-    for (const page of this.pages.filter((each) => each.round === round)) {
+    const affected = this.pages.filter(
+      (page) => page.round === round && rows.some(({ token }) => contains(page, token)),
+    )
+    // All are removed first, because adding one could evict the next.
+    for (const page of affected) this.remove(page)
+    for (const page of affected) {
       const added = rows.filter(({ token }) => contains(page, token))
-      if (added.length === 0) continue
-      this.remove(page)
       const byKey = new Map(page.rows.map((row) => [row.key, row]))
       for (const row of added)
         if (row.version > (byKey.get(row.key)?.version ?? '')) byKey.set(row.key, row)

@@ -6,7 +6,7 @@ import { StoreCatchUp } from '../../src/store/catch-up.js'
 import { PageTransfer } from '../../src/store/page-transfer.js'
 import type { PeerCall } from '../../src/store/peer-messages.js'
 import { serveRequest } from '../../src/store/replica.js'
-import { RoundCache } from '../../src/store/round-cache.js'
+import { MAX_CACHED_BYTES, RoundCache } from '../../src/store/round-cache.js'
 import type { StoreRow } from '../../src/store/row-storage.js'
 import { systemRuntime } from '../../src/store/runtime.js'
 import { getRowBytes } from '../../src/store/throttle.js'
@@ -132,3 +132,29 @@ test('an older version that a replica sends does not hide the local one from the
   cache.update('a', [{ ...row, version: '1' }])
   expect((await read()).rows).toEqual([row])
 })
+
+test.each([0, 1, 2])(
+  'a full cache keeps its newest pages if page %i and the next grow',
+  async (at) => {
+    const cache = new RoundCache(systemRuntime)
+    const createSizedRow = (token: number, version: string, mebibytes: number): StoreRow => ({
+      ...createRow(`k${token}`, version, Buffer.allocUnsafe(mebibytes * 2 ** 20)),
+      token: BigInt(token),
+    })
+    const scanned: number[] = []
+    const read = (token: number) => {
+      const interval = { first: BigInt(token), last: BigInt(token) }
+      return cache.read('a', interval, () => {
+        scanned.push(token)
+        return Promise.resolve({ ...interval, rows: [createSizedRow(token, '1', 3)] })
+      })
+    }
+    // In base64, each page takes 4 MiB.
+    const tokens = Array.from({ length: MAX_CACHED_BYTES / 2 ** 22 - 1 }, (_, token) => token)
+    for (const token of tokens) await read(token)
+    cache.update('a', [createSizedRow(at, '2', 6), createSizedRow(at + 1, '2', 3)])
+    const pages = await Promise.all([at, at + 1, tokens.length - 1].map(read))
+    expect(pages.map(({ rows }) => rows[0]?.version)).toEqual(['2', '2', '1'])
+    expect(scanned).toEqual(tokens)
+  },
+)
