@@ -282,6 +282,12 @@ test.each<[string, string, string, FileOptions, string[]]>([
   ['keys with bars', 'a.txt', 'a|b\nc|d\n', {}, ['a|b=1', 'c|d=2']],
   ['an underlined title', 'a.csv', 'T\n---\nid,n\na,1\n', { columns: 'id,n' }, ['a=1']],
   ['a quote before a column', 'a.csv', 'a,5" x,"y,z"\n', { columns: '1,3' }, ['a=y,z']],
+  ['padding beyond the header', 'a.csv', 'id,n\na,1,,\n', { columns: 'id,n' }, ['a=1']],
+  ['a column without a name', 'a.csv', 'id,n,\na,1,note\n', { columns: 'id,n' }, ['a=1']],
+  ['keys in base64', 'a.txt', 'YQ==\nYWI=\n', {}, ['YQ===1', 'YWI==2']],
+  ['URLs', 'a.txt', 'http://a/?b=1\n/c?d=2\n', {}, ['http://a/?b=1=1', '/c?d=2=2']],
+  ['partitions', 'a.txt', 'dt=1/a\ndt=2/a\n', {}, ['dt=1/a=1', 'dt=2/a=2']],
+  ['keys with = in a table', 'a.csv', 'size=m,1\nfit=slim,2\n', {}, ['size=m=1', 'fit=slim=2']],
   ['nothing', 'a.csv', '', { columns: 'name,price' }, []],
 ])('is not ambiguous: %s', async (_, name, content, options, expected) => {
   const { rows } = await parseFile(name, content, options)
@@ -295,6 +301,7 @@ const createFiller = (end = ''): string =>
 describe('ambiguous input', () => {
   const none = { delimiter: 'none' }
   const comma = { delimiter: ',' }
+  const equals = { delimiter: '=', header: false }
   const data = { header: false }
   const header = { header: true }
 
@@ -310,7 +317,14 @@ describe('ambiguous input', () => {
     ['header', 2, 'a.csv', 'Stock,2024-05-01,\nid,a,b\nk,x,7\n', header, { columns: 'id,a' }],
     ['header', 1, 'a.csv', 'Prices\napple,1\npear,2\n', {}, data],
     ['header', 3, 'a.csv', 'Prices\n\napple,1\npear,2\n', header, data],
-    ['header', 3, 'a.csv', 'name\nAlice\nSmith, John\nZoe\n', header, { columns: 'name' }],
+    ['header', 3, 'a.csv', 'name\nAlice\nSmith, John\nZoe\n', header, { ...header, ...none }],
+    ['columns', 3, 'a.csv', 'name\nAlice\nSmith, John\n', { columns: 'name' }, none],
+    ['columns', 3, 'a.csv', 'id,n,m\na,1,5\nb, x,3,7\n', { columns: 'id,n' }, header],
+    ['columns', 3, '-', 'id,n\na,1\nn,id,m\n5,b,7\n', { ...header, columns: '1,2' }, data],
+    ['delimiter', 1, '.env', '# The shop\nHOST=db\nUSER=\nexport PORT=80\n', {}, none],
+    ['delimiter', 1, 'a.properties', 'db.host = db\nlog-level = info\n', {}, equals],
+    ['delimiter', 1, 'a.csv', 'HOST=db\nPORTS=80,443\n', {}, equals],
+    ['delimiter', 1, '-', 'HOSTS=a,b\nPORTS=80,443\n', {}, equals],
     ['delimiter', 1, 'a.csv', 'a;x,1\nc;y,2\n', {}, comma],
     ['delimiter', 1, 'a.csv', '1|apple\n2|pear\n', {}, { delimiter: '|' }],
     ['delimiter', 1, 'a.txt', 'apple\t1\npear\t2\n', {}, { delimiter: 'tab' }],
@@ -434,6 +448,22 @@ test('any rows survive quoting or escaping, with any delimiter and line end', ()
     ),
     { seed: 1, numRuns: 300 },
   )
+})
+
+test('a Korean syllable that only Windows has is read as one syllable, or refused', async () => {
+  const read = (...bytes: number[]) =>
+    parseFile('-', Uint8Array.of(...bytes), { encoding: 'windows-949' }).then(
+      ({ rows }) => rows[0]?.[0],
+      (error: unknown) => (error instanceof InputRefusal ? error.reason : error),
+    )
+  for (let lead = 0x81; lead <= 0xc5; lead++)
+    for (const trail of [0x41, 0x7a, 0x81, 0xa0, ...(lead <= 0xa0 ? [0xb0] : [])])
+      expect(await read(lead, trail, 0xb0, 0xa1)).toMatch(/^(?:encoding|[가-힣]가)$/)
+  expect(await read(0xb0, 0xa1)).toBe('가')
+})
+
+test('other encodings keep the characters that betray misread Korean', async () => {
+  expect((await parseFile('-', 'a,\u008C\n')).rows).toEqual([['a', '\u008C']])
 })
 
 describe('an unreadable import file', () => {

@@ -59,6 +59,8 @@ export function chooseDelimiter(
   const isList = !isTable && (extension !== '' || !(isPipe || name === '/dev/stdin'))
   const splitsFew = most <= lines.length / 2
   if (naming.length === 0 && (isList || splitsFew)) refuseLayout(name, head)
+  if ((!isTable || splitsFew) && areAssignments(lines))
+    throw refuse(ASSIGNMENTS_PROBLEM, '=', isList || splitsFew ? 'none' : best)
   if (isList) {
     // Spreadsheets and MySQL give tables with tabs the extension .txt.
     if (splitsAll('\t')) throw refuse('a list of keys, but each has a tab', '\t', 'none')
@@ -90,6 +92,21 @@ function refuseLayout(name: string, head: string): void {
     'is a Markdown fence, or the rule of a printed table. Delete the fence, or export the table as ' +
       'CSV, for example with `psql --csv` or COPY. If each line is a key, use --delimiter none.',
   )
+}
+
+/** A line of an environment or properties file. Padded base64 and URLs do not match. */
+const ASSIGNMENT = /^\s*(?:export )?([a-z_][\w.-]*) *=[^=]/i
+/** A comment, a section or an empty value. */
+const NEUTRAL_LINE = /^\s*[#;[]|=$/
+const ASSIGNMENTS_PROBLEM =
+  'KEY=VALUE lines, or keys that look like them. With a delimiter, comments, `export` and spaces ' +
+  'are stored too, so delete them first'
+
+/** Whether most lines set different names. Keys such as `dt=2024/part-0` repeat one name. */
+function areAssignments(lines: readonly string[]): boolean {
+  const names = lines.flatMap((line) => ASSIGNMENT.exec(line)?.[1] ?? [])
+  const others = lines.filter((line) => !ASSIGNMENT.test(line) && !NEUTRAL_LINE.test(line))
+  return names.length > others.length && new Set(names).size > names.length / 2
 }
 
 /** Returns the complete records that are not empty, without their quoted or escaped text. */

@@ -109,13 +109,17 @@ function isPadded(rows: readonly FileRecord[], hasEscapes: boolean): boolean {
   const width = rows[0]?.cells.length ?? 0
   return (
     width > 2 &&
-    rows.every(({ cells }) => cells.length === width && !fillsPadding(cells, hasEscapes))
+    rows.every(({ cells }) => cells.length === width && !hasValueBeyond(2, cells, hasEscapes))
   )
 }
 
-/** Whether a cell after the second has a value. */
-export function fillsPadding(cells: readonly string[], hasEscapes: boolean): boolean {
-  return cells.slice(2).some((cell) => cell !== '' && !(hasEscapes && cell === NULL_CELL))
+/** Whether a cell after the first `width` has a value. */
+export function hasValueBeyond(
+  width: number,
+  cells: readonly string[],
+  hasEscapes: boolean,
+): boolean {
+  return cells.slice(width).some((cell) => cell !== '' && !(hasEscapes && cell === NULL_CELL))
 }
 
 /** Returns the first record with these names. There may be a title above it. */

@@ -43,6 +43,8 @@ export async function* decodeSource(
     }
     if (text.includes('\0'))
       throw refuse(text.slice(0, text.indexOf('\0')), `has a NUL character. ${ADVICE}`)
+    const misread = decoder.encoding === 'euc-kr' ? text.search(MISREAD_KOREAN) : -1
+    if (misread >= 0) throw refuse(text.slice(0, misread), KOREAN_PROBLEM)
     held = chunk === undefined ? '' : (/\r?\n?$/.exec(text.slice(-2))?.[0] ?? '')
     text = text.slice(0, text.length - held.length).replace(lineEnd, '\n')
     line += countLineFeeds(text)
@@ -56,6 +58,15 @@ export async function* decodeSource(
 const ADVICE =
   'Name the encoding, as in --encoding windows-1252 or --encoding utf-16le. ' +
   'Save a workbook as "CSV UTF-8", and decompress an archive.'
+
+/**
+ * Node.js decodes windows-949 as its subset EUC-KR. It reads the first byte of many other syllables
+ * as one of these control characters, and reports no error.
+ */
+const MISREAD_KOREAN = /[\u0080-\u009F]/
+const KOREAN_PROBLEM =
+  'has a syllable that Node.js cannot decode. Save the file as UTF-8, or convert it with ' +
+  '`iconv -f cp949 -t utf-8`.'
 
 function createDecoder(encoding: string): TextDecoder {
   try {
