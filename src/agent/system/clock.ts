@@ -6,7 +6,7 @@
 import type { Millis, MonotonicMillis, WallMillis } from '../../base/machine.js'
 import { SuspendCounter } from '../../base/suspend-counter.js'
 import { MAX_TIMER_MS, type ScheduleTimer, type ServiceClock } from '../../base/timers.js'
-import { readUptime } from './uptime.js'
+import { createUptimeReader } from './uptime.js'
 
 /** The clocks and timers of an agent: the system's, or the simulator's. */
 export interface AgentClock extends ServiceClock {
@@ -14,7 +14,7 @@ export interface AgentClock extends ServiceClock {
   wall(): WallMillis
 }
 
-const suspends = process.platform === 'linux' ? new SuspendCounter(readUptime) : undefined
+const suspends = process.platform === 'linux' ? new SuspendCounter(createUptimeReader()) : undefined
 
 /**
  * Monotonic milliseconds, with microsecond resolution. Includes the time for which the host was

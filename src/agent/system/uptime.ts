@@ -4,7 +4,7 @@
  *
  * Other systems need none of this: `uv_hrtime` is `mach_continuous_time` on macOS and the
  * performance counter on Windows, and both keep counting. On macOS, the uptime would even mislead,
- * because libuv derives it from the wall clock.
+ * because libuv derives it from the wall clock. So does gVisor, whose uptime is therefore ignored.
  */
 import { readFileSync } from 'node:fs'
 import { uptime } from 'node:os'
@@ -26,7 +26,26 @@ const COARSE_RESOLUTION_MS: Millis = 1000
 const MAX_READ_MS: Millis = 2
 const MAX_READS = 10
 
-export function readUptime(): UptimeReading {
+/** Never changes, and so confirms no suspend. */
+const NO_UPTIME: UptimeReading = { lead: 0, resolution: FINE_RESOLUTION_MS, source: 'none' }
+
+/**
+ * Returns the function that reads the uptime. gVisor's file is recognized by its second number, the
+ * idle time, which is always 0.00. That of lxcfs can be too, but only for a moment.
+ */
+export function createUptimeReader(
+  readFile = readProcFile,
+  read = readUptime,
+): () => UptimeReading {
+  const showsNoIdleTime = (): boolean | undefined => readFile()?.endsWith(' 0.00\n')
+  let followsWallClock = showsNoIdleTime() ?? false
+  return () => {
+    followsWallClock &&= showsNoIdleTime() ?? true
+    return followsWallClock ? NO_UPTIME : read()
+  }
+}
+
+function readUptime(): UptimeReading {
   for (let reads = 1; ; reads++) {
     const before = readMonotonic()
     const seconds = uptime()
@@ -36,16 +55,16 @@ export function readUptime(): UptimeReading {
     return {
       lead: seconds * 1000 - after,
       resolution: (isWhole ? COARSE_RESOLUTION_MS : FINE_RESOLUTION_MS) + MAX_READ_MS,
-      source: isWhole && !canReadProcFile() ? 'CLOCK_BOOTTIME' : PROC_FILE,
+      source: isWhole && readProcFile() === undefined ? 'CLOCK_BOOTTIME' : PROC_FILE,
     }
   }
 }
 
-function canReadProcFile(): boolean {
+function readProcFile(): string | undefined {
   try {
-    return readFileSync(PROC_FILE).length > 0
+    return readFileSync(PROC_FILE, 'latin1') || undefined
   } catch {
-    return false
+    return undefined
   }
 }
 
