@@ -16,7 +16,11 @@ export interface RequestHead {
 }
 
 export function getRequestHead({ headers }: IncomingMessage): RequestHead {
-  return { host: headers.host, origin: headers.origin, site: headers['sec-fetch-site'] }
+  const site = headers['sec-fetch-site']
+  // Chromium labels a prefetch that another site's page has asked for like a typed address.
+  const isForeignPrefetch = headers['sec-purpose'] !== undefined && site !== 'same-origin'
+  const { host, origin } = headers
+  return { host, origin, site: isForeignPrefetch ? 'cross-site' : site }
 }
 
 export interface PermittedHosts {

@@ -20,7 +20,7 @@ import { readText } from './body.js'
 import { createOriginCheck, getRequestHead, type PermittedHosts } from './origin-check.js'
 import { createRequestIdGenerator } from './request-id.js'
 import { RouteTable } from './route-table.js'
-import { errorResponse } from './error-response.js'
+import { createErrorBody, errorResponse } from './error-response.js'
 import type { AgentSources } from '../feature.js'
 import {
   rejectUnsupportedInput,
@@ -152,7 +152,9 @@ class Router implements RequestHandler {
     if (problem === undefined) return undefined
     const next = msg`Use the agent's IP address or host name, or allow this name with
       ${setting('apiHosts')}.`
-    return errorResponse(403, 'request.suspicious', problem, next)
+    // A browser must not reuse the rejection of a prefetch when the user types that address.
+    const headers = { 'cache-control': 'no-store' }
+    return new HttpResponse(403, createErrorBody('request.suspicious', problem, next), headers)
   }
 
   /** Checks that the token has the route's role, and that the request is meant for this agent. */

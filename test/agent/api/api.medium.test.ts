@@ -643,6 +643,20 @@ test('other web sites can only link to the pages', async () => {
   expect(await fetchStatusCode('GET', '/v1/status', { origin: 'http://evil.example' })).toBe(403)
 })
 
+test.each(['prefetch', 'prefetch;prerender'])(
+  'only its own pages can %s the API',
+  async (purpose) => {
+    const get = (path: string, headers = {}) =>
+      fetchStatusCode('GET', path, { 'sec-purpose': purpose, ...headers })
+    // The agent remembers that this Host header has passed.
+    expect(await fetchStatusCode('GET', '/v1/status', {})).toBe(200)
+    expect(await get('/v1/status')).toBe(403)
+    expect(await get('/v1/status', { 'sec-fetch-site': 'none' })).toBe(403)
+    expect(await get('/v1/status', { 'sec-fetch-site': 'same-origin' })).toBe(200)
+    expect(await get('/runbook', { 'sec-fetch-site': 'none' })).not.toBe(403)
+  },
+)
+
 test('requests with a foreign Origin or Host header are rejected', async () => {
   const foreignOrigin = { origin: 'http://evil.example' }
   expect(await fetchStatusCode('POST', '/v1/leave', foreignOrigin)).toBe(403)
