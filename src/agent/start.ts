@@ -17,7 +17,7 @@ import { getClusterId } from '../cluster/record/record.js'
 import type { Finding } from '../reports/finding.js'
 import type { AgentCore, AgentOptions } from './agent-interface.js'
 import { openConfiguredApi } from './api/configured-api.js'
-import { canCheckUsers, CANNOT_CHECK_USERS, wantsUserCheck } from './api/user-check.js'
+import { canCheckUsers, logUserCheckLimits, wantsUserCheck } from './api/user-check.js'
 import type { Configuration } from './configuration/configuration.js'
 import {
   createMessageStyle,
@@ -441,10 +441,9 @@ async function openListeners(
   const api = await openConfiguredApi(context, security)
   scope.deferTask(() => api?.close())
   const servesTcp = [api?.address ?? '', configuration.consul].some(splitAddress)
-  if (servesTcp && wantsUserCheck(configuration) && !checksUsers)
-    logMessage(startup.log, 'info', CANNOT_CHECK_USERS)
   for (const feature of features.enabled)
     if (feature.listen !== undefined) features.setState(feature, await feature.listen(context))
+  if (servesTcp && wantsUserCheck(configuration)) logUserCheckLimits(startup.log)
   return { access, api }
 }
 

@@ -6,12 +6,20 @@ import type { Socket } from 'node:net'
 import { msg, setting } from '../../base/message.js'
 import type { Role } from '../../client/route-declaration.js'
 import type { Configuration } from '../configuration/configuration.js'
-import { findPeerUser } from '../net/peer-user.js'
+import { logMessage, type Log } from '../events/log.js'
+import { findLookupObstacle, findPeerUser } from '../net/peer-user.js'
 import { errorResponse } from './error-response.js'
 import type { HttpResponse } from './http-response.js'
 
-export const CANNOT_CHECK_USERS = msg`This system does not tell which user calls the API, so every user of this host
+const CANNOT_CHECK_USERS = msg`This system does not tell which user calls the API, so every user of this host
   has all roles. To prevent that, set ${setting('tokensFile')}.`
+
+const OBSTACLES = {
+  'no-table': msg`This agent cannot see the sockets of its host in /proc, so even root and its own user
+    have only the role read. Set ${setting('tokensFile')}, or ${setting('api', 'unix:PATH')}.`,
+  unmapped: msg`This agent runs as the user 65534 in a user namespace, where every unknown user has that
+    ID too. So its own user has only the role read. Run it as another user, or set ${setting('tokensFile')}.`,
+}
 
 const ADVICE = msg`Use sudo, an API token (${setting('tokensFile')}), or a Unix socket whose group you are in
   (${setting('api', 'unix:PATH')}). If the agent cannot see your socket, as in some sandboxes, set
@@ -26,6 +34,13 @@ export function wantsUserCheck({ tokensFile, apiOpen }: Configuration): boolean 
 
 export function canCheckUsers(): boolean {
   return process.platform === 'linux'
+}
+
+/** Logs it if a TCP listener, which must be open, cannot tell the agent's user from others. */
+export function logUserCheckLimits(log: Log): void {
+  if (!canCheckUsers()) return logMessage(log, 'info', CANNOT_CHECK_USERS)
+  const obstacle = findLookupObstacle()
+  if (obstacle !== undefined) logMessage(log, 'warn', OBSTACLES[obstacle])
 }
 
 /** Whether the caller is root or the agent's user. A promise only until its user is known. */

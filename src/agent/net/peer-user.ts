@@ -4,7 +4,7 @@ import type { Socket } from 'node:net'
 // oxlint-disable-next-line murmur/scoped -- all agents of a process share the scans
 import { setTimeout as sleep } from 'node:timers/promises'
 import { monotonic } from '../system/clock.js'
-import { readSocketTable, type SocketRow } from './proc-net.js'
+import { hasSocketOwners, readSocketOwners, type SocketOwner } from './proc-net.js'
 
 /** ESTABLISHED, FIN_WAIT1 and FIN_WAIT2: a client may end its side after it has sent its request. */
 const CONNECTED_STATES: readonly number[] = [1, 4, 5]
@@ -36,6 +36,12 @@ export function findPeerUser(socket: Socket): Promise<number | undefined> {
   })
 }
 
+/** Why no lookup can find this process's own user, if so. The process must have a TCP socket. */
+export function findLookupObstacle(): 'no-table' | 'unmapped' | undefined {
+  if (!hasSocketOwners()) return 'no-table'
+  return isMapped(process.geteuid?.() ?? 0) ? undefined : 'unmapped'
+}
+
 async function scanWhileWaiting(): Promise<void> {
   isScanning = true
   while (waiting.length > 0) {
@@ -55,7 +61,7 @@ async function scanWhileWaiting(): Promise<void> {
 async function scan(table: 'tcp' | 'tcp6', lookups: readonly Lookup[]): Promise<Lookup[]> {
   if (lookups.length === 0) return []
   const ports = new Set(lookups.map(({ socket }) => socket.remotePort))
-  const rows = await readSocketTable(table, (port) => ports.has(port)).catch(() => [])
+  const rows = await readSocketOwners(table, (port) => ports.has(port)).catch(() => [])
   const users = new Map(rows.filter(isOpen).map((row) => [describeRow(row), row.uid]))
   return lookups.filter(({ socket, resolve }) => {
     const user = users.get(describePeer(socket))
@@ -66,11 +72,11 @@ async function scan(table: 'tcp' | 'tcp6', lookups: readonly Lookup[]): Promise<
 }
 
 /** A socket that its process has closed shows the user 0. */
-function isOpen({ state, inode }: SocketRow): boolean {
+function isOpen({ state, inode }: SocketOwner): boolean {
   return CONNECTED_STATES.includes(state) && inode !== '0'
 }
 
-function describeRow({ localHost, localPort, remoteHost, remotePort }: SocketRow): string {
+function describeRow({ localHost, localPort, remoteHost, remotePort }: SocketOwner): string {
   return `${localHost} ${localPort} ${remoteHost} ${remotePort}`
 }
 

@@ -8,11 +8,13 @@ import type { Millis } from '../../base/machine.js'
 export const PROC_NET_DIR = '/proc/self/net'
 
 const ROW_PATTERN =
-  /^ *\d+: (\w+):(\w+) (\w+):(\w+) (\w+) \S+ (\w+):(\w+) (\w+) +(\d+) +(\d+) (\d+) /gm
+  /^ *\d+: (\w+):(\w+) (\w+):(\w+) (\w+) \S+ (\w+):(\w+) (\w+) +(\d+) +(\d+)( +)(\d+) /gm
 const MS_PER_TICK = 10
 /** The kernel returns one page for each read, which is about 25 rows. */
 const READS_PER_TURN = 64
 const READ_BUFFER = Buffer.alloc(65_536)
+/** The heading and one row, in either table. */
+const FIRST_ROW_BYTES = 300
 
 /** One socket in a TCP or UDP table. An IPv4-mapped host is spelled as IPv4. */
 export interface SocketRow {
@@ -40,24 +42,53 @@ export interface SocketRow {
 /** Selects rows before their addresses are parsed, which is slow on a busy host. */
 export type PortFilter = (localPort: number, remotePort: number) => boolean
 
+/** What gVisor's tables have in common with Linux's. They lack the timers, and the order. */
+export type SocketOwner = Omit<SocketRow, 'timer' | 'timerMs' | 'retransmissions' | 'probes'>
+
+type TcpTable = 'tcp' | 'tcp6'
+
+/**
+ * Finds no rows under gVisor.
+ * @throws if the system has no such table
+ */
+export function readSocketTable(table: TcpTable, isWanted: PortFilter): Promise<SocketRow[]> {
+  return readTable(table, (text) => parseSocketRows(text, isWanted))
+}
+
+/** @throws if the system has no such table */
+export function readSocketOwners(table: TcpTable, isWanted: PortFilter): Promise<SocketOwner[]> {
+  return readTable(table, (text) => parseSocketOwners(text, isWanted))
+}
+
+/** Whether this process can see any TCP socket. Reads only the start of each table. */
+export function hasSocketOwners(): boolean {
+  return ['tcp', 'tcp6'].some((table) => {
+    let fd: number | undefined
+    try {
+      fd = openSync(`${PROC_NET_DIR}/${table}`, 'r')
+      const size = readSync(fd, READ_BUFFER, 0, FIRST_ROW_BYTES, null)
+      return parseSocketOwners(READ_BUFFER.toString('latin1', 0, size)).length > 0
+    } catch {
+      return false
+    } finally {
+      if (fd !== undefined) closeSync(fd)
+    }
+  })
+}
+
 /**
  * Reads a table in a few turns of the event loop. `readFile` would wait for a turn after each page,
  * which takes seconds in a busy process.
- *
- * @throws if the system has no such table
  */
-export async function readSocketTable(
-  table: 'tcp' | 'tcp6',
-  isWanted: PortFilter,
-): Promise<SocketRow[]> {
+async function readTable<Row>(table: TcpTable, parse: (text: string) => Row[]): Promise<Row[]> {
   const fd = openSync(`${PROC_NET_DIR}/${table}`, 'r')
   try {
-    const rows: SocketRow[] = []
+    const rows: Row[] = []
     let rest = ''
     for (let reads = 1, size; (size = readSync(fd, READ_BUFFER)) > 0; reads++) {
       const text = rest + READ_BUFFER.toString('latin1', 0, size)
       const end = text.lastIndexOf('\n') + 1
-      rows.push(...parseSocketRows(text.slice(0, end), isWanted))
+      rows.push(...parse(text.slice(0, end)))
       rest = text.slice(end)
       if (reads % READS_PER_TURN === 0) await yieldToEventLoop()
     }
@@ -67,9 +98,24 @@ export async function readSocketTable(
   }
 }
 
-export function parseSocketRows(text: string, isWanted: PortFilter = () => true): SocketRow[] {
+export function parseSocketRows(text: string, isWanted?: PortFilter): SocketRow[] {
+  // Only gVisor pads the inode.
+  return parseMatches(
+    [...text.matchAll(ROW_PATTERN)].filter((match) => match[11] === ' '),
+    isWanted,
+  )
+}
+
+export function parseSocketOwners(text: string, isWanted?: PortFilter): SocketOwner[] {
+  return parseMatches(text.matchAll(ROW_PATTERN), isWanted)
+}
+
+function parseMatches(
+  matches: Iterable<RegExpExecArray>,
+  isWanted: PortFilter = () => true,
+): SocketRow[] {
   const rows: SocketRow[] = []
-  for (const match of text.matchAll(ROW_PATTERN)) {
+  for (const match of matches) {
     const hex = (group: number): number => Number.parseInt(match[group] ?? '', 16)
     if (!isWanted(hex(2), hex(4))) continue
     rows.push({
@@ -83,7 +129,7 @@ export function parseSocketRows(text: string, isWanted: PortFilter = () => true)
       retransmissions: hex(8),
       uid: Number(match[9]),
       probes: Number(match[10]),
-      inode: match[11] ?? '',
+      inode: match[12] ?? '',
       line: match[0],
       offset: match.index,
     })

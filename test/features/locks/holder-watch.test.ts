@@ -57,7 +57,11 @@ function formatRow(
 }
 
 /** @param getRow returns the connection's row at a time, if it has one, or throws like a failed read */
-function watch(getRow: (now: number) => Row | undefined, { hosts, table, words } = IPV4) {
+function watch(
+  getRow: (now: number) => Row | undefined,
+  { hosts, table, words } = IPV4,
+  format = formatRow,
+) {
   const time = new VirtualTime()
   const seen = { reads: 0, warnings: 0, timedOutAt: [] as number[] }
   const holders = new HolderWatch({
@@ -73,7 +77,7 @@ function watch(getRow: (now: number) => Row | undefined, { hosts, table, words }
       const row = await Promise.resolve(time.now).then(getRow)
       // A dead connection with the same ports, between other hosts.
       const other = formatRow(words.toReversed(), backOff(time.now))
-      const own = name === table && row !== undefined ? formatRow(words, row) : ''
+      const own = name === table && row !== undefined ? format(words, row) : ''
       return parseSocketRows(own + other, isWanted)
     },
   })
@@ -148,6 +152,12 @@ test.each<[string, () => undefined]>([
   expect(await watch(fail).run(60_000)).toMatchObject({ timedOutAt: [], warnings: 1 })
   const once = watch((now) => (now === 4000 ? fail() : backOff(now)))
   expect(await once.run(60_000)).toMatchObject({ timedOutAt: [10_000], warnings: 0 })
+})
+
+test("gVisor's rows, which have no timers, cause the warning and end no stream", async () => {
+  const padInode: typeof formatRow = (...row) => formatRow(...row).replace(' 7 ', '        7 ')
+  const { run } = watch(() => HEALTHY, IPV4, padInode)
+  expect(await run(60_000)).toMatchObject({ timedOutAt: [], warnings: 1 })
 })
 
 test('the table is read once a second, and only while a remote stream exists', async () => {
