@@ -5,7 +5,8 @@
 import type { Millis } from '../../src/base/machine.js'
 import type { NodeEvent } from '../../src/node/node.js'
 import { createClusterStatus } from '../../src/reports/status.js'
-import { isGossipOnly, type HostId } from '../../src/gossip/identity.js'
+import type { HostId } from '../../src/gossip/identity.js'
+import { isExpectedBack } from '../../src/gossip/role.js'
 import { restoreGossipState } from '../../src/gossip/table/persisted-state.js'
 import { toMicros } from '../engine/clock.js'
 import type { VirtualHost } from '../engine/host.js'
@@ -76,7 +77,7 @@ export class ReplayedEventsCheck implements Check {
   onEvent(event: NodeEvent, host: VirtualHost, now: Millis): void {
     switch (event.kind) {
       case 'member.up':
-        if (!isGossipOnly(event.member))
+        if (isExpectedBack(event.member))
           this.getReported(host).set(event.member.hostId, { name: event.member.name, since: now })
         break
       case 'member.down':

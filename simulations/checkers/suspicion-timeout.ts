@@ -6,9 +6,10 @@
  */
 import { getOrCompute } from '../../src/base/cache.js'
 import type { Millis } from '../../src/base/machine.js'
-import { isGossipOnly, type InstanceId } from '../../src/gossip/identity.js'
+import type { InstanceId } from '../../src/gossip/identity.js'
 import { SELF } from '../../src/gossip/table/members.js'
 import { isPresent } from '../../src/gossip/precedence.js'
+import { isExpectedBack } from '../../src/gossip/role.js'
 import type { VirtualHost } from '../engine/host.js'
 import { formatMemberEntry, type Check, type MemberChange } from './check.js'
 import type { CheckContext } from './check-context.js'
@@ -92,7 +93,7 @@ export class SuspicionTimeoutCheck implements Check {
     if (instance === undefined || this.context.truth.isAlive(instance)) return false
     const { host, startCount, lastStepAt, identity } = instance
     // A gossip-only member cannot restart, so there is nothing to wait for once it has a successor.
-    if (isGossipOnly(identity) && this.context.truth.hasSuccessor(instance)) return true
+    if (!isExpectedBack(identity) && this.context.truth.hasSuccessor(instance)) return true
     const diedAt = host.startCount === startCount ? host.diedAt : lastStepAt
     return this.measure(observer, diedAt, now) >= this.minCrashWaitMs - 1
   }

@@ -2,10 +2,11 @@
  * Checks that a node drops a tombstone only once all members have it. Otherwise a member without
  * it, even one that is currently down, could resurrect the dead member.
  */
-import { isGossipOnly, type InstanceId } from '../../src/gossip/identity.js'
+import type { InstanceId } from '../../src/gossip/identity.js'
 import { restoreGossipState } from '../../src/gossip/table/persisted-state.js'
 import { SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
 import { isGone } from '../../src/gossip/precedence.js'
+import { isExpectedBack } from '../../src/gossip/role.js'
 import type { VirtualHost } from '../engine/host.js'
 import type { Check, MemberChange } from './check.js'
 import type { CheckContext } from './check-context.js'
@@ -21,7 +22,7 @@ export class TombstoneCollectionCheck implements Check {
   onChange({ host, change: { before, after } }: MemberChange): void {
     if (after !== null || before === null || host.node === undefined) return
     // Each node forgets a gossip-only member on its own. No rumor can admit it again.
-    if (isGossipOnly(before.identity)) return
+    if (!isExpectedBack(before.identity)) return
     const { tag, name } = before.identity
     const { table } = host.node
     for (let index = SELF + 1; index < table.end; index++) {

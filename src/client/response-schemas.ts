@@ -479,6 +479,10 @@ const gossipMember = v.looseObject({
   facts: described(v.array(metadataEntry), "The member's metadata."),
   self: described(v.boolean(), 'Whether this is the responding agent.'),
   tokenCount: described(v.optional(count), 'The number of tokens that the member announces.'),
+  role: described(
+    v.optional(v.string()),
+    'What the member is for: `storing`, `tie-breaker`, `application-host` or `gossip-only`.',
+  ),
   applicationHost: described(
     v.optional(v.literal(true)),
     'Set for an [application host](services.md#add-application-hosts).',

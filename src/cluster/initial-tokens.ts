@@ -5,8 +5,10 @@
 import { token } from './record/fields.js'
 import { Reader, Writer } from '../base/bytes.js'
 import { Random, scramble } from '../base/random.js'
-import { hostIdWords, TIE_BREAKER_TOKENS, type HostId, type Identity } from '../gossip/identity.js'
+import { hostIdWords, type HostId } from '../gossip/identity.js'
+import type { MemberRole } from '../gossip/role.js'
 import type { Token } from '../ring/token.js'
+import { encodeRole, type TokenFields } from '../gossip/wire/role-encoding.js'
 
 export function generateInitialTokens(hostId: HostId, count: number): Uint8Array {
   const seed = hostIdWords(hostId).reduce(scramble)
@@ -26,9 +28,10 @@ export function decodeInitialTokens(value: Uint8Array | undefined): Token[] | un
 /** Returns the token fields of a node's gossip identity. */
 export function computeTokenFields(
   hostId: HostId,
+  role: MemberRole,
   tokenCount: number,
-): Pick<Identity, 'tokenCount' | 'tokenDigest'> {
-  if (tokenCount === 0) return TIE_BREAKER_TOKENS
+): TokenFields {
+  if (role !== 'storing') return encodeRole(role)
   return { tokenCount, tokenDigest: hashTokens(generateInitialTokens(hostId, tokenCount)) }
 }
 

@@ -7,7 +7,7 @@ import type { Suspicions } from './detector/suspicions.js'
 import type { ReplyHandler } from './dispatch/reply-handler.js'
 import type { AntiEntropy } from './dissemination/anti-entropy.js'
 import type { NodeMetadata } from './dissemination/node-metadata.js'
-import { isApplicationHost, isGossipOnly, type HostId } from './identity.js'
+import type { HostId } from './identity.js'
 import type { FullTables } from './membership/full-tables.js'
 import type { LocalMember } from './membership/local-member.js'
 import type { SeedList } from './membership/seeds.js'
@@ -28,6 +28,7 @@ import {
   type ReadonlyMemberTable,
 } from './table/members.js'
 import { isGone, type MemberState } from './precedence.js'
+import { entersRing } from './role.js'
 
 /** Partial views, and those of larger clusters, omit each member's observers, which monitor it. */
 const MAX_MEMBERS_FOR_OBSERVERS = 64
@@ -129,7 +130,7 @@ function buildMemberView(
   const extraTolerance = toleratedSilence.history
   const silence = deps.replyHandler.getSilence(index, now)
   const identity = members.identity(index)
-  const { hostId, name, address, dc, rack, generation, tokenCount } = identity
+  const { hostId, name, address, dc, rack, generation, tokenCount, role } = identity
   const metadata = index === SELF ? deps.nodeMetadata.localEntries : members.metadata(index)
   const { liveness, gone, facts } = buildHostView(members, index, metadata)
   return {
@@ -143,8 +144,9 @@ function buildMemberView(
     generation,
     incarnation: members.isForgotten(index) ? 0 : members.incarnation(index),
     tokenCount,
-    ...(isGossipOnly(identity) && { gossipOnly: true }),
-    ...(isApplicationHost(identity) && { applicationHost: true }),
+    role,
+    ...(!entersRing(identity) && { gossipOnly: true }),
+    ...(role === 'application-host' && { applicationHost: true }),
     phi: detector.phi(index, now),
     ...(extraTolerance > 0 && { extraTolerance }),
     ...((extraTolerance > 0 || suspicions.has(index)) && { toleratedSilence }),

@@ -1,18 +1,19 @@
-/** How an agent treats the gossip-only members in its view. See `isGossipOnly`. */
+/** How an agent treats the members in its view that never enter a ring. See `role.ts`. */
 import type { GossipView, MemberView } from './view.js'
+import { entersRing, isExpectedBack } from './role.js'
 
 /** Returns the view without gossip-only members, which never take part in the ring. */
 export function withoutGossipOnly<View extends Pick<GossipView, 'members'>>(view: View): View {
-  const members = view.members.filter((member) => member.self || member.gossipOnly !== true)
+  const members = view.members.filter((member) => member.self || entersRing(member))
   return members.length === view.members.length ? view : { ...view, members }
 }
 
 /** Whether a member is gossip-only and down. Unlike an agent, it is not expected to return. */
-export function isFailedGossipOnly(member: Pick<MemberView, 'gossipOnly' | 'liveness'>): boolean {
-  return member.liveness === 'down' && member.gossipOnly === true
+export function isFailedGossipOnly(member: Pick<MemberView, 'role' | 'liveness'>): boolean {
+  return member.liveness === 'down' && !isExpectedBack(member)
 }
 
 /** Whether the view is that of an application host. */
 export function isOnApplicationHost({ members }: Pick<GossipView, 'members'>): boolean {
-  return members.some((member) => member.self && member.applicationHost === true)
+  return members.some((member) => member.self && member.role === 'application-host')
 }

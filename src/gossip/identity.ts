@@ -5,6 +5,8 @@
 import { at } from '../base/assert.js'
 import type { Address } from '../base/machine.js'
 import { scramble } from '../base/random.js'
+import type { MemberRole } from './role.js'
+import { decodeRole } from './wire/role-encoding.js'
 
 /**
  * 128 random bits, generated once and persisted. Formatted like a UUID: 8-4-4-4-12 lowercase hex
@@ -40,6 +42,8 @@ export interface Identity {
   /** The number of ring tokens that the node owns or requests, and a hash of them. */
   readonly tokenCount: number
   readonly tokenDigest: number
+  /** What the node is for. It follows from the two fields above. */
+  readonly role: MemberRole
   /** The instance ID: a 48-bit hash of host ID and generation. Unrelated to node tags. */
   readonly tag: InstanceId
   /** The host tag: a 48-bit hash of the host ID alone, which is the same in every generation. */
@@ -51,38 +55,12 @@ export const DEFAULT_CLUSTER_NAME = 'murmuration'
 /** The default datacenter and rack. */
 export const DEFAULT_LOCATION = { dc: 'dc1', rack: 'rack1' } as const
 
-/** The token fields in the identity of a gossip-only member. */
-export const GOSSIP_ONLY_TOKENS = { tokenCount: 0, tokenDigest: 0 } as const
-
-/** The token fields of an agent without tokens, which differs from a gossip-only member. */
-export const TIE_BREAKER_TOKENS = { tokenCount: 0, tokenDigest: 1 } as const
-
-/** The token fields of an application host, for which `isGossipOnly` holds too. */
-export const APPLICATION_HOST_TOKENS = { tokenCount: 0, tokenDigest: 2 } as const
-
-/**
- * Whether a member never joins a ring, and its host ID ends with its process. It is one from
- * `createMembership`, or an application host.
- */
-export function isGossipOnly({ tokenCount, tokenDigest }: Identity): boolean {
-  return tokenCount === 0 && tokenDigest !== TIE_BREAKER_TOKENS.tokenDigest
-}
-
-/**
- * Whether a member is an agent with the settings `standby` and `ephemeral`. Such agents may far
- * outnumber the others, and vanish together, so no other member's clock or failure detection relies
- * on them. The others are the "fixed" members.
- */
-export function isApplicationHost({ tokenCount, tokenDigest }: Identity): boolean {
-  return tokenCount === 0 && tokenDigest === APPLICATION_HOST_TOKENS.tokenDigest
-}
-
 export function createIdentity(
-  fields: Omit<Identity, 'tag' | 'hostTag'>,
+  fields: Omit<Identity, 'role' | 'tag' | 'hostTag'>,
   words = hostIdWords(fields.hostId),
 ): Identity {
   const tag = instanceIdFromWords(words, fields.generation)
-  return { ...fields, tag, hostTag: instanceIdFromWords(words, 0) }
+  return { ...fields, role: decodeRole(fields), tag, hostTag: instanceIdFromWords(words, 0) }
 }
 
 /** The target of a ping to an address at which the instance is not known yet. */

@@ -1,6 +1,7 @@
 /** The types of the immutable view that one node has of the cluster. */
 import type { Address, Millis, WallMillis } from '../base/machine.js'
 import type { HostId } from './identity.js'
+import type { MemberRole } from './role.js'
 
 /** A member's liveness according to this node's failure detector. */
 export type Liveness = 'up' | 'suspect' | 'down'
@@ -35,9 +36,10 @@ export interface MemberView {
   readonly generation: number
   readonly incarnation: number
   readonly tokenCount: number
-  /** Set if the member can never join a ring: it is no agent, or is an application host. */
+  readonly role: MemberRole
+  /** Set if the role is `gossip-only` or `application-host`, which never join a ring. */
   readonly gossipOnly?: true
-  /** Set if the member is an agent with the settings `standby` and `ephemeral`. */
+  /** Set if the role is `application-host`. */
   readonly applicationHost?: true
   /**
    * For a suspect, the phi of its silence, which marks it down at the threshold. Otherwise 0, or

@@ -8,10 +8,11 @@
  * both members respond to a ping, they really share the name, and both are listed.
  */
 import { NEVER, type Millis } from '../base/machine.js'
-import { isGossipOnly, type HostId, type Identity } from '../gossip/identity.js'
+import type { HostId, Identity } from '../gossip/identity.js'
 import type { Gossip } from '../gossip/gossip.js'
 import { isPresent } from '../gossip/precedence.js'
 import { decodeTags } from '../gossip/tags.js'
+import { isExpectedBack } from '../gossip/role.js'
 import type { MemberMetadata } from './metadata.js'
 
 /** An immutable snapshot of one member, which may be a full agent. */
@@ -142,7 +143,8 @@ export class MemberList {
     const entries = this.gossip.getMetadata(hostId)
     const metadataVersion = entries.at(-1)?.version ?? 0
     // After compacting its metadata, a member sends all of it again. Keep the old until then.
-    const isCatchingUp = isGossipOnly(identity) && metadataVersion < (before?.metadataVersion ?? 0)
+    const isCatchingUp =
+      !isExpectedBack(identity) && metadataVersion < (before?.metadataVersion ?? 0)
     if (isCatchingUp && hostId !== this.self) return
     const metadata = Object.freeze(decodeTags(entries))
     const current = Object.freeze({ id: hostId, name, address, dc, rack, metadata })

@@ -13,6 +13,7 @@ import {
 } from '../base/metadata-keys.js'
 import type { Gossip } from '../gossip/gossip.js'
 import { hostIdFromWords } from '../gossip/identity.js'
+import { isReliedOn } from '../gossip/role.js'
 import { NO_RING_OR_LOCKS } from './restored-state.js'
 import type { NodeOptions } from './node-components.js'
 
@@ -67,9 +68,7 @@ export function listCarriedSeeds(gossip: Gossip, now: Millis): readonly Address[
   // The address of a dead member may belong to another service by now.
   const livePeers = gossip
     .view(now)
-    .members.filter(
-      ({ self, liveness, applicationHost }) => !self && !applicationHost && liveness !== 'down',
-    )
+    .members.filter((member) => !member.self && isReliedOn(member) && member.liveness !== 'down')
   const addresses = [...gossip.seeds.views().slice(0, MAX_CARRIED_SEEDS / 2), ...livePeers].map(
     ({ address }) => address,
   )

@@ -8,6 +8,7 @@ import { withoutGossipOnly } from '../gossip/gossip-only.js'
 import type { HostId } from '../gossip/identity.js'
 import { getMemberStatus, isLiveMember } from '../gossip/member-status.js'
 import type { Evidence, GossipView, MemberView } from '../gossip/view.js'
+import { isReliedOn } from '../gossip/role.js'
 import { getStoreKinds } from '../cluster/changes/wire/streaming-metadata.js'
 import { computeStartupGrace } from '../locks/timing.js'
 import { getNodeName, type RingRecord } from '../cluster/record/record.js'
@@ -86,8 +87,8 @@ export function findAvailability(
       ...listBlockedLinks(view),
     ],
     brokenLinks: links,
-    unreliableNotes: doubts.flatMap(({ name, doubt, applicationHost }) =>
-      doubt && !applicationHost ? describeExclusion(name, doubt) : [],
+    unreliableNotes: doubts.flatMap(({ name, doubt, role }) =>
+      doubt && isReliedOn({ role }) ? describeExclusion(name, doubt) : [],
     ),
     replicaNotes: [
       ...unhealthy.map(({ name, node, state }) => `${name} on ${node} is ${state}`),

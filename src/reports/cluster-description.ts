@@ -6,6 +6,7 @@ import type { StoreStatus } from '../base/store-status.js'
 import { withoutGossipOnly } from '../gossip/gossip-only.js'
 import type { HostId, Identity } from '../gossip/identity.js'
 import type { GossipView, Liveness, MemberView } from '../gossip/view.js'
+import { isReliedOn } from '../gossip/role.js'
 import { tokenCountToWeight } from '../ring/weight.js'
 import { getMemberLoad } from '../cluster/changes/wire/load-metadata.js'
 import { getLastKnownAddress, lookUpInView } from '../cluster/record/member-address.js'
@@ -86,7 +87,7 @@ export function describeCluster(view: GossipView, ring: RingView): ClusterDescri
   const hostIds = new Set(nodes.map(({ hostId }) => hostId))
   const gossipOnly = view.members
     .filter(({ hostId }) => !hostIds.has(hostId))
-    .filter(({ applicationHost, liveness }) => !applicationHost || liveness === 'up')
+    .filter((member) => isReliedOn(member) || member.liveness === 'up')
     .map((member) => ({ liveness: member.liveness, state: getStateWithoutRing(member) }))
   return { nodes, memberCounts: countNodes([...nodes, ...gossipOnly]) }
 }
@@ -235,6 +236,7 @@ const UNSEEN_MEMBER_DEFAULTS = {
   incarnation: 0,
   phi: null,
   tokenCount: 0,
+  role: 'storing',
   facts: [],
 } as const
 type StatusMember = Pick<

@@ -7,6 +7,7 @@
 import { TOKENS_METADATA_KEY } from '../base/metadata-keys.js'
 import type { HostId } from '../gossip/identity.js'
 import type { GossipView, MemberView } from '../gossip/view.js'
+import { ownsTokens } from '../gossip/role.js'
 import type { TokenAssignment } from '../ring/member.js'
 import { MAX_RING_MEMBERS, Ring } from '../ring/ring.js'
 import { MAX_RING_TOKENS } from '../ring/sorted-tokens.js'
@@ -34,7 +35,7 @@ function buildProvisionalRing(view: GossipView): KnownRing {
   const missingTokens: HostId[] = []
   let tokens = 0
   for (const member of view.members) {
-    if (member.gone !== null || member.tokenCount === 0) continue
+    if (member.gone !== null || !ownsTokens(member)) continue
     const assignment = decodePublishedTokens(member)
     const fits =
       assignments.length < MAX_RING_MEMBERS && tokens + member.tokenCount <= MAX_RING_TOKENS

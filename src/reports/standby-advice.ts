@@ -8,6 +8,7 @@ import { isTieBreaker, type RecordMember, type RingRecord } from '../cluster/rec
 import { getCommandLineName } from '../cluster/recovery-advice.js'
 import { getMemberStatus } from '../gossip/member-status.js'
 import type { GossipView, MemberView } from '../gossip/view.js'
+import { entersRing, ownsTokens } from '../gossip/role.js'
 import { findBuild } from './build-info.js'
 import type { RingView } from './ring-view.js'
 import { listMemberServices } from './service-metadata.js'
@@ -56,10 +57,7 @@ function findStandbyFor(
 ): MemberView | undefined {
   const inRack = view.members.filter(
     (each) =>
-      !each.applicationHost &&
-      each.dc === old.dc &&
-      each.rack === old.rack &&
-      isStandby(each, record),
+      entersRing(each) && each.dc === old.dc && each.rack === old.rack && isStandby(each, record),
   )
   if (inRack.length === 0) return undefined
   const requested = pendingRequests.map(({ change }) => getJoiningNode(change)?.hostId)
@@ -77,7 +75,7 @@ function findStandbyFor(
       (each) =>
         getMemberStatus(each) === 'up' &&
         !requested.includes(each.hostId) &&
-        isTieBreaker(old) === (each.tokenCount === 0) &&
+        isTieBreaker(old) === !ownsTokens(each) &&
         (findBuild(each)?.featureLevel ?? record.features) >= record.features &&
         hasStoreOfRing(each) &&
         listServices(each).every((name) => oldServices.includes(name)),

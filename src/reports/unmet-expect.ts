@@ -12,6 +12,7 @@ import { formatCount } from '../base/quantity.js'
 import { decodeBootstrapOffer } from '../cluster/changes/wire/ring-metadata.js'
 import { isLiveMember } from '../gossip/member-status.js'
 import type { MemberView } from '../gossip/view.js'
+import { ownsTokens } from '../gossip/role.js'
 import type { BootstrapProgress, ExpectSetting } from './findings/ring-findings.js'
 
 /** Returns the agents that could be initial members, but do not count because their `expect` differs. */
@@ -63,10 +64,10 @@ function adviseChoice(candidates: readonly ExpectSetting[]): MessageText[] {
  * tie-breakers, standby agents, and ephemeral agents without `expect`.
  */
 function listCandidates(members: readonly MemberView[]): ExpectSetting[] {
-  return members.filter(isLiveMember).flatMap(({ name, facts, tokenCount }) => {
+  return members.filter(isLiveMember).flatMap(({ name, facts, role }) => {
     const has = (key: string): boolean => findMetadataValue(facts, key) !== undefined
     const offer = decodeBootstrapOffer(findMetadataValue(facts, BOOTSTRAP_METADATA_KEY) ?? null)
-    if (offer === undefined || tokenCount === 0 || has(STANDBY_METADATA_KEY)) return []
+    if (offer === undefined || !ownsTokens({ role }) || has(STANDBY_METADATA_KEY)) return []
     return offer.expect === 0 && has(EPHEMERAL_METADATA_KEY)
       ? []
       : { node: name, expect: offer.expect }

@@ -52,6 +52,7 @@ export function createRingSources(
     ({ hostId, name, dc, rack, tokens }, i): MemberView => ({
       address: getLastKnownAddress(at(current.record.members, i), () => undefined),
       ...{ hostId, name, dc, rack, self: i === 0 },
+      role: 'storing',
       tokenCount: (movedTokens.find((each) => each.hostId === hostId)?.tokens ?? tokens).length,
       ...{ liveness: down.includes(name) ? 'down' : 'up', gone: null, observers: [] },
       ...{ generation: 1, incarnation: 0, phi: null, rtt: null, version: 1 },

@@ -184,7 +184,7 @@ describe.each(SEEDS)('in the cluster of seed %i', (seed) => {
 
   test('info, the metrics and the dashboard count the nodes of status', async () => {
     const count = (liveness: string) => present.filter((it) => it.liveness === liveness).length
-    const gossipOnly = cluster.view.members.filter((member) => member.gossipOnly).length
+    const gossipOnly = cluster.view.members.filter(({ role }) => role === 'gossip-only').length
     const members = { up: count('up') + gossipOnly, suspect: count('suspect'), down: count('down') }
     const self = status.nodes.find(({ name }) => name === 'n1')
     const { dc, rack, tokens, load } = assertDefined(self, 'the observer')

@@ -107,7 +107,7 @@ function createIdentity(hostId: string): Identity {
   const name = `n${Number(hostId.slice(-4))}`
   const { address, dc, rack } = createJoiningNode(name)
   const numbers = { generation: 1, tag: 0, hostTag: 0, tokenCount: 8, tokenDigest: 0 }
-  return { hostId, name, address, dc, rack, ...numbers }
+  return { hostId, name, address, dc, rack, role: 'storing', ...numbers }
 }
 
 function getBlockReasons(change: RingChange): string {

@@ -69,7 +69,10 @@ export function drawCluster(random: Random): DrawnCluster {
   const agents = nodes
     .filter(({ condition }) => condition !== 'unseen')
     .map(({ node, condition }) => createAgent(node, condition))
-  const gossipOnly = random.pick([[], [createMember('n40', { gossipOnly: true, tokenCount: 0 })]])
+  const gossipOnly = random.pick([
+    [],
+    [createMember('n40', { role: 'gossip-only', tokenCount: 0 })],
+  ])
   const peers = nodes.flatMap(({ node, condition }) => {
     if (encoded === null || condition === 'unseen') return []
     const present = condition !== 'down' && condition !== 'stopped'

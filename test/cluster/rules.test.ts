@@ -38,7 +38,7 @@ function createMemberEntry(name: string, downSince?: number): MemberEntry {
   const { tokens, ...who } = createJoiningNode(name)
   const numbers = { generation: 1, tag: 0, hostTag: 0, tokenCount: tokens, tokenDigest: 0 }
   const state = downSince === undefined ? 'alive' : 'down'
-  return { identity: { ...who, ...numbers }, state, since: downSince ?? 0 }
+  return { identity: { ...who, role: 'storing', ...numbers }, state, since: downSince ?? 0 }
 }
 
 const JOINER_TIMEOUT_MS = 600_000

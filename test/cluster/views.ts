@@ -17,8 +17,9 @@ export function createMember(name: string, overrides: Partial<MemberView> = {}):
   const { hostId, address, dc, rack } = createJoiningNode(name)
   const numbers = { generation: 1, incarnation: 0, tokenCount: 8, since: NOW - 60_000, version: 1 }
   const view = { liveness: 'up', gone: null, phi: null, rtt: null } as const
+  const role = overrides.tokenCount === 0 ? 'tie-breaker' : 'storing'
   const lists = { facts: [], observers: [], self: name === 'n1' }
-  return { hostId, name, address, dc, rack, ...numbers, ...view, ...lists, ...overrides }
+  return { hostId, name, address, dc, rack, role, ...numbers, ...view, ...lists, ...overrides }
 }
 
 export function createGossipView(...members: readonly MemberView[]): GossipView {

@@ -41,6 +41,7 @@ function createMember(
     generation: 1,
     incarnation: 0,
     tokenCount: tokens.length,
+    role: 'storing',
     phi: null,
     rtt: null,
     since: 0,

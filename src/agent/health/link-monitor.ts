@@ -12,7 +12,8 @@ import type { LinkObserver } from '../../base/link-observer.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { RpcError, unknownMethodError, type Service } from '../../base/rpc.js'
 import { getBackoffFactor } from '../../base/timers.js'
-import { isGossipOnly, type Identity, type InstanceId } from '../../gossip/identity.js'
+import type { Identity, InstanceId } from '../../gossip/identity.js'
+import { entersRing } from '../../gossip/role.js'
 import { SELF } from '../../gossip/table/members.js'
 import type { Node } from '../../node/node.js'
 import { createFinding, describeFinding } from '../../reports/finding.js'
@@ -75,7 +76,7 @@ export function listDirectPeers(node: Node): Identity[] {
   const alive: Identity[] = []
   for (let index = SELF + 1; index < table.end; index++)
     if (table.has(index) && table.state(index) === 'alive') alive.push(table.identity(index))
-  return alive.filter((peer) => !isGossipOnly(peer) && node.findRelays(peer.hostId) === undefined)
+  return alive.filter((peer) => entersRing(peer) && node.findRelays(peer.hostId) === undefined)
 }
 
 /** Serves the calls of `LinkMonitor.call`, whose responses must carry several packets too. */

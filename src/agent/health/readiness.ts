@@ -6,6 +6,7 @@ import { isLiveMember } from '../../gossip/member-status.js'
 import { describeUnresponsiveSeed } from '../../reports/findings/ring-findings.js'
 import type { ReplicaState } from '../../reports/replica-state.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
+import { isReliedOn } from '../../gossip/role.js'
 import type { SeedState } from '../net/seeds.js'
 
 export interface NotReadyReason {
@@ -137,7 +138,7 @@ export function isLivePeer(member: MemberView): boolean {
 
 /** Whether a member is a live peer that is expected to stay. */
 export function isFixedPeer(member: MemberView): boolean {
-  return isLivePeer(member) && member.applicationHost !== true
+  return isLivePeer(member) && isReliedOn(member)
 }
 
 /** Explains why the seeds have not led to a peer. Empty if a peer is up. */

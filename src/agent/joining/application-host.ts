@@ -1,4 +1,4 @@
-/** What an application host refuses. It has the settings `standby` and `ephemeral`: see `isApplicationHost`. */
+/** What an application host refuses. */
 import { command, msg, setting } from '../../base/message.js'
 import { FEATURE_LEVELS, hasFeature } from '../../cluster/record/features.js'
 import type { RingRecord } from '../../cluster/record/record.js'

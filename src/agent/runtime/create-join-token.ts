@@ -1,18 +1,18 @@
 /** Creates the join token of a running agent's cluster. */
 import { msg, setting } from '../../base/message.js'
-import { runsApplicationHost } from '../../node/node-components.js'
 import { openKeyring } from '../disk/keyring-file.js'
 import { OperatorError } from '../failure.js'
 import { isFixedPeer } from '../health/readiness.js'
 import { encodeJoinToken } from '../keys/join-token.js'
 import { monotonic } from '../system/clock.js'
 import type { AgentComponents } from './components.js'
+import { getConfiguredRole } from '../../node/configured-role.js'
 
 /** @throws {OperatorError} if the agent has no keyring, or is an application host */
 export async function createJoinToken(components: AgentComponents): Promise<string> {
   const { address, configuration, internalAddress, node } = components
   const { keyring, cluster } = configuration
-  if (runsApplicationHost(configuration))
+  if (getConfiguredRole(configuration) === 'application-host')
     throw new OperatorError(
       'code.none',
       'This agent is an application host, which creates no join token.',

@@ -15,8 +15,9 @@ import {
 } from '../../reports/no-ring.js'
 import type { ReplicaState } from '../../reports/replica-state.js'
 import { describeBannedNode } from '../../reports/start-flags.js'
-import { isApplicationHost, type HostId } from '../../gossip/identity.js'
+import type { HostId } from '../../gossip/identity.js'
 import type { GossipView } from '../../gossip/view.js'
+import { isReliedOn } from '../../gossip/role.js'
 import type { LocalFindings } from '../health/local-findings.js'
 import {
   computeReadiness,
@@ -61,7 +62,7 @@ export class JoinStatus {
 
   handleMemberUp(hostId: HostId): void {
     const identity = this.node.identityOf(hostId)
-    if (hostId !== this.node.self && !(identity && isApplicationHost(identity))) this.hadPeer = true
+    if (hostId !== this.node.self && (!identity || isReliedOn(identity))) this.hadPeer = true
     this.resolveJoinedIfDue()
   }
 

@@ -17,7 +17,7 @@ import type { Millis } from '../../base/machine.js'
 import type { BaselineSwitches } from '../baseline.js'
 import type { Counters } from '../counters.js'
 import type { GossipRounds, RumorQueue } from '../dissemination/rumors.js'
-import { isGossipOnly, type HostId, type Incarnation } from '../identity.js'
+import type { HostId, Incarnation } from '../identity.js'
 import type { MemberTransitions } from '../membership/member-transitions.js'
 import { isGone, isPresent, supersedes } from '../precedence.js'
 import type { MonitoredPeers } from '../probes/monitored-peers.js'
@@ -31,6 +31,7 @@ import type { UnverifiedMembers } from '../table/unverified-members.js'
 import type { ToleratedSilence } from '../view.js'
 import type { MemberUpdate } from '../wire/member-update.js'
 import { hasCrashProof, type Accusation } from '../accusation.js'
+import { isExpectedBack } from '../role.js'
 import type { SilenceHistory } from './silence-history.js'
 import type { Suspicions } from './suspicions.js'
 import { describeToleratedSilence, formatSeconds } from './tolerated-silence.js'
@@ -466,7 +467,7 @@ export class FailureDetector {
     const { members } = this
     if (!members.isPresent(index)) return
     const identity = members.identity(index)
-    if (!isGossipOnly(identity) || identity.hostId === responder) return
+    if (isExpectedBack(identity) || identity.hostId === responder) return
     const detail = 'another process responds at its address'
     this.markDown(index, members.incarnation(index), [], now, detail)
   }

@@ -25,11 +25,12 @@ import {
 import type { EvidenceLog } from '../table/evidence.js'
 import { isOwnGenerationPlausible, isPlausibleGeneration } from '../table/generation.js'
 import type { LocalHealth } from '../probes/local-health.js'
-import { createIdentity, isGossipOnly, type Identity } from '../identity.js'
+import { createIdentity, type Identity } from '../identity.js'
 import { SELF, type MemberTable } from '../table/members.js'
 import { EXPIRED_TOMBSTONE_AGE_MS } from '../table/past-instances.js'
 import type { Outbox } from '../outbox.js'
 import { isBanned, isPresent } from '../precedence.js'
+import { isExpectedBack } from '../role.js'
 import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
 
 export type LocalMemberPhase =
@@ -288,7 +289,7 @@ export class LocalMember {
     const { members, outbox } = this.deps
     outbox.persist(GOSSIP_STORAGE_KEYS.lastSeenAt, encodeStoredNumber(0))
     this.nextLastSeenWriteAt = now
-    if (!isGossipOnly(members.identity(SELF))) return
+    if (isExpectedBack(members.identity(SELF))) return
     members.backdate(SELF, now - EXPIRED_TOMBSTONE_AGE_MS)
     members.retire(SELF)
   }

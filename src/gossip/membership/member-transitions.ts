@@ -18,13 +18,7 @@ import type { ClusterClock } from '../table/cluster-clock.js'
 import type { EvidenceLog } from '../table/evidence.js'
 import { FORGOTTEN_INCARNATION, isForgotten } from '../table/forgotten.js'
 import type { WallTime } from '../table/wall-time.js'
-import {
-  isApplicationHost,
-  isGossipOnly,
-  type HostId,
-  type Identity,
-  type Incarnation,
-} from '../identity.js'
+import type { HostId, Identity, Incarnation } from '../identity.js'
 import type { MemberStore } from '../table/member-store.js'
 import {
   NO_MEMBER,
@@ -36,6 +30,7 @@ import {
 import type { MissingMembers } from '../table/missing-members.js'
 import type { Outbox } from '../outbox.js'
 import { isBanned, isGone, isPresent, type MemberState } from '../precedence.js'
+import { isExpectedBack, isReliedOn } from '../role.js'
 import type { ProbeOrder } from '../probes/probe-order.js'
 import type { RttEstimator } from '../probes/round-trip.js'
 import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
@@ -377,11 +372,10 @@ export class MemberTransitions {
   private hasCapacity({ identity, state }: KnownMember): boolean {
     const { members, maxMembers } = this
     if (isBanned(state)) return this.banCount < MAX_BANS
-    const isPastInstance = isGossipOnly(identity) && !isPresent(state)
+    const isPastInstance = !isExpectedBack(identity) && !isPresent(state)
     if (isPastInstance && members.pastInstanceCount < MAX_UNCOUNTED_PAST_INSTANCES) return true
     // Application hosts must not lock out the replacement of a fixed member.
-    const used =
-      this.usedSlots - (isApplicationHost(identity) ? 0 : members.presentApplicationHosts)
+    const used = this.usedSlots - (isReliedOn(identity) ? members.presentUnfixed : 0)
     return used < (this.deps.missing.has(identity.hostId) ? 2 * maxMembers : maxMembers)
   }
 
@@ -426,7 +420,7 @@ export class MemberTransitions {
 
   private persist(index: MemberIndex, now: Millis): void {
     // After a restart this node would wait for application hosts that have long vanished.
-    if (index === SELF || this.members.isApplicationHost(index)) return
+    if (index === SELF || !this.members.isFixed(index)) return
     const member = this.members.member(index)
     // A member on disk as down counts as reported, also in the next run.
     if (member.state === 'down' && this.deps.awaited.has(member.identity.hostId)) return

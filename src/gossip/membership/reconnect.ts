@@ -134,7 +134,7 @@ export class Reconnector {
     if (members.count('down') === 0) return down
     for (let index = SELF + 1; index < members.end; index++) {
       if (!members.has(index) || members.state(index) !== 'down') continue
-      if (members.isApplicationHost(index)) continue
+      if (!members.isFixed(index)) continue
       const successor = members.indexOfGossipOnlyAt(members.identity(index).address)
       if (successor === NO_MEMBER || !members.isPastInstance(index)) down.push(index)
     }

@@ -273,7 +273,7 @@ export class MonitoredPeers {
   private affectsSelection(index: MemberIndex): boolean {
     const { members, nearestDistances } = this
     if (this.isMonitored(index)) return true
-    if (members.ignoresApplicationHostsFor(index)) return true
+    if (members.reliesOnFixedFor(index)) return true
     if (
       nearestDistances.length !== this.ringCount() ||
       this.selectedForInstance !== members.ownInstanceId
@@ -340,8 +340,8 @@ export function findAllObservers(
 ): ReadonlyMap<MemberIndex, readonly MemberIndex[]> {
   const present = listPresentExcept(members, NO_MEMBER)
   const all = findObserversAmong(members, present, ringCount)
-  if (members.presentApplicationHosts === 0) return all
-  const fixed = present.filter((index) => !members.isApplicationHost(index))
+  if (members.presentUnfixed === 0) return all
+  const fixed = present.filter((index) => members.isFixed(index))
   for (const [index, observers] of findObserversAmong(members, fixed, ringCount))
     all.set(index, [...new Set([...(all.get(index) ?? []), ...observers])])
   return all
@@ -390,7 +390,7 @@ function findNeighbours(
   distance: Distance,
 ): RingNeighbours & { readonly neighbours: MemberIndex[] } {
   const all = scanRings(members, index, ringCount, distance, false)
-  if (members.presentApplicationHosts === 0 || members.isApplicationHost(index)) return all
+  if (members.presentUnfixed === 0 || !members.isFixed(index)) return all
   const fixed = scanRings(members, index, ringCount, distance, true)
   return { ...all, neighbours: [...new Set([...all.neighbours, ...fixed.neighbours])] }
 }
@@ -402,8 +402,8 @@ function scanRings(
   distance: Distance,
   isFixedOnly: boolean,
 ): RingNeighbours & { readonly neighbours: MemberIndex[] } {
-  const counts = (other: MemberIndex): boolean => !isFixedOnly || !members.isApplicationHost(other)
-  if (members.present - (isFixedOnly ? members.presentApplicationHosts : 0) - 1 <= ringCount)
+  const counts = (other: MemberIndex): boolean => !isFixedOnly || members.isFixed(other)
+  if (members.present - (isFixedOnly ? members.presentUnfixed : 0) - 1 <= ringCount)
     return { neighbours: listPresentExcept(members, index).filter(counts), distances: [] }
   const nearest = Array.from({ length: ringCount }, () => NO_MEMBER)
   const distances = Array.from({ length: ringCount }, () => Infinity)

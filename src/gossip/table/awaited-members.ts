@@ -6,8 +6,9 @@
  * a limit.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
-import { isGossipOnly, type HostId, type Identity } from '../identity.js'
+import type { HostId, Identity } from '../identity.js'
 import type { PeerSearchView } from '../view.js'
+import { isExpectedBack } from '../role.js'
 
 /** The search ends once no further agent has appeared for this long. */
 export const PEER_SEARCH_MS: Millis = 5000
@@ -53,7 +54,7 @@ export class AwaitedMembers {
     if (this.hostIds.delete(member.hostId))
       this.deadline = Math.min(now + this.timeout, this.latestDeadline)
     // A member in a crash loop would otherwise hide an outage.
-    if (isGossipOnly(member) || this.lost.has(member.hostId)) return
+    if (!isExpectedBack(member) || this.lost.has(member.hostId)) return
     if (this.needsFirstContact) this.latestDeadline = now + MAX_TIMEOUTS * this.timeout
     if (this.needsFirstContact || this.isSearching(now))
       this.searchEndsAt = Math.min(now + PEER_SEARCH_MS, this.latestDeadline)

@@ -5,11 +5,12 @@
  */
 import type { Address, Millis } from '../../base/machine.js'
 import { MIN_VALID_WALL_TIME_MS, type WallTime } from './wall-time.js'
-import { isApplicationHost, type HostId, type Identity } from '../identity.js'
+import type { HostId, Identity } from '../identity.js'
 import type { Message } from '../wire/message.js'
 import type { Outbox } from '../outbox.js'
 import { NO_MEMBER, type MemberTable } from '../table/members.js'
 import type { ClockView } from '../view.js'
+import { isReliedOn } from '../role.js'
 
 /**
  * Clocks further apart than this count as skewed. A message may be queued for seconds, whereas NTP
@@ -285,7 +286,7 @@ export class ClusterClock {
   }
 
   private updateSkews(self: Identity): void {
-    const isFollower = isApplicationHost(self)
+    const isFollower = !isReliedOn(self)
     // Among many application hosts a follower seldom gets a sample, so it keeps its last one.
     for (const [hostId, { receivedAt }] of this.samples)
       if (this.now - receivedAt > CLOCK_SAMPLE_TTL_MS && !(isFollower && this.samples.size === 1))

@@ -102,7 +102,7 @@ export function chooseStartGeneration(
 function listGenerations(members: MemberTable, from: number): number[] {
   const generations: number[] = []
   for (let index = from; index < members.end; index++) {
-    if (members.has(index) && !members.isApplicationHost(index))
+    if (members.has(index) && members.isFixed(index))
       generations.push(members.identity(index).generation)
   }
   return generations

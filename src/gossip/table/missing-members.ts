@@ -5,7 +5,8 @@
  * because that member may still consider the departed node alive.
  */
 import { BoundedMap } from '../../base/bounded-map.js'
-import { isGossipOnly, type HostId, type Identity, type Incarnation } from '../identity.js'
+import type { HostId, Identity, Incarnation } from '../identity.js'
+import { isExpectedBack } from '../role.js'
 import { NO_MEMBER, type MemberTable } from './members.js'
 import type { UnverifiedMember } from './unverified-members.js'
 
@@ -42,7 +43,7 @@ export class MissingMembers {
   /** Adds a member that gossip reports as present. */
   addFromRumor(identity: Identity, incarnation: Incarnation): void {
     const { hostId, generation } = identity
-    if (isGossipOnly(identity)) return this.rumoredGossipOnly.set(hostId, true)
+    if (!isExpectedBack(identity)) return this.rumoredGossipOnly.set(hostId, true)
     const current = this.entries.get(hostId)
     if (current === undefined && this.entries.size >= MAX_RUMORED_MEMBERS) return
     if (current !== undefined && current.identity.generation >= generation) return

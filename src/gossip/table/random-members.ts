@@ -55,7 +55,7 @@ export function pickFixedMembers(
   const all: MemberIndex[] = []
   for (let index = SELF + 1; index < members.end; index++) {
     const isAlive = members.has(index) && members.state(index) === 'alive'
-    if (isAlive && index !== excluded && !members.isApplicationHost(index)) all.push(index)
+    if (isAlive && index !== excluded && members.isFixed(index)) all.push(index)
   }
   return random.sample(all, count)
 }

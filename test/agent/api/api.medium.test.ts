@@ -57,6 +57,7 @@ function createMember(
     generation: 100 + number,
     incarnation: 0,
     tokenCount: 16,
+    role: 'storing',
     phi: null,
     rtt: null,
     since: START_TIME_MS,

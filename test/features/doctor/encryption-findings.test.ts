@@ -29,6 +29,7 @@ function parseMember(spec: string): MemberView {
   const isDown = name.startsWith('!')
   return {
     ...{ hostId: name, name: name.replace('!', ''), ...location, ...health, observers: [] },
+    role: 'storing',
     ...{ facts: entries },
     ...{ liveness: isDown ? 'down' : 'up', self: false },
   }

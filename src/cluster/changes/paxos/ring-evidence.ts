@@ -38,8 +38,8 @@ export class RingEvidence {
   update(): void {
     const { outbox, peers } = this.deps
     for (const { hostId } of peers.listRecordHolders()) {
-      // It holds the record of either kind of ring.
-      if (peers.isApplicationHost(hostId)) continue
+      // An application host holds the record of either kind of ring.
+      if (!peers.isReliedOn(hostId)) continue
       if (peers.isEphemeral(hostId)) this.hasSeenEphemeralMember = true
       else this.hasSeenDurableMember = true
     }

@@ -9,6 +9,7 @@ import { command, joinMessages, msg, setting } from '../../../base/message.js'
 import { manualStep, type AdvisedRejection } from '../../../base/advice.js'
 import { NEVER, type Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
+import { entersRing } from '../../../gossip/role.js'
 import {
   getRemovedHosts,
   getJoiningNode,
@@ -112,8 +113,9 @@ export class JoinRule {
 
   /** Returns the requests that should be pending now. */
   evaluate(context: RuleContext): readonly ChangeRequest[] {
-    // It must not even replace a dead member whose name or address it has inherited.
-    if (this.deps.peers.isApplicationHost(this.self)) return []
+    // An application host must not even replace a dead member whose name or address it has inherited.
+    const identity = this.deps.peers.identity(this.self)
+    if (identity !== undefined && !entersRing(identity)) return []
     const isMember = findRingMember(context.record, this.self) !== undefined
     this.wasMember ||= isMember
     this.wakeAt = NEVER

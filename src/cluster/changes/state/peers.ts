@@ -21,8 +21,9 @@ import {
 import type { Address, Millis } from '../../../base/machine.js'
 import { readUtf8 } from '../../../base/utf8.js'
 import { findMetadataEntry, type MetadataSet } from '../../../gossip/wire/metadata-set.js'
-import { isApplicationHost, type HostId, type Identity } from '../../../gossip/identity.js'
+import type { HostId, Identity } from '../../../gossip/identity.js'
 import { isGone, type MemberState } from '../../../gossip/precedence.js'
+import { isReliedOn } from '../../../gossip/role.js'
 import { DowntimeTracker } from './downtime.js'
 import { LastAddresses } from './last-addresses.js'
 import { withCurrentNames } from '../../record/current-names.js'
@@ -402,12 +403,13 @@ export class Peers {
   /** Whether a node persists nothing, so that its host ID never returns after it stops. */
   isEphemeral(hostId: HostId): boolean {
     const entry = findMetadataEntry(this.members.getMetadata(hostId), EPHEMERAL_METADATA_KEY)
-    return entry !== undefined || this.ephemeral.has(hostId) || this.isApplicationHost(hostId)
+    return entry !== undefined || this.ephemeral.has(hostId) || !this.isReliedOn(hostId)
   }
 
-  isApplicationHost(hostId: HostId): boolean {
+  /** An unknown node counts as relied on. */
+  isReliedOn(hostId: HostId): boolean {
     const identity = this.identity(hostId)
-    return identity !== undefined && isApplicationHost(identity)
+    return identity === undefined || isReliedOn(identity)
   }
 
   /** Whether a node outside the ring has the setting `standby`. */

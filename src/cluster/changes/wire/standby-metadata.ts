@@ -12,14 +12,9 @@ export function encodeStandby(isIdle: boolean): Uint8Array {
 
 /** Whether a node stays outside the ring until an operator names it, or for ever. */
 export function isStandby(
-  {
-    hostId,
-    gone,
-    facts,
-    applicationHost,
-  }: Pick<MemberView, 'hostId' | 'gone' | 'facts' | 'applicationHost'>,
+  { hostId, gone, facts, role }: Pick<MemberView, 'hostId' | 'gone' | 'facts' | 'role'>,
   record: RingRecord,
 ): boolean {
   if (gone !== null || findNamedNode(record, hostId) !== undefined) return false
-  return applicationHost === true || findMetadataValue(facts, STANDBY_METADATA_KEY)?.[0] === 1
+  return role === 'application-host' || findMetadataValue(facts, STANDBY_METADATA_KEY)?.[0] === 1
 }

@@ -57,7 +57,15 @@ function createView(
     facts: [],
     observers: [],
   }
-  const status = { liveness: 'up', tokenCount: 1, phi: 0, rtt: 1, since: 0, version: 1 } as const
+  const status = {
+    liveness: 'up',
+    role: 'storing',
+    tokenCount: 1,
+    phi: 0,
+    rtt: 1,
+    since: 0,
+    version: 1,
+  } as const
   const members = [...peers].map(([i, state]) => {
     return { hostId: `${i}`, name: `${i}`, ...identity, ...status, ...state, self: false }
   })
