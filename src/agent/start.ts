@@ -51,7 +51,7 @@ import {
   checkBootstrapIsSafe,
   createEmptyDirectoryFinding,
   findMemberOfPreviousRing,
-} from './joining/bootstrap-guard.js'
+} from './joining/former-ring.js'
 import {
   checkStandby,
   checkBootstrapHasTokens,
@@ -76,7 +76,7 @@ import {
   type LocalPeers,
 } from './joining/local-discovery.js'
 import { readLocalIdentity } from './joining/local-identity.js'
-import { checkDefaultPort, checkNoRival } from './joining/lookalikes.js'
+import { checkDefaultPort, checkNoRival } from './joining/neighbours.js'
 import { LoadedFeatures } from './loaded-features.js'
 import { createLocalNode } from './local-node.js'
 import { resolveInternalAddress, splitValidAddress } from './net/advertised-address.js'

@@ -22,7 +22,7 @@ import { openKeyring } from '../agent/disk/keyring-file.js'
 import { checkStorageSettings } from '../agent/disk/storage-settings.js'
 import { OperatorError } from '../agent/failure.js'
 import { checkApiExposure } from '../agent/health/unauthenticated-api.js'
-import { checkBootstrapOffline } from '../agent/joining/bootstrap-guard.js'
+import { checkBootstrapOffline } from '../agent/joining/former-ring.js'
 import {
   checkStandby,
   checkBootstrapHasTokens,

@@ -24,7 +24,7 @@ import { readStaleDiskMarker } from '../../src/agent/disk/rows-directory.js'
 import {
   createEmptyDirectoryFinding,
   findMemberOfPreviousRing,
-} from '../../src/agent/joining/bootstrap-guard.js'
+} from '../../src/agent/joining/former-ring.js'
 import type { Agent } from '../../src/compose/agent.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'

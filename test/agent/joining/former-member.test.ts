@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
-import { findMemberOfPreviousRing } from '../../../src/agent/joining/bootstrap-guard.js'
+import { findMemberOfPreviousRing } from '../../../src/agent/joining/former-ring.js'
 import { freeAddress } from '../../harness/ports.js'
 
 async function startServer(): Promise<readonly [Server, string]> {

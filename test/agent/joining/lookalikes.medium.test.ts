@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { discoverLocalPeers } from '../../../src/agent/joining/local-discovery.js'
-import { checkDefaultPort } from '../../../src/agent/joining/lookalikes.js'
+import { checkDefaultPort } from '../../../src/agent/joining/neighbours.js'
 import { freeAddress } from '../../harness/ports.js'
 import { setUpAgentFixture } from '../agent-fixture.js'
 
