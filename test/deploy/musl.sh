@@ -28,18 +28,18 @@ if ! podman image exists localhost/$image; then
   import_image $image "$root"
 fi
 
-shell='sh' home=/opt/murmur-0.12.0-linux-x64
+shell='sh' home=/opt/murmur-0.13.0-linux-x64
 hosts "localhost/$image" --interactive --init
 check 'there is no Node, npm, Python or compiler' on 1 'for each in node npm python3 cc; do if command -v $each; then exit 1; fi; done'
 in=/release check 'the checksum matches' on 1 "$(doc_command docs/install.md 'grep musl')"
-in=/release on 1 "$(doc_command docs/install.md 'tar -xzf murmur-0.12.0-linux-x64.tar'); $(doc_command docs/install.md 'ln -sf /opt/murmur-0.12.0-linux-x64/')"
-check 'the glibc archive refers the user to the musl archive' fails_with 1 "$(doc_command docs/install.md 'murmur agent --new')" murmur-0.12.0-linux-x64-musl.tar.gz
+in=/release on 1 "$(doc_command docs/install.md 'tar -xzf murmur-0.13.0-linux-x64.tar'); $(doc_command docs/install.md 'ln -sf /opt/murmur-0.13.0-linux-x64/')"
+check 'the glibc archive refers the user to the musl archive' fails_with 1 "$(doc_command docs/install.md 'murmur agent --new')" murmur-0.13.0-linux-x64-musl.tar.gz
 check 'docs/install.md leads to three agents in one ring within five minutes' follow_install_guide \
-  "$(doc_command docs/install.md 'tar -xzf murmur-0.12.0-linux-x64-musl'); $(doc_command docs/install.md 'ln -sf /opt/murmur-0.12.0-linux-x64-musl')"
+  "$(doc_command docs/install.md 'tar -xzf murmur-0.13.0-linux-x64-musl'); $(doc_command docs/install.md 'ln -sf /opt/murmur-0.13.0-linux-x64-musl')"
 check 'a command under murmur lock gets its token and no LD_ variables' on 2 \
   'murmur lock nightly -- env >seen; grep "^MURMUR_TOKEN=[0-9]" seen; ! grep ^LD_ seen'
 check 'an agent keeps a row across a restart' row_survives_restart 1
-in=/release on 3 "$(doc_command docs/install.md 'tar -xzf murmur-0.12.0-linux-x64-musl'); $(doc_command docs/install.md 'ln -sf /opt/murmur-0.12.0-linux-x64-musl'); rm -f /etc/alpine-release"
+in=/release on 3 "$(doc_command docs/install.md 'tar -xzf murmur-0.13.0-linux-x64-musl'); $(doc_command docs/install.md 'ln -sf /opt/murmur-0.13.0-linux-x64-musl'); rm -f /etc/alpine-release"
 check 'an agent keeps a row on a musl system other than Alpine' row_survives_restart 3
 check 'the archive includes the licences of all bundled binaries' on 1 "cd $home-musl/lib; grep 'Node.js is licensed' LICENSE
   grep 'GNU GENERAL PUBLIC' *.libs/LICENSE; grep 'GCC RUNTIME LIBRARY' *.libs/LICENSE; grep 'Their source is' *.libs/LICENSE"
