@@ -18,7 +18,7 @@ import { Random } from '../../src/base/random.js'
 import { callAgent } from '../../src/cli/client/api.js'
 import { listLocalAgents } from '../../src/cli/client/local-agents.js'
 import { findFreeBasePort } from '../../src/features/local-cluster/cli/ports.js'
-import { ensureBuilt, LiveCluster, WITHOUT_KEY } from '../harness/live-cluster.js'
+import { ensureBuilt, LiveCluster } from '../harness/live-cluster.js'
 import { WorkloadClient } from '../harness/consistency/client.js'
 import { until } from '../harness/consistency/topology-steps.js'
 import { Ledger } from '../harness/consistency/ledger.js'
@@ -56,7 +56,6 @@ const MAX_ATTEMPTS = 5
 
 await ensureBuilt()
 const cluster = new LiveCluster(COMMAND_TIMEOUT_MS)
-cluster.env = WITHOUT_KEY
 const released = values.released ?? buildCommit(LAST_RELEASE)
 const builds = { old: resolve(released), new: cluster.program }
 type Build = keyof typeof builds

@@ -49,7 +49,7 @@ const READ_BATCH_ROWS = 500
 await ensureBuilt()
 const released = values.released ?? buildCommit(LAST_RELEASE)
 const cluster = new LiveCluster(COMMAND_TIMEOUT_MS)
-cluster.env = WITHOUT_KEY
+if (values.founder !== undefined) cluster.env = WITHOUT_KEY
 const founder = values.founder === undefined ? released : buildCommit(values.founder)
 const builds = { founder: resolve(founder), old: resolve(released), new: cluster.program }
 type Build = keyof typeof builds

@@ -12,13 +12,18 @@ import {
 import { buildAgentArguments } from '../../src/features/local-cluster/cli/process.js'
 import { FakeContext } from '../cli/fake-context.js'
 import { LiveCluster, WITHOUT_KEY } from '../harness/live-cluster.js'
+import { RELEASES } from './fixtures.js'
+
+/** From 0.12.0 on, local agents have the loopback key. */
+const FIRST_LEVEL_WITH_KEY = 14
 
 export class ArchivedCluster extends LiveCluster {
-  override env = WITHOUT_KEY
   private readonly agents: Agent[] = []
 
-  unpack(archive: string): void {
-    execFileSync('tar', ['xzf', `test/released/${archive}`, '-C', this.folder])
+  unpack(kind: 'data' | 'moving', build: string): void {
+    const { level = 0 } = RELEASES.find((each) => each.build === build) ?? {}
+    if (level < FIRST_LEVEL_WITH_KEY) this.env = WITHOUT_KEY
+    execFileSync('tar', ['xzf', `test/released/${kind}-${build}.tgz`, '-C', this.folder])
   }
 
   /** Starts agents as a user does. */

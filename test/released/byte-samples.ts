@@ -40,6 +40,10 @@ import { DigestReads } from '../../src/features/kv/core/requests/digest-reads.js
 import * as forwarding from '../../src/features/kv/core/requests/forwarding-codec.js'
 import * as requests from '../../src/features/kv/core/requests/request-codec.js'
 import { PREFILL_STATUS_METHOD } from '../../src/features/kv/core/streaming/prefill-peers.js'
+import {
+  SNAPSHOT_BARRIER_METHOD,
+  SNAPSHOT_ROWS_METHOD,
+} from '../../src/features/kv/core/streaming/snapshot-scans.js'
 import * as streaming from '../../src/features/kv/core/streaming/streaming-codec.js'
 import { STREAM_DIFFERENCES_METHOD } from '../../src/features/kv/core/streaming/streaming-source.js'
 import { FORGOTTEN_INCARNATION } from '../../src/gossip/table/forgotten.js'
@@ -141,6 +145,12 @@ const messages: Readonly<Record<string, Uint8Array | null | undefined>> = {
     corruptKeys: [key],
     rows: [{ key, value }],
   }),
+  'barrier hold': streaming.BarrierRequest.encode({ kind: 'hold', acceptsLostRows: true }),
+  'barrier release': streaming.BarrierRequest.encode({ kind: 'release', scanId: 300 }),
+  'barrier prepared': streaming.BarrierResponse.encode({ kind: 'prepared', refillMs: 300 }),
+  'barrier held': streaming.BarrierResponse.encode({ kind: 'held', scanId: 300 }),
+  'barrier released': streaming.BarrierResponse.encode({ kind: 'released', epoch: 300 }),
+  'snapshot request': streaming.encodeSnapshotRequest({ acceptsLostRows: true, scanId: 300 }),
   'relayed chunk': channels.encodeRelayedChunk({
     to: hostB,
     generation: 7,
@@ -163,6 +173,9 @@ const messages: Readonly<Record<string, Uint8Array | null | undefined>> = {
   ]),
   'rise of the fencing floor': encodeChangeRequests([
     createChangeRequest(hostA, 300, time, { kind: 'raiseFloor', time }),
+  ]),
+  'end of all holds': encodeChangeRequests([
+    createChangeRequest(hostA, 300, time, { kind: 'endHolds', above: time, cutoff: time + 1 }),
   ]),
   'idle standby agent': encodeStandby(true),
   'standby agent that may replace its former instance': encodeStandby(false),
@@ -320,6 +333,7 @@ export const byteSamples: Readonly<Record<string, string>> = {
   ...texts,
   'RPC methods': methods.join(' '),
   'RPC methods of level 9': [stops.CONFIRM_METHOD, stops.PING_METHOD, HINT_NOTICE_METHOD].join(' '),
+  'RPC methods of a snapshot': [SNAPSHOT_BARRIER_METHOD, SNAPSHOT_ROWS_METHOD].join(' '),
   'RPC methods that test a link': [ECHO_METHOD, PING_METHOD.toString()].join(' '),
   'incarnation of a forgotten member': String(FORGOTTEN_INCARNATION),
   'record size limit': String(MAX_RECORD_BYTES),

@@ -44,7 +44,7 @@ const VIEWS = [
   ...['nodetool status', 'nodetool failuredetector', 'tag list', 'services', 'keyspace list'],
   ...['config get', 'config get app.schema', 'key status', 'locks', 'explain lock nightly'],
   ...['kv get shop alice', 'kv replicas shop alice', 'kv verify shop rows.csv'],
-  ...['cluster join-token', 'plan ownership', 'rebalance --dry-run'],
+  ...['kv top --seconds 1', 'cluster join-token', 'plan ownership', 'rebalance --dry-run'],
   ...['reweight n2 2 --dry-run', 'decommission n3 --force --dry-run'],
 ]
 

@@ -28,6 +28,7 @@ const LEVEL_NAMES: Readonly<Record<number, string>> = {
   11: 'eleven',
   12: 'twelve',
   13: 'thirteen',
+  14: 'fourteen',
 }
 /** The longest wait for replicas that the API accepts. */
 const READ_TIMEOUT_MS = 30_000
@@ -82,7 +83,7 @@ describe.each(RELEASES)('the data directories of $build', ({ build, level }) => 
   let client: Client
 
   beforeAll(async () => {
-    cluster.unpack(`data-${build}.tgz`)
+    cluster.unpack('data', build)
     await start('n3', 'n4')
     // The stored flags put the Consul API on a random port. The test needs a known one for n1.
     const layout = join(cluster.dir, 'cluster.json')
@@ -171,7 +172,7 @@ test.each(INTERRUPTED_MOVEMENTS)(
   async ({ build, command, stage }) => {
     const cluster = new ArchivedCluster()
     try {
-      cluster.unpack(`moving-${build}.tgz`)
+      cluster.unpack('moving', build)
       const stopped = await openStoppedNode(join(cluster.dir, 'n1/data'))
       await stopped.close()
       expect(stopped.record.record.moves).toMatchObject([{ stage }])

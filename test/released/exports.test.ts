@@ -1,6 +1,6 @@
 /** Every value in the last release's library reference is still exported. The type check covers the types. */
 import { expect, test } from '@jest/globals'
-import * as released from './exports-635e3acf7.js'
+import * as released from './exports-81d04116d.js'
 
 test('the package defines every value that the last release documented', () => {
   const entries = Object.entries<unknown>(released)

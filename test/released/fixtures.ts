@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import type { JoiningNode } from '../../src/cluster/change-request.js'
 
-/** Version 0.11.0. Checks of mixed-version clusters run it beside this build. */
-export const LAST_RELEASE = '635e3acf7'
+/** Version 0.12.0. Checks of mixed-version clusters run it beside this build. */
+export const LAST_RELEASE = '81d04116d'
 
 /** The releases, oldest first, each with the highest feature level that it supports. */
 export const RELEASES = [
@@ -22,6 +22,7 @@ export const RELEASES = [
   { build: 'e2ec3faa9', level: 11 },
   { build: 'c387a2ddc', level: 12 },
   { build: '635e3acf7', level: 13 },
+  { build: '81d04116d', level: 14 },
 ] as const
 
 export function readFixture(name: string): string {
@@ -103,4 +104,5 @@ export const INTERRUPTED_MOVEMENTS = [
   { build: 'e2ec3faa9', command: ['local', 'add'], stage: 'prepare' },
   { build: 'c387a2ddc', command: ['local', 'add'], stage: 'read-new' },
   { build: '635e3acf7', command: ['local', 'add'], stage: 'prepare' },
+  { build: '81d04116d', command: ['local', 'add'], stage: 'read-new' },
 ] as const

@@ -23,7 +23,7 @@ import { createAllAcks, hostIdFor, createJoiningNode } from '../cluster/fixture.
 import { toHex, type PlannerCall, type PlannerHistory, type PlannerStep } from './fixtures.js'
 import { replayCall } from './planner-replay.js'
 
-const HISTORIES = 61
+const HISTORIES = 64
 const STEPS_PER_HISTORY = 70
 const MAX_INPUT_BYTES = 65_536
 /** In thousandths. The first is out of range. */
@@ -131,6 +131,15 @@ function removeBesideJoin(...joiners: readonly string[]): OpeningStep[] {
     ...COMPLETION,
     ...COMPLETION,
   ]
+}
+
+function removeAndDecommission(name: string): OpeningStep {
+  const hostId = hostIdFor(name)
+  const changes: RingChange[] = [
+    { kind: 'remove', hostIds: [hostId], loseData: false },
+    { kind: 'leave', hostId, force: false },
+  ]
+  return { kind: 'together', changes }
 }
 
 /** The lock voter n1 dies in an exchange of other members, whose joining nodes serve reads. */
@@ -370,6 +379,23 @@ const OPENINGS: Readonly<Record<number, readonly OpeningStep[]>> = {
     { kind: 'configure', name: 'rebalanceTarget', value: '1.02' },
     { kind: 'configure', name: 'rebalanceTarget', value: '' },
   ],
+  62: [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+    { kind: 'leave', hostId: hostIdFor('n5'), force: false },
+    ...completeWhileDown('n2', 'n3'),
+    ...completeWhileDown('n2', 'n3'),
+    ...COMPLETION,
+  ],
+  63: [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+    ...['n1', 'n2', 'n3'].flatMap((name) => [removeAndDecommission(name), ...COMPLETION]),
+  ],
+  64: [
+    { kind: 'endHolds', above: FLOOR, cutoff: FLOOR + 5 },
+    { kind: 'endHolds', above: FLOOR + 9, cutoff: FLOOR + 9 },
+    ...COMPLETION,
+    { kind: 'endHolds', above: FLOOR, cutoff: FLOOR + 20 },
+  ],
 }
 
 /** Nodes that acknowledge nothing, by seed: a replaced node and most of the other datacenter. */
@@ -404,6 +430,7 @@ const LAYOUTS: Readonly<Record<number, Readonly<Record<string, number>>>> = {
   56: { 'dc1/a': 3 },
   59: { 'dc1/a': 4 },
   60: { 'dc1/a': 3 },
+  62: { 'dc1/a': 5 },
 }
 
 function encodeInputs(inputs: PlannerInputs): string {

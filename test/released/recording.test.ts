@@ -119,6 +119,16 @@ const LEVEL_13_RECORDING = {
   bootstrapStep: 34,
   traceHash: 'a871d3446b396aa8',
 }
+const LEVEL_14_RECORDING = {
+  file: 'test/released/recording-81d04116d.rec',
+  release: '0.12.0',
+  hostId: 'aa7aadd4-ae1e-4c14-9547-c0ebc8c714a3',
+  began: '2027-01-05T22:12:14.316Z',
+  steps: 81,
+  receivedMessages: 31,
+  bootstrapStep: 35,
+  traceHash: '378797be326e2575',
+}
 const RECORDINGS = [
   LEVEL_4_RECORDING,
   LEVEL_5_RECORDING,
@@ -131,6 +141,7 @@ const RECORDINGS = [
   LEVEL_11_RECORDING,
   LEVEL_12_RECORDING,
   LEVEL_13_RECORDING,
+  LEVEL_14_RECORDING,
 ]
 
 async function replay(

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { Client } from '../../src/client/client.js'
-import { ensureBuilt, freeBasePort, LiveCluster, WITHOUT_KEY } from '../harness/live-cluster.js'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
 import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
 import { until } from '../harness/until.js'
 
@@ -20,7 +20,6 @@ const FAILING_DISK = `
   require('node:module').syncBuiltinESMExports()`
 
 const cluster = new LiveCluster()
-cluster.env = WITHOUT_KEY
 const builds = { old: '', new: cluster.program }
 
 function murmur(build: keyof typeof builds, ...args: string[]) {
@@ -50,7 +49,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.close())
 
-test(`the commands and agents of ${LAST_RELEASE} and of this build save a snapshot that yields with --partial, and otherwise fail if either is new`, async () => {
+test(`the commands and agents of ${LAST_RELEASE} and of this build save a snapshot that yields with --partial, and otherwise fail`, async () => {
   const client = new Client({ agents: cluster.url('n2') })
   const writeRows = async (): Promise<void> => {
     for (const key of KEYS) await client.put('shop', key, VALUE, { level: 'ALL', timeout: 30_000 })
@@ -76,11 +75,9 @@ test(`the commands and agents of ${LAST_RELEASE} and of this build save a snapsh
       cluster.url(agent),
     ),
   )
-  const strictSaves = pairings
-    .slice(1)
-    .map(([build, agent]) =>
-      murmur(build, 'snapshot', 'save', 'strict', '--api', cluster.url(agent)),
-    )
+  const strictSaves = pairings.map(([build, agent]) =>
+    murmur(build, 'snapshot', 'save', 'strict', '--api', cluster.url(agent)),
+  )
   await until(async () => {
     await writeRows()
     const log = readFileSync(join(cluster.dir, 'n2/log/err'), 'utf8')
@@ -101,14 +98,13 @@ test(`the commands and agents of ${LAST_RELEASE} and of this build save a snapsh
 
   const results = await Promise.all(saves)
   expect(results).toMatchObject([{ code: 0 }, { code: 0 }, { code: 0 }, { code: 0 }])
-  expect(await Promise.all(strictSaves)).toMatchObject([{ code: 1 }, { code: 1 }, { code: 1 }])
+  expect(await Promise.all(strictSaves)).toMatchObject(pairings.map(() => ({ code: 1 })))
   expect(results.at(-1)?.err).toContain('n2')
   for (const pairing of pairings) {
     const file = gunzipSync(readFileSync(join(cluster.folder, pairing.join('-'))))
     const lines = file.toString().trimEnd().split('\n')
     expect(lines[KEYS.length + 1]?.trim()).toBe(`{"rows":${KEYS.length}}`)
     const { out } = await murmur('new', 'snapshot', 'list', '--json', pairing.join('-'))
-    const isRecorded = pairing[0] === 'new' || pairing[1] === 'n2'
-    expect(JSON.parse(out)).toMatchObject([{ short: isRecorded ? ['shop'] : [] }])
+    expect(JSON.parse(out)).toMatchObject([{ short: ['shop'] }])
   }
 })

@@ -47,7 +47,7 @@ const LAST_COLUMNS: readonly string[] = [
   ...['ringFinalMs', 'ringCoverage', 'ringRequestsMs', 'ringRatifiedMs', 'ringEpochs'],
   ...['ringProposers', 'ringProposals', 'ringCompeting', 'ringBytes', 'ringMovedPercent'],
   ...['ringMinimumPercent', 'ringFullestBeforePercent', 'ringFullestAfterPercent'],
-  ...['size', 'ringLostQuorumPercent', 'ringLostPercent'],
+  ...['size', 'ringLostQuorumPercent', 'ringLostPercent', 'totalMessages', 'totalBytes'],
 ]
 
 /** @param settings the names that `--set` gives, in its order */
