@@ -3,7 +3,6 @@
  * rumor is encoded as one byte, to make capacity easy to count.
  */
 import { describe, expect, test } from '@jest/globals'
-import { serialize } from 'node:v8'
 import fc from 'fast-check'
 import { Writer } from '../../src/base/bytes.js'
 import {
@@ -75,7 +74,9 @@ describe('a rumor', () => {
       for (let member = 1; member <= 10; member++) rumors.spread(member, RUMOR_CONTENT.metadata)
       fillDatagram(rumors, 2)
     }
-    expect(serialize(rumors).length).toBeLessThan(1500)
+    // Without compaction, each round would leave two stale entries.
+    expect(rumors.size).toBe(10)
+    expect(rumors.entryCount).toBeLessThan(400)
   })
 
   test('resets its send count when the member is updated again', () => {
