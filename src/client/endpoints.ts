@@ -32,8 +32,8 @@ export function findApiEndpoint(
 }
 
 /**
- * Whether a discovered URL is plain HTTP. That is only a guess, because older agents do not
- * advertise HTTPS. Callers send an API token there only after a request without one has succeeded.
+ * Whether a discovered URL is plain HTTP. No certificate then shows that an agent still listens
+ * there, so callers send an API token there only after a request without one has succeeded.
  */
 export function isPlainHttp(url: string): boolean {
   return url.startsWith('http:')

@@ -133,7 +133,7 @@ const EncodedChange = union({
   raiseFloor: { time: count },
   /**
    * Ends all holds of locks, and raises the fencing floor to `cutoff`, unless an earlier cutoff is at
-   * least `above`. Requested automatically before another ring dissolves. Needs feature level 14.
+   * least `above`. Requested automatically before another ring dissolves.
    */
   endHolds: { above: count, cutoff: count },
 })

@@ -22,11 +22,11 @@ const CHANGES = {
 type Kind = keyof typeof CHANGES
 
 /** @param submitted in the order of submission */
-function sort(submitted: readonly Kind[], features = 13): string[] {
+function sort(submitted: readonly Kind[]): string[] {
   const requests = submitted.map((kind, i) =>
     createChangeRequest(hostIdFor('n1'), 1, i, CHANGES[kind]),
   )
-  return sortRequests(requests.toReversed(), { features }).map(({ change }) => change.kind)
+  return sortRequests(requests.toReversed()).map(({ change }) => change.kind)
 }
 
 test('removals and replacements precede earlier joins and decommissions', () => {
@@ -47,9 +47,8 @@ test("a removal stays behind its node's decommission, and the joins that it may 
   expect(sort(['join', 'leave', 'removeLeaving'])).toEqual(['join', 'leave', 'remove'])
 })
 
-test("from level 14, a node's decommission precedes its removal, whichever was requested first", () => {
+test("a node's decommission precedes its removal, whichever was requested first", () => {
   const submitted = ['removeLeaving', 'join', 'remove', 'leave'] as const
-  expect(sort(submitted, 13)).toEqual(['remove', 'remove', 'join', 'leave'])
-  expect(sort(submitted, 14)).toEqual(['leave', 'remove', 'remove', 'join'])
-  expect(sort(['join', 'leave', 'remove'], 14)).toEqual(['remove', 'join', 'leave'])
+  expect(sort(submitted)).toEqual(['leave', 'remove', 'remove', 'join'])
+  expect(sort(['join', 'leave', 'remove'])).toEqual(['remove', 'join', 'leave'])
 })

@@ -1,4 +1,4 @@
-/** Builds the ring records that releases before 0.11.0 left on disk. */
+/** Builds the ring records that releases before 0.12.0 left on disk. */
 import { assertDefined } from '../../src/base/assert.js'
 import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'

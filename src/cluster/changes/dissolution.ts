@@ -17,7 +17,6 @@ import type { SeedList } from '../../gossip/membership/seeds.js'
 import { WIRE_NUMBER_LIMIT } from '../../gossip/wire/member-update.js'
 import { DEFAULT_LOCK_TTL_MS } from '../lock-durations.js'
 import { NO_DIGEST, type RecordDigest } from '../record/digest.js'
-import { hasFeature } from '../record/features.js'
 import { getRingVoters, majority, type RingRecord } from '../record/record.js'
 import type { ChangeRequests } from './requests/requests.js'
 import type { RecordLog } from './state/log.js'
@@ -190,8 +189,7 @@ export class RingDissolution {
   private findDissolvableRecord(): RingRecord | undefined {
     const { log, learner, peers } = this.deps
     const record = log.current?.record
-    if (record === undefined || learner.isBehind || !hasFeature(record.features, 'dissolution'))
-      return undefined
+    if (record === undefined || learner.isBehind) return undefined
     const nodes = [{ hostId: this.self }, ...record.members, ...peers.listRecordHolders()]
     return nodes.every(({ hostId }) => peers.isEphemeral(hostId)) ? record : undefined
   }

@@ -1,8 +1,6 @@
 /** Application hosts come and go unattended, and do the members no harm. */
 import { expect, test } from '@jest/globals'
 import { injectFault } from '../../../simulations/engine/fault.js'
-import { checkRingLevel } from '../../../src/agent/joining/application-host.js'
-import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { at } from '../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { findStopObjections } from '../../../src/reports/stop-safety.js'
@@ -129,10 +127,4 @@ test("a failing host is not given as a reason against a member's stop", () => {
   expect(world.until(() => isSeenAs('suspect', at(webHosts, 0), [member]), 10_000)).toBeDefined()
   expect(before).not.toEqual([])
   expect(listObjections()).toEqual(before)
-})
-
-test('a host must stop at a ring whose members may be of the last release', () => {
-  const record = getRingRecord(at(startRingWithHosts(8, 1).webHosts, 0))
-  expect(checkRingLevel(record)).toBeUndefined()
-  expect(checkRingLevel({ ...record, features: BASE_FEATURE_LEVEL })?.code).toBe('standby.level')
 })

@@ -1,7 +1,6 @@
 /** Which rings of ephemeral nodes dissolve when they meet, and which must not. */
 import { expect, test } from '@jest/globals'
 import { WORK_STOP_MS } from '../../../src/cluster/lock-durations.js'
-import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { Node } from '../../../src/node/node.js'
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { World } from '../../../simulations/engine/world.js'
@@ -17,7 +16,7 @@ import {
 
 /**
  * Adds the hosts of two rings, which cannot reach each other. The first host of each bootstraps it.
- * A name that ends with `disk` has one, and one that ends with `old` runs the previous release.
+ * A name that ends with `disk` has one.
  * One that begins with `web` is an application host.
  */
 function createRings(olderNames: readonly string[], youngerNames: readonly string[]) {
@@ -31,7 +30,6 @@ function createRings(olderNames: readonly string[], youngerNames: readonly strin
           ephemeral: !name.endsWith('disk'),
           standby: name.startsWith('web'),
           lockTtl: 5000,
-          ...(name.endsWith('old') && { features: BASE_FEATURE_LEVEL }),
         },
         now,
       ),
@@ -123,8 +121,6 @@ test('a ring that has granted nothing dissolves without ending the holds of the 
 test.each([
   { situation: 'the older has a disk', older: ['a', 'b', 'a-disk'], younger: ['x'] },
   { situation: 'the younger has a disk', older: ['a'], younger: ['x', 'y', 'x-disk'] },
-  { situation: 'the older has level 13', older: ['a-old'], younger: ['x'] },
-  { situation: 'the younger has level 13', older: ['a'], younger: ['x-old'] },
 ])('both rings keep their holds if $situation, even on a dead member', (names) => {
   const { world } = splitWithHolders(names.older, names.younger)
   for (const host of world.hosts) if (host.name.endsWith('disk')) world.crash(host)

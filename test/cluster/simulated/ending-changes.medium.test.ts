@@ -14,7 +14,7 @@ import {
   NO_AUTHOR,
 } from '../../../src/cluster/change-request.js'
 import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { Node } from '../../../src/node/node.js'
 import { findChangeState } from '../../../src/reports/change-state.js'
 import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
@@ -99,8 +99,8 @@ function createRing(racks = FIVE_NODES, initialLevel = MAX_FEATURE_LEVEL) {
 }
 
 describe('a rack dies while another node is decommissioned', () => {
-  function createOutage(level?: number) {
-    const ring = createRing(FIVE_NODES, level)
+  function createOutage() {
+    const ring = createRing()
     const { id } = ring.decommission('n1')
     ring.world.run(5000)
     ring.crash('n2', 'n5')
@@ -138,12 +138,6 @@ describe('a rack dies while another node is decommissioned', () => {
     request({ kind: 'cancel', id, dry: false })
     world.run(DETECTION_MS)
     expect(members()).toEqual(['n1', 'n2', 'n3', 'n4', 'n5'])
-  })
-
-  test('at level 13 it completes, as in the previous release', () => {
-    const { world, members } = createOutage(13)
-    world.run(2 * STREAM_MS)
-    expect(members()).toEqual(['n2', 'n3', 'n4', 'n5'])
   })
 })
 
@@ -243,7 +237,7 @@ describe('an upgrade of the level while exchanges for older agents wait', () => 
 
   /** The exchanges wait for their batch to close, which the caller brings about. */
   function createQueue() {
-    const ring = createRing(['r1', 'r2', 'r3'], 13)
+    const ring = createRing(['r1', 'r2', 'r3'], BASE_FEATURE_LEVEL)
     const setWindow = (value: string) =>
       ring.request({ kind: 'configure', name: 'batchWindow', value, dry: false })
     setWindow('3600')
@@ -272,7 +266,7 @@ describe('an upgrade of the level while exchanges for older agents wait', () => 
     })
     expect(request(UPGRADE)).toMatchObject({ accepted: true, steps })
     world.run(DETECTION_MS)
-    expect(getLevel()).toBe(13)
+    expect(getLevel()).toBe(BASE_FEATURE_LEVEL)
     setWindow('')
     world.run(4 * STREAM_MS)
     expect([members(), getLevel()]).toEqual([['n3', 's1', 's2'], MAX_FEATURE_LEVEL])
@@ -280,7 +274,7 @@ describe('an upgrade of the level while exchanges for older agents wait', () => 
 
   test.each([
     { cancelled: 'the exchanges', level: MAX_FEATURE_LEVEL },
-    { cancelled: 'the upgrade', level: 13 },
+    { cancelled: 'the upgrade', level: BASE_FEATURE_LEVEL },
   ])('the wait ends if an operator cancels $cancelled', ({ cancelled, level }) => {
     const { world, request, ids, view, setWindow, getLevel } = createQueue()
     const upgrade = request(UPGRADE)

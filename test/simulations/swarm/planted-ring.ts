@@ -336,8 +336,8 @@ export const ringBugs: readonly PlantedBug[] = [
     seed: 154,
     scenarioFilter: leavesNodesDead,
     file: 'cluster/plan/barriers.ts',
-    right: `if (!hasFeature(record.features, 'liveRingMajority')) return undefined`,
-    wrong: `if (hasFeature(record.features, 'liveRingMajority')) return undefined`,
+    right: `const missing = findMissingVoters(getRingVoters(next), isDown)`,
+    wrong: `const missing = findMissingVoters(getRingVoters(next), () => false)`,
   },
   {
     bug: 'a change starts although it needs a dead node',

@@ -4,7 +4,6 @@
  */
 import type { Millis } from '../../../../src/base/machine.js'
 import { digestHex, type RecordDigest } from '../../../../src/cluster/record/digest.js'
-import { hasFeature } from '../../../../src/cluster/record/features.js'
 import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
 import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.js'
 import type { HostId } from '../../../../src/gossip/identity.js'
@@ -39,11 +38,9 @@ export class VoterMajorityCheck {
     const hasMajority = (voters: readonly HostId[]): boolean =>
       voters.filter((hostId) => !dead.includes(hostId)).length >= majority(voters.length)
     if (hasMajority(after) || !hasMajority(before)) return
-    if (hasFeature(parent.features, 'liveRingMajority'))
-      context.reportClusterViolations('ring voters', [
-        `epoch ${record.epoch} costs the voters their live majority`,
-      ])
-    else context.exemptions.allow('below level 14, a movement can cost the voters their majority')
+    context.reportClusterViolations('ring voters', [
+      `epoch ${record.epoch} costs the voters their live majority`,
+    ])
   }
 
   private listKnownDeaths(voters: readonly HostId[], knownBy: Millis): HostId[] {

@@ -48,7 +48,7 @@ function splitIntoChunks(bytes: Buffer, random: Random): Readable {
 }
 
 function save(chunks: AsyncIterable<Uint8Array>, output: Buffer[]) {
-  return encodeSnapshot(chunks, (block) => Promise.resolve(void output.push(block)), true)
+  return encodeSnapshot(chunks, (block) => Promise.resolve(void output.push(block)))
 }
 
 /** Reads a snapshot from a pipe, where nothing can be verified in advance. */

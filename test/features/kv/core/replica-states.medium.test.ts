@@ -443,8 +443,6 @@ test('a replica stays slow without clients, is still a source, and serves again 
 
 test('of two replicas, the one that has lost rows does not make the other delete them', async () => {
   const cluster = await startWithRowServices({ dc1: 2 }, { dc1: 2 })
-  // From level 14, a tie keeps the row whatever the watermarks say.
-  cluster.setRecords({ ...cluster.ring, record: { ...cluster.ring.record, features: 13 } })
   publishCleanup(cluster)
   const rows = createRows(cluster, 1)
   await storeRows(cluster, ['n2'], rows)

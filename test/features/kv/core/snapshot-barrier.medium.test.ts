@@ -4,7 +4,6 @@ import { assertDefined, at } from '../../../../src/base/assert.js'
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
 import { Random } from '../../../../src/base/random.js'
 import { readUtf8 } from '../../../../src/base/utf8.js'
-import { BASE_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
 import { MAX_ACK_HOLD_MS } from '../../../../src/features/kv/core/requests/ack-gate.js'
 import { decodeRowEntry } from '../../../../src/features/kv/core/row.js'
@@ -19,21 +18,14 @@ import { describeResult } from './data-cluster/clients.js'
 import { NO_LOSS, RandomConditions, STEADY_CONDITIONS } from './data-cluster/conditions.js'
 import type { DataCluster } from './data-cluster/data-cluster.js'
 import { nameOf } from './data-cluster/gossip.js'
-import { atLevel, startWithRowServices, type CountByDatacenter } from './data-cluster/layouts.js'
+import { finish } from './data-cluster/finish.js'
+import { startWithRowServices, type CountByDatacenter } from './data-cluster/layouts.js'
 import { changeRing, joinNodes } from './data-cluster/movements.js'
 
 const DEFAULT_WRITE_TIMEOUT_MS = 2000
 
 function startCluster(sizes: CountByDatacenter, factors: CountByDatacenter, seed = 1) {
   return startWithRowServices(sizes, factors, {}, new RandomConditions(seed, NO_LOSS))
-}
-
-async function finish<T>(cluster: DataCluster, work: Promise<T>): Promise<T> {
-  let hasEnded = false
-  const ending = work.finally(() => (hasEnded = true))
-  ending.catch(() => undefined)
-  expect(await cluster.runUntil(() => hasEnded)).toBe(true)
-  return ending
 }
 
 /** Half of the movers write single rows, and half write batches. */
@@ -237,14 +229,7 @@ test('a corrupt row is saved from its other replicas, and the rows after it keep
   expect([await finish(cluster, countValues()), disk.isCorrupt(firstKey)]).toEqual([6, false])
 })
 
-test('at the previous level, a snapshot holds nothing and is not of one point in time', async () => {
-  const cluster = await startCluster({ dc1: 3 }, { dc1: 3 })
-  cluster.setRecords(atLevel(cluster.ring, BASE_FEATURE_LEVEL))
-  expect(await finish(cluster, save(cluster))).toMatchObject({ ...COMPLETE, isPointInTime: false })
-  expect(cluster.network.calls.map(({ method }) => method)).not.toContain(SNAPSHOT_BARRIER_METHOD)
-})
-
-test('the same holds if one node has another engine', async () => {
+test('a snapshot holds nothing and is not of one point in time if one node has another engine', async () => {
   const builtIn = new RandomConditions(1, NO_LOSS)
   const cluster = await startWithRowServices(
     { dc1: 3 },

@@ -1,24 +1,17 @@
 /** Tests which nodes a cluster snapshot reads from. */
 import { expect, jest, test } from '@jest/globals'
-import { BASE_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
 import { CorruptRowError } from '../../../../src/base/storage.js'
 import { hostIdFor } from '../../../cluster/fixture.js'
 import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
 import type { DataCluster } from './data-cluster/data-cluster.js'
+import { finish } from './data-cluster/finish.js'
 import { nameOf, START_TIME } from './data-cluster/gossip.js'
-import { atLevel, startWithRowServices, type CountByDatacenter } from './data-cluster/layouts.js'
+import { startWithRowServices } from './data-cluster/layouts.js'
 import { filterReplicated } from './data-cluster/movements.js'
 import { createRows } from './memory-fixtures.js'
 
-/** The level has no barrier, so a plan takes no time. */
-async function startCluster(sizes: CountByDatacenter, factors: CountByDatacenter) {
-  const cluster = await startWithRowServices(sizes, factors)
-  cluster.setRecords(atLevel(cluster.ring, BASE_FEATURE_LEVEL))
-  return cluster
-}
-
 async function plan(cluster: DataCluster, isPartial = false) {
-  const planned = await cluster.getNode('n1').services.snapshots.open(isPartial)
+  const planned = await finish(cluster, cluster.getNode('n1').services.snapshots.open(isPartial))
   return { readable: planned.readable.map(nameOf).sort(), short: planned.incompleteKeyspaces }
 }
 
@@ -45,7 +38,7 @@ test.each<[string, CoverageOptions, string, string[]]>([
 ])(
   'a snapshot %s',
   async (_, { isLocalDiskStale, unusableDisk, down, isPartial }, readable, short) => {
-    const cluster = await startCluster({ dc1: 3 }, { dc1: 3 })
+    const cluster = await startWithRowServices({ dc1: 3 }, { dc1: 3 })
     if (down !== undefined) cluster.markDown(down)
     Object.defineProperties(cluster.getNode('n1').membership, {
       trusted: { value: isLocalDiskStale !== true },
@@ -67,7 +60,7 @@ async function listGaps(cluster: DataCluster, names: readonly string[]): Promise
 }
 
 test('a snapshot is marked for every set of down nodes that alone could acknowledge a write', async () => {
-  const cluster = await startCluster({ dc0: 1, dc1: 3, dc2: 2 }, { dc1: 3, dc2: 2 })
+  const cluster = await startWithRowServices({ dc0: 1, dc1: 3, dc2: 2 }, { dc1: 3, dc2: 2 })
   const replicas = ['n2', 'n3', 'n4', 'n5', 'n6']
   for (let subset = 0; subset < 2 ** replicas.length; subset++) {
     const down = replicas.filter((_, i) => (subset >> i) % 2 === 1)
@@ -81,7 +74,7 @@ test('a snapshot is marked for every set of down nodes that alone could acknowle
 })
 
 test('a snapshot is marked if a row is corrupt on the only replica in its datacenter', async () => {
-  const cluster = await startCluster({ dc1: 2, dc2: 1 }, { dc1: 2, dc2: 1 })
+  const cluster = await startWithRowServices({ dc1: 2, dc2: 1 }, { dc1: 2, dc2: 1 })
   const { storage, store } = cluster.getNode('n3')
   await store.readWatermarks()
   jest.spyOn(storage, 'scan').mockImplementationOnce(() => {
@@ -91,7 +84,7 @@ test('a snapshot is marked if a row is corrupt on the only replica in its datace
 })
 
 test('a snapshot is marked if any range lacks a local quorum, wherever it lies on the ring', async () => {
-  const cluster = await startCluster({ dc1: 3, dc2: 5 }, { dc1: 3, dc2: 3 })
+  const cluster = await startWithRowServices({ dc1: 3, dc2: 5 }, { dc1: 3, dc2: 3 })
   const rows = createRows(200, 1, 1, cluster.keyspace)
   const dc2 = cluster.names.slice(3)
   const owned = new Map(dc2.map((name) => [name, filterReplicated(cluster, name, rows)]))

@@ -17,6 +17,7 @@ import { scanPastCorruptRows } from '../../../../src/features/kv/core/corrupt-ro
 import { AckGate } from '../../../../src/features/kv/core/requests/ack-gate.js'
 import { SnapshotScans } from '../../../../src/features/kv/core/streaming/snapshot-scans.js'
 import { Snapshots } from '../../../../src/features/kv/core/streaming/snapshots.js'
+import { BarrierResponse } from '../../../../src/features/kv/core/streaming/streaming-codec.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
 import { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
 import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
@@ -35,12 +36,9 @@ import {
 } from '../../../../src/features/kv/core/store/repair-watermarks.js'
 import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
-import { BASE_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
-import { atLevel } from './data-cluster/layouts.js'
 import { VirtualTime } from '../../../harness/virtual-time.js'
 
-/** The barrier has its own tests. */
-const ring = atLevel(withKeyspace(bootstrapRing('n1', 'n2', 'n3')), BASE_FEATURE_LEVEL)
+const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
 const SHOP = getKeyspaceLabel(assertDefined(ring.record.keyspaces[0], 'a keyspace'))
 const ids = ['n1', 'n2', 'n3'].map(hostIdFor)
 const rateLimiter = new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() })
@@ -114,7 +112,8 @@ function createSnapshotService(stores: readonly CorruptibleStorage[]): Snapshots
     createScans(assertDefined(stores[ids.indexOf(self)], 'a store'), createView(self))
   const rpc: Rpc = {
     serve: () => undefined,
-    ask: () => Promise.reject(new Error('unexpected request')),
+    // The barrier has its own tests, so the peers decline it.
+    ask: () => Promise.resolve(BarrierResponse.encode({ kind: 'unsupported' })),
     open: (to, method, body) => createNode(to).stream(method, body, new Uint8Array()),
     close: () => Promise.resolve(),
   }

@@ -1,16 +1,14 @@
 /** Tests the verdict on an old row that exactly half of its replicas have. */
 import { expect, test } from '@jest/globals'
-import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
 import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
 import { isTombstoneVersion } from '../../../../src/features/kv/core/version.js'
 import type { DataCluster } from './data-cluster/data-cluster.js'
 import { START_TIME } from './data-cluster/gossip.js'
-import { atLevel, startWithRowServices } from './data-cluster/layouts.js'
+import { startWithRowServices } from './data-cluster/layouts.js'
 
 /** Half of the replicas have the row, and the purge watermarks of all cover it. */
-async function startWithTie(replicas: number, level: number): Promise<DataCluster> {
+async function startWithTie(replicas: number): Promise<DataCluster> {
   const cluster = await startWithRowServices({ dc1: replicas }, { dc1: replicas })
-  cluster.setRecords(atLevel(cluster.ring, level))
   await cluster.storeVersion(cluster.names.slice(0, replicas / 2), 'apple', '0.80')
   const watermarks = { writeBarrier: START_TIME, purgeWatermark: START_TIME }
   for (const name of cluster.names)
@@ -36,15 +34,14 @@ async function countSavedRows(cluster: DataCluster): Promise<number> {
 }
 
 const CASES = [
-  { replicas: 2, level: MAX_FEATURE_LEVEL, value: '0.80' },
-  { replicas: 2, level: BASE_FEATURE_LEVEL, value: null },
-  { replicas: 4, level: MAX_FEATURE_LEVEL, value: null },
+  { replicas: 2, value: '0.80' },
+  { replicas: 4, value: null },
 ]
 
 test.each(CASES.flatMap((each) => ['a read', 'repair'].map((first) => ({ ...each, first }))))(
-  'with $replicas replicas at level $level, the row is $value if $first meets it first',
-  async ({ replicas, level, value, first }) => {
-    const cluster = await startWithTie(replicas, level)
+  'with $replicas replicas, the row is $value if $first meets it first',
+  async ({ replicas, value, first }) => {
+    const cluster = await startWithTie(replicas)
     expect(await countSavedRows(cluster)).toBe(value === null ? 0 : 1)
     const read = async () => (await cluster.request('get', 'ALL', 'apple')).outcome
     if (first === 'a read') expect(await read()).toBe(value === null ? null : 'refused')

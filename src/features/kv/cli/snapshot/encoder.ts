@@ -30,13 +30,11 @@ export interface SnapshotSummary {
 
 /**
  * @param write is given one block at a time
- * @param isPartial whether to accept a snapshot that says that it may lack rows
  * @throws {CommandFailure} if rows are missing
  */
 export async function encodeSnapshot(
   chunks: AsyncIterable<Uint8Array>,
   write: (block: Buffer) => Promise<void>,
-  isPartial = false,
 ): Promise<SnapshotSummary> {
   let writing = Promise.resolve()
   /** Returns once the previous block is written, so that the download continues meanwhile. */
@@ -51,12 +49,10 @@ export async function encodeSnapshot(
     let closingLines = Buffer.alloc(0)
     for await (const { kind, lines } of splitIntoBlocks(chunks)) {
       if (kind === 'header') header = tryParseJson(lines.toString())
-      if (kind === 'header' && !isPartial) assertComplete({ short: listShort(header), yielded: [] })
       if (kind === 'closing') closingLines = Buffer.from(lines)
       else await startBlock(lines)
     }
     const summary = summarize(header, closingLines.toString())
-    if (!isPartial) assertComplete(summary)
     await startBlock(closingLines, true)
     return summary
   } finally {
@@ -132,16 +128,4 @@ function summarize(header: unknown, closingLines: string): SnapshotSummary {
 
 function listShort(line: unknown): readonly string[] {
   return v.is(snapshotLines.incompleteKeyspaces, line) ? line.short : []
-}
-
-/** An agent of the previous release reports these gaps even without `partial`, and does not fail. */
-function assertComplete({ short, yielded }: Pick<SnapshotSummary, 'short' | 'yielded'>): void {
-  if (short.length + yielded.length === 0) return
-  const gap =
-    yielded.length > 0
-      ? `has yielded to the writes on ${yielded.join(', ')}`
-      : `could miss rows of ${short.join(', ')}`
-  throw new CommandFailure(
-    `The snapshot ${escapeText(gap)}. Try again, or pass --partial to accept an incomplete snapshot.`,
-  )
 }

@@ -185,7 +185,7 @@ async function downloadSnapshot(
       size += block.length
       return write(block)
     }
-    const summary = await encodeSnapshot(readChunks(), countAndWrite, query.partial)
+    const summary = await encodeSnapshot(readChunks(), countAndWrite)
     return { ...summary, size }
   } finally {
     progress.end()

@@ -47,10 +47,6 @@ export class AttemptTargets {
     this.context = context
   }
 
-  get featureLevel(): number {
-    return this.context.ring.record?.features ?? 0
-  }
-
   get measuresLatency(): boolean {
     return this.context.latencies !== undefined
   }

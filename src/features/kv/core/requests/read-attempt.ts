@@ -203,7 +203,7 @@ export class ReadAttempt implements ReplicaAttempt {
       if (version === undefined) return 'unknown'
       return version !== null && isSameWrite(version, rejectedAsDeleted) ? 'has' : 'lacks'
     })
-    const tie = getTieVerdict(evidence.length, this.targets.featureLevel)
+    const tie = getTieVerdict(evidence.length)
     return judgeRow(evidence, { isDisputed: true, tie }) === 'deleted'
   }
 

@@ -7,7 +7,6 @@
  * the first has lost the row, or the second has lost its deletion. Faulty disks are assumed to be a
  * minority, so the majority of the replicas is right.
  */
-import { hasFeature } from '../../../../cluster/record/features.js'
 
 /** What is known about a row on one replica. */
 export type RowEvidence =
@@ -34,8 +33,8 @@ interface VerdictOptions {
  * disk causes one. A row that has returned can be deleted again, but the last copy of a row cannot
  * be restored. With more replicas, half of the disks would have to lose the same row.
  */
-export function getTieVerdict(replicaCount: number, featureLevel: number): RowVerdict {
-  return replicaCount === 2 && hasFeature(featureLevel, 'presentOnTie') ? 'present' : 'deleted'
+export function getTieVerdict(replicaCount: number): RowVerdict {
+  return replicaCount === 2 ? 'present' : 'deleted'
 }
 
 /** @param replicas one entry for each replica of the row's range */

@@ -12,10 +12,6 @@ export const TOKENS_PER_NODE = 2
 
 export type CountByDatacenter = Readonly<Record<string, number>>
 
-export function atLevel(ring: EncodedRecord, features: number): EncodedRecord {
-  return { ...ring, record: { ...ring.record, features } }
-}
-
 export function withReplication(ring: EncodedRecord, factors: CountByDatacenter): EncodedRecord {
   const replication = networkTopologyStrategy(factors)
   return applyChanges(ring, [{ kind: 'create', name: 'shop', replication }])
