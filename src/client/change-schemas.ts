@@ -64,7 +64,7 @@ const warnings = described(
           v.string(),
           '`too-few-nodes` or `too-few-racks`, with the fields `keyspace` and `dc`. ' +
             '`too-little-space`, with the `node`, the `bytes` that it would receive, and the bytes ' +
-            'that are `available`. `node-down` for the decommission of a node that is down. ' +
+            'that are `available`. `node-down` for a `node` that is down during its decommission, or during a drop. ' +
             '`successor-differs` for a successor with another weight or rack, with the `ownership` that it gets. ' +
             '`seeds-silent` for a bootstrap by an agent that has met none of its other seeds.',
         ),
@@ -99,6 +99,10 @@ export const acceptedSchema = v.looseObject({
   nodes: described(
     v.optional(v.array(v.looseObject({ name: nodeName, hostId, address: nodeAddress }))),
     'The nodes that the change removes or reweights, if any.',
+  ),
+  unreached: described(
+    v.optional(v.array(v.string())),
+    'After a drop: the members that are down, and have not applied it.',
   ),
   waitsFor: described(v.optional(v.string()), 'Why the change cannot start yet, if known.'),
   warnings,

@@ -111,6 +111,7 @@ const change = v.variant('kind', [
   v.strictObject({
     kind: described(v.literal('drop'), 'Drops a keyspace, with all its rows.'),
     keyspace: keyspaceName,
+    acceptDataLoss: described(flag, 'Proceed even if a quorum of the replicas of a range is down.'),
     ifNeeded,
     dry,
   }),

@@ -24,6 +24,7 @@ import { findNonVotingMembers } from '../../reports/quorum-loss.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import { rejectChange } from './change-input.js'
 import { forecastChange, type ChangeForecast } from './change-forecast.js'
+import { addDropOverrides } from './drop-guard.js'
 import { errorResponse, noRingResponse } from './error-response.js'
 import { HttpResponse } from './http-response.js'
 import { resolveRingMembers } from './resolve-node.js'
@@ -64,7 +65,8 @@ export function serveDatacenterRemoval(body: RemovalBody, sources: ApiSources): 
   const preview = previewDatacenterRemoval(plan, datacenters, record, ring.pendingRequests)
   const forecast = forecastRemoval(plan, current, sources, body.dry)
   if (forecast instanceof HttpResponse) return forecast
-  const steps = [...forecast.steps, ...adviseOnKeyspaces(preview)]
+  const drops = addDropOverrides(adviseOnKeyspaces(preview), record, sources.view())
+  const steps = [...forecast.steps, ...drops]
   // The removed datacenters are meant to have no nodes.
   const warnings = forecast.warnings.filter(
     (risk) => !('dc' in risk && datacenters.includes(risk.dc)),

@@ -7,17 +7,19 @@ import type { IncomingMessage } from 'node:http'
 import * as v from 'valibot'
 import type { AdvisedStep } from '../../base/advice.js'
 import type { Millis } from '../../base/machine.js'
+import { compareNatural } from '../../base/natural-order.js'
 import { toSentence } from '../../base/sentence.js'
 import { acceptedSchema } from '../../client/change-schemas.js'
 import { DROP_WAIT_MS, RESPOND_ASYNC } from '../../client/keyspace-drop.js'
 import { createCommandStep } from '../../cluster/plan/step.js'
 import { findRingMember } from '../../cluster/record/record.js'
+import type { HostId } from '../../gossip/identity.js'
 import { findChangeState } from '../../reports/change-state.js'
 import type { RingView } from '../../reports/ring-view.js'
 import { monotonic } from '../system/clock.js'
 import { rejectChange, type ParsedChangeBody } from './change-input.js'
 import { errorResponse } from './error-response.js'
-import type { HttpResponse } from './http-response.js'
+import { HttpResponse } from './http-response.js'
 import { createPreview, serveRepeatableChange } from './if-needed.js'
 import { listPendingDrops } from './ring-reports.js'
 import type { ApiSources } from './sources.js'
@@ -47,7 +49,10 @@ export async function serveChangeRequest(
     const ends = changes.map((each) => (each?.state === 'done' ? each.epoch : Infinity))
     const endEpoch = Math.max(epoch, ...ends)
     const laggards = endEpoch === Infinity ? undefined : listMembersBefore(endEpoch, ring)
-    if (laggards?.length === 0) return response
+    if (laggards?.length === 0) {
+      const unreached = listUnreached(endEpoch, ring, sources.view([]).self)
+      return new HttpResponse(response.status, { ...response.body, unreached })
+    }
     if (monotonic() < deadline && (await sources.scope.sleep(POLL_INTERVAL_MS))) continue
     const why =
       laggards === undefined ? waitsFor : `${laggards.join(', ')} did not apply it in time`
@@ -70,6 +75,20 @@ function rejectWhileDropping(
 
 function adviseOnPendingDrop(id: string): AdvisedStep[] {
   return [createCommandStep('to wait for the drop', 'wait', id)]
+}
+
+/** Returns the names of the other members that are not known to have applied an epoch. */
+function listUnreached(
+  epoch: number,
+  { current, clusterId, peers }: RingView,
+  self: HostId,
+): string[] {
+  const upToDate = peers.filter((peer) => peer.clusterId === clusterId && peer.epoch >= epoch)
+  const reached = new Set([self, ...upToDate.map(({ hostId }) => hostId)])
+  const members = current?.record.members ?? []
+  return members
+    .flatMap(({ hostId, name }) => (reached.has(hostId) ? [] : name))
+    .sort(compareNatural)
 }
 
 /** Returns the names of the reachable members of this ring that have not applied an epoch. */

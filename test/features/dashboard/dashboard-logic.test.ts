@@ -387,6 +387,7 @@ describe('a dashboard form sends the same request as its CLI command', () => {
     }),
     buildRequest(drafts.keyspaceDraft('alter', 'cart', '', []), { replication: 'simple:2' }),
     buildRequest(drafts.dropKeyspaceDraft('cart'), {}),
+    buildRequest(drafts.dropKeyspaceDraft('cart'), {}, true),
     buildRequest(drafts.configureDraft('autoReplace', ''), { value: 'true' }),
     buildRequest(drafts.configureDraft('autoReplace', ''), { value: '' }),
     buildRequest(drafts.configureDraft('app.java', ''), { value: '-Xmx2g' }),

@@ -256,10 +256,18 @@ export function createKeyspaceDraft(
 }
 
 export function dropKeyspaceDraft(name: string): ChangeDraft {
-  const body = { kind: 'drop', keyspace: name } as const
   return {
-    ...createSimpleDraft(`Drop ${name}`, body, ['keyspace', 'drop', name], true),
+    title: `Drop ${name}`,
+    risk: 'Accept the loss of rows that replicas acknowledge while they are cut off',
     confirmationText: name,
+    doneMessage: 'Dropped on all members that are up.',
+    hasPreview: true,
+    request: ({ isRiskAccepted }) =>
+      createRingRequest(
+        // An agent of the previous release rejects the field.
+        { kind: 'drop', keyspace: name, ...(isRiskAccepted && { acceptDataLoss: true }) },
+        formatCommand('keyspace', 'drop', name, isRiskAccepted ? '--accept-data-loss' : ''),
+      ),
   }
 }
 

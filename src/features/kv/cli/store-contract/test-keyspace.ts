@@ -77,7 +77,7 @@ export class TestKeyspace {
 
   async drop(): Promise<void> {
     const { cluster, name } = this
-    await cluster.agent.change({ kind: 'drop', keyspace: name })
+    await cluster.agent.change({ kind: 'drop', keyspace: name, acceptDataLoss: true })
     await cluster.until('a keyspace to be dropped', async () =>
       (await cluster.agent.cluster()).keyspaces.every((each) => each.name !== name),
     )

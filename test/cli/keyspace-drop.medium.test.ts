@@ -1,0 +1,142 @@
+/** A drop leaves no member behind that could acknowledge rows at a quorum level. */
+import { afterEach, expect, test } from '@jest/globals'
+import { World } from '../../simulations/engine/world.js'
+import { findDropRefusal } from '../../src/agent/api/drop-guard.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import { Random } from '../../src/base/random.js'
+import { Client } from '../../src/client/client.js'
+import { getTokenRing } from '../../src/cluster/plan/layout.js'
+import { AckTally, getAckRequirements } from '../../src/features/kv/core/requests/consistency.js'
+import { Node } from '../../src/node/node.js'
+import { getPlacement } from '../../src/ring/placement.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import { getRingRecord, getRingView } from '../cluster/simulated/ring-helpers.js'
+import { ScriptedCluster } from './scripted-cluster.js'
+
+let cluster = new ScriptedCluster(new World({ seed: 1 }))
+afterEach(() => cluster.close())
+
+const REFUSED = { exit: 1, code: 'keyspace.replicas-down' }
+const FLAG = '--accept-data-loss'
+
+const listKeyspaces = () =>
+  getRingRecord(cluster.world.host('n1')).keyspaces.map(({ name }) => name)
+
+/** Beside `shop` with three replicas, the ring has `logs` with one. n5 is in `lastDc`. */
+async function createCluster({ storeKind = 'kv', lastDc = 'dc1' } = {}): Promise<void> {
+  cluster = ScriptedCluster.create({
+    make: (node, now) => new Node({ ...node, dc: node.name === 'n5' ? lastDc : 'dc1' }, now),
+  })
+  const value = Buffer.from(storeKind)
+  for (const host of cluster.world.hosts)
+    cluster.world.sendCommand(host, { kind: 'publish', key: STORE_KIND_METADATA_KEY, value })
+  await cluster.run('n1', `keyspace create logs --replication ${lastDc}=1`)
+  cluster.settle()
+}
+
+test('a drop is refused exactly if the members that are down meet a quorum level', async () => {
+  await createCluster({ lastDc: 'dc2' })
+  const host = cluster.world.host('n1')
+  const view = assertDefined(host.node, 'n1').view(cluster.world.now)
+  const ring = getRingRecord(host)
+  const random = Random.from(1)
+  const verdicts = new Set<boolean>()
+  for (let run = 0; run < 200; run++) {
+    const replication = networkTopologyStrategy({ dc1: 1 + random.int(4), dc2: random.int(3) })
+    const keyspaces = ring.keyspaces.map((each) =>
+      each.name === 'shop' ? { ...each, replication } : each,
+    )
+    const down = ring.members.filter(() => random.int(4) === 0)
+    const placement = getPlacement(getTokenRing(ring), replication)
+    const canAcknowledge = Array.from({ length: placement.ring.size }).some((_, range) =>
+      down.some(({ dc }) =>
+        (['QUORUM', 'LOCAL_QUORUM'] as const).some((level) => {
+          const replicas = { members: placement.replicasAt(range), replication }
+          const tally = new AckTally(getAckRequirements(level, replicas, dc))
+          for (const { hostId } of down) tally.accept(hostId)
+          return tally.isMet
+        }),
+      ),
+    )
+    const members = view.members.map((member) =>
+      down.some(({ hostId }) => hostId === member.hostId)
+        ? { ...member, liveness: 'down' as const }
+        : member,
+    )
+    const refusal = findDropRefusal('shop', { ...ring, keyspaces }, { ...view, members })
+    expect(refusal !== undefined).toBe(canAcknowledge)
+    verdicts.add(canAcknowledge)
+  }
+  expect(verdicts.size).toBe(2)
+})
+
+test('a refused drop submits nothing, as its dry run says, and passes once the member is back', async () => {
+  await createCluster()
+  cluster.crash('n5')
+  expect(await cluster.run('n1', 'keyspace drop logs --dry-run')).toMatchObject({
+    verdict: 'refused',
+    code: REFUSED.code,
+    values: { replicas: ['n5'] },
+  })
+  for (const flags of ['', ' --wait', ' --if-needed'])
+    expect(await cluster.run('n1', `keyspace drop logs${flags}`)).toMatchObject(REFUSED)
+  expect(getRingView(cluster.world.host('n1')).pendingRequests).toEqual([])
+  const host = cluster.world.host('n5')
+  cluster.world.start(host, cluster.world.seedsOf(host))
+  cluster.advance(5000)
+  const dropped = await cluster.finish(cluster.run('n1', 'keyspace drop logs'))
+  expect(dropped).toMatchObject({ exit: 0, unreached: [] })
+})
+
+test.each([
+  ['shop', ''],
+  ['shop', ' --wait'],
+  ['logs', ` ${FLAG}`],
+  ['logs', ` ${FLAG} --wait`],
+])('keyspace drop %s%s names the member that it did not reach', async (name, flags) => {
+  await createCluster()
+  cluster.crash('n5')
+  const dropped = await cluster.finish(cluster.run('n1', `keyspace drop ${name}${flags}`))
+  expect(dropped).toMatchObject({ exit: 0, unreached: ['n5'] })
+  expect(listKeyspaces()).not.toContain(name)
+})
+
+test('a drop that is pending or done can be repeated without the override', async () => {
+  await createCluster()
+  cluster.crash('n5')
+  const client = new Client({ agents: await cluster.open('n1') })
+  const first = await cluster.start('n1', `keyspace drop logs ${FLAG} --wait`)
+  const repeats = [
+    await cluster.start('n1', 'keyspace drop logs --wait'),
+    await cluster.start('n1', 'keyspace drop logs --wait --if-needed'),
+  ]
+  for (const { result } of [first, ...repeats])
+    expect(await cluster.finish(result)).toMatchObject({ exit: 0 })
+  expect(await client.changeIfNeeded({ kind: 'drop', keyspace: 'logs' })).toEqual({
+    changed: false,
+    ids: [],
+    unreached: ['n5'],
+  })
+})
+
+test('a ring that stores no rows holds up no drop', async () => {
+  await createCluster({ storeKind: '' })
+  cluster.crash('n5')
+  expect(await cluster.finish(cluster.run('n1', 'keyspace drop logs'))).toMatchObject({ exit: 0 })
+})
+
+test.each([
+  ['decommission n5 --force --dry-run', [], []],
+  ['decommission n5 --force --dry-run', ['n4'], []],
+  ['decommission n5 --force --dry-run', ['n5'], [FLAG]],
+  ['datacenter remove dc2 --dry-run', ['n5'], [FLAG]],
+])('%s with %j down advises a drop that passes', async (line, down, flags) => {
+  await createCluster({ lastDc: 'dc2' })
+  cluster.crash(...down)
+  const argv = ['keyspace', 'drop', 'logs', ...flags]
+  expect(await cluster.run('n1', line)).toMatchObject({
+    steps: expect.arrayContaining([expect.objectContaining({ argv: ['murmur', ...argv] })]),
+  })
+  expect(await cluster.finish(cluster.run('n1', argv.join(' ')))).toMatchObject({ exit: 0 })
+})
