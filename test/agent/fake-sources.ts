@@ -28,6 +28,7 @@ export interface FakeSources
       | 'dataPlane'
       | 'heldLocks'
       | 'notInRingFinding'
+      | 'knowsCluster'
       | 'safeStop'
       | 'listSeeds'
       | 'getKnownRequests'
@@ -72,6 +73,7 @@ export function withFeatures(fake: FakeSources): AgentSources {
         call: () => Promise.reject(new Error('there is no other agent')),
       }),
     notInRingFinding: () => checkNotJoined(fake.view(), fake.ring()),
+    knowsCluster: () => true,
     listSeeds: () =>
       fake
         .view()

@@ -77,6 +77,13 @@ export function noRingResponse(
   return errorResponse(409, 'ring.none', message, next)
 }
 
+/** @param subject what the agent would otherwise report as absent */
+export function unsynchronizedResponse(subject: string): HttpResponse {
+  const message = `This agent has not synchronized with a peer yet, so it does not know ${subject}.`
+  const next = msg`Try again, or ask another agent. If it lasts, ${command('health')} shows why.`
+  return errorResponse(503, 'agent.unsynchronized', message, next)
+}
+
 /** Mentions --wait because operators also submit changes while the ring is still bootstrapping. */
 const BOOTSTRAP_ADVICE = msg`To create a ring, run ${command('cluster bootstrap')}. Add --wait to block until the ring
     exists.`

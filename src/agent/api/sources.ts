@@ -63,6 +63,8 @@ export interface ApiSources {
   getKnownRequests(epoch: number): KnownRequests | undefined
   /** Why this agent has not joined an existing ring, if that is so. */
   notInRingFinding(): Finding | undefined
+  /** False until this agent has synchronized with its peers. Until then, it denies nothing. */
+  knowsCluster(): boolean
   evidence(hostId: HostId): readonly Evidence[]
   /** The result of the last connection attempt to a member's advertised address. */
   getConnectResult(hostId: HostId): ConnectTestResult | undefined

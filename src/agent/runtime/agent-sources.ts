@@ -39,6 +39,7 @@ export function createAgentSources(
     history: () => node.records,
     ring: () => node.lazyRingView(),
     notInRingFinding: () => joinStatus.findReasonNotInRing(),
+    knowsCluster: () => node.knowsCluster,
     evidence: (hostId) => node.evidence(hostId),
     getConnectResult: (hostId) => getSurroundings().getConnectResult(hostId),
     lockTtl: configuration.lockTtl,

@@ -12,6 +12,7 @@ export const feature: Feature = {
         zone: configuration.dnsZone.toLowerCase(),
         getInstances: (service: string) => catalogue.getInstances(service),
         getNodeHost: (node: string, dc?: string) => catalogue.getNodeHost(node, dc),
+        isComplete: () => catalogue.isComplete,
         getSelf: () => catalogue.self,
       }
     })

@@ -1,6 +1,7 @@
 /** Exposes the metrics of the kernel and of all features to Prometheus. */
 import { HttpResponse } from '../../agent/api/http-response.js'
 import type { Handlers } from '../../agent/api/route-handler.js'
+import { unsynchronizedResponse } from '../../agent/api/error-response.js'
 import type { Feature } from '../../agent/feature.js'
 import { isLoopback } from '../../base/address.js'
 import type { MetricRegistry } from './agent/metrics.js'
@@ -44,6 +45,8 @@ export const feature: Feature = {
         // A Unix socket has no remote address and is always local.
         const from = socket.remoteAddress?.replace(/^::ffff:/, '')
         const isLocal = from === undefined || isLoopback(from)
+        // Prometheus would replace its targets with this agent alone. After an error it keeps them.
+        if (!sources.knowsCluster()) return unsynchronizedResponse('the other agents')
         return listScrapeTargets(sources.view(), sources.ring(), {
           isLocal,
           isSecure: 'encrypted' in socket,

@@ -15,6 +15,8 @@ const MAX_UNKNOWN_FRACTION = 0.05
 
 interface AwaitedMember {
   readonly metadataVersion: number
+  /** Whether this node held it down when the other listed it as live, as after an isolated start. */
+  readonly isDisputed: boolean
   isIntroduced: boolean
 }
 
@@ -61,7 +63,7 @@ export class TableComparison {
     for (const { about, stateVersion, metadataVersion } of digests) {
       const member = this.awaited
         ? this.awaited.get(about)
-        : { metadataVersion, isIntroduced: false }
+        : { metadataVersion, isDisputed: this.isDown(about), isIntroduced: false }
       if (member && isPresentStateVersion(stateVersion) && this.isAwaited(about, member))
         awaited.set(about, member)
     }
@@ -70,11 +72,18 @@ export class TableComparison {
     if (!mayBePartial) this.awaited = awaited
   }
 
+  private isDown(instanceId: InstanceId): boolean {
+    const { members } = this.local
+    const index = members.indexOfInstance(instanceId)
+    return index !== NO_MEMBER && members.state(index) === 'down'
+  }
+
   private isAwaited(instanceId: InstanceId, member: AwaitedMember): boolean {
     const { members, unverifiedMembers } = this.local
     const index = members.indexOfInstance(instanceId)
     if (index === NO_MEMBER) return !member.isIntroduced || unverifiedMembers.has(instanceId)
-    if (index === SELF || !members.isPresent(index)) return false
+    if (index === SELF) return false
+    if (!members.isPresent(index)) return member.isDisputed && this.isDown(instanceId)
     return members.metadataVersion(index) < member.metadataVersion
   }
 }

@@ -10,12 +10,14 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { configurationOf, runAgent } from '../../../src/index.js'
 import { until } from '../../harness/until.js'
-import { freePort } from '../../harness/ports.js'
+import { freePort, freeAddress } from '../../harness/ports.js'
+import { RealAgents, waitForMembers } from '../doctor/advice/real-agents.js'
 
 const INSTANCES = 100
 const OBSERVATION_MS = 60_000
 
-function createConfiguration(dnsAddress: string, statsSocket: string): string {
+/** @param defaults lines that the section `resolvers` has before those of the page */
+function createConfiguration(dnsAddress: string, statsSocket: string, defaults = ''): string {
   const [, example = ''] =
     /```haproxy\n(.*?)```/s.exec(readFileSync('docs/services.md', 'utf8')) ?? []
   return `global
@@ -23,7 +25,7 @@ function createConfiguration(dnsAddress: string, statsSocket: string): string {
 defaults
   timeout client 5s
   timeout server 5s
-${example.replace('127.0.0.1:8600', dnsAddress)}`
+${example.replace('127.0.0.1:8600', dnsAddress).replace('resolvers agents\n', `$&${defaults}`)}`
 }
 
 async function countServersUp(statsSocket: string): Promise<number> {
@@ -70,3 +72,43 @@ testWithHaproxy(
     }
   },
 )
+
+testWithHaproxy('HAProxy keeps its servers while a restarted agent reaches no seed', async () => {
+  const agents = new RealAgents()
+  const server = createServer((socket) => socket.on('error', () => undefined).resume())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const service = `web:${(server.address() as AddressInfo).port}`
+  const bind = await freeAddress()
+  const dns = await freeAddress()
+  const file = join(agents.folder, 'haproxy.cfg')
+  const statsSocket = join(agents.folder, 'stats')
+  // By default HAProxy would wait for 30 s before it acts on either response.
+  writeFileSync(file, createConfiguration(dns, statsSocket, '  hold nx 1s\n  hold other 1s\n'))
+  const haproxy = spawn('haproxy', ['-db', '-f', file])
+  const countFailures = async (): Promise<number> => {
+    const stats = await text(connect(statsSocket).end('show resolvers\n'))
+    return [...stats.matchAll(/ (?:nx|other): +(\d+)/g)].reduce((sum, it) => sum + Number(it[1]), 0)
+  }
+  try {
+    const member = await agents.start('db', ['--new'], { bind, service })
+    await waitForMembers(member, 1)
+    const settings = { join: await member.joinToken(), dns }
+    const startHost = () => agents.start('lb', ['--standby', '--ephemeral'], settings)
+    const host = await startHost()
+    await until(async () => (await countServersUp(statsSocket)) === 1)
+
+    await host.stop('now')
+    await member.stop('now')
+    const before = await countFailures()
+    await startHost()
+    await until(async () => (await countFailures()) > before + 12)
+    expect(await countServersUp(statsSocket)).toBe(1)
+
+    await agents.start('db', [], { bind })
+    await until(async () => (await countServersUp(statsSocket)) === 0)
+  } finally {
+    haproxy.kill('SIGKILL')
+    server.close()
+    await agents.close()
+  }
+})

@@ -63,6 +63,7 @@ const NODES = [
 ]
 
 interface QueryOptions {
+  readonly isComplete?: boolean
   readonly type?: RecordType | 'ANY'
   readonly transport?: DnsTransport
   /** The EDNS payload size. Without it, the query has no OPT record. */
@@ -85,6 +86,7 @@ async function query(name: string, options: QueryOptions = {}) {
   const { type = 'A', transport = 'udp', size, zone = 'murmur.internal', agent = 'n1' } = options
   const data: DnsZoneData = {
     zone,
+    isComplete: () => options.isComplete ?? true,
     getSelf: () => ({ node: agent, dc: 'dc1', dcs: ['dc1', 'US'] }),
     getInstances: (service) =>
       options.instances ?? INSTANCES.filter((each) => each.name === service),
@@ -112,6 +114,28 @@ async function query(name: string, options: QueryOptions = {}) {
   })
   return { ...response, answers, additionals, values: values.sort(), code: flags & 15, bytes }
 }
+
+test.each<[string, RecordType, boolean]>([
+  ['unknown.murmur.internal', 'A', true],
+  ['_unknown._tcp.murmur.internal', 'SRV', true],
+  ['n9.node.murmur.internal', 'A', true],
+  ['dead.murmur.internal', 'SRV', true],
+  ['green.web.murmur.internal', 'A', true],
+  ['web.murmur.internal', 'A', false],
+  ['web.murmur.internal', 'AAAA', false],
+  ['_web._tcp.murmur.internal', 'A', false],
+  ['_tcp.murmur.internal', 'A', false],
+  ['murmur.internal', 'SOA', false],
+  ['example.com', 'A', false],
+])('before the agent has synchronized, %s %s fails: %s', async (name, type, fails) => {
+  const { code, values, flag_aa } = await query(name, { type, isComplete: false })
+  const usual = await query(name, { type })
+  expect({ code, values, flag_aa }).toEqual(
+    fails
+      ? { code: 2, values: [], flag_aa: false }
+      : { code: usual.code, values: usual.values, flag_aa: usual.flag_aa },
+  )
+})
 
 describe('a DNS name', () => {
   test.each<{ name: string; type?: RecordType | 'ANY'; values: string[] }>([

@@ -151,3 +151,29 @@ test('an ephemeral cluster of web hosts removes those that an autoscaler ends', 
   await waitForInstances(stays, 3)
   expect((await listFindings(stays)).filter(({ grave }) => grave)).toEqual([])
 })
+
+test('a host that reaches no member denies nothing, and answers a blocked query once it does', async () => {
+  const bind = await freeAddress()
+  const consul = await freeAddress()
+  const service = `db:${await freeAddress()}`
+  const db = await agents.start('db', ['--new'], { bind, service })
+  await waitForMembers(db, 1)
+  const settings = { join: await db.joinToken(), consul }
+  await db.stop('now')
+  const web = await startWebHost('web1', readExample('--standby --ephemeral'), settings)
+  const getStatuses = (host: string, paths: readonly string[]) =>
+    Promise.all(paths.map(async (path) => (await fetch(`http://${host}/v1/${path}`)).status))
+  const denials = ['health/service/none', 'catalog/node/db', 'catalog/services', 'health/state/any']
+  const local = ['agent/self', 'status/leader', 'catalog/node/web1', 'catalog/service/web']
+  const native = ['services?name=none', 'sd']
+
+  expect(await getStatuses(consul, denials)).toEqual(denials.map(() => 503))
+  expect(await getStatuses(consul, local)).toEqual(local.map(() => 200))
+  expect(await getStatuses(web.api, native)).toEqual([503, 503])
+
+  const blocked = getStatuses(consul, ['health/service/none?index=7'])
+  await agents.start('db', [], { bind, service })
+  expect(await blocked).toEqual([200])
+  expect(await getStatuses(consul, denials)).toEqual(denials.map(() => 200))
+  expect(await getStatuses(web.api, native)).toEqual([200, 200])
+})

@@ -9,6 +9,8 @@ export const noServices: ServiceSources = {
     nodes: [{ ...self, isDown: false, isSelf: true, maintenance: undefined }],
     self: { node: 'n1', dc: 'dc1', dcs: ['dc1', 'dc2'] },
     warmedUp: Promise.resolve(),
+    isComplete: true,
+    waitWhile: () => Promise.resolve(),
     getIndex: () => 1,
     flushChanges: () => undefined,
     getNodeHost: () => undefined,

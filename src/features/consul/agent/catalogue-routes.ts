@@ -5,7 +5,7 @@ import type { Millis } from '../../../base/machine.js'
 import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
 import type { IndexScope } from '../../services/agent/catalogue-indexes.js'
 import type { CatalogueNode } from '../../services/agent/catalogue-members.js'
-import { blockingQueryHeaders, ConsulError, formatJson } from './call.js'
+import { blockingQueryHeaders, ConsulError, formatJson, textResponse } from './call.js'
 import { QUERY_PARAMETERS } from './fields.js'
 import {
   aggregateStatus,
@@ -39,17 +39,17 @@ interface Selection {
 
 export const CATALOGUE_ROUTES: DiscoveryRoutes = {
   'catalog/datacenters': blockingQuery(
-    'everything',
+    'datacenters',
     (_selection, { catalogue }) => catalogue.self.dcs,
   ),
   'catalog/nodes': blockingQuery('everything', ({ listNodes }) => listNodes().map(renderNode)),
-  'catalog/node/NODE': blockingQuery('everything', ({ findEntry }, { argument }) => {
+  'catalog/node/NODE': blockingQuery('node', ({ findEntry }, { argument }) => {
     const entry = findEntry(argument)
     if (entry === undefined) return null
     const services = entry.instances.map((each) => [each.id, renderService(each)] as const)
     return { Node: renderNode(entry.node), Services: Object.fromEntries(services) }
   }),
-  'catalog/node-services/NODE': blockingQuery('everything', ({ findEntry }, { argument }) => {
+  'catalog/node-services/NODE': blockingQuery('node', ({ findEntry }, { argument }) => {
     const entry = findEntry(argument)
     return entry
       ? { Node: renderNode(entry.node), Services: entry.instances.map(renderService) }
@@ -86,7 +86,7 @@ export const CATALOGUE_ROUTES: DiscoveryRoutes = {
       instances.flatMap((each) => renderServiceChecks(node, each)),
     ),
   ),
-  'health/node/NODE': blockingQuery('everything', ({ findEntry }, { argument }) => {
+  'health/node/NODE': blockingQuery('node', ({ findEntry }, { argument }) => {
     const entry = findEntry(argument)
     return entry ? renderChecks(entry) : []
   }),
@@ -99,12 +99,12 @@ export const CATALOGUE_ROUTES: DiscoveryRoutes = {
   }),
 }
 
-/**
- * Creates a route that waits for a change if the client already has the current index.
- * @param dependsOn `service` means the one that the path names
- */
+/** What a route shows. `service` and `node` mean the one that the path names. */
+type Subject = 'service' | 'node' | 'services' | 'datacenters' | 'everything'
+
+/** Creates a route that waits for a change if the client already has the current index. */
 function blockingQuery(
-  dependsOn: 'service' | 'services' | 'everything',
+  subject: Subject,
   render: (selection: Selection, request: DiscoveryRequest) => unknown,
 ): DiscoveryRoute {
   const handle = async (request: DiscoveryRequest): Promise<HttpResponse> => {
@@ -116,18 +116,39 @@ function blockingQuery(
         500,
         `No path to datacenter ${dc}. Known datacenters: ${catalogue.self.dcs.join(', ')}`,
       )
-    const scope: IndexScope = dependsOn === 'service' ? { service: argument } : dependsOn
+    const service = subject === 'service' ? argument : undefined
+    const scope: IndexScope =
+      service !== undefined ? { service } : subject === 'services' ? subject : 'everything'
+    const index = getParameter(QUERY_PARAMETERS.index)
+    const waitMs = Math.min(
+      Math.ceil(getParameter(QUERY_PARAMETERS.wait) ?? 0) || DEFAULT_BLOCKING_WAIT_MS,
+      MAX_BLOCKING_WAIT_MS,
+    )
+    const isUnknown = (): boolean =>
+      !catalogue.isComplete && isDenial(subject, select(request, service), argument)
     // An index issued by another agent is not comparable, so any other gets an immediate response.
-    if (getParameter(QUERY_PARAMETERS.index) === catalogue.getIndex(scope)) {
-      const waitMs = Math.ceil(getParameter(QUERY_PARAMETERS.wait) ?? 0) || DEFAULT_BLOCKING_WAIT_MS
-      await catalogue.waitForChange(scope, Math.min(waitMs, MAX_BLOCKING_WAIT_MS), call.signal)
-    }
+    if (index === catalogue.getIndex(scope))
+      await catalogue.waitForChange(scope, waitMs, call.signal)
+    else if (index) await catalogue.waitWhile(isUnknown, waitMs, call.signal)
+    if (isUnknown()) return textResponse(503, 'This agent has not synchronized with a peer yet')
     catalogue.flushChanges()
-    const selection = select(request, dependsOn === 'service' ? argument : undefined)
+    const selection = select(request, service)
     const body = formatJson(call, render(selection, request))
     return new HttpResponse(200, body, blockingQueryHeaders(catalogue.getIndex(scope)))
   }
   return { parameters: ['index', 'wait', 'tag', 'passing', 'near'], handle }
+}
+
+/**
+ * Whether a response would tell its client that its subject is gone. A list of the whole cluster
+ * does so if it has only this agent's own instances.
+ */
+function isDenial(subject: Subject, selection: Selection, argument: string): boolean {
+  if (subject === 'datacenters') return false
+  if (subject === 'node') return selection.findEntry(argument) === undefined
+  return !selection
+    .listEntries()
+    .some(({ node, instances }) => instances.length > 0 && (subject === 'service' || !node.isSelf))
 }
 
 /**

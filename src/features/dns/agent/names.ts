@@ -18,6 +18,8 @@ import type { DetailedServiceInstance } from '../../../reports/service-metadata.
 export interface DnsZoneData {
   /** The served domain, in lower case. */
   readonly zone: string
+  /** False while names and instances may exist that this agent does not know. */
+  isComplete(): boolean
   /** This agent's name and datacenter, and all datacenters that it knows. */
   getSelf(): { readonly node: string; readonly dc: string; readonly dcs: readonly string[] }
   /** Returns a new list after any change, because what is derived from a list is cached with it. */

@@ -9,7 +9,7 @@ import {
 } from 'dns-packet'
 import type { Random } from '../../../base/random.js'
 import { encodeResponse, takeAnswersThatFit, type DnsResponse } from './message.js'
-import { findApex, matchName } from './names.js'
+import { findApex, matchName, type NameMatch } from './names.js'
 import {
   buildApexRecords,
   buildRecords,
@@ -21,7 +21,14 @@ import {
 export type DnsTransport = 'udp' | 'tcp'
 
 /** Response codes of RFC 1035. */
-const RCODE = { ok: 0, formatError: 1, nameError: 3, notImplemented: 4, refused: 5 } as const
+const RCODE = {
+  ok: 0,
+  formatError: 1,
+  serverFailure: 2,
+  nameError: 3,
+  notImplemented: 4,
+  refused: 5,
+} as const
 /** The upper bits of response code 16, BADVERS (RFC 6891). */
 const EXTENDED_RCODE_BAD_VERSION = 1
 /** The opcode bits of the header flags. Opcode 0 is a standard query. */
@@ -64,6 +71,9 @@ export async function buildDnsResponse(
     return encodeResponse(createResponse(RCODE.refused))
 
   const match = matchName(name, source.data)
+  // A load balancer keeps its servers after a failure, but drops them after a denial.
+  if (name !== apex && !source.data.isComplete() && isDenial(match))
+    return encodeResponse(createResponse(RCODE.serverFailure))
   const records =
     name === apex
       ? buildApexRecords(question, source.data)
@@ -74,6 +84,12 @@ export async function buildDnsResponse(
   const positive =
     records && (await encodeRecords(response, records, transport, edns, source.random))
   return positive ?? encodeResponse({ ...response, authorities: [createSoaRecord(apex)] })
+}
+
+/** Whether a match says that the name does not exist, or that no instance is up. */
+function isDenial(match: NameMatch | undefined): boolean {
+  if (match === undefined) return true
+  return match.kind === 'service' && !match.instances.some(({ state }) => state === 'up')
 }
 
 function getSizeLimit(transport: DnsTransport, edns: OptAnswer | undefined): number {

@@ -6,7 +6,7 @@ import type { ServiceInstance } from '../../../reports/service-metadata.js'
 import { OperatorError } from '../../../agent/failure.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { Handlers } from '../../../agent/api/route-handler.js'
-import { errorResponse } from '../../../agent/api/error-response.js'
+import { errorResponse, unsynchronizedResponse } from '../../../agent/api/error-response.js'
 import type { ServiceSources } from './services.js'
 
 type ServiceRoute = Extract<keyof Handlers, `${string} /v1/services${string}`>
@@ -26,10 +26,12 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
     return errorResponse(404, 'service.unknown', message, next)
   }
   return {
-    'GET /v1/services': ({ query: { name, tag } }) => {
+    'GET /v1/services': async ({ query: { name, tag } }) => {
       const { catalogue } = services
+      if (!catalogue.isComplete) await catalogue.warmedUp
       const named = name === undefined ? catalogue.all : catalogue.getInstances(name)
       const found = named.filter(({ tags }) => tag === undefined || tags.includes(tag))
+      if (found.length === 0 && !catalogue.isComplete) return unsynchronizedResponse('the services')
       return { services: found.map(toServiceEntry) }
     },
     'PUT /v1/services/:id': async ({ params: { id }, body }) => {
