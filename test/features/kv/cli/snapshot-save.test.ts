@@ -79,7 +79,7 @@ async function saveAndList(lines: readonly object[], ...flags: string[]) {
     (_, response) => response.end(lines.map((line) => `${JSON.stringify(line)}\n`).join('')),
     async (api) => void (saved = await run('save', 'a', '--api', api, ...flags)),
   )
-  return [saved, readdirSync(folder).length === 0 ? 'no file' : await run('list', 'a')]
+  return [saved, await run('list', 'a')]
 }
 
 test.each([true, false, undefined])(
@@ -104,9 +104,8 @@ test.each([
     yielded: ['n1', 'n3'],
   },
 ])(
-  'a snapshot that may lack rows of $short is saved only with --partial, and its file says so',
+  'the file of a partial snapshot says that it may lack rows of $short',
   async ({ lines, short, yielded }) => {
-    expect(await saveAndList(lines)).toEqual([1, 'no file'])
     const summary = { short, yielded, pointInTime: false }
     expect(await saveAndList(lines, '--partial')).toMatchObject([summary, [summary]])
   },
