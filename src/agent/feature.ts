@@ -94,6 +94,7 @@ export interface FeatureState {
   readonly getMemberUrl?: (hostId: HostId) => string | undefined
   /** Returns the locks that a stop would release. */
   readonly getHeldLocks?: ApiSources['heldLocks']
+  readonly fetchHighestToken?: ApiSources['fetchHighestToken']
 }
 
 /** What every startup step of a feature gets. */

@@ -14,6 +14,10 @@ const header = v.looseObject({
   clusterId: described(v.optional(v.string()), 'The ID of the ring. An old file may lack it.'),
   at: described(v.string(), 'When the snapshot was taken.'),
   epoch: described(v.number(), 'The epoch of the ring at that time.'),
+  fencingToken: described(
+    v.optional(v.pipe(v.number(), v.integer(), v.minValue(0))),
+    'The highest fencing token that the reachable lock voters knew. An old file may lack it.',
+  ),
   members: memberCount,
   away: described(
     v.array(v.string()),

@@ -5,7 +5,7 @@ import type { ListedLock } from './lock-event.js'
 import type { LockBodyByKind } from './lock-message.js'
 import type { LockRegisters } from './lock-registers.js'
 import type { LockValue } from './lock.js'
-import { FIRST_LOCK_NAME } from './lock.js'
+import { FIRST_LOCK_NAME, HIGHEST_BALLOT_NAME } from './lock.js'
 import type { SessionTable } from './session-table.js'
 import { MAX_SESSION_TTL_MS } from './timing.js'
 import type { WaitQueues } from './wait-queues.js'
@@ -44,7 +44,10 @@ export function inspectLock(
   now: Millis,
 ): LockBodyByKind<'inspected'> {
   const { registers, sessions } = state
-  const { value } = registers.get(name)
+  const { value } =
+    name === HIGHEST_BALLOT_NAME
+      ? { value: { token: registers.highest, holder: null } }
+      : registers.get(name)
   const silence = value.holder && sessions.timeSinceRenewal(value.holder.session, now)
   const waiting = listLiveWaiters(state, name, now)
   return { kind: 'inspected', query, report: { voter, value, silence, waiting } }

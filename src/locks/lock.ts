@@ -38,6 +38,9 @@ export const VALUE_REGISTER_PREFIX = '\u0001'
 /** Sorts after all value register names and before all lock names, so lock listings start here. */
 export const FIRST_LOCK_NAME = '\u0002'
 
+/** The name of no register. A voter that is asked to inspect it reports its highest ballot as the token. */
+export const HIGHEST_BALLOT_NAME = '\u0000'
+
 export function isValueRegisterName(name: string): boolean {
   return name < FIRST_LOCK_NAME
 }

@@ -27,6 +27,7 @@ export interface FakeSources
       | 'history'
       | 'dataPlane'
       | 'heldLocks'
+      | 'fetchHighestToken'
       | 'notInRingFinding'
       | 'knowsCluster'
       | 'safeStop'
@@ -79,6 +80,7 @@ export function withFeatures(fake: FakeSources): AgentSources {
         .view()
         .seeds.map(({ address }) => ({ seed: address, addresses: [address], problem: undefined })),
     getKnownRequests: () => undefined,
+    fetchHighestToken: () => Promise.resolve(0),
     heldLocks: () => ({ count: fake.locks.size, names: fake.locks.listHeldNames(10) }),
     dataPlane: () =>
       (fake.kv ?? fake.externalStore ?? fake.triggerRepair) && {

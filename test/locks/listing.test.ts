@@ -1,6 +1,7 @@
 /** Tests listing and inspecting locks while voters disagree, in virtual time. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
+import { HIGHEST_BALLOT_NAME } from '../../src/locks/lock.js'
 import { LockCluster, LEASE_TTL_MS, type LockEventOfKind } from './lock-cluster.js'
 
 class QueryCluster extends LockCluster {
@@ -123,4 +124,13 @@ test.each([255, 256])('listing with a prefix of %i characters returns an empty p
   world.run(3000)
   const replies = world.events.flatMap(({ event }) => ('query' in event ? [event] : []))
   expect(replies).toEqual([{ kind: 'lock.listed', query: 9, locks: [], next: null }])
+})
+
+test('an agent that has seen no token learns the highest one from a single voter that is starting', () => {
+  const cluster = new QueryCluster(5, 3)
+  const { token } = cluster.waitForGrant(cluster.acquire('n4', 'a'))
+  cluster.world.run(100)
+  for (const name of ['n1', 'n2']) cluster.world.crash(cluster.host(name))
+  cluster.restart('n3')
+  expect(cluster.inspect('n5', HIGHEST_BALLOT_NAME).value.token).toBeGreaterThanOrEqual(token)
 })

@@ -71,6 +71,8 @@ export interface ApiSources {
   readiness(): Readiness
   /** The number of locks that a stop would release, and the names of a few. */
   heldLocks(): { readonly count: number; readonly names: readonly string[] }
+  /** The highest fencing token that the lock voters report within a second. It never fails. */
+  fetchHighestToken(): Promise<number>
   readonly journal: Journal
   readonly log: Pick<Log, 'say' | 'writes'>
   readonly settings: LiveSettings

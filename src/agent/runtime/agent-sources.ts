@@ -45,6 +45,7 @@ export function createAgentSources(
     lockTtl: configuration.lockTtl,
     readiness: () => joinStatus.getReadiness(),
     heldLocks: () => findHook('getHeldLocks')?.() ?? { count: 0, names: [] },
+    fetchHighestToken: () => findHook('fetchHighestToken')?.() ?? Promise.resolve(0),
     log,
     settings: new LiveSettings(initialSettings, {
       logLevel: log.level && ((level) => (log.level = level)),

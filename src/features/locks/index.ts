@@ -8,7 +8,7 @@ import type { MessageText } from '../../base/message.js'
 import { isLockEvent, type LockEvent } from '../../locks/lock-event.js'
 import { createFinding } from '../../reports/finding.js'
 import { collectSelfReportedFindings } from '../../reports/findings-metadata.js'
-import { createFencingFloorHandlers } from './agent/fencing-floor.js'
+import { createFencingFloorHandlers, fetchHighestToken } from './agent/fencing-floor.js'
 import { HolderWatch } from './agent/holder-watch.js'
 import { lead, type LeadOptions, type LeaderRun } from './agent/lead.js'
 import { createLeaseWatch } from './agent/lease-watch.js'
@@ -172,6 +172,7 @@ function openLocks(host: Host): LocksState {
     onKeysChanged: () => releaseOnExit.updateDatagrams(),
     drain: () => locks.shutDown(),
     getHeldLocks: () => ({ count: locks.size, names: locks.listHeldNames(MAX_LISTED_LOCKS) }),
+    fetchHighestToken: () => fetchHighestToken(locks),
   }
 }
 

@@ -25,7 +25,7 @@ test('the fencing floor is confirmed only once a majority of the lock voters has
   const ring = { record: () => getRingRecord(host), explainNotJoined: () => undefined }
   const { handlers } = createFencingFloorHandlers(ring, sources, () => TIME)
 
-  const response = await handlers['POST /v1/fencing-floor']()
+  const response = await handlers['POST /v1/fencing-floor']({ query: {} })
 
   expect(response).toMatchObject({ status: 200, body: { floor: toClockBallot(TIME) } })
   expect(getLocks()).toMatchObject({ floor: TIME, before: [] })

@@ -57,6 +57,8 @@ export async function serveSnapshot(
     )
   // An agent that cannot join because it lacks --kv still knows the ring record.
   if (snapshots === undefined && usesKvStore(namedRecord, sources)) return rejectSnapshotWithoutKv()
+  // Before the scans are opened, because they copy overwritten rows until they are read.
+  const fencingToken = await sources.fetchHighestToken()
   const withoutRows = { record: namedRecord, readable: [], unreadable: [], incompleteKeyspaces: [] }
   const plan: SnapshotPlan = (await snapshots?.open(partial)) ?? withoutRows
   const { record, incompleteKeyspaces } = plan
@@ -75,7 +77,7 @@ export async function serveSnapshot(
   }
   const rows = snapshots?.mergeRows(plan, partial ? gaps : undefined) ?? []
   const chunks = withKeepaliveSpaces(
-    streamSnapshot(createHeader(sources, plan, unavailableNames), rows, record, {
+    streamSnapshot(createHeader(sources, plan, unavailableNames, fencingToken), rows, record, {
       incompleteLabels: listsIncomplete ? incompleteLabels : [],
       yieldedNodes: listsYielded ? yieldedNodes : [],
     }),
@@ -108,6 +110,7 @@ function createHeader(
   sources: KvSources,
   { record, incompleteKeyspaces, scanIds }: SnapshotPlan,
   unavailableNames: readonly string[],
+  fencingToken: number,
 ): object {
   return {
     snapshot: 1,
@@ -115,6 +118,7 @@ function createHeader(
     clusterId: sources.ring().clusterId,
     at: new Date(wallTime()).toISOString(),
     epoch: record.epoch,
+    fencingToken,
     members: record.members.length,
     away: unavailableNames,
     short: incompleteKeyspaces,

@@ -1,18 +1,33 @@
-/** `POST /v1/fencing-floor`, with which a restore raises new fencing tokens above a lost cluster's. */
+/**
+ * Keeps new fencing tokens above a lost cluster's: a snapshot records the highest token, and a
+ * restore calls `POST /v1/fencing-floor`.
+ */
 import { rejectChange } from '../../../agent/api/change-input.js'
+import { errorResponse } from '../../../agent/api/error-response.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
-import type { Handlers } from '../../../agent/api/route-handler.js'
+import type { Handlers, RouteRequest } from '../../../agent/api/route-handler.js'
 import type { ApiSources } from '../../../agent/api/sources.js'
 import { monotonic } from '../../../agent/system/clock.js'
 import type { Millis } from '../../../base/machine.js'
 import { toSentence } from '../../../base/sentence.js'
-import { toClockBallot } from '../../../locks/clock-ballot.js'
+import { toBallotTime, toClockBallot } from '../../../locks/clock-ballot.js'
+import { HIGHEST_BALLOT_NAME } from '../../../locks/lock.js'
 import { createNoResponseError, type LockRingView } from './lock-error.js'
 import { toLockErrorResponse } from './lock-routes.js'
+import type { AgentLocks } from './locks.js'
 
 /** Longer than the grace period of a new ephemeral ring, and shorter than the API's idle timeout. */
 const FLOOR_TIMEOUT_MS: Millis = 45_000
 const POLL_INTERVAL_MS: Millis = 100
+/** The floor never falls, so no request may use up the tokens. Clocks reach this in the year 2298. */
+const MAX_REQUESTED_FLOOR = 2 ** 50
+
+/** Needs no majority. A voter of the previous release reports 0. */
+export async function fetchHighestToken(locks: AgentLocks): Promise<number> {
+  const response = await locks.inspect(HIGHEST_BALLOT_NAME)
+  const floor = toClockBallot(locks.host.record()?.locks?.floor ?? 0)
+  return Math.max(floor, response.kind === 'lock.seen' ? response.value.token : 0)
+}
 
 /** @param readClusterTime returns the time by the clocks of most members */
 export function createFencingFloorHandlers(
@@ -21,7 +36,20 @@ export function createFencingFloorHandlers(
   readClusterTime: () => number,
 ) {
   const handlers = {
-    'POST /v1/fencing-floor': () => raiseFloor(Math.floor(readClusterTime()), ring, sources),
+    'POST /v1/fencing-floor': ({
+      query,
+    }: Pick<RouteRequest<'POST /v1/fencing-floor'>, 'query'>) => {
+      const { above = '0' } = query
+      if (!/^\d+$/.test(above) || Number(above) > MAX_REQUESTED_FLOOR)
+        return errorResponse(
+          400,
+          'request.malformed',
+          `above=${above} is not a fencing token up to ${MAX_REQUESTED_FLOOR}.`,
+          'Check the token.',
+        )
+      const time = Math.max(Math.floor(readClusterTime()), toBallotTime(Number(above)))
+      return raiseFloor(time, ring, sources)
+    },
   } satisfies Partial<Handlers>
   return { handlers }
 }

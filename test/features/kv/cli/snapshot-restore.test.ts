@@ -1,10 +1,10 @@
 /** Tests which settings and which fencing floor a restore gives a ring, with real agents. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
-import { gzipSync } from 'node:zlib'
+import { gunzipSync, gzipSync } from 'node:zlib'
 import { configurationOf } from '../../../../src/agent/configuration/configuration.js'
 import { Random } from '../../../../src/base/random.js'
 import { callAgent, parseApiUrl } from '../../../../src/cli/client/api.js'
@@ -158,6 +158,45 @@ test("a restore waits for clocks that are slightly behind the snapshot's time, a
   await expect(restore(agent, file)).rejects.toThrow('Nothing was restored')
   expect((await callAgent(getUrl(agent), 'GET /v1/cluster', {})).keyspaces).toEqual([])
   expect(await restore(agent, file, '--partial')).toMatchObject({ changes: [expect.any(String)] })
+})
+
+const MONTH_MS = 30 * 86_400_000
+
+test.each([500, MONTH_MS])(
+  'a restore exceeds the tokens of a ring that was %i ms ahead, also those after its snapshot',
+  async (leadMs) => {
+    const agent = await startRing()
+    const at = Date.now() - 3 * 86_400_000
+    const header = { at: new Date(at).toISOString(), fencingToken: toClockBallot(at + leadMs) }
+    const lastToken = toClockBallot(Date.now() + leadMs)
+    await restore(agent, createOlderFile([], header))
+    expect((await agent.lock('nightly')).token).toBeGreaterThan(lastToken)
+  },
+)
+
+test('a snapshot has the highest fencing token, so that a restore of a restored ring exceeds it', async () => {
+  const first = await startRing()
+  const above = toClockBallot(Date.now() + MONTH_MS)
+  await callAgent(getUrl(first), 'POST /v1/fencing-floor', { above })
+  const { token } = await first.lock('nightly')
+  expect(token).toBeGreaterThan(above)
+  await murmur(first, ['snapshot', 'save', 'a.snapshot'])
+  const [header = ''] = gunzipSync(readFileSync(join(folder, 'a.snapshot')))
+    .toString()
+    .split('\n')
+  expect((JSON.parse(header) as { fencingToken: number }).fencingToken).toBeGreaterThanOrEqual(
+    token,
+  )
+  const second = await startRing()
+  await restore(second, 'a.snapshot')
+  expect((await second.lock('nightly')).token).toBeGreaterThan(token)
+})
+
+test('a header cannot use up the fencing tokens', async () => {
+  const agent = await startRing()
+  const file = createOlderFile([], { fencingToken: 2 ** 52 })
+  await expect(restore(agent, file)).rejects.toThrow('Nothing was restored')
+  expect(getEpoch(agent)).toBe(1)
 })
 
 test('a restore that is refused leaves the fencing floor alone', async () => {

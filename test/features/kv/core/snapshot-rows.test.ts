@@ -124,7 +124,8 @@ function createSnapshotService(stores: readonly CorruptibleStorage[]): Snapshots
 
 function createSources(snapshots: object): KvSources {
   const status = { ring: () => ({ clusterId: 'ab' }), view: () => ({ cluster: 'blue' }) }
-  return { snapshots, record: () => ring, ...status } as unknown as KvSources
+  const locks = { fetchHighestToken: () => Promise.resolve(0) }
+  return { snapshots, record: () => ring, ...status, ...locks } as unknown as KvSources
 }
 
 /** Returns the snapshot's sorted row keys, concatenated, and its trailer lines. */

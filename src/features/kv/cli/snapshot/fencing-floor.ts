@@ -13,9 +13,10 @@ import type { SnapshotHeader } from './file.js'
 /** Longer than the agent waits for the lock voters. */
 const FLOOR_TIMEOUT_MS = 55_000
 const MAX_CLOCK_WAIT_MS = 10_000
+/** Allows for clocks that understate the time since the snapshot. It uses up a day of tokens. */
+const LEAD_MARGIN_MS = 86_400_000
 /** The JSON output has all names. */
 const MAX_PRINTED_LOCKS = 20
-const FLOOR_ADVICE = 'POST /v1/fencing-floor; see docs/fencing.md'
 
 /** --json prints this, so the field names are frozen. */
 export interface FencingFloor {
@@ -41,6 +42,8 @@ export async function raiseFloorIfNeeded(
   { err }: CommandContext,
 ): Promise<FencingFloor | null> {
   if (header.clusterId === cluster.clusterId) return null
+  const savedAt = Date.parse(header.at)
+  const { time, above } = findRequiredFloor(savedAt, header.fencingToken ?? 0, Date.now())
   const fail = (cause: MessageText, remedy: string): void => {
     const risk = msg`New fencing tokens may be below those of the saved cluster. ${cause}`
     if (!isPartial)
@@ -51,19 +54,20 @@ export async function raiseFloorIfNeeded(
       )
     printLine(
       err,
-      msg`Warning: ${risk} ${remedy}, and raise the tokens with ${FLOOR_ADVICE}, before you start lock holders.`,
+      msg`Warning: ${risk} ${remedy}, and raise the tokens with ${formatRequest(above)} (see docs/fencing.md), before you start lock holders.`,
     )
   }
-  const savedAt = Date.parse(header.at)
-  const token = await raiseFloor(url, savedAt).catch(keepFailure)
+  const token = await raiseFloor(url, { time, above }).catch(keepFailure)
   if (token instanceof CommandFailure) {
-    fail(msg`They could not be raised: ${token.unrendered}`, 'Remove the cause')
+    const remedy = above === undefined ? '' : ', use an agent of the current release'
+    fail(msg`They could not be raised: ${token.unrendered}`, `Remove the cause${remedy}`)
     return null
   }
-  if (token < toClockBallot(savedAt))
+  // Either cluster's clocks may be wrong, so the time since the snapshot is unknown.
+  if (token < toClockBallot(time))
     fail(
       `The clocks of this cluster are behind the time of the snapshot (${escapeText(header.at)}).`,
-      'Correct the clocks',
+      `Correct the clocks. If those of the saved cluster were fast, send ${formatRequest(toClockBallot(time + LEAD_MARGIN_MS))}`,
     )
   else
     printLine(
@@ -79,18 +83,42 @@ export async function raiseFloorIfNeeded(
   return { token, heldBelow }
 }
 
+interface RequiredFloor {
+  /** The time whose clock ballot the floor must reach. */
+  readonly time: number
+  /** The token to request, if the new cluster's clocks do not get there by themselves. */
+  readonly above: number | undefined
+}
+
 /**
- * The floor derives from the new cluster's clocks. If they are only slightly behind the snapshot, as
- * when it arrives through a pipe, waits for them.
+ * A ring's tokens are ahead of the clock if that was once fast. They rise more slowly than clock
+ * ballots, so their lead at the snapshot also bounds those that the ring granted afterwards.
  */
-async function raiseFloor(url: string, savedAt: number): Promise<number> {
+function findRequiredFloor(savedAt: number, savedToken: number, now: number): RequiredFloor {
+  const leadMs = toBallotTime(savedToken) - savedAt
+  if (!(leadMs > 0)) return { time: savedAt, above: undefined }
+  const time = Math.max(now, savedAt) + leadMs
+  return {
+    time,
+    above: leadMs > MAX_CLOCK_WAIT_MS ? toClockBallot(now + leadMs + LEAD_MARGIN_MS) : undefined,
+  }
+}
+
+/** Waits for clocks that are only slightly behind, as when the snapshot arrives through a pipe. */
+async function raiseFloor(url: string, { time, above }: RequiredFloor): Promise<number> {
+  // An agent of the previous release rejects the parameter.
+  const query = above === undefined ? {} : { above }
   const raise = async (): Promise<number> =>
-    (await callAgent(url, 'POST /v1/fencing-floor', {}, { timeoutMs: FLOOR_TIMEOUT_MS })).floor
+    (await callAgent(url, 'POST /v1/fencing-floor', query, { timeoutMs: FLOOR_TIMEOUT_MS })).floor
   const token = await raise()
-  const lagMs = savedAt - toBallotTime(token)
+  const lagMs = time - toBallotTime(token)
   if (!(lagMs > 0 && lagMs <= MAX_CLOCK_WAIT_MS)) return token
   await sleep(lagMs)
   return raise()
+}
+
+function formatRequest(above: number | undefined): string {
+  return `POST /v1/fencing-floor${above === undefined ? '' : `?above=${above}`}`
 }
 
 function keepFailure(error: unknown): CommandFailure {
