@@ -5,6 +5,7 @@
 import { Argument, InvalidArgumentError, Option, type Command } from 'commander'
 import { flagName } from '../../src/base/settings.js'
 import { usageError } from '../../src/cli/failure.js'
+import { profiles } from '../../src/gossip/protocol-settings.js'
 import { namedScenarios } from '../scenarios/built-in/catalogue.js'
 import { commonOptions } from '../scenarios/built-in/common-options.js'
 import type { NamedScenario } from '../scenarios/built-in/named.js'
@@ -73,14 +74,27 @@ function addScenarioCommand(
   })
 }
 
-/** Expands `--fanout`, and notes whether `--seed` was given or is the default. */
+/** Expands `--fanout` and a list of profiles, and notes whether `--seed` was given or is the default. */
 function applyShorthands<O extends SimulateOptions>(options: O, command: Command): O {
-  const { fanout, set = [] } = options
+  const { fanout, profile, set = [] } = options
   const hasSeed = command.getOptionValueSource('seed') !== 'default'
-  if (fanout === undefined) return { ...options, hasSeed }
-  if (set.some((text) => text.startsWith('gossipFanout=')))
-    throw usageError('--fanout and --set gossipFanout name the same setting: use only one.')
-  return { ...options, hasSeed, set: [`gossipFanout=${fanout}`, ...set] }
+  const expand = (flag: string, name: string, values: string | undefined): string[] => {
+    if (values === undefined) return []
+    if (set.some((text) => text.replace(/^settings\./, '').startsWith(`${name}=`)))
+      throw usageError(`${flag} and --set ${name} name the same setting: use only one.`)
+    return [`${name}=${values}`]
+  }
+  const profileList = profile?.includes(',') === true ? profile : undefined
+  const added = [
+    ...expand('--fanout', 'gossipFanout', fanout),
+    ...expand('--profile', 'profile', profileList),
+  ]
+  return {
+    ...options,
+    hasSeed,
+    ...(profileList !== undefined && { profile: undefined }),
+    ...(added.length > 0 && { set: [...added, ...set] }),
+  }
 }
 
 function addFileCommand(simulate: Command, context: CommandContext): void {
@@ -126,11 +140,10 @@ function addCommonOptions(command: Command): Command {
       parseSeedsOption,
     )
     .addOption(
-      new Option('--profile <lan|calm|wan>', 'failure detection profile of the nodes').choices([
-        'lan',
-        'calm',
-        'wan',
-      ]),
+      Object.assign(
+        new Option('--profile <NAME,...>', 'failure detection profile of the nodes'),
+        { argChoices: Object.keys(profiles) },
+      ).argParser(parseProfileOption),
     )
     .option(
       '--fanout <N,...>',
@@ -182,6 +195,12 @@ function addCommonOptions(command: Command): Command {
       "save a sweep's results as CSV and JSON lines, and reuse the runs that are already there",
     )
   return addShowOptions(common)
+}
+
+function parseProfileOption(text: string): string {
+  const names = text.split(',').map((name) => name.trim())
+  if (names.every((name) => Object.hasOwn(profiles, name))) return names.join()
+  throw new InvalidArgumentError(`Allowed choices are ${Object.keys(profiles).join(', ')}.`)
 }
 
 function parseSeedOption(text: string): number {

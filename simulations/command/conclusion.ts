@@ -12,6 +12,7 @@ import {
   isUnfinished,
   UNFINISHED,
 } from '../scenarios/measures/labels.js'
+import { describeRunBound } from './false-alarm-bound.js'
 import type { SimulationPlan } from './plan.js'
 import type { VariantResult } from './run-plan.js'
 
@@ -48,6 +49,10 @@ export function describeAnswer(
   return [
     describeWinner(measures, contenders) ?? [],
     describeConclusion(measures, results).split('\n'),
+    ours.measured.summary['deadHostLastMs'] === undefined
+      ? []
+      : `Time until all knew of a dead host: ${formatResult(results.ours, 'deadHostLastMs')}${formatBaseline(results, 'deadHostLastMs')}.`,
+    measures.includes('falseAlarms') ? describeRunBound(ours.measured.summary) : [],
     describeDataLoss(ours.measured.summary) ?? [],
     describeMovedBytes(scenario, ours.measured) ?? [],
     describeStreamingTime([scenario]),

@@ -60,6 +60,7 @@ export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: Swee
       : scenario.ring === undefined
         ? `All nodes must have converged ${formatScenarioTime(scenario.recoveryPhase)} after the last fault.`
         : 'It continues until every node has the final ring.',
+    ...(scenario.deadHost === true ? ['A second run has an outage in place of each crash.'] : []),
     'Nothing was run.',
   ]
     .map((line) => `${line}\n`)

@@ -8,7 +8,8 @@ export interface SimulateOptions extends ShowOptions {
   readonly hasSeed?: boolean
   /** If set, runs a sweep over these seeds. */
   readonly seeds?: SeedSeries | undefined
-  readonly profile?: 'lan' | 'calm' | 'wan'
+  /** One name. A list is short for `--set profile=`. */
+  readonly profile?: string | undefined
   /** `key=value`, in the order given. */
   readonly set?: readonly string[]
   /** Short for `--set gossipFanout=`. */

@@ -97,6 +97,8 @@ export interface Scenario {
   readonly recoveryPhase: Millis
   /** The length of the run, in place of the two phases and any overtime. */
   readonly duration?: Millis
+  /** Whether a second run has an outage in place of each crash, see `scenarios/dead-host.ts`. */
+  readonly deadHost?: boolean
   /** Whether time jumps ahead between steps while the nodes only probe, see `idle-time.ts`. */
   readonly skipsIdleTime?: boolean
   /** Whether `murmur simulate` adds the checks of `swarm/gossip/checks.ts`. */

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { ProtocolError } from '../../protocols/custom/custom-node.js'
 import { WorkerPool } from '../worker-pool.js'
-import { executeRun, RunControl, type RunResult, type RunTask } from './task.js'
+import { executeRun, findSecondRun, RunControl, type RunResult, type RunTask } from './task.js'
 import { WorkEstimate } from './work-estimate.js'
 import type { RunRequest, RunResponse } from './worker.js'
 
@@ -32,8 +32,9 @@ const PROGRESS_INTERVAL_MS = 100
 /** After an abort, a thread that has not returned its partial result by then is terminated. */
 const STOP_GRACE_MS = 300
 
-export function estimateWork({ scenario, scope }: Pick<RunTask, 'scenario' | 'scope'>): number {
-  return new WorkEstimate(scenario, scope).total
+export function estimateWork(task: Pick<RunTask, 'scenario' | 'scope'>): number {
+  const second = findSecondRun(task)
+  return new WorkEstimate(task.scenario, task.scope).total + (second ? estimateWork(second) : 0)
 }
 
 /**

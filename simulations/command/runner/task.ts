@@ -16,7 +16,8 @@ import {
   type MeasurableRun,
   type RunMeasurements,
 } from '../../scenarios/measures/measured.js'
-import type { RunScope } from '../../scenarios/measures/scope.js'
+import { toDeadHostMeasures, toDeadHostScenario } from '../../scenarios/dead-host.js'
+import { measuresDeadHost, type RunScope } from '../../scenarios/measures/scope.js'
 import { findBuiltInProtocol } from '../../protocols/catalogue.js'
 import { cutLinksOffGraph } from '../../scenarios/sparse-links.js'
 import { getPlannedEnd, MAX_UNSKIPPED_MS, type Scenario } from '../../engine/scenario.js'
@@ -107,18 +108,49 @@ export class RunControl {
 /** A slice ends after this many events, which are some tens of milliseconds of work. */
 const SLICE_EVENTS = 1000
 
+/** Returns the run that measures a dead host, if the task needs it. It checks no invariants. */
+export function findSecondRun<T extends Pick<RunTask, 'scenario' | 'scope'>>(task: T): T | undefined {
+  if (!measuresDeadHost(task.scenario, task.scope)) return undefined
+  const scenario = toDeadHostScenario(task.scenario)
+  return { ...task, scenario, scope: ['fall'], checked: false, transcript: undefined }
+}
+
 /**
- * Executes a run in slices, and yields to the event loop between them. A stopped run returns its
- * measurements so far, marked as incomplete.
+ * Executes a run, and its second one if it has any. A stopped run returns its measurements so far,
+ * marked as incomplete.
  */
 export async function executeRun(task: RunTask, control: RunControl): Promise<RunResult> {
+  const second = findSecondRun(task)
+  const work = new WorkEstimate(task.scenario, task.scope).total
+  const share = work / (work + (second ? new WorkEstimate(second.scenario, second.scope).total : 0))
+  const result = await executeInSlices(task, control, (done) => share * done)
+  if (second === undefined || !result.complete || result.omitted?.includes('deadHostLastMs'))
+    return result
+  const { summary, complete } = await executeInSlices(
+    second,
+    control,
+    (done) => share + (1 - share) * done,
+  )
+  const added = complete ? toDeadHostMeasures(summary) : {}
+  return { ...result, complete, summary: { ...result.summary, ...added } }
+}
+
+/**
+ * Yields to the event loop between slices.
+ * @param toProgress converts the completed fraction of this run to that of the task
+ */
+async function executeInSlices(
+  task: RunTask,
+  control: RunControl,
+  toProgress: (done: number) => number,
+): Promise<RunResult> {
   const transcript = task.transcript && new Transcript(task.transcript)
   const estimate = new WorkEstimate(task.scenario, task.scope)
   const run = await startRun(task, transcript, (fraction) =>
-    control.advance(estimate.computeSetupProgress(fraction)),
+    control.advance(toProgress(estimate.computeSetupProgress(fraction))),
   )
   while (!control.isStopped && run.step(Infinity, SLICE_EVENTS)) {
-    control.advance(estimate.computeProgress(run.now, run.steps))
+    control.advance(toProgress(estimate.computeProgress(run.now, run.steps)))
     await nextTurn()
   }
   return { ...run.measured, transcript: transcript?.lines() ?? [] }

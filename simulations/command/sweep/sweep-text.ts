@@ -15,6 +15,7 @@ import type { Colours } from '../../../src/cli/command-context.js'
 import { DEFAULT_VARIANT } from '../../protocols/configurations.js'
 import { capitalize, describeStreamingTime, describeTradeOffs } from '../conclusion.js'
 import { describeSweepConditions } from '../conditions.js'
+import { describeSweepBound } from '../false-alarm-bound.js'
 import { INFORMED_CURVE } from '../measure-option.js'
 import { formatParameter, formatParameterValue, getParameterLabel } from '../parameters.js'
 import { listMainMeasures, type SimulationPlan } from '../plan.js'
@@ -131,11 +132,14 @@ export function describeSweepAnswer(
   sweep: Sweep,
   { groups, runs, planned }: SweepOutcome,
 ): string[] {
-  const [measure] = selectMeasures(plan, sweep, groups)
+  const measures = selectMeasures(plan, sweep, groups)
+  const [measure] = measures
   if (measure === undefined || runs < planned) return []
   const withRing = plan.scenario.ring === undefined ? [] : sweep.combinations
   return [
     describeRange(measure, groups),
+    ...(measures.indexOf('deadHostLastMs') > 0 ? [describeRange('deadHostLastMs', groups)] : []),
+    ...(measures.includes('falseAlarms') ? describeSweepBound(groups) : []),
     ...describeStreamingTime(withRing.map((each) => sweep.buildPlan(each, plan.seed).scenario)),
     ...listTradeOffs(sweep, groups),
   ]

@@ -16,7 +16,7 @@ export const churnScenario = defineScenario({
   figure: 'tables',
   measures: ['detectionLastMs', 'arrivalLastMs', 'agreedMs', 'falseAlarms'],
   compare: ['swim'],
-  settings: ['gossipFanout', 'gossipPeriod', 'phiThreshold', 'syncDelay'],
+  settings: ['gossipFanout', 'gossipPeriod', 'syncDelay'],
   options: {
     nodes: nodesOption(50, STABLE_SEED_COUNT + 2),
     every: {

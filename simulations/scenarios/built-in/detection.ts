@@ -9,7 +9,7 @@ export const detectionScenario = defineScenario({
   name: 'detection',
   question: 'how fast does every survivor detect a crash?',
   figure: 'detection',
-  measures: ['detectionLastMs', 'detectionMedianMs', 'falseAlarms'],
+  measures: ['detectionLastMs', 'detectionMedianMs', 'falseAlarms', 'deadHostLastMs'],
   compare: ['swim', 'lifeguard', 'no-liveness-connections'],
   settings: ['crashTimeout', 'probePeriod', 'monitoredPeers', 'phiThreshold', 'confirmations'],
   options: {
@@ -29,6 +29,7 @@ export const detectionScenario = defineScenario({
     return createScenario('detection', {
       nodes,
       steps,
+      deadHost: true,
       faultPhase: WARM_UP_MS,
       recoveryPhase: 30_000,
     })

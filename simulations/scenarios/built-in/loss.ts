@@ -10,7 +10,7 @@ export const lossScenario = defineScenario({
   name: 'loss',
   question: 'how does packet loss affect false alarms and detection time?',
   figure: 'alarms',
-  measures: ['falseAlarms', 'falseAlarmsAtHealthy', 'detectionLastMs'],
+  measures: ['falseAlarms', 'falseAlarmsAtHealthy', 'detectionLastMs', 'deadHostLastMs'],
   compare: ['swim', 'lifeguard'],
   settings: ['phiThreshold', 'indirectProbes', 'tcpPing'],
   options: {
@@ -39,6 +39,7 @@ export const lossScenario = defineScenario({
     return createScenario('loss', {
       nodes,
       steps,
+      deadHost: true,
       faultPhase: WARM_UP_MS + span,
       recoveryPhase: 20_000,
     })

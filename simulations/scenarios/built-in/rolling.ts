@@ -9,7 +9,7 @@ export const rollingRestartScenario = defineScenario({
   figure: 'tables',
   measures: ['falseAlarms', 'arrivalLastMs', 'agreedMs'],
   compare: ['swim'],
-  settings: ['crashTimeout', 'leaveTimeout', 'phiThreshold'],
+  settings: ['crashTimeout', 'leaveTimeout'],
   options: {
     nodes: nodesOption(20),
     down: {

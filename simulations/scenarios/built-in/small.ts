@@ -11,7 +11,7 @@ export const smallClusterScenario = defineScenario({
   figure: 'detection',
   measures: ['detectionLastMs', 'arrivalLastMs', 'departureLastMs', 'falseAlarms'],
   compare: ['swim', 'no-liveness-connections'],
-  settings: ['crashTimeout', 'probePeriod', 'phiThreshold'],
+  settings: ['crashTimeout', 'probePeriod'],
   options: { nodes: nodesOption(3, 1, 3) },
   make: ({ nodes: count }) => {
     const nodes = [nodeName(count - 1)]

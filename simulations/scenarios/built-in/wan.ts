@@ -22,7 +22,7 @@ export const wanScenario = defineScenario({
   name: 'wan',
   question: 'does a cluster work across three datacenters on three continents?',
   figure: 'infection',
-  measures: ['factLastMs', 'detectionLastMs', 'falseAlarms'],
+  measures: ['factLastMs', 'detectionLastMs', 'falseAlarms', 'deadHostLastMs'],
   compare: ['swim'],
   settings: ['gossipFanout', 'gossipPeriod', 'probePeriod', 'phiThreshold'],
   options: {
@@ -51,6 +51,7 @@ export const wanScenario = defineScenario({
       links: interDatacenterLinks,
       settings: { profile: 'wan' },
       steps,
+      deadHost: true,
       faultPhase: crashAt,
       recoveryPhase: 60_000,
     })

@@ -59,6 +59,7 @@ export const UPDATE_NAMES = {
   arrival: { prefix: 'arrival', noun: 'join', short: 'join' },
   fact: { prefix: 'fact', noun: 'metadata update', short: 'update' },
   partition: { prefix: 'partition', noun: 'partition', short: 'partition' },
+  deadHost: { prefix: 'deadHost', noun: 'dead host', short: 'dead host' },
 } as const satisfies Record<UpdateKind, unknown>
 
 /**
@@ -69,6 +70,7 @@ export type MeasureName =
   | `${(typeof UPDATE_NAMES)[UpdateKind]['prefix']}${'FirstMs' | 'MedianMs' | 'P99Ms' | 'LastMs' | 'Missed'}`
   | keyof typeof OTHER_MEASURES
   | keyof typeof RING_MEASURES
+  | keyof typeof LATER_MEASURES
 
 /**
  * The name of a measure that a custom protocol declares.
@@ -244,6 +246,11 @@ const RING_MEASURES = {
   ),
 } satisfies Record<string, Measure>
 
+const LATER_MEASURES = {
+  deadHostCoverage: declareCoverage('deadHost', 'nodes that learned of the dead host'),
+  simulatedMs: { description: 'simulated time', header: 'simulated', unit: 'ms', needs: 'message' },
+} satisfies Record<string, Measure>
+
 /** By name, in print order. */
 export const measureDeclarations: Readonly<Record<string, Measure>> = {
   ...declareSpread('fall', {
@@ -260,6 +267,8 @@ export const measureDeclarations: Readonly<Record<string, Measure>> = {
   ...OTHER_MEASURES,
   ...declareSpread('partition', { header: 'detected' }),
   ...RING_MEASURES,
+  ...declareSpread('deadHost'),
+  ...LATER_MEASURES,
 }
 
 /**

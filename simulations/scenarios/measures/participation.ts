@@ -14,6 +14,7 @@ const ROLES_BY_EVENT: Readonly<
   Record<Exclude<MeasuredEvent, 'every step'>, readonly ProtocolRole[]>
 > = {
   fall: ['failures'],
+  deadHost: ['failures'],
   departure: ['failures'],
   partition: ['failures'],
   verdict: ['failures'],

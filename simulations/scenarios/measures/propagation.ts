@@ -6,9 +6,10 @@ import type { Millis } from '../../../src/base/machine.js'
 
 /**
  * `fall`: a crash or drain; `departure`: a leave; `arrival`: a start; `fact`: a metadata update;
- * `partition`: that the nodes behind a partition are down.
+ * `partition`: that the nodes behind a partition are down; `deadHost`: the `fall` of a scenario's
+ * second run (`dead-host.ts`).
  */
-export type UpdateKind = 'fall' | 'departure' | 'arrival' | 'fact' | 'partition'
+export type UpdateKind = 'fall' | 'departure' | 'arrival' | 'fact' | 'partition' | 'deadHost'
 
 /** The propagation of one update, as plain data. */
 export interface Propagation {

@@ -23,12 +23,18 @@ export function listMeasures(scenario: Scenario, scope: RunScope = 'all'): strin
 /** A run with a ring ends once all nodes have the final one, however far other news has spread. */
 const EVENTS_WITH_RING: readonly MeasuredEvent[] = ['ring change', 'verdict', 'message']
 
-function hasEvent({ steps, settled, ring }: Scenario, event: MeasuredEvent): boolean {
+function hasEvent({ steps, settled, ring, deadHost }: Scenario, event: MeasuredEvent): boolean {
   if (ring !== undefined) return EVENTS_WITH_RING.includes(event)
   if (event === 'ring change') return false
+  if (event === 'deadHost') return deadHost === true
   if (event === 'formation') return settled !== true
   if (!MEASURE_BY_UPDATE.some(([kind]) => kind === event)) return true
   return steps.some(({ fault }) => getExpectedUpdates(fault)?.kind === event)
+}
+
+/** Whether the scenario's second run is needed. */
+export function measuresDeadHost(scenario: Scenario, scope: RunScope = 'all'): boolean {
+  return scenario.deadHost === true && isInScope('deadHostLastMs', scope)
 }
 
 export function findScope(measures: readonly string[]): RunScope {

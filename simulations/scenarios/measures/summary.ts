@@ -16,7 +16,7 @@ export type Summary = Readonly<Record<string, number | null>>
 
 /** The prefix of the measures for each kind of update. */
 export const MEASURE_BY_UPDATE = (
-  ['fall', 'departure', 'arrival', 'fact', 'partition'] as const
+  ['fall', 'departure', 'arrival', 'fact', 'partition', 'deadHost'] as const
 ).map((kind) => [kind, UPDATE_NAMES[kind].prefix] as const)
 
 /** Half a tick of the virtual clock. Adding a delay to a time can be off by less than this. */
@@ -57,6 +57,7 @@ export function summarizeRun(
     mostBytesPerSecond: maximum(traffic.map((window) => window.most)),
     totalMessages: recorded.totalCost.messages,
     totalBytes: recorded.totalCost.bytes,
+    simulatedMs: toTime(recorded.until),
   }
 }
 
