@@ -248,7 +248,7 @@ const RING_MEASURES = {
 
 const LATER_MEASURES = {
   deadHostCoverage: declareCoverage('deadHost', 'nodes that learned of the dead host'),
-  simulatedMs: { description: 'simulated time', header: 'simulated', unit: 'ms', needs: 'message' },
+  simulatedMs: { description: 'simulated time', header: 'simulated', unit: 'ms', needs: 'verdict' },
 } satisfies Record<string, Measure>
 
 /** By name, in print order. */
@@ -267,7 +267,7 @@ export const measureDeclarations: Readonly<Record<string, Measure>> = {
   ...OTHER_MEASURES,
   ...declareSpread('partition', { header: 'detected' }),
   ...RING_MEASURES,
-  ...declareSpread('deadHost'),
+  ...declareSpread('deadHost', { achievement: 'detected the dead host' }),
   ...LATER_MEASURES,
 }
 

@@ -59,6 +59,7 @@ export class ExpectedMeasures {
       ...this.computeTables(),
       ...this.computeCounts(),
       ...this.computeTraffic(end),
+      simulatedMs: round(end),
     }
   }
 
