@@ -140,10 +140,9 @@ function addCommonOptions(command: Command): Command {
       parseSeedsOption,
     )
     .addOption(
-      Object.assign(
-        new Option('--profile <NAME,...>', 'failure detection profile of the nodes'),
-        { argChoices: Object.keys(profiles) },
-      ).argParser(parseProfileOption),
+      Object.assign(new Option('--profile <NAME,...>', 'failure detection profile of the nodes'), {
+        argChoices: Object.keys(profiles),
+      }).argParser(parseProfileOption),
     )
     .option(
       '--fanout <N,...>',

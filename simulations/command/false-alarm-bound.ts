@@ -13,7 +13,11 @@ export function computeExcludedRate(simulatedMs: number): number {
 }
 
 /** Returns nothing unless the run had no false alarm. */
-export function describeRunBound({ falseAlarms, simulatedMs, troubledCalledDown }: Summary): string[] {
+export function describeRunBound({
+  falseAlarms,
+  simulatedMs,
+  troubledCalledDown,
+}: Summary): string[] {
   if (falseAlarms !== 0 || typeof simulatedMs !== 'number') return []
   return [describeBound('', simulatedMs, troubledCalledDown ?? 0)]
 }

@@ -96,7 +96,7 @@ export interface Scenario {
   /** The duration of the recovery phase, by whose end all live nodes must agree. */
   readonly recoveryPhase: Millis
   /** The length of the run, in place of the two phases and any overtime. */
-  readonly duration?: Millis
+  readonly duration?: Millis | undefined
   /** Whether a second run has an outage in place of each crash, see `scenarios/dead-host.ts`. */
   readonly deadHost?: boolean
   /** Whether time jumps ahead between steps while the nodes only probe, see `idle-time.ts`. */

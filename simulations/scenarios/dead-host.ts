@@ -9,11 +9,12 @@ import type { Summary } from './measures/summary.js'
 
 /** Returns the scenario with an outage in place of each crash, and with the time to detect it. */
 export function toDeadHostScenario(scenario: Scenario): Scenario {
-  const { duration: _duration, deadHost: _deadHost, ...rest } = scenario
   const { profile, ...changed } = scenario.settings
   const { phiAcceptablePause } = createGossipSettings(profile, changed)
   return {
-    ...rest,
+    ...scenario,
+    deadHost: false,
+    duration: undefined,
     steps: scenario.steps.map(({ at, fault }) => ({
       at,
       fault: fault.kind === 'crash' ? { kind: 'outage', nodes: fault.nodes } : fault,

@@ -109,7 +109,9 @@ export class RunControl {
 const SLICE_EVENTS = 1000
 
 /** Returns the run that measures a dead host, if the task needs it. It checks no invariants. */
-export function findSecondRun<T extends Pick<RunTask, 'scenario' | 'scope'>>(task: T): T | undefined {
+export function findSecondRun<T extends Pick<RunTask, 'scenario' | 'scope'>>(
+  task: T,
+): T | undefined {
   if (!measuresDeadHost(task.scenario, task.scope)) return undefined
   const scenario = toDeadHostScenario(task.scenario)
   return { ...task, scenario, scope: ['fall'], checked: false, transcript: undefined }

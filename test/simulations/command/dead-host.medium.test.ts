@@ -1,8 +1,12 @@
 /** Tests that the scenarios show the cost of the failure detector's settings. */
 import { describe, expect, test } from '@jest/globals'
 import * as v from 'valibot'
-import { computeExcludedRate, describeRunBound } from '../../../simulations/command/false-alarm-bound.js'
+import {
+  computeExcludedRate,
+  describeRunBound,
+} from '../../../simulations/command/false-alarm-bound.js'
 import { simulate, sweep } from '../../../simulations/command/library/simulate.js'
+import type { ScenarioName } from '../../../simulations/command/library/types.js'
 import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
@@ -16,20 +20,23 @@ const OPTIONS: Readonly<Record<string, Record<string, number>>> = {
 
 const offering = namedScenarios.filter(({ settings }) => settings.includes('phiThreshold'))
 
-test.each(offering)('$name offers phiThreshold, which changes a main measure', async ({ name, measures }) => {
-  const [low, high] = await sweep({
-    scenario: name,
-    options: { nodes: name === 'small' ? 3 : 8, ...OPTIONS[name] },
-    vary: { phiThreshold: [2, 16] },
-    seeds: [1, 2],
-    threads: 0,
-  })
-  const changed = measures.filter((key) => {
-    const means = [low, high].map((group) => group?.measures[key]?.mean ?? 0)
-    return Math.max(...means) > 1.5 * Math.min(...means)
-  })
-  expect(changed).not.toEqual([])
-})
+test.each(offering)(
+  '$name offers phiThreshold, which changes a main measure',
+  async ({ name, measures }) => {
+    const [low, high] = await sweep({
+      scenario: name as ScenarioName,
+      options: { nodes: name === 'small' ? 3 : 8, ...OPTIONS[name] },
+      vary: { phiThreshold: [2, 16] },
+      seeds: [1, 2],
+      threads: 0,
+    })
+    const changed = measures.filter((key) => {
+      const means = [low, high].map((group) => group?.measures[key]?.mean ?? 0)
+      return Math.max(...means) > 1.5 * Math.min(...means)
+    })
+    expect(changed).not.toEqual([])
+  },
+)
 
 describe('the second run', () => {
   const scenario = (kind: 'crash' | 'outage', deadHost: boolean) => ({
@@ -86,7 +93,10 @@ describe('--profile', () => {
   })
 
   test('with a list gives the results of each profile', async () => {
-    const [list, wan] = await Promise.all([run('--profile lan,wan'), run('--profile wan --seeds 1')])
+    const [list, wan] = await Promise.all([
+      run('--profile lan,wan'),
+      run('--profile wan --seeds 1'),
+    ])
     const { groups } = v.parse(Groups, JSON.parse(list.text))
     expect(groups.map(({ varied }) => varied)).toEqual([{ profile: 'lan' }, { profile: 'wan' }])
     expect(v.parse(Groups, JSON.parse(wan.text)).groups).toEqual([{ ...groups[1], varied: {} }])
@@ -104,7 +114,9 @@ describe('--profile', () => {
 test('no false alarm in an hour excludes three an hour, and any false alarm has no such bound', () => {
   expect(computeExcludedRate(3_600_000)).toBe(3)
   const summary = { simulatedMs: 90_000, troubledCalledDown: 17 }
-  const numbers = describeRunBound({ ...summary, falseAlarms: 0 }).join().match(/\d+/g)
+  const numbers = describeRunBound({ ...summary, falseAlarms: 0 })
+    .join()
+    .match(/\d+/g)
   expect(numbers).toEqual(['90', '120', '95', '17'])
   expect(describeRunBound({ ...summary, falseAlarms: 1 })).toEqual([])
 })
