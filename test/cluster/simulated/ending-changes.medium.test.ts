@@ -169,7 +169,7 @@ test('the death of one node does not delay a decommission', () => {
   expect(members()).toEqual(['n2', 'n3', 'n4', 'n5'])
 })
 
-test.each([13, 14])(
+test.each([BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL])(
   'at level %i, a batch that a pending removal would roll back does not start',
   (level) => {
     const { world, members, view, request, add, crash, remove, decommission, start } = createRing(
