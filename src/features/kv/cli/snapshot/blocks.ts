@@ -7,6 +7,7 @@
  */
 import { promisify } from 'node:util'
 import { crc32, gunzip, gzip } from 'node:zlib'
+import { chooseCompression } from './compression.js'
 
 /** The gzip magic, deflate, the flags FHCRC and FEXTRA, no time, and the extra field `Mu`. */
 const BLOCK_MAGIC = Buffer.from('1f8b0806' + '00000000' + '00ff' + '0900' + '4d750500', 'hex')
@@ -26,7 +27,8 @@ const ZLIB_CHUNK_BYTES = 256 * 1024
 export const CORRUPT = Symbol('corrupt')
 
 export async function encodeBlock(lines: Uint8Array, isLast: boolean): Promise<Buffer> {
-  const member = await promisify(gzip)(lines, { chunkSize: ZLIB_CHUNK_BYTES })
+  const options = { ...(await chooseCompression(lines)), chunkSize: ZLIB_CHUNK_BYTES }
+  const member = await promisify(gzip)(lines, options)
   const block = Buffer.concat([Buffer.alloc(HEADER_BYTES), member.subarray(PLAIN_HEADER_BYTES)])
   block.set(BLOCK_MAGIC)
   block.writeUInt32LE(block.length, SIZE_OFFSET)
