@@ -3,6 +3,7 @@
  * have them, and only in the epoch that ordered the cleanup.
  */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
+import { createHash } from 'node:crypto'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { machineClock } from '../../../../src/agent/system/clock.js'
 import type { ObsoleteRange } from '../../../../src/cluster/ring-event.js'
@@ -166,6 +167,29 @@ test('nothing is sent to owners that already have all rows', async () => {
   const remaining = (await formerOwner.readAllRows()).size
   expect(remaining).toBe(1000 - formerOwner.cleaner.counts.dropped)
   expect(remaining).toBeGreaterThan(300)
+})
+
+test('a batch is hashed once, however many owners it has', async () => {
+  const rows = createRows(1000)
+  const formerOwner = await cluster.add('c')
+  const owners = [await cluster.add('a'), await cluster.add('b')]
+  for (const each of [formerOwner, ...owners]) await each.writeRows(rows)
+  const hash = jest.fn(() => createHash('sha256'))
+  const { storage, store, rpc } = formerOwner
+  const cleaner = new RangeCleaner({
+    storage,
+    store,
+    rpc,
+    cluster: formerOwner,
+    rateLimiter: new AdaptiveRateLimiter(0, machineClock),
+    time: machineClock,
+    hash,
+  })
+  cleaner.enqueue(createDropEffect([obsoleteRange]))
+  await until(() => cleaner.cleanedEpoch === 5, 'cleanup')
+  await cleaner.close()
+  expect(cleaner.counts.handedOver).toBe(0)
+  expect(hash).toHaveBeenCalledTimes(1)
 })
 
 test("nothing is deleted if another node has taken over an owner's address", async () => {

@@ -13,7 +13,8 @@ import { NO_WATERMARKS } from '../store/repair-watermarks.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { ALL_ROWS, decodeRowKeyspace, getKeyspaceSpan, getRangeSpans } from '../row.js'
 import type { Rpc } from '../../../../base/rpc.js'
-import { spanAfter, countEntryBytes, type Entry, type Span } from '../../../../base/storage.js'
+import { spanAfter, countEntryBytes } from '../../../../base/storage.js'
+import type { Digest, Entry, Span } from '../../../../base/storage.js'
 import {
   mergeIntoArcs,
   type ObsoleteArc,
@@ -191,7 +192,7 @@ export class RangeCleaner {
           throw new Error('a snapshot is still reading these rows')
         await this.deps.rateLimiter.acquire(countEntryBytes(batch))
         const next = spanAfter(span, last.key).from
-        for (const owner of owners) await this.handOver({ from, to: next }, batch, owner)
+        await this.handOver({ from, to: next }, batch, owners)
         if (await this.deps.store.remove(batch, this.mayContinue))
           this.counts.dropped += batch.length
         from = next
@@ -208,30 +209,35 @@ export class RangeCleaner {
     return bytes >= COMPACTION_CHUNK_BYTES ? { from, to: span.to } : undefined
   }
 
-  /** Sends a batch to an owner. A large batch is skipped if the owner's digest matches. */
-  private async handOver(span: Span, batch: readonly Entry[], owner: HostId): Promise<void> {
+  /** Sends a batch to its owners. A large batch is not sent to an owner whose digest matches. */
+  private async handOver(
+    span: Span,
+    batch: readonly Entry[],
+    owners: readonly HostId[],
+  ): Promise<void> {
+    const maxBytes = countEntryBytes(batch)
+    let digest: Digest | undefined
+    for (const owner of owners) {
+      if (maxBytes > MAX_UNCOMPARED_BYTES) {
+        const request = DigestRequest.encode({ ...span, maxBytes })
+        const ownerDigest = SpanDigest.decode(await this.call(owner, SPAN_DIGEST_METHOD, request))
+        digest ??= digestEntries(batch, this.deps.hash)
+        if (ownerDigest !== undefined && isSameDigest(ownerDigest, digest)) continue
+      }
+      const rows = encodeRowBatch(batch)
+      const { epoch, self } = this.deps.cluster
+      // The ring record, and so the owners, may have changed while the digests were compared.
+      if (!this.mayContinue()) return
+      await this.call(owner, HANDOVER_METHOD, HandoverRequest.encode({ epoch, by: self, rows }))
+      this.counts.handedOver += batch.length
+    }
+  }
+
+  private call(owner: HostId, method: string, body: Uint8Array): Promise<Uint8Array> {
     const address = this.deps.cluster.addressOf(owner)
     if (address === undefined) throw new Error('the address of a new replica is unknown')
-    const { rpc } = this.deps
-    const call = (method: string, body: Uint8Array): Promise<Uint8Array> =>
-      rpc.ask(address, method, AddressedRequest.encode({ recipient: owner, body }), CALL_OPTIONS)
-    const maxBytes = countEntryBytes(batch)
-    if (maxBytes > MAX_UNCOMPARED_BYTES) {
-      const ownerDigest = SpanDigest.decode(
-        await call(SPAN_DIGEST_METHOD, DigestRequest.encode({ ...span, maxBytes })),
-      )
-      if (
-        ownerDigest !== undefined &&
-        isSameDigest(ownerDigest, digestEntries(batch, this.deps.hash))
-      )
-        return
-    }
-    const rows = encodeRowBatch(batch)
-    const { epoch, self } = this.deps.cluster
-    // The ring record, and so the owners, may have changed while the digests were compared.
-    if (!this.mayContinue()) return
-    await call(HANDOVER_METHOD, HandoverRequest.encode({ epoch, by: self, rows }))
-    this.counts.handedOver += batch.length
+    const request = AddressedRequest.encode({ recipient: owner, body })
+    return this.deps.rpc.ask(address, method, request, CALL_OPTIONS)
   }
 
   /**
