@@ -93,6 +93,16 @@ test('writing a byte and a 48-bit integer in one call equals two separate writes
   )
 })
 
+test('a message that fills a large writer is not copied, and outlasts the next one', () => {
+  const out = new Writer(100_000)
+  const messages = [99_000, 50_000, 99_500, 99_999].map((length, i) => {
+    out.reset().raw(new Uint8Array(length).fill(i))
+    return out.take()
+  })
+  expect(messages.map(({ buffer }) => buffer.byteLength)).toEqual([1e5, 50_000, 1e5, 1e5])
+  expect(messages.map((message) => [...new Set(message)])).toEqual([[0], [1], [2], [3]])
+})
+
 test('fixed-width integers are big-endian, and varints start with their lowest seven bits', () => {
   expect([...encodeFields({ kind: 'u16', value: 0x0102 })]).toEqual([1, 2])
   expect([...encodeFields({ kind: 'u32', value: 0xfffefdfc })]).toEqual([255, 254, 253, 252])

@@ -5,7 +5,8 @@
 import { createHash } from 'node:crypto'
 import type { Hash } from '../core/digester.js'
 
-const BUFFER_BYTES = 64 * 1024
+/** Small beside a batch of rows, because each digest allocates it. */
+const BUFFER_BYTES = 16 * 1024
 
 export class BufferedHash implements Hash {
   private readonly hash = createHash('sha256')

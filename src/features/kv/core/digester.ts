@@ -17,6 +17,7 @@ export interface Hash {
 export class Digester {
   private readonly hash: Hash
   private readonly length = new Uint8Array(4)
+  private readonly lengthView = new DataView(this.length.buffer)
   private entries = 0
   private bytes = 0
 
@@ -37,8 +38,7 @@ export class Digester {
   }
 
   private addLengthPrefixed(bytes: Uint8Array): void {
-    const { length } = bytes
-    this.length.set([length >>> 24, length >>> 16, length >>> 8, length])
+    this.lengthView.setUint32(0, bytes.length)
     this.hash.update(this.length)
     this.hash.update(bytes)
   }

@@ -237,15 +237,16 @@ const SnapshotChunkFormat = defineWireFormat(
       rows: remainingBytes,
     }),
   ),
-  ({ corruptKeys, rows }) => MAX_PURGED_SPANS_BYTES + (corruptKeys[0]?.length ?? 0) + rows.length,
+  ({ purgedSpans, corruptKeys, rows }) =>
+    purgedSpans.reduce((sum, each) => sum + countPurgedSpanBytes(each), rows.length) +
+    (corruptKeys[0]?.length ?? 0),
 )
 
 export function encodeSnapshotChunk({ purgedSpans, corruptKeys, rows }: SnapshotChunk): Uint8Array {
-  const sizes = purgedSpans.map((each) => countSpanBytes(each) + 16)
   let bytesLeft = MAX_PURGED_SPANS_BYTES
   const included = purgedSpans
     .slice(0, MAX_PURGED_SPANS)
-    .filter((_, i) => (bytesLeft -= sizes[i] ?? 0) >= 0)
+    .filter((each) => (bytesLeft -= countPurgedSpanBytes(each)) >= 0)
   return SnapshotChunkFormat.encode({
     purgedSpans: included,
     corruptKeys,
@@ -257,6 +258,11 @@ export function decodeSnapshotChunk(bytes: Uint8Array): SnapshotChunk | undefine
   const chunk = SnapshotChunkFormat.decode(bytes)
   const rows = chunk && decodeRowBatch(chunk.rows)
   return chunk && rows && { ...chunk, rows }
+}
+
+/** An upper bound, with the watermark and the lengths of the keys. */
+function countPurgedSpanBytes(purged: PurgedSpan): number {
+  return countSpanBytes(purged) + 16
 }
 
 function countSpanBytes({ from, to }: Span): number {
