@@ -9,7 +9,7 @@ export const streamThroughput = {
   max: 100000,
   why:
     'Rate limit for streaming rows to and from this node when ranges move; 0 for none. The ' +
-    'built-in store reads each row that it sends again to verify it, and both reads count, so ' +
-    'it sends at half this rate. While it serves clients, the agent throttles further whenever it ' +
-    'has to wait for the CPU, even briefly, down to 1/16 of the limit.',
+    'built-in store reads each row that it sends again to verify it, which counts a quarter, so ' +
+    'it sends at 0.8 of this rate. When clients have to wait for the CPU, the agent throttles ' +
+    'further, by how many of them wait, down to 1/16 of the limit.',
 } as const satisfies NumberSetting

@@ -6,6 +6,18 @@ import type { Transfer } from './transfer.js'
 export type StreamTask = Pick<Transfer, 'source' | 'others' | 'target' | 'share'>
 
 /**
+ * What the built-in store charges to the rate limit for a byte that it reads only to verify a stream.
+ * Such a byte is neither sent nor written.
+ */
+export const VERIFICATION_COST = 1 / 4
+
+interface Read {
+  readonly replica: Member
+  /** The charge for each byte. */
+  readonly cost: number
+}
+
+/**
  * Returns the most that any node receives, or reads for others, in one movement. Nodes stream in
  * parallel, and each limits both directions, so this determines how long the movement takes.
  *
@@ -22,21 +34,27 @@ export function findBusiestShare(
   for (const task of tasks) {
     const { source, others, target, share } = task
     received.set(target.id, (received.get(target.id) ?? 0) + share)
-    const readers = isVerified ? listReads(task, isDown) : [source ?? others[0] ?? []].flat()
-    for (const { id } of readers) if (!isDown(id)) read.set(id, (read.get(id) ?? 0) + share)
+    const reads = isVerified ? listReads(task, isDown) : toReads(source ?? others[0], 1)
+    for (const { replica, cost } of reads)
+      if (!isDown(replica.id)) read.set(replica.id, (read.get(replica.id) ?? 0) + share * cost)
   }
   return [...received.values(), ...read.values()].reduce((max, share) => Math.max(max, share), 0)
 }
 
 /**
- * Lists a replica once for each time that the built-in store reads the range there. The sender reads
- * it again to verify it. Without a live source, the copy is compared with a majority in each datacenter.
+ * Lists each time that the built-in store reads the range on a replica. The sender reads it again to
+ * verify it. Without a live source, the copy is compared with a majority in each datacenter.
  */
-function listReads({ source, others }: StreamTask, isDown: (id: string) => boolean): Member[] {
-  if (source !== undefined && !isDown(source.id)) return [source, source]
+function listReads({ source, others }: StreamTask, isDown: (id: string) => boolean): Read[] {
+  if (source !== undefined && !isDown(source.id))
+    return [...toReads(source, 1), ...toReads(source, VERIFICATION_COST)]
   const live = others.filter(({ id }) => !isDown(id))
   const compared = [...groupBy(live, ({ dc }) => dc).values()].flatMap((group) =>
     group.slice(0, Math.floor(group.length / 2) + 1),
   )
-  return [...live.slice(0, 1), ...compared]
+  return [...toReads(live[0], 1), ...compared.flatMap((each) => toReads(each, VERIFICATION_COST))]
+}
+
+function toReads(replica: Member | undefined, cost: number): Read[] {
+  return replica === undefined ? [] : [{ replica, cost }]
 }

@@ -225,20 +225,20 @@ const TOPOLOGY = {
 }
 
 test.each([
-  { source: 'a ring of agents', json: RING_WITH_ROWS, flags: [], reads: 2 },
+  { source: 'a ring of agents', json: RING_WITH_ROWS, flags: [], reads: 1.25 },
   { source: 'a ring without stores', json: RING, flags: [], reads: 1 },
-  { source: 'a topology file', json: TOPOLOGY, flags: [], reads: 2 },
+  { source: 'a topology file', json: TOPOLOGY, flags: [], reads: 1.25 },
   { source: 'a ring with external stores', json: RING_WITH_EXTERNAL_STORES, flags: [], reads: 1 },
   { source: 'a ring with --rate', json: RING_WITH_ROWS, flags: ['--rate', '32MiB/s'], reads: 1 },
 ])('in $source, a sender is charged $reads times for a row', async ({ json, flags, reads }) => {
-  const change = ['change', '--remove', 'n1', '--data', '128MiB', ...flags]
+  const change = ['change', '--remove', 'n1', '--data', '512MiB', ...flags]
   expect(await runPlan(JSON.stringify(json), change)).toMatchObject({
-    bytes: 96 * 2 ** 20,
-    seconds: 3 * reads,
+    bytes: 384 * 2 ** 20,
+    seconds: 12 * reads,
     assumptions: [
       ...(json === TOPOLOGY ? [] : [{ code: 'nodes.down' }]),
       { code: 'streaming.rate', bytesPerSecond: 32 * 2 ** 20 },
-      ...(reads === 2 ? [{ code: 'streaming.verified' }] : []),
+      ...(reads > 1 ? [{ code: 'streaming.verified' }] : []),
     ],
   })
 })
@@ -259,16 +259,16 @@ test.each([
     args: ['--add', 'n9:dc1:r1'],
     share: 3 / 4,
   },
-  { change: 'a join to one node', size: 1, factor: 3, args: ['--add', 'n9:dc1:r1'], share: 2 },
+  { change: 'a join to one node', size: 1, factor: 3, args: ['--add', 'n9:dc1:r1'], share: 5 / 4 },
   {
     change: 'a replacement of one of two nodes',
     size: 2,
     factor: 2,
     args: ['--replace', 'n0=n9'],
-    share: 2,
+    share: 5 / 4,
   },
-  { change: 'a second replica', size: 2, factor: 1, args: ['--rf', '2'], share: 1 },
-  { change: 'a third replica', size: 3, factor: 2, args: ['--rf', '3'], share: 1 },
+  { change: 'a second replica', size: 2, factor: 1, args: ['--rf', '2'], share: 5 / 8 },
+  { change: 'a third replica', size: 3, factor: 2, args: ['--rf', '3'], share: 1 / 2 },
 ])(
   'in $change, the busiest node receives or reads $share of the data',
   async ({ size, factor, args, share }) => {

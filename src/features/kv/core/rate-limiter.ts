@@ -2,22 +2,26 @@
  * Limits background work, such as streaming and repair, to a number of bytes per second. All users
  * of a limiter share its rate, and idle time earns no credit.
  *
- * While clients are being served, the limiter backs off. A timer that fires late shows that the event
- * loop had to wait for the CPU, so the rate is halved, down to a sixteenth; otherwise it recovers
- * gradually.
+ * The limiter yields to clients. A timer that fires late shows a pause, in which the event loop had
+ * to wait for the CPU, and halves the rate, down to a sixteenth. Timers on time restore it gradually.
  *
- * That happens on a mostly idle core too, when the store's threads take it for a moment. Requests
- * wait in those moments as well, and timers are hardly later under a heavy load of clients, so a rule
- * that overlooks such bursts also protects clients less.
+ * Pauses happen on a mostly idle core too, when the store's threads take it for a moment, and are
+ * hardly longer under a heavy load. So a pause has one price, however many timers it delays, which
+ * follows from the requests that it delays. A few clients then cost almost nothing.
  */
+import type { Millis } from '../../../base/machine.js'
 import type { WorkerClock } from '../../../base/timers.js'
 
 /** A timer that fires more than this late indicates contention for the CPU. */
 const LATE_WAKEUP_MS = 5
 /** The rate never backs off below this fraction of the configured rate. */
 const MIN_RATE_FRACTION = 1 / 16
-/** The rate is multiplied by this after each timer that fires on time. */
-const RATE_RECOVERY_FACTOR = 1.1
+/** Five requests that a pause delays can halve the rate. */
+const BACKOFF_PER_DELAYED_REQUEST = 0.2
+/** The rate grows by this share with each timer that fires on time. */
+const RECOVERY_PER_STEP = 0.1
+/** Timers that come sooner count in part, or a high limit would undo every pause at once. */
+const RECOVERY_STEP_MS = 8
 /** Smaller amounts are accumulated before waiting, because timers are too coarse for them. */
 const MIN_WAIT_BYTES = 4096
 /** How often a caller that is waiting for the limiter sends a keepalive to its peer. */
@@ -31,16 +35,20 @@ export class AdaptiveRateLimiter {
   private nextFreeAt = 0
   /** Bytes acquired since the last wait. */
   private unchargedBytes = 0
-  private readonly isBusy: () => boolean
+  private lastWakeupAt: Millis = 0
+  private lastPauseEndedAt: Millis = 0
+  /** The last pause may lower `rateFraction` to this. */
+  private pauseFloor = 1
+  private readonly getRequestsPerMs: () => number
   private readonly time: WorkerClock
 
   /**
    * @param rate bytes per second; 0 for no limit
-   * @param isBusy whether clients are being served
+   * @param getRequestsPerMs see `ClientLoad`
    */
-  constructor(rate: number, time: WorkerClock, isBusy: () => boolean = () => false) {
+  constructor(rate: number, time: WorkerClock, getRequestsPerMs: () => number = () => 0) {
     this.bytesPerMs = rate / 1000
-    this.isBusy = isBusy
+    this.getRequestsPerMs = getRequestsPerMs
     this.time = time
   }
 
@@ -76,13 +84,29 @@ export class AdaptiveRateLimiter {
       yield keepalive
     }
     await this.time.sleep(remainingMs)
-    this.adaptRate(this.time.now() - due)
+    this.adaptRate(due)
   }
 
-  private adaptRate(lateMs: number): void {
-    if (!this.isBusy()) this.rateFraction = 1
-    else if (lateMs > LATE_WAKEUP_MS)
-      this.rateFraction = Math.max(this.rateFraction / 2, MIN_RATE_FRACTION)
-    else this.rateFraction = Math.min(this.rateFraction * RATE_RECOVERY_FACTOR, 1)
+  private adaptRate(due: Millis): void {
+    const now = this.time.now()
+    const requestsPerMs = this.getRequestsPerMs()
+    if (requestsPerMs === 0) this.rateFraction = 1
+    else if (now - due > LATE_WAKEUP_MS) this.backOff(due, requestsPerMs * (now - due))
+    else this.recover(now - this.lastWakeupAt)
+    this.lastWakeupAt = now
+  }
+
+  private backOff(due: Millis, delayedRequests: number): void {
+    const isNewPause = due >= this.lastPauseEndedAt
+    if (isNewPause) {
+      this.lastPauseEndedAt = this.time.now()
+      this.pauseFloor = this.rateFraction / (1 + BACKOFF_PER_DELAYED_REQUEST * delayedRequests)
+    }
+    this.rateFraction = Math.max(this.rateFraction / 2, this.pauseFloor, MIN_RATE_FRACTION)
+  }
+
+  private recover(elapsedMs: Millis): void {
+    const growth = RECOVERY_PER_STEP * Math.min(elapsedMs / RECOVERY_STEP_MS, 1)
+    this.rateFraction = Math.min(this.rateFraction * (1 + growth), 1)
   }
 }

@@ -144,7 +144,11 @@ export class RowServices {
       (key) => this.keyValue.corruptRows.restore(key),
       hash,
     )
-    this.outboundLimiter = new AdaptiveRateLimiter(settings.rate, time, () => this.keyValue.isBusy)
+    this.outboundLimiter = new AdaptiveRateLimiter(
+      settings.rate,
+      time,
+      () => this.keyValue.requestsPerMs,
+    )
     const common: CommonDeps = {
       storage: this.storage,
       store,
@@ -262,7 +266,7 @@ export class RowServices {
       ...common,
       journal,
       settings,
-      isBusy: () => this.keyValue.isBusy,
+      getRequestsPerMs: () => this.keyValue.requestsPerMs,
       checkSpace: this.deps.checkStreamingSpace,
       getDiskFullError: () => {
         const error = getWriteError?.()

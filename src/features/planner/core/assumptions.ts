@@ -90,6 +90,6 @@ export function describeAssumption(assumption: Assumption): string {
     case 'streaming.rate':
       return `Data is spread evenly over the ring, and each node sends and receives up to ${formatBytes(assumption.bytesPerSecond)}/s.`
     case 'streaming.verified':
-      return 'The nodes have the built-in store, so the rows that senders read to verify a copy count against that rate too. Neither the CPU nor a disk is slower. Use --rate for another store.'
+      return 'The nodes have the built-in store, so the rows that senders read to verify a copy count a quarter against that rate. Neither the CPU nor a disk is slower. Use --rate for another store.'
   }
 }

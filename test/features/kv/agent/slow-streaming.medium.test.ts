@@ -1,6 +1,6 @@
 /**
- * Tests that streaming completes from a heavily throttled source, and that deleted rows do not
- * return when two sources are merged.
+ * Tests the rate of streaming, that it completes from a heavily throttled source, and that deleted
+ * rows do not return when two sources are merged.
  */
 import { expect, test } from '@jest/globals'
 import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
@@ -11,6 +11,7 @@ import {
   type StreamChunk,
   type Rpc,
 } from '../../../../src/base/rpc.js'
+import { countEntryBytes } from '../../../../src/base/storage.js'
 import { StreamingSource } from '../../../../src/features/kv/core/streaming/streaming-source.js'
 import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.js'
 import { assertDefined } from '../../../../src/base/assert.js'
@@ -104,23 +105,33 @@ function createClusterView(self: string): StreamingView {
   }
 }
 
-/**
- * Streams 8 MB (by default in four ranges) from a source whose 1 MiB/s limit drops to 1/16 because
- * its event loop lags.
- */
-async function runThrottledStream(
-  dropsKeepalives: boolean,
-  boundaryQuarters = [-2n, -1n, 0n, 1n, -2n],
-) {
+interface StreamOptions {
+  readonly dropsKeepalives?: boolean
+  readonly boundaryQuarters?: readonly number[]
+  /** By default 1 MiB/s, which drops to 1/16 because the source's event loop lags. */
+  readonly createSourceLimiter?: (time: VirtualTime) => AdaptiveRateLimiter
+  /** Whether the receiver has all rows already, and only compares them. */
+  readonly refills?: boolean
+}
+
+/** Streams 8 MB, by default in four ranges, to a node with a limit of 1 MiB/s. */
+async function runThrottledStream({
+  dropsKeepalives = false,
+  boundaryQuarters = [-2, -1, 0, 1, -2],
+  createSourceLimiter = (time) => new AdaptiveRateLimiter(MIB, time.clock(10), () => 2),
+  refills = false,
+}: StreamOptions = {}) {
   const time = new VirtualTime()
   const sourceStorage = new MemoryStorage()
   const targetStorage = new MemoryStorage()
-  await sourceStorage.write(createRows(2000, 4000))
+  const rows = createRows(2000, 4000)
+  await sourceStorage.write(rows)
+  if (refills) await targetStorage.write(rows)
   const source = new StreamingSource({
     storage: sourceStorage,
     store: new VersionedStore(sourceStorage),
     cluster: createClusterView('c'),
-    rateLimiter: new AdaptiveRateLimiter(MIB, time.clock(10), () => true),
+    rateLimiter: createSourceLimiter(time),
   })
   const rpc: Rpc = {
     serve: () => undefined,
@@ -145,7 +156,7 @@ async function runThrottledStream(
     time: time.clock(),
     onMoveStreamed: (move) => completedMoves.push(move),
   })
-  const boundaries = boundaryQuarters.map((quarters) => token(quarters * 2n ** 62n))
+  const boundaries = boundaryQuarters.map((quarters) => token(BigInt(quarters * 2 ** 62)))
   const tasks = boundaries.slice(1).map((right, i) => ({
     keyspace: 'shop',
     range: { left: mustExist(boundaries[i]), right },
@@ -153,6 +164,7 @@ async function runThrottledStream(
     others: [],
     quorums: [{ of: ['c'], needed: 1 }],
     share: 0.25,
+    ...(refills && { refills }),
   }))
   streamer.startMove({ move: 'm1', epoch: 5, tasks })
   let received = 0
@@ -167,27 +179,42 @@ async function runThrottledStream(
   return {
     isDone,
     minutes: time.now / 60_000,
+    mibPerSecond: countEntryBytes(rows) / MIB / (time.now / 1000),
     received: received / MIB,
     fractionAtThreeQuarters: bytesAtThreeQuarters / received,
   }
 }
 
+test.each([
+  { bottleneck: 'a source that also verifies', sourceMib: 1, refills: false, expected: 0.8 },
+  { bottleneck: 'a receiver of rows', sourceMib: 0, refills: false, expected: 1 },
+  { bottleneck: 'a receiver that only compares', sourceMib: 0, refills: true, expected: 4 },
+])('$bottleneck runs at $expected times its limit', async ({ sourceMib, refills, expected }) => {
+  const { mibPerSecond } = await runThrottledStream({
+    createSourceLimiter: (time) => new AdaptiveRateLimiter(sourceMib * MIB, time.clock()),
+    // Ranges of different sizes, so that some are streamed while others are verified.
+    boundaryQuarters: [-2, -1.25, -0.75, -0.375, -0.125, 0.5, 1, 1.375, 1.625, 1.75, 1.875, -2],
+    refills,
+  })
+  expect(mibPerSecond / expected).toBeGreaterThan(0.9)
+  expect(mibPerSecond / expected).toBeLessThan(1.05)
+})
+
 test('streaming from a throttled source does not time out', async () => {
-  const { isDone, minutes, received } = await runThrottledStream(false)
+  const { isDone, minutes, received } = await runThrottledStream()
   expect(isDone).toBe(true)
-  // The source reads all rows twice, once for the digest.
-  expect(minutes).toBeLessThan(6)
+  expect(minutes).toBeLessThan(3)
   expect(received).toBeLessThan(9)
 })
 
 test('streaming from a source that sends no keepalives resumes after timeouts', async () => {
-  const { isDone, received } = await runThrottledStream(true)
+  const { isDone, received } = await runThrottledStream({ dropsKeepalives: true })
   expect(isDone).toBe(true)
   expect(received).toBeLessThan(16)
 })
 
 test('progress is accurate for a range that wraps around the ring', async () => {
-  const { fractionAtThreeQuarters } = await runThrottledStream(false, [0n, -1n])
+  const { fractionAtThreeQuarters } = await runThrottledStream({ boundaryQuarters: [0, -1] })
   expect(fractionAtThreeQuarters).toBeCloseTo(0.75, 1)
 })
 

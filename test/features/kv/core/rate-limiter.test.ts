@@ -1,8 +1,51 @@
 /** Tests the rate limiter and the time slicer, which throttle streaming and repair. */
 import { describe, expect, test } from '@jest/globals'
+import { ClientLoad } from '../../../../src/features/kv/core/client-load.js'
 import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
 import { TimeSlicer } from '../../../../src/features/kv/core/time-slicer.js'
+import { VirtualTime } from '../../../harness/virtual-time.js'
 import { ManualClock } from './manual-clock.js'
+
+const MIB = 2 ** 20
+const BATCH_BYTES = 240 * 1024
+const WARM_UP_MS = 3000
+const MEASURED_MS = 4000
+
+interface Situation {
+  /** How long the event loop is paused, and how often. */
+  readonly pause: readonly [forMs: number, everyMs: number]
+  readonly requestsPerSecond: number
+  readonly limitMib?: number
+  readonly ranges?: number
+}
+
+/** Streams several ranges beside clients, and returns the share of the limit that they reach. */
+async function measureShare(situation: Situation): Promise<number> {
+  const { pause, requestsPerSecond, limitMib = 32, ranges = 4 } = situation
+  const [forMs, everyMs] = pause
+  const time = new VirtualTime()
+  const afterPause = (at: number): number => Math.max(at, at - (at % everyMs) + forMs)
+  const clock = {
+    now: () => time.now,
+    sleep: (ms: number) => time.clock().sleep(afterPause(time.now + ms) - time.now),
+  }
+  const load = new ClientLoad()
+  let nextRequestAt = requestsPerSecond > 0 ? 0 : Infinity
+  const limiter = new AdaptiveRateLimiter(limitMib * MIB, clock, () => {
+    for (; afterPause(nextRequestAt) < time.now; nextRequestAt += 1000 / requestsPerSecond)
+      load.recordRequests(1, afterPause(nextRequestAt))
+    return load.getRequestsPerMs(time.now)
+  })
+  let sentBytes = 0
+  const stream = async (): Promise<void> => {
+    for (; ; sentBytes += BATCH_BYTES) await limiter.acquire(BATCH_BYTES)
+  }
+  for (let range = 0; range < ranges; range++) void stream()
+  await time.until(() => false, WARM_UP_MS)
+  sentBytes = 0
+  await time.until(() => false, WARM_UP_MS + MEASURED_MS)
+  return sentBytes / ((limitMib * MIB * MEASURED_MS) / 1000)
+}
 
 describe('the rate limiter', () => {
   test('limits concurrent callers to the shared rate', async () => {
@@ -25,7 +68,7 @@ describe('the rate limiter', () => {
   test('slows down while clients are active and the event loop lags, then recovers', async () => {
     const time = new ManualClock()
     let busy = true
-    const limiter = new AdaptiveRateLimiter(1_000_000, time, () => busy)
+    const limiter = new AdaptiveRateLimiter(1_000_000, time, () => (busy ? 2 : 0))
     const measureAcquires = async (count: number): Promise<number> => {
       const startedAt = time.now()
       for (let i = 0; i < count; i++) await limiter.acquire(10_000)
@@ -43,6 +86,40 @@ describe('the rate limiter', () => {
     busy = false
     expect(await measureAcquires(10)).toBeLessThan(400)
   })
+})
+
+describe('beside clients, the rate limiter', () => {
+  test.each([10, 25, 40])('hardly slows down for a few that pauses of %i ms delay', async (ms) => {
+    expect(await measureShare({ pause: [ms, 200], requestsPerSecond: 20 })).toBeGreaterThan(0.85)
+  })
+
+  test('yields more as the clients send more', async () => {
+    const shares: number[] = []
+    for (const requestsPerSecond of [0, 20, 300, 2000])
+      shares.push(await measureShare({ pause: [30, 500], requestsPerSecond }))
+    expect(shares).toEqual(shares.toSorted((a, b) => b - a))
+    expect(shares[2]).toBeGreaterThan(0.6)
+    expect(shares[3]).toBeLessThan(0.35)
+  })
+
+  test('counts a pause once, however many ranges it delays', async () => {
+    const situation = { pause: [40, 500], requestsPerSecond: 100 } as const
+    const alone = await measureShare({ ...situation, ranges: 1 })
+    expect(await measureShare({ ...situation, ranges: 16 })).toBeGreaterThan(0.9 * alone)
+  })
+
+  test.each([32, 256])('stays low under a CPU quota, at a limit of %i MiB/s', async (limitMib) => {
+    const share = await measureShare({ pause: [50, 100], requestsPerSecond: 200, limitMib })
+    expect(share).toBeLessThan(0.15)
+  })
+})
+
+test('the client load follows the rate of requests, and ends soon after the last', () => {
+  const load = new ClientLoad()
+  for (let now = 0; now <= 5000; now += 10) load.recordRequests(3, now)
+  expect(load.getRequestsPerMs(5000)).toBeCloseTo(0.3, 3)
+  expect(load.getRequestsPerMs(5499)).toBeGreaterThan(0)
+  expect(load.getRequestsPerMs(5500)).toBe(0)
 })
 
 describe('the time slicer', () => {

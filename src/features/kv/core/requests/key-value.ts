@@ -20,6 +20,7 @@ import { WaitingClients, type WaitingClient } from './waiting-clients.js'
 import { isTooFarAhead, MAX_HLC_TIME, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
 import type { VersionedStore } from '../store/versioned-store.js'
 import { isWriteAccepted } from './missed-write-tracker.js'
+import { ClientLoad } from '../client-load.js'
 import type { ClusterView } from '../cluster-view.js'
 import {
   decodeRequest,
@@ -65,11 +66,6 @@ import type { ServiceClock } from '../../../../base/timers.js'
 
 /** Further operations are rejected as busy. */
 const MAX_IN_FLIGHT_OPERATIONS = 4096
-/**
- * For this long after a request the node counts as busy with clients, and background work backs
- * off.
- */
-const BUSY_WINDOW_MS: Millis = 500
 /** For this long after a write the node expects another, so that rare writers are spared too. */
 const WRITERS_WINDOW_MS: Millis = 60_000
 /**
@@ -207,7 +203,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
   missedWrites = 0
   /** Called for each row that a client reads or writes through this node. */
   readonly requestListeners = new Set<(request: GetRequest) => void>()
-  private lastRequestAt: Millis = -BUSY_WINDOW_MS
+  private readonly clientLoad = new ClientLoad()
   private lastWriteAt: Millis = -WRITERS_WINDOW_MS
   private readonly startedAt: Millis
   private cancelTimer: () => void = () => undefined
@@ -265,9 +261,14 @@ export class KeyValue implements Pick<Service, 'answer'> {
     return this.deps.cluster.namedRecord
   }
 
-  /** Whether this node has recently served clients, as a coordinator or as a replica. */
+  /** The recent rate of requests. Each row counts, whether this node coordinates it or is its replica. */
+  get requestsPerMs(): number {
+    return this.clientLoad.getRequestsPerMs(this.time.now())
+  }
+
+  /** Whether this node has recently served clients. */
   get isBusy(): boolean {
-    return this.time.now() - this.lastRequestAt < BUSY_WINDOW_MS
+    return this.requestsPerMs > 0
   }
 
   /** Whether clients have lately written to this node's store. */
@@ -326,7 +327,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     for (const listener of this.requestListeners) listener(request)
     if (this.isFull) return { kind: 'busy' }
     const now = this.time.now()
-    this.lastRequestAt = now
+    this.clientLoad.recordRequests(1, now)
     if (!this.plane.observeClientTimestamps(request, now)) return { kind: 'too far ahead' }
     const deadline = now + timeoutMs
     const key = this.plane.getStorageKey(request)
@@ -352,7 +353,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     for (const listener of this.requestListeners) listener(request)
     if (this.isFull) return { kind: 'busy' }
     const now = this.time.now()
-    this.lastRequestAt = now
+    this.clientLoad.recordRequests(1, now)
     const deadline = now + timeoutMs
     const key = this.plane.getStorageKey(request)
     const { outcome } = await new Promise<DoneEffect>((resolve) => {
@@ -432,7 +433,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
         Promise.reject(new Error(`malformed ${method} request`))
       )
     const now = this.time.now()
-    this.lastRequestAt = now
+    this.clientLoad.recordRequests(request.batch?.length ?? 1, now)
     return new Promise((resolve, reject) => {
       const respond: ReplyCallback = (reply) => {
         const bytes = encodeReply(request, reply)

@@ -40,8 +40,8 @@ export interface RangeStreamerSettings {
 
 export interface RangeStreamerDeps extends SharedTransferDeps {
   readonly settings: RangeStreamerSettings
-  /** Whether client requests are being served, in which case streaming backs off. */
-  readonly isBusy?: () => boolean
+  /** The rate of client requests, to which streaming yields. */
+  readonly getRequestsPerMs?: () => number
   /**
    * Called when all rows of a movement are durable on this node, with the bytes that each source
    * has sent since this process started.
@@ -60,6 +60,8 @@ interface MoveJob {
 export class RangeStreamer implements Pick<Service, 'answer'> {
   private readonly deps: RangeStreamerDeps
   private readonly rateLimiter: AdaptiveRateLimiter
+  /** Has the same rate, but apart, so that a node with enough sources receives at its full limit. */
+  private readonly digestLimiter: AdaptiveRateLimiter
   private readonly interDcLimiter: AdaptiveRateLimiter
   /** The rate limiter of each source. */
   private readonly linkLimiters: Map<HostId, AdaptiveRateLimiter>
@@ -74,6 +76,7 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
     this.deps = deps
     const { rate, interDcRate = 0, parallel } = deps.settings
     this.rateLimiter = this.createLimiter(rate)
+    this.digestLimiter = this.createLimiter(rate)
     this.linkLimiters = deps.cluster.untilLeavesRing.createMap()
     this.interDcLimiter = this.createLimiter(interDcRate)
     this.slots = { default: new TransferSlots(parallel), interDc: new TransferSlots(parallel) }
@@ -98,6 +101,7 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
 
   setRate(rate: number): void {
     this.rateLimiter.setRate(rate)
+    this.digestLimiter.setRate(rate)
   }
 
   progress(): readonly StreamProgress[] {
@@ -173,6 +177,7 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
         this.rateLimiter,
         this.getLinkLimiter(source),
       ],
+      digestLimiter: this.digestLimiter,
       onChunk: () => this.receivedChunks++,
     })
   }
@@ -186,7 +191,7 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
   }
 
   private createLimiter(rate: number): AdaptiveRateLimiter {
-    return new AdaptiveRateLimiter(rate, this.deps.time, this.deps.isBusy)
+    return new AdaptiveRateLimiter(rate, this.deps.time, this.deps.getRequestsPerMs)
   }
 }
 

@@ -64,6 +64,7 @@ interface RangeTransferDeps extends SharedTransferDeps {
   readonly getSlotPool: (source: HostId) => SlotPool
   readonly onChunk: () => void
   readonly rateLimiters: (source: HostId) => readonly AdaptiveRateLimiter[]
+  readonly digestLimiter: AdaptiveRateLimiter
   readonly stop: StopSignal
 }
 

@@ -7,6 +7,7 @@
 import { at } from '../../../../base/assert.js'
 import type { Address, Millis } from '../../../../base/machine.js'
 import type { StreamChunk, Rpc } from '../../../../base/rpc.js'
+import { VERIFICATION_COST } from '../../../../ring/streaming-work.js'
 import { isSameDigest } from '../digester.js'
 import type { AdaptiveRateLimiter } from '../rate-limiter.js'
 import {
@@ -98,6 +99,8 @@ export interface SpanTransferDeps extends TransferDeps {
   readonly acceptsLostRows?: boolean
   /** The rate limiters of the node, the source and the link. All apply. */
   readonly rateLimiters: readonly AdaptiveRateLimiter[]
+  /** Limits what this node reads for its digests, which several sources could otherwise multiply. */
+  readonly digestLimiter?: AdaptiveRateLimiter
   /** How long the source may be silent. Defaults to `SOURCE_TIMEOUT_MS`. */
   readonly timeoutMs?: Millis
   /**
@@ -291,6 +294,7 @@ export class SpanReceiver {
       await this.refetchBatch(batch)
       return storage.digest(batch)
     })
+    await this.deps.digestLimiter?.acquire(VERIFICATION_COST * localDigest.bytes)
     if (sourceDigest !== undefined && isSameDigest(sourceDigest, localDigest)) return 0
     if (localDigest.entries === 0) return this.refetchBatch(batch)
     const bucketCount = Math.min(BUCKETS_PER_ROW * localDigest.entries, MAX_BUCKETS)

@@ -19,6 +19,7 @@ import {
   type Entry,
   type Storage,
 } from '../../../../base/storage.js'
+import { VERIFICATION_COST } from '../../../../ring/streaming-work.js'
 import type { StreamingView, HandoverOrigin } from '../cluster-view.js'
 import { findSourceRejection, type LocalConditions } from '../local-state.js'
 import {
@@ -74,11 +75,11 @@ export class StreamingSource implements Service {
   }
 
   stream(method: string, body: Uint8Array, from: Uint8Array): AsyncIterable<StreamChunk> {
-    if (method === STREAM_ROWS_METHOD) return this.streamBatches(body, from, encodeRowBatch)
+    if (method === STREAM_ROWS_METHOD) return this.streamBatches(body, from, 1, encodeRowBatch)
     if (method === STREAM_DIFFERENCES_METHOD) return this.streamDifferences(body, from)
     const { hash } = this.deps
     if (method === STREAM_DIGESTS_METHOD)
-      return this.streamBatches(body, from, (batch) =>
+      return this.streamBatches(body, from, VERIFICATION_COST, (batch) =>
         SpanDigest.encode(digestEntries(batch, hash)),
       )
     throw unknownStreamError(method)
@@ -94,10 +95,14 @@ export class StreamingSource implements Service {
     throw unknownMethodError(method)
   }
 
-  /** Scans the requested span, and yields one chunk per batch, encoded by `encodeBatch`. */
+  /**
+   * Scans the requested span, and yields one chunk per batch, encoded by `encodeBatch`.
+   * @param cost what each byte of the rows counts against the rate limit
+   */
   private async *streamBatches(
     body: Uint8Array,
     from: Uint8Array,
+    cost: number,
     encodeBatch: (batch: readonly Entry[]) => Uint8Array,
   ): AsyncGenerator<StreamChunk, void, undefined> {
     const span = this.validateRequest(body)
@@ -108,8 +113,7 @@ export class StreamingSource implements Service {
       const last = batch[batch.length - 1]
       if (last === undefined) continue
       const bytes = encodeBatch(batch)
-      // Charge the size of the rows even when sending digests, because the disk has to read them.
-      yield* rateLimiter.acquireWithKeepalives(countEntryBytes(batch), {
+      yield* rateLimiter.acquireWithKeepalives(cost * countEntryBytes(batch), {
         position,
         bytes: KEEPALIVE,
       })
