@@ -111,6 +111,8 @@ export const RECORDS = {
     seconds: v.number(),
     senderCpuSeconds: v.number(),
     receiverCpuSeconds: v.number(),
+    /** Of both agents, from the end of streaming until the sender has cleaned up and is idle. */
+    cleanupCpuSeconds: v.optional(v.number()),
     /** A plain copy between two LevelDB databases. */
     copy: v.object({ seconds: v.number(), cpuSeconds: v.number() }),
   }),

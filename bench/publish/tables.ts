@@ -393,6 +393,11 @@ function streaming(results: Results): Table {
       '',
       (run) => sumCpuSeconds(run) / run.copy.cpuSeconds,
     ),
+    row(
+      'The same, with the cleanup',
+      '',
+      (run) => (sumCpuSeconds(run) + (run.cleanupCpuSeconds ?? NaN)) / run.copy.cpuSeconds,
+    ),
   ]
 }
 
