@@ -1,12 +1,29 @@
 /** The suite of a store library. It runs that library's example, which keeps its rows in memory. */
 import type { ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { assertDefined } from '../../src/base/assert.js'
 import { until } from '../../test/harness/until.js'
 import { VALUE } from './contents.js'
 import { createKeyspaces, getApi, RING_SIZE, startRing } from './real-ring.js'
 import { PROGRAMS, type Subject } from './subject.js'
 import { createCaseBuilders, range, request, single, type Suite } from './suite.js'
+
+/** Far shorter than the gap between two routine rounds of an agent. */
+const ROUNDS_POLL_MS = 4000
+
+/** A store that has connected compares all its ranges, and is idle only afterwards. */
+async function awaitCatchUp(): Promise<void> {
+  for (let before = 0, rounds = 0; rounds === 0 || rounds - before > RING_SIZE;) {
+    await sleep(ROUNDS_POLL_MS)
+    before = rounds
+    rounds = 0
+    for (const index of range(RING_SIZE)) {
+      const metrics = await (await fetch(`http://${getApi(index)}/metrics`)).text()
+      rounds += Number(/^murmur_repair_segments_total\S* (\d+)/m.exec(metrics)?.[1])
+    }
+  }
+}
 
 export function externalStore(language: 'TypeScript' | 'Go'): Suite<'tokens' | 'keyspaces'> {
   const { idle } = createCaseBuilders<'tokens' | 'keyspaces'>()
@@ -38,6 +55,7 @@ export function externalStore(language: 'TypeScript' | 'Go'): Suite<'tokens' | '
     async finishStart(subject) {
       ;[first] = range(RING_SIZE).map((index) => startStore(subject, index))
       for (const index of range(RING_SIZE)) await awaitStore(index)
+      await awaitCatchUp()
     },
     cases: [
       { name: 'put', job: [], call: () => put() },

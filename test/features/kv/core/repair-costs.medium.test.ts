@@ -39,7 +39,7 @@ test.each(['urgent', 'routine'])(
     // After a routine round, the repairer asks for an urgent one.
     while ((lead(0, false) ?? lead(0)) !== undefined) rounds++
     expect(rounds).toBe(schedule.segments.filter(({ replicas }) => replicas[0] === self).length)
-    expect(state.lookups / schedule.segmentCount).toBeLessThan(64)
+    expect(state.lookups / schedule.segments.length).toBeLessThan(64)
   },
 )
 

@@ -1,5 +1,5 @@
 /** Tests how the repairer reacts to other members, and when it splits repair segments. */
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
 import type { Rpc } from '../../../../src/base/rpc.js'
@@ -15,7 +15,11 @@ import type {
 import { encodeNumberMetadata } from '../../../../src/features/kv/core/repair/cleanup-metadata.js'
 import { Repairer } from '../../../../src/features/kv/core/repair/repairer.js'
 import { EMPTY_SKETCH } from '../../../../src/features/kv/core/repair/sketch.js'
-import { WatermarkMap } from '../../../../src/features/kv/core/store/repair-watermarks.js'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
+import {
+  raiseWatermarksTo,
+  WatermarkMap,
+} from '../../../../src/features/kv/core/store/repair-watermarks.js'
 import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
 import { VirtualTime } from '../../../harness/virtual-time.js'
 
@@ -33,6 +37,7 @@ interface RepairerOptions {
   /** When n3 last missed a write without a hint, if a member reports that. */
   readonly getMissedAt?: () => number | undefined
   readonly storedBytes?: number
+  readonly getWatermarks?: () => WatermarkMap
   readonly isRowMissingOnN3?: boolean
   readonly downReplica?: string
   readonly clients?: 'readers' | 'writers' | undefined
@@ -46,6 +51,7 @@ function startRepairer({
   isN3Behind = () => false,
   getMissedAt,
   storedBytes = 0,
+  getWatermarks = () => WatermarkMap.fromEntries([]),
   isRowMissingOnN3 = false,
   downReplica,
   clients,
@@ -85,7 +91,7 @@ function startRepairer({
   }
   const repairer = new Repairer({
     cluster: cluster as ClusterView,
-    store: { readWatermarks: () => Promise.resolve(WatermarkMap.fromEntries([])) },
+    store: { readWatermarks: () => Promise.resolve(getWatermarks()) },
     rpc: { ask } as Partial<Rpc> as Rpc,
     responder: {
       tombstones: { getTotal: () => 0 },
@@ -116,6 +122,21 @@ async function countSegmentsAfter(minutes: number, options: RepairerOptions = {}
   repairer.stop()
   return repairer.segments.length
 }
+
+test('an idle node looks up no watermark again, until one has changed', async () => {
+  let watermarks = WatermarkMap.fromEntries([])
+  const lookups = jest.spyOn(watermarks, 'lowestIn')
+  const { repairer, runFor } = startRepairer({ getWatermarks: () => watermarks })
+  for (let report = 0; report < 5; report++) {
+    await runFor(30_000)
+    expect(repairer.progress).toMatchObject([{ upTo: null }])
+  }
+  expect(lookups).toHaveBeenCalledTimes(repairer.segments.length)
+  watermarks = watermarks.withUpdate(ALL_ROWS, raiseWatermarksTo({ purgeWatermark: START_TIME }))
+  await runFor(2000)
+  repairer.stop()
+  expect(repairer.progress).toMatchObject([{ upTo: START_TIME }])
+})
 
 test('segments are not split if a replica fails immediately, as with a full disk', async () => {
   const baseline = await countSegmentsAfter(1)

@@ -2,7 +2,7 @@
  * Tests external stores in repair rounds led by an agent. The purge watermark may rise only after
  * every store has compared with every other.
  */
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { assertDefined } from '../../../../src/base/assert.js'
 import {
   computeRepairSegments,
@@ -106,6 +106,22 @@ test('stores raise the purge watermark only after all have set the write barrier
   ])
   const store = assertDefined(stores.get(hostIdFor('n2')), 'n2')
   expect(store.isCaughtUp(segments)).toBe(true)
+})
+
+test('a store that catches up looks at few segments after each round, and at all after a restart', async () => {
+  const { stores } = createStores()
+  const store = assertDefined(stores.get(hostIdFor('n2')), 'n2')
+  for (const target of segments) {
+    const lookups = jest.spyOn(store.watermarks, 'lowestIn')
+    expect(store.isCaughtUp(segments)).toBe(false)
+    expect(lookups.mock.calls.length).toBeLessThanOrEqual(2)
+    await runRound(stores, target)
+  }
+  expect(store.isCaughtUp(segments)).toBe(true)
+  expect(store.isCaughtUp([{ ...firstSegment, keyspace: 'other' }, ...segments])).toBe(false)
+  expect(store.isCaughtUp(segments)).toBe(true)
+  store.startSession()
+  expect(store.isCaughtUp(segments)).toBe(false)
 })
 
 test('the purge watermark does not rise if a store is down or could not reach another', async () => {

@@ -4,6 +4,7 @@
  * that itself and reports which replicas it reached. The leader then sees no differences, and
  * raises the purge watermark once every replica has compared with all others.
  */
+import { at } from '../../../../base/assert.js'
 import type { Millis } from '../../../../base/machine.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import type { ScheduleTimer } from '../../../../base/timers.js'
@@ -84,6 +85,11 @@ export class StoreReplica {
    * time.
    */
   private readonly pendingRounds = new Map<string, (reached?: readonly HostId[]) => void>()
+  /**
+   * How many segments at the start of a list are known to be compared. Checking those again after
+   * each round would take quadratic time.
+   */
+  private comparedCounts = new WeakMap<readonly RepairSegment[], number>()
   private sessionId = 0
   /** Numbers the rounds, so that a late report is not attributed to another round. */
   private rounds = 0
@@ -130,16 +136,21 @@ export class StoreReplica {
    * with enough replicas since it connected.
    */
   isCaughtUp(segments: readonly RepairSegment[]): boolean {
-    return segments.every(({ keyspace, range }) =>
-      getRangeSpans(keyspace, range).every(
-        (span) => this.watermarks.lowestIn(span).writeBarrier > 0,
-      ),
-    )
+    let count = this.comparedCounts.get(segments) ?? 0
+    while (count < segments.length && this.isCompared(at(segments, count))) count++
+    this.comparedCounts.set(segments, count)
+    return count === segments.length
+  }
+
+  private isCompared({ keyspace, range }: RepairSegment): boolean {
+    const spans = getRangeSpans(keyspace, range)
+    return spans.every((span) => this.watermarks.lowestIn(span).writeBarrier > 0)
   }
 
   /** Forgets the comparisons so far, and aborts those in progress. */
   discardComparisons(): void {
     this.watermarks = WatermarkMap.fromEntries([])
+    this.comparedCounts = new WeakMap()
     for (const end of [...this.pendingRounds.values()]) end()
   }
 
