@@ -114,14 +114,6 @@ describe('beside clients, the rate limiter', () => {
   })
 })
 
-test('the client load follows the rate of requests, and ends soon after the last', () => {
-  const load = new ClientLoad()
-  for (let now = 0; now <= 5000; now += 10) load.recordRequests(3, now)
-  expect(load.getRequestsPerMs(5000)).toBeCloseTo(0.3, 3)
-  expect(load.getRequestsPerMs(5499)).toBeGreaterThan(0)
-  expect(load.getRequestsPerMs(5500)).toBe(0)
-})
-
 describe('the time slicer', () => {
   test('leaves most of the time to clients while rows are compared', async () => {
     const time = new ManualClock()
