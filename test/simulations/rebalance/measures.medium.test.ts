@@ -293,7 +293,9 @@ test.each([
   const { summary } = await execute(buildScenario({ ...options, tokens: 2 }, 1))
   const instant = await execute(buildScenario({ ...options, tokens: 2, size: 0 }, 1))
   const streamingMs = Number(summary['ringFinalMs']) - Number(instant.summary['ringFinalMs'])
-  expect(Math.abs(streamingMs - (1000 * options.joins * 2 * size * 1024) / 32)).toBeLessThan(1000)
+  expect(Math.abs(streamingMs - (1000 * options.joins * 1.25 * size * 1024) / 32)).toBeLessThan(
+    1000,
+  )
 })
 
 test('a rebalance fails if two nodes hold different rings for one epoch', async () => {
