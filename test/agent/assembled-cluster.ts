@@ -74,9 +74,9 @@ export class AssembledCluster {
   private readonly promises = new VirtualPromises()
 
   /** @param size the number of agents that form the ring */
-  constructor(size: number) {
+  constructor(size: number, seed = 1) {
     this.world = new World({
-      seed: 1,
+      seed,
       expect: size,
       tokens: 2,
       startAgent: (start) => {

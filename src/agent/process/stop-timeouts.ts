@@ -1,7 +1,10 @@
 /** How a graceful stop divides its time. */
 import type { Millis } from '../../base/machine.js'
 
-/** How long the application's work may continue, from the first step of a graceful stop. */
+/**
+ * How long the application's work may continue, from the first step of a graceful stop. Until then,
+ * an ephemeral agent also prolongs the handover of its votes.
+ */
 export const HANDOVER_TIMEOUT_MS: Millis = 15_000
 /**
  * Time from a signal to the exit. Beyond the handover, it covers one second for work under locks to
