@@ -624,6 +624,10 @@ const config = v.looseObject({
   epoch: ringEpoch,
   features: described(v.nullable(v.number()), FEATURE_LEVEL),
   ...settings.entries,
+  withheld: described(
+    v.optional(v.array(v.string())),
+    'With `partial`: the application settings that are set, but missing from `settings`.',
+  ),
 })
 
 const finding = v.looseObject({
@@ -797,6 +801,10 @@ const record = v.looseObject({
   config: described(
     v.optional(v.record(v.string(), value)),
     'The settings that do not have their default, and the application settings.',
+  ),
+  withheld: described(
+    v.optional(v.array(v.string())),
+    'Replaces `config` if the application settings are [withheld](api.md#withheld-texts), and names them.',
   ),
 })
 

@@ -455,6 +455,10 @@ const metadataEntry = v.looseObject({
   size: described(count, 'The size of the value, in bytes.'),
   text: described(v.optional(v.string()), 'The value, if it is printable text.'),
   base64: described(v.optional(v.string()), 'Any other value.'),
+  withheld: described(
+    v.optional(v.boolean()),
+    'True if the value is [withheld](api.md#withheld-texts).',
+  ),
 })
 
 const gossipMember = v.looseObject({

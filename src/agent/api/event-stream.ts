@@ -6,6 +6,8 @@
 import type { ServerResponse } from 'node:http'
 import { flattenEvent, type EmittedEvent } from '../events/event-types.js'
 import type { Journal } from '../events/journal.js'
+import { PrivateStream, type MayRead } from './private-stream.js'
+import { withholdFromEvent } from './private-texts.js'
 import { StreamSet } from './stream-set.js'
 import type { Scope } from '../system/scope.js'
 
@@ -24,27 +26,31 @@ export class EventStream extends StreamSet {
   }
 
   /** Streams events to `response` until either side closes it. */
-  serve(response: ServerResponse, filter: EventFilter): void {
-    const unsubscribe = this.journal.subscribe((entry) => {
-      if (matchesFilter(filter, entry.event)) this.write(response, formatServerSentEvent(entry))
+  serve(response: ServerResponse, filter: EventFilter, mayRead?: MayRead): void {
+    const write = (text: string): void => this.write(response, text)
+    const stream = new PrivateStream({
+      mayRead,
+      withhold: withholdFromEvent,
+      format: formatServerSentEvent,
+      write,
     })
-    this.openStream(response, this.formatMissedEvents(filter), unsubscribe)
+    const unsubscribe = this.journal.subscribe((entry) => {
+      if (matchesFilter(filter, entry.event)) write(stream.pass([entry]))
+    })
+    this.openStream(response, this.formatMissedEvents(filter, stream), unsubscribe)
   }
 
   /**
    * The output starts with the current event ID, so that a client can resume even if it has
    * received no event.
    */
-  private formatMissedEvents(filter: EventFilter): string {
+  private formatMissedEvents(filter: EventFilter, stream: PrivateStream<EmittedEvent>): string {
     const { missed, gap, at } = this.journal.getEventsSince(filter.lastEventId)
     const data = { event: 'gap', after: filter.lastEventId ?? null, from: at }
-    const replayed = missed
-      .filter((entry) => matchesFilter(filter, entry.event))
-      .map(formatServerSentEvent)
     return [
       `id: ${at}\n: events of murmuration\n\n`,
       ...(gap ? [`event: gap\ndata: ${JSON.stringify(data)}\n\n`] : []),
-      ...replayed,
+      stream.pass(missed.filter((entry) => matchesFilter(filter, entry.event))),
     ].join('')
   }
 }

@@ -39,7 +39,8 @@ import type { ApiSources } from './sources.js'
 import type { Throughput } from './throughput.js'
 import { createTrafficReport } from './traffic.js'
 import { serveStop, serveStopCheck } from './stopping.js'
-import { isOwner } from './user-check.js'
+import type { MayRead } from './private-stream.js'
+import { isOwner, mayReadPrivateTexts } from './user-check.js'
 
 export function createKernelRoutes(
   sources: AgentSources,
@@ -62,6 +63,8 @@ export function createKernelRoutes(
     checksUsers && !(await isOwner(request.socket))
       ? ['read']
       : (access?.getGrant(request)?.roles ?? ROLES)
+  const getMayRead = ({ socket }: IncomingMessage): MayRead | undefined =>
+    checksUsers ? () => mayReadPrivateTexts(socket) : undefined
   /** Stores call each other at the addresses in routes and tasks, so their role gets those whole. */
   const getRouteSources = async (
     request: IncomingMessage,
@@ -139,11 +142,13 @@ export function createKernelRoutes(
       if (events.isFull) return rejectTooManyStreams(sources)
       const types = (query.types ?? '').split(',').filter((type) => type !== '')
       const lastEventId = getLastEventId(request) ?? query.after
-      events.serve(response, { lastEventId, types })
+      events.serve(response, { lastEventId, types }, getMayRead(request))
       return ALREADY_SENT
     },
     'GET /v1/watch': (routeRequest) =>
-      records.isFull ? rejectTooManyStreams(sources) : watchRing(routeRequest, records, sources),
+      records.isFull
+        ? rejectTooManyStreams(sources)
+        : watchRing(routeRequest, records, sources, getMayRead(routeRequest.request)),
   }
   return { handlers, close: () => [events, records].forEach((stream) => stream.close()) }
 }
@@ -189,6 +194,7 @@ function watchRing(
   routeRequest: RouteRequest<'GET /v1/watch'>,
   records: RecordStream,
   sources: ApiSources,
+  mayRead: MayRead | undefined,
 ): HttpResponse {
   const { from } = routeRequest.query
   const lastEventId = getLastEventId(routeRequest.request)
@@ -200,7 +206,7 @@ function watchRing(
   }
   if (sources.ring().history.length === 0)
     return noRingResponse('it has no ring history to watch', sources.notInRingFinding()?.next)
-  const oldest = records.serve(routeRequest.response, after)
+  const oldest = records.serve(routeRequest.response, after, mayRead)
   if (oldest === undefined) return ALREADY_SENT
   const message = `This agent's ring history has been trimmed and now starts at epoch ${oldest}.`
   const next = msg`Watch from epoch ${oldest}, or use an agent with a longer history (see

@@ -15,6 +15,8 @@ import { getClusterId, type RingRecord } from '../../cluster/record/record.js'
 import type { RingView } from '../../reports/ring-view.js'
 import { describeReplication } from '../../ring/replication.js'
 import type { Journal } from '../events/journal.js'
+import { PrivateStream, type MayRead } from './private-stream.js'
+import { withholdFromRecord } from './private-texts.js'
 import { StreamSet } from './stream-set.js'
 import {
   describeReasons,
@@ -69,7 +71,11 @@ export class RecordStream extends StreamSet {
    * @param after where to start, or undefined for the current record
    * @returns the oldest available epoch if the requested one has been trimmed, otherwise undefined
    */
-  serve(response: ServerResponse, after: WatchPosition | number | undefined): number | undefined {
+  serve(
+    response: ServerResponse,
+    after: WatchPosition | number | undefined,
+    mayRead?: MayRead,
+  ): number | undefined {
     const ringHistory = this.ring()
     const oldest = ringHistory.history[0]?.record.epoch ?? 0
     let position = after ?? ringHistory.history.at(-1)?.record.epoch ?? 0
@@ -79,12 +85,18 @@ export class RecordStream extends StreamSet {
     const { generation } =
       typeof position === 'object' ? position : (previous?.record ?? { generation: 0 })
     const preamble = `id: ${formatEventId({ epoch: next - 1, generation })}\n: records of the ring\n\n`
+    const stream = new PrivateStream<RecordJson>({
+      mayRead,
+      withhold: withholdFromRecord,
+      format: formatRecordEvent,
+      write: (text) => this.write(response, text),
+    })
     const unsubscribe = this.journal.subscribe(({ event }) => {
       if (event === 'ring.changed' || event === 'ring.recalled')
-        position = this.sendNewRecords(response, position)
+        position = this.sendNewRecords(response, stream, position)
     })
     const records = getRecordsAfter(position, ringHistory)
-    this.openStream(response, preamble + records.map(formatRecordEvent).join(''), unsubscribe)
+    this.openStream(response, preamble + stream.pass(records.map(toRecordJson)), unsubscribe)
     position = records.at(-1)?.record ?? position
     return undefined
   }
@@ -92,6 +104,7 @@ export class RecordStream extends StreamSet {
   /** @returns the watcher's new position */
   private sendNewRecords(
     response: ServerResponse,
+    stream: PrivateStream<RecordJson>,
     position: WatchPosition | number,
   ): WatchPosition | number {
     const ringHistory = this.ring()
@@ -100,7 +113,7 @@ export class RecordStream extends StreamSet {
     if (next < oldest && !ringHistory.isFetchingHistory)
       response.end(`event: trimmed\ndata: ${JSON.stringify({ next, oldest })}\n\n`)
     const records = getRecordsAfter(position, ringHistory)
-    for (const encoded of records) this.write(response, formatRecordEvent(encoded))
+    if (records.length > 0) this.write(response, stream.pass(records.map(toRecordJson)))
     return records.at(-1)?.record ?? position
   }
 }
@@ -135,8 +148,10 @@ function getRecordsAfter(
   return history.filter(({ record }) => record.epoch >= next && record.generation >= generation)
 }
 
-function formatRecordEvent(encoded: EncodedRecord): string {
-  return `id: ${formatEventId(encoded.record)}\nevent: record\ndata: ${JSON.stringify(toRecordJson(encoded))}\n\n`
+type RecordJson = ReturnType<typeof toRecordJson>
+
+function formatRecordEvent(json: RecordJson): string {
+  return `id: ${formatEventId(json)}\nevent: record\ndata: ${JSON.stringify(json)}\n\n`
 }
 
 /**

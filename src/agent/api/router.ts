@@ -28,7 +28,8 @@ import {
   rejectMisdirectedRequest,
 } from './request-validation.js'
 import { isRoute, matchRoute } from './route-matching.js'
-import { isOwner, otherUserResponse } from './user-check.js'
+import { withholdFromBody } from './private-texts.js'
+import { isOwner, mayReadPrivateTexts, otherUserResponse } from './user-check.js'
 
 export interface RequestHandler {
   handle(request: IncomingMessage, response: ServerResponse): Promise<void>
@@ -126,7 +127,11 @@ class Router implements RequestHandler {
       else {
         const result = handler({ request, response, params, query, body })
         // Most handlers are synchronous, so skip the cost of a microtask for those.
-        const resolved = result instanceof Promise ? await result : result
+        let resolved = result instanceof Promise ? await result : result
+        if (this.rules.checksUsers === true && !(resolved instanceof HttpResponse)) {
+          const publicForm = withholdFromBody(route, resolved, query)
+          if (publicForm && !(await mayReadPrivateTexts(request.socket))) resolved = publicForm
+        }
         httpResponse = resolved instanceof HttpResponse ? resolved : new HttpResponse(200, resolved)
       }
     } catch (error) {

@@ -1,6 +1,7 @@
 /**
  * Access to a TCP listener without a tokens file: root and the agent's user have all roles, and the
- * other users of the host only `read`. Only a request that needs more causes a lookup.
+ * other users of the host only `read`. Only a request that needs more, or a response that holds a
+ * private text (`private-texts.ts`), causes a lookup.
  */
 import type { Socket } from 'node:net'
 import { msg, setting } from '../../base/message.js'
@@ -28,6 +29,9 @@ const ADVICE = msg`Use sudo, an API token (${setting('tokensFile')}), or a Unix 
 /** The user of each connection, or the lookup that its pipelined requests share. */
 const users = new WeakMap<Socket, number | Promise<number | undefined>>()
 
+/** The connections whose user was not found. Only a request that needs a role tries again. */
+const unidentified = new WeakSet<Socket>()
+
 export function wantsUserCheck({ tokensFile, apiOpen }: Configuration): boolean {
   return tokensFile === '' && !apiOpen
 }
@@ -49,6 +53,15 @@ export function isOwner(socket: Socket): boolean | Promise<boolean> {
   return typeof user === 'number' ? isOwnerId(user) : user.then(isOwnerId)
 }
 
+/** Like `isOwner`, but looks a connection up at most once, because a stream asks for many items. */
+export function mayReadPrivateTexts(socket: Socket): boolean | Promise<boolean> {
+  return (users.has(socket) || needsLookup(socket)) && isOwner(socket)
+}
+
+export function needsLookup(socket: Socket): boolean {
+  return !users.has(socket) && !unidentified.has(socket)
+}
+
 function isOwnerId(user: number | undefined): boolean {
   return user !== undefined && (user === 0 || user === process.geteuid?.())
 }
@@ -57,8 +70,10 @@ function startLookup(socket: Socket): Promise<number | undefined> {
   // Node would drop the request of a client that ends its side meanwhile.
   socket.pause()
   const lookup = findPeerUser(socket).then((user) => {
-    if (user === undefined) users.delete(socket)
-    else users.set(socket, user)
+    if (user === undefined) {
+      users.delete(socket)
+      unidentified.add(socket)
+    } else users.set(socket, user)
     socket.resume()
     return user
   })

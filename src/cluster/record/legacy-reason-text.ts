@@ -9,5 +9,6 @@ export function decodeLegacyReason(sentence: string): {
   for (const outcome of ['refused', 'void'] as const)
     if (sentence.startsWith(`${outcome}: `))
       return { outcome, text: sentence.slice(`${outcome}: `.length) }
-  return { outcome: 'done', text: sentence }
+  // As in today's reason, the value of an application setting is left out.
+  return { outcome: 'done', text: sentence.replace(/^(app\.\S+ (?:is )?set) to .*/s, '$1') }
 }

@@ -3,9 +3,10 @@ import { createHash } from 'node:crypto'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
 import type { CatalogueNode } from '../../services/agent/catalogue-members.js'
-import { ConsulError, formatJson, MIN_SESSION_TTL_MS, textResponse } from './call.js'
+import { ConsulError, MIN_SESSION_TTL_MS, textResponse } from './call.js'
 import { NANOS_PER_MS } from './duration.js'
 import { QUERY_PARAMETERS } from './fields.js'
+import { formatWithChecks } from './private-output.js'
 import {
   aggregateStatus,
   renderMember,
@@ -73,14 +74,17 @@ function localQuery(
 ): DiscoveryRoute {
   return {
     parameters: [],
-    handle: (request) =>
-      new HttpResponse(200, formatJson(request.call, render(getLocalCatalogue(request), request))),
+    handle: async (request) =>
+      new HttpResponse(
+        200,
+        await formatWithChecks(request.call, render(getLocalCatalogue(request), request)),
+      ),
   }
 }
 
 /** Creates a route that reports the health of the local instances with a given ID or name. */
 function localHealthQuery(key: 'id' | 'name'): DiscoveryRoute {
-  const handle = (request: DiscoveryRequest): HttpResponse => {
+  const handle = async (request: DiscoveryRequest): Promise<HttpResponse> => {
     const { call, argument, getParameter } = request
     const { node, instances } = getLocalCatalogue(request)
     const entries = instances
@@ -100,7 +104,7 @@ function localHealthQuery(key: 'id' | 'name'): DiscoveryRoute {
     const missing = { AggregatedStatus: 'critical', Service: null, Checks: null }
     return new HttpResponse(
       status,
-      formatJson(call, key === 'name' ? entries : (entries[0] ?? missing)),
+      await formatWithChecks(call, key === 'name' ? entries : (entries[0] ?? missing)),
     )
   }
   return { parameters: ['format'], handle }

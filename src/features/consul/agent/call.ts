@@ -18,6 +18,8 @@ export interface ConsulCall {
   readonly body: Uint8Array
   /** Aborts when the client disconnects. */
   readonly signal: AbortSignal
+  /** Whether the caller may see the output of checks. Undefined if every caller may. */
+  readonly mayReadOutput?: (() => boolean | Promise<boolean>) | undefined
 }
 
 /** A rejected request. Consul clients display the message. */

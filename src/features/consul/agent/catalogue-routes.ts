@@ -5,8 +5,9 @@ import type { Millis } from '../../../base/machine.js'
 import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
 import type { IndexScope } from '../../services/agent/catalogue-indexes.js'
 import type { CatalogueNode } from '../../services/agent/catalogue-members.js'
-import { blockingQueryHeaders, ConsulError, formatJson, textResponse } from './call.js'
+import { blockingQueryHeaders, ConsulError, textResponse } from './call.js'
 import { QUERY_PARAMETERS } from './fields.js'
+import { formatWithChecks } from './private-output.js'
 import {
   aggregateStatus,
   renderCatalogEntry,
@@ -132,9 +133,9 @@ function blockingQuery(
     else if (index) await catalogue.waitWhile(isUnknown, waitMs, call.signal)
     if (isUnknown()) return textResponse(503, 'This agent has not synchronized with a peer yet')
     catalogue.flushChanges()
-    const selection = select(request, service)
-    const body = formatJson(call, render(selection, request))
-    return new HttpResponse(200, body, blockingQueryHeaders(catalogue.getIndex(scope)))
+    const body = render(select(request, service), request)
+    const headers = blockingQueryHeaders(catalogue.getIndex(scope))
+    return new HttpResponse(200, await formatWithChecks(call, body), headers)
   }
   return { parameters: ['index', 'wait', 'tag', 'passing', 'near'], handle }
 }

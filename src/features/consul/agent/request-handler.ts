@@ -31,6 +31,7 @@ import { handleConsulCall } from './kv-session-handlers.js'
 import { MAX_BLOCKING_WAIT_MS } from './catalogue-routes.js'
 import { isServiceUpdate } from './discovery.js'
 import type { ConsulStore } from './consul-store.js'
+import { createOutputCheck } from './private-output.js'
 import { findUnwritableDatabases } from './unwritable.js'
 import type { Host } from '../../../agent/feature.js'
 
@@ -71,6 +72,7 @@ export class ConsulRequestHandler {
   /** Bounded by `MAX_REQUESTED_FOLDERS`. */
   private readonly requestedFolders = new Set<string>()
   private hasWarnedOfRegistration = false
+  private readonly mayReadOutput = createOutputCheck()
   private readonly generateRequestId = createRequestIdGenerator()
 
   constructor(deps: RequestHandlerDeps) {
@@ -148,11 +150,13 @@ export class ConsulRequestHandler {
     const isVisibleChange = method !== 'GET' && !path.startsWith('/v1/kv/')
     const bodyText = isVisibleChange ? Buffer.from(body).toString() : ''
     const publicTarget = `${path}${formatPublicQuery(query)}`
+    const mayReadOutput =
+      this.deps.checksUsers === true ? () => this.mayReadOutput(response.req.socket) : undefined
     const result =
       isVisibleChange && hasMisplacedToken(publicTarget, bodyText)
         ? textResponse(400, MISPLACED_TOKEN_MESSAGE)
         : await handleConsulCall(
-            { method, path, query, body, signal: disconnected.signal },
+            { method, path, query, body, signal: disconnected.signal, mayReadOutput },
             store,
             { ...agent.services, warn },
             () => agent.host.sources.record()?.record,

@@ -9,7 +9,7 @@ import { Table } from '../table.js'
 /** @param epoch the ring epoch; settings change only with a new epoch */
 export function SettingsPanel({ epoch }: { readonly epoch: number | null }) {
   const [isOpen, setOpen] = useState(false)
-  const { data: config } = useApi('GET /v1/config', isOpen ? {} : undefined, epoch)
+  const { data: config } = useApi('GET /v1/config', isOpen ? { partial: 'true' } : undefined, epoch)
   return (
     <details class="card" onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>Cluster settings</summary>
@@ -32,6 +32,14 @@ export function SettingsPanel({ epoch }: { readonly epoch: number | null }) {
                   {epoch !== null && (
                     <ChangeButton draft={configureDraft(name, String(value))}>Change</ChangeButton>
                   )}
+                </td>
+              </tr>
+            ))}
+            {config.withheld?.map((name) => (
+              <tr key={name}>
+                <th scope="row">{name}</th>
+                <td class="soft" colSpan={3}>
+                  Set, but withheld from this user
                 </td>
               </tr>
             ))}
