@@ -42,6 +42,7 @@ class Averager {
   wake(now) {
     // The node acts at a random moment of each cycle.
     this.wakeAt = (Math.floor(now / roundMs) + 1 + this.random.between(0, 1)) * roundMs
+    if (this.neighbours.length === 0) return []
     return send(this.random.pick(this.neighbours).address, REQUEST, this.value)
   }
 

@@ -7,9 +7,16 @@ import { parseQuantity } from '../../src/base/quantity.js'
 import { MAX_UNSKIPPED_MS } from '../engine/scenario.js'
 import { QUANTITY_PATTERNS } from '../engine/units.js'
 
-export const name = v.pipe(
-  v.string('must be a name'),
-  v.regex(/^[\w.-]{1,64}$/, 'must be 1 to 64 letters, digits, dots, dashes or underscores'),
+/** YAML reads a name of digits as a number, and the nodes of most published graphs have such names. */
+export const name = v.union(
+  [
+    v.pipe(
+      v.string(),
+      v.regex(/^[\w.-]{1,64}$/, 'must be 1 to 64 letters, digits, dots, dashes or underscores'),
+    ),
+    v.pipe(v.number(), v.safeInteger('must be a name'), v.transform(String)),
+  ],
+  'must be a name',
 )
 /** Words in any script. The first character cannot start a formula in a spreadsheet. */
 export const scenarioName = v.pipe(
@@ -22,6 +29,24 @@ export const scenarioName = v.pipe(
 export const names = v.pipe(
   v.array(name, 'must be a list of names'),
   v.minLength(1, 'must not be empty'),
+)
+
+const DRAW_MESSAGE = 'must be a list of names, a number of nodes, or a percentage such as 30%'
+
+/** A fraction is no share here, because 1 would be both one node and all of them. */
+export const NODE_SELECTIONS = [
+  names,
+  v.pipe(v.number(DRAW_MESSAGE), v.integer(DRAW_MESSAGE), v.minValue(0, DRAW_MESSAGE)),
+  v.pipe(
+    v.string(),
+    v.regex(QUANTITY_PATTERNS.fraction, DRAW_MESSAGE),
+    v.transform((text) => ({ percent: Number.parseFloat(text) })),
+  ),
+] as const
+
+/** The nodes of a fault: their names, or how many the seed draws. */
+export const nodeSelection = v.lazy(
+  (input) => NODE_SELECTIONS[Array.isArray(input) ? 0 : typeof input === 'string' ? 2 : 1],
 )
 
 const DAY_MS = 86_400_000

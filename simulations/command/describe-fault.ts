@@ -12,6 +12,7 @@ const SHORT = { dropZeros: true }
 
 /** For example `n2 and n3 crash`, or `traffic from n1 to n2 is dropped for 20 s`. */
 export function describeFault(fault: Fault): string {
+  if ('nodes' in fault && fault.nodes.length === 0) return `${fault.kind} of no node`
   const span = getFaultDuration(fault)
   return `${describeEffect(fault)}${span === 0 ? '' : ` for ${formatScenarioTime(span)}`}`
 }

@@ -59,10 +59,12 @@ function describeField(path: string): string {
   const toWords = (names: readonly string[]): string =>
     names.join(' ').replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`)
   if (item === undefined || !/^\d+$/.test(index)) return toWords(path.split('.'))
+  const ordinal = formatOrdinal(Number(index) + 1)
+  if (rest.join('.') === 'fault.nodes') return `nodes hit by the ${ordinal} fault`
   const names = rest
     .filter((name) => name !== item && name !== 'of')
     .map((name) => (name === 'at' ? 'time' : name))
-  return `${formatOrdinal(Number(index) + 1)} ${toWords([item, ...names])}`
+  return `${ordinal} ${toWords([item, ...names])}`
 }
 
 function formatOrdinal(number: number): string {
@@ -74,7 +76,10 @@ export function getParameterUnit(name: string): string {
   return findUnit(DECLARATIONS, name) || findFieldUnit(name)
 }
 
-/** Converts a value with a unit to a bare number, as data files and JSON hold it. */
+/**
+ * Converts a value with a unit to a bare number, as data files and JSON hold it. A share of nodes
+ * keeps its sign, which tells it from a count.
+ */
 export function toBareValue(name: string, text: string): string {
   return String(parseQuantity(text, getParameterUnit(name)) ?? text)
 }
@@ -84,7 +89,7 @@ export function formatParameterValue(name: string, value: string): string {
   const unit = getParameterUnit(name)
   return isQuantityUnit(unit) && Number.isFinite(Number(value))
     ? formatQuantity(Number(value), unit)
-    : value
+    : value.replace(/^([\d.]+) ?%$/, '$1 %')
 }
 
 /** For example `500 nodes` or `loss 20 %`. */

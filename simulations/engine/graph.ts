@@ -47,6 +47,34 @@ export class Graph {
     for (const target of sorted) if (target !== neighbours.at(-1)) neighbours.push(target)
     return neighbours
   }
+
+  /** Returns each edge once, with its lower end first. */
+  listEdges(): Edge[] {
+    const edges: Edge[] = []
+    for (let node = 0; node < this.starts.length - 1; node++)
+      for (const other of this.listNeighbours(node)) if (other > node) edges.push([node, other])
+    return edges
+  }
+
+  /** Returns the number of each node's component. They count from 0. */
+  labelComponents(): Int32Array {
+    const { starts, targets } = this
+    const labels = new Int32Array(starts.length - 1).fill(-1)
+    let count = 0
+    for (const root of labels.keys()) {
+      if (labels[root] !== -1) continue
+      labels[root] = count
+      const pending = [root]
+      for (let node = pending.pop(); node !== undefined; node = pending.pop())
+        for (const other of targets.subarray(starts[node], starts[node + 1])) {
+          if (labels[other] !== -1) continue
+          labels[other] = count
+          pending.push(other)
+        }
+      count++
+    }
+    return labels
+  }
 }
 
 export function countGridColumns({ columns }: { readonly columns?: number }, size: number): number {

@@ -53,11 +53,11 @@ import { MAX_CONFIGURATION_BYTES } from '../../src/agent/configuration/configura
 import { MAX_NESTING_DEPTH } from '../../src/base/json.js'
 import { MAX_TOPOLOGY_BYTES } from '../../src/features/planner/cli/topology-source.js'
 import { MAX_RUN_DAYS } from '../../simulations/command/common-schema.js'
+import { MAX_EDGE_FILE_BYTES } from '../../simulations/command/data-files/edge-list.js'
 import {
-  MAX_EDGE_FILE_BYTES,
   MAX_LATENCY_MS,
   MAX_MATRIX_FILE_BYTES,
-} from '../../simulations/command/data-files.js'
+} from '../../simulations/command/data-files/latency-matrix.js'
 import { MAX_PICKS } from '../../simulations/command/scenario-schema.js'
 import { MAX_EXPANDED_SIZE } from '../../simulations/command/yaml-aliases.js'
 import { MAX_UNSKIPPED_MS } from '../../simulations/engine/scenario.js'

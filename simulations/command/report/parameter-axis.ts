@@ -32,8 +32,10 @@ export interface ParameterAxis {
 
 /** @param texts the distinct values of the parameter, without units */
 export function createParameterAxis(name: string, texts: readonly string[]): ParameterAxis {
-  const isNumeric = texts.every((text) => Number.isFinite(Number(text)))
-  const sorted = isNumeric ? texts.toSorted((one, other) => Number(one) - Number(other)) : texts
+  // Shares and counts of nodes have only 0 in common.
+  const isShare = texts.every((text) => text === '0' || text.endsWith('%'))
+  const isNumeric = texts.every((text) => Number.isFinite(isShare ? toNumber(text) : Number(text)))
+  const sorted = isNumeric ? texts.toSorted((one, other) => toNumber(one) - toNumber(other)) : texts
   const spacing = isNumeric ? chooseSpacing(name, sorted) : 'not to scale'
   const ticks = createTicks(name, sorted, spacing)
   const unit = getParameterUnit(name)
@@ -53,10 +55,14 @@ export function createParameterAxis(name: string, texts: readonly string[]): Par
   }
 }
 
+function toNumber(text = ''): number {
+  return Number(text.replace(/%$/, ''))
+}
+
 function chooseSpacing(name: string, sorted: readonly string[]): Spacing {
-  const least = Number(sorted[0])
+  const least = toNumber(sorted[0])
   const natural =
-    least > 0 && Number(sorted.at(-1)) / least >= LOG_AXIS_RATIO ? 'logarithmic' : 'linear'
+    least > 0 && toNumber(sorted.at(-1)) / least >= LOG_AXIS_RATIO ? 'logarithmic' : 'linear'
   const labelsAll = (spacing: Spacing): boolean =>
     selectReadable(createTicks(name, sorted, spacing), WIDE_PLOT_PX).length === sorted.length
   return labelsAll(natural) || !labelsAll('not to scale') ? natural : 'not to scale'
@@ -66,7 +72,7 @@ function createTicks(name: string, values: readonly string[], spacing: Spacing):
   return values.map((value, index) => {
     const text = formatParameterValue(name, value)
     if (spacing === 'not to scale') return { value, text, position: index }
-    return { value, text, position: spacing === 'linear' ? Number(value) : ln(Number(value)) }
+    return { value, text, position: spacing === 'linear' ? toNumber(value) : ln(toNumber(value)) }
   })
 }
 

@@ -184,8 +184,9 @@ async function startRun(
       findBuiltInProtocol(implementation.builtIn),
       implementation.builtIn,
     )
-    const options = { onSetup, scope, roles: protocol.roles }
-    const linked = protocol.roles.includes('failures') ? cutLinksOffGraph(scenario, seed) : scenario
+    const onlySpreads = !protocol.roles.includes('failures')
+    const options = { onSetup, scope, roles: protocol.roles, onlySpreads }
+    const linked = onlySpreads ? scenario : cutLinksOffGraph(scenario, seed)
     return new CustomProtocolRun(linked, seed, { protocol, settings }, options)
   }
   const protocol =

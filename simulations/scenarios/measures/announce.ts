@@ -33,6 +33,12 @@ export function getExpectedUpdates(fault: Fault): ExpectedUpdates | undefined {
   }
 }
 
+/** Records only the nodes that a fault stops, for a protocol that never notices any. */
+export function registerStoppedNodes(recorder: RunRecorder, fault: Fault): void {
+  const { kind, nodes = [] } = getExpectedUpdates(fault) ?? {}
+  if (kind === 'fall' || kind === 'departure') recorder.markStopping(nodes)
+}
+
 /** @param published the time by the clock of the node that publishes, if the fault is a publication */
 export function registerExpectedUpdates(
   recorder: RunRecorder,
@@ -45,7 +51,6 @@ export function registerExpectedUpdates(
   if (fault.kind === 'partition') return recorder.trackPartition(fault, now)
   const updates = getExpectedUpdates(fault)
   if (updates === undefined) return
-  const { kind, nodes } = updates
-  if (kind === 'fall' || kind === 'departure') recorder.markStopping(nodes)
-  for (const name of nodes) recorder.trackUpdate(kind, name, now)
+  registerStoppedNodes(recorder, fault)
+  for (const name of updates.nodes) recorder.trackUpdate(updates.kind, name, now)
 }

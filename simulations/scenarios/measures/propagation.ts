@@ -28,6 +28,8 @@ export interface Propagation {
   readonly receivers: readonly string[]
   /** The node that told each receiver; null if it found out by itself. */
   readonly senders: readonly (string | null)[]
+  /** The names of the nodes that lack the update, the superseded ones included. */
+  readonly missed: readonly string[]
   /** The length of the longest chain of messages that carried the update; 0 if there was none. */
   readonly hops: number
 }
@@ -36,7 +38,8 @@ export class PropagationTracker {
   readonly kind: UpdateKind
   readonly about: string
   readonly since: Millis
-  private superseded = 0
+  /** The nodes that lacked the update when it was superseded; bounded by the nodes of the world. */
+  private superseded: readonly string[] = []
   /** Names of the nodes that have not received the update; bounded by the nodes of the world. */
   private readonly waiting: Set<string>
   /** Bounded by the nodes of the world. */
@@ -91,6 +94,10 @@ export class PropagationTracker {
     return this.waiting.has(name)
   }
 
+  get awaited(): ReadonlySet<string> {
+    return this.waiting
+  }
+
   get isComplete(): boolean {
     return this.waiting.size === 0
   }
@@ -102,7 +109,7 @@ export class PropagationTracker {
 
   /** Stops tracking, because a newer update has superseded this one. */
   supersede(): void {
-    this.superseded += this.waiting.size
+    this.superseded = [...this.superseded, ...this.waiting]
     this.waiting.clear()
   }
 
@@ -113,7 +120,8 @@ export class PropagationTracker {
       about,
       since,
       audience: delays.length + waiting.size,
-      superseded,
+      superseded: superseded.length,
+      missed: [...superseded, ...waiting],
       delays,
       receivers,
       senders: this.senders,

@@ -50,6 +50,21 @@ test.each(['n1 n2\n# none\nn2,n3\n', '0 1\n1 2\n', '1\t2\n2\t3'])('%j is a line'
   })
 })
 
+test('the nodes of a file of edges fill the racks, and steps name them by their numbers', async () => {
+  const { nodes, steps } = await read(
+    `nodes: { racks: 2 }
+graph: { kind: edges, file: data }
+steps: [{ at: 0, fault: { kind: crash, nodes: [10, rack2] } }]`,
+    '10 7 {}\n7 0 {}\n',
+  )
+  expect(nodes.map(({ name, rack }) => `${name} ${rack}`)).toEqual([
+    '0 rack1',
+    '7 rack2',
+    '10 rack1',
+  ])
+  expect(steps[0]?.fault).toEqual({ kind: 'crash', nodes: ['10', '7'] })
+})
+
 test('thousands of aliases are read', async () => {
   const { links } = await read(
     `nodes: 2\nlinks:\n- link: &shared { loss: 0.1 }\n${'- link: *shared\n'.repeat(2000)}`,
@@ -63,14 +78,19 @@ const LAUGHS = Array.from({ length: 40 }, (_, i) => `k${i + 1}: &a${i + 1} [*a${
 test.each([
   ['a gap in both directions', MATRIX, ',a,b\na,,\nb,,'],
   ['a cell that is no time', MATRIX, ',a,b\na,,-1\nb,1,'],
-  ['sites in another order', MATRIX, ',a,b\nb,1,\na,,1'],
+  ['neither nodes nor a file of edges', 'graph: { kind: ring }', ''],
+  ['racks without a count', 'nodes: { racks: 2 }', ''],
   [
     'a datacenter without a site',
     'nodes: { count: 2, dcs: [c] }\nlatencies: { file: data }',
     ',a\na,1',
   ],
   ['a missing file', 'nodes: 2\nlatencies: { file: none }', ''],
-  ['an edge to an unknown node', 'nodes: 2\ngraph: { kind: edges, file: data }', 'n1 n3'],
+  [
+    'an edge to an unknown node',
+    'nodes: [{ name: n1 }]\ngraph: { kind: edges, file: data }',
+    'n1 n3',
+  ],
   ['aliases that expand too far', `k0: &a0 x\n${LAUGHS.join('\n')}`, ''],
   ['an alias within its anchor', 'nodes: &a [*a]', ''],
   ['a long run that skips nothing', 'nodes: 2\nfaultPhase: 31 d', ''],

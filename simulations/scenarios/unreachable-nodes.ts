@@ -1,0 +1,86 @@
+/** The nodes of a graph that an update cannot reach, whatever the protocol does along its edges. */
+import { at } from '../../src/base/assert.js'
+import { formatList } from '../../src/base/format-list.js'
+import type { Millis } from '../../src/base/machine.js'
+import { formatCount } from '../../src/base/quantity.js'
+import type { Graph } from '../engine/graph.js'
+import type { VirtualHost } from '../engine/host.js'
+import type { Network } from '../engine/network.js'
+import { listStepTimes, type Scenario } from '../engine/scenario.js'
+import type { RunRecorder, RunRecording } from './measures/recorder.js'
+
+/** Returns a warning if an update has missed nodes to which the graph has no path from its publisher. */
+export function listUnreachableWarnings(
+  { nodes }: Scenario,
+  graph: Graph | undefined,
+  { propagations }: RunRecording,
+): { code: string; message: string }[] {
+  const unfinished = propagations.filter(({ kind, missed }) => kind === 'fact' && missed.length > 0)
+  if (graph === undefined || unfinished.length === 0) return []
+  const labels = graph.labelComponents()
+  const components = new Map(nodes.map(({ name }, index) => [name, labels[index]]))
+  for (const { about, missed } of unfinished) {
+    const apart = missed.filter((name) => components.get(name) !== components.get(about))
+    if (apart.length === 0) continue
+    const message =
+      `the graph is not connected: no path leads from ${about} to ${formatCount(apart.length, 'node')} (${formatList(apart)}). ` +
+      'So no protocol can finish along its edges, and the coverage counts those nodes as missed.'
+    return [{ code: 'graph.disconnected', message }]
+  }
+  return []
+}
+
+/** The subset of a kernel that `DeadEnd` reads. */
+interface ObservedWorld {
+  readonly now: Millis
+  readonly hosts: readonly Pick<VirtualHost<unknown>, 'name' | 'node' | 'hasBacklog'>[]
+  readonly network: Pick<Network<unknown>, 'lastArrivalAt'>
+  host(name: string): { readonly index: number }
+}
+
+/**
+ * Finds the moment from which the updates can reach no further node, for a protocol that sends only
+ * datagrams to its neighbours. Until the last step has ended, any node may yet become reachable.
+ */
+export class DeadEnd {
+  isReached = false
+  private readonly graph: Graph
+  private readonly world: ObservedWorld
+  private readonly recorder: RunRecorder
+  private nextCheckAt: Millis
+  private hasOutlastedSteps = false
+
+  constructor(scenario: Scenario, graph: Graph, world: ObservedWorld, recorder: RunRecorder) {
+    this.graph = graph
+    this.world = world
+    this.recorder = recorder
+    this.nextCheckAt = listStepTimes(scenario).at(-1) ?? 0
+  }
+
+  /** @param interval the time between two searches, each of which may visit all edges */
+  check(interval: Millis): void {
+    const { now, network } = this.world
+    if (this.isReached || now <= this.nextCheckAt) return
+    if (!this.hasOutlastedSteps) {
+      // A node that has stopped may have sent the update before.
+      this.hasOutlastedSteps = true
+      this.nextCheckAt = network.lastArrivalAt / 1000
+      return
+    }
+    this.nextCheckAt = now + interval
+    this.isReached = !this.recorder.listAwaitedNodes().some((each) => this.canReachAny(each))
+  }
+
+  private canReachAny(awaited: ReadonlySet<string>): boolean {
+    const { world, graph } = this
+    const mayHaveUpdate = (index: number): boolean => {
+      const { name, node, hasBacklog } = at(world.hosts, index)
+      return node !== undefined && (hasBacklog || !awaited.has(name))
+    }
+    for (const name of awaited) {
+      const { index } = world.host(name)
+      if (mayHaveUpdate(index) || graph.listNeighbours(index).some(mayHaveUpdate)) return true
+    }
+    return false
+  }
+}

@@ -1,0 +1,153 @@
+/** Files of edges and of latencies give the same result however they were saved, or a refusal. */
+import { describe, expect, test } from '@jest/globals'
+import { parseGraph } from '../../../simulations/command/data-files/graph-nodes.js'
+import { parseLatencyMatrix } from '../../../simulations/command/data-files/latency-matrix.js'
+import { Random } from '../../../src/base/random.js'
+
+describe('a file of edges', () => {
+  function read(text: string, given?: Parameters<typeof parseGraph>[1]): string {
+    const { names, edges } = parseGraph(text, given)
+    return `${names.join(' ')}: ${edges.map(([a, b]) => `${names[a]}~${names[b]}`).join(' ')}`
+  }
+
+  const FORMS: [head: string, write: (a: number, b: number) => string][] = [
+    ['', (a, b) => `${a} ${b} {}`],
+    ['', (a, b) => `${a} ${b} {'weight': 1.5, 'colour': '#f00; "red"'}`],
+    ['', (a, b) => `${a} ${b} 1.5 # measured`],
+    ['', (a, b) => `${a}.0,${b}.0,0.5`],
+    ['', (a, b) => `${a.toExponential(18)} ${b.toExponential(18)}`],
+    ['# Nodes: 9\n# FromNodeId\tToNodeId\n', (a, b) => `${a}\t${b}`],
+    ['% sym unweighted\n', (a, b) => `  ${a}   ${b}  1 1700000000`],
+    ['Source,Target,Type\n', (a, b) => `${a},${b},Undirected`],
+    ['"","from","to"\n', (a, b) => `"99", "${a}", "${b}"`],
+    ['sep=;\nwer;wen;wie oft\n;;\n', (a, b) => `${a};${b};0,5`],
+    ['caller callee\n', (a, b) => `"${a}" "${b}"`],
+  ]
+
+  test.each(FORMS.map(([head, write]) => [head + write(1, 2), head, write] as const))(
+    'in the form %j has the IDs as its nodes, in any order',
+    (_, head, write) => {
+      for (let seed = 0; seed < 10; seed++) {
+        const random = Random.from(seed)
+        const pairs = Array.from(
+          { length: 12 },
+          () => [random.int(15), 15 + random.int(15)] as const,
+        )
+        const ids = [...new Set(pairs.flat())].sort((a, b) => a - b)
+        const sorted = pairs.toSorted(([a, b], [c, d]) => a - c || b - d)
+        const edges = new Set(sorted.map((pair) => pair.join('~')))
+        const text = head + pairs.map((pair) => write(...pair)).join('\n')
+        expect(read(text)).toBe(`${ids.join(' ')}: ${[...edges].join(' ')}`)
+      }
+    },
+  )
+
+  test.each<[string, Parameters<typeof parseGraph>[1], string]>([
+    ['1 2\n2 3', 3, 'n1 n2 n3: n1~n2 n2~n3'],
+    ['n1 n2\n2 3', 3, 'n1 n2 n3: n1~n2 n2~n3'],
+    ['n1 n3', 3, 'n1 n2 n3: n1~n3'],
+    ['1 2\n2 9', 3, '1 2 9: 1~2 2~9'],
+    ['0 2', ['a', 'b', 'c'], 'a b c: a~c'],
+    ['source target\n2 3', ['source', 'target', 'c'], 'source target c: source~target target~c'],
+    ['hub 1\n1 2', undefined, '1 2 hub: 1~2 1~hub'],
+    ['node1 node2\nnode3 node4', undefined, 'node1 node2 node3 node4: node1~node2 node3~node4'],
+    ['graph b {}\nb c {}', undefined, 'b c graph: b~c b~graph'],
+    [
+      'who,whom,km\n"São Paulo, BR",New York,7',
+      undefined,
+      'New-York Sao-Paulo-BR: New-York~Sao-Paulo-BR',
+    ],
+    ['a b,a-b\n東京,大阪', undefined, 'node1 a-b node3 node4: node1~a-b node3~node4'],
+    ['(0, 0) (0, 1) {}', undefined, '-0-0- -0-1-: -0-0-~-0-1-'],
+    ['1 1\n2 3\n3 2', undefined, '1 2 3: 2~3'],
+  ])('%j with the nodes %j is %s', (text, given, expected) => {
+    expect(read(text, given)).toBe(expected)
+  })
+
+  test.each<[string, RegExp]>([
+    ['# nothing', /no edges/],
+    ['1 2 3 4\n2 3\n3', /^line 2/],
+    ['0 1 1\n1 0 0\n1 0 0', /^line 1/],
+    [',a,b,c\na,0,2,3\nb,2,0,0\nc,3,0,0', /^line 1/],
+    ['Ann Lee Bob {}', /^line 1/],
+    ['Ann Lee Bob', /^line 1/],
+    ['1 2 0,5', /^line 1/],
+    ['1,2\n"3,4', /^line 2/],
+    ['My graph\nsource,target\na,b', /^line 2/],
+    ['Creator "x"\ngraph\n[\n  node [', /GML/],
+    ['<?xml version="1.0"?>\n<graphml xmlns="x">', /GraphML/],
+    ['strict graph G {\na -- b\n}', /DOT/],
+    ['%%MatrixMarket matrix coordinate real\n3 3 2\n1 2 1\n2 3 1', /Matrix Market/],
+  ])('%j is refused', (text, message) => {
+    expect(() => read(text)).toThrow(message)
+  })
+
+  test('with gaps in its numbers is refused beside a count that would invent nodes', () => {
+    expect(() => read('1 2\n2 9', 9)).toThrow(/\b3\b.*\b9\b/)
+  })
+})
+
+describe('a matrix', () => {
+  const DELAYS = [
+    [undefined, 140.5, 150],
+    [140.5, undefined, 5],
+    [150, 5, undefined],
+  ]
+  const PLAIN = ',a,b,c\na,0,140.5,150\nb,140.5,0,5\nc,150,5,0\n'
+  const NAMELESS = '0,140.5,150\n140.5,0,5\n150,5,0\n'
+
+  test.each([
+    [PLAIN, 'a b c'],
+    [NAMELESS, 'site1 site2 site3'],
+    ['0,140.5,150\n0,0,5\n0,0,0', 'site1 site2 site3'],
+    ['NA,-,NA\n140.5,NA,-\n150,5,NA', 'site1 site2 site3'],
+    ['from\\to,NA,b,c\nc,150,5,\nNA,,,\nb,140.5,,', 'NA b c'],
+    [',0,1,2\n0,,140.5,150\n1,,,5\n2,,,', '0 1 2'],
+    [',7,3,9\n7,0,140.5,150\n3,0,0,5\n9,0,0,0', '7 3 9'],
+    ['a,b,c\n' + NAMELESS, 'a b c'],
+    ['0,1,2\n' + NAMELESS, '0 1 2'],
+    [PLAIN.slice(1), 'a b c'],
+    [PLAIN.replace(/.*\n/, ''), 'a b c'],
+    [PLAIN.replaceAll('a', '東京').replaceAll('b', '大阪'), 'site1 site2 c'],
+  ])('%j has the sites %s, with any delimiter', (text, sites) => {
+    const variants = [
+      text,
+      text.replaceAll(',', '\t'),
+      text.replaceAll(',', ' ; ').replaceAll('.', ','),
+      text.replaceAll(/(?<=.)$/gm, ','),
+      text.replaceAll(/[^,\n]+/g, ' "$&"'),
+      ...(/^,|,,|,$/m.test(text) ? [] : [text.replaceAll(',', '   ')]),
+    ]
+    for (const variant of variants) {
+      const matrix = parseLatencyMatrix(variant, false)
+      expect([variant, matrix.sites.join(' '), matrix.delays]).toEqual([variant, sites, DELAYS])
+    }
+  })
+
+  test.each([
+    ['0', '0', 0],
+    ['0', '', 0],
+    ['0', 'NA', undefined],
+    ['', '', undefined],
+  ])('with %j opposite %j has the delay %s', (own, opposite, expected) => {
+    const { delays } = parseLatencyMatrix(`,a,b\na,3,${own}\nb,${opposite},0`, false)
+    expect(delays).toEqual([
+      [3, expected],
+      [expected, undefined],
+    ])
+  })
+
+  test.each([
+    [',110,38\n110,,85\n38,85,', 1],
+    [',,\n110,,\n38,85,', 2],
+    ['0,1,2\n1,0,7\n2,7,0', 1],
+    ['0,140,150\n140,0,5', 1],
+    [',a,b\na,0,1', 1],
+    [',a,a\na,0,1\na,1,0', 1],
+    [',a,b\na,0,1\na,1,0', 3],
+    [',a,b\na,0\nb,1,0', 2],
+    ['\ta\tb\na\t0\t1,250\nb\t7\t0', 2],
+  ])('%j is refused with line %d', (text, line) => {
+    expect(() => parseLatencyMatrix(text, false)).toThrow(new RegExp(`^line ${line} `))
+  })
+})
