@@ -17,7 +17,7 @@ export const settings = {
 export const roundMs = 1000
 
 export const measures = {
-  missed: { description: 'nodes that lack the rumor, in percent', better: 'less' },
+  missed: { description: 'nodes that lack the rumor', unit: '%', better: 'less' },
   traffic: { description: 'calls per node', better: 'less' },
 }
 

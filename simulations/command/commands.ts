@@ -11,7 +11,7 @@ import { commonOptions } from '../scenarios/built-in/common-options.js'
 import type { NamedScenario } from '../scenarios/built-in/named.js'
 import { createSettingOption } from '../../src/cli/agent-command.js'
 import type { CommandContext } from '../../src/cli/command-context.js'
-import type { SimulateOptions } from './options.js'
+import type { AxisRange, SimulateOptions } from './options.js'
 import { addScenarioHelp } from './scenario-help.js'
 import { addShowOptions } from './show.js'
 import { parseSeeds, type SeedSeries } from './sweep/seeds.js'
@@ -188,6 +188,15 @@ function addCommonOptions(command: Command): Command {
     .option('--json', 'print JSON (stable; see docs/simulations.md)')
     .option('--report <FILE>', 'write a self-contained HTML report with plots')
     .option('--figure <FILE>', "write the scenario's main plot, as SVG or PDF")
+    .option('--x-label <TEXT>', "the label of the figure's x axis")
+    .option('--y-label <TEXT>', "the label of the figure's y axis")
+    .option('--x-range <MIN,MAX>', "the ends of the figure's x axis, in its unit", parseRangeOption)
+    .option('--y-range <MIN,MAX>', "the ends of the figure's y axis, in its unit", parseRangeOption)
+    .option(
+      '--curve-label <TEXT>',
+      'the name of a curve of the figure; repeat it in the order of the legend',
+      (text: string, before: readonly string[] | undefined) => [...(before ?? []), text],
+    )
     .option('--csv', 'print all time series as CSV; for a sweep, one row per run')
     .option(
       '--data <FOLDER>',
@@ -208,6 +217,14 @@ function parseSeedOption(text: string): number {
   throw new InvalidArgumentError(
     'Expected an integer from 0 to 9007199254740991. For several seeds, use --seeds 1-100.',
   )
+}
+
+function parseRangeOption(text: string): AxisRange {
+  const [min = NaN, max = NaN, ...rest] = text
+    .split(',')
+    .map((end) => (end.trim() ? Number(end) : NaN))
+  if (rest.length === 0 && min < max && Number.isFinite(max - min)) return [min, max]
+  throw new InvalidArgumentError('Expected two rising numbers without units, such as 90,100.')
 }
 
 function parseSeedsOption(text: string): SeedSeries {

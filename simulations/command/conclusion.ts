@@ -106,13 +106,18 @@ export function describeWinner(
       ? 'faster than'
       : `${Number((next.value / best.value).toPrecision(2))} times as fast as`
   const rival = ranked.length > 2 ? `the next, ${next.name}` : next.name
-  return `In this run, ${best.name} ${achievement} ${pace} ${rival}${cost}.`
+  return `In this run, ${best.name}${cost && `${cost},`} ${achievement} ${pace} ${rival}.`
 }
 
 /** Returns a clause with the price of a time; '' if the run has not measured it. */
 function describeCost(key: string, summary: Summary): string {
   const cite = (name: string, format: (value: string) => string): string[] =>
     typeof summary[name] === 'number' ? [format(formatMeasure(summary, name))] : []
+  // A protocol that is silent for most of a run has a median of 0.
+  const [traffic, statistic] =
+    summary['steadyBytesPerSecond'] === 0
+      ? ['bytesPerSecond', 'mean']
+      : ['steadyBytesPerSecond', 'median']
   const costs =
     getMeasure(key).needs === 'fact'
       ? [
@@ -120,10 +125,9 @@ function describeCost(key: string, summary: Summary): string {
           ...cite('factBytes', (value) => `${value} per node`),
         ]
       : [
-          ...cite(
-            typeof summary['ringBytes'] === 'number' ? 'ringBytes' : 'steadyBytesPerSecond',
-            (value) => `${value} per node`,
-          ),
+          ...(typeof summary['ringBytes'] === 'number'
+            ? cite('ringBytes', (value) => `${value} per node`)
+            : cite(traffic, (value) => `a ${statistic} traffic of ${value} per node`)),
           ...cite('falseAlarms', (value) => formatCount(Number(value), 'false alarm')),
         ]
   return costs.length === 0 ? '' : `, with ${formatList(costs)}`

@@ -2,7 +2,21 @@
 import type { ShowOptions } from './show.js'
 import type { SeedSeries } from './sweep/seeds.js'
 
-export interface SimulateOptions extends ShowOptions {
+export type AxisRange = readonly [min: number, max: number]
+
+/** The user's changes to the plot of `--figure`. */
+export interface FigureOptions {
+  readonly xLabel?: string
+  readonly yLabel?: string
+  readonly xRange?: AxisRange
+  readonly yRange?: AxisRange
+  /** In the order of the legend. */
+  readonly curveLabel?: readonly string[]
+}
+
+export const FIGURE_OPTIONS = ['xLabel', 'yLabel', 'xRange', 'yRange', 'curveLabel'] as const
+
+export interface SimulateOptions extends ShowOptions, FigureOptions {
   readonly seed: number
   /** Whether `seed` was given, and is not the default. */
   readonly hasSeed?: boolean

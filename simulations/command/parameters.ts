@@ -95,6 +95,8 @@ export function formatParameterValue(name: string, value: string): string {
 /** For example `500 nodes` or `loss 20 %`. */
 export function formatParameter(name: string, value: string): string {
   if (getParameterLabel(name) === 'nodes') return `${value} nodes`
+  if (name.endsWith('.fault.nodes'))
+    return `${formatParameterValue(name, value)} ${value.endsWith('%') ? 'of the ' : ''}${getParameterLabel(name)}`
   if (name === 'size' && value === '0') return 'instant streaming'
   return `${getParameterLabel(name)} ${formatParameterValue(name, value)}`
 }

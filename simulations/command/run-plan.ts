@@ -1,4 +1,6 @@
 /** Executes simulation runs for the command line, with a progress display and Ctrl-C. */
+import { at } from '../../src/base/assert.js'
+import { groupBy } from '../../src/base/group-by.js'
 import { errorCodes } from '../../src/base/error-details.js'
 import type { CommandContext } from '../../src/cli/command-context.js'
 import { CommandFailure, usageError } from '../../src/cli/failure.js'
@@ -73,12 +75,13 @@ export function limitThreadsByMemory(
 /**
  * Executes a batch until it is complete or interrupted.
  * @param getLabel returns the text beside the progress bar
+ * @returns the warnings that it has printed
  */
 export async function runBatch(
   batch: RunBatch,
   getLabel: () => string,
   context: CommandContext,
-): Promise<void> {
+): Promise<string[]> {
   /** The first message of each kind; bounded by the kinds. */
   const warnings = new Map<string, string>()
   const onResult: RunBatch['onResult'] = (run, result) => {
@@ -103,6 +106,13 @@ export async function runBatch(
     )
   })
   warn([...warnings.values()], context)
+  return [...warnings.values()]
+}
+
+/** Returns the first message of each kind. */
+export function listWarnings(runs: readonly Pick<RunResult, 'warnings'>[]): string[] {
+  const all = runs.flatMap(({ warnings = [] }) => warnings)
+  return [...groupBy(all, ({ code }) => code).values()].map((alike) => at(alike, 0).message)
 }
 
 /** Returns the results of the protocols to which a measure applies. */

@@ -2,6 +2,8 @@
  * Formats the outcome of a simulation as text: the answer, the measurements behind it, and the
  * command that reproduces it.
  */
+import { formatCount } from '../../src/base/quantity.js'
+import { MAX_VIOLATIONS } from '../checkers/inspector.js'
 import type { ProtocolVariant } from '../protocols/configurations.js'
 import {
   collectOwnMeasures,
@@ -21,7 +23,12 @@ import type { VariantResult } from './run-plan.js'
 import { formatDefinitions, formatIndentedTable, formatParagraph } from './text-layout.js'
 
 /** Later violations are often consequences of the first. `--json` has all of them. */
-const MAX_PRINTED_VIOLATIONS = 5
+export const MAX_PRINTED_VIOLATIONS = 5
+
+/** A run records only the first violations. */
+export function formatViolationCount({ length }: readonly unknown[]): string {
+  return `${length < MAX_VIOLATIONS ? '' : 'at least '}${formatCount(length, 'violation')}`
+}
 
 export interface TextStyle {
   readonly colours: Colours
@@ -164,6 +171,5 @@ function formatVerdict(
     return `${colours.yellow('STOPPED')} early: the results are partial.  ${hash}`
   }
   if (passed) return `Invariant checks of murmur: ${colours.green('PASSED')}  ${hash}`
-  const count = `${violations.length} violation${violations.length === 1 ? '' : 's'}`
-  return `Invariant checks of murmur: ${colours.red('FAILED')} with ${count}  ${hash}`
+  return `Invariant checks of murmur: ${colours.red('FAILED')} with ${formatViolationCount(violations)}  ${hash}`
 }

@@ -9,11 +9,24 @@ import type { Network } from '../engine/network.js'
 import { listStepTimes, type Scenario } from '../engine/scenario.js'
 import type { RunRecorder, RunRecording } from './measures/recorder.js'
 
-/** Returns a warning if an update has missed nodes to which the graph has no path from its publisher. */
+const CUT_OFF = {
+  code: 'graph.cut',
+  message:
+    'nodes that are down have cut off running ones from the update, so no protocol can finish along ' +
+    'the edges of the graph. The coverage counts those as missed.',
+}
+
+/**
+ * Returns a warning if an update has missed nodes to which no path leads. It blames the graph if
+ * that has none, and otherwise the faults.
+ *
+ * @param isAtDeadEnd whether the updates can reach no further node
+ */
 export function listUnreachableWarnings(
   { nodes }: Scenario,
   graph: Graph | undefined,
   { propagations }: RunRecording,
+  isAtDeadEnd = false,
 ): { code: string; message: string }[] {
   const unfinished = propagations.filter(({ kind, missed }) => kind === 'fact' && missed.length > 0)
   if (graph === undefined || unfinished.length === 0) return []
@@ -27,7 +40,7 @@ export function listUnreachableWarnings(
       'So no protocol can finish along its edges, and the coverage counts those nodes as missed.'
     return [{ code: 'graph.disconnected', message }]
   }
-  return []
+  return isAtDeadEnd ? [CUT_OFF] : []
 }
 
 /** The subset of a kernel that `DeadEnd` reads. */

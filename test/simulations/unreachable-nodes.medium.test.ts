@@ -80,12 +80,12 @@ test.each(EPIDEMIC_MODES)('%s stops before an island, which is blamed on the gra
   expect(run({ ...scenario, duration: 50_000 }, mode, 'all').until).toBe(50_000)
 })
 
-test('a node that a crash cuts off is not blamed on the graph', () => {
+test('a node that a crash cuts off is blamed on the faults', () => {
   const crash = { at: 0, fault: { kind: 'crash', nodes: ['n2'] } } as const
   const line: Edge[] = [
     [0, 1],
     [1, 2],
   ]
   const { summary, warnings } = run(create(3, line, [crash]), 'push', ['fact'])
-  expect([summary['factCoverage'], warnings]).toEqual([0, []])
+  expect([summary['factCoverage'], warnings?.map(({ code }) => code)]).toEqual([0, ['graph.cut']])
 })

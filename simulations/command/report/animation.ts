@@ -9,8 +9,6 @@ import { renderFigureCard, renderPlayerControls } from './html.js'
 import { getProtocolStyle } from './protocol-style.js'
 import { layOutSpread } from './spread-layout.js'
 
-/** With more nodes the dots are too small to tell apart. */
-const MAX_NODES = 3000
 /** Limits the page to about 2 MB. */
 const MAX_DOTS = 15_000
 
@@ -31,7 +29,7 @@ interface Animation {
   readonly runs: readonly { readonly protocol: string; readonly propagation: Propagation }[]
 }
 
-/** Returns '' if no update propagated, or if there are too many nodes. */
+/** Returns '' if no update propagated. */
 export function renderAnimationSection(
   nodes: number,
   results: readonly VariantResult[],
@@ -40,11 +38,11 @@ export function renderAnimationSection(
   const shown = results.slice(0, Math.floor(MAX_DOTS / nodes))
   const count = Math.floor(MAX_DOTS / (nodes * shown.length))
   const animations = selectAnimations(shown).slice(0, count)
-  if (animations.length === 0 || nodes > MAX_NODES) return ''
+  if (animations.length === 0) return ''
   const spreads = animations.map(({ runs }) =>
     runs.map(({ protocol, propagation }) => {
       const spread = layOutSpread(protocol, getProtocolStyle(protocol).colour, propagation)
-      return graph === undefined ? spread : placeOnGraph(spread, graph)
+      return graph === undefined ? spread : placeOnGraph(spread, graph, propagation.since)
     }),
   )
   const updates = animations.map(({ name }) => `<option>${escapeXml(name)}</option>`)
@@ -56,7 +54,7 @@ export function renderAnimationSection(
   const layout =
     graph === undefined
       ? 'The update is about the node at the centre, and each ring is one hop further.'
-      : 'The grey lines are the edges of the graph.'
+      : 'The grey lines are the edges of the graph, and a cross is a node that is down.'
   const caption =
     `${layout} A line leads ` +
     'from a node to those that it told first; a node without one decided by its own probe or ' +
@@ -68,11 +66,14 @@ export function renderAnimationSection(
 
 /** Selects the first update of each kind. */
 function selectAnimations(results: readonly VariantResult[]): Animation[] {
-  const all = results.flatMap(({ measured }) => measured.recorded.propagations)
   return UPDATES.flatMap(([kind, phrase]) => {
-    const first = all.find((each) => each.kind === kind && each.delays.length > 1)
-    if (first === undefined) return []
     const applicable = selectApplicable(results, `${UPDATE_NAMES[kind].prefix}LastMs`)
+    const all = applicable
+      .flatMap(({ measured }) => measured.recorded.propagations)
+      .filter((each) => each.kind === kind)
+    const first =
+      all.find(({ delays }) => delays.length > 1) ?? all.find(({ audience }) => audience > 0)
+    if (first === undefined) return []
     const runs = applicable.flatMap(({ variant, measured }) => {
       const candidates = measured.recorded.propagations.filter(
         (each) => each.kind === kind && each.about === first.about,

@@ -4,6 +4,8 @@
  */
 import * as Plot from '@observablehq/plot'
 import { parseHTML } from 'linkedom'
+import { escapeText } from '../../../src/base/escape-text.js'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import { wrapWithUnits } from '../text-layout.js'
 import { drawMarkers } from './curve-styles.js'
 import { palette, type Chart, type LegendEntry } from './drawing.js'
@@ -28,6 +30,8 @@ const LEGEND_GAP_PX = 16
 
 /** The last digits of a coordinate are invisible, and may differ between versions of Node.js. */
 const LONG_DECIMAL = /\d+\.\d{7,}(?:e-\d+)?/g
+/** An attribute that holds no text of the user. */
+const GEOMETRY = / (?!aria-label)[\w-]+="[^"<>]*"(?=[^<>]*>)/g
 
 /**
  * @param conditions the fixed settings of the experiment, for the caption
@@ -42,19 +46,20 @@ export function renderChart(chart: Chart, width: number, conditions?: string): s
   footer.addText(warning, palette.fault)
   footer.addText(note, palette.muted)
   footer.addText(conditions && `With ${conditions}.`, palette.muted)
+  const yLabel = wrapText(area.y?.label ?? '', width - EDGE_PX)
+  const marginTop = MARGIN_TOP_PX + LINE_HEIGHT_PX * Math.max(0, yLabel.length - 1)
   const marginBottom = footer.height + 2 * EDGE_PX
-  // The Node.js sources are compiled without DOM types, hence `unknown` and `Reflect`.
-  const window: unknown = parseHTML('<!doctype html><html><body></body></html>')
-  const document: unknown = Reflect.get(Object(window), 'document')
   const drawn: unknown = Plot.plot({
-    document,
+    document: createDocument(),
+    ...(chart.isClipped === true && { clip: true }),
     width,
-    height: MARGIN_TOP_PX + area.height + marginBottom,
-    marginTop: MARGIN_TOP_PX,
+    height: marginTop + area.height + marginBottom,
+    marginTop,
     marginRight,
     marginBottom,
     marginLeft: area.marginLeft,
-    ariaLabel: label,
+    // The serializer leaves `<` and `&` in an attribute as they are.
+    ariaLabel: escapeXml(label),
     style: {
       background: 'transparent',
       color: palette.text,
@@ -62,14 +67,23 @@ export function renderChart(chart: Chart, width: number, conditions?: string): s
       fontSize: '13px',
     },
     x: { ...x, label: null },
-    y: { labelArrow: 'none', ...area.y },
+    y: { labelArrow: 'none', ...area.y, ...(yLabel.length > 1 && { label: yLabel.join('\n') }) },
     marks: [chart.drawXAxis?.(width), ...marks, ...area.marks, ...footer.marks],
   })
   // A standalone SVG file needs the namespace, unlike inline SVG.
   return String(Reflect.get(Object(drawn), 'outerHTML'))
     .replace('<svg ', '<svg xmlns="http://www.w3.org/2000/svg" role="img" ')
-    .replaceAll(LONG_DECIMAL, (number) => String(Number(Number(number).toFixed(2))))
+    .replaceAll(GEOMETRY, (attribute) =>
+      attribute.replaceAll(LONG_DECIMAL, (number) => String(Number(Number(number).toFixed(2)))),
+    )
     .replaceAll('&nbsp;', '\u00a0')
+    .replaceAll(/[^\n]+/g, escapeText)
+}
+
+export function createDocument(): unknown {
+  // The Node.js sources are compiled without DOM types, hence `unknown` and `Reflect`.
+  const window: unknown = parseHTML('<!doctype html><html><body></body></html>')
+  return Reflect.get(Object(window), 'document')
 }
 
 interface AreaLayout {
@@ -95,6 +109,7 @@ function layOutArea({ area, y }: Chart, width: number): AreaLayout {
     frameAnchor: 'left',
     lineAnchor: 'bottom',
     dy: -ROW_HEIGHT_PX / 2,
+    clip: false,
   })
   return {
     height: step * area.length,
@@ -164,7 +179,7 @@ class Footer {
   /** Positions a mark in the middle of the current line. */
   private locate(x: number) {
     const dy = this.height - LINE_HEIGHT_PX / 2
-    return { frameAnchor: 'bottom-left', dx: Math.round(this.left + x), dy } as const
+    return { clip: false, frameAnchor: 'bottom-left', dx: Math.round(this.left + x), dy } as const
   }
 }
 

@@ -21,6 +21,8 @@ export interface Chart extends Pick<Plot.PlotOptions, 'x' | 'y' | 'marks' | 'mar
   readonly area: number | readonly string[]
   /** Replaces the default x axis by one whose labels fit a plot of this width. */
   readonly drawXAxis?: (width: number) => Plot.Markish
+  /** Whether the marks end at the axes. */
+  readonly isClipped?: boolean
   readonly legend?: readonly LegendEntry[]
   /** Explains the marks, so that an exported figure needs no other text. */
   readonly note?: string

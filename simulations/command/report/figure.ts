@@ -4,34 +4,61 @@ import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import { escapeText } from '../../../src/base/escape-text.js'
 import type { CommandContext } from '../../../src/cli/command-context.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
+import { flagName } from '../../../src/base/settings.js'
+import { shellQuote } from '../../../src/base/shell-quote.js'
+import { FIGURE_OPTIONS, type FigureOptions } from '../options.js'
 import { warn } from '../ignored-input.js'
 import { toFigureFile, writeOutputFile } from '../output-files.js'
 import { renderChart, WIDE_PLOT_PX } from './chart.js'
 import type { Drawing } from './drawing.js'
+import { applyFigureOptions } from './figure-options.js'
+
+interface FigureSource {
+  readonly command: string
+  /** The fixed settings of the experiment, for the caption. */
+  readonly conditions?: string
+  readonly options?: FigureOptions
+}
+
+/** The font of a PDF has only these scripts. */
+const UNPRINTABLE_LETTER =
+  /(?![\p{sc=Latin}\p{sc=Greek}\p{sc=Cyrillic}\p{sc=Common}])\p{L}|\p{Emoji_Presentation}/u
 
 /**
  * Writes the first plot, as PDF if the file name ends in `.pdf`.
- *
- * @param conditions the fixed settings of the experiment, for the caption
  * @throws {CommandFailure} if there is no plot, as after a run that was too short
  */
 export async function writeFigure(
   file: string,
   [drawing]: readonly Drawing[],
-  { command, conditions }: { readonly command: string; readonly conditions?: string },
+  { command: runCommand, conditions, options = {} }: FigureSource,
   context: CommandContext,
 ): Promise<void> {
   if (drawing === undefined) throw new CommandFailure('there is nothing to draw yet.')
-  const svg = createSvgFile(
-    renderChart(drawing.chart, WIDE_PLOT_PX, conditions),
-    drawing.title,
-    command,
-  )
+  const command = [runCommand, ...listFigureFlags(options)].join(' ')
+  const { chart, warnings } = applyFigureOptions(drawing.chart, options)
+  warn(warnings, context)
+  const svg = createSvgFile(renderChart(chart, WIDE_PLOT_PX, conditions), drawing.title, command)
   if (toFigureFile(file) !== file)
     warn([`--figure writes only SVG and PDF, so the plot is in ${escapeText(file)}.svg.`], context)
   if (!/\.pdf$/i.test(file)) return writeOutputFile(toFigureFile(file), svg, context)
+  const [letter] = UNPRINTABLE_LETTER.exec(svg.replace(/<desc>.*?<\/desc>/s, '')) ?? []
+  if (letter !== undefined) {
+    await writeOutputFile(`${file}.svg`, svg, context)
+    throw new CommandFailure(
+      `the font of a PDF lacks ${letter}, so the plot is in ${escapeText(file)}.svg.`,
+    )
+  }
   const { renderPdf } = await import('./pdf.js')
   return writeOutputFile(file, await renderPdf(svg, drawing.title, command), context)
+}
+
+function listFigureFlags(options: FigureOptions): string[] {
+  return FIGURE_OPTIONS.flatMap((name) => {
+    const values =
+      name === 'curveLabel' ? (options[name] ?? []) : [options[name]?.toString() ?? []].flat()
+    return values.map((value) => `${flagName(name)} ${shellQuote(value)}`)
+  })
 }
 
 /**

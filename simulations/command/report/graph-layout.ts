@@ -1,7 +1,9 @@
 /** Draws a small graph as it is, for the animation of an update that spreads on it. */
 import { at } from '../../../src/base/assert.js'
+import type { Millis } from '../../../src/base/machine.js'
 import { countGridColumns, Graph, type PlannedGraph } from '../../engine/graph.js'
 import type { Scenario } from '../../engine/scenario.js'
+import { getExpectedUpdates } from '../../scenarios/measures/announce.js'
 import type { Spread } from './spread-player.js'
 
 /** A larger graph is drawn as the tree of who told whom. */
@@ -16,35 +18,64 @@ interface Point {
 export interface GraphDrawing {
   readonly positions: ReadonlyMap<string, Point>
   readonly edges: NonNullable<Spread['edges']>
+  /** Returns the nodes that do not run all the time from then on. */
+  readonly listDownSince: (since: Millis) => ReadonlySet<string>
 }
 
 /** Returns undefined if the scenario has no graph, or a large one. */
-export function drawGraph({ nodes, graph }: Scenario, seed: number): GraphDrawing | undefined {
+export function drawGraph(scenario: Scenario, seed: number): GraphDrawing | undefined {
+  const { nodes, graph } = scenario
   if (graph === undefined || nodes.length > MAX_NODES) return undefined
   const built = new Graph(graph, nodes.length, seed)
   const points = placeNodes(graph, nodes.length).map(({ x, y }) => ({
     x: Number(x.toFixed(3)),
     y: Number(y.toFixed(3)),
   }))
-  const edges = points.flatMap((from, index) =>
-    built
-      .listNeighbours(index)
-      .filter((other) => other > index)
-      .map((other) => [from.x, from.y, at(points, other).x, at(points, other).y] as const),
-  )
+  const edges = built
+    .listEdges()
+    .map(
+      ([one, other]) =>
+        [at(points, one).x, at(points, one).y, at(points, other).x, at(points, other).y] as const,
+    )
   const positions = new Map(nodes.map(({ name }, index) => [name, at(points, index)]))
-  return edges.length > MAX_EDGES ? undefined : { positions, edges }
+  return edges.length > MAX_EDGES
+    ? undefined
+    : { positions, edges, listDownSince: (since) => listDownSince(scenario, since) }
 }
 
-/** Moves the nodes of a spread to their places. Those that it never reached take the free ones. */
-export function placeOnGraph(spread: Spread, { positions, edges }: GraphDrawing): Spread {
-  const reached = new Set(spread.nodes.map(({ name }) => name))
-  const free = [...positions].flatMap(([name, point]) => (reached.has(name) ? [] : point))
-  const nodes = spread.nodes.map((node) => ({
-    ...node,
-    ...(positions.get(node.name) ?? free.pop()),
-  }))
-  return { ...spread, nodes, edges, rings: [] }
+/**
+ * Moves the nodes of a spread to their places. It lacks those that were down at some time since the
+ * update, unless they got it first.
+ */
+export function placeOnGraph(spread: Spread, graph: GraphDrawing, since: Millis): Spread {
+  const { positions, edges } = graph
+  const placed = spread.nodes.map((node) => ({ ...node, ...positions.get(node.name) }))
+  const shown = new Set(placed.map(({ name }) => name))
+  const down = [...graph.listDownSince(since)]
+    .filter((name) => !shown.has(name))
+    .map((name) => ({
+      name,
+      x: 0,
+      y: 0,
+      ...positions.get(name),
+      time: null,
+      toldBy: null,
+      isDown: true,
+    }))
+  return { ...spread, nodes: [...placed, ...down], edges, rings: [] }
+}
+
+function listDownSince({ nodes, steps }: Scenario, since: Millis): Set<string> {
+  const down = new Set(
+    nodes.flatMap(({ name, startAt }) => ((startAt ?? Infinity) > since ? name : [])),
+  )
+  for (const { at: time, fault } of steps.toSorted((one, other) => one.at - other.at)) {
+    const { kind, nodes: names = [] } = getExpectedUpdates(fault) ?? {}
+    for (const name of names)
+      if (kind === 'fall' || kind === 'departure') down.add(name)
+      else if (kind === 'arrival' && time < since) down.delete(name)
+  }
+  return down
 }
 
 /** The coordinates are from -1 to 1. A graph without a shape of its own lies on a circle. */

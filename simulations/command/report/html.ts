@@ -27,6 +27,7 @@ export function renderReportHtml(
   .plot .narrow { display: none; max-width: 440px }
   @media (max-width: 680px) { .plot .full { display: none } .plot .narrow { display: block } }
   .scrolls { display: none }
+  .unbroken { white-space: nowrap }
   @media (max-width: 680px) {
     .scrolls, .stacked :is(table, tbody, tr, th) { display: block }
     .stacked tr:first-child { display: none }
@@ -54,12 +55,17 @@ export function renderReportHtml(
 `
   const body = `<header class="card headline ${tone}">
 <p class="soft">A simulation by Murmuration: ${escapeXml(question)}</p>
-<h1>${escapeXml(heading)}</h1>
-${details.map((text) => `<p>${escapeXml(text)}</p>`).join('')}
+<h1>${renderSentence(heading)}</h1>
+${details.map((text) => `<p>${renderSentence(text)}</p>`).join('')}
 </header>
 ${sections.filter((each) => each !== '').join('\n')}
 <script>${createPageScript()}</script>`
   return renderHtmlPage(title, style, body)
+}
+
+/** A browser would break a number such as 1.5e-7 at its minus sign. */
+function renderSentence(text: string): string {
+  return escapeXml(text).replaceAll(/[\d.]+e-\d+/g, '<span class="unbroken">$&</span>')
 }
 
 /**
@@ -89,7 +95,7 @@ export function renderFigureCard(
 function renderDownloadLinks(title: string, data: Drawing['data']): string {
   const [first] = data
   if (first === undefined) return ''
-  const file = title.toLowerCase().replaceAll(/[^a-z0-9]+/g, '-')
+  const file = title.toLowerCase().replaceAll(/[^\p{L}\p{N}]+/gu, '-')
   const table = [Object.keys(first), ...data.map((row) => Object.values(row))]
     .map(formatCsvLine)
     .join('')
@@ -113,6 +119,12 @@ export function renderPlayerControls(lastFrame: number): string {
     '<button type="button" data-step="-1" aria-label="Previous frame">‹</button>' +
     '<button type="button" data-step="1" aria-label="Next frame">›</button>'
   )
+}
+
+/** Says what was read from the files that a scenario names; '' if it names none. */
+export function renderInputs(inputs: readonly string[] = []): string {
+  const paragraphs = inputs.map((text) => `<p>${escapeXml(text)}</p>`)
+  return inputs.length === 0 ? '' : renderCard('Input files', paragraphs.join(''))
 }
 
 export function renderConditions(conditions: string): string {

@@ -36,7 +36,7 @@ export function plotOwnMeasure(
   const groups = allGroups.filter((group) => getSeries(group).length > 0)
   if (groups.length === 0) return undefined
   const all = groups.flatMap(getSeries)
-  const { description, header } = getGroupMeasure(name, groups)
+  const { description } = getGroupMeasure(name, groups)
   const time = chooseTimeUnit(maximum(all.map(({ ms }) => ms)) ?? 0)
   const least = all.reduce((min, { mean }) => Math.min(min, mean), Infinity)
   const isLog = least > 0 && all.some(({ mean }) => mean > LOG_SCALE_RATIO * least)
@@ -62,14 +62,14 @@ export function plotOwnMeasure(
     ]
   })
   const y: Plot.ScaleOptions = isLog
-    ? { label: `${header} (logarithmic)`, type: 'log', tickFormat: '~e' }
-    : { label: header, zero: true, nice: true, tickFormat: formatTick }
-  const title = capitalize(description)
+    ? { label: `${description} (logarithmic)`, type: 'log', nice: true, tickFormat: '~e' }
+    : { label: description, zero: true, nice: true, tickFormat: formatTick }
+  const title = `${capitalize(description)}, over time`
   return {
     title,
     caption: '',
     chart: {
-      label: `${title}, over time`,
+      label: title,
       area: 300,
       x: { label: `simulated ${time.name}` },
       y: { ...y, grid: true },

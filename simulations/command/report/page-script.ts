@@ -89,9 +89,9 @@ for (const film of document.querySelectorAll('.film:not([data-labels])')) {
   update.onchange = () => {
     const titles = updates[update.selectedIndex].map(({ title }) => title)
     for (const [i, menu] of [first, second].entries()) {
-      const chosen = titles.indexOf(menu.value)
+      const chosen = i > 0 && menu.value === first.value ? -1 : titles.indexOf(menu.value)
       menu.replaceChildren(...titles.map((title) => new Option(title)))
-      menu.selectedIndex = chosen < 0 ? i : chosen
+      menu.selectedIndex = chosen >= 0 ? chosen : i > 0 && first.selectedIndex === 0 ? 1 : 0
       menu.hidden = i >= titles.length
     }
     load()

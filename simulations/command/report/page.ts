@@ -3,7 +3,6 @@
  * plots, settings, and the command that reproduces it.
  */
 import { at } from '../../../src/base/assert.js'
-import { formatCount } from '../../../src/base/quantity.js'
 import { renderCard } from '../../../src/features/common/core/markup/html.js'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
 import {
@@ -22,19 +21,19 @@ import { describeRunConditions } from '../conditions.js'
 import type { SimulateJson } from '../outcome.js'
 import { formatParameterValue, getParameterLabel } from '../parameters.js'
 import type { SimulationPlan } from '../plan.js'
-import type { VariantResult } from '../run-plan.js'
+import { listWarnings, type VariantResult } from '../run-plan.js'
+import { formatViolationCount, MAX_PRINTED_VIOLATIONS } from '../summary-table.js'
 import { createPlots } from './drawings.js'
-import { renderAnimationSection } from './animation.js'
-import { drawGraph } from './graph-layout.js'
 import {
   renderPlotCard,
   renderConditions,
   renderFactList,
+  renderInputs,
   renderReportHtml,
   renderTableRow,
   type ReportHead,
 } from './html.js'
-import { renderRingReplay } from './ring-replay.js'
+import { renderReplay } from './replay.js'
 
 export function renderReport(
   plan: SimulationPlan,
@@ -55,12 +54,9 @@ export function renderReport(
   return renderReportHtml(head, [
     renderViolations(outcome),
     renderComparison(results, conditions),
-    ...(ring === undefined
-      ? [renderAnimationSection(outcome.nodes, results, drawGraph(plan.scenario, plan.seed))]
-      : [
-          renderRingReplay(ring, plan.scenario),
-          renderCard('Results', renderMeasureTable(results, plan.measures)),
-        ]),
+    renderReplay(plan, results),
+    ring === undefined ? '' : renderCard('Results', renderMeasureTable(results, plan.measures)),
+    renderInputs(plan.inputs),
     renderRunDetails(plan, results, outcome),
     ...createPlots(plan, results).map((each) => renderPlotCard(each, conditions)),
     renderCard('Figures', renderMeasureTable(results, otherMeasures)),
@@ -76,13 +72,14 @@ function judgeRun(
 ): Pick<ReportHead, 'answer' | 'tone'> {
   const { name } = plan.scenario
   if (measures['complete'] !== true) return { answer: [`${name}: interrupted`], tone: 'warn' }
-  const { summary, warnings = [] } = at(results, 0).measured
+  const { summary } = at(results, 0).measured
+  const warnings = listWarnings(results.map(({ measured }) => measured))
   const loss = describeDataLoss(summary)
   const answer = [
-    ...(passed ? [] : [`${name}: failed, ${formatCount(violations.length, 'violation')}`]),
+    ...(passed ? [] : [`${name}: failed, ${formatViolationCount(violations)}`]),
     ...(loss === undefined ? [] : [loss]),
     ...describeAnswer(plan, results).filter((sentence) => sentence !== loss),
-    ...warnings.map(({ message }) => message),
+    ...warnings,
   ]
   if (!passed || loss !== undefined) return { answer, tone: 'bad' }
   const hasProblem = warnings.length > 0 || plan.measures.some((key) => isUnfinished(summary, key))
@@ -102,7 +99,7 @@ function renderRunDetails(
     ['seed', String(plan.seed)],
     ['profile', plan.profile],
     ['simulated time', `${seconds} s`],
-    ['invariant violations', String(violations.length)],
+    ['invariant violations', formatViolationCount(violations).replace(/ \w+$/, '')],
     ['trace hash', traceHash],
   ]
   return renderCard('This run', renderFactList(facts, plan.command))
@@ -114,7 +111,9 @@ function renderViolations({ violations }: SimulateJson): string {
     ({ at, check, host, what }) =>
       `<li>${(at / 1000).toFixed(3)} s, ${escapeXml(host)}, ${escapeXml(check)}: ${escapeXml(what)}</li>`,
   )
-  return renderCard('Violations', `<ul>${items.join('')}</ul>`)
+  const later = items.splice(MAX_PRINTED_VIOLATIONS).join('')
+  const folded = later && `<details><summary>Later violations</summary><ul>${later}</ul></details>`
+  return renderCard('Violations', `<ul>${items.join('')}</ul>${folded}`)
 }
 
 function renderMeasureTable(results: readonly VariantResult[], keys: readonly string[]): string {
@@ -129,11 +128,14 @@ function renderMeasureTable(results: readonly VariantResult[], keys: readonly st
 
 function renderComparison(results: readonly VariantResult[], conditions: string): string {
   if (results.length < 2) return ''
+  const own = collectOwnMeasures(results.map(({ variant }) => variant))
   const columns = [
     ...selectComparisonColumns(results.map(({ measured }) => measured.summary)),
-    ...Object.keys(collectOwnMeasures(results.map(({ variant }) => variant))),
+    ...Object.keys(own),
   ]
-  const headings = columns.map((key) => getMeasure(key).header)
+  const headings = columns.map((key) =>
+    key in own ? getMeasure(key, own).description : getMeasure(key).header,
+  )
   const head = headings
     .map((heading) => `<th scope="col" class="number">${escapeXml(heading)}</th>`)
     .join('')

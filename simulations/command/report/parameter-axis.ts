@@ -30,8 +30,15 @@ export interface ParameterAxis {
   readonly draw: (width: number) => Plot.Markish
 }
 
-/** @param texts the distinct values of the parameter, without units */
-export function createParameterAxis(name: string, texts: readonly string[]): ParameterAxis {
+/**
+ * @param texts the distinct values of the parameter, without units
+ * @param ownUnit that of a protocol's parameter
+ */
+export function createParameterAxis(
+  name: string,
+  texts: readonly string[],
+  ownUnit?: string,
+): ParameterAxis {
   // Shares and counts of nodes have only 0 in common.
   const isShare = texts.every((text) => text === '0' || text.endsWith('%'))
   const isNumeric = texts.every((text) => Number.isFinite(isShare ? toNumber(text) : Number(text)))
@@ -40,7 +47,7 @@ export function createParameterAxis(name: string, texts: readonly string[]): Par
   const ticks = createTicks(name, sorted, spacing)
   const unit = getParameterUnit(name)
   // The ticks of a quantity have their own units.
-  const notes = isNumeric ? [isQuantityUnit(unit) ? '' : unit, spacing] : []
+  const notes = isNumeric ? [ownUnit ?? (isQuantityUnit(unit) ? '' : unit), spacing] : []
   const shown = notes.filter((note) => !['', 'linear', name].includes(note))
   const label = getParameterLabel(name)
   return {

@@ -45,5 +45,9 @@ function inlineLightTheme(svg: string): string {
   const theme = lightThemeCss('svg')
   const colourOf = (_: string, name: string): string =>
     assertDefined(new RegExp(`--${name}:([^;}]+)`).exec(theme)?.[1], `the colour ${name}`)
-  return svg.replaceAll(/<style>.*?<\/style>/gs, '').replaceAll(/var\(--([\w-]+)\)/g, colourOf)
+  return svg
+    .replaceAll(/<style>.*?<\/style>/gs, '')
+    .replaceAll(/ (?:fill|stroke|style)="[^"]*"(?=[^<>]*>)/g, (paint) =>
+      paint.replaceAll(/var\(--([\w-]+)\)/g, colourOf),
+    )
 }

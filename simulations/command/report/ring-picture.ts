@@ -46,12 +46,12 @@ const BAR = { x: 160, width: 160 }
 /** From here on, the clock shows minutes or hours. */
 const MAX_PRECISE_TIME_MS = 600_000
 
-/** The next colour of a plot is grey. */
-const EPOCH_COLOURS = 7
+/** The colour of a plot after these is grey, and so nearly is the one before them in a dark theme. */
+const EPOCH_COLOURS = 6
 
 /** The first ring is grey, so that the change stands out. */
 function getEpochColour(epoch: number): string {
-  return epoch === 1 ? palette.muted : pickColour((epoch - 2) % EPOCH_COLOURS)
+  return epoch === 1 ? palette.muted : pickColour(1 + ((epoch - 2) % EPOCH_COLOURS))
 }
 
 export function formatFrameTime({ at: ms }: RingFrame): string {
@@ -69,7 +69,7 @@ export function describeFrame(frame: RingFrame, { finalEpoch, steps }: RingRecor
   const held = listHeldEpochs(frame)
   if (members.every(({ epoch }) => epoch === finalEpoch))
     return held.length > 1
-      ? 'Only leaving nodes lack the final ring'
+      ? 'All nodes that stay have the final ring'
       : 'All nodes have the final ring'
   if (held.length > 1) return `The nodes hold ${held.length} different rings`
   if (frame.nodes.some(({ isProposing }) => isProposing)) return 'A majority ratifies the plan'

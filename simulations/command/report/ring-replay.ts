@@ -18,18 +18,13 @@ import {
   PANEL_WIDTH_PX,
 } from './ring-picture.js'
 
-/** With more nodes the dots are too small to tell apart. */
-const MAX_NODES = 3000
-
 const CAPTION =
   'Each dot is a node, in the colour of the epoch that it holds. Each inner band is a ring that ' +
   'some node holds: short marks are ranges that are moving, and long ones have a new owner. Nodes ' +
   'can hold different epochs, but never different rings for one epoch. The clock slows down while ' +
   'news is spreading.'
 
-/** Returns '' if there are too many nodes. */
 export function renderRingReplay(recorded: RingRecording, scenario: Scenario): string {
-  if (recorded.nodes.length > MAX_NODES) return ''
   const frames = createRingFrames(recorded, scenario)
   const picture = [
     renderPanel(

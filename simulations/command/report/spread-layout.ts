@@ -42,14 +42,20 @@ export function layOutSpread(title: string, colour: string, propagation: Propaga
     const toldBy = isTold && parent !== undefined ? (indexes.get(parent) ?? null) : null
     // oxlint-disable-next-line murmur/same-everywhere -- rounding removes the digits that may differ
     const position = { x: round(radius * Math.sin(angle)), y: round(-radius * Math.cos(angle)) }
-    return { name, ...position, time, toldBy }
+    return {
+      name,
+      ...position,
+      time,
+      toldBy,
+      ...(depth === 0 && time === null && { isDown: true }),
+    }
   })
   return { title, colour, nodes, rings: Array.from({ length: rings }, (_, i) => radiusOf(i + 1)) }
 }
 
 /** Lists the root first, and each other node after its parent. */
 function buildTree(propagation: Propagation): TreeNode[] {
-  const { kind, about, receivers, senders, delays, audience, superseded } = propagation
+  const { kind, about, receivers, senders, delays, missed } = propagation
   const createNode = (name: string, time: number | null, parent?: TreeNode, isTold = false) => {
     const depth = parent === undefined ? 0 : parent.depth + 1
     return { name, time, parent, isTold, depth, leaves: 0, nextLeaf: 0 }
@@ -61,8 +67,7 @@ function buildTree(propagation: Propagation): TreeNode[] {
     const sender = byName.get(senders[i] ?? null)
     byName.set(name, createNode(name, round(at(delays, i)), sender ?? root, sender !== undefined))
   }
-  const missed = audience + superseded - receivers.length
-  return [...byName.values(), ...Array.from({ length: missed }, () => createNode('', null, root))]
+  return [...byName.values(), ...missed.map((name) => createNode(name, null, root))]
 }
 
 function round(value: number): number {

@@ -6,7 +6,6 @@
  */
 
 export interface SpreadNode {
-  /** Empty for a node that the update never reached. */
   readonly name: string
   /** The position within the unit circle. */
   readonly x: number
@@ -15,13 +14,15 @@ export interface SpreadNode {
   readonly time: number | null
   /** The index of the node that told it, if one did. */
   readonly toldBy: number | null
+  /** Whether it has stopped, and so does not count. */
+  readonly isDown?: boolean
 }
 
 /** The spread of one update under one protocol. */
 export interface Spread {
   readonly title: string
   readonly colour: string
-  /** The update is about the first node, which has crashed if it has no time. */
+  /** The update is about the first node. */
   readonly nodes: readonly SpreadNode[]
   /** The radius of each hop. */
   readonly rings: readonly number[]
@@ -187,13 +188,18 @@ function renderTree({ colour, nodes, rings, edges = [] }: Spread, timed: TimedRe
       `<path d="M${ends.map((end) => (end * radius).toFixed(1)).join(' ')}" stroke-opacity=".25"/>`,
   )
   const informed: string[] = []
-  for (const [i, { name, time, toldBy }] of nodes.entries()) {
+  for (const [i, { name, time, toldBy, isDown }] of nodes.entries()) {
     const [x, y] = points[i] ?? []
     const tooltip = `<title>${toXmlText(name)}${time === null ? '' : `, ${formatClock(time)}`}</title>`
     const dot = `<circle cx="${x}" cy="${y}" r="${size}"`
-    const isCrashed = i === 0 && time === null
+    const arm = i === 0 ? 6 : Number(size)
+    const cross = `<path d="M${x} ${y}m-${arm}-${arm}l${2 * arm} ${2 * arm}m-${2 * arm} 0l${2 * arm}-${2 * arm}" stroke-width="${arm / 2}" class="down">${tooltip}</path>`
     waiting.push(
-      isCrashed ? `<path d="M${x} ${y}m-6-6l12 12m-12 0l12-12" stroke-width="3"/>` : `${dot}/>`,
+      isDown === true
+        ? cross
+        : time === null
+          ? `${dot} pointer-events="all">${tooltip}</circle>`
+          : `${dot}/>`,
     )
     if (time === null) continue
     const line = toldBy === null ? '' : `<path d="M${points[toldBy]?.join(' ')} ${x} ${y}"/>`
@@ -207,7 +213,7 @@ function renderTree({ colour, nodes, rings, edges = [] }: Spread, timed: TimedRe
 }
 
 function describeSpread({ nodes }: Spread, now: number): string {
-  const alive = nodes.filter(({ time }, i) => i > 0 || time !== null)
+  const alive = nodes.filter(({ isDown }) => isDown !== true)
   const times = alive.map(({ time }) => time ?? Infinity)
   const count = times.filter((time) => time <= now).length
   const completion = count === alive.length ? ` after ${formatClock(Math.max(...times))}` : ''

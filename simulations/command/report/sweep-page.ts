@@ -10,6 +10,7 @@ import { formatMeasureValue } from '../../scenarios/measures/labels.js'
 import { describeSweepConditions } from '../conditions.js'
 import { formatParameterValue, getParameterLabel } from '../parameters.js'
 import type { SimulationPlan } from '../plan.js'
+import type { VariantResult } from '../run-plan.js'
 import { describeLeaders } from '../sweep/leaders.js'
 import type { Sweep, SweepOutcome } from '../sweep/plan.js'
 import {
@@ -22,31 +23,43 @@ import {
   MEAN_HEADERS,
   formatMeanCells,
 } from '../sweep/sweep-text.js'
-import { getGroupMeasure, type RunGroup } from '../sweep/tally.js'
+import { describeResult, getGroupMeasure, type RunGroup } from '../sweep/tally.js'
 import {
   renderConditions,
   renderPlotCard,
   renderFactList,
+  renderInputs,
   renderReportHtml,
   renderTableRow,
   renderWideTable,
   type ReportHead,
 } from './html.js'
+import { renderReplay } from './replay.js'
 import { createSweepPlots } from './sweep-drawings.js'
+
+/** What the runs of a sweep yield besides their measures. */
+export interface SweepDetails {
+  readonly warnings?: readonly string[]
+  /** Set if each protocol has run only once. */
+  readonly results?: readonly VariantResult[] | undefined
+}
 
 export function renderSweepReport(
   plan: SimulationPlan,
   sweep: Sweep,
   outcome: SweepOutcome,
+  { warnings = [], results }: SweepDetails = {},
 ): string {
   const { command, seeds } = sweep
   const { groups, runs, failures } = outcome
   const { name } = plan.scenario
   const conditions = describeSweepConditions(sweep)
+  const { answer, tone } = judgeSweep(plan, sweep, outcome)
   const head = {
     title: `${name}, seeds ${seeds.text}`,
     question: plan.question,
-    ...judgeSweep(plan, sweep, outcome),
+    answer: [...answer, ...warnings],
+    tone: tone === 'ok' && warnings.length > 0 ? 'warn' : tone,
   }
   const options = plan.options.map(([key, value]): [string, string] => {
     const values = new Set(groups.flatMap(({ varied }) => varied[key] ?? []))
@@ -59,14 +72,18 @@ export function renderSweepReport(
   const failed = failures.map(
     ({ what, repeat }) => `<li>${escapeXml(what)}<br><code>${escapeXml(repeat)}</code></li>`,
   )
+  const replay = renderReplay(plan, results)
   return renderReportHtml(head, [
+    results === undefined ? '' : replay,
     renderCard('This sweep', renderFactList(facts, command)),
+    renderInputs(plan.inputs),
     failed.length === 0 ? '' : renderCard('Failed runs', `<ul>${failed.join('')}</ul>`),
     ...createSweepPlots(plan, sweep, groups).map((each) => renderPlotCard(each, conditions)),
     renderCard(
       'All measurements',
       renderConditions(conditions) + groups.map(renderGroupTable).join(''),
     ),
+    results === undefined ? replay : '',
   ])
 }
 
@@ -136,7 +153,8 @@ function renderGroupTable(group: RunGroup): string {
     ...(group.theory ? ['theory'] : []),
   ].map((each) => `<th scope="col" class="number">${each}</th>`)
   const rows = listMeasured([group]).flatMap((name) => {
-    const { description, unit } = getGroupMeasure(name, [group])
+    const { unit } = getGroupMeasure(name, [group])
+    const description = describeResult(name, [group])
     const distribution = group.spreads[name]
     const unfinished = describeUnfinished(group, name)
     if (unfinished !== undefined) return [renderTableRow(escapeXml(description), [unfinished])]

@@ -7,6 +7,7 @@ import { capitalize } from '../conclusion.js'
 import { formatParameter, getParameterLabel } from '../parameters.js'
 import { describeUnfinishedGroups } from '../sweep/sweep-text.js'
 import {
+  describeResult,
   getGroupMeasure,
   toStatisticsColumns,
   type Distribution,
@@ -47,19 +48,20 @@ const UNIT_LABELS: Readonly<Record<MeasureUnit, string>> = {
 }
 
 export function createPlotInput(measure: string, groups: readonly RunGroup[]): MeasurePlotInput {
-  const { description, header, unit } = getGroupMeasure(measure, groups)
+  const { description, unit } = getGroupMeasure(measure, groups)
   const time = chooseTimeUnit(Math.max(...groups.map(({ spreads }) => spreads[measure]?.most ?? 0)))
   const points = groups.flatMap((group) => {
     const distribution = group.spreads[measure]
-    return distribution === undefined
-      ? []
-      : [{ ...toDisplayUnit(distribution, unit, time.ms), group }]
+    if (distribution === undefined) return []
+    const point = { ...toDisplayUnit(distribution, unit, time.ms), group }
+    // An interval ends at all nodes, as it does at none.
+    return unit === 'percent' && (point.meanHigh ?? 0) > 100 ? { ...point, meanHigh: 100 } : point
   })
   const unfinished = describeUnfinishedGroups(measure, groups)
   return {
     measure,
-    title: capitalize(description),
-    unit: unit === 'ms' ? time.name : UNIT_LABELS[unit] || header,
+    title: capitalize(describeResult(measure, groups)),
+    unit: unit === 'ms' ? time.name : UNIT_LABELS[unit] || description,
     groups,
     points,
     warning: unfinished && `No point: ${unfinished}`,

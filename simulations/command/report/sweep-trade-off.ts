@@ -4,6 +4,7 @@
  */
 import * as Plot from '@observablehq/plot'
 import { CommandFailure } from '../../../src/cli/failure.js'
+import { OWN_PREFIX } from '../../protocols/custom/own-measures.js'
 import { formatParameter, formatParameterValue, getParameterLabel } from '../parameters.js'
 import type { Sweep } from '../sweep/plan.js'
 import type { RunGroup } from '../sweep/tally.js'
@@ -58,7 +59,7 @@ export function plotTradeOff(
     label: `${vertical.title}, against ${horizontal.title}`,
     area: HEIGHT_PX,
     marginRight: MARGIN_RIGHT_PX,
-    x: { ...x.axis.scale, label: `${horizontal.title}, ${x.axis.scale.label}`, inset: INSET_PX },
+    x: { ...x.axis.scale, label: labelWithTitle(horizontal, x.axis), inset: INSET_PX },
     y: { ...y.axis.scale, inset: INSET_PX },
     marks: [
       ...x.axis.marks,
@@ -77,6 +78,11 @@ export function plotTradeOff(
       toDataRows(input).map((row) => ({ measure: input.measure, ...row })),
     ),
   }
+}
+
+/** The axis of a protocol's own measure already has its description. */
+function labelWithTitle({ title, measure }: MeasurePlotInput, { scale }: ValueAxis): string {
+  return measure.startsWith(OWN_PREFIX) ? String(scale.label) : `${title}, ${scale.label}`
 }
 
 function indexByGroup(points: readonly SweepPoint[]): Map<RunGroup, SweepPoint> {

@@ -23,6 +23,8 @@ import type { ValueAxis } from './value-axis.js'
 export interface TrendOptions {
   /** The parameter on the x axis. */
   readonly axis: string
+  /** That of a protocol's parameter, whose values are printed without it. */
+  readonly axisUnit?: string | undefined
   /** The parameters that distinguish the curves. */
   readonly others: readonly string[]
   readonly getTheory: (group: RunGroup) => Theory | undefined
@@ -36,6 +38,7 @@ const CURVE_SPACING_PX = 6
 const MAX_SPREAD_PX = 36
 
 const THEORY_CAPTION = 'Each dashed curve belongs to the protocol that has the same colour.'
+const THEORY_HINT = '--measure rounds draws what theory predicts beside the results.'
 
 type Row = Pick<SweepPoint, 'group'>
 
@@ -57,7 +60,11 @@ export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawi
   const { measure, title } = input
   const groups = input.points.map(({ group }) => group)
   const getValue = ({ varied }: RunGroup): string => varied[options.axis] ?? ''
-  const xAxis = createParameterAxis(options.axis, [...new Set(input.groups.map(getValue))])
+  const xAxis = createParameterAxis(
+    options.axis,
+    [...new Set(input.groups.map(getValue))],
+    options.axisUnit,
+  )
   const getX = ({ group }: Row): number => xAxis.getPosition(getValue(group))
   const points = input.points.toSorted((one, other) => getX(one) - getX(other))
   const curves = groupIntoCurves(groups, options.others)
@@ -72,7 +79,7 @@ export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawi
     area: HEIGHT_PX,
     x: { ...xAxis.scale, inset: MAX_SPREAD_PX / 2 + 4 },
     drawXAxis: xAxis.draw,
-    y: { ...yAxis.scale, nice: false, insetBottom: INSET_BOTTOM_PX },
+    y: { ...yAxis.scale, insetBottom: INSET_BOTTOM_PX },
     marks: [
       ...yAxis.marks,
       ...curves.flatMap((curve, i) => drawCurve(trend, curve, computeOffset(i, curves.length))),
@@ -81,7 +88,8 @@ export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawi
     note: describeMeans(input.points, theoryLegend),
     warning: input.warning,
   }
-  const caption = theory.length > 0 ? THEORY_CAPTION : ''
+  const hasTheory = groups.some((group) => options.getTheory(group)?.rounds !== undefined)
+  const caption = theory.length > 0 ? THEORY_CAPTION : hasTheory ? THEORY_HINT : ''
   return { title, caption, chart, data: toDataRows(input) }
 }
 

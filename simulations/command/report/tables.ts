@@ -25,7 +25,7 @@ export function plotDistinctTables(
     x: secondsAxis(plan.scenario, results),
     y: {
       type: 'log',
-      domain: [1, Math.max(2, ...counts)],
+      domain: [1, Math.max(...ticks, ...counts)],
       label: 'distinct tables (1: converged)',
       grid: true,
       ticks,

@@ -40,6 +40,7 @@ export function createFaultMarks(scenario: Scenario): Plot.Markish[] {
       textAnchor: 'start',
       dx: 4,
       dy: -12,
+      clip: false,
       fill: palette.muted,
       fontSize: 11,
     }),
@@ -73,7 +74,7 @@ export function secondsAxis(
   return { label: 'simulated seconds', domain: [0, end / 1000] }
 }
 
-/** The ticks ..., 1, 2, 5, 10, 20, ... of a logarithmic axis for these values. */
+/** The ticks ..., 1, 2, 5, 10, 20, ... of a logarithmic axis for these values. None lies above the last. */
 export function roundTicks(values: readonly number[]): number[] {
   const known = values.filter((value) => !Number.isNaN(value))
   const minimum = known.reduce((min, value) => Math.min(min, value), Infinity)
@@ -82,7 +83,7 @@ export function roundTicks(values: readonly number[]): number[] {
   const all = exponents.flatMap((exponent) =>
     [1, 2, 5].map((digit) => Number(`${digit}e${exponent}`)),
   )
-  return all.filter((tick) => tick >= minimum && tick <= maximum * 1.001)
+  return all.filter((tick, i) => tick >= minimum && (all[i - 1] ?? 0) * 1.001 < maximum)
 }
 
 /** An axis with a label at every tick. The default logarithmic axis omits most labels. */

@@ -27,6 +27,7 @@ export function plotTraffic(
     y: {
       type: 'log',
       label: 'bytes/s',
+      domain: [points.reduce((min, { mean }) => (mean < min ? mean : min), Infinity), ticks.at(-1)],
       grid: true,
       ticks,
     },

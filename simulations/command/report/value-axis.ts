@@ -3,7 +3,6 @@
  * ones stay distinguishable.
  */
 import type * as Plot from '@observablehq/plot'
-import { log10 } from '../../../src/base/math.js'
 import { numberedAxis, roundTicks } from './timeline.js'
 
 /** The axis is logarithmic if the largest value exceeds the smallest by more than this factor. */
@@ -41,15 +40,18 @@ export function createValueAxis(
     const scale = { grid: true, label: unit, domain: [0, maximum || 1], nice: true }
     return { scale, marks: [], floor: 0 }
   }
-  // Include a nearby power of ten, or the largest values would lie far above the last tick.
-  const power = Number(`1e${Math.floor(log10(maximum * 2))}`)
   const floor = hasZero ? 0 : minimum * 0.8
-  const top = Math.max(maximum * 1.25, power)
-  const allTicks = roundTicks([hasZero ? 1 : floor, top])
-  const powers = allTicks.filter((tick) => tick.toExponential().startsWith('1e'))
+  const allTicks = roundTicks([hasZero ? 1 : floor, maximum])
+  const powers = roundTicks([hasZero ? 1 : floor, 10 * maximum]).filter(
+    (tick) => tick.toExponential().startsWith('1e') && tick < 10 * maximum,
+  )
   const step = Math.ceil(powers.length / MAX_TICKS)
-  const mainTicks = allTicks.length > MAX_TICKS ? powers.filter((_, i) => i % step === 0) : allTicks
+  const mainTicks =
+    allTicks.length > MAX_TICKS
+      ? powers.filter((_, i) => (powers.length - 1 - i) % step === 0)
+      : allTicks
   const ticks = hasZero ? [0, ...mainTicks] : mainTicks
+  const top = Math.max(maximum, ...ticks)
   const label = `${unit} (logarithmic${hasZero ? ' above 1' : ''})`
   return {
     scale: { grid: true, label, type: hasZero ? 'symlog' : 'log', domain: [floor, top], ticks },

@@ -3,7 +3,7 @@ import { formatList } from '../../../src/base/format-list.js'
 import { groupBy } from '../../../src/base/group-by.js'
 import { capitalize } from '../conclusion.js'
 import { formatParameter } from '../parameters.js'
-import { getGroupMeasure, hasMissedNodes, type RunGroup } from './tally.js'
+import { describeResult, getGroupMeasure, hasMissedNodes, type RunGroup } from './tally.js'
 
 /** A heading counts further combinations, and the text below it lists them. */
 const MAX_HEADING_COMBINATIONS = 3
@@ -64,7 +64,7 @@ export function describeLeaders(name: string, groups: readonly RunGroup[]): stri
     .map(([verdict, where]) => `With ${listCombinations(where)}: ${verdict}.`)
   const hasIntervals = groups.some(({ runs }) => runs > 1)
   return [
-    `${capitalize(getGroupMeasure(name, groups).description)}: ${clauses.join('; ')}.`,
+    `${capitalize(describeResult(name, groups))}: ${clauses.join('; ')}.`,
     ...details,
     hasIntervals
       ? "A protocol leads if the 95 % confidence interval of its mean is better than every other's, without overlap."

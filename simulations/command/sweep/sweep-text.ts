@@ -28,7 +28,13 @@ import {
 } from '../summary-table.js'
 import { countFreeColumns, formatIndentedTable, formatParagraph } from '../text-layout.js'
 import type { Sweep, SweepOutcome } from './plan.js'
-import { getGroupMeasure, hasMissedNodes, type RunGroup, type Distribution } from './tally.js'
+import {
+  describeResult,
+  getGroupMeasure,
+  hasMissedNodes,
+  type RunGroup,
+  type Distribution,
+} from './tally.js'
 
 /** The drawing of a range takes the columns that its table leaves, or is omitted. */
 const MAX_STRIP_COLUMNS = 24
@@ -163,7 +169,8 @@ function describeUnmeasured(
 
 /** Gives the lowest and the highest mean of a measure, and names the groups that have none. */
 function describeRange(name: string, groups: readonly RunGroup[]): string {
-  const { description, unit } = getGroupMeasure(name, groups)
+  const { unit } = getGroupMeasure(name, groups)
+  const description = describeResult(name, groups)
   const hasProtocols = new Set(groups.map(({ protocol }) => protocol)).size > 1
   const means = groups
     .flatMap((group) => {
@@ -182,7 +189,8 @@ function describeRange(name: string, groups: readonly RunGroup[]): string {
     low.text === high.text
       ? `${low.text}${unfinished !== undefined && means.length === 1 ? ` (${low.label})` : ''}`
       : `from ${low.text} (${low.label}) to ${high.text} (${high.label})`
-  return `${capitalize(description)}, on average: ${range}${unfinished === undefined ? '.' : `; ${unfinished}`}`
+  const statistic = groups.some(({ runs }) => runs > 1) ? ', on average' : ''
+  return `${capitalize(description)}${statistic}: ${range}${unfinished === undefined ? '.' : `; ${unfinished}`}`
 }
 
 /** Compares murmur with a variant of SWIM, by their means over all combinations. */
@@ -215,7 +223,8 @@ function formatVerdict(
 }
 
 function formatMeasureTable(name: string, groups: readonly RunGroup[], colours: Colours): string[] {
-  const { description, unit } = getGroupMeasure(name, groups)
+  const { unit } = getGroupMeasure(name, groups)
+  const description = describeResult(name, groups)
   if (!isEverNonZero(name, groups) && groups.every(({ spreads }) => name in spreads))
     return [`${description}: 0 in all runs`]
   const maximum = Math.max(...groups.map(({ spreads }) => spreads[name]?.most ?? 0))

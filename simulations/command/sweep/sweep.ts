@@ -13,9 +13,10 @@ import { shortenToScope } from '../memory.js'
 import type { SimulateOptions } from '../options.js'
 import { writeOutputFile } from '../output-files.js'
 import type { SimulationPlan } from '../plan.js'
-import { limitThreadsByMemory, runBatch } from '../run-plan.js'
+import type { SweepDetails } from '../report/sweep-page.js'
+import { limitThreadsByMemory, runBatch, runPlan, type VariantResult } from '../run-plan.js'
 import { estimateWork, type RunBatch } from '../runner/runner.js'
-import type { RunTask } from '../runner/task.js'
+import type { RunResult, RunTask } from '../runner/task.js'
 import { formatCsvLine, toSeriesLines } from '../series.js'
 import { SweepCollector } from './collector.js'
 import { DataFolder, type RunRow, type SweepIdentity } from './data-folder.js'
@@ -61,11 +62,23 @@ export async function runSweep(
     data === undefined ? backup : await DataFolder.open(resolve(context.cwd, data), identity)
   let keptBackup: string | undefined
   let outcome: SweepOutcome
+  let warnings: string[]
+  // A report replays a single run of each protocol, which needs more than a data folder holds.
+  const isReplayed = options.report !== undefined && runs.count === variants.length
+  const recorded = new Map<number, RunResult>()
   try {
     if (data !== undefined && folder !== undefined)
       await resumeFrom(folder, data, identity, runs, collector, context)
     const batch = { ...planMissingRuns(sweep, plans, runs, collector), maxThreads }
-    await runBatch(batch, () => `${collector.finished} of ${runs.count} runs`, context)
+    const onResult: RunBatch['onResult'] = (run, result) => {
+      if (isReplayed) recorded.set(run, result)
+      return batch.onResult(run, result)
+    }
+    warnings = await runBatch(
+      { ...batch, onResult },
+      () => `${collector.finished} of ${runs.count} runs`,
+      context,
+    )
     outcome = await collector.finish((group) => findGroupTheory(sweep, group)?.rounds)
     const isPartlyDone = outcome.runs > 0 && outcome.runs < outcome.planned
     if (collector.isSaving && isPartlyDone) keptBackup = backup?.path
@@ -73,12 +86,32 @@ export async function runSweep(
     await (backup === undefined ? folder?.close() : closeBackup(backup, keptBackup !== undefined))
   }
 
-  await writeOutcome(first, sweep, outcome, options, context)
+  const results =
+    isReplayed && outcome.runs === outcome.planned
+      ? await completeResults(first, sweep, recorded, context)
+      : undefined
+  await writeOutcome(first, sweep, outcome, { ...options, details: { warnings, results } }, context)
   if (data !== undefined) warn([describeSavedData(data, folder?.hasOwnTables === true)], context)
   if (outcome.runs < outcome.planned)
     throw createInterruptedError(options.data, keptBackup && formatResumeFlags(keptBackup, sweep))
   if (outcome.failures.length > 0)
     throw new CommandFailure('some runs failed: see the commands that reproduce them.')
+}
+
+/** Returns the run of each protocol. If a data folder has supplied any, they are made again. */
+async function completeResults(
+  plan: SimulationPlan,
+  { scope }: Sweep,
+  recorded: ReadonlyMap<number, RunResult>,
+  context: CommandContext,
+): Promise<VariantResult[]> {
+  const results = plan.variants.flatMap((variant, run) => {
+    const measured = recorded.get(run)
+    return measured === undefined ? [] : { variant, measured }
+  })
+  return results.length === plan.variants.length
+    ? results
+    : runPlan(plan, scope, undefined, context)
 }
 
 /** Gives the collector the runs of a data folder, and says which of them are not used. */
@@ -225,9 +258,10 @@ async function writeOutcome(
   plan: SimulationPlan,
   sweep: Sweep,
   outcome: SweepOutcome,
-  { report, figure, json, csv, allMeasures, plotCommand }: SweepOptions,
+  options: SweepOptions & { readonly details: SweepDetails },
   context: CommandContext,
 ): Promise<void> {
+  const { report, figure, json, csv, allMeasures, plotCommand, details } = options
   const { command, scope } = sweep
   const style = { colours: createColours(context), allMeasures: allMeasures === true, scope }
   // Print first, so that the results survive a file that cannot be written.
@@ -235,7 +269,7 @@ async function writeOutcome(
   else if (!csv) context.out.write(formatSweepResult(plan, sweep, outcome, style))
   if (report !== undefined) {
     const { renderSweepReport } = await import('../report/sweep-page.js')
-    await writeOutputFile(report, renderSweepReport(plan, sweep, outcome), context)
+    await writeOutputFile(report, renderSweepReport(plan, sweep, outcome, details), context)
   }
   if (figure !== undefined && outcome.runs > 0) {
     const [{ createSweepPlots }, { writeFigure }] = await Promise.all([
@@ -245,7 +279,7 @@ async function writeOutcome(
     await writeFigure(
       figure,
       createSweepPlots(plan, sweep, outcome.groups),
-      { command: plotCommand, conditions: describeSweepConditions(sweep) },
+      { command: plotCommand, conditions: describeSweepConditions(sweep), options },
       context,
     )
   }

@@ -35,7 +35,7 @@ export function readOwnMeasures(protocol: SimulatedProtocol): OwnMeasures {
     if (!/^[a-z]\w{0,63}$/i.test(name) || !isMeasure(declared))
       throw new ProtocolError(
         `measures.${name} needs a name of letters and digits, and the form ` +
-          "{ description: 'TEXT' }, optionally with better: 'less' or 'more'",
+          "{ description: 'TEXT' }, optionally with unit: 'TEXT' and better: 'less' or 'more'",
       )
     return [OWN_PREFIX + name, declared] as const
   })
@@ -47,7 +47,7 @@ function isMeasure(value: unknown): boolean {
   return Object.entries(value).every(([key, field]) =>
     key === 'better'
       ? field === 'less' || field === 'more'
-      : key === 'description' && typeof field === 'string',
+      : ['description', 'unit'].includes(key) && typeof field === 'string',
   )
 }
 

@@ -2,6 +2,7 @@
  * What each measure of a run means. Tables, conclusions, figures and data files derive from these
  * declarations. The names are fields of the JSON and CSV output, so they must not change.
  */
+import { escapeText } from '../../../src/base/escape-text.js'
 import { OWN_PREFIX, type OwnMeasures } from '../../protocols/custom/own-measures.js'
 import type { UpdateKind } from './propagation.js'
 
@@ -207,13 +208,13 @@ const RING_MEASURES = {
   ringFinalMs: {
     ...declareRingMeasure('ms', 'time until every node has the final ring', 'final ring'),
     coverage: 'ringCoverage',
-    sentence: (value) => `every node had the final ring after ${value}`,
+    sentence: (value) => `every node that stays had the final ring after ${value}`,
     achievement: 'agreed on the ring',
   },
   ringCoverage: declareCoverage('ring change', 'nodes that got the final ring'),
   ringRequestsMs: declareRingMeasure('ms', 'time until gossip has spread the requests', 'requests'),
   ringRatifiedMs: declareRingMeasure('ms', 'time until the plan is ratified', 'ratified'),
-  ringEpochs: declareRingMeasure('count', 'epochs up to the final ring', 'epochs'),
+  ringEpochs: declareRingMeasure('count', 'new epochs up to the final ring', 'epochs'),
   ringProposers: declareRingMeasure('count', 'nodes that proposed an epoch', 'proposers'),
   ringProposals: declareRingMeasure('count', 'proposals', 'proposals'),
   ringCompeting: declareRingMeasure('count', 'proposals that competed for an epoch', 'competing'),
@@ -279,9 +280,9 @@ export function getMeasure(name: string, own: OwnMeasures = {}): Measure {
   if (!name.startsWith(OWN_PREFIX))
     return measureDeclarations[name] ?? declareCount('every step', name, name)
   const header = name.slice(OWN_PREFIX.length)
-  const { description = header, better } = own[name] ?? {}
+  const { description = header, unit, better } = own[name] ?? {}
   return {
-    description,
+    description: escapeText(unit ? `${description} (${unit})` : description),
     header,
     unit: 'number',
     needs: 'every step',

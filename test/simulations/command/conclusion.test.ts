@@ -78,7 +78,16 @@ describe('describeWinner', () => {
         ],
       ) ?? ''
     expect(text.match(/murmur|swim|rapid|push/g)).toEqual(['push', 'murmur'])
-    expect(numbersIn(text)).toEqual([3, 7, 420])
+    expect(numbersIn(text)).toEqual([7, 420, 3])
+  })
+
+  test('quotes the mean traffic of a protocol that is mostly silent', () => {
+    const summary = { agreedMs: 300, steadyBytesPerSecond: 0, bytesPerSecond: 12 }
+    const contenders = [
+      { name: 'murmur', summary: { agreedMs: null } },
+      { name: 'push', summary },
+    ]
+    expect(numbersIn(describeWinner(['agreedMs'], contenders) ?? '')).toEqual([12])
   })
 })
 

@@ -1,0 +1,105 @@
+/** Gives a chart the labels and ranges that the user has chosen for `--figure`. */
+import * as Plot from '@observablehq/plot'
+import { formatCount } from '../../../src/base/quantity.js'
+import type { AxisRange, FigureOptions } from '../options.js'
+import { createDocument } from './chart.js'
+import type { Chart } from './drawing.js'
+
+type Axis = 'x' | 'y'
+
+const CUT_OFF_NOTE = 'What lies outside the axes is cut off.'
+/** Keeps a marker whole at either end of a range. */
+const INSET_PX = 6
+
+/** @returns the warnings too, which name what has no effect, and what a range hides */
+export function applyFigureOptions(
+  original: Chart,
+  options: FigureOptions,
+): { readonly chart: Chart; readonly warnings: readonly string[] } {
+  const warnings: string[] = []
+  let chart = original
+  for (const axis of ['x', 'y'] as const) {
+    const { [`${axis}Range` as const]: range, [`${axis}Label` as const]: label } = options
+    const hasRows = axis === 'y' && typeof chart.area !== 'number'
+    if (range !== undefined && (hasRows || (axis === 'x' && chart.drawXAxis !== undefined)))
+      warnings.push(`--${axis}-range has no effect: that axis lists what was run.`)
+    else if (range !== undefined) {
+      const [least = 0, most = 0] = findExtent(original, axis)
+      const isCut = least < range[0] || most > range[1]
+      chart = { ...withRange(chart, axis, range), ...(isCut && { isClipped: true }) }
+      if (isCut)
+        warnings.push(
+          `--${axis}-range cuts off a part of the plot, which reaches from ${round(least)} to ${round(most)}.`,
+        )
+    }
+    if (label !== undefined && hasRows)
+      warnings.push('--y-label has no effect: the rows have names.')
+    else if (label !== undefined) chart = { ...chart, [axis]: { ...chart[axis], label } }
+  }
+  const { curveLabel: labels = [] } = options
+  const { legend = [], note = '', isClipped } = chart
+  if (labels.length > legend.length)
+    warnings.push(
+      `--curve-label is given ${labels.length} times, but the legend has ${formatCount(legend.length, 'curve')}.`,
+    )
+  return {
+    chart: {
+      ...chart,
+      legend: legend.map((entry, i) => ({ ...entry, label: labels[i] ?? entry.label })),
+      note: isClipped ? `${note} ${CUT_OFF_NOTE}`.trim() : note,
+    },
+    warnings,
+  }
+}
+
+function round(value: number): number {
+  return Number(value.toPrecision(4))
+}
+
+/** Drops the ticks that were chosen for the former range. A logarithmic axis cannot reach 0. */
+function withRange(chart: Chart, axis: Axis, domain: AxisRange): Chart {
+  const scale = chart[axis] ?? {}
+  const isLinear = domain[0] <= 0 && (scale.type === 'log' || scale.type === 'symlog')
+  const linear = isLinear && {
+    type: 'linear',
+    label: scale.label?.replace(/ \(logarithmic.*\)$/, ''),
+    tickFormat: undefined,
+  }
+  return {
+    ...chart,
+    [axis]: {
+      inset: INSET_PX,
+      ...scale,
+      ...linear,
+      domain,
+      ticks: undefined,
+      nice: false,
+      zero: false,
+    },
+    marks: listDataMarks(chart, axis),
+  }
+}
+
+/** Returns the marks without those that draw this axis. */
+function listDataMarks({ marks = [] }: Chart, axis: Axis): Plot.Markish[] {
+  const flatten = (mark: Plot.Markish): Plot.Markish[] =>
+    Array.isArray(mark) ? mark.flatMap(flatten) : [mark]
+  return marks
+    .flatMap(flatten)
+    .filter((mark) => !String(Reflect.get(Object(mark), 'ariaLabel')).startsWith(`${axis}-axis`))
+}
+
+/** Returns the least and the greatest value that the marks have on an axis. */
+function findExtent(chart: Chart, axis: Axis): number[] {
+  // Without DOM types, the result of a plot has no type of its own.
+  const drawn: unknown = Plot.plot({
+    document: createDocument(),
+    [axis]: { type: 'linear', percent: chart[axis]?.percent },
+    marks: listDataMarks(chart, axis),
+  })
+  return hasScales(drawn) ? Array.from(drawn.scale(axis)?.domain ?? [], Number) : []
+}
+
+function hasScales(drawn: unknown): drawn is Plot.Plot {
+  return typeof Reflect.get(Object(drawn), 'scale') === 'function'
+}

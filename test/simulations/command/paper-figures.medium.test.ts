@@ -1,0 +1,106 @@
+/** The labels and ranges of a figure, and the replay of a run on a graph, through the command. */
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, test } from '@jest/globals'
+import { drawGraph } from '../../../simulations/command/report/graph-layout.js'
+import { createValueAxis } from '../../../simulations/command/report/value-axis.js'
+import { createNodes, createScenario } from '../../../simulations/scenarios/built-in/cluster.js'
+import { runCli } from '../../../src/cli/run.js'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
+import { FakeContext } from '../../cli/fake-context.js'
+
+const folder = mkdtempSync(join(tmpdir(), 'murmur-figures-'))
+afterAll(() => rmSync(folder, { recursive: true }))
+
+const TEXT = 'e<1e-7 & d>5 "&amp;" var(--x) 0.00000001\u0007'
+const ring = Array.from({ length: 8 }, (_, i) => `${i} ${(i + 1) % 8} {}\n`)
+writeFileSync(join(folder, 'ring.txt'), ring.join(''))
+writeFileSync(
+  join(folder, 'ring.yaml'),
+  `graph: { kind: edges, file: ring.txt }
+settled: true
+duration: 8 s
+steps:
+  - { at: 1 s, fault: { kind: crash, nodes: [2, 6] } }
+  - { at: 2 s, fault: { kind: publish, node: 0, key: k, value: v } }`,
+)
+writeFileSync(
+  join(folder, 'own.mjs'),
+  `export const measures = { m: { description: ${JSON.stringify(TEXT)}, unit: 'ms' } }
+export const start = () => ({ wakeAt: Infinity, wake: () => [], receive: () => [] })
+export const observe = (_, { round }) => ({ m: round })`,
+)
+
+function simulate(flags: string, ...more: string[]): Promise<number> {
+  const context = new FakeContext()
+  context.cwd = folder
+  return runCli(['simulate', 'ring.yaml', '--seed', '1', ...flags.split(' '), ...more], context)
+}
+
+const read = (file: string): string => readFileSync(join(folder, file), 'utf8')
+
+test("the user's text stays text in a description and in every label", async () => {
+  const labels = ['x', 'y', 'curve'].flatMap((name) => [`--${name}-label`, `${name} ${TEXT}`])
+  expect(await simulate('--protocols ./own.mjs --figure own.svg', ...labels)).toBe(0)
+  const svg = read('own.svg').replaceAll('&quot;', '"')
+  const shown = escapeXml(TEXT).replaceAll('&quot;', '"')
+  for (const name of ['x', 'y', 'curve']) expect(svg).toContain(`>${name} ${shown}<`)
+  expect(svg).toContain(`aria-label="E${shown.slice(1)} (ms)`)
+  expect(await simulate('--protocols ./own.mjs --figure own.pdf', ...labels)).toBe(0)
+})
+
+test('a letter that a PDF cannot show leaves the plot as SVG', async () => {
+  expect(await simulate('--protocols ./own.mjs --figure far.pdf --x-label 時間')).toBe(1)
+  expect([existsSync(join(folder, 'far.pdf')), read('far.pdf.svg').includes('時間')]).toEqual([
+    false,
+    true,
+  ])
+})
+
+test.each([
+  { range: '-10,90', isClipped: false },
+  { range: '10,20', isClipped: true },
+])('the y axis spans $range', async ({ range, isClipped }) => {
+  expect(await simulate(`--protocols ./own.mjs --figure range.svg --y-range ${range}`)).toBe(0)
+  const svg = read('range.svg')
+  const [group = ''] = /<g[^>]*"y-axis tick label".*?<\/g>/s.exec(svg) ?? []
+  const ticks = [...group.matchAll(/>(-?\d+)</g)].map(([, tick]) => tick)
+  expect([`${ticks[0]},${ticks.at(-1)}`, svg.includes('<clipPath')]).toEqual([range, isClipped])
+})
+
+test.each(['5', '5,5', ',5', '1,2,3', '0,Infinity'])('the range %s is refused', async (range) => {
+  expect(await simulate(`--figure none.svg --y-range ${range}`)).toBe(2)
+})
+
+test('no value lies above the last tick of a logarithmic axis', () => {
+  for (const most of [11, 26, 120, 490, 1300, 3e9]) {
+    const { ticks } = createValueAxis('y', 's', [1, most], [1, most]).scale
+    expect(Math.max(...Array.from(Object(ticks), Number))).toBeGreaterThanOrEqual(most)
+  }
+})
+
+test('one run of push has a replay with each node in its place, also from saved data', async () => {
+  const phases = { steps: [], faultPhase: 0, recoveryPhase: 0 }
+  const circle = createScenario('ring', {
+    nodes: createNodes(8),
+    graph: { kind: 'ring' },
+    ...phases,
+  })
+  const places = [...(drawGraph(circle, 1)?.positions.values() ?? [])]
+  const expected = places.map(({ x, y }, i) =>
+    expect.objectContaining({
+      name: String(i),
+      x: x + 0,
+      y: y + 0,
+      time: [0, 1, 7].includes(i) ? expect.any(Number) : null,
+      ...([2, 6].includes(i) && { isDown: true }),
+    }),
+  )
+  for (const file of ['first.html', 'again.html']) {
+    expect(await simulate(`--protocols push --data saved --report ${file}`)).toBe(0)
+    const [, json = ''] = /<script type="application\/json">(.*?)<\/script>/s.exec(read(file)) ?? []
+    expect(JSON.parse(json)).toMatchObject([[{ nodes: expect.arrayContaining(expected) }]])
+    expect(json.match(/"isDown"/g)).toHaveLength(2)
+  }
+})
