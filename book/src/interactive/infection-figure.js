@@ -77,12 +77,18 @@
       const radius = time === null && parent !== void 0 ? 1 : radiusOf(depth);
       const toldBy = isTold && parent !== void 0 ? indexes.get(parent) ?? null : null;
       const position = { x: round(radius * Math.sin(angle)), y: round(-radius * Math.cos(angle)) };
-      return { name, ...position, time, toldBy };
+      return {
+        name,
+        ...position,
+        time,
+        toldBy,
+        ...depth === 0 && time === null && { isDown: true }
+      };
     });
     return { title, colour, nodes, rings: Array.from({ length: rings }, (_, i) => radiusOf(i + 1)) };
   }
   function buildTree(propagation) {
-    const { kind, about, receivers, senders, delays, audience, superseded } = propagation;
+    const { kind, about, receivers, senders, delays, missed } = propagation;
     const createNode = (name, time, parent, isTold = false) => {
       const depth = parent === void 0 ? 0 : parent.depth + 1;
       return { name, time, parent, isTold, depth, leaves: 0, nextLeaf: 0 };
@@ -93,8 +99,7 @@
       const sender = byName.get(senders[i] ?? null);
       byName.set(name, createNode(name, round(at(delays, i)), sender ?? root, sender !== void 0));
     }
-    const missed = audience + superseded - receivers.length;
-    return [...byName.values(), ...Array.from({ length: missed }, () => createNode("", null, root))];
+    return [...byName.values(), ...missed.map((name) => createNode(name, null, root))];
   }
   function round(value) {
     return Math.round(value * 1e3) / 1e3;
@@ -195,13 +200,14 @@
       (ends) => `<path d="M${ends.map((end) => (end * radius).toFixed(1)).join(" ")}" stroke-opacity=".25"/>`
     );
     const informed = [];
-    for (const [i, { name, time, toldBy }] of nodes.entries()) {
+    for (const [i, { name, time, toldBy, isDown }] of nodes.entries()) {
       const [x, y] = points[i] ?? [];
       const tooltip = `<title>${toXmlText(name)}${time === null ? "" : `, ${formatClock(time)}`}</title>`;
       const dot = `<circle cx="${x}" cy="${y}" r="${size}"`;
-      const isCrashed = i === 0 && time === null;
+      const arm = i === 0 ? 6 : Number(size);
+      const cross = `<path d="M${x} ${y}m-${arm}-${arm}l${2 * arm} ${2 * arm}m-${2 * arm} 0l${2 * arm}-${2 * arm}" stroke-width="${arm / 2}" class="down">${tooltip}</path>`;
       waiting.push(
-        isCrashed ? `<path d="M${x} ${y}m-6-6l12 12m-12 0l12-12" stroke-width="3"/>` : `${dot}/>`
+        isDown === true ? cross : time === null ? `${dot} pointer-events="all">${tooltip}</circle>` : `${dot}/>`
       );
       if (time === null) continue;
       const line = toldBy === null ? "" : `<path d="M${points[toldBy]?.join(" ")} ${x} ${y}"/>`;
@@ -210,7 +216,7 @@
     return `<g fill="none" stroke="currentColor"><g stroke-opacity=".1">${hops.join("")}</g><g stroke-opacity=".5">${waiting.join("")}</g></g><g fill="${colour}" stroke="${colour}">${informed.join("")}</g>`;
   }
   function describeSpread({ nodes }, now) {
-    const alive = nodes.filter(({ time }, i) => i > 0 || time !== null);
+    const alive = nodes.filter(({ isDown }) => isDown !== true);
     const times = alive.map(({ time }) => time ?? Infinity);
     const count = times.filter((time) => time <= now).length;
     const completion = count === alive.length ? ` after ${formatClock(Math.max(...times))}` : "";
@@ -429,6 +435,7 @@
       return from + this.bits() / 4294967296 * (to - from);
     }
     pick(list) {
+      assert(list.length > 0, "pick() needs a list that is not empty");
       return at(list, this.int(list.length));
     }
     /** Fisher-Yates, in place. */
@@ -1207,6 +1214,8 @@
     passes = () => true;
     /** Called for every message that is sent. */
     onSent;
+    /** When the last of the datagrams that have been sent so far arrives. */
+    lastArrivalAt = 0;
     links;
     faults = new NetworkFaults();
     connections = new IdleConnections();
@@ -1271,10 +1280,14 @@
       const first = sentAt === NEVER ? NEVER : this.links.drawDatagramArrival(link, loss, sentAt);
       if (first === NEVER) return;
       const lag = faults?.getLag(from.index, target.index) ?? 0;
-      this.scheduler.deliver(first + lag, "datagram", destination, from.address, bytes);
+      this.deliverDatagram(first + lag, destination, from.address, bytes);
       const second = this.links.drawDuplicateArrival(link, sentAt);
       if (second === NEVER) return;
-      this.scheduler.deliver(second + lag, "datagram", destination, from.address, bytes);
+      this.deliverDatagram(second + lag, destination, from.address, bytes);
+    }
+    deliverDatagram(at2, to, from, bytes) {
+      if (at2 > this.lastArrivalAt) this.lastArrivalAt = at2;
+      this.scheduler.deliver(at2, "datagram", to, from, bytes);
     }
     sendFrame(from, to, bytes, now, hold) {
       const target = this.at(to);
@@ -2925,7 +2938,8 @@
     kind;
     about;
     since;
-    superseded = 0;
+    /** The nodes that lacked the update when it was superseded; bounded by the nodes of the world. */
+    superseded = [];
     /** Names of the nodes that have not received the update; bounded by the nodes of the world. */
     waiting;
     /** Bounded by the nodes of the world. */
@@ -2974,6 +2988,9 @@
     awaits(name) {
       return this.waiting.has(name);
     }
+    get awaited() {
+      return this.waiting;
+    }
     get isComplete() {
       return this.waiting.size === 0;
     }
@@ -2983,7 +3000,7 @@
     }
     /** Stops tracking, because a newer update has superseded this one. */
     supersede() {
-      this.superseded += this.waiting.size;
+      this.superseded = [...this.superseded, ...this.waiting];
       this.waiting.clear();
     }
     get result() {
@@ -2993,7 +3010,8 @@
         about,
         since,
         audience: delays.length + waiting.size,
-        superseded,
+        superseded: superseded.length,
+        missed: [...superseded, ...waiting],
         delays,
         receivers,
         senders: this.senders,

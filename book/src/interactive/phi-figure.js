@@ -100,6 +100,7 @@
       return from + this.bits() / 4294967296 * (to - from);
     }
     pick(list) {
+      assert(list.length > 0, "pick() needs a list that is not empty");
       return at(list, this.int(list.length));
     }
     /** Fisher-Yates, in place. */
