@@ -4,7 +4,7 @@ import { formatCount } from '../../../src/base/quantity.js'
 import type { LinkOverride } from '../../engine/links.js'
 import type { PlannedNode } from '../../engine/scenario.js'
 import { describeRenaming, refuseLine, toDistinctNames } from './lines.js'
-import { NOT_MEASURED, parseMatrixTable, type Row } from './matrix-table.js'
+import { NOT_MEASURED, parseMatrixTable, type MatrixRow } from './matrix-table.js'
 
 export const MAX_MATRIX_FILE_BYTES = 4 * 1024 * 1024
 export const MAX_LATENCY_MS = 60_000
@@ -54,7 +54,7 @@ function chooseTime(own: Cell, opposite: Cell): number | undefined {
   return findMeasured(own) ?? findMeasured(opposite) ?? (isZero ? 0 : undefined)
 }
 
-function readCells(rows: readonly Row[]): Cell[][] {
+function readCells(rows: readonly MatrixRow[]): Cell[][] {
   const hasCell = (test: (cell: string) => boolean): boolean =>
     rows.some(({ cells }) => cells.some(test))
   // `1,250` alone may also mean more than a second.

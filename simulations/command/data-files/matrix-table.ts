@@ -3,7 +3,7 @@ import { at } from '../../../src/base/assert.js'
 import { formatCount } from '../../../src/base/quantity.js'
 import { readLines, refuseLine, splitCells, toName, type Delimiter, type Line } from './lines.js'
 
-export interface Row {
+export interface MatrixRow {
   readonly line: Line
   readonly cells: readonly string[]
 }
@@ -12,7 +12,7 @@ export interface MatrixTable {
   /** Undefined if the file has no names. */
   readonly labels: readonly string[] | undefined
   /** Without names, and in the order of the columns. */
-  readonly rows: readonly Row[]
+  readonly rows: readonly MatrixRow[]
 }
 
 /** What data sets write for a time that was not measured. */
@@ -64,7 +64,7 @@ export function parseMatrixTable(text: string): MatrixTable {
   )
 }
 
-function splitRows(lines: readonly Line[]): Row[] {
+function splitRows(lines: readonly Line[]): MatrixRow[] {
   // A name may contain the other delimiters, and a time a comma, so the one wins that yields most times.
   const samples = [...lines.slice(0, 2), ...lines.slice(-1)]
   const scores = DELIMITERS.map(
@@ -85,7 +85,7 @@ function splitRows(lines: readonly Line[]): Row[] {
   return rows.map(({ line, cells }) => ({ line, cells: cells.slice(0, width) }))
 }
 
-function dropFirstCell({ line, cells }: Row): Row {
+function dropFirstCell({ line, cells }: MatrixRow): MatrixRow {
   return { line, cells: cells.slice(1) }
 }
 
@@ -95,7 +95,7 @@ function isNumbering(cells: readonly string[]): boolean {
 }
 
 /** Refuses a first line of numbers that may as well be names as times. */
-function refuseAmbiguousNames(rows: readonly Row[]): void {
+function refuseAmbiguousNames(rows: readonly MatrixRow[]): void {
   const { line, cells } = at(rows, 0)
   const [corner, ...rest] = cells
   if (rest.length < 2 || !cells.every(isTime)) return
@@ -112,21 +112,21 @@ function refuseAmbiguousNames(rows: readonly Row[]): void {
 }
 
 /** Whether the rows may be what lies below the diagonal, whose empty first line was skipped. */
-function lacksDiagonal(rows: readonly Row[]): boolean {
+function lacksDiagonal(rows: readonly MatrixRow[]): boolean {
   return rows.every(({ cells }, i) => Number(cells[i]) > 0 && cells.findLastIndex(Boolean) === i)
 }
 
-function checkLabels({ line, cells }: Row): readonly string[] {
+function checkLabels({ line, cells }: MatrixRow): readonly string[] {
   if (cells.length === 0 || cells.includes('') || new Set(cells).size < cells.length)
     throw refuseLine(line, `each site needs a name of its own. ${ACCEPTED_FORM}`)
   return cells
 }
 
 /** Finds the row of each column by the name in its first cell. */
-function matchRows(head: Row, body: readonly Row[]): MatrixTable {
+function matchRows(head: MatrixRow, body: readonly MatrixRow[]): MatrixTable {
   const labels = checkLabels(head)
   const names = labels.map(toName)
-  const rows: Row[] = []
+  const rows: MatrixRow[] = []
   for (const row of body) {
     const label = at(row.cells, 0)
     const index = labels.includes(label) ? labels.indexOf(label) : names.indexOf(toName(label))

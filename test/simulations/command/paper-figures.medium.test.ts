@@ -28,7 +28,7 @@ steps:
 writeFileSync(
   join(folder, 'own.mjs'),
   `export const measures = { m: { description: ${JSON.stringify(TEXT)}, unit: 'ms' } }
-export const start = () => ({ wakeAt: Infinity, wake: () => [], receive: () => [] })
+export const start = () => ({ wakeAt: Infinity, wake: () => [], receive: () => [], publish: () => [] })
 export const observe = (_, { round }) => ({ m: round })`,
 )
 
