@@ -350,8 +350,7 @@ export const DATA_FINDINGS = {
         "The node's data directory was rolled back. The node does not count towards any quorum " +
         'until the other replicas have [restored its writes](repair.md#stale-disks). If it has ' +
         'also [stopped voting](#votermute), it serves no rows even then. A restart does not ' +
-        'clear the finding. With two replicas, rows that were deleted since ' +
-        '[can return](repair.md#deleted-or-lost).',
+        'clear the finding.',
       check: 'Find out whether a backup was restored there.',
       fix: [
         'Start all other replicas, and wait until `murmur repair status` no longer lists the ' +

@@ -41,14 +41,13 @@ export function withContinuousRepair(scenario: RingScenario, random: Random): Ri
       steps.push(...drawSteps(random, random.pick(enabled), at, [slow, ...others], joiners))
   const recall = { kind: 'restore rows', node: slow } as const
   const hang = { kind: 'disk hang', nodes: others, span: 24_000 } as const
-  const replicationFactor = random.pick(REPLICATION_FACTORS)
   return {
     ...scenario,
     initialSize,
     nodes,
     faultPhase,
     tokens: 1,
-    replicationFactor,
+    replicationFactor: random.pick(REPLICATION_FACTORS),
     load: {
       clients: 6,
       keys: random.pick([12, 40]),
@@ -59,11 +58,7 @@ export function withContinuousRepair(scenario: RingScenario, random: Random): Ri
     maxRowLatency: random.pick([50, 400, 1000]),
     steps: steps.map((step) => ({ ...step, at: Math.round(step.at) })).sort((a, b) => a.at - b.at),
     repairInterval: random.pick([150, 400]),
-    // With two replicas, a restored disk may undo deletions, which these faults check for.
-    finalRowFaults:
-      replicationFactor === 2
-        ? []
-        : [recall, recall, ...(random.int(2) === 0 ? [hang, recall] : [])],
+    finalRowFaults: [recall, recall, ...(random.int(2) === 0 ? [hang, recall] : [])],
   }
 }
 

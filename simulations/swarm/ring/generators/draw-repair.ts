@@ -99,8 +99,6 @@ function drawDiskFaults(
   const isAltered = scenario.steps.some(
     ({ action }) => action.kind === 'request' && action.request.kind === 'alter',
   )
-  // With two replicas, a restored disk may undo deletions, which the final checks do not allow.
-  if (scenario.replicationFactor === 2) return []
   const canLoseRows = !isAltered && scenario.replicationFactor > 2 && names.length > 2
   return canLoseRows ? [old, lost] : [old]
 }

@@ -6,6 +6,7 @@ import {
   blob,
   checked,
   list,
+  nullable,
   decodeBytes,
   raw,
   struct,
@@ -25,6 +26,7 @@ import {
   token,
   tryEncode,
 } from '../../../../cluster/record/fields.js'
+import { RepairWatermarks } from '../store/repair-watermarks.js'
 import { EMPTY_SKETCH, type BucketSketch } from './sketch.js'
 
 /** Stops a malformed message from declaring a huge list. */
@@ -64,6 +66,8 @@ const RepairOperation = union({
    * them.
    */
   resetWatermark: {},
+  /** Return the watermarks of the segment. It needs the feature `repairReadsWatermarks`. */
+  readWatermarks: {},
 })
 export type RepairOperation = Infer<typeof RepairOperation>
 
@@ -122,6 +126,12 @@ const RepairResponse = union({
   merged: { deletedKeys: list(key, MAX_LIST_ITEMS) },
   raised: {},
   reset: {},
+  watermarks: {
+    spans: list(
+      struct({ from: key, to: nullable(key), watermarks: RepairWatermarks }),
+      MAX_LIST_ITEMS,
+    ),
+  },
 })
 export type RepairResponse = Infer<typeof RepairResponse>
 

@@ -144,6 +144,11 @@ export class RepairReplica implements RepairResponder {
           purgeWatermark: 0,
         }))
         return { kind: 'reset' }
+      case 'readWatermarks': {
+        const watermarks = await this.deps.store.readWatermarks()
+        const spans = getRangeSpans(round.keyspace, round.range)
+        return { kind: 'watermarks', spans: spans.flatMap((span) => watermarks.splitSpan(span)) }
+      }
     }
   }
 

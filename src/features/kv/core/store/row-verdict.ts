@@ -28,13 +28,25 @@ interface VerdictOptions {
   readonly tie?: RowVerdict
 }
 
+/** The purge watermarks at a row's key. Undefined for one that has not been read. */
+interface TieWatermarks {
+  readonly holder?: number | undefined
+  /** That of the replica which takes the row for deleted. */
+  readonly other?: number | undefined
+}
+
 /**
- * Returns the verdict of reads, snapshots and repair on a tie. With two replicas, a single faulty
- * disk causes one. A row that has returned can be deleted again, but the last copy of a row cannot
- * be restored. With more replicas, half of the disks would have to lose the same row.
+ * Returns the verdict of reads, snapshots and repair on a tie. With more than two replicas, half of
+ * the disks would have to lose the same row. With two, a single faulty disk causes a tie: a stale
+ * one has missed a rise of the purge watermark, and one that has lost the row has not. Without that
+ * evidence the row stays, because it can be deleted again, but its last replica cannot be restored.
  */
-export function getTieVerdict(replicaCount: number): RowVerdict {
-  return replicaCount === 2 ? 'present' : 'deleted'
+export function getTieVerdict(
+  replicaCount: number,
+  { holder, other }: TieWatermarks = {},
+): RowVerdict {
+  const isHolderStale = holder !== undefined && other !== undefined && holder < other
+  return replicaCount === 2 && !isHolderStale ? 'present' : 'deleted'
 }
 
 /** @param replicas one entry for each replica of the row's range */

@@ -1,4 +1,6 @@
 /** A node's side of a snapshot: it takes part in the barrier, and streams the rows of its store. */
+import { partitionPoint } from '../../../../base/binary-search.js'
+import { compareBytes } from '../../../../base/byte-order.js'
 import type { Millis } from '../../../../base/machine.js'
 import {
   unknownMethodError,
@@ -10,7 +12,9 @@ import {
   CorruptRowError,
   countEntryBytes,
   successorKey,
+  type Entry,
   type PointInTimeScan,
+  type Span,
   type Storage,
 } from '../../../../base/storage.js'
 import type { ServiceClock } from '../../../../base/timers.js'
@@ -240,7 +244,10 @@ export class SnapshotScans implements Service {
     let { watermarks } = scan
     let lastMerged = watermarks
     let { from } = ALL_ROWS
-    const readWatermarksUpTo = async (to: Uint8Array | null): Promise<readonly PurgedSpan[]> => {
+    const readWatermarksUpTo = async (
+      to: Uint8Array | null,
+      rows: readonly Entry[] = [],
+    ): Promise<readonly PurgedSpan[]> => {
       // Take the minimum, because a range given away during the scan has lost both its rows and its
       // watermark. Maps are immutable, and a merge visits all repair segments, so none is repeated.
       const current = await store.readWatermarks()
@@ -249,7 +256,9 @@ export class SnapshotScans implements Service {
       const spans = watermarks.splitSpan({ from, to })
       from = to ?? from
       return spans.flatMap(({ watermarks: { purgeWatermark }, ...span }) =>
-        purgeWatermark > 0 ? [{ ...span, purgeWatermark }] : [],
+        purgeWatermark > 0
+          ? [{ ...span, purgeWatermark }]
+          : listUnrepairedSpans(scan.watermarks, span, rows),
       )
     }
     for await (const found of scan.batches) {
@@ -263,9 +272,25 @@ export class SnapshotScans implements Service {
       const last = found.at(-1)
       if (last === undefined) continue
       yield* rateLimiter.acquireWithKeepalives(countEntryBytes(found), KEEPALIVE)
-      const purgedSpans = await readWatermarksUpTo(successorKey(last.key))
+      const purgedSpans = await readWatermarksUpTo(successorKey(last.key), found)
       yield { purgedSpans, corruptKeys: [], rows: found }
     }
     yield { purgedSpans: await readWatermarksUpTo(null), corruptKeys: [], rows: [] }
   }
+}
+
+/**
+ * Lists the parts of a span that have rows, but had no purge watermark when the scan began. A stale
+ * disk may never have been repaired, whereas a watermark that was cleared since proves nothing.
+ */
+function listUnrepairedSpans(
+  atStart: WatermarkMap,
+  span: Span,
+  rows: readonly Entry[],
+): PurgedSpan[] {
+  return atStart.splitSpan(span).flatMap(({ from, to, watermarks: { purgeWatermark } }) => {
+    const first = rows[partitionPoint(rows, ({ key }) => compareBytes(key, from) < 0)]
+    const hasRows = first !== undefined && (to === null || compareBytes(first.key, to) < 0)
+    return purgeWatermark === 0 && hasRows ? [{ from, to, purgeWatermark }] : []
+  })
 }

@@ -52,7 +52,7 @@ export class SnapshotSource {
   /** @param writtenAt the time of the row's newest version, as `getWatermarkTime` returns it */
   getEvidence(key: Uint8Array, writtenAt: number): RowEvidence {
     if (this.has(key)) return 'has'
-    return this.getPurgeWatermark(key) >= writtenAt ? 'purged' : 'lacks'
+    return (this.findPurgeWatermark(key) ?? 0) >= writtenAt ? 'purged' : 'lacks'
   }
 
   /** Whether the node has a version of the row, even a corrupt one. */
@@ -75,13 +75,12 @@ export class SnapshotSource {
       : this.corruptKeys.slice(0, countKeysUpTo(this.corruptKeys, key))
   }
 
-  /**
-   * Returns the time up to which a row missing on this node counts as deleted; 0 if there is none.
-   */
-  private getPurgeWatermark(key: Uint8Array): number {
+  /** Returns the time up to which a row missing on this node counts as deleted, if it has sent one. */
+  findPurgeWatermark(key: Uint8Array): number | undefined {
     const next = partitionPoint(this.purgedSpans, ({ from }) => compareBytes(from, key) <= 0)
     const found = this.purgedSpans[next - 1]
-    if (found === undefined || (found.to !== null && compareBytes(key, found.to) >= 0)) return 0
+    if (found === undefined || (found.to !== null && compareBytes(key, found.to) >= 0))
+      return undefined
     return found.purgeWatermark
   }
 

@@ -199,7 +199,7 @@ export function decodeSnapshotRequest(body: Uint8Array): SnapshotRequest {
 export interface SnapshotChunk {
   /**
    * The sender's purge watermarks for the keys since the previous chunk. A row that the sender
-   * lacks, with a timestamp up to the watermark, was deleted.
+   * lacks, with a timestamp up to the watermark, was deleted. A missing span is unknown, not 0.
    */
   readonly purgedSpans: readonly PurgedSpan[]
   /** The storage keys of corrupt rows on the sender. */
