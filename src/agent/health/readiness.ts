@@ -30,6 +30,8 @@ export interface ReadinessInputs {
   readonly banned: string | undefined
   /** If this node's join was rejected or cancelled, the reason. */
   readonly rejected: string | undefined
+  /** If this is an application host whose key no member accepts, the reason and the fix. */
+  readonly lockedOut: string | undefined
   /** If the advertised address no longer leads to this node, the reason. */
   readonly lostAddress: string | undefined
   /** Why an external store that is connected serves nothing. */
@@ -60,6 +62,8 @@ const NODE_STATES: readonly NodeState[] = [
   { ready: false, match: (node) => when(!node.hasStarted, 'starting') },
   { ready: false, match: (node) => withMessage('node.banned', node.banned) },
   { ready: false, match: (node) => withMessage('node.outside', node.rejected) },
+  // It cannot return by itself, so its autoscaler should replace it.
+  { ready: false, match: (node) => withMessage('key.unknown', node.lockedOut) },
   { ready: false, match: (node) => (needsPeer(node) ? node.seedProblems : []) },
   // Stopping another node in these two states could cost the locks or the ring their quorum.
   { ready: false, match: (node) => when(node.isInLockGrace, 'locks.quiet') },

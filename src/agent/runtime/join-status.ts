@@ -6,7 +6,7 @@ import { RING_METADATA_KEY } from '../../base/metadata-keys.js'
 import { toSentence } from '../../base/sentence.js'
 import type { Node } from '../../node/node.js'
 import { findBannedNode, findRingMember, type BannedNode } from '../../cluster/record/record.js'
-import type { Finding } from '../../reports/finding.js'
+import { describeFinding, type Finding } from '../../reports/finding.js'
 import {
   checkForeignSeeds,
   checkMissingRing,
@@ -83,11 +83,13 @@ export class JoinStatus {
     const outside = this.deps.findings.get('node.outside')
     const replicaState = this.deps.getReplicaState()
     const lostAddress = this.deps.findings.get('address.lost')
+    const keys = this.deps.findings.get('key.unknown')
     return computeReadiness({
       isStopping: this.deps.isStopping(),
       hasStarted: node.running,
       banned: this.banReason,
       rejected: outside && toSentence(outside.what),
+      lockedOut: keys && 'outdated' in keys.evidence ? describeFinding(keys).text : undefined,
       lostAddress: lostAddress && toSentence(lostAddress.what),
       storeProblems: STORE_PROBLEM_CODES.flatMap((code) => {
         const finding = this.deps.findings.get(code)

@@ -1,7 +1,7 @@
 /** Findings about encryption, certificates and access to the API. */
 import { formatList } from '../../base/format-list.js'
 import type { Address } from '../../base/machine.js'
-import { msg, remoteCommand, setting } from '../../base/message.js'
+import { msg, remoteCommand, setting, command } from '../../base/message.js'
 import { defineFinding, withoutFullStop, withVerb, type NodeEvidence } from './definition.js'
 import { CHECK_FOR_LONE_RING, COMPARE_KEYRINGS } from './network-findings.js'
 
@@ -41,13 +41,15 @@ function describeRotation(evidence: RotationStage): string {
 /** A peer whose traffic shows that its keys differ from this agent's. */
 export interface KeyMismatch {
   readonly address: Address
+  /** Whose address it is, if the agent knows. `member` includes seeds and agents outside the ring. */
+  readonly sender?: 'member' | 'application-host' | 'unknown' | undefined
   /** 'unspecified' if the agent that reported it sent only text. */
   readonly problem:
     'unknown-key' | 'different-key' | 'lacks-key' | 'unencrypted' | 'only-encrypted' | 'unspecified'
   readonly keyId?: number
 }
 
-function describeMismatch({ address, problem, keyId }: KeyMismatch): string {
+function describeMismatch({ address, sender, problem, keyId }: KeyMismatch): string {
   const key = keyId === undefined ? 'key' : `key ${keyId}`
   const predicates = {
     'unknown-key': `encrypts with ${key}, which this node does not have`,
@@ -57,14 +59,50 @@ function describeMismatch({ address, problem, keyId }: KeyMismatch): string {
     'only-encrypted': 'has a keyring, but this node has none',
     unspecified: 'uses different keys than this node',
   }
-  return `${address} ${predicates[problem]}`
+  return `${sender === 'application-host' ? 'the application host at ' : ''}${address} ${predicates[problem]}`
 }
 
 type KeyConflict =
   /** Reported by the agent that rejects the traffic. */
-  | { readonly peers: readonly KeyMismatch[]; readonly soleFounder?: string }
+  | {
+      readonly peers: readonly KeyMismatch[]
+      readonly soleFounder?: string
+      /** Set on an application host that reaches no member: the setting that gave it its key. */
+      readonly outdated?: 'join' | 'keyring'
+    }
   /** Derived from the key labels in gossip. */
   | (NodeEvidence & { readonly key: string; readonly missingOn: readonly string[] })
+
+function concernsOnlyHosts(evidence: KeyConflict): boolean {
+  return 'peers' in evidence && evidence.peers.every(({ sender }) => sender === 'application-host')
+}
+
+const RENEW_KEY = {
+  join: msg`Restart this application host with a new join token (${setting('join')}), from
+    ${remoteCommand('cluster join-token')} on a member`,
+  keyring: msg`Copy the keyring file (${setting('keyring')}) from a member to this application host`,
+}
+
+function adviseOnKeyConflict(evidence: KeyConflict) {
+  if ('peers' in evidence) {
+    if (evidence.outdated !== undefined) return [RENEW_KEY[evidence.outdated]]
+    if (evidence.peers.some(({ problem }) => problem === 'only-encrypted')) return COMPARE_KEYRINGS
+  }
+  if (concernsOnlyHosts(evidence))
+    return [
+      msg`Restart that application host with a new join token, from
+        ${command('cluster join-token')}, or give it the keyring file (${setting('keyring')})`,
+    ]
+  return [
+    msg`Run ${remoteCommand('status')} on both hosts to see which one is isolated`,
+    CHECK_FOR_LONE_RING,
+    msg`Copy the keyring file (${setting('keyring')}) from a connected host to the isolated one`,
+    msg`If the files are already the same, restart the isolated agent with the
+      ${setting('cluster')} of the others and an empty ${setting('dataDir')}`,
+    msg`If it was started with a join token, give it a new one instead, from
+      ${remoteCommand('cluster join-token')} on another host`,
+  ]
+}
 
 export const SECURITY_FINDINGS = {
   'encryption.partial': defineFinding<
@@ -120,7 +158,7 @@ export const SECURITY_FINDINGS = {
 
   'key.unknown': defineFinding<KeyConflict>({
     summary: 'two nodes cannot communicate because their keyrings differ',
-    critical: true,
+    critical: (evidence) => !concernsOnlyHosts(evidence),
     cause: (evidence) => {
       if ('node' in evidence)
         return `${evidence.node} encrypts with key ${evidence.key}, which is missing on ${formatList(evidence.missingOn)}`
@@ -129,20 +167,21 @@ export const SECURITY_FINDINGS = {
       return `${alone ?? ''}${peers.map(describeMismatch).join(', ')}`
     },
     impact: 'The nodes cannot communicate and may report each other as down, although both run.',
-    steps: (evidence) =>
-      'peers' in evidence && evidence.peers.some(({ problem }) => problem === 'only-encrypted')
-        ? COMPARE_KEYRINGS
-        : [
-            msg`Run ${remoteCommand('status')} on both hosts to see which one is isolated`,
-            CHECK_FOR_LONE_RING,
-            msg`Copy the keyring file (${setting('keyring')}) from a connected host to the isolated one`,
-            msg`If the files are already the same, restart the isolated agent with the
-              ${setting('cluster')} of the others and an empty ${setting('dataDir')}`,
-            msg`If it was started with a join token, give it a new one instead, from
-              ${remoteCommand('cluster join-token')} on another host`,
-          ],
+    steps: adviseOnKeyConflict,
     runbook: {
-      examples: [{ peers: [{ address: '10.0.0.3:7946', problem: 'unknown-key', keyId: 2 }] }],
+      examples: [
+        { peers: [{ address: '10.0.0.3:7946', problem: 'unknown-key', keyId: 2 }] },
+        {
+          peers: [
+            {
+              address: '10.0.1.8:7946',
+              sender: 'application-host',
+              problem: 'unknown-key',
+              keyId: 1,
+            },
+          ],
+        },
+      ],
       background:
         'Fix the keys before you replace or recover anything. Agents reload the keyring file ' +
         'within seconds. If the isolated node has bootstrapped a ring of its own, see ' +

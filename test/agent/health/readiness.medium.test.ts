@@ -9,6 +9,7 @@ const VALUES: { readonly [Name in keyof ReadinessInputs]: readonly ReadinessInpu
   hasStarted: [true, false],
   banned: [undefined, 'Removed.'],
   rejected: [undefined, 'Wrong rack.'],
+  lockedOut: [undefined, 'Another key.'],
   lostAddress: [undefined, 'Gone.'],
   storeProblems: [[]],
   seedProblems: [[], [{ code: 'seed.silent', message: 'A seed is silent.' }]],
@@ -36,6 +37,7 @@ const NOT_READY: readonly (readonly [string, (node: ReadinessInputs) => boolean]
   ['starting', (node) => !node.hasStarted],
   ['node.banned', (node) => node.banned !== undefined],
   ['node.outside', (node) => node.rejected !== undefined],
+  ['key.unknown', (node) => node.lockedOut !== undefined],
   ['seed.silent', (node) => isAlone(node) && node.ringSize === 0],
   ['seed.silent', (node) => isAlone(node) && node.ringSize > 1 && node.isSearchingForPeers],
   ['locks.quiet', (node) => node.isInLockGrace],
@@ -44,7 +46,7 @@ const NOT_READY: readonly (readonly [string, (node: ReadinessInputs) => boolean]
 ]
 
 test('a node is ready unless a listed condition holds, and reports the first that does', () => {
-  expect(ALL_INPUTS).toHaveLength(20_480)
+  expect(ALL_INPUTS).toHaveLength(40_960)
   const mismatches = ALL_INPUTS.flatMap((node) => {
     const [code] = NOT_READY.find(([, holds]) => holds(node)) ?? []
     const { ready, reasons } = computeReadiness(node)

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { writeKeyring } from '../../../src/agent/disk/keyring-file.js'
-import { generateKey } from '../../../src/agent/keys/keyring.js'
+import { generateKey, type Keyring } from '../../../src/agent/keys/keyring.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { callAgent } from '../../../src/cli/client/api.js'
 import type { Agent } from '../../../src/compose/agent.js'
@@ -176,4 +176,52 @@ test('a host that reaches no member denies nothing, and answers a blocked query 
   expect(await blocked).toEqual([200])
   expect(await getStatuses(consul, denials)).toEqual(denials.map(() => 200))
   expect(await getStatuses(web.api, native)).toEqual([200, 200])
+})
+
+test('a host is unready while its members have another key, but not while they are only gone', async () => {
+  const bind = await freeAddress()
+  const oldKey = generateKey([])
+  const newKey = generateKey([oldKey.id])
+  const storeKeys = async (name: string, ...keys: Keyring['keys']): Promise<string> => {
+    const file = join(agents.folder, `${name}.keyring`)
+    await writeKeyring(file, { keys, mode: undefined })
+    return file
+  }
+  const keyring = await storeKeys('db', oldKey)
+  const db = await agents.start('db', ['--new'], { bind, keyring })
+  await waitForMembers(db, 1)
+  const settings = { cluster: db.node.view(db.now()).cluster, seeds: bind }
+  const web = await agents.start('web', ['--standby', '--ephemeral'], {
+    ...settings,
+    keyring: await storeKeys('web', oldKey),
+  })
+  const getReasons = async () =>
+    (await callAgent(`http://${web.api}`, 'GET /readyz', {})).reasons.map(({ code }) => code)
+  await web.joined
+  await until(async () => (await getReasons()).length === 0)
+
+  const waitForKeys = (count: number) =>
+    until(async () => {
+      const { nodes } = JSON.parse(await runAt(db, 'key', 'status', '--json')) as {
+        nodes: { name: string; keys: string[] }[]
+      }
+      return nodes.find(({ name }) => name === 'db')?.keys.length === count
+    })
+  await storeKeys('db', newKey, oldKey)
+  await waitForKeys(2)
+  await storeKeys('db', newKey)
+  await waitForKeys(1)
+  await until(async () => (await getReasons()).includes('key.unknown'))
+  const own = await waitForFinding(web, ({ evidence = {} }) => 'outdated' in evidence)
+  expect(own).toMatchObject({ code: 'key.unknown', grave: true, evidence: { outdated: 'keyring' } })
+  await waitForFinding(db, ({ code }) => code === 'key.unknown')
+  expect((await listFindings(db)).filter(({ grave }) => grave)).toEqual([])
+
+  await storeKeys('web', newKey)
+  await until(() => web.node.view(web.now()).members.every(({ liveness }) => liveness === 'up'))
+  expect(await getReasons()).toEqual([])
+
+  await db.stop('now')
+  await until(() => web.node.view(web.now()).members.some(({ liveness }) => liveness === 'down'))
+  expect(await getReasons()).toEqual([])
 })

@@ -27,7 +27,7 @@ const KEY_MISMATCH_SYMPTOMS: readonly string[] = [
  * appear down to each other.
  */
 export function keepRootCauses(findings: readonly HostFinding<string>[]): HostFinding<string>[] {
-  const isCause = ({ code }: Finding<string>): boolean => code === 'key.unknown'
+  const isCause = ({ code, grave }: Finding<string>): boolean => code === 'key.unknown' && grave
   const hasKeyMismatch = findings.some(isCause)
   const rootCauses = findings.filter(({ code, hostId }) => {
     if (hasKeyMismatch && KEY_MISMATCH_SYMPTOMS.includes(code)) return false

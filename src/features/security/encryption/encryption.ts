@@ -22,11 +22,12 @@ import { monotonic } from '../../../agent/system/clock.js'
 import type { Configuration } from '../../../agent/configuration/configuration.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { MemberView } from '../../../gossip/view.js'
+import { isExpectedBack } from '../../../gossip/role.js'
 import { errorMessage } from '../../../base/error-details.js'
 import type { OperatorError } from '../../../agent/failure.js'
 import { LastingConditions } from '../../../agent/events/lasting-conditions.js'
 import type { Log } from '../../../agent/events/log.js'
-import { isLivePeer } from '../../../agent/health/readiness.js'
+import { isLivePeer, isFixedPeer } from '../../../agent/health/readiness.js'
 import { checkCipherAvailable } from './cipher.js'
 import { KeyringCipher } from './keyring-cipher.js'
 import { KeyRotation } from './key-rotation.js'
@@ -42,11 +43,10 @@ import {
   type TrafficRejectionReason,
   type PeerRejections,
 } from './traffic-rejections.js'
+import { MismatchSenders } from './mismatch-senders.js'
 import type { Scope } from '../../../agent/system/scope.js'
 import type { Host, KeyProbeResult, TransportEncryption } from '../../../agent/feature.js'
-import type { Node } from '../../../node/node.js'
-import { getLastKnownAddress } from '../../../cluster/record/member-address.js'
-import { findSoleInitialMember } from '../../../cluster/record/record.js'
+import { getConfiguredRole } from '../../../node/configured-role.js'
 
 type EncryptionSettings = Pick<Configuration, 'keyring' | 'encryption' | 'cluster'> & {
   /** Whether the agent manages the keyring itself, and so may rewrite it. */
@@ -68,6 +68,7 @@ const SEED_RETRY_DELAY_MS: Millis = 2000
  * since.
  */
 const MAX_REJECTION_AGE_MS: Millis = 30_000
+const LIVENESS_EVENTS = ['member.up', 'member.down', 'member.left']
 /** Limit on the addresses in one finding. */
 const MAX_REPORTED_PEERS = 3
 
@@ -94,6 +95,7 @@ export class Encryption implements TransportEncryption {
   private startupRejections: readonly PeerRejections[] = []
   /** Key mismatches by peer address, from the last report. Bounded by its size. */
   private readonly mismatches = new Map<Address, KeyMismatch>()
+  private readonly senders = new MismatchSenders()
   private rotation: KeyRotation | undefined
   private isProbingSeed = false
 
@@ -152,6 +154,7 @@ export class Encryption implements TransportEncryption {
       })
     host.subscribe(({ event, hostId }) => {
       if (event === 'member.up') this.clearMismatch(hostId, host)
+      if (this.mismatches.size > 0 && LIVENESS_EVENTS.includes(event)) this.updateMismatchFinding()
       if (this.pendingKeyring !== undefined && event.startsWith('member.'))
         this.deferKeyring(this.pendingKeyring)
       if (event.startsWith('member.') || event === 'ring.changed') this.rotation?.scheduleStep()
@@ -314,14 +317,22 @@ export class Encryption implements TransportEncryption {
 
   private updateMismatches(rejections: readonly PeerRejections[], host: Host): void {
     const since = monotonic() - MAX_REJECTION_AGE_MS
+    const record = host.node.record?.record
     this.mismatches.clear()
     for (const { from, reason, keyId, lastAt } of rejections) {
       const problem = MISMATCH_BY_REJECTION[reason]
-      if (problem === undefined || lastAt < since || !isPeer(host.node, from)) continue
+      if (problem === undefined || lastAt < since) continue
+      const sender = this.senders.identify(from, host.node.view(monotonic()), record, lastAt)
+      if (sender === undefined) continue
       // A rolling change of the encryption mode among members has its own finding.
-      if (reason === 'plain' && host.node.record?.record.members.length !== 1) continue
+      if (reason === 'plain' && record?.members.length !== 1) continue
       if (keyId !== undefined) host.emit('key.unknown', { address: from, key: keyId })
-      this.mismatches.set(from, { address: from, problem, ...(keyId !== undefined && { keyId }) })
+      this.mismatches.set(from, {
+        address: from,
+        sender,
+        problem,
+        ...(keyId !== undefined && { keyId }),
+      })
     }
     this.updateMismatchFinding()
   }
@@ -333,11 +344,32 @@ export class Encryption implements TransportEncryption {
     if (member !== undefined && this.mismatches.delete(member.address)) this.updateMismatchFinding()
   }
 
+  /**
+   * Whether this is an application host that has lost all members to another key. It cannot tell
+   * which key is right, but unlike a member it loses nothing by a restart.
+   */
+  private get isLockedOut(): boolean {
+    const { host } = this
+    if (host === undefined || isExpectedBack({ role: getConfiguredRole(host.configuration) }))
+      return false
+    const hasOtherKey = ({ sender, problem }: KeyMismatch): boolean =>
+      sender === 'member' && problem !== 'unencrypted'
+    return (
+      [...this.mismatches.values()].some(hasOtherKey) &&
+      !host.node.view(monotonic()).members.some(isFixedPeer)
+    )
+  }
+
   private updateMismatchFinding(): void {
     const findings = this.host?.findings
     if (this.mismatches.size > 0) {
-      const peers = [...this.mismatches.values()].slice(0, MAX_REPORTED_PEERS)
-      findings?.report(createFinding('key.unknown', { peers }))
+      // An application host must not hide a member.
+      const all = [...this.mismatches.values()]
+      const others = all.filter(({ sender }) => sender !== 'application-host')
+      const peers = (others.length > 0 ? others : all).slice(0, MAX_REPORTED_PEERS)
+      const keySource = this.settings.isManaged === true ? 'join' : 'keyring'
+      const evidence = { peers, ...(this.isLockedOut && ({ outdated: keySource } as const)) }
+      findings?.report(createFinding('key.unknown', evidence))
       return
     }
     findings?.clear('key.unknown')
@@ -345,17 +377,4 @@ export class Encryption implements TransportEncryption {
     // minute.
     this.rejections.resetReport()
   }
-}
-
-/** Whether an address belongs to a member or seed. Bad traffic from others produces no finding. */
-function isPeer(node: Node, address: Address): boolean {
-  const { members, seeds } = node.view(monotonic())
-  // After a restart with an outdated key, gossip has no members, so check the ring record too.
-  const record = node.record?.record
-  // For a node that bootstrapped alone, any sender may be from the ring that this host really
-  // belongs to.
-  if (record !== undefined && findSoleInitialMember(record) !== undefined) return true
-  if ([...members, ...seeds].some((peer) => peer.address === address)) return true
-  const lookUp = (hostId: HostId) => node.addressOf(hostId)
-  return record?.members.some((member) => getLastKnownAddress(member, lookUp) === address) ?? false
 }
