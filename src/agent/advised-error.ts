@@ -18,6 +18,7 @@ export abstract class AdvisedError<Code extends string> extends Error {
   readonly waiting: boolean
   /** The suggested next step, as a sentence. */
   readonly next: string
+  readonly #unrendered: { readonly message: MessageText; readonly next: MessageText }
 
   /** @param next overrides the default next step for `code` */
   constructor(
@@ -32,5 +33,14 @@ export abstract class AdvisedError<Code extends string> extends Error {
     const [waiting] = advice[code]
     this.waiting = waiting
     this.next = String(next)
+    this.#unrendered = { message, next }
+  }
+
+  /**
+   * `message` and `next` with their commands and settings as values.
+   * @internal
+   */
+  get unrendered(): { readonly message: MessageText; readonly next: MessageText } {
+    return this.#unrendered
   }
 }

@@ -26,6 +26,11 @@ export class ClientError extends Error {
   readonly next: string
   /** The advice as structured steps. Empty unless the agent sent them. */
   readonly steps: NonNullable<ErrorResponse['error']['steps']>
+  /**
+   * The message with its commands and settings as values, if the agent sent any.
+   * @internal
+   */
+  declare messageParts?: ErrorResponse['error']['messageParts']
 
   constructor(
     {
@@ -47,9 +52,11 @@ export class ClientError extends Error {
 
 /** Converts an agent's error response. */
 export function toClientError({ error }: ErrorResponse, status = 0): ClientError {
-  const { code, message, next, steps } = error
-  return new ClientError(
+  const { code, message, messageParts, next, steps } = error
+  const converted = new ClientError(
     { code: code ?? '', message, next: next ?? '', steps: steps ?? [] },
     status,
   )
+  if (messageParts !== undefined) converted.messageParts = messageParts
+  return converted
 }

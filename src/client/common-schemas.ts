@@ -50,6 +50,8 @@ const messagePart = v.union([
   }),
 ])
 
+export const messageParts = v.optional(v.pipe(v.array(messagePart), v.readonly()))
+
 export const steps = described(
   v.optional(
     v.array(
@@ -57,7 +59,7 @@ export const steps = described(
         do: described(v.string(), 'The kind of step, such as `start`, `run` or `replace`.'),
         says: described(v.string(), 'The step as text.'),
         saysParts: described(
-          v.optional(v.pipe(v.array(messagePart), v.readonly())),
+          messageParts,
           '`says` as a list of texts, commands and settings, if it contains any command or setting.',
         ),
         how: described(v.optional(v.string()), 'The instruction of a manual step.'),

@@ -1,6 +1,5 @@
-/** Turns the advice in a response of the API back into messages, whichever version sent it. */
-import { parseLegacyMessage } from '../base/legacy-text.js'
-import { joinMessages, StructuredMessage, type MessagePart } from '../base/message.js'
+/** Turns the advice in a response of the API back into messages. */
+import { joinMessages, StructuredMessage, toMessage, type MessagePart } from '../base/message.js'
 
 /** The advice in a response of the API. */
 export interface ReceivedAdvice {
@@ -14,10 +13,8 @@ export interface ReceivedAdvice {
 
 /** The text of each step, with its commands and settings as values. */
 export function getStepMessages({ next, steps = [] }: ReceivedAdvice): StructuredMessage[] {
-  if (steps.length === 0) return next ? [parseLegacyMessage(next)] : []
-  return steps.map(({ says, saysParts }) =>
-    saysParts === undefined ? parseLegacyMessage(says) : new StructuredMessage(saysParts),
-  )
+  if (steps.length === 0) return next ? [toMessage(next)] : []
+  return steps.map(({ says, saysParts }) => new StructuredMessage(saysParts ?? [says]))
 }
 
 /** All steps as one paragraph; empty if there are none. */

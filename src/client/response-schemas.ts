@@ -11,6 +11,7 @@ import {
   count,
   dictionary,
   liveness,
+  messageParts,
   reasons,
   steps,
   store,
@@ -139,7 +140,19 @@ const node = v.looseObject({
 })
 
 const awaitedNodes = v.array(
-  v.looseObject({ name: nodeName, hostId, for: described(v.string(), 'What is awaited.') }),
+  v.looseObject({
+    name: nodeName,
+    hostId,
+    for: described(v.string(), 'What is awaited.'),
+    isAction: described(
+      v.optional(v.literal(true)),
+      "Set if `for` continues the node's name, as `to respond` does.",
+    ),
+    awaited: described(
+      v.optional(v.string()),
+      "What is awaited, if that stands without the node's name.",
+    ),
+  }),
 )
 
 const unknownTokenNodes = described(awaitedNodes, 'The nodes whose tokens are not known yet.')
@@ -587,6 +600,10 @@ const error = v.looseObject({
   error: described(
     v.looseObject({
       message: described(v.string(), 'The error as text for people. Its wording can change.'),
+      messageParts: described(
+        messageParts,
+        '`message` as a list of texts, commands and settings, if it contains any command or setting.',
+      ),
       next: described(v.nullish(v.string()), ADVICE),
       steps,
       code: described(

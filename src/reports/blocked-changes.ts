@@ -18,6 +18,7 @@ import { getAffectedReplicas } from '../cluster/plan/affected-ranges.js'
 import { findRequiredAbsentNodes } from '../cluster/plan/barriers.js'
 import type { BlockedChange } from '../cluster/plan/planner-result.js'
 import { createCommandStep, NO_ABANDONED_NODES } from '../cluster/plan/step.js'
+import { describeAwaited } from '../cluster/plan/wait-reasons.js'
 import { toMoveId } from '../cluster/record/batch.js'
 import { getNodeName, type RingRecord } from '../cluster/record/record.js'
 import { getCommandLineName } from '../cluster/recovery-advice.js'
@@ -41,6 +42,8 @@ export interface ChangeObstacle {
 export interface ExplainedChange extends BlockedChange {
   /** The nodes that the change waits for, with those that they need in turn and that are down. */
   readonly awaited: readonly HostId[]
+  /** `why` as the object of "waits for", if it is a wait for other nodes. */
+  readonly waitsFor: string | undefined
   /** Undefined if the change proceeds by itself, as far as this node knows. */
   readonly obstacle: ChangeObstacle | undefined
 }
@@ -59,12 +62,14 @@ export function listBlockedChanges(view: GossipView, ring: RingView): readonly E
       .filter(({ hostId }) => down.has(hostId) && awaited.includes(hostId))
       .map((member) => getCommandLineName(record, member))
     const obstacle = findObstacle(blocked, { awaited, nodesDown, storesDown }, view)
+    const note = storesDown.length === 0 ? '' : `; ${describeDownStores(storesDown)}`
+    const waitsFor = describeAwaited(blocked.reason)
     return {
       ...blocked,
       // The planner's own advice is the more specific.
       ...(obstacle && blocked.steps === undefined && createAdvice(...obstacle.steps)),
-      why:
-        storesDown.length === 0 ? blocked.why : `${blocked.why}; ${describeDownStores(storesDown)}`,
+      why: blocked.why + note,
+      waitsFor: waitsFor && waitsFor + note,
       awaited,
       obstacle,
     }

@@ -36,6 +36,7 @@ import {
   listJoiningNodes,
   listRingWaits,
   listChangesInFlight,
+  toAwaitedAction,
   type Waiting,
 } from './waiting.js'
 
@@ -138,10 +139,11 @@ export function createClusterStatus(
 
 function listGossipWaits(view: GossipView, member: MemberView): Waiting[] {
   const { name, hostId } = member
-  if (member.liveness === 'suspect') return [{ name, hostId, for: 'to refute a suspicion' }]
+  if (member.liveness === 'suspect')
+    return [{ name, hostId, ...toAwaitedAction('refute a suspicion') }]
   // The hash also covers metadata such as loads, which differ most of the time in a busy cluster.
   const differs = view.hasRecentChange === true && view.differing.includes(hostId)
-  return differs ? [{ name, hostId, for: 'to agree on the list of members' }] : []
+  return differs ? [{ name, hostId, ...toAwaitedAction('agree on the list of members') }] : []
 }
 
 /** Returns the status of every agent, and what its ownership is counted by and compared with. */

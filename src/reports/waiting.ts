@@ -25,11 +25,23 @@ import { isStandby } from '../cluster/changes/wire/standby-metadata.js'
 export interface Waiting {
   readonly name: string
   readonly hostId: HostId
-  /**
-   * What is expected from the node, such as `to apply epoch 7` or `its tokens`. A text that
-   * starts with `waits for` stands alone, without the node's name.
-   */
+  /** What is expected from the node, such as `to apply epoch 7` or `its tokens`. */
   readonly for: string
+  /** Set if `for` continues the node's name: `n2 to apply epoch 7`. */
+  readonly isAction?: true | undefined
+  /** What is awaited, if that stands alone, without the node's name: `a vote on the join of n4`. */
+  readonly awaited?: string | undefined
+}
+
+type WaitText = Omit<Waiting, 'name' | 'hostId'>
+
+/** @param action such as `respond` */
+export function toAwaitedAction(action: string): WaitText {
+  return { for: `to ${action}`, isAction: true }
+}
+
+function toAwaitedEvent(awaited: string): WaitText {
+  return { for: `waits for ${awaited}`, awaited }
 }
 
 /**
@@ -42,23 +54,29 @@ export function listRingWaits(
   { record, digest }: EncodedRecord,
 ): Waiting[] {
   const { self } = view
-  const createWait = (hostId: HostId, reason: string): Waiting => {
-    return { name: getNodeName(record, hostId), hostId, for: reason }
+  const createWait = (hostId: HostId, text: WaitText): Waiting => {
+    return { name: getNodeName(record, hostId), hostId, ...text }
   }
   const differing = ring.peers.filter((peer) => peer.present && peer.digest !== digest)
   const others = differing.filter(({ hostId }) => findRingMember(record, hostId) !== undefined)
   const behind = others.filter(({ epoch }) => epoch <= record.epoch)
   const newest = Math.max(record.epoch, ...others.map(({ epoch }) => epoch))
-  const quorumReason = `waits for a quorum of the ring voters at epoch ${record.epoch}`
+  const quorumReason = toAwaitedEvent(`a quorum of the ring voters at epoch ${record.epoch}`)
   const blocked = listBlockedChanges(view, ring)
   const awaitingNoNode = blocked.filter(({ missing }) => missing.length === 0)
   return [
-    ...behind.map(({ hostId }) => createWait(hostId, `to apply epoch ${record.epoch}`)),
-    ...(newest > record.epoch ? [createWait(self, `to apply epoch ${newest}`)] : []),
+    ...behind.map(({ hostId }) =>
+      createWait(hostId, toAwaitedAction(`apply epoch ${record.epoch}`)),
+    ),
+    ...(newest > record.epoch ? [createWait(self, toAwaitedAction(`apply epoch ${newest}`))] : []),
     ...(ring.frozen ? [createWait(self, quorumReason)] : []),
-    ...blocked.flatMap(({ why, missing }) => missing.map((hostId) => createWait(hostId, why))),
+    ...blocked.flatMap(({ why, waitsFor, missing }) =>
+      missing.map((hostId) =>
+        createWait(hostId, waitsFor === undefined ? { for: why } : toAwaitedEvent(waitsFor)),
+      ),
+    ),
     ...[...groupBy(awaitingNoNode, ({ why }) => why)].map(([why, changes]) =>
-      createWait(self, `waits for ${describeChanges(changes, ring, record)}: ${why}`),
+      createWait(self, toAwaitedEvent(`${describeChanges(changes, ring, record)}: ${why}`)),
     ),
   ]
 }
@@ -66,7 +84,7 @@ export function listRingWaits(
 /** Lists the members that this agent is still searching for. */
 export function listUnknownMembers(view: GossipView, record: RingRecord): Waiting[] {
   return [...findUnknownMembers(record, view)].map((hostId) => {
-    return { name: getNodeName(record, hostId), hostId, for: 'to respond' }
+    return { name: getNodeName(record, hostId), hostId, ...toAwaitedAction('respond') }
   })
 }
 
@@ -105,7 +123,7 @@ export function listJoiningNodes(view: GossipView, ring: RingView): Waiting[] {
   return members
     .filter(({ hostId, liveness }) => liveness !== 'down' && isJoining(hostId))
     .filter((member) => record === undefined || !isStandby(member, record))
-    .map(({ name, hostId }) => ({ name, hostId, for: 'to join the ring' }))
+    .map(({ name, hostId }) => ({ name, hostId, ...toAwaitedAction('join the ring') }))
 }
 
 /**
@@ -125,7 +143,7 @@ export function listChangesInFlight(
     return {
       name: getNodeName(record, self),
       hostId: self,
-      for: `waits for a vote on the ${toNounPhrase(change)}`,
+      ...toAwaitedEvent(`a vote on the ${toNounPhrase(change)}`),
     }
   })
 }

@@ -4,14 +4,17 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import type { Command } from 'commander'
-import {
-  findApiFlag,
-  renderReceivedAdvice,
-  createCommandStyle,
-} from '../../src/cli/client/command-style.js'
+import { findApiFlag, createCommandStyle } from '../../src/cli/client/command-style.js'
 import { liveSettings } from '../../src/agent/configuration/live-settings.js'
 import { apiOption } from '../../src/cli/query-options.js'
-import { createAdvice, formatSteps, toApiStep } from '../../src/base/advice.js'
+import { createAdvice, toApiStep } from '../../src/base/advice.js'
+import {
+  command as advise,
+  msg,
+  remoteCommand,
+  renderMessage,
+  type MessageText,
+} from '../../src/base/message.js'
 import { resolveTargetUrl } from '../../src/cli/client/target.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { runCli } from '../../src/cli/run.js'
@@ -25,10 +28,11 @@ import {
   withServer,
 } from './fake-context.js'
 import { HEALTHY_DOCTOR, IDLE_MOVES } from './idle-responses.js'
+import { getAdviceMessage } from '../../src/client/received-advice.js'
 
 const program = buildProgram(new FakeContext())
-const renderAdvice = (text: string, api?: string): string =>
-  renderReceivedAdvice(text, createCommandStyle(program, api))
+const renderAdvice = (text: MessageText, api?: string): string =>
+  renderMessage(text, createCommandStyle(program, api))
 
 /** Lists all leaf commands, each with whether it accepts `--api`. */
 function listLeafCommands(
@@ -46,7 +50,7 @@ function listLeafCommands(
 test.each(listLeafCommands(program))(
   'advice for murmur %s gets --api only if the command contacts an agent (%s)',
   (name, takesApiFlag) => {
-    expect(renderAdvice(`Run \`murmur ${name}\`.`, '10.0.0.1:7980').includes('--api')).toBe(
+    expect(renderAdvice(advise(name), '10.0.0.1:7980').includes('--api')).toBe(
       takesApiFlag && name !== 'agent',
     )
   },
@@ -66,7 +70,7 @@ test.each([
   ['lock a -- true', false],
   ['command-of-a-newer-version', true],
 ])('advice for murmur %s gets --api: %s', (line, getsApiFlag) => {
-  expect(renderAdvice(`\`murmur ${line}\``, 'n1')).toBe(
+  expect(renderAdvice(advise(line), 'n1')).toBe(
     `\`murmur ${line}${getsApiFlag ? ' --api n1' : ''}\``,
   )
 })
@@ -76,7 +80,7 @@ test("a new command's declaration alone decides whether advice for it gets --api
   const style = createCommandStyle(extended, 'n1')
   extended.command('offline')
   extended.command('online').addOption(apiOption())
-  expect(renderReceivedAdvice('`murmur offline`, `murmur online`', style)).toBe(
+  expect(renderMessage(msg`${advise('offline')}, ${advise('online')}`, style)).toBe(
     '`murmur offline`, `murmur online --api n1`',
   )
 })
@@ -87,10 +91,10 @@ test('commands meant for another host get no --api', () => {
     { do: 'run', argv: ['murmur', 'doctor'], on: 'n3' },
     { do: 'restart', node: 'n3' },
     { do: 'reconnect', nodes: ['n3'] },
-    'Restart it once `murmur drain --check` on its host says that it may stop',
-    'See `murmur moves`',
+    msg`Restart it once ${remoteCommand('drain --check')} on its host says that it may stop`,
+    msg`See ${advise('moves')}`,
   )
-  const text = renderAdvice(formatSteps(steps), 'n1')
+  const text = renderAdvice(getAdviceMessage({ steps: steps.map(toApiStep) }), 'n1')
   expect(text.match(/`[^`]*`/g)).toEqual([
     '`murmur remove n3 --api n1`',
     '`murmur doctor`',
@@ -101,16 +105,10 @@ test('commands meant for another host get no --api', () => {
   ])
 })
 
-test("commands that already have --api, or need the keyring's host, are unchanged", () => {
-  for (const text of [
-    'with the CODE that `murmur cluster join-token` shows on another host.',
-    'Start it again: `murmur cluster join-token` shows the CODE on another host.',
-    'It needs a new one: `murmur cluster join-token` shows it on those hosts.',
-    'Run `murmur status --api n2`.',
-    'See `murmur --help`.',
-  ])
-    expect(renderAdvice(text, 'n1')).toBe(text)
-  expect(renderAdvice('Run `murmur remove n3`: data is lost.', undefined)).not.toContain('--api')
+test('a command that already has --api, and text that only looks like a command, are unchanged', () => {
+  for (const text of [advise('status --api n2'), advise('--help'), 'A user wrote `murmur ring`.'])
+    expect(renderAdvice(text, 'n1')).toBe(String(text))
+  expect(renderAdvice(advise('remove n3'), undefined)).not.toContain('--api')
 })
 
 test('the --api value is extracted from the arguments, ignoring those after --', () => {
@@ -126,7 +124,7 @@ test('an empty --api falls back to MURMUR_API', () => {
   const context = new FakeContext()
   context.env = { MURMUR_API: '10.0.0.1:7980' }
   expect(resolveTargetUrl('', context)).toBe('http://10.0.0.1:7980')
-  expect(renderAdvice('See `murmur moves`.', '')).toBe('See `murmur moves`.')
+  expect(renderAdvice(msg`See ${advise('moves')}.`, '')).toBe('See `murmur moves`.')
 })
 
 describe('--api in command output', () => {
@@ -136,7 +134,12 @@ describe('--api in command output', () => {
   )
   const adviceFields = { next: advice.next, steps: advice.steps.map(toApiStep) }
   const finding = { code: 'node.down', grave: false, what: 'n3 is down', ...adviceFields }
-  const event = { time: '2026-03-01T12:00:00Z', event: 'command.refused', reason: advice.next }
+  const event = {
+    time: '2026-03-01T12:00:00Z',
+    event: 'command.refused',
+    reason: advice.next,
+    steps: adviceFields.steps,
+  }
   const userText = 'see `murmur ring`'
   const changed = { ...event, event: 'ring.changed', reason: undefined, why: [userText] }
   const holder = { name: 'n1', hostId: makeHostId('1') }

@@ -112,10 +112,20 @@ describe('the status summary line', () => {
     const status = clusterStatus([nodeStatus(1), nodeStatus(2, { liveness: 'suspect' })], {
       settled: false,
       waitingFor: [
-        { name: 'n2', hostId: makeHostId('2'), for: 'to refute a suspicion' },
-        { name: 'n4', hostId: makeHostId('4'), for: 'to agree on the list of members' },
-        { name: 'n3', hostId: makeHostId('3'), for: 'to agree on the list of members' },
-        { name: 'n5', hostId: makeHostId('5'), for: 'waits for n5 to copy its ranges' },
+        { name: 'n2', hostId: makeHostId('2'), for: 'to refute a suspicion', isAction: true },
+        {
+          name: 'n4',
+          hostId: makeHostId('4'),
+          for: 'to agree on the list of members',
+          isAction: true,
+        },
+        {
+          name: 'n3',
+          hostId: makeHostId('3'),
+          for: 'to agree on the list of members',
+          isAction: true,
+        },
+        { name: 'n5', hostId: makeHostId('5'), for: 'waits', awaited: 'n5 to copy its ranges' },
       ],
     })
     expect(formatStatusSummary(status)).toBe(

@@ -18,7 +18,7 @@ test.each([
     const tracker = new ChangeTracker({ epoch: 1, moves: [], intents: [] })
     tracker.add({ kind: 'leave', node: 'any' }, ['own'])
     for (const [id, what] of Object.entries({ own, later })) {
-      const intents = [{ id, what, hostIds: [], stamp: STAMP, why: '' }]
+      const intents = [{ id, what, hostIds: what.match(/n\d+/g) ?? [], stamp: STAMP, why: '' }]
       tracker.handlePoll({ ...IDLE_MOVES, intents })
     }
     const decided = [{ id: 'later', outcome: 'done' as const, why: null }]

@@ -97,8 +97,9 @@ export function createMemberWithFinding(
   name: string,
   code: FindingCode = 'rows.refused',
   what = 'rows are refused',
+  evidence: object = {},
 ): MemberView {
-  const finding = { code, grave: true, what, next: '' } as const
+  const finding = { code, grave: true, what, next: '', evidence } as const
   const value = assertDefined(encodeFindings([finding]), 'a metadata value')
   return createMember(name, { facts: [{ key: FINDINGS_METADATA_KEY, value, version: 1 }] })
 }

@@ -26,7 +26,9 @@ test('the status of a node with an outdated epoch waits for that node, not for i
     undefined,
     createRingView(fourNodeRing, { peers: ahead }),
   )
-  expect(waitingFor).toEqual([{ name: 'n1', hostId: hostIdFor('n1'), for: 'to apply epoch 5' }])
+  expect(waitingFor).toEqual([
+    { name: 'n1', hostId: hostIdFor('n1'), for: 'to apply epoch 5', isAction: true },
+  ])
 })
 
 test('the ring status lists nodes by host ID, including nodes not seen in gossip', () => {

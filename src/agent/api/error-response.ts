@@ -3,7 +3,13 @@
  * next step. Messages may quote the rejected input, so they are redacted and truncated.
  */
 import { manualStep, formatSteps, toApiStep, type AdvisedStep } from '../../base/advice.js'
-import { command, msg, StructuredMessage, type MessageText } from '../../base/message.js'
+import {
+  command,
+  msg,
+  StructuredMessage,
+  type MessageText,
+  type MessagePart,
+} from '../../base/message.js'
 import { redactSecrets } from '../../base/secrets.js'
 import { HttpResponse } from './http-response.js'
 
@@ -18,6 +24,8 @@ export interface ErrorBody {
   readonly error: {
     readonly code: string
     readonly message: string
+    /** `message` with its commands and settings as values, if it has any. */
+    readonly messageParts?: readonly MessagePart[]
     readonly next: string
     /** `next` in structured form, if available. */
     readonly steps?: readonly AdvisedStep[]
@@ -31,7 +39,9 @@ export function createErrorBody(
   message: MessageText,
   next: MessageText | readonly AdvisedStep[],
 ): ErrorBody {
-  const base = { code, message: truncateMessage(String(message)) }
+  const shown = truncateMessage(String(message))
+  const { parts } = shown === String(message) ? manualStep(message) : {}
+  const base = { code, message: shown, ...(parts && { messageParts: parts }) }
   if (typeof next === 'string') return { error: { ...base, next: truncateMessage(next) } }
   if (next instanceof StructuredMessage) {
     const text = truncateMessage(next.text)

@@ -205,7 +205,7 @@ function watchRing(
     return errorResponse(400, 'watch.malformed', message, 'Set ?from= to a non-negative integer.')
   }
   if (sources.ring().history.length === 0)
-    return noRingResponse('it has no ring history to watch', sources.notInRingFinding()?.next)
+    return noRingResponse('it has no ring history to watch', sources.notInRingFinding()?.steps)
   const oldest = records.serve(routeRequest.response, after, mayRead)
   if (oldest === undefined) return ALREADY_SENT
   const message = `This agent's ring history has been trimmed and now starts at epoch ${oldest}.`

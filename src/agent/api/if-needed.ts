@@ -137,7 +137,7 @@ function withHint(
   if (!v.is(Rejection, body) || !isRepeated(change, sources)) return response
   const message = msg`${body.error.message} To accept what is already done or in progress, add
     ${setting('ifNeeded')} (ifNeeded in the API).`.text
-  return new HttpResponse(status, { error: { ...body.error, message } })
+  return new HttpResponse(status, { error: { ...body.error, message, messageParts: undefined } })
 }
 
 function isRepeated(body: RepeatableBody | BootstrapBody, sources: ApiSources): boolean {

@@ -4,10 +4,12 @@
  * A command's own declaration decides whether it takes the flag.
  */
 import type { Command } from 'commander'
-import { parseLegacyMessage } from '../../base/legacy-text.js'
+import * as v from 'valibot'
 import { formatCommandLine, renderMessage, type MessageStyle } from '../../base/message.js'
 import type { CommandContext } from '../command-context.js'
 import { acceptsApiFlag, findCommand } from './command-lookup.js'
+import { getAdviceMessage } from '../../client/received-advice.js'
+import { steps } from '../../client/common-schemas.js'
 
 /**
  * Adds `--api` to each command that would contact an agent.
@@ -51,20 +53,16 @@ function onlyPrintsHelp(command: Command, words: readonly string[]): boolean {
   )
 }
 
-/** Renders advice that an agent sent as a plain string. */
-export function renderReceivedAdvice(text: string, style: MessageStyle | undefined): string {
-  return renderMessage(parseLegacyMessage(text), style)
-}
-
-/** Renders the advice in an event. Its other fields may quote users, and stay as they are. */
+/** Renders the steps that an event's `reason` repeats. Its other fields may quote users, and stay as they are. */
 export function renderEventAdvice<Event extends Readonly<Record<string, unknown>>>(
   event: Event,
   style: MessageStyle | undefined,
 ): Event {
   const { reason } = event
-  return typeof reason === 'string'
-    ? { ...event, reason: renderReceivedAdvice(reason, style) }
-    : event
+  const received = v.safeParse(steps, event['steps'])
+  if (typeof reason !== 'string' || !received.success) return event
+  const advice = getAdviceMessage({ steps: received.output })
+  return { ...event, reason: reason.replace(advice.text, () => renderMessage(advice, style)) }
 }
 
 /** Returns the context with the style for this invocation on both outputs. */

@@ -3,7 +3,6 @@
  * browser.
  */
 import { groupBy } from '../../base/group-by.js'
-import { findAwaited } from '../../base/legacy-text.js'
 import { compareNatural } from '../../base/natural-order.js'
 import type { ClusterStatus } from '../../reports/status.js'
 
@@ -22,8 +21,7 @@ export function formatNameList(names: readonly string[]): string {
 export function formatWaitReasons(waitingFor: ClusterStatus['waitingFor']): string[] {
   return [...groupBy(waitingFor, (wait) => wait.for)].map(([reason, waits]) => {
     const names = formatNameList(waits.map((wait) => wait.name))
-    if (reason.startsWith('to ')) return `${names} ${reason}`
-    // The reason for a blocked ring change is a sentence that already names its nodes.
-    return findAwaited(reason) ?? `${names} (${reason})`
+    const [{ isAction, awaited } = {}] = waits
+    return awaited ?? (isAction ? `${names} ${reason}` : `${names} (${reason})`)
   })
 }

@@ -1,5 +1,6 @@
 /** Why a request or a range movement has to wait. These reasons are never stored in a record. */
 import { describeMovement, type MoveValues } from '../record/reason-text.js'
+import type { PlanReason } from '../record/reason.js'
 import type { MonotonicMillis } from '../../base/machine.js'
 import { formatList } from '../../base/format-list.js'
 
@@ -18,6 +19,7 @@ export type WaitReason = Readonly<
   | { code: 'wait.already-replacing'; node: string; id: string }
   | { code: 'wait.no-voter-candidates' }
   | { code: 'wait.lock-handover' }
+  | { code: 'wait.majority' }
   | { code: 'wait.epoch'; nodes: readonly string[]; epoch: number }
   | { code: 'wait.streaming'; nodes: readonly string[] }
   | { code: 'wait.lock-state'; nodes: readonly string[] }
@@ -57,13 +59,12 @@ export function describeWait(reason: WaitReason): string {
       return 'no other member can become a voter'
     case 'wait.lock-handover':
       return 'the lock voters are changing'
-    // Released CLIs group these three texts by their first two words.
+    // Released CLIs group these texts by their first two words.
     case 'wait.epoch':
-      return `waits for ${reason.nodes.join(', ')} to apply epoch ${reason.epoch}`
     case 'wait.streaming':
-      return `waits for ${reason.nodes.join(', ')} to finish streaming`
     case 'wait.lock-state':
-      return `waits for ${reason.nodes.join(', ')} to receive the lock state`
+    case 'wait.majority':
+      return `waits for ${describeAwaited(reason) ?? ''}`
     case 'wait.nodes-down':
       return `the change needs ${formatList(reason.nodes)}, which ${conjugateBe(reason.nodes)} down`
     case 'wait.unusable-disks':
@@ -76,6 +77,22 @@ export function describeWait(reason: WaitReason): string {
       const state = reason.areDown ? `${conjugateBe(reason.nodes)} down` : 'cannot vote'
       return `${formatList(reason.nodes)} ${state}, so the ring voters would have no quorum afterwards`
     }
+  }
+}
+
+/** Returns what must happen, if the reason is a wait for other nodes, and no state that blocks. */
+export function describeAwaited(reason: WaitReason | PlanReason | undefined): string | undefined {
+  switch (reason?.code) {
+    case 'wait.epoch':
+      return `${reason.nodes.join(', ')} to apply epoch ${reason.epoch}`
+    case 'wait.streaming':
+      return `${reason.nodes.join(', ')} to finish streaming`
+    case 'wait.lock-state':
+      return `${reason.nodes.join(', ')} to receive the lock state`
+    case 'wait.majority':
+      return 'a majority of the voters'
+    default:
+      return undefined
   }
 }
 

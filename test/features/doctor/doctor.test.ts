@@ -271,6 +271,7 @@ test.each<DoctorCase>([
         'n1',
         'key.unknown',
         '10.0.0.9:7946 has another key 1 than this node',
+        { peers: [{ address: '10.0.0.9:7946' }] },
       ),
     ),
     ringView: createRingView(bootstrapRing('n1')),
@@ -664,7 +665,9 @@ test('key.unknown is listed before the quorum loss that it causes', () => {
 test('agents with the loopback key are not told to copy a keyring, which they lack', () => {
   const [n2, ...others] = ['n2', 'n3', 'n4'].map((name) => createMember(name, { liveness: 'down' }))
   const peer = assertDefined(n2, 'n2')
-  const n1 = createMemberWithFinding('n1', 'key.unknown', `${peer.address} has another key`)
+  const n1 = createMemberWithFinding('n1', 'key.unknown', 'another key', {
+    peers: [{ address: peer.address }],
+  })
   const key = { ...ACCEPT_ENCRYPTION_METADATA, value: encodeUtf8('require 0:aaaa') }
   const view = createGossipView({ ...n1, facts: [...n1.facts, key] }, peer, ...others)
   const found = diagnose(view, createRingView(fourNodeRing), NOW)

@@ -21,7 +21,7 @@ export class FakeVoters implements LockHost {
   /** If set, no lock is granted, for this reason. */
   obstacle: AcquireWaitReason | undefined
   /** If set, the reason why the agent cannot join an existing ring. */
-  joinProblem: { readonly what: string; readonly next: string } | undefined
+  joinProblem: ReturnType<LockHost['explainNotJoined']> | undefined
   onEvent: (event: LockEvent) => void = () => undefined
   private token = 0
   /** The request IDs for each lock, with the holder first. */

@@ -7,6 +7,7 @@ import { AgentLocks } from '../../../src/features/locks/agent/locks.js'
 import { until } from '../../harness/until.js'
 import { FakeVoters, fakeHolder } from './fake-voters.js'
 import { advanceUntil, advanceUntilSettled, withFakeTimers } from '../../harness/fake-timers.js'
+import { manualStep } from '../../../src/base/advice.js'
 
 let voters = new FakeVoters()
 let locks = new AgentLocks(voters)
@@ -133,7 +134,10 @@ test('without a ring, the error advises bootstrapping one', async () => {
 test('if a ring exists but cannot be joined, the error does not advise bootstrapping', async () => {
   voters.obstacle = 'ring'
   const next = 'Start n2 again.'
-  voters.joinProblem = { what: 'n1 has a ring, and this agent cannot join it', next }
+  voters.joinProblem = {
+    what: 'n1 has a ring, and this agent cannot join it',
+    steps: [manualStep(next)],
+  }
   const message = expect.stringContaining('n1 has a ring, and this agent cannot join it')
   const expected = { code: 'lock.ring', message, next }
   expect(await getRejection(locks.lock('a', { wait: 0 }))).toMatchObject(expected)

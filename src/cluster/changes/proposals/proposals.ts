@@ -26,6 +26,7 @@ import { canImproveVoters } from '../../plan/plan.js'
 import { getPlan, withDownMembers, type PlannerInputs } from '../../plan/plan.js'
 import type { BlockedChange } from '../../plan/planner-result.js'
 import { createCommandStep } from '../../plan/step.js'
+import { describeWait } from '../../plan/wait-reasons.js'
 import { BASE_FEATURE_LEVEL } from '../../record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../record/record-codec.js'
 import { describeReasons } from '../../record/record-reasons.js'
@@ -572,7 +573,8 @@ function addQuorumWaits(
   proposable: readonly ChangeRequest[],
   blocked: readonly BlockedChange[],
 ): readonly BlockedChange[] {
-  const why = 'waits for a majority of the voters'
-  const waiting = withoutBlocked(proposable, blocked).map(({ id }) => ({ id, why, missing: [] }))
+  const reason = { code: 'wait.majority' } as const
+  const wait = { why: describeWait(reason), reason, missing: [] }
+  const waiting = withoutBlocked(proposable, blocked).map(({ id }) => ({ id, ...wait }))
   return [...blocked, ...waiting]
 }

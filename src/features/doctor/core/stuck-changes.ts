@@ -63,13 +63,19 @@ export function checkBlockedChanges(
 ): Finding[] {
   const { ring, record } = assessment
   return stuck.map((blocked) => {
-    const { id, why, awaited } = blocked
+    const { id, why, waitsFor, awaited } = blocked
     const move = record.moves.find((other) => other.id === id)
     const request = ring.pendingRequests.find((other) => other.id === id)
     const change = { blocked, move, request }
     return createFinding(
       move ? 'movement.waits' : 'intent.waits',
-      { id, change: formatStuckChange(change, record), reason: why, waitingFor: awaited },
+      {
+        id,
+        change: formatStuckChange(change, record),
+        reason: why,
+        ...(waitsFor !== undefined && { waitsFor }),
+        waitingFor: awaited,
+      },
       adviseOnStuckChange(change, current, assessment),
     )
   })

@@ -5,9 +5,10 @@ import { followAgent } from '../../../cli/client/follow.js'
 import type { LocalAgent } from '../../../cli/client/local-cluster-state.js'
 import { parseDisplayEvent } from '../../../cli/layout/event-text.js'
 import { buildHttpRequest } from '../../../client/route-types.js'
+import { steps } from '../../../client/common-schemas.js'
 
 const joinEventSchema = v.variant('event', [
-  v.object({ event: v.literal('ring.refused'), reason: v.string() }),
+  v.object({ event: v.literal('ring.refused'), reason: v.string(), steps }),
   v.object({ event: v.literal('ring.changed'), epoch: v.number(), why: v.array(v.string()) }),
   v.object({
     event: v.literal('ring.streamed'),

@@ -41,7 +41,8 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
         return new HttpResponse(204)
       } catch (error) {
         if (!(error instanceof OperatorError)) throw error
-        const { code, message, next } = error
+        const { code, unrendered } = error
+        const { message, next } = unrendered
         return errorResponse(code === 'services.full' ? 413 : 400, code, message, next)
       }
     },
