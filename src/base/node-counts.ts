@@ -12,10 +12,11 @@ interface CountedNode {
   readonly liveness: Liveness
   readonly state: NodeState
   readonly unknown?: boolean | undefined
+  readonly applicationHost?: boolean | undefined
 }
 
 /**
- * An unknown node is in no count.
+ * An unknown node is in no count, nor is an application host.
  * @param getLiveness by default, that of the node's agent
  */
 export function countNodes<Node extends CountedNode>(
@@ -26,7 +27,7 @@ export function countNodes<Node extends CountedNode>(
   const counts = { up: 0, suspect: 0, down: 0, gone: 0 }
   for (const node of nodes) {
     const group = node.state === 'left' ? 'gone' : getLiveness(node)
-    if (group !== 'unknown') counts[group]++
+    if (group !== 'unknown' && !node.applicationHost) counts[group]++
   }
   return counts
 }

@@ -21,6 +21,8 @@ import { checkSecurityFiles } from '../compose/security-files.js'
 import { findStartProblems } from '../compose/start-problems.js'
 import { msg } from '../base/message.js'
 import { joinAddress } from '../base/address.js'
+import { entersRing, type MemberRole } from '../gossip/role.js'
+import { getConfiguredRole } from '../node/configured-role.js'
 
 /**
  * Shown if the agent would choose its ports and data directory automatically (see
@@ -34,6 +36,7 @@ const UNREAD_TOKEN_NOTE = 'The seeds and the cluster name from the join token ar
 
 /** The output of `--check --json`. The keys are a public interface. */
 interface AgentSummary extends Pick<Configuration, 'name' | 'cluster' | 'dc' | 'rack' | 'tokens'> {
+  readonly role: MemberRole
   /** The numeric address at which the agent listens for other agents. */
   readonly bind: string
   readonly advertise: string
@@ -57,7 +60,9 @@ export async function checkAgent(
   const notes = [...warnings, ...(usesDefaultBind(initial) ? [AUTO_PORTS_NOTE] : [])]
   const configuration = await withJoinToken(initial)
   await checkSecurityFiles(initial)
-  const { name, cluster, dc, rack, tokens, bind, seeds, config, dataDir } = configuration
+  const { name, cluster, dc, rack, bind, seeds, config } = configuration
+  const role = getConfiguredRole(configuration)
+  const tokens = entersRing({ role }) ? configuration.tokens : 0
   const [host, port] = splitValidAddress(bind)
   const numeric = await resolveHost(host, 'bind')
   const bound = { host: numeric, port, version: getIpVersion(numeric) }
@@ -77,6 +82,7 @@ export async function checkAgent(
     dc,
     rack,
     tokens,
+    role,
     bind: joinAddress(numeric, port),
     advertise: address,
     api: formatApiAddress(configuration),
@@ -86,7 +92,10 @@ export async function checkAgent(
   const rows: (readonly [string, string])[] = [
     ['name', summary.name],
     ['cluster', cluster],
-    ['location', `${dc}, ${rack}, ${tokens} tokens`],
+    [
+      'location',
+      `${dc}, ${rack}, ${entersRing({ role }) ? `${tokens} tokens` : 'application host'}`,
+    ],
     ['listens at', `${summary.bind}, UDP and TCP`],
     ['advertises', internal === undefined ? address : `${address}, and ${internal} within ${dc}`],
     ['API', summary.api ?? 'none'],
@@ -98,7 +107,7 @@ export async function checkAgent(
       (text, i) => [i === 0 ? 'services' : '', escapeText(text)] as const,
     ),
     ['configuration', config === '' ? 'no file' : resolve(config)],
-    ['data', `${resolve(dataDir)}, ${await describeDataDirOwner(dataDir)}`],
+    ['data', await describeDataDir(configuration)],
   ]
   const lines = [
     formatVerdict(configuration, problems),
@@ -169,8 +178,9 @@ async function describeSeed(seed: string, resolver: Resolver): Promise<string> {
   }
 }
 
-async function describeDataDirOwner(dataDir: string): Promise<string> {
+async function describeDataDir({ dataDir, ephemeral }: Configuration): Promise<string> {
+  if (ephemeral) return `${resolve(dataDir)}, for keys only`
   const manifest = await readNodeManifest(dataDir)
-  if (manifest === undefined) return 'new node'
-  return `node ${manifest.hostId} of cluster ${manifest.cluster}`
+  const owner = manifest ? `node ${manifest.hostId} of cluster ${manifest.cluster}` : 'new node'
+  return `${resolve(dataDir)}, ${owner}`
 }

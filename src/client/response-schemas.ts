@@ -85,6 +85,11 @@ const nodeServices = described(
   "The node's service instances.",
 )
 
+const tags = described(
+  v.optional(dictionary(v.string(), v.string())),
+  'Node metadata whose keys start with `tag.`.',
+)
+
 const node = v.looseObject({
   ...locatedNodeFields,
   liveness,
@@ -96,6 +101,10 @@ const node = v.looseObject({
   standby: described(
     v.optional(v.literal(true)),
     'Set for a standby agent. `state` is then `joining`.',
+  ),
+  applicationHost: described(
+    v.optional(v.literal(true)),
+    'Set if an application host describes itself. It never joins the ring.',
   ),
   ...incarnationFields,
   phi,
@@ -128,10 +137,7 @@ const node = v.looseObject({
     v.nullish(v.number()),
     'The `ownership` that a perfect balance would give the node. Null without a ring.',
   ),
-  tags: described(
-    v.optional(dictionary(v.string(), v.string())),
-    'Node metadata whose keys start with `tag.`.',
-  ),
+  tags,
   services: nodeServices,
   store,
   build: described(v.nullish(build), "The node's software, or null if it is unknown."),
@@ -174,6 +180,10 @@ const status = v.looseObject({
       'outside the ring.',
   ),
   nodes: described(v.array(node), 'The nodes of the cluster.'),
+  applicationHosts: described(
+    v.optional(v.array(v.looseObject({ ...identityFields, tags }))),
+    'The [application hosts](services.md#add-application-hosts) that run, if there are any.',
+  ),
   ownershipBasis: described(
     v.optional(ownershipBasis),
     'The replication that `ownership` assumes.',
@@ -413,7 +423,7 @@ const info = v.looseObject({
       down: described(count, 'Members that are down.'),
     }),
     'How many members have each liveness. The counts cover the nodes that have not left, ' +
-      'and the gossip-only members.',
+      'and the gossip-only members, but no application hosts.',
   ),
   keyring: described(
     v.optional(v.nullable(v.string()), null),

@@ -1,6 +1,6 @@
 /** How an agent treats the members in its view that never enter a ring. See `role.ts`. */
 import type { GossipView, MemberView } from './view.js'
-import { entersRing, isExpectedBack } from './role.js'
+import { entersRing, isApplicationHost, isExpectedBack } from './role.js'
 
 /** Returns the view without gossip-only members, which never take part in the ring. */
 export function withoutGossipOnly<View extends Pick<GossipView, 'members'>>(view: View): View {
@@ -15,5 +15,5 @@ export function isFailedGossipOnly(member: Pick<MemberView, 'role' | 'liveness'>
 
 /** Whether the view is that of an application host. */
 export function isOnApplicationHost({ members }: Pick<GossipView, 'members'>): boolean {
-  return members.some((member) => member.self && member.role === 'application-host')
+  return members.some((member) => member.self && isApplicationHost(member))
 }

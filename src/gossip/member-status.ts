@@ -33,11 +33,14 @@ export interface NodeIdentifiers extends Partial<Pick<MemberView, 'address' | 'g
   readonly name: string
   /** A ring member that stopped gracefully has left gossip, but is still part of the cluster. */
   readonly isRingMember?: boolean
+  /** Whether it is down and never returns under its host ID, like a dead application host. */
+  readonly isPastInstance?: boolean
 }
 
 /**
  * Returns the nodes that a user may mean by a host ID, a name, or an address with or without its
- * port. Only host IDs are unique. Nodes that have left the cluster match only if no other does.
+ * port. Only host IDs are unique. Nodes that have left the cluster, and past instances, match
+ * only if no other does.
  */
 export function findMatchingNodes<N extends NodeIdentifiers>(
   nodes: readonly N[],
@@ -51,6 +54,9 @@ export function findMatchingNodes<N extends NodeIdentifiers>(
   const isNamedAfterHost =
     splitAddress(reference) === undefined && nodes.some((node) => hasName(node) && hasAddress(node))
   const matches = nodes.filter((node) => hasName(node) || (!isNamedAfterHost && hasAddress(node)))
-  const current = matches.filter(({ gone = null, isRingMember }) => gone === null || isRingMember)
+  const current = matches.filter(
+    ({ gone = null, isRingMember, isPastInstance }) =>
+      (gone === null && !isPastInstance) || isRingMember,
+  )
   return current.length > 0 ? current : matches
 }

@@ -57,3 +57,8 @@ export function isExpectedBack({ role }: HasRole): boolean {
 export function isReliedOn({ role }: HasRole): boolean {
   return TRAITS[role].isReliedOn
 }
+
+/** For the reports that name this role to an operator. A rule asks for a trait instead. */
+export function isApplicationHost({ role }: HasRole): boolean {
+  return role === 'application-host'
+}

@@ -6,7 +6,7 @@ import type { StoreStatus } from '../base/store-status.js'
 import { withoutGossipOnly } from '../gossip/gossip-only.js'
 import type { HostId, Identity } from '../gossip/identity.js'
 import type { GossipView, Liveness, MemberView } from '../gossip/view.js'
-import { isReliedOn } from '../gossip/role.js'
+import { isApplicationHost } from '../gossip/role.js'
 import { tokenCountToWeight } from '../ring/weight.js'
 import { getMemberLoad } from '../cluster/changes/wire/load-metadata.js'
 import { getLastKnownAddress, lookUpInView } from '../cluster/record/member-address.js'
@@ -42,6 +42,8 @@ export interface NodeDescription {
   readonly state: NodeState
   /** Set for a standby agent. `state` is then `joining`. */
   readonly standby?: true | undefined
+  /** Set if an application host describes itself. No table shows it, and no count includes it. */
+  readonly applicationHost?: true | undefined
   readonly generation: number
   readonly incarnation: number
   /** The node's phi, or null if this agent neither suspects nor monitors it. */
@@ -77,7 +79,7 @@ type BriefDescription = Omit<NodeDescription, 'services'>
 
 export interface ClusterDescription {
   readonly nodes: readonly BriefDescription[]
-  /** Counts the nodes, the gossip-only members, and those application hosts that are up. */
+  /** Counts the nodes and the gossip-only members. */
   readonly memberCounts: NodeCounts
 }
 
@@ -86,10 +88,14 @@ export function describeCluster(view: GossipView, ring: RingView): ClusterDescri
   const nodes = described.map(({ node }) => node)
   const hostIds = new Set(nodes.map(({ hostId }) => hostId))
   const gossipOnly = view.members
-    .filter(({ hostId }) => !hostIds.has(hostId))
-    .filter((member) => isReliedOn(member) || member.liveness === 'up')
+    .filter((member) => !hostIds.has(member.hostId) && !isApplicationHost(member))
     .map((member) => ({ liveness: member.liveness, state: getStateWithoutRing(member) }))
   return { nodes, memberCounts: countNodes([...nodes, ...gossipOnly]) }
+}
+
+/** Lists those that run. One that is down is not expected back. */
+export function listApplicationHosts({ members }: GossipView): MemberView[] {
+  return members.filter((member) => isApplicationHost(member) && member.liveness !== 'down')
 }
 
 export function describeQuorums(record: RingRecord, view: GossipView, ring: RingView): Quorums {
@@ -182,6 +188,7 @@ function createNodeStatus(member: StatusMember, record: RingRecord | undefined):
     liveness: member.liveness,
     state: computeNodeState(member, record, ringMember),
     ...(record && isStandby(member, record) && { standby: true }),
+    ...(isApplicationHost(member) && { applicationHost: true }),
     generation: member.generation,
     incarnation: member.incarnation,
     phi: member.phi,

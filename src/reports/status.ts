@@ -27,7 +27,11 @@ import {
   listReplications,
 } from '../cluster/plan/layout.js'
 import type { BalanceReport } from './balance.js'
-import { listNodeStatuses, type NodeDescription } from './cluster-description.js'
+import {
+  listApplicationHosts,
+  listNodeStatuses,
+  type NodeDescription,
+} from './cluster-description.js'
 import { resolveKnownRing, type KnownRing } from './known-ring.js'
 import type { RingView } from './ring-view.js'
 import { isYetToJoin } from './unknown-members.js'
@@ -82,6 +86,8 @@ export interface ClusterStatus {
   readonly settled: boolean
   readonly waitingFor: readonly Waiting[]
   readonly nodes: readonly NodeStatus[]
+  /** The application hosts that run. Absent if there are none. */
+  readonly applicationHosts?: readonly Pick<NodeStatus, 'hostId' | 'name' | 'tags'>[] | undefined
   /** The replication that each node's `ownership` assumes. */
   readonly ownershipBasis?: OwnershipBasis | undefined
   /**
@@ -124,6 +130,11 @@ export function createClusterStatus(
     keyspace,
     ring?.awaitsRecord,
   )
+  const applicationHosts = listApplicationHosts(gossipView).map(({ hostId, name, facts }) => ({
+    hostId,
+    name,
+    tags: decodeTags(facts),
+  }))
   return {
     cluster: view.cluster,
     clusterId: current === undefined ? null : (ring?.clusterId ?? null),
@@ -132,6 +143,7 @@ export function createClusterStatus(
     settled: waitingFor.length === 0,
     waitingFor,
     nodes,
+    ...(applicationHosts.length > 0 && { applicationHosts }),
     ownershipBasis,
     rebalanceThreshold,
   }

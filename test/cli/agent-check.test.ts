@@ -65,12 +65,19 @@ test.each([
     dc: 'east',
     rack: 'rack1',
     tokens: 16,
+    role: 'storing',
     bind: '127.0.0.1:7000',
     advertise: '127.0.0.1:7000',
     api,
     notes: [],
     problems: [],
   })
+})
+
+test('agent --check gives an application host its role, and no tokens', async () => {
+  const configuration = configurationOf({ standby: true, ephemeral: true, encryption: 'off' })
+  const { summary } = await checkAgent(configuration, [], resolver)
+  expect(summary).toMatchObject({ role: 'application-host', tokens: 0 })
 })
 
 test.each(['--json', '--strict'])('agent %s is a usage error without --check', async (flag) => {

@@ -2,6 +2,7 @@
 import type { WallMillis } from '../../base/machine.js'
 import { command, msg } from '../../base/message.js'
 import { getLastKnownAddress, lookUpInView } from '../../cluster/record/member-address.js'
+import { isFailedGossipOnly } from '../../gossip/gossip-only.js'
 import { findMatchingNodes, type NodeIdentifiers } from '../../gossip/member-status.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { MemberView } from '../../gossip/view.js'
@@ -19,6 +20,7 @@ export interface KnownNode extends Pick<
   /** Null if this agent has not seen the node since it started. */
   readonly since: WallMillis | null
   readonly isRingMember: boolean
+  readonly isPastInstance?: boolean
 }
 
 /**
@@ -37,13 +39,29 @@ export function listKnownNodes(sources: ApiSources): KnownNode[] {
       const address = getLastKnownAddress(member, lookUpInView(members))
       return { hostId, name, address, gone: null, liveness: 'down', since: null } as const
     })
-  return [...members, ...unseen].map((node) => ({ ...node, isRingMember: inRing.has(node.hostId) }))
+  return [...members, ...unseen].map((node) => ({
+    ...node,
+    isRingMember: inRing.has(node.hostId),
+    isPastInstance: 'role' in node && isFailedGossipOnly(node),
+  }))
 }
 
 /** Returns the single matching node, or an error response if none or several match. */
 export function resolveNode(reference: string, sources: ApiSources): KnownNode | HttpResponse {
   const matches = findMatchingNodes(listKnownNodes(sources), reference)
-  return selectOnlyMatch(matches, reference) ?? rejectUnknownNode(`Unknown node ${reference}.`)
+  return (
+    selectOnlyMatch(keepLatestInstance(matches), reference) ??
+    rejectUnknownNode(`Unknown node ${reference}.`)
+  )
+}
+
+/** If a name has only past instances, as after a crash loop, it means the last. */
+function keepLatestInstance(matches: readonly KnownNode[]): readonly KnownNode[] {
+  const [latest] = matches.toSorted((a, b) => (b.since ?? 0) - (a.since ?? 0))
+  const isPast = matches.every(
+    ({ isPastInstance, name }) => isPastInstance && name === latest?.name,
+  )
+  return latest !== undefined && isPast ? [latest] : matches
 }
 
 /**

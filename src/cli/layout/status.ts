@@ -39,6 +39,8 @@ export interface StatusOptions {
   readonly isEffectiveOwnership?: boolean
   /** Selects the nodes to list. The default is all nodes that have not left. */
   readonly filter?: ((node: NodeStatus) => boolean) | undefined
+  /** Selects the application hosts to name. The default is all. */
+  readonly hostFilter?: ((host: Pick<NodeStatus, 'tags'>) => boolean) | undefined
   /** Whether to add a column with each node's tags. */
   readonly showTags?: boolean
   /** A column with the version of each agent. */
@@ -66,7 +68,18 @@ export function formatStatus(status: ClusterStatus, options: StatusOptions = {})
 
 export function formatStatusTables(status: ClusterStatus, options: StatusOptions): string[] {
   const tables = formatDatacenterTables(status, options)
-  return tables.length === 0 && options.filter !== undefined ? ['No node matches.'] : tables
+  if (tables.length > 0 || options.filter === undefined) return tables
+  const isHostSelected = formatApplicationHosts(status, options).length > 0
+  return [isHostSelected ? 'Only application hosts match.' : 'No node matches.']
+}
+
+function formatApplicationHosts(
+  { applicationHosts = [] }: ClusterStatus,
+  { hostFilter = () => true }: StatusOptions,
+): string[] {
+  const names = applicationHosts.filter(hostFilter).map(({ name }) => name)
+  if (names.length === 0) return []
+  return [`Application hosts: ${names.length} (${formatNameList(names)})`]
 }
 
 /** The sentences below the tables. */
@@ -74,6 +87,7 @@ export function formatStatusFooter(status: ClusterStatus, options: StatusOptions
   return [
     ...formatOwnershipNote(status),
     ...formatBalanceNote(status),
+    ...formatApplicationHosts(status, options),
     formatStatusSummary(status, options),
   ]
 }
@@ -125,6 +139,7 @@ function formatDatacenterTables(status: ClusterStatus, options: StatusOptions): 
 export function selectNodes({ nodes }: ClusterStatus, options: StatusOptions): NodeStatus[] {
   const key = (node: NodeStatus): string => (options.showNames === true ? node.name : node.address)
   return nodes
+    .filter(({ applicationHost }) => !applicationHost)
     .filter(options.filter ?? ((node) => node.state !== 'left'))
     .sort((a, b) => compareNatural(key(a), key(b)) || compareNatural(a.hostId, b.hostId))
 }
@@ -283,6 +298,8 @@ function formatNodeGroup(
   label: string,
   isInGroup: (node: NodeStatus) => boolean,
 ): string[] {
-  const names = nodes.filter(isInGroup).map(({ name }) => name)
+  const names = nodes
+    .filter((node) => isInGroup(node) && !node.applicationHost)
+    .map(({ name }) => name)
   return names.length === 0 ? [] : [`${names.length} ${label} (${formatNameList(names)})`]
 }

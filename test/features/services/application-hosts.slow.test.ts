@@ -225,3 +225,45 @@ test('a host is unready while its members have another key, but not while they a
   await until(() => web.node.view(web.now()).members.some(({ liveness }) => liveness === 'down'))
   expect(await getReasons()).toEqual([])
 })
+
+test('no view takes a host for a member, and its name means the instance that runs', async () => {
+  const db = await agents.start('db', ['--new'])
+  await waitForMembers(db, 1)
+  const settings = { join: await db.joinToken(), bind: await freeAddress() }
+  const start = async () => {
+    const agent = await agents.start('web', ['--standby', '--ephemeral'], settings)
+    await agent.joined
+    return { agent, hostId: agent.node.view(agent.now()).self }
+  }
+  const waitForHosts = (...hostIds: string[]) =>
+    until(() => {
+      const { applicationHosts = [] } = db.node.status(db.now())
+      return applicationHosts.map(({ hostId }) => hostId).join() === hostIds.join()
+    })
+  const explain = () => callAgent(`http://${db.api}`, 'GET /v1/explain/:node', { node: 'web' })
+  const first = await start()
+  await waitForHosts(first.hostId)
+  await first.agent.stop('now')
+  await waitForHosts()
+  const { agent: web, hostId } = await start()
+  await waitForHosts(hostId)
+  expect(await explain()).toMatchObject({ hostId })
+  await runAt(web, 'tag', 'set', 'tier=web')
+
+  for (const agent of [db, web]) {
+    const metrics = await (await fetch(`http://${agent.api}/metrics`)).text()
+    expect(metrics.split('\n')).toEqual(
+      expect.arrayContaining(['murmur_members{liveness="up"} 1', 'murmur_application_hosts 1']),
+    )
+    expect((await runAt(agent, 'nodetool', 'status')).match(/^U[A-Z] /gm)).toEqual(['UN '])
+    const select = async (tag: string): Promise<unknown> =>
+      JSON.parse(await runAt(agent, 'status', '--json', '--tag', tag))
+    await until(async () => (await runAt(agent, 'status', '--json')).includes('"tier"'))
+    expect(await select('tier=web')).toMatchObject({ applicationHosts: [{ hostId }] })
+    expect(await select('tier=db')).toMatchObject({ applicationHosts: [] })
+  }
+
+  await web.stop('now')
+  await waitForHosts()
+  expect(await explain()).toMatchObject({ hostId })
+})

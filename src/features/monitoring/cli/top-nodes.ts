@@ -42,7 +42,7 @@ export interface NodeTableOptions {
 
 /** Returns the nodes that have not left the ring. */
 export function listPresentNodes({ nodes }: ClusterStatus): NodeStatus[] {
-  return nodes.filter(({ state }) => state !== 'left')
+  return nodes.filter(({ state, applicationHost }) => state !== 'left' && !applicationHost)
 }
 
 /**

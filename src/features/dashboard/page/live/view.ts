@@ -15,6 +15,7 @@ export type ViewNode = Status['nodes'][number]
 export interface DashboardView {
   /** Epoch milliseconds by the clock of the agent. */
   readonly time: number
+  /** Its `nodes` include no application host. */
   readonly status: Status
   readonly doctor: DoctorResponse
   readonly cluster: ClusterResponse
@@ -49,7 +50,7 @@ export async function fetchView(): Promise<DashboardView> {
   ])
   return {
     time: getAgentTime(),
-    status,
+    status: { ...status, nodes: status.nodes.filter(({ applicationHost }) => !applicationHost) },
     doctor,
     cluster,
     moves,

@@ -28,6 +28,13 @@ export function FiguresPanel({ view }: { readonly view: DashboardView }) {
         value={`${nodeCount.up} of ${nodeCount.of}`}
         caption={load === 0 ? '' : `${formatOptionalBytes(load)} on all replicas`}
       />
+      {status.applicationHosts && (
+        <Figure
+          title="Application hosts"
+          value={String(status.applicationHosts.length)}
+          caption="outside the ring"
+        />
+      )}
       {ranges && (
         <>
           <Figure

@@ -285,13 +285,9 @@ function NodeRow({ node, view, fullRatio, isUnsafeToStop, isSelected, onSelect }
 }
 
 /** Whether the node ran before this agent started, which therefore knows only a part of its time. */
-function isFoundAtStart(
-  { generation, since }: ViewNode,
-  { status, self, time }: DashboardView,
-): boolean {
-  const own = status.nodes.find(({ hostId }) => hostId === self.hostId)
+function isFoundAtStart({ generation, since }: ViewNode, { self, time }: DashboardView): boolean {
   const foundAfter = Date.parse(since ?? '') - (time - self.uptime * 1000)
-  return generation < (own?.generation ?? 0) && foundAfter < STARTUP_MS
+  return generation < self.generation && foundAfter < STARTUP_MS
 }
 
 /** A suspect's phi, against the threshold at which the agent marks it down. */

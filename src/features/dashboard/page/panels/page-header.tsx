@@ -24,6 +24,7 @@ export function PageHeader({ liveState, view, onTokenChange }: PageHeaderProps) 
       const url = getDashboardUrl(node, self, location)
       return url === undefined ? [] : [{ url, name: node.name, liveness: node.liveness }]
     })
+  const isOnApplicationHost = status.applicationHosts?.some(({ hostId }) => hostId === self.hostId)
   const signOut = (): void => {
     setToken('')
     onTokenChange()
@@ -40,7 +41,8 @@ export function PageHeader({ liveState, view, onTokenChange }: PageHeaderProps) 
         </svg>
         <strong>{status.cluster}</strong>
         <span class="soft">
-          as seen by {self.name}
+          as seen by {isOnApplicationHost && 'the application host '}
+          {self.name}
           {liveState.unreachableSince === undefined
             ? ''
             : ` at ${formatTimeOfDay(view.time, getAgentTime())}`}
