@@ -3,14 +3,26 @@
  * a shard, but not its state: `stop` saves that, and the next `start` loads it. A crash loses what
  * was said since the shard last moved. The editor in rooms/ stores every edit instead.
  *
+ * Requests are typed, and those for one room take turns, which `agent.share` does not make them do.
+ *
  *   npx tsx examples/handover.ts store|channel PORT [agent settings as JSON]
  */
+import assert from 'node:assert'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { text } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
 import { runAgent, type Agent, type ShardLease } from 'murmuration-cluster'
 import { Client } from 'murmuration-cluster/client'
+
+function encode(value: unknown): Uint8Array {
+  return Buffer.from(JSON.stringify(value))
+}
+
+function decode<T>(schema: v.GenericSchema<T>, bytes: Uint8Array): T {
+  return v.parse(schema, JSON.parse(Buffer.from(bytes).toString()))
+}
 
 /** Carries a shard's state from one owner to the next. */
 interface Carrier {
@@ -41,13 +53,13 @@ function openChannel(agent: Agent): Carrier {
   const copies = new Map<string, Copy>()
   /** Keeps the copy of the latest owner, whose token is the highest, and returns that copy. */
   const keepLatest = (bytes: Uint8Array): Uint8Array => {
-    const copy = v.parse(Copy, JSON.parse(Buffer.from(bytes).toString()))
+    const copy = decode(Copy, bytes)
     if (copy.token >= (copies.get(copy.lock)?.token ?? 0)) copies.set(copy.lock, copy)
-    return Buffer.from(JSON.stringify(copies.get(copy.lock)))
+    return encode(copies.get(copy.lock))
   }
   const channel = agent.channel('copies', { answer: keepLatest })
   const exchange = async (copy: Copy): Promise<string | null> => {
-    const replies = await channel.sendAll(keepLatest(Buffer.from(JSON.stringify(copy))))
+    const replies = await channel.sendAll(keepLatest(encode(copy)))
     for (const { answer } of replies) if (answer !== undefined) keepLatest(answer)
     return copies.get(copy.lock)?.state ?? null
   }
@@ -74,32 +86,79 @@ const carrier = way === 'store' ? await openStore(agent) : openChannel(agent)
 
 /** The lines of each room of a shard. */
 const Rooms = v.array(v.tuple([v.string(), v.array(v.string())]))
-const shards = new Map<number, { lease: ShardLease; rooms: Map<string, string[]> }>()
+const Request = v.variant('kind', [
+  v.object({ kind: v.literal('read') }),
+  v.object({ kind: v.literal('say'), line: v.string() }),
+])
+type Request = v.InferOutput<typeof Request>
+const Reply = v.object({ owner: v.string(), pid: v.number(), lines: v.array(v.string()) })
+type Reply = v.InferOutput<typeof Reply>
+
+interface Shard {
+  readonly lease: ShardLease
+  readonly rooms: Map<string, string[]>
+  /** For each busy room, the end of its last request. */
+  readonly queues: Map<string, Promise<unknown>>
+}
+const shards = new Map<number, Shard>()
+
+/** Runs a task after the earlier ones for its room, whether or not they have succeeded. */
+async function runInTurn<T>({ queues }: Shard, room: string, task: () => Promise<T>): Promise<T> {
+  const result = (queues.get(room) ?? Promise.resolve()).then(task, task)
+  queues.set(room, result)
+  try {
+    return await result
+  } finally {
+    if (queues.get(room) === result) queues.delete(room)
+  }
+}
+
+/** Stands for a call to another service, such as a spam filter. */
+async function moderate(line: string): Promise<string> {
+  await sleep(10)
+  if (line.length > 1000) throw new Error('A line has at most 1,000 characters.')
+  return line
+}
+
+/** Reads a room, waits, and writes it. Two calls for one room at once would lose a line. */
+async function handle({ rooms }: Shard, room: string, request: Request): Promise<Reply> {
+  if (request.kind === 'say')
+    rooms.set(room, [...(rooms.get(room) ?? []), await moderate(request.line)].slice(-20))
+  return { owner: agent.name, pid: process.pid, lines: rooms.get(room) ?? [] }
+}
 
 const chat = await agent.share('chat', {
   parts: 16,
   async start(part, lease) {
     const saved = v.parse(Rooms, JSON.parse((await carrier.load(lease)) ?? '[]'))
-    shards.set(part, { lease, rooms: new Map(saved) })
+    shards.set(part, { lease, rooms: new Map(saved), queues: new Map() })
   },
   async stop(part) {
     const shard = shards.get(part)
     shards.delete(part)
     if (shard !== undefined) await carrier.save(shard.lease, JSON.stringify([...shard.rooms]))
   },
-  answer(part, room, line) {
-    const rooms = shards.get(part)?.rooms
-    const lines = [...(rooms?.get(room) ?? []), Buffer.from(line).toString()].slice(-20)
-    rooms?.set(room, lines)
-    return Buffer.from(JSON.stringify({ owner: agent.name, pid: process.pid, lines }))
+  answer(part, room, request) {
+    const shard = shards.get(part)
+    assert(shard !== undefined, '`answer` is called only between `start` and `stop`')
+    return runInTurn(shard, room, async () => {
+      // A handover waits for the queue, but after the loss of the lock `stop` does not.
+      if (shards.get(part) !== shard) throw new Error('The shard has stopped.')
+      return encode(await handle(shard, room, decode(Request, request)))
+    })
   },
 })
 
-// POST /ROOM adds a line to a room, and returns its last lines. Any instance accepts any room.
+async function ask(room: string, request: Request): Promise<Reply> {
+  return decode(Reply, await chat.ask(room, encode(request)))
+}
+
+// GET /ROOM returns a room's last lines, and POST /ROOM first adds one. Any instance accepts any room.
 const server = createServer((request, response) => {
+  const { method, url: room = '' } = request
   text(request)
-    .then((line) => chat.ask(request.url ?? '', Buffer.from(line)))
-    .then((reply) => response.end(reply))
+    .then((line) => ask(room, method === 'POST' ? { kind: 'say', line } : { kind: 'read' }))
+    .then((reply) => response.end(encode(reply)))
     .catch((error: unknown) => response.writeHead(503).end(String(error)))
 })
 

@@ -41,6 +41,8 @@ const LOCK_TTL_MS = 15_000
 
 const Reply = v.object({ owner: v.string(), lines: v.array(v.string()) })
 
+type Method = 'GET' | 'POST'
+
 interface Instance {
   readonly name: string
   readonly port: number
@@ -118,6 +120,11 @@ class Deployment {
     }, 'all instances own rooms')
   }
 
+  /** Sends a request through the instance that has this index. */
+  send(index: number, method: Method, room: string, body = '') {
+    return send(at(this.serving, index).port, method, room, body)
+  }
+
   async endLoad(): Promise<void> {
     this.isLoaded = false
     await Promise.all(this.clients)
@@ -149,7 +156,7 @@ class Deployment {
       const instance = at(this.serving, (line + ROOMS.indexOf(room)) % this.serving.length)
       instance.inFlight++
       try {
-        const { owner, lines } = await post(instance.port, room, String(line))
+        const { owner, lines } = await send(instance.port, 'POST', room, String(line))
         const expected = line === 1 ? '1' : `${line - 1},${line}`
         if (lines.slice(-2).join() !== expected) throw new Error(`the room has ${lines.join()}`)
         this.owners.set(room, owner)
@@ -166,9 +173,9 @@ class Deployment {
 }
 
 /** Uses a new connection, because an idle one may be closed just as it is reused. */
-async function post(port: number, path: string, body: string) {
+async function send(port: number, method: Method, path: string, body: string) {
   const response = await new Promise<IncomingMessage>((resolve, reject) =>
-    request({ host: '127.0.0.1', port, path, method: 'POST', agent: false }, resolve)
+    request({ host: '127.0.0.1', port, path, method, agent: false }, resolve)
       .on('error', reject)
       .end(body),
   )
@@ -215,3 +222,16 @@ test.each([
     expect(chat.failures).toEqual([])
   },
 )
+
+test('concurrent requests for one room lose no line, and a rejected one holds up no other', async () => {
+  const chat = (deployment = new Deployment('store'))
+  for (const name of ['n1', 'n2']) await chat.start(name)
+  const lines = Array.from({ length: 20 }, (_, i) => `line ${i}`)
+  const spam = 'x'.repeat(2000)
+  const sent = lines.flatMap((line) => [spam, line])
+  const results = await Promise.allSettled(
+    sent.map((line, i) => chat.send(i % 4 < 2 ? 0 : 1, 'POST', '/busy', line)),
+  )
+  expect(sent.filter((_, i) => results[i]?.status === 'fulfilled')).toEqual(lines)
+  expect((await chat.send(0, 'GET', '/busy')).lines.sort()).toEqual(lines.sort())
+})
