@@ -5,6 +5,7 @@
 import './node-version.mjs'
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
+import { unindexFigures } from './book-search.mjs'
 import { install } from './install.mjs'
 import { bundleFigures } from './interactive.mjs'
 import { MDBOOK_MISSING_MESSAGE, ensureMdbook } from './mdbook.mjs'
@@ -26,7 +27,9 @@ export async function buildBook() {
   })
   const output = `${stdout}${stderr}`
   process.stderr.write(output)
-  return status === 0 && !hasWarnings(output) ? 'built' : 'faulty'
+  if (status !== 0 || hasWarnings(output)) return 'faulty'
+  unindexFigures(resolve(root, 'dist/book'))
+  return 'built'
 }
 
 /**

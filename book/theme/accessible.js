@@ -62,6 +62,19 @@
   label.before(toggle)
   label.classList.add('hidden')
 
+  // The contents come before the button, so Tab would go past them. A click by a key has no `detail`.
+  const sidebar = document.getElementById('mdbook-sidebar')
+  toggle.addEventListener('click', ({ detail }) => {
+    const link = sidebar.querySelector('a.active') ?? sidebar.querySelector('a')
+    if (detail === 0 && checkbox.checked) link.focus({ preventScroll: true })
+  })
+
+  // A link to a section of this page loads no page, so on a phone the contents would go on covering the text.
+  sidebar.addEventListener('click', ({ target }) => {
+    const isSection = target.closest('a')?.getAttribute('href')?.startsWith('#') === true
+    if (isSection && checkbox.checked && sidebar.offsetWidth > innerWidth / 2) label.click()
+  })
+
   const skipLink = document.createElement('a')
   skipLink.className = 'skip-link'
   skipLink.href = '#mdbook-content'

@@ -93,6 +93,26 @@ describeIfAvailable('navigation (needs Chromium and mdBook)', () => {
       }
     })
 
+    test('contents that are opened by a key get the focus', async () => {
+      const page = await open(path, PHONE)
+      await findToggle(page).press('Enter')
+      await page.keyboard.press('Tab')
+      expect(await findContents(page).locator(':focus').count()).toBe(1)
+    })
+
+    test.each([
+      { width: PHONE, staysOpen: false },
+      { width: DESKTOP, staysOpen: true },
+    ])(
+      'at $width px, a link to a section leaves the contents open: $staysOpen',
+      async ({ width, staysOpen }) => {
+        const page = await open(path, width)
+        if (width === PHONE) await findToggle(page).click()
+        await findContents(page).locator('a[href^="#"]').first().click()
+        await expectContents(page, staysOpen)
+      },
+    )
+
     test('the first link skips the contents', async () => {
       const page = await open(path, DESKTOP)
       await page.keyboard.press('Tab')

@@ -23,6 +23,7 @@ import { readBook } from '../../book/workshop/book.js'
 import { changesIn, inTerminal } from '../../book/workshop/changes.js'
 import { PART_ONE } from '../../book/workshop/shape.js'
 import { hasWarnings } from '../../scripts/book.mjs'
+import { unindexFigures } from '../../scripts/book-search.mjs'
 import { findMdbook } from '../../scripts/mdbook.mjs'
 import { bundleExerciseWorker } from '../../scripts/toys.mjs'
 import { assertDefined } from '../../src/base/assert.js'
@@ -181,7 +182,14 @@ describeIfAvailable(
       let search: (term: string) => string[]
 
       beforeAll(() => {
+        unindexFigures(folder)
         search = loadSearch(folder)
+      })
+
+      test('ignores the labels of a diagram, but not the text around it', () => {
+        const start = '19-local-health.html#19-phi-accrual-and-local-health'
+        expect(search('planner')).not.toContain(start)
+        expect(search('pauses history decides silent')).toContain(start)
       })
 
       test.each(SEARCHES)('for "$term" ranks its chapter first or second', (expected) => {
