@@ -55,9 +55,9 @@ export function isAfterPartOne(page: string): boolean {
   return parseFloat(page) > 10
 }
 
-/** Whether the reader writes code in this chapter: not in the overview, nor in the deployment. */
+/** Whether the reader writes code in this chapter: not in the overview, the deployment or the afterword. */
 export function hasExercise(page: string): boolean {
-  return isAfterPartOne(page) && !/^(11\.2|30\.1)-/.test(page)
+  return isAfterPartOne(page) && !/^(11\.2|30\.1|35\.1)-/.test(page)
 }
 
 /** Resolves a link on a page to a path relative to book/src. */

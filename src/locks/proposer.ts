@@ -381,6 +381,7 @@ export class LockProposer {
     if (attempt.prepareReplies.size >= this.quorumSize) this.evaluatePrepareReplies(attempt, now)
   }
 
+  // ANCHOR: takeover
   /**
    * Decides how to proceed once a majority has replied to `prepare`, based on the value with the
    * highest accepted ballot.
@@ -408,6 +409,7 @@ export class LockProposer {
     else if (this.lease.isValid(now)) this.propose(attempt, this.createGrant(attempt, now), now)
     else pauseAttempt(attempt)
   }
+  // ANCHOR_END: takeover
 
   /** Whether the lock can be acquired or, for a release, is still this agent's to release. */
   private mayChange(attempt: Attempt, { token, holder }: LockValue): boolean {

@@ -1,5 +1,6 @@
 /** Tests what chapter 35 says about its bugs, beyond the checks that course.slow.test.ts runs. */
 import { describe, expect, test } from '@jest/globals'
+import { SilentHealth } from '../../book/course/drafts/health.js'
 import { Mistake } from '../../book/course/given/cluster.js'
 import { validateScenario, type Step } from '../../book/course/given/scenario.js'
 import { BUG_NAMES, buildTarget, type BugName } from '../../book/course/hunt/bugs.js'
@@ -57,44 +58,32 @@ describe("the chapter's predictions", () => {
 })
 
 describe('the eighth bug', () => {
-  keepSeeds('the check must run a seed that is known to fail')
+  keepSeeds('the first test must run a seed that is known to fail')
 
-  const partitions: Step[] = [
+  /** What was left of the scenario that first showed it. */
+  const drawPartitions = (): Step[] => [
     { at: 39_010, kind: 'partition', nodes: ['n3', 'n5'], span: 10_897 },
     { at: 16_852, kind: 'partition', nodes: ['n3'], span: 20_849 },
     { at: 26_702, kind: 'partition', nodes: ['n6', 'n1', 'n4'], span: 23_089 },
     { at: 13_772, kind: 'partition', nodes: ['n2', 'n4'], span: 29_223 },
   ]
-  const requests = (['write', 'read'] as const).flatMap((kind) =>
-    Array.from({ length: 5 }, (): Step => ({ at: 51_000, kind, node: 'n1', key: 'a' })),
-  )
 
-  test("is in the book's node, and does not count against a test that finds it", async () => {
-    const drawScenario = (): Step[] => [...partitions, ...requests]
-    const seedsOfCheck = Array.from({ length: 50 }, (_, i) => 300 + i)
-    expect(await countFailures(undefined, drawScenario, seedsOfCheck)).toBeGreaterThan(0)
-    const subject = await solution(35, new Map([['faults', { ...faults, drawScenario }]]))
-    expect(await findFailedChecks(subject, checks.slice(1, 2), 3)).toEqual([])
+  test("shows under overlapping partitions, but not in the book's node", async () => {
+    const seeds = Array.from({ length: 50 }, (_, i) => 300 + i)
+    expect(await countFailures('silence', drawPartitions, seeds)).toBeGreaterThan(0)
+    expect(await countFailures(undefined, drawPartitions, seeds)).toBe(0)
   })
 
-  /** The scenario that the chapter suggests. */
-  const drawPause = (nodes: readonly string[]): Step[] => [
-    { at: 1000, kind: 'partition', nodes: ['n1', 'n2'], span: 14_000 },
-    { at: 12_000, kind: 'pause', nodes, span: 5000 },
-    ...requests.map((request) => ({ ...request, at: 0 })),
-  ]
-
-  test('shows in most seeds if all nodes pause at the end of a partition', async () => {
-    expect(await countFailures(undefined, drawPause)).toBeGreaterThan(SEEDS / 2)
+  test('rarely shows if all nodes pause while none is marked down', async () => {
+    const draw: Test['drawScenario'] = (nodes, random) => [
+      { at: random.between(0, 30_000), kind: 'pause', nodes, span: 5000 },
+    ]
+    expect(await countFailures('silence', draw)).toBeLessThan(SEEDS / 3)
   })
 
-  test("does not fail the reader's node, pass for a planted bug, or hide one", async () => {
-    const file = { ...faults, drawScenario: drawPause }
-    const subject = await solution(35, new Map([['faults', file]]))
-    const finding = (bug: BugName) => checks.filter(({ promise }) => promise.includes(bug))
-    const passing = [...checks.slice(-1), ...finding('grudge'), ...finding('jitters')]
-    expect(await findFailedChecks(subject, passing)).toEqual([])
-    expect(await findFailedChecks(subject, finding('amnesia'))).toHaveLength(1)
+  test("fails the last check if the reader's node has it", async () => {
+    const subject = await solution(35, new Map([['health', { LocalHealth: SilentHealth }]]))
+    expect(await findFailedChecks(subject, checks.slice(-1))).toHaveLength(1)
   })
 })
 
@@ -126,13 +115,14 @@ describe("the reader's node", () => {
 })
 
 test('a slow shrinker is cut short', async () => {
-  const target = await buildTarget('jitters')
+  const target = await buildTarget()
+  const findViolation = (): string => 'every run fails'
   const shrink: Test['shrink'] = (steps, fails) => {
     while (fails([]));
     return [...steps]
   }
   const failure = runSeed(faults, target, 1, [])
-  expect(shrinkRun({ ...faults, shrink }, target, failure).attempts).toBe(400)
+  expect(shrinkRun({ ...faults, findViolation, shrink }, target, failure).attempts).toBe(400)
 })
 
 test.each<Step>([

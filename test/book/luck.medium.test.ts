@@ -30,7 +30,7 @@ describe('a check that is repeated after bad luck', () => {
 test.each([
   { number: 17, title: 'with one-way links', seed: 242, note: '1 of 3 runs failed' },
   { number: 18, title: 'with 10 % message loss', seed: 402, note: '1 of 3 runs failed' },
-  { number: 19, title: 'n3 pauses repeatedly', seed: 103, note: '1 of 3 runs failed' },
+  { number: 19, title: 'n3 pauses repeatedly', seed: 131, note: '1 of 3 runs failed' },
   { number: 22, title: 'four nodes leave', seed: 118, note: 'in 1 of 10 rings' },
 ])(
   'the solution of chapter $number passes "$title" with the unlucky seed $seed',

@@ -3,6 +3,7 @@ import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import type * as solution from '../solution/health.js'
 import { chapterOf, type Check, type Planted } from '../chapter.js'
+import { SilentHealth } from '../drafts/health.js'
 import type { Cluster, MakeCluster } from '../given/cluster.js'
 import { Part } from '../given/node.js'
 import { falseAlarms, findsDeath, price, returns } from '../liveness.js'
@@ -184,6 +185,49 @@ const lastOfThree: Check = {
   },
 }
 
+const survivesSharedPause: Check = {
+  promise: 'all nodes pause for 5 s, and a crash 10 s later is detected within 11 s',
+  question: 'Every node has stopped its clock, and waits for a message. Who sends the first?',
+  shipped: true,
+  run: repeatIfUnlucky(({ cluster }, seed) => {
+    const nodes = cluster(6, seed)
+    nodes.run(10_000)
+    nodes.fault({ kind: 'stall', nodes: nodes.names, span: 5000 })
+    nodes.run(15_000)
+    nodes.fault({ kind: 'outage', nodes: ['n2'] })
+    nodes.run(60_000)
+    return judgeDetection(measureDetection(nodes, 'n2', 25_000))
+  }),
+}
+
+const SEED_COUNT = 10
+
+/** Wraps the book's SWIM, because chapter 18 does not demand that the reader's discovers members. */
+const findsOtherSurvivor: Check = {
+  promise: 'all ten seeds crash, and the two other nodes detect that within a minute',
+  question: 'Does a node call members that were not among its peers? And again, if one replies?',
+  shipped: false,
+  run: ({ cluster, file }, seed) => {
+    const { LocalHealth } = file('health') as typeof solution
+    const nodes = cluster(SEED_COUNT + 2, seed, {
+      seeds: SEED_COUNT,
+      parts: (start) => ({ swim: new LocalHealth(start, new Swim(start)) }),
+    })
+    const seeds = nodes.names.slice(0, SEED_COUNT)
+    nodes.run(30_000)
+    nodes.fault({ kind: 'outage', nodes: seeds })
+    nodes.fault({ kind: 'stall', nodes: nodes.names.slice(SEED_COUNT), span: 5000 })
+    nodes.run(60_000)
+    const dead = seeds.map(nodes.addressOf)
+    const downs = nodes.told.filter(
+      ({ at, event }) => at > 30_000 && event.kind === 'down' && dead.includes(event.peer),
+    )
+    const last = ((downs.at(-1)?.at ?? Infinity) - 30_000) / 1000
+    if (downs.length === 2 * SEED_COUNT) return { ok: true, saw: `after ${last.toFixed(1)} s` }
+    return { ok: false, saw: `${downs.length} of ${2 * SEED_COUNT} verdicts` }
+  },
+}
+
 const EARLY = 'n2'
 const LATE = 'n3'
 const DEAD = 'n4'
@@ -301,6 +345,8 @@ export const chapter = chapterOf<typeof solution>({
     toleratesIsolation,
     awaitsRefutations,
     lastOfThree,
+    survivesSharedPause,
+    findsOtherSurvivor,
     falseAlarms,
     returns,
     price,
@@ -430,6 +476,36 @@ export const chapter = chapterOf<typeof solution>({
         LocalHealth: class extends LocalHealth {
           protected override schedule(): void {
             this.wakeAt = this.deadline
+          }
+        },
+      }),
+    },
+    {
+      bug: 'a node that hears nothing sends nothing',
+      violates: 'No shared silence',
+      breaks: 'all nodes pause',
+      plant: () => ({ LocalHealth: SilentHealth }),
+    },
+    {
+      bug: 'only the initial peers are called',
+      violates: 'No shared silence',
+      breaks: 'all ten seeds crash',
+      plant: ({ LocalHealth }) => ({
+        LocalHealth: class extends LocalHealth {
+          protected override putFirst(member: Address): void {
+            if (this.contacts.includes(member)) super.putFirst(member)
+          }
+        },
+      }),
+    },
+    {
+      bug: 'a member that has replied must wait for its next turn',
+      violates: 'No shared silence',
+      breaks: 'all ten seeds crash',
+      plant: ({ LocalHealth }) => ({
+        LocalHealth: class extends LocalHealth {
+          protected override putFirst(member: Address): void {
+            if (!this.contacts.includes(member)) this.contacts.push(member)
           }
         },
       }),

@@ -6,7 +6,6 @@ import { shipped } from '../given/shipped.js'
 import { BUGS, buildTarget, type BugName, type Target } from '../hunt/bugs.js'
 import { EXAMPLES } from '../hunt/examples.js'
 import { drawSteps, getTest, runSeed, shrinkRun, type Run, type Test } from '../hunt/search.js'
-import { excuseSilence } from '../hunt/silence.js'
 import { MAX_STORY_STEPS } from '../hunt/story.js'
 import type * as solution from '../solution/faults.js'
 
@@ -47,7 +46,7 @@ function expectNoViolation(
 ): Verdict {
   const completed = { write: 0, read: 0 }
   for (const seed of seeds) {
-    const { violation, history } = runSeed(test, excuseSilence(target), seed)
+    const { violation, history } = runSeed(test, target, seed)
     const replay = `npm run mine -- hunt ${name} 1 ${seed}`
     if (violation !== undefined) return { ok: false, saw: `${violation} (${replay})` }
     for (const { kind, isOk } of history.operations) if (isOk) completed[kind]++
@@ -85,7 +84,7 @@ function finds(bug: BugName, question: string): AnyCheck {
     question,
     shipped: false,
     run: async (subject, seed) => {
-      const target = excuseSilence(await buildTarget(bug))
+      const target = await buildTarget(bug)
       const [{ length }, tried] = findFailures(getTest(subject), target, seed, FINDS_NEEDED)
       return { ok: length === FINDS_NEEDED, saw: `${length} of ${tried} seeds` }
     },
@@ -136,7 +135,7 @@ const shrinksFailure: AnyCheck = {
     const test = getTest(subject)
     const mistake = solvePuzzle(test)
     if (mistake !== undefined) return { ok: false, saw: mistake }
-    const target = excuseSilence(await buildTarget('counter'))
+    const target = await buildTarget('counter')
     const [[failure]] = findFailures(test, target, seed, 1)
     if (failure === undefined) return { ok: false, saw: 'no seed fails with the bug counter' }
     const { run, attempts } = shrinkRun(test, target, failure)
@@ -147,7 +146,8 @@ const shrinksFailure: AnyCheck = {
 
 const acceptsOwnNode: Check = {
   promise: 'it finds no bug in your own node',
-  question: 'If the second check passes, the bug is real. What does the story show?',
+  question:
+    'If the second check passes, the bug is real. Have you done step 9 of chapter 19? What does the story show?',
   shipped: false,
   run: (subject, seed) =>
     expectNoViolation(getTest(subject), subject, 'mine', listSeeds(seed, OWN_SEEDS)),
@@ -185,6 +185,7 @@ export const chapter = chapterOf<typeof solution>({
     finds('jitters', 'The final state is correct. Was every `down` on the way there true?'),
     acceptsReference,
     shrinksFailure,
+    finds('silence', 'What if all nodes pause at once, while some are marked down?'),
     acceptsOwnNode,
   ],
   omission: {
@@ -215,6 +216,7 @@ export const chapter = chapterOf<typeof solution>({
       sees: /it leaves 1000/,
       plant: (file) => ({ ...file, shrink: (steps: readonly unknown[]) => [...steps] }),
     },
+    missing('silence', 'The eighth bug', 4),
   ],
   planted: [
     {

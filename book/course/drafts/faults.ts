@@ -1,8 +1,14 @@
 /** The scenario of chapter 35 as it is after each step. */
 import type { Test } from '../hunt/search.js'
-import { drawClients, drawCrashes, drawPartitions, drawRingChanges } from '../solution/faults.js'
+import {
+  drawClients,
+  drawCrashes,
+  drawPartitions,
+  drawPowerCut,
+  drawRingChanges,
+} from '../solution/faults.js'
 
-const LAYERS = [drawClients, drawCrashes, drawPartitions, drawRingChanges]
+const LAYERS = [drawClients, drawCrashes, drawPartitions, drawRingChanges, drawPowerCut]
 
 /** Returns a `drawScenario` with the clients, and that many kinds of fault. */
 export function withFaultKinds(count: number): Test['drawScenario'] {

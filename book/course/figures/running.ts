@@ -182,7 +182,8 @@ export const ofRunning: Figures = {
   },
 
   35: async (subject) => {
-    const { svg } = await hunt(subject, { name: 'empty', seeds: 20 })
+    // The chapter explains the story of this seed.
+    const { svg } = await hunt(subject, { name: 'empty', seeds: 20, first: 6 })
     if (svg !== undefined) return svg
     throw new Mistake('The figure needs a test that finds the bug empty, and shrinks the failure.')
   },

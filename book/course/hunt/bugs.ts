@@ -1,25 +1,22 @@
 /** The nodes that the test of chapter 35 hunts in: the book's, with one bug or with none. */
 import type { Address, Millis } from '../../../src/base/machine.js'
-import type { Cluster, MakeCluster } from '../given/cluster.js'
+import type { Subject } from '../chapter.js'
+import { SilentHealth } from '../drafts/health.js'
+import type { NodeEvent } from '../given/node.js'
 import { isNewer, packed, unpacked, type Row } from '../given/row.js'
-import type { History } from '../given/scenario.js'
+import { LocalHealth, PhiAccrual } from '../solution/health.js'
 import { Rows, type Request } from '../solution/rows.js'
 import { Streaming } from '../solution/streaming.js'
 import { solution } from '../subjects.js'
 
 /** A node under test. */
-export interface Target {
-  readonly cluster: MakeCluster
-  /** Changes what the property sees of a run on these nodes. */
-  readonly alter?: ((history: History, nodes: Cluster) => History) | undefined
-}
+export type Target = Pick<Subject, 'cluster'>
 
 interface Bug {
   /** What the node does wrong. */
   readonly symptom: string
   /** A file of the solution, and the exports that replace it. */
-  readonly file?: readonly [name: string, exports: unknown]
-  readonly alter?: Target['alter']
+  readonly file: readonly [name: string, exports: unknown]
 }
 
 /** The last chapter that moves rows. Repair would heal much of the damage before a read sees it. */
@@ -80,17 +77,38 @@ class EmptyStreaming extends Streaming {
   }
 }
 
-function dropRecoveries(history: History): History {
-  return { ...history, verdicts: history.verdicts.filter(({ isDown }) => isDown) }
+class GrudgingHealth extends LocalHealth {
+  protected override accrual = new (class extends PhiAccrual {
+    override endSilence(peer: Address, now: Millis): boolean {
+      super.endSilence(peer, now)
+      return false
+    }
+  })()
 }
 
-/** Ten seconds before the end, n1 marks n2 down for a second. */
-function addFalseAlarm(history: History): History {
-  const alarm = [
-    { at: history.end - 10_000, by: 'n1', peer: 'n2', isDown: true },
-    { at: history.end - 9000, by: 'n1', peer: 'n2', isDown: false },
-  ]
-  return { ...history, verdicts: [...history.verdicts, ...alarm].sort((a, b) => a.at - b.at) }
+/** Shorter than the 20 seconds in which the chapter allows no `down`. */
+const RELAPSE_MS = 15_000
+
+/** Each false alarm is withdrawn in the same step, so that no run ends during one. */
+class JitteryHealth extends LocalHealth {
+  private readonly recovered = new Set<Address>()
+  private relapseAt = 0
+
+  protected override onInnerEvent(event: NodeEvent): void {
+    super.onInnerEvent(event)
+    if (event.kind === 'up') this.recovered.add(event.peer)
+    if (event.kind === 'down') this.recovered.delete(event.peer)
+  }
+
+  override due(now: Millis): void {
+    super.due(now)
+    if (now < this.relapseAt) return
+    this.relapseAt = now + RELAPSE_MS
+    for (const peer of this.recovered) {
+      this.tell({ kind: 'down', peer })
+      this.tell({ kind: 'up', peer })
+    }
+  }
 }
 
 /** In alphabetical order, which does not tell the reader which step finds which. */
@@ -102,9 +120,19 @@ export const BUGS = {
     symptom: 'a new replica gets no rows',
     file: ['streaming', { Streaming: EmptyStreaming }],
   },
-  grudge: { symptom: 'no peer is marked up again', alter: dropRecoveries },
+  grudge: {
+    symptom: 'no peer is marked up again',
+    file: ['health', { LocalHealth: GrudgingHealth }],
+  },
   haste: { symptom: 'the ack does not wait for the disk', file: ['rows', { Rows: HastyRows }] },
-  jitters: { symptom: 'a false alarm comes and goes', alter: addFalseAlarm },
+  jitters: {
+    symptom: 'a false alarm comes and goes',
+    file: ['health', { LocalHealth: JitteryHealth }],
+  },
+  silence: {
+    symptom: 'an isolated node sends nothing',
+    file: ['health', { LocalHealth: SilentHealth }],
+  },
 } as const satisfies Record<string, Bug>
 
 export type BugName = keyof typeof BUGS
@@ -112,8 +140,7 @@ export type BugName = keyof typeof BUGS
 export const BUG_NAMES = Object.keys(BUGS) as BugName[]
 
 /** Returns the book's node, which is correct unless a bug is named. */
-export async function buildTarget(name?: BugName): Promise<Target> {
-  const { file, alter }: Partial<Bug> = name === undefined ? {} : BUGS[name]
-  const { cluster } = await solution(LAST_CHAPTER, new Map(file && [file]))
-  return { cluster, alter }
+export function buildTarget(name?: BugName): Promise<Target> {
+  const files: Bug['file'][] = name === undefined ? [] : [BUGS[name].file]
+  return solution(LAST_CHAPTER, new Map(files))
 }

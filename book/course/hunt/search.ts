@@ -38,12 +38,11 @@ export function drawSteps(test: Test, seed: number): readonly Step[] {
 /** The seed decides the scenario, and also every delay and random choice in the cluster. */
 export function runSeed(
   test: Test,
-  { cluster, alter = (history) => history }: Target,
+  { cluster }: Target,
   seed: number,
   steps = drawSteps(test, seed),
 ): Run {
-  const nodes = cluster(NAMES.length, seed)
-  const history = alter(runScenario(nodes, steps), nodes)
+  const history = runScenario(cluster(NAMES.length, seed), steps)
   return { seed, steps, history, violation: test.findViolation(history) }
 }
 

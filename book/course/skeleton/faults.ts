@@ -5,7 +5,7 @@ import type { History, Step } from '../given/scenario.js'
 // ANCHOR: faults
 /** Draws what happens in one run. `names` are n1 to n6. */
 export function drawScenario(_names: readonly string[], _random: Random): Step[] {
-  // 2. Clients. 3. Crashes. 4. Partitions. 5. Ring changes. 6. An aimed fault.
+  // 2. Clients. 3. Crashes. 4. Partitions. 5. Ring changes. 6 and 9. Aimed faults.
   return []
 }
 

@@ -55,10 +55,12 @@ export class LocalHealth extends Part {
     // 7. If this message ends an isolation, add to the stopped time.
     this.advanceClock(now)
     // 1. Forward the message to `inner`, with `this.time`.
+    // 9. Handle a call or its reply yourself, and remember the sender.
     this.schedule()
   }
 
   override due(now: Millis): void {
+    // 9. If it is time to call a member, do only that.
     this.advanceClock(now)
     // 1. Call `inner.due` if its deadline has come, and emit `down` for each overdue suspect.
     this.schedule()
@@ -84,6 +86,7 @@ export class LocalHealth extends Part {
   private schedule(): void {
     // 1. Wake at the earlier deadline of `inner` and `accrual`.
     // 8. Convert that deadline to real time.
+    // 9. Wake earlier if the next call comes first.
     this.wakeAt = NEVER
   }
 }

@@ -7,7 +7,14 @@ import type { History, Operation, Step } from '../given/scenario.js'
 const BUSY_MS = 30_000
 
 export function drawScenario(names: readonly string[], random: Random): Step[] {
-  const layers = [drawClients, drawCrashes, drawPartitions, drawRingChanges, drawPowerCut]
+  const layers = [
+    drawClients,
+    drawCrashes,
+    drawPartitions,
+    drawRingChanges,
+    drawPowerCut,
+    drawPause,
+  ]
   return layers.flatMap((draw) => draw(names, random))
 }
 
@@ -58,6 +65,14 @@ export function drawPowerCut(names: readonly string[], random: Random): Step[] {
       { at: at + 10, kind: 'write', node, key: `last_${node}` },
       { at: at + 1000, kind: 'read', node, key: `last_${node}` },
     ]),
+  ]
+}
+
+/** Aims at detectors that all stop at once, while they have verdicts to take back. */
+function drawPause(names: readonly string[], random: Random): Step[] {
+  return [
+    { at: BUSY_MS, kind: 'partition', nodes: random.sample(names, 2), span: 14_000 },
+    { at: BUSY_MS + 11_000, kind: 'pause', nodes: names, span: 5000 },
   ]
 }
 // ANCHOR_END: scenario

@@ -23,6 +23,8 @@ const ISOLATION_TIMEOUT_MS = 3000
 const MAX_ISOLATION_MS = 20_000
 /** How long the clock stays stopped after an isolation, so that refutations can arrive. */
 const REFUTATION_GRACE_MS = 3000
+/** A node that receives nothing calls a member this often. The reply prevents an isolation. */
+const CALL_INTERVAL_MS = 2000
 
 interface Suspect {
   readonly since: Millis
@@ -95,27 +97,38 @@ export class LocalHealth extends Part {
   /** The clock of `inner` and `accrual`, which never goes back. */
   private time: Millis
   private lastMessageAt: Millis
+  /** All known members, in the order in which to call them. */
+  protected contacts: Address[]
+  /** A real time, so that a node whose clock has stopped is still heard. */
+  protected callAt: Millis
 
-  constructor({ now }: Start, inner: Part) {
+  constructor({ now, peers }: Start, inner: Part) {
     super()
     this.inner = inner
     this.time = this.lastMessageAt = now
+    this.contacts = [...peers]
+    this.callAt = now + CALL_INTERVAL_MS
     inner.send = (...message) => this.send(...message)
     inner.save = (...text) => this.save(...text)
     inner.tell = (event) => this.onInnerEvent(event)
     inner.command(['timeout', '0'], now)
-    this.wakeAt = inner.wakeAt
+    this.wakeAt = Math.min(inner.wakeAt, this.callAt)
   }
 
   override receive(from: Address, words: readonly string[], now: Millis): void {
     const isolated = this.isolatedTime(now)
     if (isolated > 0) this.stoppedTime += isolated + REFUTATION_GRACE_MS
     this.lastMessageAt = now
-    this.inner.receive(from, words, this.advanceClock(now))
+    this.callAt = now + CALL_INTERVAL_MS
+    this.advanceClock(now)
+    if (words[0] === 'anybody?') this.send(from, 'here')
+    else if (words[0] !== 'here') this.inner.receive(from, words, this.time)
+    this.putFirst(from)
     this.schedule()
   }
 
   override due(now: Millis): void {
+    if (now >= this.callAt) return this.call(now)
     // Rounding must not put the time before the deadline, or it would be due forever.
     this.time = Math.max(this.advanceClock(now), this.deadline)
     if (this.time >= this.inner.wakeAt) this.inner.due(this.time)
@@ -130,9 +143,25 @@ export class LocalHealth extends Part {
   }
 
   /** With a timeout of 0, SWIM's `down` is only a suspicion, and its `up` a refutation. */
-  private onInnerEvent(event: NodeEvent): void {
+  protected onInnerEvent(event: NodeEvent): void {
+    if (event.kind === 'up') this.putFirst(event.peer)
     if (event.kind === 'down') this.accrual.beginSilence(event.peer, this.time)
     else if (event.kind !== 'up' || this.accrual.endSilence(event.peer, this.time)) this.tell(event)
+  }
+
+  /** The member goes last, and only its reply makes it the first again. */
+  private call(now: Millis): void {
+    const member = this.contacts.shift()
+    if (member !== undefined) {
+      this.send(member, 'anybody?')
+      this.contacts.push(member)
+    }
+    this.callAt = now + CALL_INTERVAL_MS
+    this.schedule()
+  }
+
+  protected putFirst(member: Address): void {
+    this.contacts = [member, ...this.contacts.filter((each) => each !== member)]
   }
 
   // ANCHOR: isolated
@@ -151,10 +180,11 @@ export class LocalHealth extends Part {
     return Math.min(this.inner.wakeAt, this.accrual.wakeAt)
   }
 
-  /** Converts the next deadline to real time. */
+  /** Converts the next deadline to real time, and wakes earlier for a call. */
   protected schedule(): void {
     const real = this.deadline + this.stoppedTime
-    this.wakeAt = this.isolatedTime(real) === 0 ? real : real + MAX_ISOLATION_MS
+    const wakeAt = this.isolatedTime(real) === 0 ? real : real + MAX_ISOLATION_MS
+    this.wakeAt = Math.min(wakeAt, this.callAt)
   }
 }
 // ANCHOR_END: health

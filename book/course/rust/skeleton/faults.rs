@@ -11,7 +11,7 @@ fn main() {
 // ANCHOR: faults
 /// Draws what happens in one run. `names` are n1 to n6.
 fn draw_scenario(names: &[String], random: &mut Random) -> Vec<Step> {
-    // 2. Clients. 3. Crashes. 4. Partitions. 5. Ring changes. 6. An aimed fault.
+    // 2. Clients. 3. Crashes. 4. Partitions. 5. Ring changes. 6 and 9. Aimed faults.
     Vec::new()
 }
 

@@ -54,6 +54,7 @@ impl Part for LocalHealth {
     fn wake_at(&self) -> Millis {
         // 1. Wake at the earlier deadline of `inner` and `accrual`.
         // 8. Convert that deadline to real time.
+        // 9. Wake earlier if the next call comes first.
         NEVER
     }
 
@@ -61,10 +62,12 @@ impl Part for LocalHealth {
         // 7. If this message ends an isolation, add to the stopped time.
         self.advance_clock(now);
         // 1. Forward the message to `inner`, with `out` and `self.time`.
+        // 9. Handle a call or its reply yourself, and remember the sender.
         self.on_inner_events(out);
     }
 
     fn due(&mut self, out: &mut Out, now: Millis) {
+        // 9. If it is time to call a member, do only that.
         self.advance_clock(now);
         // 1. Call `inner.due` if its deadline has come.
         self.on_inner_events(out);

@@ -20,6 +20,7 @@ fn draw_scenario(names: &[String], random: &mut Random) -> Vec<Step> {
         draw_partitions,
         draw_ring_changes,
         draw_power_cut,
+        draw_pause,
     ];
     layers.iter().flat_map(|draw| draw(names, random)).collect()
 }
@@ -90,6 +91,15 @@ fn draw_power_cut(names: &[String], random: &mut Random) -> Vec<Step> {
         steps.push(request(at + 1000.0, false, node.clone(), key));
     }
     steps
+}
+
+/// Aims at detectors that all stop at once, while they have verdicts to take back.
+fn draw_pause(names: &[String], random: &mut Random) -> Vec<Step> {
+    let nodes = draw_nodes(names, 2, random);
+    vec![
+        fault(BUSY_MS, FaultKind::Partition, nodes, 14_000.0),
+        fault(BUSY_MS + 11_000.0, FaultKind::Pause, names.to_vec(), 5000.0),
+    ]
 }
 
 fn request(at: Millis, is_write: bool, node: String, key: String) -> Step {

@@ -1,7 +1,7 @@
 //! Phi accrual and local health around SWIM. SWIM only raises suspicions, and phi decides how long
 //! each suspect may stay silent. While this node receives nothing, the clock of both stops.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::f64::consts::LN_10;
 
 use part::{Address, Event, Inner, Millis, NEVER, Out, Part, Start};
@@ -28,6 +28,8 @@ const ISOLATION_TIMEOUT_MS: Millis = 3000.0;
 const MAX_ISOLATION_MS: Millis = 20_000.0;
 /// How long the clock stays stopped after an isolation, so that refutations can arrive.
 const REFUTATION_GRACE_MS: Millis = 3000.0;
+/// A node that receives nothing calls a member this often. The reply prevents an isolation.
+const CALL_INTERVAL_MS: Millis = 2000.0;
 
 struct Suspect {
     since: Millis,
@@ -103,16 +105,20 @@ struct LocalHealth {
     /// The total time for which the clock has been stopped.
     stopped_time: Millis,
     last_message_at: Millis,
+    /// All known members, in the order in which to call them.
+    contacts: VecDeque<Address>,
+    /// A real time, so that a node whose clock has stopped is still heard.
+    call_at: Millis,
 }
 
 impl Part for LocalHealth {
-    /// Converts the next deadline to real time.
+    /// Converts the next deadline to real time, and wakes earlier for a call.
     fn wake_at(&self) -> Millis {
         let real = self.deadline() + self.stopped_time;
         if self.isolated_time(real) > 0.0 {
-            real + MAX_ISOLATION_MS
+            self.call_at.min(real + MAX_ISOLATION_MS)
         } else {
-            real
+            self.call_at.min(real)
         }
     }
 
@@ -122,12 +128,21 @@ impl Part for LocalHealth {
             self.stopped_time += isolated_time + REFUTATION_GRACE_MS;
         }
         self.last_message_at = now;
+        self.call_at = now + CALL_INTERVAL_MS;
         self.advance_clock(now);
-        self.inner.receive(out, from, words, self.time);
+        match words {
+            ["anybody?"] => out.send(from, &["here"]),
+            ["here"] => {}
+            _ => self.inner.receive(out, from, words, self.time),
+        }
         self.on_inner_events(out);
+        self.put_first(from);
     }
 
     fn due(&mut self, out: &mut Out, now: Millis) {
+        if now >= self.call_at {
+            return self.call(out, now);
+        }
         self.advance_clock(now);
         // Rounding must not put the time before the deadline, or it would be due forever.
         self.time = self.time.max(self.deadline());
@@ -164,18 +179,37 @@ impl LocalHealth {
             time: start.now,
             stopped_time: 0.0,
             last_message_at: start.now,
+            contacts: start.peers.into(),
+            call_at: start.now + CALL_INTERVAL_MS,
         }
     }
 
     /// With a timeout of 0, SWIM's `Down` is only a suspicion, and its `Up` a refutation.
     fn on_inner_events(&mut self, out: &mut Out) {
         for event in out.take_events() {
+            if let Event::Up(peer) = &event {
+                self.put_first(peer);
+            }
             match &event {
                 Event::Down(peer) => self.accrual.begin_silence(peer, self.time),
                 Event::Up(peer) if !self.accrual.end_silence(peer, self.time) => {}
                 _ => out.tell(event),
             }
         }
+    }
+
+    /// The member goes last, and only its reply makes it the first again.
+    fn call(&mut self, out: &mut Out, now: Millis) {
+        if let Some(member) = self.contacts.pop_front() {
+            out.send(&member, &["anybody?"]);
+            self.contacts.push_back(member);
+        }
+        self.call_at = now + CALL_INTERVAL_MS;
+    }
+
+    fn put_first(&mut self, member: &str) {
+        self.contacts.retain(|each| each != member);
+        self.contacts.push_front(member.into());
     }
 
     // ANCHOR: isolated

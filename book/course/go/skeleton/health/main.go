@@ -57,6 +57,7 @@ func NewLocalHealth(start part.Start) *LocalHealth {
 func (h *LocalHealth) WakeAt() part.Millis {
 	// 1. Wake at the earlier deadline of inner and accrual.
 	// 8. Convert that deadline to real time.
+	// 9. Wake earlier if the next call comes first.
 	return part.Never
 }
 
@@ -64,10 +65,12 @@ func (h *LocalHealth) Receive(out *part.Out, from string, words []string, now pa
 	// 7. If this message ends an isolation, add to the stopped time.
 	h.advanceClock(now)
 	// 1. Forward the message to inner, with out and h.time.
+	// 9. Handle a call or its reply yourself, and remember the sender.
 	h.onInnerEvents(out)
 }
 
 func (h *LocalHealth) Due(out *part.Out, now part.Millis) {
+	// 9. If it is time to call a member, do only that.
 	h.advanceClock(now)
 	// 1. Call inner.Due if its deadline has come.
 	h.onInnerEvents(out)

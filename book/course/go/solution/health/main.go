@@ -22,6 +22,7 @@ const (
 	isolationTimeout = 3000   // the node assumes that it is isolated after this long without a message
 	maxIsolation     = 20_000 // the longest time for which the clock stops
 	refutationGrace  = 3000   // how long the clock stays stopped after an isolation
+	callInterval     = 2000   // a node that receives nothing calls a member this often
 )
 
 type suspect struct{ since, estimate part.Millis }
@@ -101,21 +102,32 @@ type LocalHealth struct {
 	// stoppedTime is the total time for which that clock has been stopped.
 	stoppedTime   part.Millis
 	lastMessageAt part.Millis
+	// contacts holds all known members, in the order in which to call them.
+	contacts []string
+	// callAt is a real time, so that a node whose clock has stopped is still heard.
+	callAt part.Millis
 }
 
 func NewLocalHealth(start part.Start) *LocalHealth {
 	inner := part.Inner(start)
 	inner.Command(&part.Out{}, []string{"timeout", "0"}, start.Now)
-	return &LocalHealth{inner: inner, accrual: NewPhiAccrual(), time: start.Now, lastMessageAt: start.Now}
+	return &LocalHealth{
+		inner:         inner,
+		accrual:       NewPhiAccrual(),
+		time:          start.Now,
+		lastMessageAt: start.Now,
+		contacts:      slices.Clone(start.Peers),
+		callAt:        start.Now + callInterval,
+	}
 }
 
-// WakeAt converts the next deadline to real time.
+// WakeAt converts the next deadline to real time, and wakes earlier for a call.
 func (h *LocalHealth) WakeAt() part.Millis {
 	wakeAt := h.deadline() + h.stoppedTime
 	if h.isolatedTime(wakeAt) > 0 {
-		return wakeAt + maxIsolation
+		wakeAt += maxIsolation
 	}
-	return wakeAt
+	return min(wakeAt, h.callAt)
 }
 
 func (h *LocalHealth) Receive(out *part.Out, from string, words []string, now part.Millis) {
@@ -123,12 +135,22 @@ func (h *LocalHealth) Receive(out *part.Out, from string, words []string, now pa
 		h.stoppedTime += isolated + refutationGrace
 	}
 	h.lastMessageAt = now
+	h.callAt = now + callInterval
 	h.advanceClock(now)
-	h.inner.Receive(out, from, words, h.time)
+	if slices.Equal(words, []string{"anybody?"}) {
+		out.Send(from, "here")
+	} else if !slices.Equal(words, []string{"here"}) {
+		h.inner.Receive(out, from, words, h.time)
+	}
 	h.onInnerEvents(out)
+	h.putFirst(from)
 }
 
 func (h *LocalHealth) Due(out *part.Out, now part.Millis) {
+	if now >= h.callAt {
+		h.call(out, now)
+		return
+	}
 	h.advanceClock(now)
 	// Rounding must not put the time before the deadline, or it would be due forever.
 	h.time = max(h.time, h.deadline())
@@ -162,6 +184,7 @@ func (h *LocalHealth) onInnerEvents(out *part.Out) {
 		case part.Down:
 			h.accrual.BeginSilence(event.Peer, h.time)
 		case part.Up:
+			h.putFirst(event.Peer)
 			if h.accrual.EndSilence(event.Peer, h.time) {
 				out.Tell(event)
 			}
@@ -169,6 +192,20 @@ func (h *LocalHealth) onInnerEvents(out *part.Out) {
 			out.Tell(event)
 		}
 	}
+}
+
+// call asks the first member for a reply. It goes last, and only its reply makes it the first again.
+func (h *LocalHealth) call(out *part.Out, now part.Millis) {
+	if len(h.contacts) > 0 {
+		out.Send(h.contacts[0], "anybody?")
+		h.contacts = append(h.contacts[1:], h.contacts[0])
+	}
+	h.callAt = now + callInterval
+}
+
+func (h *LocalHealth) putFirst(member string) {
+	others := slices.DeleteFunc(h.contacts, func(each string) bool { return each == member })
+	h.contacts = slices.Insert(others, 0, member)
 }
 
 func (h *LocalHealth) advanceClock(now part.Millis) {

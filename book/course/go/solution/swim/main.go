@@ -90,6 +90,9 @@ func (s *Swim) Command(_ *part.Out, words []string, _ part.Millis) {
 }
 
 func (s *Swim) Receive(out *part.Out, from string, words []string, now part.Millis) {
+	if len(words) < 3 {
+		return
+	}
 	verb, subject, asker := words[0], words[1], words[2]
 	for _, item := range words[3:] {
 		member, number, _ := strings.Cut(item, "=")
