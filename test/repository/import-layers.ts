@@ -23,7 +23,9 @@ const clusterModulesForStore: readonly string[] = [
     (file) => `src/cluster/plan/${file}.ts`,
   ),
   ...['node/node', 'cluster/ring-event', 'locks/lock'].map((file) => `src/${file}.ts`),
-  ...['caught-up', 'streaming'].map((kind) => `src/cluster/changes/wire/${kind}-metadata.ts`),
+  ...['build', 'caught-up', 'streaming'].map(
+    (kind) => `src/cluster/changes/wire/${kind}-metadata.ts`,
+  ),
   ...[
     'finding',
     'missed-writes-metadata',
