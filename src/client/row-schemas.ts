@@ -86,25 +86,38 @@ const writes = v.looseObject({
   ),
 })
 
+const missingAgents = described(
+  v.array(v.looseObject({ name: nodeName, why: described(v.string(), 'The reason.') })),
+  'The agents whose requests are not counted.',
+)
+
+const usageFields = {
+  reads: described(
+    v.optional(v.number()),
+    'The reads among them. Absent, like `writes` and `bytes`, if an older agent counted requests.',
+  ),
+  writes: described(v.optional(v.number()), 'The writes and deletions among them.'),
+  bytes: described(v.optional(v.number()), 'The size of their keys and values.'),
+}
+
 const topKeys = v.looseObject({
   seconds: described(v.number(), 'The length of the sample.'),
   requests: described(v.number(), 'The rows that clients read or wrote during it.'),
+  ...usageFields,
   keys: described(
     v.array(
       v.looseObject({
         keyspace: keyspaceName,
         key: rowKey,
-        requests: described(v.number(), 'The requests for this key. It is never too high.'),
-        share: described(v.number(), 'Their fraction of all requests.'),
+        requests: described(v.number(), 'The requests for this key. No count is ever too high.'),
+        ...usageFields,
+        share: described(v.number(), "The key's fraction of the total that `by` names."),
         replicas: described(v.array(v.string()), "The names of the key's replicas."),
       }),
     ),
     'The busiest key first.',
   ),
-  missing: described(
-    v.array(v.looseObject({ name: nodeName, why: described(v.string(), 'The reason.') })),
-    'The agents whose requests are not in the sample.',
-  ),
+  missing: missingAgents,
 })
 
 export type TopKeysResponse = v.InferOutput<typeof topKeys>

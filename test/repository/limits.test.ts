@@ -121,7 +121,7 @@ const limits: Readonly<Record<string, string>> = {
   'Unread batch responses': formatBytes(MAX_UNSENT_BATCH_BYTES),
   "Rows waiting for a node's disk": formatBytes(MAX_PENDING_STORE_BYTES),
   'Hints per replica, on each coordinator': formatBytes(MAX_HINT_BYTES_PER_REPLICA),
-  'Keys that `murmur kv top` counts at once': `${formatCount(MAX_COUNTED_KEYS)}, or ${formatBytes(MAX_COUNTED_BYTES)}`,
+  'Keys that an agent reports to `murmur kv top`': `${formatCount(MAX_COUNTED_KEYS)}, or ${formatBytes(MAX_COUNTED_BYTES)}`,
   'Concurrent samples of `murmur kv top`, per agent': formatCount(MAX_CONCURRENT_SAMPLES),
   'Rows per disk write': formatBytes(MAX_GROUP_COMMIT_BYTES),
   'Services per agent': formatCount(MAX_SERVICES),

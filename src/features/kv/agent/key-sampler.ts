@@ -5,35 +5,61 @@
 import type { Scope } from '../../../agent/system/scope.js'
 import {
   blob,
+  choice,
   decodeBytes,
   encodeToBytes,
   list,
+  nullable,
+  roundedVarint,
   struct,
   text,
   varint,
 } from '../../../base/codec.js'
-import type { Infer } from '../../../base/codec.js'
-import type { Millis } from '../../../base/machine.js'
+import type { Codec, Infer } from '../../../base/codec.js'
 import { unknownMethodError, type Service } from '../../../base/rpc.js'
-import { MAX_SAMPLE_SECONDS } from '../../../base/key-sample-limits.js'
+import { KEY_MEASURES, MAX_SAMPLE_SECONDS } from '../../../base/key-sample-limits.js'
 import { MAX_NAME_BYTES } from '../../../gossip/identity.js'
-import { KeyCounts, MAX_COUNTED_BYTES, MAX_COUNTED_KEYS } from '../core/key-counts.js'
-import type { GetRequest } from '../core/requests/client-request.js'
-import type { KeyValue } from '../core/requests/key-value.js'
+import {
+  addUsage,
+  KeyCounts,
+  MAX_COUNTED_BYTES,
+  MAX_COUNTED_KEYS,
+  NO_USAGE,
+  type Usage,
+} from '../core/key-counts.js'
+import type { KeyValue, RequestListener } from '../core/requests/key-value.js'
 import { MAX_ROW_KEY_BYTES } from '../core/row.js'
 
 export const SAMPLE_SERVICE = 'sample'
-export const SAMPLE_METHOD = `${SAMPLE_SERVICE}/keys`
+export const USAGE_METHOD = `${SAMPLE_SERVICE}/usage`
+/** The only method of 0.12.0. It takes a duration, and counts the requests for all keyspaces. */
+export const COUNTS_METHOD = `${SAMPLE_SERVICE}/keys`
 export const MAX_CONCURRENT_SAMPLES = 4
 
-export const keySampleCodec = struct({
-  requests: varint,
-  keys: list(
-    struct({ keyspace: text(MAX_NAME_BYTES), key: blob(MAX_ROW_KEY_BYTES), count: varint }),
-    MAX_COUNTED_KEYS,
-  ),
+const keyFields = { keyspace: text(MAX_NAME_BYTES), key: blob(MAX_ROW_KEY_BYTES) }
+const usageCodec: Codec<Usage> = struct({
+  requests: roundedVarint,
+  reads: roundedVarint,
+  writes: roundedVarint,
+  bytes: roundedVarint,
 })
 
+export const sampleRequestCodec = struct({
+  durationMs: varint,
+  by: choice(...KEY_MEASURES),
+  /** null stands for all keyspaces. */
+  keyspace: nullable(text(MAX_NAME_BYTES)),
+})
+export const keySampleCodec = struct({
+  total: usageCodec,
+  keys: list(struct({ ...keyFields, usage: usageCodec }), MAX_COUNTED_KEYS),
+})
+export const requestCountsCodec = struct({
+  requests: varint,
+  keys: list(struct({ ...keyFields, count: varint }), MAX_COUNTED_KEYS),
+})
+
+export type SampleRequest = Infer<typeof sampleRequestCodec>
 export type KeySample = Infer<typeof keySampleCodec>
 
 export class KeySampler implements Pick<Service, 'answer'> {
@@ -46,31 +72,45 @@ export class KeySampler implements Pick<Service, 'answer'> {
   }
 
   /** @throws if too many samples run, or the agent stops meanwhile */
-  async sample(duration: Millis): Promise<KeySample> {
+  async sample({ durationMs, by, keyspace: only }: SampleRequest): Promise<KeySample> {
     const { requestListeners, record } = this.kv
+    if (durationMs > MAX_SAMPLE_SECONDS * 1000) throw new Error('the sample is too long')
     if (requestListeners.size >= MAX_CONCURRENT_SAMPLES)
       throw new Error(`it already runs ${MAX_CONCURRENT_SAMPLES} samples`)
     // A request for any other keyspace reaches no replica, and its name has no limit.
-    const keyspaces = new Set(record?.keyspaces.map(({ name }) => name))
-    const counts = new KeyCounts()
-    let requests = 0
-    const listener = ({ keyspace, key }: GetRequest): void => {
+    const keyspaces = new Set(only === null ? record?.keyspaces.map(({ name }) => name) : [only])
+    const counts = new KeyCounts(by)
+    let total = NO_USAGE
+    const listener: RequestListener = ({ keyspace, key }, kind, valueBytes) => {
       if (!keyspaces.has(keyspace)) return
-      requests++
-      counts.add(keyspace, key)
+      const reads = kind === 'read' ? 1 : 0
+      const usage = { requests: 1, reads, writes: 1 - reads, bytes: key.length + valueBytes }
+      total = addUsage(total, usage)
+      counts.add(keyspace, key, usage)
     }
     requestListeners.add(listener)
-    const isComplete = await this.scope.sleep(duration)
+    const isComplete = await this.scope.sleep(durationMs)
     requestListeners.delete(listener)
     if (!isComplete) throw new Error('it is stopping')
-    return { requests, keys: counts.list() }
+    return { total, keys: counts.list() }
   }
 
-  /** @param body the duration in milliseconds */
   async answer(method: string, body: Uint8Array): Promise<Uint8Array> {
-    if (method !== SAMPLE_METHOD) throw unknownMethodError(method)
-    const duration = decodeBytes(varint, body) ?? Infinity
-    if (duration > MAX_SAMPLE_SECONDS * 1000) throw new Error('malformed duration of a sample')
-    return encodeToBytes(keySampleCodec, await this.sample(duration), 2 * MAX_COUNTED_BYTES)
+    if (method === COUNTS_METHOD) return this.countRequests(body)
+    if (method !== USAGE_METHOD) throw unknownMethodError(method)
+    const request = decodeBytes(sampleRequestCodec, body)
+    if (request === undefined) throw new Error('malformed request for a sample')
+    return encodeToBytes(keySampleCodec, await this.sample(request), 2 * MAX_COUNTED_BYTES)
+  }
+
+  private async countRequests(body: Uint8Array): Promise<Uint8Array> {
+    const durationMs = decodeBytes(varint, body)
+    if (durationMs === undefined) throw new Error('malformed duration of a sample')
+    const { total, keys } = await this.sample({ durationMs, by: 'requests', keyspace: null })
+    const counts = {
+      requests: total.requests,
+      keys: keys.map(({ keyspace, key, usage }) => ({ keyspace, key, count: usage.requests })),
+    }
+    return encodeToBytes(requestCountsCodec, counts, 2 * MAX_COUNTED_BYTES)
   }
 }

@@ -1,40 +1,55 @@
 /** `GET /v1/top-keys`: adds up the samples of all agents that take requests for rows. */
 import { errorResponse, noRingResponse } from '../../../agent/api/error-response.js'
-import type { HttpResponse } from '../../../agent/api/http-response.js'
+import { HttpResponse } from '../../../agent/api/http-response.js'
+import type { RouteRequest } from '../../../agent/api/route-handler.js'
 import type { AgentSources } from '../../../agent/feature.js'
-import { decodeBytes, encodeToBytes, varint } from '../../../base/codec.js'
-import { errorMessage } from '../../../base/error-details.js'
-import type { Millis } from '../../../base/machine.js'
-import { msg, setting } from '../../../base/message.js'
+import { encodeToBytes, SHARED_WRITER_BYTES, varint } from '../../../base/codec.js'
+import { formatList } from '../../../base/format-list.js'
+import type { Address, Millis } from '../../../base/machine.js'
+import { command, msg } from '../../../base/message.js'
 import {
   DEFAULT_SAMPLE_SECONDS,
   DEFAULT_TOP_KEYS,
+  KEY_MEASURES,
   MAX_SAMPLE_SECONDS,
   MAX_TOP_KEYS,
 } from '../../../base/key-sample-limits.js'
 import type { TopKeysResponse } from '../../../client/row-schemas.js'
-import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.js'
 import { getTokenRing } from '../../../cluster/plan/layout.js'
 import { getNodeName, type RingRecord } from '../../../cluster/record/record.js'
-import { isLiveMember } from '../../../gossip/member-status.js'
 import type { MemberView } from '../../../gossip/view.js'
-import { listDownMembers } from '../../../reports/cluster-description.js'
 import { getPlacement } from '../../../ring/placement.js'
 import { tokenOf } from '../../../ring/token.js'
-import { KeyCounts, type KeyCount } from '../core/key-counts.js'
-import { keySampleCodec, SAMPLE_METHOD, type KeySample, type KeySampler } from './key-sampler.js'
-
-/** How long after the sample's end an agent may respond. */
-const RESPONSE_TIMEOUT_MS: Millis = 3000
+import { addUsage, KeyCounts, NO_USAGE, type KeyCount, type Usage } from '../core/key-counts.js'
+import { callPeer, isUnknownRequest, surveyAgents } from './agent-survey.js'
+import {
+  COUNTS_METHOD,
+  keySampleCodec,
+  requestCountsCodec,
+  sampleRequestCodec,
+  USAGE_METHOD,
+  type KeySample,
+  type KeySampler,
+  type SampleRequest,
+} from './key-sampler.js'
 
 interface SampleSources extends Pick<AgentSources, 'view' | 'record' | 'features'> {
   readonly keySampler?: KeySampler | undefined
 }
 
 export async function serveTopKeys(
-  query: { readonly seconds?: string; readonly count?: string },
+  query: RouteRequest<'GET /v1/top-keys'>['query'],
   sources: SampleSources,
 ): Promise<TopKeysResponse | HttpResponse> {
+  const { keyspace = null } = query
+  const by = KEY_MEASURES.find((each) => each === (query.by ?? 'requests'))
+  if (by === undefined)
+    return errorResponse(
+      400,
+      'kv.malformed',
+      `Keys cannot be ranked by ${JSON.stringify(query.by)}.`,
+      `Use ${formatList(KEY_MEASURES, 'or')}.`,
+    )
   const seconds = Number(query.seconds ?? DEFAULT_SAMPLE_SECONDS)
   const count = Number(query.count ?? DEFAULT_TOP_KEYS)
   if (!isFromOneTo(MAX_SAMPLE_SECONDS, seconds) || !isFromOneTo(MAX_TOP_KEYS, count))
@@ -46,37 +61,37 @@ export async function serveTopKeys(
     )
   const record = sources.record()?.record
   if (record === undefined) return noRingResponse('there are no requests to sample')
-  const view = sources.view()
-  const storeKinds = getStoreKinds(view)
-  const agents = view.members.filter((it) => isLiveMember(it) && storeKinds.get(it.hostId) === 'kv')
-  if (agents.length === 0)
+  if (keyspace !== null && !record.keyspaces.some(({ name }) => name === keyspace))
     return errorResponse(
-      409,
-      'kv.off',
-      msg`No agent that is up runs with ${setting('kv')}.`,
-      'Requests to an external store do not pass the agents, so sample them in that store.',
+      404,
+      'kv.no-keyspace',
+      `Unknown keyspace ${JSON.stringify(keyspace)}.`,
+      msg`List the keyspaces with ${command('keyspace list')}.`,
     )
-  const counts = new KeyCounts()
-  let requests = 0
-  const missing = listDownMembers(record, view).map(({ name }) => ({ name, why: 'it is down' }))
-  const addSample = async (agent: MemberView): Promise<void> => {
-    const sample = await fetchSample(agent, seconds * 1000, sources)
-    requests += sample.requests
-    for (const each of sample.keys) counts.add(each.keyspace, each.key, each.count)
-  }
-  await Promise.all(
-    agents.map((agent) =>
-      addSample(agent).catch((error: unknown) => {
-        missing.push({ name: agent.name, why: errorMessage(error) })
-      }),
-    ),
-  )
+  const counts = new KeyCounts(by)
+  // Each sample is merged when it arrives, so that memory does not grow with the agents.
+  const survey = await surveyAgents(record, sources.view(), async (agent) => {
+    const sample = await fetchSample(agent, { durationMs: seconds * 1000, by, keyspace }, sources)
+    for (const each of sample.keys) counts.add(each.keyspace, each.key, each.usage)
+    return sample.total
+  })
+  if (survey instanceof HttpResponse) return survey
+  const total = survey.results.reduce(addUsage, NO_USAGE)
+  // An agent of 0.12.0 counts only requests, which leaves the other sums incomplete.
+  const isDetailed = total.reads + total.writes === total.requests
+  const selectKnown = (usage: Usage) => (isDetailed ? usage : { requests: usage.requests })
   const keys = counts.list().slice(0, count)
   return {
     seconds,
-    requests,
-    keys: keys.map((each) => describeKey(each, requests, record)),
-    missing,
+    ...selectKnown(total),
+    keys: keys.map((each) => ({
+      keyspace: each.keyspace,
+      key: new TextDecoder().decode(each.key),
+      ...selectKnown(each.usage),
+      share: each.usage[by] / total[by],
+      replicas: listReplicaNames(each, record),
+    })),
+    missing: survey.missing,
   }
 }
 
@@ -86,28 +101,40 @@ function isFromOneTo(max: number, value: number): boolean {
 
 async function fetchSample(
   { self, address }: MemberView,
-  duration: Millis,
-  { keySampler, features }: SampleSources,
+  request: SampleRequest,
+  sources: SampleSources,
 ): Promise<KeySample> {
-  if (self && keySampler !== undefined) return keySampler.sample(duration)
-  const rpc = features.states.find((state) => state.peerRpc)?.peerRpc
-  const body = encodeToBytes(varint, duration, 8)
-  const response = await rpc?.call(address, SAMPLE_METHOD, body, duration + RESPONSE_TIMEOUT_MS)
-  const sample = response && decodeBytes(keySampleCodec, response)
-  if (sample === undefined) throw new Error('it sent no valid sample')
-  return sample
+  if (self && sources.keySampler !== undefined) return sources.keySampler.sample(request)
+  const { durationMs, by, keyspace } = request
+  const body = encodeToBytes(sampleRequestCodec, request, SHARED_WRITER_BYTES)
+  const call = { method: USAGE_METHOD, body, response: keySampleCodec, durationMs }
+  try {
+    return await callPeer(sources, address, call)
+  } catch (error) {
+    if (!isUnknownRequest(error) || by !== 'requests' || keyspace !== null) throw error
+    return fetchRequestCounts(address, durationMs, sources)
+  }
 }
 
-function describeKey({ keyspace, key, count }: KeyCount, total: number, record: RingRecord) {
+/** Samples at an agent of 0.12.0. */
+async function fetchRequestCounts(
+  address: Address,
+  durationMs: Millis,
+  sources: SampleSources,
+): Promise<KeySample> {
+  const body = encodeToBytes(varint, durationMs, 8)
+  const call = { method: COUNTS_METHOD, body, response: requestCountsCodec, durationMs }
+  const { requests, keys } = await callPeer(sources, address, call)
+  return {
+    total: { ...NO_USAGE, requests },
+    keys: keys.map(({ keyspace, key, count }) => {
+      return { keyspace, key, usage: { ...NO_USAGE, requests: count } }
+    }),
+  }
+}
+
+function listReplicaNames({ keyspace, key }: KeyCount, record: RingRecord): string[] {
   const replication = record.keyspaces.find(({ name }) => name === keyspace)?.replication
   const placement = replication && getPlacement(getTokenRing(record), replication)
-  const replicas =
-    placement?.replicasOf(tokenOf(key)).map(({ id }) => getNodeName(record, id)) ?? []
-  return {
-    keyspace,
-    key: new TextDecoder().decode(key),
-    requests: count,
-    share: count / total,
-    replicas,
-  }
+  return placement?.replicasOf(tokenOf(key)).map(({ id }) => getNodeName(record, id)) ?? []
 }

@@ -1,6 +1,7 @@
 /** Implements `murmur kv top`. */
 import { escapeDeep } from '../../../base/escape-text.js'
-import { toSentence } from '../../../base/sentence.js'
+import type { KeyMeasure } from '../../../base/key-sample-limits.js'
+import { formatBytes, formatCount } from '../../../base/quantity.js'
 import { callAgentWithBody, RESPONSE_TIMEOUT_MS } from '../../../cli/client/api.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'
 import type { CommandContext } from '../../../cli/command-context.js'
@@ -9,40 +10,49 @@ import { formatTable } from '../../../cli/layout/table.js'
 import { printResult } from '../../../cli/queries/print-response.js'
 import type { QueryOptions } from '../../../cli/query-options.js'
 import type { TopKeysResponse } from '../../../client/row-schemas.js'
+import { formatMissingAgents } from './missing-agents.js'
 
 export interface TopKeysOptions extends QueryOptions {
   readonly seconds: number
   readonly count: number
+  readonly by?: KeyMeasure
 }
 
 export async function printTopKeys(
+  keyspace: string | undefined,
   options: TopKeysOptions,
   context: CommandContext,
 ): Promise<void> {
-  const { seconds, count } = options
+  const { seconds, count, by } = options
   const { body, data } = await callAgentWithBody(
     resolveTargetUrl(options.api, context),
     'GET /v1/top-keys',
-    { seconds, count },
+    { seconds, count, ...(by && { by }), ...(keyspace !== undefined && { keyspace }) },
     { timeoutMs: seconds * 1000 + RESPONSE_TIMEOUT_MS },
   )
-  printResult(body, formatTopKeys(escapeDeep(data)), options, context)
+  printResult(body, formatTopKeys(escapeDeep(data), by), options, context)
 }
 
-export function formatTopKeys({ seconds, requests, keys, missing }: TopKeysResponse): string[] {
+export function formatTopKeys(sample: TopKeysResponse, by?: KeyMeasure): string[] {
+  const { seconds, requests, reads = 0, writes = 0, bytes, keys, missing } = sample
+  const usageTitles = bytes === undefined ? ['Requests'] : ['Reads', 'Writes', 'Bytes']
   const rows = keys.map((each) => [
     formatShare(each.share),
-    String(each.requests),
+    ...(each.bytes === undefined
+      ? [String(each.requests)]
+      : [String(each.reads), String(each.writes), formatBytes(each.bytes)]),
     each.keyspace,
     each.replicas.join(', '),
     each.key,
   ])
-  const table = formatTable([['Share', 'Requests', 'Keyspace', 'Replicas', 'Key'], ...rows])
+  const titles = [by ? `Share of ${by}` : 'Share', ...usageTitles, 'Keyspace', 'Replicas', 'Key']
+  const details =
+    bytes === undefined
+      ? ''
+      : ` (${formatCount(reads, 'read')}, ${formatCount(writes, 'write')}, ${formatBytes(bytes)})`
   return [
-    `Requests in ${seconds} s: ${requests}`,
-    ...(rows.length === 0 ? [] : table),
-    ...missing.map(({ name, why }) =>
-      toSentence(`Requests through ${name} are not counted: ${why}`),
-    ),
+    `Requests in ${seconds} s: ${requests}${details}`,
+    ...(rows.length === 0 ? [] : formatTable([titles, ...rows])),
+    ...formatMissingAgents(missing),
   ]
 }

@@ -1,10 +1,13 @@
 /** Tests `murmur kv top` and the replicas' request rates, with real agents. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import * as v from 'valibot'
 import { API_IDLE_TIMEOUT_MS } from '../../../../src/agent/api/connection-gate.js'
 import { at } from '../../../../src/base/assert.js'
 import { MAX_SAMPLE_SECONDS } from '../../../../src/base/key-sample-limits.js'
 import { Random } from '../../../../src/base/random.js'
 import { callAgent } from '../../../../src/cli/client/api.js'
+import { Client } from '../../../../src/client/client.js'
+import { rowSchemas } from '../../../../src/client/row-schemas.js'
 import type { Agent } from '../../../../src/compose/agent.js'
 import { MAX_CONCURRENT_SAMPLES } from '../../../../src/features/kv/agent/key-sampler.js'
 import { until } from '../../../harness/until.js'
@@ -96,20 +99,73 @@ test("the rates and the metric single out a busy key's replicas, and the rates r
   await until(() => getRates().length === 0)
 })
 
-test('an agent with too many samples is named, and takes part again afterwards', async () => {
-  const all = await Promise.all(
-    Array.from({ length: MAX_CONCURRENT_SAMPLES + 1 }, () => sample(host, 3)),
-  )
-  expect(all.flatMap(({ missing }) => missing.map(({ name }) => name)).sort()).toEqual([
-    'n1',
-    'n2',
-    'n3',
+test('one large value leads by bytes, a written key by writes, and a keyspace counts alone', async () => {
+  await runAt(at(members, 1), 'keyspace', 'create', 'files', '--replication', '2', '--wait')
+  await until(() => new Set(members.map((each) => each.node.status(each.now()).epoch)).size === 1)
+  const client = new Client({ agents: at(members, 1).api })
+  const bytes = 40_000
+  await client.put('files', 'large', 'x'.repeat(bytes - 'large'.length))
+  const top = async (...args: string[]) =>
+    v.parse(
+      rowSchemas.topKeys,
+      JSON.parse(await runAt(at(members, 0), 'kv', 'top', '--json', '--seconds', '3', ...args)),
+    )
+  const state = { isDone: false }
+  const samples = Promise.all([top('--by', 'bytes'), top('--by', 'writes'), top('shop'), top()])
+  const load = async (): Promise<void> => {
+    while (!state.isDone)
+      await Promise.all([
+        client.get('files', 'large'),
+        client.put('shop', 'counter', '123'),
+        client.batch('shop', { get: Array.from({ length: 50 }, () => 'hot') }),
+      ])
+  }
+  const [[byBytes, byWrites, ofShop, byRequests]] = await Promise.all([
+    samples.finally(() => (state.isDone = true)),
+    load(),
   ])
-  expect(await sample(host, 1)).toEqual({ seconds: 1, requests: 0, keys: [], missing: [] })
+  const large = at(byBytes.keys, 0)
+  expect(large).toMatchObject({
+    key: 'large',
+    reads: large.requests,
+    writes: 0,
+    bytes: large.requests * bytes,
+  })
+  expect(large.share).toBe((large.requests * bytes) / (byBytes.bytes ?? 0))
+  const { writes = 0 } = byWrites
+  expect(byWrites.keys).toMatchObject([
+    { key: 'counter', share: 1, reads: 0, writes, bytes: 10 * writes },
+  ])
+  expect(ofShop.keys.map(({ key }) => key)).toEqual(['hot', 'counter'])
+  expect(ofShop.keys.reduce((sum, { requests }) => sum + requests, 0)).toBe(ofShop.requests)
+  expect(byRequests.keys[0]?.key).toBe('hot')
 })
 
-test.each(['seconds=0', 'seconds=31', 'count=101'])('%s is rejected', async (query) => {
-  expect((await fetch(`http://${host.api}/v1/top-keys?${query}`)).status).toBe(400)
+test('a sample fails if every agent runs too many, and works again afterwards', async () => {
+  const all = await Promise.allSettled(
+    Array.from({ length: MAX_CONCURRENT_SAMPLES + 1 }, () => sample(host, 3)),
+  )
+  // Each agent rejects one sample, but not necessarily the same one.
+  const rejections = all.flatMap((each) =>
+    each.status === 'rejected'
+      ? members.map(({ name }) => name)
+      : each.value.missing.map(({ name }) => name),
+  )
+  expect(rejections.sort()).toEqual(['n1', 'n2', 'n3'])
+  const counted = all.flatMap((each) => (each.status === 'rejected' ? [] : each.value))
+  expect(counted.filter(({ missing }) => missing.length === members.length)).toEqual([])
+  expect(await sample(host, 1)).toMatchObject({ requests: 0, keys: [], missing: [] })
+})
+
+test.each([
+  ['seconds=0', 400],
+  ['seconds=31', 400],
+  ['count=101', 400],
+  ['by=size', 400],
+  ['keyspace=', 404],
+  ['keyspace=shpo', 404],
+])('%s is rejected', async (query, status) => {
+  expect((await fetch(`http://${host.api}/v1/top-keys?${query}`)).status).toBe(status)
 })
 
 test('the longest sample ends well before the API closes its connection as idle', () => {

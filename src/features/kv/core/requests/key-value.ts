@@ -45,7 +45,7 @@ import {
   encodeRowKey,
   decodeVersionTimestamp,
 } from '../row.js'
-import type { RowTimestamp } from '../version.js'
+import { decodeRowVersion, type RowTimestamp } from '../version.js'
 import type { Rpc, Service } from '../../../../base/rpc.js'
 import { countEntryBytes, type Storage } from '../../../../base/storage.js'
 import type { NodeCommand } from '../../../../node/node.js'
@@ -173,6 +173,13 @@ export interface ReplicaReadResult {
   readonly response: ReplicaResponse | undefined
 }
 
+/** @param valueBytes the size of the value that was read or written; 0 if there is none */
+export type RequestListener = (
+  request: GetRequest,
+  kind: 'read' | 'write',
+  valueBytes: number,
+) => void
+
 /** Receives the reply to another node's request. */
 export type ReplyCallback = (reply: BatchReply) => void
 
@@ -201,8 +208,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
   private readonly writeSemaphores: Map<HostId, ByteSemaphore>
   /** The number of acknowledged writes that replicas have missed, counted once per replica. */
   missedWrites = 0
-  /** Called for each row that a client reads or writes through this node. */
-  readonly requestListeners = new Set<(request: GetRequest) => void>()
+  /** Called for each row that a client writes, or has read, through this node. */
+  readonly requestListeners = new Set<RequestListener>()
   private readonly clientLoad = new ClientLoad()
   private lastWriteAt: Millis = -WRITERS_WINDOW_MS
   private readonly startedAt: Millis
@@ -324,7 +331,8 @@ export class KeyValue implements Pick<Service, 'answer'> {
     timeoutMs: Millis,
     batcher: WriteBatcher | undefined,
   ): Promise<PutResult> {
-    for (const listener of this.requestListeners) listener(request)
+    for (const listener of this.requestListeners)
+      listener(request, 'write', request.value?.length ?? 0)
     if (this.isFull) return { kind: 'busy' }
     const now = this.time.now()
     this.clientLoad.recordRequests(1, now)
@@ -350,8 +358,7 @@ export class KeyValue implements Pick<Service, 'answer'> {
     timeoutMs: Millis,
     batcher: Batcher<GetRequest, DoneEffect> | undefined,
   ): Promise<GetResult> {
-    for (const listener of this.requestListeners) listener(request)
-    if (this.isFull) return { kind: 'busy' }
+    if (this.isFull) return this.notifyOfRead(request, { kind: 'busy' })
     const now = this.time.now()
     this.clientLoad.recordRequests(1, now)
     const deadline = now + timeoutMs
@@ -360,9 +367,19 @@ export class KeyValue implements Pick<Service, 'answer'> {
       if (batcher === undefined) this.runReads([{ request, key, deadline, resolve }], deadline)
       else batcher.add({ request, key, deadline, resolve }, timeoutMs)
     })
-    if (!this.shouldRetryDuringStartup(outcome, deadline)) return { kind: 'ended', outcome }
+    if (!this.shouldRetryDuringStartup(outcome, deadline))
+      return this.notifyOfRead(request, { kind: 'ended', outcome })
     await this.time.sleep(POLL_INTERVAL_MS)
     return this.get(request, deadline - this.time.now())
+  }
+
+  private notifyOfRead(request: GetRequest, result: GetResult): GetResult {
+    if (this.requestListeners.size === 0) return result
+    const row =
+      result.kind === 'ended' && result.outcome.kind === 'row' ? result.outcome.value : null
+    const valueBytes = (row && decodeRowVersion(row))?.value?.length ?? 0
+    for (const listener of this.requestListeners) listener(request, 'read', valueBytes)
+    return result
   }
 
   private runWrites(

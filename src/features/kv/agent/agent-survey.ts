@@ -1,0 +1,91 @@
+/** Sends one request to every agent that takes requests for rows, and names those that do not respond. */
+import { errorResponse } from '../../../agent/api/error-response.js'
+import type { HttpResponse } from '../../../agent/api/http-response.js'
+import type { AgentSources } from '../../../agent/feature.js'
+import { decodeBytes, type Codec } from '../../../base/codec.js'
+import { errorMessage } from '../../../base/error-details.js'
+import type { Address, Millis } from '../../../base/machine.js'
+import { command, msg, setting } from '../../../base/message.js'
+import { compareNatural } from '../../../base/natural-order.js'
+import { RpcError, UNKNOWN_METHOD_CODE, UNKNOWN_SERVICE_CODE } from '../../../base/rpc.js'
+import { toSentence } from '../../../base/sentence.js'
+import type { TopKeysResponse } from '../../../client/row-schemas.js'
+import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.js'
+import type { RingRecord } from '../../../cluster/record/record.js'
+import { isLiveMember } from '../../../gossip/member-status.js'
+import type { GossipView, MemberView } from '../../../gossip/view.js'
+import { listDownMembers } from '../../../reports/cluster-description.js'
+
+/** How long an agent may take to respond, beyond the time that the request itself needs. */
+const RESPONSE_TIMEOUT_MS: Millis = 3000
+
+type MissingAgent = TopKeysResponse['missing'][number]
+
+/**
+ * @param ask returns one agent's result. If it rejects, the agent is listed as missing.
+ * @returns an error response if no agent has a result, since an empty report would look like no traffic
+ */
+export async function surveyAgents<T>(
+  record: RingRecord,
+  view: GossipView,
+  ask: (agent: MemberView) => Promise<T>,
+): Promise<{ readonly results: T[]; readonly missing: MissingAgent[] } | HttpResponse> {
+  const storeKinds = getStoreKinds(view)
+  const agents = view.members.filter((it) => isLiveMember(it) && storeKinds.get(it.hostId) === 'kv')
+  if (agents.length === 0)
+    return errorResponse(
+      409,
+      'kv.off',
+      msg`No agent that is up runs with ${setting('kv')}.`,
+      'Requests to an external store do not pass the agents, so measure them in that store.',
+    )
+  const results: T[] = []
+  const failed: MissingAgent[] = []
+  await Promise.all(
+    agents.map((agent) =>
+      ask(agent).then(
+        (result) => results.push(result),
+        (error: unknown) => {
+          const why = isUnknownRequest(error) ? 'it runs an older version' : errorMessage(error)
+          failed.push({ name: agent.name, why })
+        },
+      ),
+    ),
+  )
+  const [first] = failed
+  if (results.length === 0 && first !== undefined)
+    return errorResponse(
+      503,
+      'kv.unanswered',
+      toSentence(`No agent reported its requests. For example, ${first.name}: ${first.why}`),
+      msg`Retry, or run ${command('doctor')}.`,
+    )
+  const down = listDownMembers(record, view).map(({ name }) => ({ name, why: 'it is down' }))
+  return { results, missing: [...down, ...failed].sort((a, b) => compareNatural(a.name, b.name)) }
+}
+
+interface AgentCall<T> {
+  readonly method: string
+  readonly body: Uint8Array
+  readonly response: Codec<T>
+  /** How long the agent works on the request. */
+  readonly durationMs: Millis
+}
+
+export async function callPeer<T>(
+  { features }: Pick<AgentSources, 'features'>,
+  to: Address,
+  { method, body, response, durationMs }: AgentCall<T>,
+): Promise<T> {
+  const rpc = features.states.find((state) => state.peerRpc)?.peerRpc
+  const bytes = await rpc?.call(to, method, body, durationMs + RESPONSE_TIMEOUT_MS)
+  const result = bytes && decodeBytes(response, bytes)
+  if (result === undefined) throw new Error('it sent no valid response')
+  return result
+}
+
+export function isUnknownRequest(error: unknown): boolean {
+  return (
+    error instanceof RpcError && [UNKNOWN_METHOD_CODE, UNKNOWN_SERVICE_CODE].includes(error.code)
+  )
+}

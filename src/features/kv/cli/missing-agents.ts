@@ -1,0 +1,9 @@
+/** Names the agents that a report of all agents' requests leaves out. */
+import { toSentence } from '../../../base/sentence.js'
+import type { TopKeysResponse } from '../../../client/row-schemas.js'
+
+export function formatMissingAgents(missing: TopKeysResponse['missing']): string[] {
+  return missing.map(({ name, why }) =>
+    toSentence(`Requests through ${name} are not counted: ${why}`),
+  )
+}
