@@ -40,14 +40,15 @@ export function hashKeyspace(keyspace: RecordKeyspace): number {
 }
 
 /**
- * Divides a node's load among its keyspaces in proportion to their measured sizes, which may not
- * include recent writes, and returns the largest.
+ * Returns the parts of a node's load that its largest keyspaces take. They are measured after the
+ * load, and are scaled down if they exceed it. The rest, such as hints and the rows of a dropped
+ * keyspace, is not divided among them.
  */
 export function divideLoad(bytes: number, measured: KeyspaceSizes): KeyspaceSizes {
   const total = [...measured.values()].reduce((sum, size) => sum + size, 0)
-  if (total === 0) return new Map()
+  const scale = total > bytes ? bytes / total : 1
   const largest = [...measured].sort(([, a], [, b]) => b - a).slice(0, MAX_LISTED_KEYSPACES)
-  return new Map(largest.map(([hash, size]) => [hash, Math.floor((bytes * size) / total)]))
+  return new Map(largest.map(([hash, size]) => [hash, Math.floor(size * scale)]))
 }
 
 /**

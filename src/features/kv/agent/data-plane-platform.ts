@@ -73,6 +73,11 @@ export interface RowDisk {
   readonly probe: () => Promise<void>
   /** Returns the bytes stored in a span, or in the whole store; undefined if the store fails. */
   readonly measureSize: (span?: Span) => Promise<number | undefined>
+  /**
+   * Returns the bytes that the size of a span leaves out, by the label of their keyspace; undefined
+   * if the store fails. Absent if it leaves out none.
+   */
+  readonly measureUnflushed?: () => Promise<ReadonlyMap<string, number> | undefined>
   close(): Promise<void>
 }
 

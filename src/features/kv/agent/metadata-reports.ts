@@ -29,7 +29,7 @@ import { getKeyspaceLabel, type RecordKeyspace } from '../../../cluster/record/r
 import { encodeRepairMetadata, type RepairMetadata } from '../../../reports/repair-metadata.js'
 import type { Scope } from '../../../agent/system/scope.js'
 import { getKeyspaceSpan } from '../core/row.js'
-import type { DataPlaneHost } from './data-plane-platform.js'
+import type { DataPlaneHost, RowDisk } from './data-plane-platform.js'
 
 type Publish = (key: ReservedKey, value: Uint8Array) => void
 type ReportingHost = Pick<DataPlaneHost, 'storageScope' | 'publish' | 'log'>
@@ -79,6 +79,7 @@ const MAX_POLL_TIME_FRACTION = 0.01
 interface LoadSources {
   /** Returns the bytes stored in a span, or in the whole store; undefined if the store fails. */
   readonly measureSize: (span?: Span) => Promise<number | undefined>
+  readonly measureUnflushed?: RowDisk['measureUnflushed']
   /** Returns the bytes that streaming may still write; undefined if that cannot be measured. */
   readonly measureStreamingSpace?: () => Promise<number | undefined>
   readonly listKeyspaces: () => readonly RecordKeyspace[]
@@ -126,16 +127,18 @@ export class LoadReporter {
     this.publishIfChanged(bytes, divideLoad(bytes, measured), space)
   }
 
-  /** Returns no sizes if there is only one keyspace, or if a measurement fails. */
+  /** Returns no sizes if a measurement fails. */
   private async measureKeyspaces(): Promise<KeyspaceSizes> {
     const keyspaces = this.sources.listKeyspaces()
     const sizes = new Map<number, number>()
-    if (keyspaces.length < 2) return sizes
+    const unflushed = await this.sources.measureUnflushed?.()
+    if (this.sources.measureUnflushed !== undefined && unflushed === undefined) return sizes
     for (const keyspace of keyspaces) {
-      const span = getKeyspaceSpan(getKeyspaceLabel(keyspace))
+      const label = getKeyspaceLabel(keyspace)
+      const span = getKeyspaceSpan(label)
       const size = this.scope.isClosed ? undefined : await this.sources.measureSize(span)
       if (size === undefined) return new Map()
-      sizes.set(hashKeyspace(keyspace), size)
+      sizes.set(hashKeyspace(keyspace), size + (unflushed?.get(label) ?? 0))
     }
     return sizes
   }

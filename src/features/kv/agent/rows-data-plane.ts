@@ -263,6 +263,7 @@ export class EmbeddedDataPlane implements DataPlaneHooks {
     const { minFreeDisk } = host.configuration
     const sources = {
       measureSize: disk.measureSize,
+      measureUnflushed: disk.measureUnflushed,
       measureStreamingSpace: () =>
         platform.getFreeBytes().then(
           (free) => Math.max(0, free - getStreamingReserve(minFreeDisk * MIB)),

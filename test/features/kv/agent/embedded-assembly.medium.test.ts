@@ -62,6 +62,7 @@ test('an agent publishes the size of its rows and its space for streaming', asyn
   await ring.advance(100)
   const load = assertDefined(decodeLoad(ring.metadata('n1', LOAD_METADATA_KEY)), 'a load')
   expect(load.bytes).toBe(ring.disk('n1').measure())
+  expect([...(load.keyspaces?.values() ?? [])].map(Math.sign)).toEqual([1])
   expect(load.streamingSpace).toBeGreaterThan(ring.disk('n1').freeBytes / 2)
 })
 

@@ -48,27 +48,59 @@ function createIncompressibleRows(keyspace: RecordKeyspace, count: number): Entr
   })
 }
 
-test('a dry run is within 20 % for a large and a small keyspace in LevelDB', async () => {
-  const ring = createRing(2)
-  const { keyspaces } = ring.record
-  const rows = [300, 30].map((count, i) => createIncompressibleRows(at(keyspaces, i), count))
+/** Each step writes this many rows to a keyspace, flushes the write buffer, or reopens the store. */
+type Step = readonly [keyspace: number, rows: number] | 'flush' | 'reopen'
+
+test.each<{ where: string; steps: readonly Step[] }>([
+  { where: 'both in tables', steps: [[0, 300], [1, 30], 'flush'] },
+  {
+    where: 'both in the log',
+    steps: [
+      [0, 300],
+      [1, 30],
+    ],
+  },
+  { where: 'the large one in the log', steps: [[1, 30], 'flush', [0, 300]] },
+  { where: 'the small one in the log', steps: [[0, 300], 'flush', [1, 30]] },
+  { where: 'one from before a restart', steps: [[1, 30], 'reopen', [0, 300]] },
+  {
+    where: 'beside a dropped one',
+    steps: [
+      [0, 300],
+      [2, 300],
+      [1, 30],
+    ],
+  },
+])('a dry run is within 20 % for a large and a small keyspace, $where', async ({ steps }) => {
+  const ring = createRing(3)
+  const keyspaces = ring.record.keyspaces.slice(0, 2)
+  const written = new Map<number, number>()
   const directory = mkdtempSync(join(tmpdir(), 'murmur-loads-'))
-  const storage = await LevelStorage.open(directory, { reserve: 0 })
+  let storage = await LevelStorage.open(directory, { reserve: 0 })
   const errors: unknown[] = []
   const scope = new Scope(machineClock, (error) => errors.push(error))
   try {
-    await storage.write(rows.flat())
-    // Flushes the write buffer to table files.
-    await storage.compact(ALL_ROWS.from, ALL_ROWS.from)
+    for (const step of steps) {
+      if (step === 'flush') await storage.compact(ALL_ROWS.from, ALL_ROWS.from)
+      else if (step === 'reopen') {
+        await storage.close()
+        storage = await LevelStorage.open(directory, { reserve: 0 })
+      } else {
+        const rows = createIncompressibleRows(at(ring.record.keyspaces, step[0]), step[1])
+        await storage.write(rows)
+        written.set(step[0], countEntryBytes(rows))
+      }
+    }
     const sources = {
       measureSize: storage.size.bind(storage),
+      measureUnflushed: () => storage.measureUnflushed(),
       listKeyspaces: () => keyspaces,
     }
     const load = await new Promise<Uint8Array>((resolve) => {
       new LoadReporter(scope, sources, (_, value) => resolve(value))
     })
     for (const [i, { name }] of keyspaces.entries()) {
-      const ratio = estimateSecondReplica(ring, name, load) / (2 * countEntryBytes(at(rows, i)))
+      const ratio = estimateSecondReplica(ring, name, load) / (2 * (written.get(i) ?? NaN))
       expect(Math.abs(ratio - 1)).toBeLessThan(0.2)
     }
   } finally {
