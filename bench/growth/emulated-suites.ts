@@ -170,6 +170,7 @@ export const largeRing: Suite<Limit> = {
     command('doctor', ...INSTANCES, 'tokens'),
     command('services web', ...NODES),
     command('keyspace list', 'keyspaces'),
+    command('keyspace sizes', 'members', 'keyspaces'),
     command('decommission n5 --dry-run', ...RANGES, 'keyspaces'),
     command('keyspace alter shop --replication dc1=5 --dry-run', ...RANGES),
     command('rebalance --dry-run', ...RANGES, 'keyspaces'),

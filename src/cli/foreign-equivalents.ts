@@ -67,7 +67,7 @@ export const NODETOOL_EQUIVALENTS: Readonly<Record<string, Equivalent>> = {
     commandLine: 'endpoints KEYSPACE KEY',
     note: 'for a key that is not text, pass its bytes with --hex',
   },
-  tablestats: { commandLine: 'status', note: "Load is the size of a node's rows" },
+  tablestats: { commandLine: 'keyspace sizes', note: 'it covers all nodes' },
   toppartitions: { commandLine: 'kv top', note: 'it samples all nodes and keyspaces' },
   statusgossip: { commandLine: 'info' },
   statusbinary: { commandLine: 'health' },

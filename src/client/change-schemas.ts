@@ -527,6 +527,42 @@ const keyspace = v.looseObject({
   ),
 })
 
+const sizedKeyspace = v.looseObject({
+  ...keyspace.entries,
+  bytes: described(
+    v.nullish(count),
+    'The [size on disk](ring.md#how-much-does-each-node-store), summed over all replicas. Null if no node reports it.',
+  ),
+  partial: described(
+    v.optional(v.literal(true)),
+    'Set if `bytes` leaves out a node that does not report the keyspace.',
+  ),
+})
+
+const sizes = v.looseObject({
+  nodes: described(
+    v.array(
+      v.looseObject({
+        name: nodeName,
+        hostId,
+        load: described(v.nullable(count), 'The bytes on its disk. Null if it reports none.'),
+        keyspaces: described(
+          v.array(
+            v.looseObject({
+              name: keyspaceName,
+              bytes: described(count, 'Its part of `load`.'),
+            }),
+          ),
+          'Its 16 largest keyspaces, largest first. Empty for an external store.',
+        ),
+        otherBytes: described(v.nullable(count), 'The rest of `load`.'),
+      }),
+    ),
+    'The ring members that have tokens or report a load.',
+  ),
+})
+export type SizesResponse = v.InferOutput<typeof sizes>
+
 const hostIds = v.pipe(v.array(v.string()), v.readonly())
 
 const recordReasons = described(
@@ -592,7 +628,7 @@ const cluster = v.looseObject({
     'Lists of host IDs. Null without a ring.',
   ),
   banned: described(v.array(banned), 'The nodes that have left the ring for good.'),
-  keyspaces: described(v.array(keyspace), 'The keyspaces of the ring.'),
+  keyspaces: described(v.array(sizedKeyspace), 'The keyspaces of the ring.'),
   pendingDrops: described(
     v.optional(
       v.array(
@@ -850,6 +886,7 @@ export const changeSchemas = {
   changeState,
   moves,
   cluster,
+  sizes,
   config,
   settings,
   doctor,

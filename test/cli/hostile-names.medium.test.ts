@@ -69,6 +69,7 @@ test.each([
   ['gossipinfo'],
   ['failuredetector'],
   ['describecluster'],
+  ['keyspace', 'sizes'],
   ['endpoints', 'shop', 'key', '--replication', 'dc1=2'],
   ['remove', HOSTILE_NAME, '--dry-run'],
   ['moves'],

@@ -34,6 +34,7 @@ import {
   createConfigReport,
   createCriticalCounter,
   createRepairReport,
+  createSizesReport,
 } from './ring-reports.js'
 import type { ApiSources } from './sources.js'
 import type { Throughput } from './throughput.js'
@@ -94,6 +95,7 @@ export function createKernelRoutes(
       compressResponse(serveRanges(query, await getRouteSources(request)), request),
     'GET /v1/moves': async ({ request }) => createMovesReport(await getRouteSources(request)),
     'GET /v1/cluster': () => createClusterReport(sources),
+    'GET /v1/sizes': () => createSizesReport(sources),
     'GET /v1/config': () => createConfigReport(sources),
     'GET /v1/settings': () => ({ settings: sources.settings.list() }),
     'GET /v1/repair': () => createRepairReport(sources),

@@ -155,9 +155,10 @@ async function expectRestoreOfEveryRow(): Promise<void> {
   expect(await fetchRow('k299')).toMatchObject({ value: 'v299' })
   expect(await fetchRow('bytes')).toMatchObject({ value: '/wD+', encoding: 'base64' })
   expect(await fetchRow('long')).toMatchObject({ value: LONG_VALUE })
-  expect(await runOrThrow('keyspace', 'list')).toBe(
-    'empty  SimpleStrategy {2}\nshop  NetworkTopologyStrategy {dc1=3}\n',
-  )
+  expect(JSON.parse(await runOrThrow('keyspace', 'list', '--json'))).toMatchObject([
+    { name: 'empty', replication: 'SimpleStrategy {2}' },
+    { name: 'shop', replication: 'NetworkTopologyStrategy {dc1=3}' },
+  ])
   // A second restore only rewrites the rows.
   expect(await runOrThrow('snapshot', 'restore', 'all.snapshot', '--keyspace', 'shop')).toBe(
     '302 rows written.\n',

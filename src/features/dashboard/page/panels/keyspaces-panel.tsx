@@ -1,8 +1,9 @@
 /**
- * The keyspaces with their replication and repair status. Hidden if there are no keyspaces and the
+ * The keyspaces with their replication, size and repair status. Hidden if there are no keyspaces and the
  * cluster stores no data.
  */
 
+import { formatKeyspaceSize } from '../../../../cli/layout/keyspace-size.js'
 import { listDataDatacenters } from '../../../../client/replication-factors.js'
 import {
   repairDraft,
@@ -30,11 +31,20 @@ export function KeyspacesPanel({ view }: { readonly view: DashboardView }) {
       <h2 id="keyspaces-title">Keyspaces</h2>
       {cluster.keyspaces.length === 0 && <p class="soft">No keyspaces yet.</p>}
       {cluster.keyspaces.length > 0 && (
-        <Table columns={['Keyspace', 'Replication factor', 'Last full repair', '']}>
-          {cluster.keyspaces.map(({ name, replication }) => (
+        <Table
+          columns={[
+            'Keyspace',
+            'Replication factor',
+            'Size on all replicas',
+            'Last full repair',
+            '',
+          ]}
+        >
+          {cluster.keyspaces.map(({ name, replication, ...size }) => (
             <tr key={name}>
               <th scope="row">{name}</th>
               <td class="wraps">{toReplicationFlag(replication).replaceAll(',', ', ')}</td>
+              <td class="wraps">{formatKeyspaceSize(size) ?? 'unknown'}</td>
               <td class="wraps">{formatLastRepair(repairs.get(name), time)}</td>
               <td>
                 <ChangeButton

@@ -1,0 +1,12 @@
+/** Formats the size of a keyspace on all its replicas. Also used in the browser. */
+import { formatBytes } from '../../base/quantity.js'
+import type { ClusterResponse } from '../../client/change-schemas.js'
+
+/** Returns undefined if the size is unknown. */
+export function formatKeyspaceSize({
+  bytes,
+  partial,
+}: Partial<ClusterResponse['keyspaces'][number]>): string | undefined {
+  if (typeof bytes !== 'number') return undefined
+  return `${partial ? 'at least ' : ''}${formatBytes(bytes)}`
+}
