@@ -69,6 +69,7 @@ const { start } = setUpAgentFixture({ api: '127.0.0.1:0' })
 test('an agent with a key-value store and a keyring exports every declared metric', async () => {
   const agent = await start('n1', { kv: true, new: true })
   await until(async () => (await agent.metrics()).includes('murmur_tombstones_pending'), 'a ring')
+  await until(async () => (await agent.metrics()).includes('murmur_load_bytes'), 'a load')
   const text = await (await fetch(`http://${agent.api}/metrics`)).text()
   const exported = [...text.matchAll(/^# TYPE (murmur_(?!gossip_).*)$/gm)].map(([, line]) => line)
   const declared = Object.entries(METRICS)
