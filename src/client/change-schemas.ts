@@ -178,7 +178,7 @@ const ownershipChange = v.looseObject({
 const flow = v.looseObject({
   from: described(
     v.string(),
-    'The node that sends the data. `nobody` if no replica is left to send it. `replicas` ' +
+    'The node that sends the data. `nobody` if no replica is up to send it. `replicas` ' +
       'if `to` already has the range, and only fetches the writes that it may have missed.',
   ),
   to: described(v.string(), 'The node that receives it.'),
@@ -206,6 +206,10 @@ const plan = v.looseObject({
           'The amount that moves, where 1 is one full copy of the keyspace.',
         ),
         flows: described(v.array(flow), 'The streams between pairs of nodes.'),
+        guessed: described(
+          v.optional(v.literal(true)),
+          "Set if their `bytes` are a guess, because a node does not report this keyspace's size.",
+        ),
       }),
     ),
     'The data to stream, by keyspace.',

@@ -14,17 +14,19 @@ interface IncomingStream {
   /** The fraction of the ring that the node receives. */
   readonly share: number
   readonly bytes: number | null
+  readonly isGuessed: boolean
 }
 
 interface StreamSummary {
   readonly streams: readonly IncomingStream[]
   readonly totalBytes: number | null
+  readonly isTotalGuessed: boolean
   /** A sentence for each keyspace in which replicas fetch only the writes that they lack. */
   readonly comparisons: readonly string[]
 }
 
 export function summarizeStreams(planned: PlannedStreams): StreamSummary {
-  const streams = planned.flatMap(({ keyspace, flows }) => {
+  const streams = planned.flatMap(({ keyspace, flows, guessed }) => {
     const transfers = flows.filter((flow) => !isComparison(flow))
     return [...groupBy(transfers, ({ to }) => to)]
       .sort(([a], [b]) => compareNatural(a, b))
@@ -34,6 +36,7 @@ export function summarizeStreams(planned: PlannedStreams): StreamSummary {
         sources: incoming.map(({ from }) => from),
         share: incoming.reduce((sum, { share }) => sum + share, 0),
         bytes: sumBytes(incoming),
+        isGuessed: guessed === true,
       }))
   })
   const comparisons = planned.flatMap(({ keyspace, flows }) => {
@@ -42,7 +45,12 @@ export function summarizeStreams(planned: PlannedStreams): StreamSummary {
       ? []
       : `In ${keyspace}, ${names} would fetch missed writes from the other replicas.`
   })
-  return { streams, totalBytes: sumBytes(streams), comparisons }
+  const isTotalGuessed = streams.some(({ isGuessed }) => isGuessed)
+  return { streams, totalBytes: sumBytes(streams), isTotalGuessed, comparisons }
+}
+
+export function markGuess(size: string, isGuessed: boolean): string {
+  return isGuessed ? `${size} (guessed)` : size
 }
 
 /** The API lists a replica that keeps its range, but may lack writes, with this source. */

@@ -1,9 +1,12 @@
 /** Every change passes the same checks of racks, dead nodes and disk space. */
 import { expect, test } from '@jest/globals'
+import * as v from 'valibot'
 import type { VirtualHost } from '../../../simulations/engine/host.js'
 import { World } from '../../../simulations/engine/world.js'
 import { serveChange } from '../../../src/agent/api/changes.js'
 import { serveDatacenterRemoval } from '../../../src/agent/api/datacenter-removal.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { changeSchemas } from '../../../src/client/change-schemas.js'
 import {
   LOAD_METADATA_KEY,
   REPLICA_STATE_METADATA_KEY,
@@ -94,6 +97,22 @@ test.each([
   const warnings = expect.arrayContaining([expect.objectContaining(warning)])
   expect(request(true).body).toMatchObject({ verdict: 'done', warnings })
   expect(request(false).body).toMatchObject({ accepted: true, warnings })
+})
+
+test('the dry run of a removal streams all that the dead node had, from live replicas', () => {
+  const { world, sources } = createCluster([...FOUR_NODES, 'dc1'], { dc1: 3 })
+  const preview = (body: Parameters<typeof serveChange>[0]) => {
+    const { plan } = v.parse(changeSchemas.preview, serveChange(body, sources).body)
+    return assertDefined(plan?.copies[0], 'a plan')
+  }
+  const leave = { kind: 'leave', node: 'n4', force: false, dry: true } as const
+  const whileUp = preview(leave)
+  expect(new Set(whileUp.flows.map(({ from }) => from))).toEqual(new Set(['n4']))
+  crash(world, 'n4')
+  const removal = preview({ kind: 'remove', nodes: ['n4'], acceptDataLoss: false, dry: true })
+  const transfers = removal.flows.filter(({ from }) => from !== 'replicas')
+  expect(transfers.filter(({ from, to }) => ['n4', 'nobody', to].includes(from))).toEqual([])
+  expect(transfers.reduce((sum, { share }) => sum + share, 0)).toBeCloseTo(whileUp.moved)
 })
 
 test('an open batch reports a decommission that its dry run refuses, if no join follows', () => {

@@ -57,6 +57,8 @@ export interface ChangePreview {
     /** Data streamed, as a fraction of the keyspace: 1 is one full replica. */
     readonly moved: number
     readonly flows: readonly StreamFlow[]
+    /** Set if the bytes of the flows rest on a guess of the keyspace's size. */
+    readonly guessed?: true
   }[]
   /** Total bytes streamed, estimated from the nodes' loads; null if a node publishes no load. */
   readonly bytes: number | null
@@ -74,7 +76,7 @@ interface BeforeAndAfter<T> {
 
 export interface StreamFlow {
   /**
-   * The source node's name; `nobody` if no replica is left; `replicas` for a refill, which is
+   * The source node's name; `nobody` if no replica is up; `replicas` for a refill, which is
    * compared with several. A refill fetches only the rows that differ, and counts as 0 bytes.
    */
   readonly from: string
@@ -97,12 +99,14 @@ interface KeyspacePlan {
  * @param first the record in which the change begins
  * @param loads the data sizes that the nodes publish
  * @param later the further steps, if the change takes several movements
+ * @param down the members that cannot send
  */
 export function createChangePreview(
   before: RingRecord,
   first: RingRecord,
   loads: ReadonlyMap<HostId, MemberLoad>,
   later: readonly PredictedStep[] = [],
+  down: ReadonlySet<HostId> = new Set(),
 ): ChangePreview {
   const steps = [{ before, after: first }, ...later]
   const { before: beforeLast, after } = at(steps, later.length)
@@ -124,15 +128,17 @@ export function createChangePreview(
   const ownedAfter = getBalancedOwnership(ring, replications, findBalanceKeyspace(after)?.name)
   const fairShares = getBalancedFairShares(applyNewWeight(ring, newMoves), replications)
   // Only joins and leaves take several steps, so all steps have the same keyspaces.
-  const plans = planKeyspaces(before, first).map((plan, i) => {
-    const flows = steps.flatMap((step) => at(planKeyspaces(step.before, step.after), i).flows)
+  const plansByStep = steps.map((step) => planKeyspaces(step.before, step.after, down))
+  const plans = at(plansByStep, 0).map((plan, i) => {
+    const flows = plansByStep.flatMap((each) => at(each, i).flows)
     return { ...plan, flows: mergeFlows(flows) }
   })
-  const { estimates, isComplete } = estimateKeyspaceBytes(plans, loads)
+  const { estimates, isComplete, guessed } = estimateKeyspaceBytes(plans, loads)
   const sizes = isComplete ? estimates : null
   const streams = plans.map((plan) => {
     const flows = listStreamFlows(plan, steps, sizes)
-    return { keyspace: plan.keyspace.name, moved: sumShares(flows), flows }
+    const stream = { keyspace: plan.keyspace.name, moved: sumShares(flows), flows }
+    return isComplete && guessed.has(plan.keyspace) ? { ...stream, guessed: true as const } : stream
   })
   return {
     epoch: first.epoch,
@@ -186,17 +192,23 @@ export function estimateIncomingBytes(
 /** By the record after a change, and then by the one before it. The loads change more often. */
 const planCache = new WeakMap<RingRecord, WeakMap<RingRecord, readonly KeyspacePlan[]>>()
 
-function planKeyspaces(before: RingRecord, after: RingRecord): readonly KeyspacePlan[] {
-  const byParent = getOrCompute(planCache, after, () => new WeakMap())
-  return getOrCompute(byParent, before, () => {
+function planKeyspaces(
+  before: RingRecord,
+  after: RingRecord,
+  down: ReadonlySet<HostId> = new Set(),
+): readonly KeyspacePlan[] {
+  const plan = (): KeyspacePlan[] => {
     const newMoves = listNewMoves(before, after)
     const ring = applyMovesToRing(after, newMoves)
     return after.keyspaces.map((keyspace): KeyspacePlan => {
       const replication = getFinalReplication(keyspace, newMoves)
       const old = getPlacement(getTokenRing(before), keyspace.replication)
-      return { keyspace, old, flows: predictFlows(old, getPlacement(ring, replication)) }
+      return { keyspace, old, flows: predictFlows(old, getPlacement(ring, replication), down) }
     })
-  })
+  }
+  if (down.size > 0) return plan()
+  const byParent = getOrCompute(planCache, after, () => new WeakMap())
+  return getOrCompute(byParent, before, plan)
 }
 
 function getFinalReplication(keyspace: RecordKeyspace, moves: readonly Move[]): Replication {
@@ -241,8 +253,11 @@ function sumShares(flows: readonly { readonly share: number }[]): number {
   return flows.reduce((sum, { share }) => sum + share, 0)
 }
 
-/** Returns the flows from the nodes that the new replicas copy their rows from, if all are up. */
-function predictFlows(before: Placement, after: Placement): Flow[] {
+/**
+ * Returns the flows from the nodes that the new replicas copy their rows from. Where a source is
+ * down, a new replica merges a quorum of the others, of which the flow names the first.
+ */
+function predictFlows(before: Placement, after: Placement, down: ReadonlySet<HostId>): Flow[] {
   const transfers = computeTransfers(before, after)
   const hasLocalSource = ({ source, others, target }: Transfer): boolean =>
     source?.dc === target.dc || others.some(({ dc }) => dc === target.dc)
@@ -253,7 +268,15 @@ function predictFlows(before: Placement, after: Placement): Flow[] {
     }),
   )
   const isImport = (transfer: Transfer): boolean => before.width > 0 && !hasLocalSource(transfer)
-  return aggregateFlows([...transfers.filter((transfer) => !isImport(transfer)), ...imports])
+  const tasks = [...transfers.filter((transfer) => !isImport(transfer)), ...imports]
+  return aggregateFlows(
+    tasks.map(({ source, others, target, share }) => ({
+      source: [source, ...others].find((each) => each !== undefined && !down.has(each.id)),
+      others: [],
+      target,
+      share,
+    })),
+  )
 }
 
 function applyMovesToRing(record: RingRecord, moves: readonly Move[]): Ring {

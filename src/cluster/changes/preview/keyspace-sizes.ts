@@ -16,6 +16,13 @@ interface PlacedKeyspace {
   readonly old: Placement
 }
 
+interface KeyspaceEstimates {
+  readonly estimates: KeyspaceBytes
+  readonly isComplete: boolean
+  /** The keyspaces of which a node's part is only assumed, because its load has several. */
+  readonly guessed: ReadonlySet<RecordKeyspace>
+}
+
 /**
  * Estimates the bytes in one full replica of each keyspace. Where a node publishes no size for some
  * keyspaces, they are assumed to be equally large. An owner that publishes no load, such as one
@@ -24,7 +31,7 @@ interface PlacedKeyspace {
 export function estimateKeyspaceBytes(
   plans: readonly PlacedKeyspace[],
   loads: ReadonlyMap<HostId, MemberLoad>,
-): { readonly estimates: KeyspaceBytes; readonly isComplete: boolean } {
+): KeyspaceEstimates {
   const nodes = new Map(
     [...loads].map(([hostId, { bytes, keyspaces: listed = new Map<number, number>() }]) => {
       const unlistedBytes = [...listed.values()].reduce((rest, size) => rest - size, bytes)
@@ -47,6 +54,7 @@ export function estimateKeyspaceBytes(
       if (!node.listed.has(hash)) node.unlistedShare += share
   }
   const estimates = new Map<RecordKeyspace, number>()
+  const guessed = new Set<RecordKeyspace>()
   for (const { keyspace, old } of plans) {
     const hash = hashKeyspace(keyspace)
     const { known, knownShare } = getOwners(old)
@@ -54,7 +62,8 @@ export function estimateKeyspaceBytes(
     for (const { node, share } of known)
       bytes += node.listed.get(hash) ?? (node.unlistedBytes * share) / node.unlistedShare
     if (known.length > 0) estimates.set(keyspace, bytes / knownShare)
+    if (plans.length > 1 && known.some(({ node }) => !node.listed.has(hash))) guessed.add(keyspace)
   }
   const isComplete = estimates.size > 0 && plans.every(({ old }) => getOwners(old).areAllKnown)
-  return { estimates, isComplete }
+  return { estimates, isComplete, guessed }
 }

@@ -33,12 +33,16 @@ function createRing(keyspaceCount: number): EncodedRecord {
   return ring
 }
 
-/** Returns the estimated bytes of a second replica, if both nodes publish this load. */
-function estimateSecondReplica(ring: EncodedRecord, name: string, load: Uint8Array): number {
+/** Previews a second replica, if both nodes publish this load. */
+function previewSecondReplica(ring: EncodedRecord, name: string, load: Uint8Array) {
   const facts = [{ key: LOAD_METADATA_KEY, version: 1, value: load }]
   const members = ['n1', 'n2'].map((node) => ({ hostId: hostIdFor(node), facts }))
   const altered = applyChanges(ring, [{ kind: 'alter', name, replication: simpleStrategy(2) }])
-  return createChangePreview(ring.record, altered.record, getMemberLoads({ members })).bytes ?? NaN
+  return createChangePreview(ring.record, altered.record, getMemberLoads({ members }))
+}
+
+function estimateSecondReplica(ring: EncodedRecord, name: string, load: Uint8Array): number {
+  return previewSecondReplica(ring, name, load).bytes ?? NaN
 }
 
 function createIncompressibleRows(keyspace: RecordKeyspace, count: number): Entry[] {
@@ -121,4 +125,18 @@ test('keyspaces without a published size share the rest of the load equally', ()
     162_000, 2000, 2000,
   ])
   expect(estimateSecondReplica(ring, 'k0', encodeLoad(100_000))).toBe(10_000)
+})
+
+test('a size is marked as a guess only if it is an assumed part of a load', () => {
+  const listGuessed = (keyspaceCount: number, listedCount: number): string[] => {
+    const ring = createRing(keyspaceCount)
+    const listed = ring.record.keyspaces.slice(0, listedCount)
+    const load = encodeLoad(5000, new Map(listed.map((each) => [hashKeyspace(each), 1000])))
+    const { copies } = previewSecondReplica(ring, 'k0', load)
+    return copies.filter(({ guessed }) => guessed).map(({ keyspace }) => keyspace)
+  }
+  expect(listGuessed(3, 3)).toEqual([])
+  expect(listGuessed(3, 1)).toEqual(['k1', 'k2'])
+  expect(listGuessed(2, 0)).toEqual(['k0', 'k1'])
+  expect(listGuessed(1, 0)).toEqual([])
 })

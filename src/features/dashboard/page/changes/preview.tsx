@@ -4,7 +4,11 @@
  */
 import { formatNameList } from '../../../../cli/layout/names.js'
 import { listOwnershipChanges } from '../../../../cli/layout/ownership.js'
-import { explainNoStreams, summarizeStreams } from '../../../../cli/layout/planned-streams.js'
+import {
+  explainNoStreams,
+  markGuess,
+  summarizeStreams,
+} from '../../../../cli/layout/planned-streams.js'
 import { formatWarnings } from '../../../../cli/layout/warnings.js'
 import type { PreviewResponse } from '../../../../client/change-schemas.js'
 import { formatOptionalBytes, formatShare } from '../format.js'
@@ -20,7 +24,7 @@ export function Preview({
 }: {
   readonly preview: PreviewResponse
 }) {
-  const { streams, totalBytes, comparisons } = summarizeStreams(plan?.copies ?? [])
+  const { streams, totalBytes, isTotalGuessed, comparisons } = summarizeStreams(plan?.copies ?? [])
   const flows = [...streams].sort((a, b) => b.share - a.share)
   const more = flows.length - MAX_FLOWS_SHOWN
   return (
@@ -54,19 +58,21 @@ export function Preview({
               ['Estimated size', 'number'],
             ]}
           >
-            {flows.slice(0, MAX_FLOWS_SHOWN).map(({ keyspace, sources, to, share, bytes }) => (
-              <tr key={`${keyspace} ${to}`}>
-                <td>{keyspace}</td>
-                <td>{to}</td>
-                <td>{formatNameList(sources)}</td>
-                <td class="number">{formatShare(share)}</td>
-                <td class="number">{formatOptionalBytes(bytes)}</td>
-              </tr>
-            ))}
+            {flows
+              .slice(0, MAX_FLOWS_SHOWN)
+              .map(({ keyspace, sources, to, share, bytes, isGuessed }) => (
+                <tr key={`${keyspace} ${to}`}>
+                  <td>{keyspace}</td>
+                  <td>{to}</td>
+                  <td>{formatNameList(sources)}</td>
+                  <td class="number">{formatShare(share)}</td>
+                  <td class="number">{markGuess(formatOptionalBytes(bytes), isGuessed)}</td>
+                </tr>
+              ))}
           </Table>
           {more > 0 && <p class="soft">and {more} smaller transfers</p>}
           {flows.length > 1 && totalBytes !== null && (
-            <p>In total, about {formatOptionalBytes(totalBytes)}.</p>
+            <p>In total, about {markGuess(formatOptionalBytes(totalBytes), isTotalGuessed)}.</p>
           )}
         </>
       )}
@@ -107,10 +113,13 @@ function OwnershipChanges({ plan }: { readonly plan: NonNullable<PreviewResponse
 }
 
 /**
- * What an operator agrees to. It omits the epoch and the sizes, which change all the time in a busy
- * cluster.
+ * What an operator agrees to. It omits the epoch, the sizes and the senders, which change all the
+ * time in a busy cluster.
  */
 export function summarizeOutcome({ verdict, warnings = [], plan }: PreviewResponse): string {
   const shares = plan?.nodes.map(({ name, ownership }) => `${name} ${formatShare(ownership.after)}`)
-  return JSON.stringify([verdict, warnings.map(({ code }) => code), shares?.sort()])
+  const { streams, comparisons } = summarizeStreams(plan?.copies ?? [])
+  const transfers = streams.map(({ keyspace, to, share }) => [keyspace, to, formatShare(share)])
+  const codes = warnings.map(({ code }) => code)
+  return JSON.stringify([verdict, codes, shares?.sort(), transfers, comparisons])
 }
