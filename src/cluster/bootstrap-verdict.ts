@@ -1,0 +1,97 @@
+/**
+ * Decides whether an agent without a ring may bootstrap one. Two rings never merge, and both grant
+ * the same locks. All other code only observes the facts below, or words the verdict's reason.
+ */
+import type { AdvisedStep } from '../base/advice.js'
+
+/** Who asks: `expect` 1, a higher `expect`, `new`, `cluster bootstrap`, or that with `--if-needed`. */
+export const INTENTS = ['alone', 'together', 'new', 'operator', 'if-needed'] as const
+
+export type BootstrapIntent = (typeof INTENTS)[number]
+
+/** An agent that yields waits, and also withdraws its offer, so that its peers do not count on it. */
+type Action = 'pass' | 'wait' | 'yield' | 'refuse'
+type Rule = Action | { readonly disk: Action; readonly ephemeral: Action }
+
+/** An ephemeral agent is empty at every start, so for it that is no sign of a lost disk. */
+const diskWaits = { disk: 'wait', ephemeral: 'pass' } as const
+const diskRefuses = { disk: 'refuse', ephemeral: 'pass' } as const
+/** An ephemeral agent has no ring to return to, so the order of two starts must not end it. */
+const diskExits = { disk: 'refuse', ephemeral: 'yield' } as const
+
+/** What each fact means for each of `INTENTS`. The first one that does not pass is the reason. */
+// prettier-ignore
+const RULES = {
+  /** `replace` names a member, so a ring exists. */
+  'replace':         ['pass',    'pass',    'refuse',    'pass',   'pass'],
+  /** `new` comes from a file or a variable, so it also applies after the loss of a disk. */
+  'standing-new':    ['pass',    'pass',    diskRefuses, 'pass',   'pass'],
+  /** Another process holds the data directory, and may be about to stop. */
+  'predecessor':     ['pass',    'pass',    'wait',      'pass',   'pass'],
+  /** Another process holds the data directory, and stays. */
+  'occupied':        ['pass',    'pass',    'refuse',    'pass',   'pass'],
+  /** A member that is up has a ring. */
+  'known-ring':      ['wait',    'wait',    'wait',      'refuse', 'refuse'],
+  /** This node has met a ring with disks. Several may start over once those disks were reset. */
+  'remembered-ring': ['wait',    'pass',    'wait',      'pass',   'pass'],
+  /** This node has voted for a first record, which binds it. */
+  'vote':            ['wait',    'wait',    'wait',      'refuse', 'refuse'],
+  /** An agent runs that may be in the ring of this host's previous node. */
+  'former-member':   ['yield',   'yield',   'refuse',    'refuse', 'refuse'],
+  /** This host's previous node had peers, but none of them runs. */
+  'former-ring':     ['pass',    'pass',    'refuse',    'pass',   'pass'],
+  /** This ephemeral agent has restarted itself, and was in a ring with others before. */
+  'was-member':      ['yield',   'pass',    'yield',     'pass',   'pass'],
+  /** An instance on this machine has a ring. If that ring is lost, it needs the offers to notice. */
+  'peer-ring':       ['yield',   'wait',    'refuse',    'refuse', 'refuse'],
+  /** An instance on this machine has started earlier, and is to bootstrap the ring. */
+  'earlier-peer':    ['yield',   'pass',    'yield',     'pass',   'pass'],
+  /** A program with this cluster name, which this one does not join, has a ring or is to have one. */
+  'rival':           ['refuse',  'refuse',  'refuse',    'refuse', 'refuse'],
+  /** So has an instance that this one cannot see, because it has another user or home directory. */
+  'hidden-peer':     [diskExits, diskExits, 'refuse',    'refuse', 'refuse'],
+  /** This application's ring may be in a data directory whose instance does not run. */
+  'stored-ring':     ['yield',   'yield',   'refuse',    'refuse', 'refuse'],
+  /** Another script has a ring with this cluster name on disk. */
+  'stored-rival':    ['refuse',  'refuse',  'refuse',    'refuse', 'refuse'],
+  /** The join token names a ring. It also does so after all ephemeral members were killed. */
+  'token':           ['pass',    'pass',    'pass',      'refuse', 'refuse'],
+  /** A seed has not responded, and may have a ring. */
+  'unmet-seed':      [diskWaits, 'pass',    'pass',      'pass',   'refuse'],
+} as const satisfies Record<string, readonly [Rule, Rule, Rule, Rule, Rule]>
+
+export type FactKind = keyof typeof RULES
+
+export const FACT_KINDS = Object.keys(RULES).filter((key): key is FactKind => key in RULES)
+
+/** A fact that a node's host has observed, with its words. */
+export interface BootstrapFact {
+  readonly kind: FactKind
+  /** A clause without a full stop. */
+  readonly what: string
+  /** The way out. */
+  readonly steps: readonly AdvisedStep[]
+}
+
+export interface BootstrapVerdict<Fact> {
+  readonly action: 'bootstrap' | 'wait' | 'refuse'
+  /** Undefined if the action is `bootstrap`. */
+  readonly reason: Fact | undefined
+  /** Whether other nodes may still count this one among their initial members. */
+  readonly keepsOffer: boolean
+}
+
+export function judgeBootstrap<Fact extends { readonly kind: FactKind }>(
+  { intent, isEphemeral = false }: { intent: BootstrapIntent; isEphemeral?: boolean },
+  facts: readonly Fact[],
+): BootstrapVerdict<Fact> {
+  const getAction = ({ kind }: Fact): Action => {
+    const rule: Rule = RULES[kind][INTENTS.indexOf(intent)] ?? 'refuse'
+    return typeof rule === 'string' ? rule : rule[isEphemeral ? 'ephemeral' : 'disk']
+  }
+  const obstacles = facts.filter((fact) => getAction(fact) !== 'pass')
+  const [reason] = obstacles.sort((a, b) => FACT_KINDS.indexOf(a.kind) - FACT_KINDS.indexOf(b.kind))
+  const keepsOffer = obstacles.every((fact) => getAction(fact) === 'wait')
+  if (reason === undefined) return { action: 'bootstrap', reason, keepsOffer }
+  return { action: getAction(reason) === 'refuse' ? 'refuse' : 'wait', reason, keepsOffer }
+}
