@@ -14,7 +14,6 @@ import { warnOnce } from '../base/warn-once.js'
 import { setSha256Implementation } from '../cluster/record/digest.js'
 import { lookUpInStoredTable } from '../cluster/record/member-address.js'
 import { getClusterId } from '../cluster/record/record.js'
-import type { Finding } from '../reports/finding.js'
 import type { AgentCore, AgentOptions } from './agent-interface.js'
 import { openConfiguredApi } from './api/configured-api.js'
 import { canCheckUsers, logUserCheckLimits, wantsUserCheck } from './api/user-check.js'
@@ -34,6 +33,7 @@ import { openWithLegacyNames } from './disk/legacy-names.js'
 import { readLogIdentity } from './disk/node-manifest.js'
 import { hasEngineIdFile } from './disk/rows-directory.js'
 import { checkStorageSettings } from './disk/storage-settings.js'
+import { openUserDirectory } from './disk/user-directory.js'
 import { warnApplication } from './events/application-warning.js'
 import { adaptLogger, logMessage, silentLog, withStyle, type Log } from './events/log.js'
 import { OperatorError } from './failure.js'
@@ -48,35 +48,27 @@ import type {
 } from './feature.js'
 import { checkApiExposure } from './health/unauthenticated-api.js'
 import {
-  checkBootstrapIsSafe,
-  createEmptyDirectoryFinding,
-  findMemberOfPreviousRing,
-} from './joining/former-ring.js'
-import {
   checkStandby,
   checkBootstrapHasTokens,
   ensureKeyring,
   hasBootstrapOptions,
   isSelfAddressed,
+  observeJoinToken,
   resolveBootstrapOptions,
 } from './joining/bootstrap-options.js'
-import { setClusterMark } from './joining/cluster-mark.js'
+import { setMarks } from './joining/cluster-mark.js'
+import { observeDefaultPort } from './joining/default-port.js'
+import { observeNewOffline, observeRingTraffic, watchFormerMembers } from './joining/former-ring.js'
 import {
   checkHasKey,
   checkNoPeerHasLoopbackKey,
   checkSeedsHaveLoopbackKey,
   usesLoopbackKey,
 } from './joining/key-checks.js'
-import { withFreeDataDirectory } from './joining/local-directories.js'
-import {
-  describeDoubt,
-  discoverLocalPeers,
-  usesDefaultBind,
-  withFreePort,
-  type LocalPeers,
-} from './joining/local-discovery.js'
-import { readLocalIdentity } from './joining/local-identity.js'
-import { checkDefaultPort, checkNoRival } from './joining/neighbours.js'
+import { usesSeries, withFreeDataDirectory } from './joining/local-directories.js'
+import { LocalPeers, usesDefaultBind, withFreePort } from './joining/local-discovery.js'
+import { identifyApplication, readLocalIdentity } from './joining/local-identity.js'
+import { checkNotRefused, type Observer } from './joining/obstacle.js'
 import { LoadedFeatures } from './loaded-features.js'
 import { createLocalNode } from './local-node.js'
 import { resolveInternalAddress, splitValidAddress } from './net/advertised-address.js'
@@ -85,13 +77,13 @@ import { identifyNodeAt, queryPeersForIdentity } from './net/identity-check.js'
 import { systemResolver } from './net/seeds.js'
 import { bindSockets, type BoundSockets } from './net/sockets.js'
 import { AgentTransport } from './net/transport.js'
-import { withMovedHosts } from './process/restart-configuration.js'
+import { WAS_MEMBER, withMovedHosts } from './process/restart-configuration.js'
 import { createIdentityInUseError } from './process/fatal.js'
 import { maintainHealthFile } from './process/health-file.js'
 import { checkServer, prepareGracefulShutdown, type HttpServer } from './process/server-shutdown.js'
 import { stopOnSignals } from './process/signals.js'
 import { RunningAgent } from './running-agent.js'
-import { createScopes, type AgentScopes } from './runtime/components.js'
+import { createScopes, type AgentComponents, type AgentScopes } from './runtime/components.js'
 import { machineClock, readBothClocks } from './system/clock.js'
 import { deferred } from './system/deferred.js'
 import { createSystemRandom, sha256 } from './system/entropy.js'
@@ -110,15 +102,15 @@ export async function startAgent(
 ): Promise<AgentCore> {
   try {
     checkApplicationIsUsed(requested)
-    const isDiscoveredApplication = isDiscovered(requested) && isEmbedded(requested)
     const warn = (text: MessageText): void =>
       warnApplication(getBaseLog(options), String(text), renderForOrigins(requested.origins, text))
+    const isProgram = isEmbedded(requested) && usesSeries(requested)
+    const identity = isProgram && (await readLocalIdentity(requested, openEphemeralState()))
     return await withFreeDataDirectory(
       requested,
-      (configuration) => runStartupSteps(entries, configuration, options),
-      isDiscoveredApplication
-        ? { identity: await readLocalIdentity(requested, openEphemeralState()), warn }
-        : undefined,
+      (configuration, observeSeries) =>
+        runStartupSteps(entries, configuration, options, observeSeries),
+      identity ? { identity, isDiscovered: isDiscovered(requested), warn } : undefined,
     )
   } catch (error) {
     throw renderErrorForOrigins(requested.origins, error)
@@ -129,6 +121,7 @@ async function runStartupSteps(
   entries: readonly FeatureEntry[],
   requested: Configuration,
   options: AgentOptions,
+  observeSeries: Observer,
 ): Promise<AgentCore> {
   const logIdentity = await readLogIdentity(requested)
   const baseLog = getBaseLog(options)
@@ -137,7 +130,7 @@ async function runStartupSteps(
     createMessageStyle(requested.origins),
   )
   if (options.server !== undefined) checkServer(options.server)
-  const startup = new AgentStartup(options, log, logIdentity)
+  const startup = new AgentStartup(options, log, logIdentity, observeSeries)
   try {
     return await startup.run(entries, requested)
   } catch (error) {
@@ -180,9 +173,11 @@ class AgentStartup {
   private readonly log: Log
   /** The fields that the log adds to each line. They are completed once the node exists. */
   private readonly logIdentity: LogIdentity
+  private readonly observeSeries: Observer
   private hasStarted = false
 
-  constructor(options: AgentOptions, log: Log, logIdentity: LogIdentity) {
+  constructor(options: AgentOptions, log: Log, logIdentity: LogIdentity, observeSeries: Observer) {
+    this.observeSeries = observeSeries
     this.options = options
     this.resolver = options.resolver ?? systemResolver
     this.log = log
@@ -210,7 +205,7 @@ class AgentStartup {
       loopbackEncryption,
     )
     if (isDiscovered(requested) && address === initial.bind)
-      await setClusterMark(scopes.node, initial.cluster, address)
+      scopes.node.defer(await setMarks([await identifyApplication(initial.cluster)], address))
     const host = deferred<Host>()
     const { access, api } = await openListeners(features, security, host.promise, {
       configuration: initial,
@@ -228,16 +223,16 @@ class AgentStartup {
       const deps = { encryption: loopbackEncryption, resolver, localHost: bound.host }
       await checkSeedsHaveLoopbackKey(configuration, deps)
     }
-    if (localPeers !== undefined && isEmbedded(configuration)) {
-      const deps = { address, localHost: bound.host, encryption }
-      await checkDefaultPort(configuration, localPeers, deps, (text) =>
-        this.warnOfLocalPeers(configuration, text),
-      )
-    }
-    const bootstrapObstacle =
-      opened.restoredRing.record === null && configuration.seeds.length === 0
-        ? await findBootstrapObstacle(configuration, address, transport, encryption, log)
-        : undefined
+    const observeObstacles =
+      opened.restoredRing.record === null
+        ? await this.watchObstacles(
+            { configuration, localPeers, address, transport, encryption },
+            bootstrap,
+          )
+        : () => Promise.resolve([])
+    const obstacles = await observeObstacles()
+    checkNotRefused(configuration, obstacles)
+    if (localPeers?.doubt !== undefined) this.warnOfLocalPeers(configuration, localPeers.doubt)
     if (encryption !== undefined) transport.setCipher(encryption.cipher)
     await checkNoDuplicateInstance(configuration, opened, address, bound, transport)
 
@@ -272,18 +267,22 @@ class AgentStartup {
       encryption,
       access,
       api,
-      bootstrapObstacle,
+      obstacles,
+      observeObstacles,
       localPeers,
       isTokenSelfAddressed: isSelfAddressed(bootstrap?.joinToken, [address, internalAddress]),
     })
     await agent.openFeatures()
     host.resolve(agent)
-    if (localPeers !== undefined)
-      agent.on('ring.changed', () => {
-        const current = agent.node.record
-        if (current !== undefined)
-          void localPeers.registerRing(agent.hostId, getClusterId(current.record, current.digest))
-      })
+    if (localPeers !== undefined) {
+      const registerRing = (): void => {
+        const { record } = agent.node
+        const ringId = record && getClusterId(record.record, record.digest)
+        if (ringId !== undefined) void localPeers.setRing({ hostId: agent.hostId, ringId })
+      }
+      agent.on('ring.changed', registerRing)
+      registerRing()
+    }
     await this.launch(agent, configuration)
     return agent
   }
@@ -333,7 +332,7 @@ class AgentStartup {
         ? await this.findLocalPeers(initial, opened, address)
         : undefined
     const withSeeds = localPeers
-      ? withLocalPeersAsSeeds(localPeers, withStoredNames)
+      ? Object.freeze({ ...withStoredNames, seeds: localPeers.seeds })
       : withStoredNames
     const { record } = opened.restoredRing
     const ringId = record && getClusterId(record.record, record.digest)
@@ -354,14 +353,55 @@ class AgentStartup {
   ): Promise<LocalPeers> {
     const identity = await readLocalIdentity(configuration, opened)
     const loopbackKey = usesLoopbackKey(configuration)
-    const peers = await discoverLocalPeers({ ...identity, loopbackKey }, address)
+    const peers = await LocalPeers.discover(
+      { ...identity, loopbackKey },
+      {
+        home: await openUserDirectory(),
+        address,
+        defaultAddress: configuration.bind,
+        isEmbedded: isEmbedded(configuration),
+        hasVoted: identity.hasRing !== true && opened.restoredRing.bootstrapVote.value !== null,
+      },
+    )
+    this.scopes.node.defer(() => peers.unmark())
     this.scopes.files.defer(() => peers.unregister())
     peers.keepRegistered(this.scopes.storage)
-    if (isEmbedded(configuration)) checkNoRival(identity, peers)
     if (!loopbackKey && identity.hasRing !== true) checkNoPeerHasLoopbackKey(peers)
-    const doubt = describeDoubt(identity, peers)
-    if (doubt !== undefined) this.warnOfLocalPeers(configuration, doubt)
     return peers
+  }
+
+  /** Returns the observer of all facts that the host of a node without a ring can find. */
+  private async watchObstacles(
+    parts: Pick<
+      AgentComponents,
+      'configuration' | 'localPeers' | 'address' | 'transport' | 'encryption'
+    >,
+    bootstrap: Bootstrap | undefined,
+  ): Promise<Observer> {
+    const { configuration, localPeers, address, transport, encryption } = parts
+    const { new: isNew, seeds, expect } = configuration
+    const obstacles = observeJoinToken(bootstrap?.joinToken)
+    if (this.options.wasMember === true) obstacles.push(WAS_MEMBER)
+    const localHost = transport.bound.host
+    if (isNew) {
+      obstacles.push(...(await observeRingTraffic(configuration, transport, encryption?.cipher)))
+      obstacles.push(...(await observeNewOffline(configuration, address, this.log)))
+    }
+    if (localPeers?.hasHome === false && isEmbedded(configuration) && expect > 0) {
+      const warn = (text: MessageText): void => this.warnOfLocalPeers(configuration, text)
+      const deps = { address, localHost, encryption, warn }
+      obstacles.push(...(await observeDefaultPort(configuration, localPeers, deps)))
+    }
+    const observeMembers =
+      seeds.length === 0
+        ? await watchFormerMembers(configuration, address, localHost, encryption?.cipher)
+        : undefined
+    return async () => [
+      ...((await observeMembers?.()) ?? []),
+      ...((await localPeers?.observe()) ?? []),
+      ...(await this.observeSeries()),
+      ...obstacles,
+    ]
   }
 
   private warnOfLocalPeers({ origins }: Configuration, text: MessageText): void {
@@ -472,47 +512,11 @@ function bindNodeSockets(configuration: Configuration): Promise<BoundSockets> {
 }
 
 /**
- * Uses the agents discovered on this machine as seeds. Every instance of an application may set
- * `expect: 1`, so only the first keeps it and bootstraps a ring, which the others join.
- */
-function withLocalPeersAsSeeds(
-  { seeds, isFirst }: LocalPeers,
-  configuration: Configuration,
-): Configuration {
-  const expect = isFirst || configuration.expect !== 1 ? configuration.expect : 0
-  return Object.freeze({ ...configuration, seeds, expect })
-}
-
-/**
  * Whether to discover other agents on this machine: true if neither an address nor seeds are
  * configured.
  */
 function usesLocalDiscovery(configuration: Configuration): boolean {
   return usesDefaultBind(configuration) && !isExplicitlySet(configuration.origins, 'seeds')
-}
-
-/**
- * Returns the reason, if any, why an agent without seeds must not bootstrap a ring.
- *
- * @throws {OperatorError} if `new` is set but bootstrapping is unsafe
- */
-async function findBootstrapObstacle(
-  configuration: Configuration,
-  address: Address,
-  transport: AgentTransport,
-  encryption: TransportEncryption | undefined,
-  log: Log,
-): Promise<Finding | undefined> {
-  if (configuration.new)
-    await checkBootstrapIsSafe(
-      configuration,
-      address,
-      transport,
-      encryption?.cipher,
-      (reason, steps) => logMessage(log, 'warn', msg`${reason}. ${describeSteps(steps)}`, steps),
-    )
-  const member = await findMemberOfPreviousRing(configuration, address)
-  return member === undefined ? undefined : createEmptyDirectoryFinding(member, configuration)
 }
 
 /**

@@ -14,7 +14,7 @@ import type { Configuration, ConfigurationResult } from '../agent/configuration/
 import { getExitCode } from '../agent/process/exit-codes.js'
 import { getRestartConfiguration } from '../agent/process/restart-configuration.js'
 import { OperatorError } from '../agent/failure.js'
-import type { AddressMove } from '../agent/health/address-watch.js'
+import type { AgentOptions } from '../agent/agent-interface.js'
 import { RunningAgent } from '../agent/running-agent.js'
 import { reloadWatchedFiles } from '../agent/system/file-watch.js'
 import { loadApplication, runApplication } from './application.js'
@@ -63,6 +63,8 @@ export interface ProcessHost {
   exit(code: number): void
 }
 
+type Restart = Pick<AgentOptions, 'lastMove' | 'wasMember'>
+
 /** The warnings and legacy values found while loading the settings. */
 type LoadDiagnostics = Partial<
   Pick<Extract<ConfigurationResult, { kind: 'settled' }>, 'warnings' | 'misread'>
@@ -92,8 +94,8 @@ export async function runAgentProcess(
     if (failure !== undefined) throw failure
     for (const warning of warnings) log.say('warn', warning)
     const application = program === '' ? undefined : await loadApplication(program)
-    const start = async (settings: Configuration, lastMove?: AddressMove): Promise<Agent> => {
-      const started = await runAgent(settings, { log, misread, lastMove, signals: false })
+    const start = async (settings: Configuration, restart?: Restart): Promise<Agent> => {
+      const started = await runAgent(settings, { log, misread, ...restart, signals: false })
       logIdentity.name = started.name
       logIdentity.hostId = started.hostId
       signals.setAgent(started)
@@ -133,20 +135,22 @@ export async function runAgentProcess(
  */
 async function followAddress(
   first: Agent,
-  start: (configuration: Configuration, move: AddressMove) => Promise<Agent>,
+  start: (configuration: Configuration, restart: Restart) => Promise<Agent>,
   signals: { readonly isStopping: () => boolean },
   log: Log,
 ): Promise<void> {
-  for (let agent = first; ;) {
+  for (let agent = first, wasMember = false; ;) {
     assert(agent instanceof RunningAgent, 'runAgent returns a RunningAgent')
     const move = await Promise.race([agent.addressMove, agent.ended])
     if (move === undefined || agent.isStopping) return agent.ended
     log.say('info', `Restarting the agent to advertise ${move.to}.`)
-    const configuration = getRestartConfiguration(agent.configuration, listOtherMembers(agent))
+    const others = listOtherMembers(agent)
+    wasMember ||= others.length > 0
+    const configuration = getRestartConfiguration(agent.configuration, others)
     await agent.stop('drain')
     await agent.ended
     if (signals.isStopping()) return
-    agent = await start(configuration, move)
+    agent = await start(configuration, { lastMove: move, wasMember })
   }
 }
 

@@ -22,7 +22,7 @@ import { openKeyring } from '../agent/disk/keyring-file.js'
 import { checkStorageSettings } from '../agent/disk/storage-settings.js'
 import { OperatorError } from '../agent/failure.js'
 import { checkApiExposure } from '../agent/health/unauthenticated-api.js'
-import { checkBootstrapOffline } from '../agent/joining/former-ring.js'
+import { observeNewOffline } from '../agent/joining/former-ring.js'
 import {
   checkStandby,
   checkBootstrapHasTokens,
@@ -32,6 +32,7 @@ import {
   type BootstrapOptions,
 } from '../agent/joining/bootstrap-options.js'
 import { checkHasKey } from '../agent/joining/key-checks.js'
+import { checkNotRefused } from '../agent/joining/obstacle.js'
 import { LoadedFeatures } from '../agent/loaded-features.js'
 import { checkApplicationIsUsed } from '../agent/start.js'
 import { errorMessage } from '../base/error-details.js'
@@ -84,7 +85,9 @@ export async function findStartProblems(
   if (manifest) await attempt(() => checkSameNode(configuration, manifest, legacyNames))
   await attempt(() => checkHasKey(configuration, manifest))
   if (configuration.new && !hasStoredRing(manifest))
-    await attempt(() => checkBootstrapOffline(configuration, address))
+    await attempt(async () =>
+      checkNotRefused(configuration, await observeNewOffline(configuration, address)),
+    )
   const membership = {
     replaces: getNodeName(configuration),
     ...(manifest?.others && { peerAddresses: manifest.others }),

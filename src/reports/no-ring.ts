@@ -9,6 +9,7 @@ import { EPHEMERAL_METADATA_KEY } from '../base/metadata-keys.js'
 import { manualStep, type AdvisedStep } from '../base/advice.js'
 import { formatList } from '../base/format-list.js'
 import { msg, remoteCommand, setting, type MessageText } from '../base/message.js'
+import { judgeBootstrap, type BootstrapFact } from '../cluster/bootstrap-verdict.js'
 import { withoutGossipOnly } from '../gossip/gossip-only.js'
 import type { HostId } from '../gossip/identity.js'
 import type { GossipView, MemberView } from '../gossip/view.js'
@@ -107,7 +108,7 @@ export function checkMissingRing(view: GossipView, ring: RingView): Finding[] {
 /** The finding `ring.none`, for an agent that knows of no ring. */
 export function explainMissingRing(
   gossipView: Pick<GossipView, 'members' | 'seeds' | 'selfAddressedToken'>,
-  { bootstrap }: Pick<RingView, 'bootstrap'>,
+  ring: Pick<RingView, 'bootstrap' | 'bootstrapFacts' | 'bootstrapWait'>,
 ): Finding {
   const view = withoutGossipOnly(gossipView)
   // An unresponsive seed may have a ring, and a second ring would never merge with it.
@@ -126,6 +127,11 @@ export function explainMissingRing(
       ...SELF_ADDRESSED_TOKEN_STEPS,
       ...seedSteps,
     ])
+  const { bootstrap, bootstrapFacts = [], bootstrapWait } = ring
+  const explain = ({ kind, what, steps }: BootstrapFact): Finding =>
+    createFinding('ring.none', { obstacle: { kind, what } }, steps)
+  if (bootstrapWait !== undefined && bootstrapWait.kind !== 'unmet-seed')
+    return explain(bootstrapWait)
   if (bootstrap !== null && bootstrap.present < bootstrap.expected) {
     const otherExpect = findOtherExpect(view.members, bootstrap.expected)
     const evidence = {
@@ -142,6 +148,8 @@ export function explainMissingRing(
     ])
   }
   if (silentSeed !== undefined) return createFinding('ring.none', { silentSeed }, seedSteps)
+  const { reason } = judgeBootstrap({ intent: 'operator' }, bootstrapFacts)
+  if (reason !== undefined) return explain(reason)
   const argv = ['murmur', 'cluster', 'bootstrap']
   // An agent without seeds cannot know whether its host was in a cluster before it lost its disk.
   const isAlone = view.seeds.length === 0 && view.members.length <= 1

@@ -25,6 +25,7 @@ import type {
   PendingStream,
 } from '../cluster/ring-event.js'
 import type { BootstrapProgress } from './findings/ring-findings.js'
+import type { BootstrapFact } from '../cluster/bootstrap-verdict.js'
 
 export interface RingView {
   /** The current ring record, with the nodes' current names. Null until there is one. */
@@ -82,6 +83,9 @@ export interface RingView {
    * not set.
    */
   readonly bootstrap: BootstrapProgress | null
+  /** What the host of a node without a ring has observed, and the fact for which the node waits. */
+  readonly bootstrapFacts?: readonly BootstrapFact[]
+  readonly bootstrapWait?: BootstrapFact | undefined
   /** Why the present nodes cannot bootstrap a ring, or null if nothing prevents it. */
   readonly obstacle: OperationRejection | null
   /** Streaming tasks that this node has been assigned and has not acknowledged. */
@@ -165,6 +169,8 @@ export function createRingView(
     drop: consensus.cleanup.getDroppable(current?.record) ?? null,
     cleanupWaitsFor: consensus.cleanup.waitsFor,
     bootstrap: current === null ? bootstrap.progress : null,
+    bootstrapFacts: current === null ? bootstrap.hostFacts : [],
+    bootstrapWait: current === null ? bootstrap.hostReason : undefined,
     obstacle: current === null ? (bootstrap.obstacle ?? null) : null,
     votedDigest: current === null ? (bootstrap.votedRecord?.digest ?? '') : '',
     initialMembers: current === null ? (bootstrap.votedRecord?.record.members ?? []) : [],

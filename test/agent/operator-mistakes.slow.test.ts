@@ -21,10 +21,7 @@ import { writeStateLossMarker } from '../../src/agent/disk/lost-state.js'
 import { StateDatabase } from '../../src/agent/disk/state-database.js'
 import { openStoppedNode } from '../../src/agent/disk/offline-recovery.js'
 import { readStaleDiskMarker } from '../../src/agent/disk/rows-directory.js'
-import {
-  createEmptyDirectoryFinding,
-  findMemberOfPreviousRing,
-} from '../../src/agent/joining/former-ring.js'
+import { watchFormerMembers } from '../../src/agent/joining/former-ring.js'
 import type { Agent } from '../../src/compose/agent.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
@@ -126,15 +123,15 @@ test('a member restarted with an empty directory rejects a bootstrap request', a
 test('an empty directory next to that of a stopped member is detected, even with default address and cluster name', async () => {
   const [, b] = await startCluster({ cluster: 'orders' })
   const emptyDirectory = { dataDir: join(base, 'b.fresh') }
-  const findSibling = (settings: object): ReturnType<typeof findMemberOfPreviousRing> =>
-    findMemberOfPreviousRing(configurationOf({ ...emptyDirectory, ...settings }), '127.0.0.1:7946')
+  const findSibling = async (settings: object) => {
+    const configuration = configurationOf({ ...emptyDirectory, ...settings })
+    const observe = await watchFormerMembers(configuration, '127.0.0.1:7946', '127.0.0.1')
+    return (await observe())[0]
+  }
   // While all members are running, this is just another agent on the same machine.
   expect(await findSibling({})).toBeUndefined()
   await b.stop('now')
-  const { steps } = createEmptyDirectoryFinding(
-    assertDefined(await findSibling({}), 'a member'),
-    configurationOf(emptyDirectory),
-  )
+  const { steps } = assertDefined(await findSibling({}), 'a member')
   expect(steps).toContainEqual({
     do: 'run',
     argv: ['mv', emptyDirectory.dataDir, `${emptyDirectory.dataDir}.away`],

@@ -63,8 +63,12 @@ function createRules(name: string, replaces = '', others: readonly MemberEntry[]
   const peers = new Peers(membership, new VoterHighWaterMarks(outbox, []))
   const requests = new ChangeRequests(hostId, { outbox, peers }, [])
   const timings = { minDowntime: 0, joiningNodeTimeout: JOINER_TIMEOUT_MS, lockTtl: 0 }
-  const settings = { replaces, expect: 0, features: MAX_FEATURE_LEVEL + 1, ...timings }
-  const rules = new AutomaticRules(hostId, { outbox, peers, requests }, settings)
+  const settings = { replaces, features: MAX_FEATURE_LEVEL + 1, ...timings }
+  const rules = new AutomaticRules(
+    hostId,
+    { outbox, peers, requests, bootstrap: { offeredExpect: 0 } },
+    settings,
+  )
   const localAcks = { hostId, clusterId: '', epoch: 0, streamedMoves: [] }
   const runRules = (
     now: number,

@@ -16,7 +16,6 @@ import { serveChange } from './changes.js'
 import { isCurrentRecord } from './current-record.js'
 import { errorResponse } from './error-response.js'
 import { HttpResponse } from './http-response.js'
-import { rejectIfSeedIsSilent } from './silent-seeds.js'
 import type { ApiSources } from './sources.js'
 
 /** An agent is briefly behind after each epoch. It waits for less than a client's timeout. */
@@ -64,10 +63,9 @@ function bootstrapIfNeeded(body: BootstrapBody, sources: ApiSources): HttpRespon
   if (current !== null)
     return confirm([{ kind: 'holds', why: 'the ring already exists' }], current.record)
   if (awaitsRecord === true) return STALE
-  if (sources.notInRingFinding() !== undefined) return serveChange(body, sources)
-  if (votedDigest !== '')
+  if (votedDigest !== '' && sources.notInRingFinding() === undefined)
     return confirm([{ kind: 'holds', why: 'the ring is already being bootstrapped' }])
-  return rejectIfSeedIsSilent(sources) ?? markChanged(serveChange(body, sources), [])
+  return markChanged(serveChange(body, sources), [])
 }
 
 /** @param confirmedEpoch the epoch that the voters have confirmed as the latest during this request */

@@ -1,10 +1,9 @@
-/** Guards a bootstrap against seeds that have not responded, behind which a ring may exist. */
+/** Observes the seeds that have not responded, behind which a ring may exist. */
 import { formatList } from '../../base/format-list.js'
 import { groupBy } from '../../base/group-by.js'
-import { command, msg } from '../../base/message.js'
+import { command, msg, setting } from '../../base/message.js'
 import { isLiveMember } from '../../gossip/member-status.js'
-import { errorResponse } from './error-response.js'
-import type { HttpResponse } from './http-response.js'
+import { createObstacle, type Obstacle } from '../joining/obstacle.js'
 import type { ApiSources } from './sources.js'
 
 /** The API returns this as JSON, so the field names and the code are frozen. */
@@ -21,25 +20,13 @@ export function warnOfSilentSeeds(sources: ApiSources): SilentSeedsWarning[] {
   return [{ code: 'seeds-silent', what }]
 }
 
-/**
- * Names the seeds that this agent has not met, if any. One seed that responds is not enough: two
- * rebuilt hosts may be cut off together.
- */
-export function describeUnmetSeeds(sources: ApiSources): string | undefined {
+/** One seed that responds is not enough: two rebuilt hosts may be cut off together. */
+export function observeUnmetSeeds(sources: ApiSources): Obstacle[] {
   const seeds = listOtherSeeds(sources)
-  return seeds.some(({ silent }) => silent.length > 0) ? describeSilence(seeds) : undefined
-}
-
-export function rejectIfSeedIsSilent(sources: ApiSources): HttpResponse | undefined {
-  const silence = describeUnmetSeeds(sources)
-  if (silence === undefined) return undefined
-  return errorResponse(
-    409,
-    'seed.silent',
-    `A ring may already exist: ${silence}.`,
-    msg`Retry once all seeds respond. Only if this cluster never had a ring, you may run
-      ${command('cluster bootstrap')} instead.`,
-  )
+  if (seeds.every(({ silent }) => silent.length === 0)) return []
+  const ifNew = msg`Only if this cluster never had a ring, run ${command('cluster bootstrap')}, or start
+    this agent once with ${setting('new')} and without ${setting('seeds')}`
+  return [createObstacle('unmet-seed', describeSilence(seeds), 'Start those agents', ifNew)]
 }
 
 interface OtherSeed {

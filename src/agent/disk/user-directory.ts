@@ -21,8 +21,8 @@ export async function openUserDirectory(): Promise<string | undefined> {
 }
 
 /**
- * Cleaners delete old temporary files. If the user's directory is the temporary one, this keeps a
- * file in it recent, and restores it if it is gone, until the scope closes.
+ * Cleaners delete old temporary files, and users or other hosts delete those in the home. This keeps a
+ * file recent, and restores it if it is gone, until the scope closes.
  */
 export function keepUserFile(
   scope: Scope,
@@ -30,9 +30,9 @@ export function keepUserFile(
   path: string,
   restore: () => Promise<void>,
 ): void {
-  if (isInHome(directory)) return
   const refresh = async (): Promise<void> => {
-    if ((await openInTemporaryDirectory()) !== directory) return
+    const open = isInHome(directory) ? openInHome : openInTemporaryDirectory
+    if ((await open()) !== directory) return
     const now = new Date()
     await utimes(path, now, now).catch(restore)
   }
@@ -43,7 +43,6 @@ async function openInHome(): Promise<string | undefined> {
   const path = join(homedir(), USER_DIRECTORY)
   if (!isAbsolute(path)) return undefined
   await createWritable(path)
-  // The home is another user's after `sudo -E`.
   return (await stat(path)).uid === process.geteuid?.() ? path : undefined
 }
 

@@ -5,7 +5,7 @@
  */
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
-import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
+import { command, msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
 import { readByteOrderMark } from '../../client/text-encoding.js'
 import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
 import type { Configuration } from '../configuration/configuration.js'
@@ -20,6 +20,7 @@ import { isBeyondLoopback } from '../health/unauthenticated-api.js'
 import { isExplicitlySet } from '../configuration/origins.js'
 import { createKeylessRingError } from './key-checks.js'
 import { checkApplicationHost } from './application-host.js'
+import { createObstacle, type Obstacle } from './obstacle.js'
 
 /**
  * The default for an agent with a key. Listening on all interfaces is safe, because traffic without
@@ -143,6 +144,14 @@ export async function resolveBootstrapOptions(requested: Configuration): Promise
     expect: isNewCluster ? 1 : requested.expect,
   })
   return { configuration, joinToken }
+}
+
+export function observeJoinToken(joinToken: JoinToken | undefined): Obstacle[] {
+  if (joinToken?.ring === undefined) return []
+  const ifLost = msg`If that ring is lost for good, restart all agents with a token from
+    ${command('cluster join-token', '--first', 'HOSTS')} and empty data directories`
+  const what = 'the join token names a ring that this agent has not joined'
+  return [createObstacle('token', what, 'Make a member of that ring reachable', ifLost)]
 }
 
 /**

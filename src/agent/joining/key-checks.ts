@@ -11,7 +11,8 @@ import { identifyNodeAt } from '../net/identity-check.js'
 import { resolveSeed, type Resolver } from '../net/seeds.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
 import { PLAINTEXT_CIPHER } from '../net/transport-cipher.js'
-import { describeAgent, type LocalPeers } from './local-discovery.js'
+import type { LocalPeers } from './local-discovery.js'
+import { describeAgent } from './neighbours.js'
 
 export function usesLoopbackKey(configuration: Configuration): boolean {
   const { keyring, encryption } = configuration
@@ -112,7 +113,8 @@ export async function checkSeedsHaveLoopbackKey(
  *
  * @throws {OperatorError} keyring.rejected
  */
-export function checkNoPeerHasLoopbackKey({ peerWithLoopbackKey }: LocalPeers): void {
+export function checkNoPeerHasLoopbackKey({ peers }: LocalPeers): void {
+  const peerWithLoopbackKey = peers.find(({ loopbackKey }) => loopbackKey === true)
   if (peerWithLoopbackKey === undefined) return
   throw new OperatorError(
     'keyring.rejected',

@@ -5,25 +5,29 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 // oxlint-disable-next-line murmur/scoped -- awaited by startup
 import { setTimeout as sleep } from 'node:timers/promises'
+import { assertDefined } from '../../base/assert.js'
 import type { Millis } from '../../base/machine.js'
 import { msg, setting, type MessageText } from '../../base/message.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { isExplicitlySet } from '../configuration/origins.js'
+import { isLocked } from '../disk/directory-probes.js'
 import { hasLeftMarker, readNodeManifest } from '../disk/node-manifest.js'
 import { PRIVATE_FILE_MODE } from '../disk/private-files.js'
-import {
-  findNeighbours,
-  hasErrorCode,
-  MAX_LOCAL_AGENTS,
-  usesDefaultBind,
-} from './local-discovery.js'
-import type { LocalIdentity } from './local-identity.js'
+import { openUserDirectory } from '../disk/user-directory.js'
+import { hasErrorCode, usesDefaultBind } from './local-discovery.js'
+import { selectPeers, type LocalIdentity, type Registration } from './local-identity.js'
+import { describeStoredRing } from './neighbours.js'
+import { checkNotRefused, createObstacle, type Observer } from './obstacle.js'
+import { MAX_LOCAL_AGENTS, readRunning } from './registrations.js'
 
 /**
  * A locked directory is retried once after this delay, because a restarting agent may be about to
  * release it.
  */
 const LOCK_RETRY_DELAY_MS: Millis = 1000
+const PREDECESSOR_POLL_MS: Millis = 250
+/** Together 60 s, well above the time that a process manager gives an instance to stop. */
+const MAX_PREDECESSOR_POLLS = 240
 
 /** Keeps the name of a script's data directory within the limit of a file name. */
 const MAX_SCRIPT_NAME_CHARS = 60
@@ -40,49 +44,153 @@ const INSTANCE_NUMBERS = Array.from({ length: MAX_LOCAL_AGENTS }, (_, index) => 
  */
 const CONTENTS_BY_PREFERENCE = ['ring', 'node', 'none', 'left'] as const
 
-type Contents = (typeof CONTENTS_BY_PREFERENCE)[number]
+/** A data directory of a series, which may not exist. */
+export interface Directory {
+  readonly path: string
+  readonly exists: boolean
+  readonly contents: (typeof CONTENTS_BY_PREFERENCE)[number]
+  readonly ringId: string | undefined
+  readonly scripts: readonly string[]
+  /** Whether this start has found it locked. */
+  readonly isLocked: boolean
+}
 
-const RING_LOCKED_WARNING = msg`Another process holds the data directory with this script's ring, so
-  this agent waits for that ring instead of bootstrapping a second one. If that process was stopping,
-  restart this one. If it is another program, give this script its own ${setting('dataDir')}.`
-
-/** An application that uses local discovery. */
-interface Application {
+/** A program that embeds an agent. */
+interface Program {
   readonly identity: LocalIdentity
+  /** Whether it uses local discovery, which makes it an application with several instances. */
+  readonly isDiscovered: boolean
   readonly warn: (text: MessageText) => void
 }
 
-/**
- * Starts an agent in a directory that is not locked, of the series ./murmur-data, ./murmur-data-2 and
- * so on. Any agent other than an application's takes the lowest number, because operators move a
- * directory aside to start a new node.
- */
+/** Starts an agent in a directory that is not locked, of the series ./murmur-data, ./murmur-data-2 and so on. */
 export async function withFreeDataDirectory<T>(
   base: Configuration,
-  start: (configuration: Configuration) => Promise<T>,
-  application?: Application,
+  start: (configuration: Configuration, observeSeries: Observer) => Promise<T>,
+  program?: Program,
 ): Promise<T> {
-  if (!usesSeries(base)) return start(base)
+  if (!usesSeries(base)) return start(base, () => Promise.resolve([]))
+  const script = program && getScriptName(program.identity)
   const locked = new Set<string>()
-  for (let hasWaited = false; ; hasWaited = true) {
-    const next = application
-      ? await chooseForApplication(base, application, locked)
-      : withInstanceNumber(base, locked.size + 1)
+  for (let hasWaited = false, polls = 0; ; hasWaited = true) {
+    const usual = await readSeries(base, locked)
+    const own = await readSeries({ ...base, dataDir: `${base.dataDir}-for-${script}` }, locked)
+    const home = program?.isDiscovered ? await openUserDirectory() : undefined
+    const running = home === undefined ? [] : await readRunning(home, true)
+    const { series, chosen, holdsOwnRing } = chooseDirectory(base.new, program, {
+      usual,
+      own,
+      running,
+    })
+    if (chosen.isLocked) {
+      await awaitPredecessor(base, chosen.path, program, polls++)
+      locked.delete(chosen.path)
+      continue
+    }
+    const observeSeries: Observer = async () => {
+      const now = await readSeries({ ...base, dataDir: series[0]?.path ?? base.dataDir }, locked)
+      return now.filter(holdsOwnRing).map(({ path }) => describeStoredRing(path))
+    }
     try {
-      if (application === undefined) return await start(next)
-      const left = await findPassedOver(base, application, next.dataDir, locked)
-      const started = await start(next)
-      if (left !== undefined) application.warn(describeRejoin(next.dataDir, left))
-      if (listPaths(base).includes(next.dataDir))
-        await recordScript(next.dataDir, getScriptName(application.identity))
-      else application.warn(describeOwnSeries(next.dataDir, base.dataDir))
-      return started
+      // A start would bind the next ports, and keep them if the directory became free just then.
+      if (!base.new || !(await isLocked(chosen.path))) {
+        const started = await start(inDirectory(base, series, chosen), observeSeries)
+        if (script !== undefined) await recordScript(chosen, script)
+        if (program?.isDiscovered) warnOfChoice(program, chosen, series, base.dataDir)
+        return started
+      }
     } catch (error) {
       if (!hasErrorCode(error, 'data.locked') || locked.size === MAX_LOCAL_AGENTS - 1) throw error
-      if (hasWaited) locked.add(next.dataDir)
-      else await sleep(LOCK_RETRY_DELAY_MS)
     }
+    if (hasWaited) locked.add(chosen.path)
+    else await sleep(LOCK_RETRY_DELAY_MS)
   }
+}
+
+interface Choice {
+  readonly series: readonly Directory[]
+  /** Locked if this is a start with `new` that must have that directory. */
+  readonly chosen: Directory
+  /** Instances that start or stop are not registered, so only their directories show their ring. */
+  readonly holdsOwnRing: (directory: Directory) => boolean
+}
+
+interface Surroundings {
+  readonly usual: readonly Directory[]
+  /** The series of this script alone. */
+  readonly own: readonly Directory[]
+  readonly running: readonly Registration[]
+}
+
+/**
+ * Any agent other than an application's takes the lowest number, because operators move a directory
+ * aside to start a new node.
+ *
+ * A script that first starts beside another program gets a series of its own. That program would
+ * otherwise take one of the script's directories later, and with it the script's ring. A script never
+ * changes its series, because it would leave its own ring behind.
+ */
+export function chooseDirectory(
+  isNew: boolean,
+  program: Omit<Program, 'warn'> | undefined,
+  { usual, own, running }: Surroundings,
+): Choice {
+  const script = program && getScriptName(program.identity)
+  const isUsed = ({ scripts }: Directory): boolean => scripts.includes(script ?? '')
+  const isOwn = (each: Directory) => !program || each.scripts.length === 0 || isUsed(each)
+  const held = usual.find((each) => each.isLocked && isOwn(each))
+  if (isNew && held !== undefined) {
+    const isTwin = ({ isLocked: isHeld, contents, ringId }: Directory): boolean =>
+      !isHeld && contents !== 'left' && ringId !== undefined && ringId === held.ringId
+    return { series: usual, chosen: usual.find(isTwin) ?? held, holdsOwnRing: () => false }
+  }
+  const isDiscovered = program?.isDiscovered === true
+  const hasOwnSeries = isDiscovered && own.some(({ exists }) => exists)
+  const hasUsedSeries = hasOwnSeries || usual.some(isUsed)
+  const isDeclared = program?.identity.application !== undefined
+  const series = hasOwnSeries ? own : usual
+  const free = series.filter((each) => !each.isLocked)
+  const hasRing = series.some(({ contents }) => contents === 'ring')
+  // Without a ring to join, an instance that passed over a node that has left would bootstrap one.
+  const order = hasRing ? CONTENTS_BY_PREFERENCE : (['node', 'left', 'none'] as const)
+  const [preferred] = order.flatMap((wanted) => {
+    const alike = free.filter(({ contents }) => contents === wanted)
+    // The scripts of one application may differ in settings that a directory cannot change.
+    return (isDeclared ? alike.find(isUsed) : undefined) ?? alike
+  })
+  const chosen = assertDefined((isDiscovered ? preferred : free[0]) ?? series[0], 'a directory')
+  const holdsOwnRing = (each: Directory): boolean =>
+    each.contents === 'ring' &&
+    each.path !== chosen.path &&
+    (isDiscovered || (each.isLocked && !isNew)) &&
+    (hasUsedSeries || isDeclared || isUsed(each))
+  if (isDiscovered && !hasUsedSeries && !chosen.exists && usual.some(({ exists }) => exists)) {
+    const near = running.filter(({ dataParent }) => dataParent === program.identity.dataParent)
+    if (near.length > 0 && selectPeers(program.identity, near).length === 0)
+      return { series: own, chosen: assertDefined(own[0], 'a directory'), holdsOwnRing }
+  }
+  return { series, chosen, holdsOwnRing }
+}
+
+/**
+ * Waits briefly for the directory of a program that is being reloaded.
+ *
+ * @throws {OperatorError} new.again, if its holder will not stop for this agent, or has not in time
+ */
+async function awaitPredecessor(
+  base: Configuration,
+  path: string,
+  program: Program | undefined,
+  polls: number,
+): Promise<void> {
+  const pid = Number(await readFile(join(path, 'agent.pid'), 'utf8').catch(() => ''))
+  const mayStop = program !== undefined && pid !== process.pid && polls < MAX_PREDECESSOR_POLLS
+  const what = `${pid > 0 ? `process ${pid}` : 'another process'} holds ${path}`
+  const advice = msg`Stop that process. To add an instance to its cluster, give this one
+    ${setting('join', 'FILE')} instead of ${setting('new')}. For a separate cluster, set ${setting('dataDir')}.`
+  checkNotRefused(base, [createObstacle(mayStop ? 'predecessor' : 'occupied', what, advice)])
+  if (polls === 0) program?.warn(msg`This agent waits, because ${what}. ${advice}`)
+  await sleep(PREDECESSOR_POLL_MS)
 }
 
 /**
@@ -102,92 +210,38 @@ export function describeLaterDirectory(configuration: Configuration): MessageTex
     all that remain of ${first} and ${first}-[0-9]*. The ring's rows go with them.`
 }
 
-function usesSeries(configuration: Configuration): boolean {
+export function usesSeries(configuration: Configuration): boolean {
   const { origins, ephemeral } = configuration
   return usesDefaultBind(configuration) && !isExplicitlySet(origins, 'dataDir') && !ephemeral
 }
 
-/**
- * A script that first starts beside another program gets a series of its own. That program would
- * otherwise take one of the script's directories later, and with it the script's ring. A script never
- * changes its series, because it would leave its own ring behind.
- */
-async function chooseForApplication(
-  base: Configuration,
-  { identity, warn }: Application,
-  locked: ReadonlySet<string>,
-): Promise<Configuration> {
-  const script = getScriptName(identity)
-  const own = getOwnSeries(base, identity)
-  const hasOwnSeries = listPaths(own).some((path) => existsSync(path))
-  const existing = listPaths(base).filter((path) => existsSync(path))
-  const isListed = await Promise.all(existing.map((path) => listsScript(path, script)))
-  const used = existing.filter((_, index) => isListed[index])
-  const hasUsedSeries = hasOwnSeries || used.length > 0
-  const isDeclared = identity.application !== undefined
-  // The scripts of one application may differ in settings that a directory cannot change.
-  const preferred = isDeclared ? used : []
-  const { next, isRingLocked } = await chooseInSeries(hasOwnSeries ? own : base, locked, preferred)
-  const isExtra = !hasUsedSeries && existing.length > 0 && !existing.includes(next.dataDir)
-  const mustJoin = isRingLocked && (hasUsedSeries || isDeclared) && next.expect === 1
-  if (!isExtra && !mustJoin) return next
-  const neighbours = await findNeighbours(identity)
-  if (neighbours === 'other programs') return isExtra ? own : next
-  if (neighbours === 'unknown' || !mustJoin) return next
-  // Instances that are starting or stopping hold their directories, but are not registered.
-  if (neighbours === 'none') warn(RING_LOCKED_WARNING)
-  return Object.freeze({ ...next, expect: 0 })
-}
-
-/**
- * @param preferred come first among directories with the same contents
- * @returns in `isRingLocked`, whether the series has a ring, but only in directories that are locked
- */
-async function chooseInSeries(
-  series: Configuration,
-  locked: ReadonlySet<string>,
-  preferred: readonly string[],
-) {
-  const paths = listPaths(series)
-  const contents = await Promise.all(paths.map((path) => readContents(path, series.cluster)))
-  const hasRing = contents.includes('ring')
-  // Without a ring to join, an instance that passed over a node that has left would bootstrap one.
-  const order = hasRing ? CONTENTS_BY_PREFERENCE : (['node', 'left', 'none'] as const)
-  const [chosen = series.dataDir] = order.flatMap((wanted) => {
-    const free = paths.filter((path, i) => contents[i] === wanted && !locked.has(path))
-    return free.find((path) => preferred.includes(path)) ?? free
-  })
-  const index = paths.indexOf(chosen)
-  return {
-    next: withInstanceNumber(series, index + 1),
-    isRingLocked: hasRing && contents[index] !== 'ring',
+function readSeries(base: Configuration, locked: ReadonlySet<string>): Promise<Directory[]> {
+  const read = async (path: string): Promise<Directory> => {
+    const exists = existsSync(path)
+    const manifest = exists ? await readNodeManifest(path) : undefined
+    const text = exists ? await readFile(join(path, SCRIPTS_FILE), 'utf8').catch(() => '') : ''
+    const scripts = text.split('\n').filter((line) => line !== '')
+    const found = { path, exists, scripts, ringId: manifest?.ringId, isLocked: locked.has(path) }
+    // An agent can start without a manifest, and older ones do not record whether they have a ring.
+    if (manifest === undefined)
+      return { ...found, contents: exists && existsSync(join(path, 'state')) ? 'node' : 'none' }
+    if (manifest.cluster !== base.cluster) return { ...found, contents: 'none' }
+    if (hasLeftMarker(path)) return { ...found, contents: 'left' }
+    return { ...found, contents: manifest.hasRing === false ? 'node' : 'ring' }
   }
+  return Promise.all(listPaths(base).map(read))
 }
 
-/**
- * Returns a directory whose node has left the ring, if the start is about to create a new node in its
- * series. That is a scale-up, or else a supervisor that undoes a decommission.
- */
-async function findPassedOver(
-  base: Configuration,
-  { identity }: Application,
-  chosen: string,
-  locked: ReadonlySet<string>,
-): Promise<string | undefined> {
-  if ((await readContents(chosen, base.cluster)) !== 'none') return undefined
-  const series = listPaths(base).includes(chosen) ? base : getOwnSeries(base, identity)
-  for (const path of listPaths(series))
-    if (!locked.has(path) && (await readContents(path, base.cluster)) === 'left') return path
-  return undefined
-}
-
-async function readContents(dataDir: string, cluster: string): Promise<Contents> {
-  const manifest = await readNodeManifest(dataDir)
-  // An agent can start without a manifest, and older ones do not record whether they have a ring.
-  if (manifest === undefined) return existsSync(join(dataDir, 'state')) ? 'node' : 'none'
-  if (manifest.cluster !== cluster) return 'none'
-  if (hasLeftMarker(dataDir)) return 'left'
-  return manifest.hasRing === false ? 'node' : 'ring'
+function warnOfChoice(
+  { warn }: Program,
+  { path, contents }: Directory,
+  series: readonly Directory[],
+  usual: string,
+): void {
+  // A new node beside one that has left is a scale-up, or a supervisor that undoes a decommission.
+  const left = series.find((each) => each.contents === 'left' && !each.isLocked)
+  if (contents === 'none' && left !== undefined) warn(describeRejoin(path, left.path))
+  if (series[0]?.path !== usual) warn(describeOwnSeries(path, usual))
 }
 
 function describeRejoin(dataDir: string, left: string): MessageText {
@@ -204,36 +258,23 @@ function describeOwnSeries(dataDir: string, usual: string): MessageText {
     ${setting('dataDir')} to this directory.`
 }
 
-function getOwnSeries(base: Configuration, identity: LocalIdentity): Configuration {
-  return Object.freeze({ ...base, dataDir: `${base.dataDir}-for-${getScriptName(identity)}` })
-}
-
 function getScriptName({ scriptId = '' }: LocalIdentity): string {
   return (scriptId.slice(-MAX_SCRIPT_NAME_CHARS).match(/[\p{L}\d]+/gu) ?? ['script']).join('-')
 }
 
-async function listsScript(dataDir: string, script: string): Promise<boolean> {
-  const text = await readFile(join(dataDir, SCRIPTS_FILE), 'utf8').catch(() => '')
-  return text.split('\n').includes(script)
-}
-
 /** Never rejects, because the agent is running by now. */
-async function recordScript(dataDir: string, script: string): Promise<void> {
-  if (await listsScript(dataDir, script)) return
+async function recordScript({ path, scripts }: Directory, script: string): Promise<void> {
+  if (scripts.includes(script)) return
   const options = { mode: PRIVATE_FILE_MODE }
-  await appendFile(join(dataDir, SCRIPTS_FILE), `${script}\n`, options).catch(() => undefined)
+  await appendFile(join(path, SCRIPTS_FILE), `${script}\n`, options).catch(() => undefined)
 }
 
-function withInstanceNumber(base: Configuration, instance: number): Configuration {
-  if (instance === 1) return base
-  const name = base.name || `${hostname().slice(0, 56)}-${instance}`
-  return Object.freeze({ ...base, name, dataDir: getNumberedPath(base.dataDir, instance) })
+function inDirectory(base: Configuration, series: readonly Directory[], chosen: Directory) {
+  const number = series.indexOf(chosen) + 1
+  const name = base.name || (number === 1 ? '' : `${hostname().slice(0, 56)}-${number}`)
+  return Object.freeze({ ...base, name, dataDir: chosen.path })
 }
 
 function listPaths({ dataDir }: Pick<Configuration, 'dataDir'>): string[] {
-  return INSTANCE_NUMBERS.map((instance) => getNumberedPath(dataDir, instance))
-}
-
-function getNumberedPath(dataDir: string, instance: number): string {
-  return instance === 1 ? dataDir : `${dataDir}-${instance}`
+  return INSTANCE_NUMBERS.map((number) => (number === 1 ? dataDir : `${dataDir}-${number}`))
 }

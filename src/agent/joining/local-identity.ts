@@ -5,7 +5,7 @@
  */
 import { realpathSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { basename, dirname, join, relative, sep } from 'node:path'
+import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 import * as v from 'valibot'
 import { getClusterId } from '../../cluster/record/record.js'
 import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.js'
@@ -14,8 +14,8 @@ import { isExplicitlySet } from '../configuration/origins.js'
 import { readJsonFile } from '../disk/atomic-file.js'
 import type { OpenedDataDirectory } from '../disk/data-directory.js'
 
-/** Part of a file format. A stored identity may have only the first two fields. */
-export const LocalIdentitySchema = v.object({
+/** Part of a file format. */
+const LocalIdentitySchema = v.object({
   cluster: v.string(),
   /** The real path of the process's main script. Under PM2, all applications have the same. */
   program: v.string(),
@@ -49,11 +49,23 @@ export const LocalIdentitySchema = v.object({
   /** The setting of that name. */
   application: v.optional(v.string()),
   ringId: v.optional(v.string()),
+  /** The absolute path. Absent for an ephemeral agent, and for one of 0.12.0. */
+  dataDir: v.optional(v.string()),
   /** Whether the agent has the loopback key. */
   loopbackKey: v.optional(v.boolean()),
 })
 
 export type LocalIdentity = v.InferOutput<typeof LocalIdentitySchema>
+
+export const RegistrationSchema = v.object({
+  ...LocalIdentitySchema.entries,
+  address: v.string(),
+  pid: v.pipe(v.number(), v.integer(), v.minValue(1)),
+  /** Epoch milliseconds. */
+  since: v.number(),
+})
+
+export type Registration = v.InferOutput<typeof RegistrationSchema>
 
 const PM2_CONTAINER_PATTERN = /^ProcessContainer\w*\.js$/
 
@@ -61,7 +73,7 @@ const PackageSchema = v.object({ name: v.optional(v.string()) })
 const NamedPackageSchema = v.required(PackageSchema)
 
 export async function readLocalIdentity(
-  { application, cluster, ephemeral, expect, origins }: Configuration,
+  { application, cluster, dataDir, ephemeral, expect, origins }: Configuration,
   { restored, restoredRing }: Pick<OpenedDataDirectory, 'restored' | 'restoredRing'>,
 ): Promise<LocalIdentity> {
   const main = process.argv[1] ?? ''
@@ -89,6 +101,7 @@ export async function readLocalIdentity(
     directory,
     link: findReleaseLink(directory),
     ephemeral,
+    dataDir: ephemeral ? undefined : resolve(dataDir),
     application: application || undefined,
     ringId: hasRing ? getClusterId(stored.record, stored.digest) : undefined,
   }
@@ -136,8 +149,28 @@ function chooseRing<T extends LocalIdentity>(self: LocalIdentity, others: readon
 
 /** Whether an agent must leave the bootstrap to a peer without a ring that started before it. */
 export function yieldsTo(self: LocalIdentity, older: LocalIdentity): boolean {
-  // Released builds yield to every older agent with their program, and rely on the same in return.
+  // Instances of one script may differ in `expect`, and the younger must not bootstrap alone.
   return older.expect === 1 || (older.program === self.program && haveSameScript(self, older))
+}
+
+export function isOlder(a: Registration, b: Registration): boolean {
+  return a.since < b.since || (a.since === b.since && a.address < b.address)
+}
+
+/**
+ * Agents that share one of these names would be peers if they saw each other: they run one file, or
+ * one script or application in one place. Every test runs the file of its runner, so that is no sign.
+ */
+export function listMarkNames(identity: LocalIdentity): string[] {
+  const { cluster, program, script = program, scriptId, application, dataParent } = identity
+  const file = isPm2Container(program) ? script : program
+  const place = identity.link ?? identity.directory
+  const hasPlace = dataParent !== undefined || (identity.ephemeral === true && isNamed(identity))
+  return [
+    ...(file.includes(`${sep}node_modules${sep}`) ? [] : [`file ${file}`]),
+    ...(hasPlace ? [`script ${scriptId} in ${place}`] : []),
+    ...(application === undefined ? [] : [`application ${application} in ${place}`]),
+  ].map((name) => `${cluster} ${name}`)
 }
 
 /** Whether two peers form a cluster for the first time, from different directories or files. */
@@ -166,12 +199,9 @@ export function isNamed({ cluster }: Pick<LocalIdentity, 'cluster'>): boolean {
   return cluster !== DEFAULT_CLUSTER_NAME
 }
 
-/**
- * With two values of `expect`, each side could bootstrap a ring of its own. A released build does not
- * register that setting.
- */
+/** With two values of `expect`, each side could bootstrap a ring of its own. */
 function canBootstrapTogether(a: LocalIdentity, b: LocalIdentity): boolean {
-  return b.expect !== undefined && (a.expect === b.expect || a.expect === 0 || b.expect === 0)
+  return a.expect === b.expect || a.expect === 0 || b.expect === 0
 }
 
 function areClose(a: LocalIdentity, b: LocalIdentity): boolean {
@@ -185,10 +215,9 @@ function haveMet(a: LocalIdentity, b: LocalIdentity): boolean {
 }
 
 function haveSameScript(a: LocalIdentity, b: LocalIdentity): boolean {
-  // PM2's container is all that a released build registers. Among other agents, it is the same
-  // program only if it runs the same script of a package.
-  const isContainer = isPm2Container(a.program) && a.script !== undefined && b.script !== undefined
-  const haveSameProgram = a.program === b.program && (!isContainer || areEqual(a.entry, b.entry))
+  // PM2's container is the same program only if it runs the same script of a package.
+  const haveSameProgram =
+    a.program === b.program && (!isPm2Container(a.program) || areEqual(a.entry, b.entry))
   return (haveSameProgram || areEqual(a.script, b.script)) && !haveDifferentProjects(a, b)
 }
 
@@ -210,7 +239,7 @@ function areAlikeIfNamed(a: LocalIdentity, b: LocalIdentity): boolean {
 }
 
 /** The place counts too, because a staging copy with a disk would remain a voter. */
-function areOneApplication(a: LocalIdentity, b: LocalIdentity): boolean {
+export function areOneApplication(a: LocalIdentity, b: LocalIdentity): boolean {
   return areEqual(a.application, b.application) && areInOnePlace(a, b)
 }
 

@@ -1,72 +1,135 @@
 /**
- * Keeps an application from bootstrapping a ring beside an agent that may be part of it. Both rings
- * would grant the same locks, and no guess tells a worker from a staging copy.
+ * Derives the facts for the bootstrap verdict from what an agent sees of the others on its machine, and
+ * words them. No guess tells a worker from a staging copy, so the way out is the user's choice.
  */
 import type { Address } from '../../base/machine.js'
 import { msg, setting, type MessageText } from '../../base/message.js'
-import type { Configuration } from '../configuration/configuration.js'
-import { OperatorError } from '../failure.js'
-import type { TransportEncryption } from '../feature.js'
-import { identifyNodeAt } from '../net/identity-check.js'
-import { PLAINTEXT_CIPHER } from '../net/transport-cipher.js'
-import { hasClusterMark } from './cluster-mark.js'
-import { adviseOnLookalike, describeAgent, type LocalPeers } from './local-discovery.js'
-import { isNamed, type LocalIdentity } from './local-identity.js'
+import {
+  areInOnePlace,
+  areOneApplication,
+  isOlder,
+  isUncertainJoin,
+  mayBeSameApplication,
+  selectPeers,
+  yieldsTo,
+  type LocalIdentity,
+  type Registration,
+} from './local-identity.js'
+import { createObstacle, type Obstacle } from './obstacle.js'
 
-/** @throws {OperatorError} application.unclear */
-export function checkNoRival(self: LocalIdentity, { rival }: LocalPeers): void {
-  if (rival === undefined) return
-  throw new OperatorError(
-    'application.unclear',
-    `This program would bootstrap a ring beside ${describeAgent(rival)}, which has the same cluster name. Both could then hold the same lock.`,
-    adviseOnLookalike(self, rival),
+/** @param running the others, oldest first */
+export function sortNeighbours(self: Registration, running: readonly Registration[]) {
+  const peers = selectPeers(self, running)
+  return {
+    peers,
+    /** The peers whose ring this agent is to join: they have one, or are to bootstrap it. */
+    leaders: peers.filter(
+      (each) =>
+        each.hasRing === true || (self.expect === 1 && isOlder(each, self) && yieldsTo(self, each)),
+    ),
+    /** The agents that are no peers, but may belong to this application. */
+    lookalikes: running.filter((each) => !peers.includes(each) && mayBeSameApplication(self, each)),
+  }
+}
+
+/** @param isEmbedded false for the command, whose neighbours are other clusters on purpose */
+export function describeRunning(
+  self: Registration,
+  running: readonly Registration[],
+  isEmbedded: boolean,
+): Obstacle[] {
+  const { leaders, lookalikes } = sortNeighbours(self, running)
+  // Of two programs that start together, only the younger gives way.
+  const isRival = (each: Registration): boolean =>
+    each.cluster === self.cluster &&
+    (each.hasRing === true || (each.expect !== 0 && isOlder(each, self)))
+  const ifHung = 'If that process hangs, restart it'
+  return [
+    ...leaders.map((each) =>
+      each.hasRing === true
+        ? createObstacle('peer-ring', `${describeAgent(each)} has a ring`, ifHung)
+        : createObstacle('earlier-peer', `${describeAgent(each)} has started earlier`, ifHung),
+    ),
+    ...(isEmbedded ? lookalikes.filter(isRival) : []).map((each) => {
+      const what = `${describeAgent(each)} has the same cluster name`
+      return createObstacle('rival', what, adviseOnLookalike(self, each))
+    }),
+  ]
+}
+
+/** @param stored the last agent of each data directory that has a named ring */
+export function describeStored(self: LocalIdentity, stored: readonly Registration[]): Obstacle[] {
+  if (self.ephemeral === true) return []
+  return stored.flatMap((other) => {
+    if (other.cluster !== self.cluster) return []
+    // A ring in the folder of an earlier release was left behind with that release.
+    const isLeftBehind = other.dataParent !== undefined && other.directory !== self.directory
+    if (areOneApplication(self, other)) return isLeftBehind ? [] : describeStoredRing(other.dataDir)
+    if (other.scriptId === self.scriptId || self.dataParent === undefined) return []
+    return createObstacle(
+      'stored-rival',
+      `${other.script} has a ring with the same cluster name in ${other.dataDir}`,
+      adviseOnLookalike(self, other),
+      'If you no longer need that ring and its rows, move its data directories away',
+    )
+  })
+}
+
+export function describeStoredRing(
+  dataDir = 'the data directory of an earlier instance',
+): Obstacle {
+  return createObstacle(
+    'stored-ring',
+    `this application's ring may be in ${dataDir}, which no instance serves`,
+    'Start the instance of that directory. If this one is to take its place, restart this one',
+    msg`If another program holds that directory, give this script its own ${setting('dataDir')}`,
   )
 }
 
-interface ProbeDeps {
-  /** This agent's own address. */
-  readonly address: Address
-  /** The numeric host that the agent is bound to. */
-  readonly localHost: string
-  readonly encryption: TransportEncryption | undefined
+export function describeHiddenPeer(address: Address): Obstacle {
+  return createObstacle(
+    'hidden-peer',
+    `the agent at ${address} runs this program under another user or home directory, or ~/.murmur was deleted`,
+    'Stop that agent, or run all instances under one user, with one writable home directory on this host',
+    msg`To keep them apart, give this one its own ${setting('cluster', 'NAME')}`,
+  )
 }
 
-/**
- * Without a home, instances may not see each other's registrations, but the first has the default
- * port.
- *
- * @param warn called if the agent there does not reveal its cluster
- * @throws {OperatorError} application.unclear
- */
-export async function checkDefaultPort(
-  { bind, cluster }: Configuration,
-  peers: LocalPeers,
-  { address, localHost, encryption }: ProbeDeps,
-  warn: (text: MessageText) => void,
-): Promise<void> {
-  if (peers.hasHome || !peers.wouldBootstrap || address === bind) return
-  if (await peers.isRegistered(bind)) return
-  const [handshake] = (await encryption?.probeSeeds([bind])) ?? []
-  const hasOtherKey = handshake === 'rejected'
-  const cipher = (handshake === 'accepted' ? encryption?.cipher : undefined) ?? PLAINTEXT_CIPHER
-  const isMarked = await hasClusterMark(cluster, bind)
-  // Another key hides the cluster name. Without any directory, each instance has its own key.
-  const isInstance = hasOtherKey
-    ? (isMarked ?? peers.failure !== undefined)
-    : (await identifyNodeAt(bind, cluster, localHost, cipher)) !== undefined
-  // An instance that started at the same time has registered by now.
-  if (await peers.isRegistered(bind)) return
-  if (isInstance)
-    throw new OperatorError(
-      'application.unclear',
-      `This program would bootstrap a ring beside the agent at ${bind}, which may be another instance of it. Both could then hold the same lock.`,
-      HOME_ADVICE,
-    )
-  if (hasOtherKey && (isMarked === undefined || !isNamed({ cluster })))
-    warn(
-      msg`If the agent at ${bind} is another instance, both can hold the same lock. ${HOME_ADVICE}`,
-    )
+/** Returns a warning if discovery may have joined two applications, or split one. */
+export function describeDoubt(
+  self: Registration,
+  running: readonly Registration[],
+): MessageText | undefined {
+  const { peers, lookalikes } = sortNeighbours(self, running)
+  const uncertainPeer = peers.find((each) => isUncertainJoin(self, each))
+  if (uncertainPeer !== undefined)
+    return msg`This agent joins ${describeAgent(uncertainPeer)}, although their scripts or working
+      directories differ. They share leaders and keys, and a member with a data directory counts
+      towards the majority even after it has stopped. If they are two applications, give each its own
+      ${setting('cluster', 'NAME')}. A new name needs new data directories.`
+  const [lookalike] = lookalikes
+  if (lookalike === undefined) return undefined
+  const dropRing =
+    self.ephemeral === true || lookalike.ephemeral === true
+      ? ''
+      : ', move away the data directories of the one whose rows you do not need'
+  return msg`This agent does not join ${describeAgent(lookalike)}. If their rings are separate, locks
+    are not shared: both can hold the same lock. ${adviseOnLookalike(self, lookalike)} To give up a ring,
+    stop both programs${dropRing}, and start them again. A new cluster name needs new data directories.`
 }
 
-const HOME_ADVICE = msg`Give the instances of one application a writable home directory, through
-  which they find each other, or set ${setting('bind')} and ${setting('seeds')}.`
+function adviseOnLookalike(self: LocalIdentity, lookalike: LocalIdentity): MessageText {
+  const place = areInOnePlace(self, lookalike) ? '' : ', one working directory'
+  const expect =
+    self.ephemeral === lookalike.ephemeral
+      ? msg`the same ${setting('expect')}`
+      : msg`${setting('expect', '0')} in the ephemeral one`
+  return msg`To share locks, long-running scripts need the same ${setting('application', 'NAME')} and
+    ${setting('cluster')}${place}, and ${expect}. To keep them apart, give each its own
+    ${setting('cluster', 'NAME')}, and its own working directory or ${setting('dataDir')}.`
+}
+
+export function describeAgent({ address, pid, program, script, directory }: Registration): string {
+  const place = directory === undefined ? '' : ` in ${directory}`
+  return `the agent at ${address} (process ${pid}, ${script ?? program}${place})`
+}

@@ -101,11 +101,41 @@ export async function identifyNodeAt(
   cipher: TransportCipher,
   onForeign: () => void = () => undefined,
 ): Promise<Identity | undefined> {
+  const sender = await pingNodeAt(address, cluster, localHost, cipher)
+  if (sender !== 'foreign') return sender?.identity
+  onForeign()
+  return undefined
+}
+
+/** Whether an agent replies at an address that is not in this ring, or without an ID, in any. */
+export async function respondsWithoutRing(
+  address: Address,
+  { cluster, ringId }: { readonly cluster: string; readonly ringId?: string | undefined },
+  localHost: string,
+  cipher: TransportCipher,
+): Promise<boolean> {
+  const sender = await pingNodeAt(address, cluster, localHost, cipher)
+  if (sender === undefined || sender === 'foreign') return sender === 'foreign'
+  const isSame = sender.clusterFingerprint === computeClusterFingerprint(cluster, ringId)
+  return ringId === undefined ? isSame : !isSame
+}
+
+interface Sender {
+  readonly identity: Identity
+  readonly clusterFingerprint: number
+}
+
+async function pingNodeAt(
+  address: Address,
+  cluster: string,
+  localHost: string,
+  cipher: TransportCipher,
+): Promise<Sender | 'foreign' | undefined> {
   const to = new EndpointParser(getIpVersion(localHost)).getEndpoint(address)
   if (to === null) return undefined
   const socket = await bindUdp(localHost, 0).catch(() => undefined)
   if (socket === undefined) return undefined
-  const reply = deferred<Identity | 'foreign'>()
+  const reply = deferred<Sender | 'foreign'>()
   socket.on('message', (bytes) => {
     const content = cipher.open(bytes, address)
     const sender = content && decodeSender(content)
@@ -114,13 +144,12 @@ export async function identifyNodeAt(
   socket.on('error', (error) => reply.reject(error))
   try {
     await connectUdp(socket, to)
-    let sender: Identity | 'foreign' | undefined
+    let sender: Sender | 'foreign' | undefined
     for (let seq = 1; seq <= PING_ATTEMPTS && sender === undefined; seq++) {
       socket.send(cipher.seal(encodeIdentityPing(cluster, seq)))
       sender = await within(reply.promise, PING_TIMEOUT_MS)
     }
-    if (sender !== 'foreign') return sender
-    onForeign()
+    return sender
   } catch {
     // There is no route, or nothing listens: a connected UDP socket reports ECONNREFUSED at once.
   } finally {
@@ -188,12 +217,13 @@ function createHeader(cluster: string) {
 }
 
 /** Returns undefined if the reply has neither its sender's identity nor a foreign cluster. */
-function decodeSender(bytes: Uint8Array): Identity | 'foreign' | undefined {
+function decodeSender(bytes: Uint8Array): Sender | 'foreign' | undefined {
   const message = decodeGossipMessage(bytes, MAX_DATAGRAM_BYTES)
   if ('kind' in message) return undefined
   const senderUpdate = message.rumors.find(
     (rumor) => rumor.kind === 'introduction' && rumor.identity.tag === message.sender,
   )
-  if (senderUpdate?.kind === 'introduction') return senderUpdate.identity
+  if (senderUpdate?.kind === 'introduction')
+    return { identity: senderUpdate.identity, clusterFingerprint: message.clusterFingerprint }
   return message.body.kind === 'foreign' ? 'foreign' : undefined
 }

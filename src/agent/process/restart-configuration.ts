@@ -3,13 +3,20 @@ import { joinAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
 import type { Configuration } from '../configuration/configuration.js'
 import type { AddressMove } from '../health/address-watch.js'
+import { createObstacle } from '../joining/obstacle.js'
 import { splitValidAddress } from '../net/advertised-address.js'
 
 const MAX_ADDED_SEEDS = 8
 
+export const WAS_MEMBER = createObstacle(
+  'was-member',
+  'this agent was in a ring with others before its address changed',
+  'If all of them are gone, restart this agent',
+)
+
 /**
  * Leaves out `new` and `join`, whose effects the running configuration contains already. An
- * ephemeral agent forgets its ring, so it must join the other members instead of bootstrapping alone.
+ * ephemeral agent forgets its ring, so it takes the other members as seeds.
  *
  * @param others the addresses of the other members of its ring
  */
@@ -17,13 +24,12 @@ export function getRestartConfiguration(
   running: Configuration,
   others: readonly Address[],
 ): Configuration {
-  const { ephemeral, expect, origins, seeds } = running
+  const { ephemeral, origins, seeds } = running
   const added = ephemeral ? others.slice(0, MAX_ADDED_SEEDS) : []
   return Object.freeze({
     ...running,
     new: false,
     join: '',
-    expect: expect === 1 && added.length > 0 ? 0 : expect,
     seeds: [...new Set([...seeds, ...added])],
     // Local discovery would replace seeds that do not count as set.
     origins: { ...origins, of: { seeds: origins.usual, ...origins.of } },

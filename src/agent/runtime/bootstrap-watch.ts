@@ -1,40 +1,58 @@
-/**
- * Keeps an agent with `expect` 1 from bootstrapping until it has met all its seeds. Its disk may be
- * empty because it was lost, and its ring may be behind a seed that is still starting.
- */
+/** Tells a node without a ring what its host observes, so that its verdict follows the facts. */
 import type { Millis } from '../../base/machine.js'
-import { command, msg, setting } from '../../base/message.js'
-import { describeUnmetSeeds } from '../api/silent-seeds.js'
+import { describeFinding } from '../../reports/finding.js'
+import { observeUnmetSeeds } from '../api/silent-seeds.js'
 import type { ApiSources } from '../api/sources.js'
+import { renderForOrigins } from '../configuration/origins.js'
 import type { Host } from '../feature.js'
+import type { Obstacle } from '../joining/obstacle.js'
+import type { AgentComponents } from './components.js'
 
-const POLL_INTERVAL_MS: Millis = 200
+/** Shorter than the time for which a node waits before it bootstraps. */
+const POLL_INTERVAL_MS: Millis = 400
+/** An agent without `expect` may never get a ring, and needs the facts only for an operator. */
+const IDLE_POLL_INTERVAL_MS: Millis = 2000
 /** Spares the warning to agents that start together. */
 const WARNING_DELAY_MS: Millis = 5000
 
 /** Must be called before gossip starts. */
-export function holdBootstrapForSeeds(
-  host: Pick<Host, 'scope' | 'node' | 'warn' | 'configuration'>,
+export function watchBootstrap(
+  host: Pick<Host, 'scope' | 'node' | 'warn' | 'configuration' | 'findings'>,
   sources: ApiSources,
+  { obstacles, observeObstacles, localPeers }: AgentComponents,
 ): void {
-  const { scope, node, configuration } = host
-  const isPending = (seed: string): boolean =>
-    sources.listSeeds().every((each) => each.seed !== seed)
-  const findReason = (): string | undefined => {
-    const pending = configuration.seeds.find(isPending)
-    return pending ? `its seed ${pending} has not resolved` : describeUnmetSeeds(sources)
+  const { scope, node, configuration, findings } = host
+  const { origins, expect, ephemeral, seeds } = configuration
+  const hasRing = (): boolean => node.record !== undefined
+  if (hasRing()) return
+  // A discovered seed is gone once its instance is.
+  const watchesSeeds = expect === 1 && seeds.length > 0 && localPeers === undefined
+  let reported = '[]'
+  let hasFinding = false
+  const report = (observed: readonly Obstacle[]): void => {
+    const finding = observed.find((each) => each.finding)?.finding
+    if (finding !== undefined) findings.report(finding)
+    else if (hasFinding) findings.clear('node.outside')
+    hasFinding = finding !== undefined
+    const facts = [...observed, ...(watchesSeeds ? observeUnmetSeeds(sources) : [])].map(
+      ({ kind, what, steps }) => ({ kind, what: renderForOrigins(origins, what), steps }),
+    )
+    if (JSON.stringify(facts) !== reported) sources.command({ kind: 'holdBootstrap', facts })
+    reported = JSON.stringify(facts)
   }
-  const warning = scope.timer(() =>
-    host.warn(msg`No ring is bootstrapped, because one may exist: ${findReason() ?? ''}. Start those
-      agents. Only if this cluster never had a ring, run ${command('cluster bootstrap')}, or start this
-      agent once with ${setting('new')} and without ${setting('seeds')}.`),
-  )
-  warning.start(WARNING_DELAY_MS)
-  sources.command({ kind: 'holdBootstrap', isHeld: true })
-  const stopPolling = scope.every(POLL_INTERVAL_MS, () => {
-    if (node.record === undefined && findReason() !== undefined) return
-    stopPolling()
-    warning.cancel()
-    sources.command({ kind: 'holdBootstrap', isHeld: false })
+  report(obstacles)
+  if (reported === '[]' && localPeers === undefined) return
+  const interval = expect === 0 ? IDLE_POLL_INTERVAL_MS : POLL_INTERVAL_MS
+  const stopPolling = scope.every(interval, async () => {
+    // An ephemeral node loses its record if it starts over.
+    if (hasRing() && !ephemeral) stopPolling()
+    if (hasRing()) return
+    const observed = await observeObstacles()
+    if (!scope.isClosed && !hasRing()) report(observed)
+  })
+  scope.after(WARNING_DELAY_MS, () => {
+    const reason = sources.ring().bootstrapWait
+    if (reason !== undefined && sources.ring().awaitsRecord !== true)
+      host.warn(describeFinding({ ...reason, what: `No ring is bootstrapped: ${reason.what}` }))
   })
 }

@@ -2,7 +2,6 @@
 import type { Address, Millis } from '../../base/machine.js'
 import type { Node } from '../../node/node.js'
 import type { BuildInfo } from '../../cluster/changes/wire/build-metadata.js'
-import type { Finding } from '../../reports/finding.js'
 import type { AgentOptions } from '../agent-interface.js'
 import type { AccessControl, Certificate } from '../api/api-security.js'
 import type { Api } from '../api/server.js'
@@ -11,6 +10,7 @@ import type { OpenedDataDirectory } from '../disk/data-directory.js'
 import type { Log } from '../events/log.js'
 import type { Host, NodeMachine, TransportEncryption } from '../feature.js'
 import type { LocalPeers } from '../joining/local-discovery.js'
+import type { Observer, Obstacle } from '../joining/obstacle.js'
 import type { LoadedFeatures } from '../loaded-features.js'
 import type { Resolver } from '../net/seeds.js'
 import type { AgentTransport } from '../net/transport.js'
@@ -66,15 +66,13 @@ export interface CoreComponents {
   /** The address for members of the same datacenter, if it differs. */
   readonly internalAddress: Address | undefined
   readonly api: CoreApi | undefined
-  /**
-   * The reason, if any, why this agent must not bootstrap a ring although its data directory has
-   * none.
-   */
-  readonly bootstrapObstacle: Finding | undefined
 }
 
 /** The components that `start.ts` opens for a real process. */
 export interface AgentComponents extends CoreComponents {
+  /** The facts for the bootstrap verdict at the start, and their observer. */
+  readonly obstacles: readonly Obstacle[]
+  readonly observeObstacles: Observer
   /** Whether the join token names a ring, but only this agent's own address. */
   readonly isTokenSelfAddressed: boolean
   /** Set if the seeds come from local discovery, and not from the settings or a join token. */

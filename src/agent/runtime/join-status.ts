@@ -107,8 +107,8 @@ export class JoinStatus {
 
   /** Returns the reason, if any, why this agent has not joined an existing ring. */
   findReasonNotInRing(): Finding | undefined {
-    const { bootstrapObstacle } = this.components
-    if (this.node.record === undefined && bootstrapObstacle !== undefined) return bootstrapObstacle
+    const reported = this.deps.findings.get('node.outside')
+    if (this.node.record === undefined && reported !== undefined) return reported
     return checkNotJoined(this.node.view(this.deps.clock.now()), this.node.lazyRingView())
   }
 

@@ -3,7 +3,7 @@
  * exited. Its port then goes to the next program that starts, and any node that responds for a seed
  * joins the cluster. A later instance of this application needs no ping, because it finds this one.
  * The exception is one that restarts with a stored ring from another path: it does not look for new
- * nodes. So a node without a ring keeps watching the ports of its seeds.
+ * nodes. So a node without a ring keeps watching the ports of its seeds, and adds later peers.
  */
 import type { Address, Millis } from '../../base/machine.js'
 import { isEvent } from '../events/events.js'
@@ -17,11 +17,12 @@ const POLL_INTERVAL_MS: Millis = 100
 /** Must be called before gossip starts. */
 export function expireLocalSeeds(
   host: Pick<Host, 'scope' | 'subscribe' | 'node'>,
-  peers: Pick<LocalPeers, 'seeds' | 'isRunning'>,
+  peers: Pick<LocalPeers, 'peers' | 'seeds' | 'isRunning'>,
   lookup: Pick<SeedLookup, 'add' | 'remove' | 'republish'>,
 ): void {
   const awaited = new Set<Address>(peers.seeds)
   const listed = new Set(awaited)
+  let known = peers.peers
   const remove = (seed: Address): void => {
     if (listed.delete(seed)) lookup.remove(seed)
   }
@@ -32,6 +33,8 @@ export function expireLocalSeeds(
     if (isEvent(entry, 'ring.changed')) lookup.republish()
   })
   const stopPolling = host.scope.every(POLL_INTERVAL_MS, async () => {
+    for (const each of peers.peers) if (!known.includes(each)) awaited.add(each.address)
+    known = peers.peers
     for (const seed of awaited) {
       if (!(await peers.isRunning(seed))) {
         remove(seed)
@@ -41,6 +44,6 @@ export function expireLocalSeeds(
         await lookup.add([seed])
       }
     }
-    if (awaited.size === 0) stopPolling()
+    if (awaited.size === 0 && host.node.record !== undefined) stopPolling()
   })
 }

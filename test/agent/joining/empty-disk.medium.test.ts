@@ -1,10 +1,14 @@
 /** An agent whose disk is empty bootstraps no ring by a setting that applies to every start. */
 import { expect, test } from '@jest/globals'
-import { existsSync } from 'node:fs'
+import { once } from 'node:events'
+import { existsSync, renameSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { loadConfiguration } from '../../../src/agent/configuration/configuration.js'
+import { readNodeManifest } from '../../../src/agent/disk/node-manifest.js'
 import { silentLog, type Log } from '../../../src/agent/events/log.js'
 import { runAgent, type Agent } from '../../../src/compose/agent.js'
+import { splitValidAddress } from '../../../src/agent/net/advertised-address.js'
 import { freeAddress } from '../../harness/ports.js'
 import { until } from '../../harness/until.js'
 import { setUpAgentFixture } from '../agent-fixture.js'
@@ -14,6 +18,11 @@ const dataDir = join(base, 'first')
 
 const countMembers = (agent: Agent): number =>
   agent.node.status(agent.now()).epoch === null ? 0 : agent.ring().members.length
+
+async function requestBootstrap({ api }: Agent, ifNeeded = false): Promise<number> {
+  const body = JSON.stringify({ kind: 'found', ifNeeded })
+  return (await fetch(`http://${api}/v1/changes`, { method: 'POST', body })).status
+}
 
 async function startWith(flags: object, env: Record<string, string>, file: string): Promise<Agent> {
   const loaded = await loadConfiguration({
@@ -58,11 +67,7 @@ test('with `expect` 1, an agent names its silent or unresolved seed, and waits f
   // Both are released at the same moment, and must form one ring.
   const seed = await start('late', { expect: 1, bind: late, seeds: [waiting.address] })
   await until(() => [waiting, seed].every((agent) => countMembers(agent) === 2))
-  await fetch(`http://${unresolved.api}/v1/changes`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ kind: 'found' }),
-  })
+  await requestBootstrap(unresolved)
   await until(() => countMembers(unresolved) === 1)
 })
 
@@ -73,4 +78,47 @@ test('an ephemeral agent does not wait for its seeds, nor does one that is its o
   const ephemeral = await start('ephemeral', { expect: 1, ephemeral: true, seeds })
   await until(() => countMembers(own) + countMembers(ephemeral) === 2)
   expect([own, ephemeral].map(countMembers)).toEqual([1, 1])
+})
+
+test('an agent waits while a member of its old ring hangs, until an emptied agent responds there', async () => {
+  const first = await start('first', { expect: 1 })
+  const member = await start('member', { seeds: [first.address] })
+  await until(() => [first, member].every((agent) => countMembers(agent) === 2))
+  await until(async () => (await readNodeManifest(dataDir))?.others?.length === 1)
+  await Promise.all([first, member].map((agent) => agent.stop('now')))
+  renameSync(dataDir, `${dataDir}.old`)
+  const [host, port] = splitValidAddress(member.address)
+  const hung = createServer((socket) => socket.destroy()).listen(port, host)
+  await once(hung, 'listening')
+  const again = await start('first', { expect: 1, bind: first.address, api: '127.0.0.1:0' })
+  // A ring that is not held takes no longer than that of an agent that starts later.
+  const control = await start('control', { expect: 1 })
+  await until(() => countMembers(control) === 1)
+  await once(hung.close(), 'close')
+  expect([countMembers(again), await requestBootstrap(again)]).toEqual([0, 409])
+  await start('emptied', { bind: member.address })
+  await until(() => countMembers(again) === 1)
+})
+
+test('a join token that names a ring refuses the operator, but does not hold `expect`', async () => {
+  const first = await start('first', { new: true, api: '127.0.0.1:0' })
+  await until(() => countMembers(first) === 1)
+  const settings = { join: await first.joinToken(), api: '127.0.0.1:0' }
+  expect(await requestBootstrap(first, true)).toBeLessThan(300)
+  await first.stop('now')
+  const joiner = await start('joiner', settings)
+  expect([await requestBootstrap(joiner), await requestBootstrap(joiner, true)]).toEqual([409, 409])
+  const ephemeral = await start('ephemeral', { ...settings, ephemeral: true, expect: 1 })
+  await until(() => countMembers(ephemeral) === 1)
+})
+
+test('an ephemeral agent that has restarted itself joins its ring, and bootstraps none', async () => {
+  const seed = await freeAddress()
+  const settings = { expect: 1, ephemeral: true, seeds: [seed] }
+  const restarted = await start('restarted', settings, { wasMember: true })
+  const control = await start('control', { expect: 1 })
+  await until(() => countMembers(control) === 1)
+  expect(countMembers(restarted)).toBe(0)
+  await start('member', { expect: 1, bind: seed })
+  await until(() => countMembers(restarted) === 2)
 })

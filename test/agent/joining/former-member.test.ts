@@ -8,8 +8,8 @@ import { createServer, type AddressInfo, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
-import { findMemberOfPreviousRing } from '../../../src/agent/joining/former-ring.js'
+import { writeLeftMarker, writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
+import { watchFormerMembers } from '../../../src/agent/joining/former-ring.js'
 import { freeAddress } from '../../harness/ports.js'
 
 async function startServer(): Promise<readonly [Server, string]> {
@@ -34,16 +34,24 @@ test.each(['old', 'new/away'])(
         ownKeys: true,
         others: [memberAddress],
       })
-      const findSibling = (settings: object) =>
-        findMemberOfPreviousRing(
+      const watch = (settings: object, own = address) =>
+        watchFormerMembers(
           configurationOf({ dataDir: join(base, 'new'), ...settings }),
-          address,
+          own,
+          '127.0.0.1',
         )
-      expect(await findSibling({})).toMatchObject({ cluster: 'shop', address: memberAddress })
-      expect(await findSibling({ cluster: 'blog' })).toBeUndefined()
+      const observe = await watch({})
+      expect(await observe()).toMatchObject([{ finding: { evidence: { member: memberAddress } } }])
+      expect(await (await watch({ cluster: 'blog' }))()).toEqual([])
       // The new agent has taken the other member's port, so a response there comes from itself.
-      const successor = configurationOf({ dataDir: join(base, 'new') })
-      expect(await findMemberOfPreviousRing(successor, memberAddress)).toBeUndefined()
+      expect(await (await watch({}, memberAddress))()).toEqual([])
+      await writeLeftMarker(join(base, oldPath))
+      expect(await (await watch({}))()).toEqual([])
+      // The member may be restarting.
+      member.close()
+      expect(await observe()).toHaveLength(1)
+      rmSync(join(base, oldPath), { recursive: true })
+      expect(await observe()).toEqual([])
     } finally {
       member.close()
       rmSync(base, { recursive: true })

@@ -10,6 +10,7 @@ import {
   describeLaterDirectory,
   withFreeDataDirectory,
 } from '../../../src/agent/joining/local-directories.js'
+import type { Observer } from '../../../src/agent/joining/obstacle.js'
 import type { MessageText } from '../../../src/base/message.js'
 
 const STATES = ['missing', 'ring', 'no ring', 'left', 'other cluster'] as const
@@ -61,22 +62,22 @@ async function start({ isApplication = true, locked = '', declared = {}, series 
     ...declared,
   }
   const warnings: string[] = []
-  const open = (next: Configuration): Promise<Configuration> =>
+  const open = async (next: Configuration, observe: Observer) =>
     next.dataDir === locked
       ? Promise.reject(new OperatorError('data.locked', 'Locked.', 'Wait.'))
-      : Promise.resolve(next)
+      : { ...next, facts: (await observe()).map(({ kind }) => kind) }
   const warn = (text: MessageText): void => void warnings.push(String(text))
   const chosen = await withFreeDataDirectory(
     base,
     open,
-    isApplication ? { identity, warn } : undefined,
+    isApplication ? { identity, isDiscovered: true, warn } : undefined,
   )
   return { chosen, warnings }
 }
 
 async function choose(options?: Parameters<typeof start>[0]) {
   const { chosen, warnings } = await start(options)
-  return { dataDir: chosen.dataDir, expect: chosen.expect, warnings: warnings.length }
+  return { dataDir: chosen.dataDir, facts: chosen.facts, warnings: warnings.length }
 }
 
 test.each([
@@ -87,7 +88,7 @@ test.each([
   async ({ name, warnings }) => {
     for (const states of ALL_SERIES.filter((each) => each.includes('ring'))) {
       const dataDir = createSeries(name, states)[states.indexOf('ring')]
-      expect({ states, ...(await choose()) }).toEqual({ states, dataDir, expect: 1, warnings })
+      expect({ states, ...(await choose()) }).toMatchObject({ states, dataDir, warnings })
     }
   },
 )
@@ -101,15 +102,15 @@ test('an application without a ring creates a directory only if none has a node 
 })
 
 test.each([
-  // One of the warnings is about the directory that has left.
-  { script: 'web', expected: 0, warnings: 2 },
-  { script: 'cron', expected: 1, warnings: 1 },
+  { script: 'web', facts: ['stored-ring'] },
+  { script: 'cron', facts: [] },
 ])(
-  'while an unregistered $script holds the directory with the ring, web starts with expect $expected',
-  async ({ script, expected, warnings }) => {
+  'while an unregistered $script holds the directory with the ring, web starts with the facts $facts',
+  async ({ script, facts }) => {
     const [, dataDir, locked = ''] = createSeries('data', ['left', 'missing', 'ring'])
     writeFileSync(join(locked, 'scripts'), script)
-    expect(await choose({ locked })).toEqual({ dataDir, expect: expected, warnings })
+    // The warning is about the directory that has left.
+    expect(await choose({ locked })).toEqual({ dataDir, facts, warnings: 1 })
   },
 )
 

@@ -4,9 +4,13 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type AddressInfo, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { describeDoubt, discoverLocalPeers } from '../../../src/agent/joining/local-discovery.js'
+import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
+import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
+import { LocalPeers } from '../../../src/agent/joining/local-discovery.js'
 import type { LocalIdentity } from '../../../src/agent/joining/local-identity.js'
+import { judgeBootstrap } from '../../../src/cluster/bootstrap-verdict.js'
 
+const agents: LocalPeers[] = []
 let folder = ''
 let servers: Server[] = []
 
@@ -15,7 +19,8 @@ beforeEach(() => {
   servers = []
 })
 
-afterEach(() => {
+afterEach(async () => {
+  await Promise.all(agents.splice(0).map((each) => each.unregister()))
   for (const server of servers) server.close()
   rmSync(folder, { recursive: true })
 })
@@ -32,21 +37,39 @@ async function register(script: string, fields: Partial<LocalIdentity> = {}) {
   const address = `127.0.0.1:${await listen()}`
   const common = { cluster: 'shop', scriptId: 'app.js', ephemeral: true, isNew: true, expect: 1 }
   const identity = { ...common, program: script, script, ...fields }
-  return { address, ...(await discoverLocalPeers(identity, address, folder)) }
+  const options = { home: folder, address, defaultAddress: '127.0.0.1:1', isEmbedded: true }
+  const local = await LocalPeers.discover(identity, options)
+  agents.push(local)
+  const intent = identity.expect === 1 ? 'alone' : 'together'
+  /** Returns the kind of the verdict's reason, or `bootstrap`. */
+  const judge = async () =>
+    judgeBootstrap({ intent }, await local.observe()).reason?.kind ?? 'bootstrap'
+  return {
+    address,
+    seeds: local.seeds,
+    doubt: local.doubt?.toString(),
+    verdict: identity.expect === 0 || identity.hasRing === true ? 'join' : await judge(),
+    judge,
+    registerRing: (hostId: string, ringId: string) => local.setRing({ hostId, ringId }),
+    unregister: () => local.unregister(),
+  }
 }
 
 test('an agent that has joined a ring no longer counts as new', async () => {
   const web = await register('/web', { expect: 0 })
   await web.registerRing('web', 'ring')
-  expect(await register('/cron')).toMatchObject({ seeds: [web.address], isFirst: false })
+  expect(await register('/cron')).toMatchObject({ seeds: [web.address], verdict: 'peer-ring' })
 })
 
 test('an agent that cannot register starts alone, with a warning', async () => {
   const identity = { cluster: 'shop', program: 'node', isNew: true }
   writeFileSync(join(folder, 'file'), '')
-  const peers = await discoverLocalPeers(identity, '127.0.0.1:1', join(folder, 'file', 'below'))
-  expect(peers).toMatchObject({ seeds: [], isFirst: true })
-  expect(describeDoubt(identity, peers)).toBeDefined()
+  const home = join(folder, 'file', 'below')
+  const address = '127.0.0.1:1'
+  const options = { home, address, defaultAddress: address, isEmbedded: false }
+  const peers = await LocalPeers.discover(identity, options)
+  expect([peers.seeds, await peers.observe()]).toEqual([[], []])
+  expect(peers.doubt).toBeDefined()
 })
 
 test('a registration that is being rewritten does not outlive its agent', async () => {
@@ -56,24 +79,24 @@ test('a registration that is being rewritten does not outlive its agent', async 
     web.unregister(),
     web.registerRing('web', 'ring'),
   ])
-  expect(readdirSync(folder)).toEqual([])
+  expect(readdirSync(join(folder, 'neighbours'))).toEqual([])
 })
 
 test.each([
-  { script: '/other', expected: 0, isFirst: true },
-  { script: '/other', expected: 1, isFirst: false },
-  { script: '/app', expected: 0, isFirst: false },
+  { script: '/other', expected: 0, verdict: 'bootstrap' },
+  { script: '/other', expected: 1, verdict: 'earlier-peer' },
+  { script: '/app', expected: 0, verdict: 'earlier-peer' },
 ])(
-  'after $script with expect $expected and no ring, /app may bootstrap: $isFirst',
-  async ({ script, expected, isFirst }) => {
+  'after $script with expect $expected and no ring, the verdict for /app is $verdict',
+  async ({ script, expected, verdict }) => {
     const older = await register(script, { expect: expected })
-    expect(await register('/app')).toMatchObject({ seeds: [older.address], isFirst })
+    expect(await register('/app')).toMatchObject({ seeds: [older.address], verdict })
   },
 )
 
 test('an agent that bootstraps alone takes no seed from another script that expects three', async () => {
   await register('/other', { expect: 3 })
-  expect(await register('/app')).toMatchObject({ seeds: [], isFirst: true })
+  expect(await register('/app')).toMatchObject({ seeds: [] })
 })
 
 /** Registers a script that declares its application. */
@@ -88,12 +111,16 @@ test.each([
   async ({ workerRing, isSplit }) => {
     const worker = await declare('/worker')
     const web = await declare('/web')
-    expect(web).toMatchObject({ seeds: [worker.address], isFirst: false, uncertainPeer: undefined })
+    expect(web).toMatchObject({
+      seeds: [worker.address],
+      verdict: 'earlier-peer',
+      doubt: undefined,
+    })
     await web.registerRing('web', 'a')
     await worker.registerRing('worker', workerRing)
-    const { seeds, lookalike } = await declare('/web')
+    const { seeds, doubt } = await declare('/web')
     expect(seeds).toEqual(isSplit ? [web.address] : [worker.address, web.address])
-    expect(lookalike?.address).toBe(isSplit ? worker.address : undefined)
+    expect(doubt).toEqual(isSplit ? expect.stringContaining(worker.address) : undefined)
   },
 )
 
@@ -101,14 +128,17 @@ test.each([{ cluster: 'blog' }, { expect: 3 }, { ephemeral: false }, { applicati
   'a script that declares its application is warned that it does not join one with %p',
   async (fields) => {
     const { address } = await declare('/worker', fields)
-    expect(await declare('/web')).toMatchObject({ seeds: [], lookalike: { address } })
+    expect(await declare('/web')).toMatchObject({
+      seeds: [],
+      doubt: expect.stringContaining(address),
+    })
   },
 )
 
 test('a restarted member contacts a script of its application that waits for a ring', async () => {
   const worker = await declare('/worker', { expect: 0 })
   const web = await declare('/web', { isNew: false, hasRing: true, ringId: 'a' })
-  expect(web).toMatchObject({ seeds: [worker.address], lookalike: undefined })
+  expect(web).toMatchObject({ seeds: [worker.address], doubt: undefined })
 })
 
 const RING = { isNew: false, hasRing: true, ringId: 'a' }
@@ -129,9 +159,9 @@ test.each([
 ])(
   'beside another script with $running, one with $starting is refused: $isRefused',
   async ({ running, starting, isRefused }) => {
-    const { address } = await register('/web', { scriptId: 'web', ...running })
-    const { rival } = await register('/worker', { scriptId: 'worker', ...starting })
-    expect(rival?.address).toBe(isRefused ? address : undefined)
+    await register('/web', { scriptId: 'web', ...running })
+    const { verdict } = await register('/worker', { scriptId: 'worker', ...starting })
+    expect(verdict === 'rival').toBe(isRefused)
   },
 )
 
@@ -139,19 +169,19 @@ test('of two scripts that start together, exactly one is refused', async () => {
   const both = await Promise.all(
     ['web', 'worker'].map((name) => register(name, { scriptId: name })),
   )
-  expect(both.filter(({ rival }) => rival !== undefined)).toHaveLength(1)
+  expect(both.filter(({ verdict }) => verdict === 'rival')).toHaveLength(1)
 })
 
 test('a further instance joins its peers although their ring has a lookalike', async () => {
   await register('/worker', { scriptId: 'worker', ...RING })
   await register('/web', { ...RING, ringId: 'b' })
-  expect(await register('/web')).toMatchObject({ rival: undefined, lookalike: expect.anything() })
+  expect(await register('/web')).toMatchObject({ verdict: 'peer-ring', doubt: expect.anything() })
 })
 
 test('of the instances that wait for an ephemeral one, the oldest becomes first when that exits', async () => {
   const first = await register('/web')
   const waiting = [await register('/web'), await register('/web')]
-  const ask = () => Promise.all(waiting.map((each) => each.hasBecomeFirst()))
+  const ask = () => Promise.all(waiting.map(async (each) => (await each.judge()) === 'bootstrap'))
   await first.registerRing('web', 'ring')
   expect(await ask()).toEqual([false, false])
   await first.unregister()
@@ -161,14 +191,27 @@ test('of the instances that wait for an ephemeral one, the oldest becomes first 
 })
 
 test.each([
-  ['it has waited for an instance with a disk', { ephemeral: false }, {}],
-  ['it is only meant to join', {}, { expect: 0 }],
-])('an instance never becomes first if %s', async (_, firstFields, ownFields) => {
-  const first = await register('/web', firstFields)
-  const second = await register('/web', ownFields)
-  await first.unregister()
-  expect(await second.hasBecomeFirst()).toBe(false)
-})
+  { left: 'nothing', verdict: 'bootstrap' },
+  { left: 'an empty node', verdict: 'bootstrap' },
+  { left: 'a ring', verdict: 'stored-ring' },
+  { left: 'a lock', verdict: 'stored-ring' },
+  { left: 'an unknown directory', verdict: 'stored-ring' },
+])(
+  'after an earlier instance with a disk has left $left, the verdict is $verdict',
+  async ({ left, verdict }) => {
+    const dataDir = join(folder, 'data')
+    const known = left === 'an unknown directory' ? {} : { dataDir }
+    const first = await register('/web', { ephemeral: false, ...known })
+    const second = await register('/web')
+    const opened = left === 'nothing' ? undefined : await openDataDirectory(dataDir, 'shop')
+    const node = { cluster: 'shop', hostId: 'a', generation: 1, keepsRows: false }
+    if (left === 'a ring') await writeNodeManifest(dataDir, { ...node, hasRing: true })
+    if (left !== 'a lock') await opened?.database.close()
+    await first.unregister()
+    expect(await second.judge()).toBe(verdict)
+    if (left === 'a lock') await opened?.database.close()
+  },
+)
 
 test('an instance does not become first beside the ring of another script with its cluster name', async () => {
   const first = await register('/web')
@@ -176,7 +219,37 @@ test('an instance does not become first beside the ring of another script with i
   await first.unregister()
   const cron = await register('/cron', { scriptId: 'cron.js' })
   await cron.registerRing('cron', 'ring')
-  expect(await second.hasBecomeFirst()).toBe(false)
+  expect(await second.judge()).toBe('rival')
   await cron.unregister()
-  expect(await second.hasBecomeFirst()).toBe(true)
+  expect(await second.judge()).toBe('bootstrap')
 })
+
+test.each([
+  { change: 'is another script', fields: { application: undefined }, verdict: 'stored-rival' },
+  { change: 'belongs to its application', fields: {}, verdict: 'stored-ring' },
+  { change: 'is its next release', fields: { directory: '/2' }, verdict: 'bootstrap' },
+  { change: 'is a test of that application', isTest: true, verdict: 'bootstrap' },
+  { change: 'is a test', fields: { application: undefined }, isTest: true, verdict: 'bootstrap' },
+])(
+  'beside a stored ring, the verdict for a program that $change is $verdict',
+  async ({ fields, isTest = false, verdict }) => {
+    const place = { ephemeral: false, directory: '/1', dataParent: '/1', link: '/current' }
+    const dataDir = join(folder, 'data')
+    const web = await declare('/web', { ...place, dataDir })
+    await (await openDataDirectory(dataDir, 'shop')).database.close()
+    const node = { cluster: 'shop', hostId: 'web', generation: 1, keepsRows: false }
+    await writeNodeManifest(dataDir, { ...node, hasRing: true, ringId: 'a' })
+    await web.registerRing('web', 'a')
+    await web.unregister()
+    const before = tmpdir()
+    const temporary = join(folder, 'temporary')
+    process.env['TMPDIR'] = temporary
+    try {
+      const own = join(isTest ? temporary : folder, 'own')
+      const other = await declare('/worker', { ...place, dataDir: own, ...fields })
+      expect(other.verdict).toBe(verdict)
+    } finally {
+      process.env['TMPDIR'] = before
+    }
+  },
+)

@@ -15,7 +15,6 @@ const PM2 = '/pm2/lib/ProcessContainerFork.js'
 /** Releases of one script, in one working directory. */
 const SHOP = { cluster: 'shop', scriptId: 'shop:app.js', directory: '/x' }
 const STORED = { isNew: false, hasRing: true }
-const released = (program: string): LocalIdentity => ({ cluster: 'murmuration', program })
 
 const CASES: readonly (readonly [
   string,
@@ -80,12 +79,6 @@ const CASES: readonly (readonly [
     'peers',
   ],
   [
-    'one script, one of them on a released build',
-    createAgent(PM2, { ...STORED, project: 'shop' }),
-    released(PM2),
-    'peers',
-  ],
-  [
     'two scripts of one package under PM2',
     createAgent('/web', { program: PM2, project: 'shop', entry: 'web', dataParent: '/x' }),
     createAgent('/worker', { program: PM2, project: 'shop', entry: 'worker', dataParent: '/y' }),
@@ -103,7 +96,6 @@ const CASES: readonly (readonly [
     createAgent('/2/web', { project: 'shop', entry: 'web', dataParent: '/2' }),
     'warned',
   ],
-  ['two scripts, one of them on a released build', createAgent('/a'), released('/b'), 'apart'],
 ]
 
 test.each(CASES)(
@@ -149,5 +141,4 @@ test('under PM2, an agent leaves the bootstrap to an older one without expect on
   const self = createAgent('/worker', { program: PM2 })
   expect(yieldsTo(self, createAgent('/web', { program: PM2, expect: 0 }))).toBe(false)
   expect(yieldsTo(self, createAgent('/worker', { program: PM2, expect: 0 }))).toBe(true)
-  expect(yieldsTo(self, released(PM2))).toBe(true)
 })

@@ -109,6 +109,18 @@ describe('ring bootstrap', () => {
     ])
   })
 
+  test.each([0, 1])('is not held up by node %i, which yields, whatever their host IDs', (index) => {
+    const world = new World({ seed: 1, expect: 1 })
+    const hosts = world.boot(2)
+    const facts = [{ kind: 'earlier-peer', what: '', steps: [] }] as const
+    world.sendCommand(nth(hosts, index), { kind: 'holdBootstrap', facts })
+    waitForRingRecord(world, hosts, ({ members }) => members.length === 2)
+    const [first] = getRingView(nth(hosts, 1 - index)).history
+    expect(first?.record.members.map(({ hostId }) => hostId)).toEqual([
+      nth(hosts, 1 - index).hostId,
+    ])
+  })
+
   test('by an operator succeeds with fewer nodes than expected', () => {
     const world = new World({ seed: 1, expect: 3 })
     const hosts = world.boot(2)

@@ -137,13 +137,25 @@ test('a new ring is bootstrapped if all instances are killed and restarted at th
 test.each([
   { first: 'a', survives: false },
   { first: 'disk', survives: true },
-])('a ring survives its dead members only if one has a disk: $first', ({ first, survives }) => {
-  const { world, hosts } = startCluster(1, [first, 'b', 'c'])
-  const knowsRing = () => nth(hosts, 2).node?.knowsSurvivingRing()
-  world.crash(nth(hosts, 0))
-  world.run(1000)
-  expect(knowsRing()).toBe(true)
-  world.crash(nth(hosts, 1))
-  world.run(5000)
-  expect(knowsRing()).toBe(survives)
-})
+])(
+  'a node that has yielded to $first bootstraps after its death, unless the ring survives',
+  ({ first, survives }) => {
+    const world = new World({ seed: 1, expect: 1, make: createNode })
+    const founder = world.add(first)
+    const late = world.add('late')
+    world.start(founder, [])
+    waitForRingRecord(world, [founder], hasExactMembers([founder]))
+    world.start(late, [founder.address])
+    world.sendCommand(late, {
+      kind: 'holdBootstrap',
+      facts: [{ kind: 'peer-ring', what: '', steps: [] }],
+    })
+    while (late.node?.ringView().peers.length === 0) world.run(1)
+    world.crash(founder)
+    world.run(60_000)
+    expect(late.node?.record).toBeUndefined()
+    world.sendCommand(late, { kind: 'holdBootstrap', facts: [] })
+    world.run(60_000)
+    expect(late.node?.record === undefined).toBe(survives)
+  },
+)

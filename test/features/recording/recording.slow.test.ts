@@ -329,7 +329,10 @@ test('every command of a node can be recorded', () => {
     leave: { kind: 'leave' },
     drain: { kind: 'drain' },
     rejoin: { kind: 'rejoin' },
-    holdBootstrap: { kind: 'holdBootstrap', isHeld: true },
+    holdBootstrap: {
+      kind: 'holdBootstrap',
+      facts: [{ kind: 'token', what: 'x', steps: [{ do: 'mend', how: 'y' }] }],
+    },
     seeds: { kind: 'seeds', addresses: ['10.0.0.1:7946'] },
     publish: { kind: 'publish', key: 'k', value: new Uint8Array(1) },
     ban: { kind: 'ban', hostId: 'x', as: 'removed' },

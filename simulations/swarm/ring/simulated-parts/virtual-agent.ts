@@ -124,7 +124,6 @@ export class VirtualAgent extends AgentAssembly implements HostAgent {
       options: {},
       features: new LoadedFeatures(enabledFeatures),
       transport: { openRpc: (use: RpcUse) => openRpc(process.rpc, use) },
-      bootstrapObstacle: undefined,
       address: state.address,
       internalAddress: options.internalAddress,
       api: { ...DEFAULT_API, ...options.api },

@@ -19,6 +19,7 @@ import {
   ringKeys,
   type BootstrapVote,
 } from '../wire/durable-ring.js'
+import { judgeBootstrap, type BootstrapFact } from '../../bootstrap-verdict.js'
 import { createJoiningNode, type JoiningNode } from '../../change-request.js'
 import type { Peers } from '../state/peers.js'
 import { checkFirstRecordSize, createFirstRecord } from '../../plan/first-record.js'
@@ -62,8 +63,10 @@ export class RingBootstrap {
   private expectedNodes: number
   /** Whether an operator has forced a bootstrap with the nodes that are up. */
   private isForced = false
-  /** Whether the node's host suspects a ring that gossip has not seen. */
-  isHeld = false
+  /** The setting `expect`. */
+  private readonly expect: number
+  /** What the node's host has observed of rings that gossip has not seen. */
+  hostFacts: readonly BootstrapFact[] = []
   readonly evidence: RingEvidence
   private vote: BootstrapVote
   /**
@@ -99,6 +102,7 @@ export class RingBootstrap {
     this.peers = deps.peers
     this.evidence = deps.evidence
     this.timings = timings
+    this.expect = expectedNodes
     this.expectedNodes = expectedNodes
     this.vote = restored
   }
@@ -336,7 +340,7 @@ export class RingBootstrap {
 
   /** How many nodes are to bootstrap the ring, and how many are ready; null without `expect`. */
   get progress(): { readonly expected: number; readonly present: number } | null {
-    if (this.expectedNodes === 0) return null
+    if (!this.isForced && this.offeredExpect === 0) return null
     const others = this.listPresentNodes().filter(
       (hostId) => hostId !== this.self && this.isReadyToBootstrap(hostId),
     )
@@ -360,11 +364,7 @@ export class RingBootstrap {
       ? this.listPresentNodes()
       : [...this.peers.getBootstrapCandidates().keys()]
     const waiting = candidates.filter((hostId) => this.isReadyToBootstrap(hostId))
-    if (
-      waiting.length < this.expectedNodes ||
-      (!this.isForced && (this.isHeld || this.knowsExistingRing()))
-    )
-      return []
+    if (waiting.length < this.expectedNodes || !(this.isForced || this.mayBootstrap())) return []
     const first = waiting.sort().slice(0, this.expectedNodes)
     if (!this.isForced || first.includes(this.self)) return first
     // More nodes may have appeared since the operator's command. Only this node received the
@@ -372,25 +372,28 @@ export class RingBootstrap {
     return [...first.slice(0, -1), this.self]
   }
 
-  /**
-   * Whether this node knows of an existing ring, which it must join however long that takes. With
-   * `expect` 1 it would otherwise bootstrap a second ring next to one that has lost its majority,
-   * and grant locks there.
-   */
-  private knowsExistingRing(): boolean {
-    // With several initial members, a remembered ring is ignored: they must be able to bootstrap
-    // again after the members with disks were reset.
-    return (
-      (this.evidence.isRingDurable && this.expectedNodes === 1) ||
-      this.listPresentRecordHolders().length > 0
-    )
+  /** The `expect` that other nodes may count on: 0 while this node leaves the bootstrap to others. */
+  get offeredExpect(): number {
+    return this.judge(this.hostFacts).keepsOffer ? this.expect : 0
   }
 
-  private listPresentRecordHolders(): HostId[] {
-    const { peers } = this
-    return [...peers.listRecordHolders()].flatMap(({ hostId }) =>
-      peers.isPresent(hostId) ? hostId : [],
-    )
+  /** The host's fact for which this node's own bootstrap waits. */
+  get hostReason(): BootstrapFact | undefined {
+    return this.expect === 0 ? undefined : this.judge(this.hostFacts).reason
+  }
+
+  private mayBootstrap(): boolean {
+    const { peers, evidence } = this
+    const facts: Pick<BootstrapFact, 'kind'>[] = [...this.hostFacts]
+    if ([...peers.listRecordHolders()].some(({ hostId }) => peers.isPresent(hostId)))
+      facts.push({ kind: 'known-ring' })
+    if (evidence.isRingDurable) facts.push({ kind: 'remembered-ring' })
+    return this.judge(facts).action === 'bootstrap'
+  }
+
+  private judge<Fact extends Pick<BootstrapFact, 'kind'>>(facts: readonly Fact[]) {
+    const intent = this.expect === 1 ? 'alone' : 'together'
+    return judgeBootstrap({ intent, isEphemeral: this.peers.isEphemeral(this.self) }, facts)
   }
 
   /** Omits gossip-only members, tie-breakers and standby agents, which never bootstrap. */

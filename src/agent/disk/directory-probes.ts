@@ -1,0 +1,29 @@
+/** Looks at a data directory that may be another agent's, or another user's. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { errorCodes } from '../../base/error-details.js'
+import { openDataDirectory } from './data-directory.js'
+import { loadLevel } from './level-binding.js'
+import { lockDatabase } from './level-lock.js'
+import { hasStoredRing, readNodeManifest } from './node-manifest.js'
+
+export async function isLocked(dataDir: string): Promise<boolean> {
+  return lockDatabase(await loadLevel(), join(dataDir, 'state')).then(
+    (lock) => lock.release().then(() => false),
+    (error: unknown) => errorCodes(error).includes('LEVEL_LOCKED'),
+  )
+}
+
+/** Whether the directory has a ring, or a vote for one. True if that cannot be told. */
+export async function mayHoldRing(dataDir: string, cluster: string): Promise<boolean> {
+  if (hasStoredRing(await readNodeManifest(dataDir))) return true
+  if (!existsSync(join(dataDir, 'state'))) return false
+  // The manifest is written after the database, and names no vote.
+  try {
+    const { database, restoredRing } = await openDataDirectory(dataDir, cluster)
+    await database.close()
+    return restoredRing.record !== null || restoredRing.bootstrapVote.value !== null
+  } catch {
+    return true
+  }
+}

@@ -1,0 +1,54 @@
+/** A fact that may keep an agent from bootstrapping a ring, and the error if it refuses a start. */
+import { createAdvice, type AdvisedStep } from '../../base/advice.js'
+import { msg, type MessageText } from '../../base/message.js'
+import { judgeBootstrap, type FactKind } from '../../cluster/bootstrap-verdict.js'
+import type { Finding } from '../../reports/finding.js'
+import type { Configuration } from '../configuration/configuration.js'
+import { OperatorError } from '../failure.js'
+
+export interface Obstacle {
+  readonly kind: FactKind
+  /** A clause without a full stop. */
+  readonly what: MessageText
+  /** The way out. */
+  readonly steps: readonly AdvisedStep[]
+  /** What the agent reports to the doctor on other hosts. */
+  readonly finding?: Finding
+}
+
+/** Returns the obstacles that hold now. Never rejects. */
+export type Observer = () => Promise<readonly Obstacle[]>
+
+const CODE_BY_KIND: Partial<Record<FactKind, string>> = {
+  replace: 'new.replace',
+  'standing-new': 'new.standing',
+}
+
+export function createObstacle(
+  kind: FactKind,
+  what: MessageText,
+  ...advice: readonly (AdvisedStep | MessageText)[]
+): Obstacle {
+  return { kind, what, steps: createAdvice(...advice).steps }
+}
+
+/**
+ * Ends the start of an agent without a ring if the verdict refuses it.
+ *
+ * @throws {OperatorError} new.replace, new.standing, new.again, application.unclear
+ */
+export function checkNotRefused(
+  { new: isNew, expect, ephemeral }: Configuration,
+  obstacles: readonly Obstacle[],
+): void {
+  if (!isNew && expect === 0) return
+  const byExpect = expect === 1 ? 'alone' : 'together'
+  const request = { intent: isNew ? 'new' : byExpect, isEphemeral: ephemeral } as const
+  const { action, reason } = judgeBootstrap(request, obstacles)
+  if (action !== 'refuse' || reason === undefined) return
+  throw new OperatorError(
+    CODE_BY_KIND[reason.kind] ?? (isNew ? 'new.again' : 'application.unclear'),
+    msg`This agent could bootstrap a second ring, which would grant the same locks: ${reason.what}.`,
+    reason.steps,
+  )
+}
