@@ -29,6 +29,7 @@ import { getPreviousMembership } from './configuration/rejoin-advice.js'
 import { checkReplaceSetting } from './configuration/replace-setting.js'
 import { checkPlacementUnchanged } from './configuration/ring-placement.js'
 import { openEphemeralState, type OpenedDataDirectory } from './disk/data-directory.js'
+import { checkStateOwner } from './disk/directory-probes.js'
 import { openWithLegacyNames } from './disk/legacy-names.js'
 import { readLogIdentity } from './disk/node-manifest.js'
 import { hasEngineIdFile } from './disk/rows-directory.js'
@@ -190,6 +191,7 @@ class AgentStartup {
     checkNoPlaceholder(requested)
     checkBootstrapHasTokens(requested)
     await checkStandby(requested)
+    if (!requested.ephemeral) await checkStateOwner(requested.dataDir)
     const bootstrap = hasBootstrapOptions(requested)
       ? await resolveBootstrapOptions(requested)
       : undefined

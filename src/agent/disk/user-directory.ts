@@ -1,7 +1,8 @@
 /** The directory in which the agents of one user on this machine keep what they share. */
+import { existsSync, statSync } from 'node:fs'
 import { access, constants, lstat, mkdir, stat, utimes } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
-import { basename, isAbsolute, join } from 'node:path'
+import { basename, dirname, isAbsolute, join } from 'node:path'
 import type { Millis } from '../../base/machine.js'
 import type { Scope } from '../system/scope.js'
 import { PRIVATE_DIRECTORY_MODE, USER_DIRECTORY } from './private-files.js'
@@ -41,9 +42,16 @@ export function keepUserFile(
 
 async function openInHome(): Promise<string | undefined> {
   const path = join(homedir(), USER_DIRECTORY)
-  if (!isAbsolute(path)) return undefined
+  if (!isAbsolute(path) || wouldRootTakeUserDirectory(path)) return undefined
   await createWritable(path)
   return (await stat(path)).uid === process.geteuid?.() ? path : undefined
+}
+
+/** After `sudo -E` the home is another user's, who could not use a `~/.murmur` that root has created. */
+export function wouldRootTakeUserDirectory(path: string): boolean {
+  if (process.geteuid?.() !== 0 || basename(path) !== USER_DIRECTORY || existsSync(path))
+    return false
+  return (statSync(dirname(path), { throwIfNoEntry: false })?.uid ?? 0) !== 0
 }
 
 /** Any user can take the name first, so the directory must be a real one, our own, and private. */

@@ -25,6 +25,7 @@ export const AGENT_EXIT_CODES: readonly ExitCode[] = [
       'application.unclear',
       'application.unused',
       'consul.open',
+      'data.owner',
       'data.twice',
       'ephemeral.directory',
       'ephemeral.rows',

@@ -8,6 +8,7 @@ import { errorMessage } from '../../../base/error-details.js'
 import { validateGrant, createGrant, parseGrants } from '../api/grants.js'
 import { PRIVATE_DIRECTORY_MODE } from '../../../agent/disk/private-files.js'
 import { replaceFile } from '../../../agent/disk/atomic-file.js'
+import { wouldRootTakeUserDirectory } from '../../../agent/disk/user-directory.js'
 import { getUserTokenPath } from '../../../client/user-token.js'
 import { withFileLock } from '../../common/cli/file-lock.js'
 import type { CommandContext } from '../../../cli/command-context.js'
@@ -41,6 +42,11 @@ export async function addToken(
   const { role } = options
   const problem = validateGrant(name, role)
   if (problem !== undefined) throw usageError(`${name} --role ${role}: ${problem}.`)
+  const folder = dirname(getUserTokenPath(context.env))
+  if (options.save && wouldRootTakeUserDirectory(folder))
+    throw new CommandFailure(
+      `As root, --save would create ${folder} in another user's home. Run the command without sudo, or omit --save.`,
+    )
   const { token, line } = createGrant(name, role)
   try {
     await withFileLock(file, () => appendLine(file, line, TOKENS_FILE_MODE))
