@@ -1,0 +1,150 @@
+/** Checks with real processes that agents observe what the model supplies. Each case has its own loopback. */
+import { beforeAll, expect, test } from '@jest/globals'
+import { execFile } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { promisify } from 'node:util'
+import { ensureBuilt } from '../../../harness/built.js'
+import { canIsolate, ISOLATE } from '../isolation.js'
+
+const testIfIsolated = canIsolate ? test : test.skip
+const NOBODY = 65_534
+
+/** Sends `started` or the code of its refusal, and then its ring. Stops on any message. */
+const INSTANCE = `
+  const { runAgent } = await import(process.env.LIBRARY)
+  process.on('warning', () => process.send({ warned: true }))
+  const timing = { gossipPeriod: 50, probePeriod: 100 }
+  const settings = { cluster: 'shop', api: 'off', ...timing, ...JSON.parse(process.argv[2]) }
+  const agent = await runAgent(settings).catch(({ code }) => process.send({ start: code }, process.exit))
+  if (agent?.node) {
+    const report = () => process.send({ ring: agent.node.ringView().clusterId || undefined })
+    process.send({ start: 'started', port: agent.address.split(':').at(-1) })
+    agent.on('ring.changed', report)
+    report()
+    process.on('message', () => agent.stop('now').then(() => process.exit()))
+  }
+`
+
+const createDriver = (steps: string): string => `
+  import { fork, spawnSync } from 'node:child_process'
+  import { once } from 'node:events'
+  import * as fs from 'node:fs'
+  import { setTimeout as sleep } from 'node:timers/promises'
+  const base = process.cwd()
+  const children = []
+  function start(settings, { script = 'web', home = 'home' } = {}) {
+    for (const folder of [script, home]) fs.mkdirSync(folder, { recursive: true })
+    const options = { cwd: script, env: { ...process.env, HOME: base + '/' + home }, stdio: 'ignore' }
+    const child = fork(base + '/' + script + '.mjs', [JSON.stringify(settings)], options)
+    const exited = once(child, 'exit')
+    const seen = {}
+    children.push(child)
+    child.on('message', (message) => Object.assign(seen, message))
+    const get = async (key) => {
+      while (seen[key] === undefined) await sleep(20)
+      return seen[key]
+    }
+    return { seen, get, child, stop: () => child.send('stop') && exited }
+  }
+  process.on('exit', () => children.forEach((child) => child.kill('SIGKILL')))
+  process.on('SIGTERM', () => process.exit(1))
+  console.log(JSON.stringify(await (async () => { ${steps} })()))
+  process.exit()
+`
+
+beforeAll(ensureBuilt)
+
+testIfIsolated.each([
+  {
+    name: 'a reload with `new` waits, and takes the ring and the port of its predecessor',
+    steps: `
+      const first = start({ new: true })
+      const ring = await first.get('ring')
+      const command = [process.env.MURMUR, 'agent', '--new', '--api', 'off']
+      const { status } = spawnSync(process.execPath, command, { cwd: 'web', timeout: 30000 })
+      const second = start({ new: true })
+      await Promise.race([second.get('warned'), second.get('start')])
+      await first.stop()
+      return [status, (await second.get('ring')) === ring, second.seen.port, fs.readdirSync('web')]`,
+    expected: [2, true, '7946', ['murmur-data']],
+  },
+  {
+    name: 'an instance with a disk is refused under another home, and after its home was deleted',
+    steps: `
+      await start({ expect: 1 }).get('ring')
+      const elsewhere = await start({ expect: 1 }, { home: 'other' }).get('start')
+      fs.rmSync('home/.murmur', { recursive: true })
+      return [elsewhere, await start({ expect: 1 }).get('start'), fs.readdirSync('web')]`,
+    expected: ['application.unclear', 'application.unclear', ['murmur-data']],
+  },
+  {
+    name: 'an ephemeral instance under another home waits until the first has stopped',
+    steps: `
+      const settings = { expect: 1, ephemeral: true }
+      const first = start(settings)
+      await first.get('ring')
+      const second = start(settings, { home: 'other' })
+      await Promise.race([second.get('warned'), second.get('ring')])
+      const before = second.seen.ring ?? 'none'
+      await first.stop()
+      return [before, typeof (await second.get('ring'))]`,
+    expected: ['none', 'string'],
+  },
+  {
+    name: 'the stored ring of another script refuses a first start, until it is moved away',
+    steps: `
+      const web = start({ expect: 1 })
+      await web.get('ring')
+      await web.stop()
+      const refusal = await start({ expect: 1 }, { script: 'worker' }).get('start')
+      fs.renameSync('web/murmur-data', 'away')
+      return [refusal, typeof (await start({ expect: 1 }, { script: 'worker' }).get('ring'))]`,
+    expected: ['application.unclear', 'string'],
+  },
+  {
+    name: 'an instance with a disk bootstraps if the earlier one is killed without a ring',
+    steps: `
+      const first = start({ expect: 1, gossipPeriod: 5000, probePeriod: 5000 })
+      await first.get('start')
+      first.child.kill('SIGSTOP')
+      const second = start({ expect: 1 })
+      await second.get('start')
+      first.child.kill('SIGKILL')
+      return [first.seen.ring ?? 'none', typeof (await second.get('ring'))]`,
+    expected: ['none', 'string'],
+  },
+  {
+    name: 'root refuses the node of another user, and creates nothing in their home',
+    steps: `
+      const first = start({ expect: 1 })
+      await first.get('ring')
+      await first.stop()
+      fs.mkdirSync('theirs')
+      spawnSync('chown', ['-R', '${NOBODY}', 'theirs', 'web/murmur-data'])
+      const refusal = await start({ expect: 1 }).get('start')
+      spawnSync('chown', ['-R', '0', 'web/murmur-data/state'])
+      const again = await start({ expect: 1 }, { home: 'theirs' }).get('start')
+      return [refusal, again, fs.readdirSync('theirs'), fs.readdirSync('web')]`,
+    expected: ['data.owner', 'started', [], ['murmur-data']],
+  },
+])(
+  '$name',
+  async ({ steps, expected }) => {
+    const base = mkdtempSync(join(tmpdir(), 'murmur-facts-'))
+    try {
+      for (const script of ['web', 'worker']) writeFileSync(join(base, `${script}.mjs`), INSTANCE)
+      writeFileSync(join(base, 'driver.mjs'), createDriver(steps))
+      const builds = { LIBRARY: resolve('dist/index.js'), MURMUR: resolve('dist/murmur.js') }
+      const env = { ...process.env, ...builds, HOME: base, TMPDIR: base }
+      const args = [...ISOLATE, process.execPath, 'driver.mjs']
+      const options = { cwd: base, env, timeout: 100_000 }
+      const { stdout } = await promisify(execFile)('unshare', args, options)
+      expect(JSON.parse(stdout)).toEqual(expected)
+    } finally {
+      rmSync(base, { recursive: true, maxRetries: 5 })
+    }
+  },
+  110_000,
+)
