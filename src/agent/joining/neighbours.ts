@@ -17,6 +17,8 @@ import {
 } from './local-identity.js'
 import { createObstacle, type Obstacle } from './obstacle.js'
 
+const GIVE_UP_RING = 'If you no longer need that ring and its rows, move its data directories away'
+
 /** @param running the others, oldest first */
 export function sortNeighbours(self: Registration, running: readonly Registration[]) {
   const peers = selectPeers(self, running)
@@ -70,7 +72,7 @@ export function describeStored(self: LocalIdentity, stored: readonly Registratio
       'stored-rival',
       `${other.script} has a ring with the same cluster name in ${other.dataDir}`,
       adviseOnLookalike(self, other),
-      'If you no longer need that ring and its rows, move its data directories away',
+      GIVE_UP_RING,
     )
   })
 }
@@ -83,6 +85,7 @@ export function describeStoredRing(
     `this application's ring may be in ${dataDir}, which no instance serves`,
     'Start the instance of that directory. If this one is to take its place, restart this one',
     msg`If another program holds that directory, give this script its own ${setting('dataDir')}`,
+    GIVE_UP_RING,
   )
 }
 
