@@ -14,6 +14,7 @@ import { isLocked } from '../disk/directory-probes.js'
 import { hasLeftMarker, readNodeManifest } from '../disk/node-manifest.js'
 import { PRIVATE_FILE_MODE } from '../disk/private-files.js'
 import { openUserDirectory } from '../disk/user-directory.js'
+import { machineClock } from '../system/clock.js'
 import { hasErrorCode, usesDefaultBind } from './local-discovery.js'
 import { selectPeers, type LocalIdentity, type Registration } from './local-identity.js'
 import { describeStoredRing } from './neighbours.js'
@@ -26,8 +27,8 @@ import { MAX_LOCAL_AGENTS, readRunning } from './registrations.js'
  */
 const LOCK_RETRY_DELAY_MS: Millis = 1000
 const PREDECESSOR_POLL_MS: Millis = 250
-/** Together 60 s, well above the time that a process manager gives an instance to stop. */
-const MAX_PREDECESSOR_POLLS = 240
+/** Over twice the time that the manual asks a process manager to give an instance to stop. */
+const PREDECESSOR_TIMEOUT_MS: Millis = 45_000
 
 /** Keeps the name of a script's data directory within the limit of a file name. */
 const MAX_SCRIPT_NAME_CHARS = 60
@@ -72,6 +73,7 @@ export async function withFreeDataDirectory<T>(
   if (!usesSeries(base)) return start(base, () => Promise.resolve([]))
   const script = program && getScriptName(program.identity)
   const locked = new Set<string>()
+  const deadline = machineClock.now() + PREDECESSOR_TIMEOUT_MS
   for (let hasWaited = false, polls = 0; ; hasWaited = true) {
     const usual = await readSeries(base, locked)
     const own = await readSeries({ ...base, dataDir: `${base.dataDir}-for-${script}` }, locked)
@@ -83,7 +85,7 @@ export async function withFreeDataDirectory<T>(
       running,
     })
     if (chosen.isLocked) {
-      await awaitPredecessor(base, chosen.path, program, polls++)
+      await awaitPredecessor(base, chosen.path, program, { deadline, warns: polls++ === 0 })
       locked.delete(chosen.path)
       continue
     }
@@ -181,15 +183,15 @@ async function awaitPredecessor(
   base: Configuration,
   path: string,
   program: Program | undefined,
-  polls: number,
+  { deadline, warns }: { readonly deadline: Millis; readonly warns: boolean },
 ): Promise<void> {
   const pid = Number(await readFile(join(path, 'agent.pid'), 'utf8').catch(() => ''))
-  const mayStop = program !== undefined && pid !== process.pid && polls < MAX_PREDECESSOR_POLLS
+  const mayStop = program !== undefined && pid !== process.pid && machineClock.now() < deadline
   const what = `${pid > 0 ? `process ${pid}` : 'another process'} holds ${path}`
   const advice = msg`Stop that process. To add an instance to its cluster, give this one
     ${setting('join', 'FILE')} instead of ${setting('new')}. For a separate cluster, set ${setting('dataDir')}.`
   checkNotRefused(base, [createObstacle(mayStop ? 'predecessor' : 'occupied', what, advice)])
-  if (polls === 0) program?.warn(msg`This agent waits, because ${what}. ${advice}`)
+  if (warns) program?.warn(msg`This agent waits, because ${what}. ${advice}`)
   await sleep(PREDECESSOR_POLL_MS)
 }
 
