@@ -5,6 +5,7 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { spawn, type ChildProcess } from 'node:child_process'
 import {
+  chownSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -302,6 +303,24 @@ describe('concurrent local commands', () => {
     ]).toEqual([0, ''])
   })
 })
+
+const testAsRoot = process.getuid?.() === 0 ? test : test.skip
+
+testAsRoot(
+  "root neither restarts nor starts another user's agent, and changes nothing",
+  async () => {
+    const data = join(getAgentPaths(dir, 'n1').data, 'state')
+    mkdirSync(data, { recursive: true })
+    chownSync(data, 65_534, 65_534)
+    const running = stateWith(agent(1, spawnFakeAgent()))
+    writeLocalState(dir, running)
+    expect(await runCli(['local', 'restart', 'n1', '--dir', dir], new FakeContext())).toBe(1)
+    expect([readLocalState(dir), listLocalAgents(dir)[0]?.running]).toEqual([running, true])
+    writeLocalState(dir, stateWith(agent(1)))
+    await expect(startCluster({ dir, flags: [] })).rejects.toMatchObject({ code: 'data.owner' })
+    expect(readLocalState(dir)).toEqual(stateWith(agent(1)))
+  },
+)
 
 describe('a PID in the state file', () => {
   const agentArgv = ['node', 'murmur.js', 'agent', '--name', 'n1', '--data-dir']

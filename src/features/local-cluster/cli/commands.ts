@@ -9,6 +9,7 @@ import { runAbortable, type CommandContext, printLine } from '../../../cli/comma
 import {
   addAgent,
   checkAgentFlags,
+  checkOwners,
   requireLocalAgent,
   formatApiFlag,
   isActive,
@@ -99,6 +100,7 @@ export class LocalCommands {
 
   async restart(names: readonly string[]): Promise<void> {
     const agents = this.resolveAgents(names)
+    await checkOwners(this.dir, agents)
     // Hold the lock: two processes of one agent would compete for its ports, and only one PID would
     // be recorded.
     const started = await withFileLock(this.dir, async () => {
