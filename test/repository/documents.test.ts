@@ -166,8 +166,10 @@ function findBrokenReferences(page: string): readonly string[] {
     const code = first === undefined ? '' : readSourceFile(first)
     const functions =
       first === undefined ? [] : [...line.matchAll(/\b\w+\(/g)].map(([call]) => call)
+    const isMissing = (call: string): boolean =>
+      !code.includes(call) && !code.includes(`function ${call.slice(0, -1)}<`)
     return [
-      ...functions.filter((call) => !code.includes(call)).map((call) => `${first ?? ''} ${call})`),
+      ...functions.filter(isMissing).map((call) => `${first ?? ''} ${call})`),
       ...names.filter((name) => readSourceFile(name) === ''),
     ]
   })
