@@ -50,7 +50,7 @@ export interface Feature<State extends FeatureState = FeatureState> {
    * Creates route handlers, on the API's first request. If no feature that is on has a requested
    * route, the features that are off are imported and asked too, so that they can explain why.
    */
-  routes?(sources: AgentSources, throughput: Throughput): readonly RouteSet[]
+  routes?(sources: AgentSources): readonly RouteSet[]
   /** Returns findings for the doctor. They are listed before those of earlier features. */
   findings?(sources: AgentSources, context: DiagnosisContext): readonly Finding<string>[]
   /** Returns what `murmur explain` shows about a member in addition to its gossip history. */
@@ -244,6 +244,8 @@ export interface TransportEncryption {
 /** What route handlers read: the kernel's state, and through `features` that of the features. */
 export interface AgentSources extends ApiSources {
   readonly features: FeatureSet
+  /** The requests for rows that the API has served. */
+  readonly throughput: Throughput
 }
 
 /** A line of the feature list. */

@@ -1,6 +1,7 @@
 /** Combines a fake agent with the real features, so that a test can serve the whole API. */
 import { getRecentActivity } from '../../src/agent/api/ring-reports.js'
 import type { ApiSources } from '../../src/agent/api/sources.js'
+import { Throughput } from '../../src/agent/api/throughput.js'
 import type { AgentSources } from '../../src/agent/feature.js'
 import { LoadedFeatures } from '../../src/agent/loaded-features.js'
 import { checkNotJoined } from '../../src/reports/no-ring.js'
@@ -60,6 +61,7 @@ export function withFeatures(fake: FakeSources): AgentSources {
     ...fake,
     scope: createTestScope(),
     features,
+    throughput: new Throughput(),
     history: () => fake.ring().history,
     safeStop:
       fake.safeStop ??

@@ -37,7 +37,6 @@ import {
   createSizesReport,
 } from './ring-reports.js'
 import type { ApiSources } from './sources.js'
-import type { Throughput } from './throughput.js'
 import { createTrafficReport } from './traffic.js'
 import { serveStop, serveStopCheck } from './stopping.js'
 import type { MayRead } from './private-stream.js'
@@ -45,7 +44,6 @@ import { isOwner, mayReadPrivateTexts } from './user-check.js'
 
 export function createKernelRoutes(
   sources: AgentSources,
-  throughput: Throughput,
   { access, checksUsers = false }: AccessRules,
 ): RouteSet {
   const events = new EventStream(sources.scope, sources.journal, sources.streams)
@@ -102,7 +100,7 @@ export function createKernelRoutes(
     'GET /v1/gossip': () =>
       createGossipTable(redacted.view(), sources.ring(), (hostId) => sources.evidence(hostId)),
     'GET /v1/info': () => createInfoReport(sources),
-    'GET /v1/traffic': () => createTrafficReport(sources, throughput),
+    'GET /v1/traffic': () => createTrafficReport(sources, sources.throughput),
     'GET /v1/explain/:node': ({ params }) => serveExplanation(params.node, redacted),
 
     'GET /livez': () => ({ alive: true }),

@@ -4,11 +4,9 @@ import type { AgentSources, Feature, RouteSet } from '../feature.js'
 import type { AccessRules } from './api-security.js'
 import { createKernelRoutes } from './handlers.js'
 import type { AnyHandler } from './route-handler.js'
-import { Throughput } from './throughput.js'
 
 export class RouteTable {
   private readonly sources: AgentSources
-  private readonly throughput = new Throughput()
   private readonly handlers: Partial<Record<Route, AnyHandler>> = {}
   /** Bounded by the features. */
   private readonly sets: RouteSet[] = []
@@ -16,7 +14,7 @@ export class RouteTable {
 
   constructor(sources: AgentSources, rules: AccessRules = {}) {
     this.sources = sources
-    this.add(createKernelRoutes(sources, this.throughput, rules))
+    this.add(createKernelRoutes(sources, rules))
     this.addFeatures(sources.features.enabled)
   }
 
@@ -44,7 +42,7 @@ export class RouteTable {
 
   private addFeatures(features: readonly Feature[]): void {
     for (const feature of features)
-      for (const set of feature.routes?.(this.sources, this.throughput) ?? []) this.add(set)
+      for (const set of feature.routes?.(this.sources) ?? []) this.add(set)
   }
 
   private add(set: RouteSet): void {

@@ -1,6 +1,7 @@
 /** Creates what route handlers, the doctor and the metrics read of an agent. */
 import { resolve } from 'node:path'
 import type { Millis } from '../../base/machine.js'
+import { Throughput } from '../api/throughput.js'
 import { LiveSettings } from '../configuration/live-settings.js'
 import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
 import type { AgentSources, FeatureState, Host } from '../feature.js'
@@ -34,6 +35,7 @@ export function createAgentSources(
     ...parts,
     scope: scopes.features,
     features,
+    throughput: new Throughput(),
     view: (only) => getSurroundings().view(only),
     record: () => node.namedRecord,
     history: () => node.records,

@@ -23,7 +23,7 @@ export const feature: Feature<KvState> = {
     return openEmbeddedDataPlane(host)
   },
 
-  routes(sources, throughput) {
-    return createKvRoutes({ ...sources, ...sources.features.find(feature)?.stores }, throughput)
+  routes(sources) {
+    return createKvRoutes({ ...sources, ...sources.features.find(feature)?.stores })
   },
 }

@@ -39,7 +39,7 @@ export const feature: Feature = {
     return { facade }
   },
 
-  routes(sources, throughput) {
+  routes(sources) {
     const handlers: Partial<Handlers> = {
       'GET /v1/sd': ({ request: { socket } }) => {
         // A Unix socket has no remote address and is always local.
@@ -54,7 +54,7 @@ export const feature: Feature = {
       },
       'GET /metrics': async () => {
         const { renderMetrics, METRICS_CONTENT_TYPE } = await loadMetrics()
-        return new HttpResponse(200, await renderMetrics(sources, throughput), {
+        return new HttpResponse(200, await renderMetrics(sources, sources.throughput), {
           'content-type': METRICS_CONTENT_TYPE,
         })
       },

@@ -2,7 +2,6 @@
 import { errorResponse, noRingResponse } from '../../../agent/api/error-response.js'
 import { HttpResponse } from '../../../agent/api/http-response.js'
 import type { Handlers } from '../../../agent/api/route-handler.js'
-import type { Throughput } from '../../../agent/api/throughput.js'
 import type { AgentSources, RouteSet } from '../../../agent/feature.js'
 import { command, msg, setting } from '../../../base/message.js'
 import { getKeyspaceLabel, getNodeName } from '../../../cluster/record/record.js'
@@ -13,12 +12,9 @@ import type { KvSources } from './kv-sources.js'
 import { serveSnapshot } from './snapshot-handlers.js'
 import { serveTopKeys } from './top-keys.js'
 
-export function createKvRoutes(
-  sources: KvSources & AgentSources,
-  throughput: Throughput,
-): RouteSet[] {
+export function createKvRoutes(sources: KvSources & AgentSources): RouteSet[] {
   const handlers: Partial<Handlers> = {
-    ...createKvHandlers(sources, throughput),
+    ...createKvHandlers(sources, sources.throughput),
     'POST /v1/repair': ({ body: { keyspace } }) => triggerRepair(keyspace, sources),
     'GET /v1/top-keys': ({ query }) => serveTopKeys(query, sources),
     'GET /v1/snapshot': ({ query }) =>
