@@ -69,6 +69,7 @@ export const NODETOOL_EQUIVALENTS: Readonly<Record<string, Equivalent>> = {
   },
   tablestats: { commandLine: 'keyspace sizes', note: 'it covers all nodes' },
   toppartitions: { commandLine: 'kv top', note: 'it samples all nodes and keyspaces' },
+  proxyhistograms: { commandLine: 'kv latency', note: 'it asks all nodes' },
   statusgossip: { commandLine: 'info' },
   statusbinary: { commandLine: 'health' },
   listsnapshots: { commandLine: 'snapshot list FILE' },

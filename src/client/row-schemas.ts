@@ -6,6 +6,7 @@
 import * as v from 'valibot'
 import { responseSchemas } from './response-schemas.js'
 import { hostId, keyspaceName, nodeName, rowKey } from './common-fields.js'
+import { dictionary } from './common-schemas.js'
 import { described } from './described.js'
 
 const rowFields = {
@@ -120,7 +121,35 @@ const topKeys = v.looseObject({
   missing: missingAgents,
 })
 
+const latencies = v.looseObject({
+  requests: described(v.number(), 'The requests, including failed ones. A batch counts as one.'),
+  medianMs: described(v.nullable(v.number()), 'The median latency. Null without requests.'),
+  p95Ms: described(v.nullable(v.number()), 'The 95th percentile.'),
+  p99Ms: described(v.nullable(v.number()), 'The 99th percentile.'),
+})
+
+const latency = v.looseObject({
+  seconds: described(v.number(), 'How far back the figures reach, unless an agent started later.'),
+  nodes: described(
+    v.array(
+      v.looseObject({
+        name: nodeName,
+        hostId,
+        reads: described(latencies, 'The reads that the node coordinated.'),
+        writes: described(latencies, 'The writes and deletions that it coordinated.'),
+        failures: described(
+          dictionary(v.string(), v.number()),
+          "The rows that failed, by [error code](api.md#kv). A client's own mistakes are left out.",
+        ),
+      }),
+    ),
+    'Sorted by name.',
+  ),
+  missing: missingAgents,
+})
+
+export type LatencyResponse = v.InferOutput<typeof latency>
 export type TopKeysResponse = v.InferOutput<typeof topKeys>
 export type ReplicasResponse = v.InferOutput<typeof replicas>
 
-export const rowSchemas = { row, written, batch, writes, replicas, topKeys } as const
+export const rowSchemas = { row, written, batch, writes, replicas, topKeys, latency } as const

@@ -74,6 +74,7 @@ test('the client has a method for every API route', () => {
     'runbook',
     'scrapeTargets',
     'topKeys',
+    'latency',
   ]
   // A route's name is its operation ID, which generated clients depend on.
   const methodsByRoute: Readonly<Record<string, keyof Client>> = {

@@ -66,3 +66,8 @@ test('the older agent serves the plain command, and rejects what it cannot count
   expect((await cluster.runInProcess(...args)).code).toBe(0)
   expect((await cluster.runInProcess(...args, '--by', 'bytes')).code).not.toBe(0)
 })
+
+test('the older agent is missing from the latencies', async () => {
+  const { nodes, missing } = await callAgent(cluster.url('n1'), 'GET /v1/latency', {})
+  expect({ nodes, missing }).toMatchObject({ nodes: [{ name: 'n1' }], missing: [{ name: 'n2' }] })
+})

@@ -1,6 +1,6 @@
 /**
- * Counts and latencies of row requests: the last ten minutes for the dashboard, and totals since
- * startup for Prometheus. Old time slots are cleared lazily, so no timer is needed.
+ * Counts and latencies of row requests: the last ten minutes for the dashboard and `murmur kv latency`,
+ * and totals since startup for Prometheus. Old time slots are cleared lazily, so no timer is needed.
  */
 import type { Millis } from '../../base/machine.js'
 
@@ -9,6 +9,7 @@ export type RowRequestKind = 'read' | 'write'
 const SLOT_MS: Millis = 10_000
 /** Ten minutes in total. */
 const SLOT_COUNT = 60
+export const RECENT_SECONDS = (SLOT_COUNT * SLOT_MS) / 1000
 
 /**
  * Upper bounds of the latency buckets: 1 and 1.5 times each power of two, so the error is at most a
@@ -51,6 +52,10 @@ export class Throughput {
     read: createSeries(),
     write: createSeries(),
   }
+  /** The failed rows in each slot, for each of `ROW_FAILURE_CODES`. */
+  private readonly failures = new Map(
+    ROW_FAILURE_CODES.map((code) => [code, new Uint32Array(SLOT_COUNT)]),
+  )
   private readonly now: () => Millis
   /** The newest slot used, numbered from the clock's zero. */
   private newestSlot = 0
@@ -76,6 +81,28 @@ export class Throughput {
   /** Counts the result of one row, or the rejection of a whole request. */
   recordOutcome(errorCode = 'ok'): void {
     this.outcomes.set(errorCode, (this.outcomes.get(errorCode) ?? 0) + 1)
+    const slots = this.failures.get(errorCode)
+    if (slots === undefined) return
+    const slot = this.advanceSlots(this.now())
+    slots[slot] = (slots[slot] ?? 0) + 1
+  }
+
+  /** Returns the last ten minutes as a whole. `failures` has the codes that occurred, with their counts. */
+  summarize() {
+    this.advanceSlots(this.now())
+    const summarize = (kind: RowRequestKind) => {
+      const sum = addSlots(this.series[kind])
+      return {
+        requests: sum.reduce((a, b) => a + b),
+        medianMs: estimateQuantile(sum, 0.5),
+        p95Ms: estimateQuantile(sum, 0.95),
+        p99Ms: estimateQuantile(sum, 0.99),
+      }
+    }
+    const failures = [...this.failures]
+      .map(([code, slots]) => [code, slots.reduce((a, b) => a + b)] as const)
+      .filter(([, count]) => count > 0)
+    return { reads: summarize('read'), writes: summarize('write'), failures }
   }
 
   /** Returns the last ten minutes, oldest slot first. The last slot is still being filled. */
@@ -83,9 +110,7 @@ export class Throughput {
     const slot = this.advanceSlots(this.now())
     const summarize = (kind: RowRequestKind) => {
       const { buckets } = this.series[kind]
-      const sum = Array.from({ length: LATENCY_BUCKETS_MS.length + 1 }, (_, i) =>
-        buckets.reduce((total, each) => total + (each[i] ?? 0), 0),
-      )
+      const sum = addSlots(this.series[kind])
       return {
         counts: Array.from(
           { length: SLOT_COUNT },
@@ -120,11 +145,20 @@ export class Throughput {
    */
   private advanceSlots(now: Millis): number {
     const current = Math.floor(now / SLOT_MS)
-    for (let i = Math.max(this.newestSlot + 1, current - SLOT_COUNT + 1); i <= current; i++)
+    for (let i = Math.max(this.newestSlot + 1, current - SLOT_COUNT + 1); i <= current; i++) {
       for (const { buckets } of Object.values(this.series)) buckets[i % SLOT_COUNT]?.fill(0)
+      for (const slots of this.failures.values()) slots[i % SLOT_COUNT] = 0
+    }
     this.newestSlot = current
     return current % SLOT_COUNT
   }
+}
+
+/** Returns the recent requests by latency bucket. */
+function addSlots({ buckets }: Series): number[] {
+  return Array.from({ length: LATENCY_BUCKETS_MS.length + 1 }, (_, i) =>
+    buckets.reduce((total, each) => total + (each[i] ?? 0), 0),
+  )
 }
 
 function createSeries(): Series {

@@ -39,3 +39,10 @@ export function formatAge(epochMillis: number, now: number): string {
 function formatTwoUnits(count: number, unit: string, rest: number, restUnit: string): string {
   return rest === 0 ? `${count} ${unit}` : `${count} ${unit} ${rest} ${restUnit}`
 }
+
+/** Formats a latency, such as `0.4 ms` or `112 ms`, or `-` if there is none. */
+export function formatMillis(millis: number | null | undefined): string {
+  return millis === null || millis === undefined
+    ? '-'
+    : `${millis.toFixed(millis < 9.95 ? 1 : 0)} ms`
+}

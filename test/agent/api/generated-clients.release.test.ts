@@ -23,7 +23,7 @@ const REPORTS = Object.entries<RouteDeclaration>(routes)
     [responses[200]].flat().every((each) => each && !('media' in each)),
   )
   .map(([, { name }]) => name)
-  .filter((name) => !['endpoints', 'ranges', 'databases', 'topKeys'].includes(name))
+  .filter((name) => !['endpoints', 'ranges', 'databases', 'topKeys', 'latency'].includes(name))
 
 let folder = ''
 const agents: Agent[] = []

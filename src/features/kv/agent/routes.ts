@@ -9,6 +9,7 @@ import { findMemberStore, isStoreWithoutRepair } from '../../../reports/store-me
 import { createExternalStoreHandlers } from './external-store-handlers.js'
 import { createKvHandlers } from './kv-handlers.js'
 import type { KvSources } from './kv-sources.js'
+import { serveLatency } from './latency.js'
 import { serveSnapshot } from './snapshot-handlers.js'
 import { serveTopKeys } from './top-keys.js'
 
@@ -17,6 +18,7 @@ export function createKvRoutes(sources: KvSources & AgentSources): RouteSet[] {
     ...createKvHandlers(sources, sources.throughput),
     'POST /v1/repair': ({ body: { keyspace } }) => triggerRepair(keyspace, sources),
     'GET /v1/top-keys': ({ query }) => serveTopKeys(query, sources),
+    'GET /v1/latency': () => serveLatency(sources),
     'GET /v1/snapshot': ({ query }) =>
       serveSnapshot(sources, {
         partial: query.partial === 'true',

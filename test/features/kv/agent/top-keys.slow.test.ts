@@ -1,4 +1,4 @@
-/** Tests `murmur kv top` and the replicas' request rates, with real agents. */
+/** Tests `murmur kv top`, `murmur kv latency` and the replicas' request rates, with real agents. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import * as v from 'valibot'
 import { API_IDLE_TIMEOUT_MS } from '../../../../src/agent/api/connection-gate.js'
@@ -173,7 +173,29 @@ test('the longest sample ends well before the API closes its connection as idle'
 })
 
 test('the command outlasts the usual timeout, and names a member that is down', async () => {
+  await runAt(at(members, 1), 'keyspace', 'create', 'wide', '--replication', '3', '--wait')
   await members.pop()?.stop('drain')
   const output = await underLoad(1, runAt(host, 'kv', 'top', '--seconds', '6', '--count', '1'))
   expect(output).toMatch(/100\.0%.* shop .* hot\n.*n3/)
+})
+
+test("any agent reports each coordinator's own latencies and failures, and the member that is down", async () => {
+  const n2 = `http://${at(members, 1).api}`
+  expect((await fetch(`${n2}/v1/kv/wide/a?level=ALL`)).status).toBe(503)
+  const { reads } = await callAgent(n2, 'GET /v1/traffic', {})
+  const { medianMs, p99Ms } = reads
+  const requests = reads.counts.reduce((a, b) => a + b)
+  for (const agent of [host, ...members])
+    expect(JSON.parse(await runAt(agent, 'kv', 'latency', '--json'))).toMatchObject({
+      nodes: [
+        { name: 'n1' },
+        {
+          name: 'n2',
+          reads: { requests, medianMs, p99Ms },
+          failures: { 'kv.unavailable': expect.any(Number) },
+        },
+      ],
+      missing: [{ name: 'n3' }],
+    })
+  expect(await runAt(host, 'kv', 'latency')).toMatch(/^n2 .* kv\.unavailable/m)
 })

@@ -1,0 +1,43 @@
+/** Implements `murmur kv latency`. */
+import { escapeDeep } from '../../../base/escape-text.js'
+import { formatSeconds } from '../../../base/quantity.js'
+import { callAgentWithBody, RESPONSE_TIMEOUT_MS } from '../../../cli/client/api.js'
+import { resolveTargetUrl } from '../../../cli/client/target.js'
+import type { CommandContext } from '../../../cli/command-context.js'
+import { formatTable } from '../../../cli/layout/table.js'
+import { formatMillis } from '../../../cli/layout/time.js'
+import { printResult } from '../../../cli/queries/print-response.js'
+import type { QueryOptions } from '../../../cli/query-options.js'
+import type { LatencyResponse } from '../../../client/row-schemas.js'
+import { formatMissingAgents } from './missing-agents.js'
+
+export async function printLatency(options: QueryOptions, context: CommandContext): Promise<void> {
+  const { body, data } = await callAgentWithBody(
+    resolveTargetUrl(options.api, context),
+    'GET /v1/latency',
+    {},
+    // The agent first waits for the others.
+    { timeoutMs: 2 * RESPONSE_TIMEOUT_MS },
+  )
+  printResult(body, formatLatency(escapeDeep(data)), options, context)
+}
+
+function formatLatency({ seconds, nodes, missing }: LatencyResponse): string[] {
+  const rows = nodes.map(({ name, reads, writes, failures }) => [
+    name,
+    ...[reads, writes].flatMap(({ requests, medianMs, p95Ms, p99Ms }) => [
+      String(requests),
+      ...[medianMs, p95Ms, p99Ms].map(formatMillis),
+    ]),
+    Object.entries(failures)
+      .map(([code, count]) => `${count} ${code}`)
+      .join(', ') || '0',
+  ])
+  const percentiles = ['50%', '95%', '99%']
+  const titles = ['Node', 'Reads', ...percentiles, 'Writes', ...percentiles, 'Failed rows']
+  return [
+    `Requests that each node coordinated in the last ${formatSeconds(seconds)}:`,
+    ...formatTable([titles, ...rows]),
+    ...formatMissingAgents(missing),
+  ]
+}
