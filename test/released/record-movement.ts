@@ -3,6 +3,7 @@
  * are killed in the middle of a movement. See README.md.
  */
 import { execFileSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { assertDefined } from '../../src/base/assert.js'
 import { LiveCluster } from '../harness/live-cluster.js'
@@ -33,11 +34,13 @@ try {
   execFileSync('tar', ['xzf', `test/released/data-${commit}.tgz`, '-C', cluster.folder])
   await cluster.murmur('local', 'restart', 'n1', 'n3', 'n4')
   await until(async () => (await cluster.status('n1')).settled)
-  const started = cluster.murmur(...command)
+  const started = cluster.start(...command)
   await waitForStage()
   const pids = ['n1', 'n3', 'n4', 'n5'].map((name) => cluster.pid(name))
+  // Otherwise `local add` would delete the agent that it sees exit.
+  started.kill('SIGKILL')
   for (const pid of pids) if (pid !== 0) process.kill(pid, 'SIGKILL')
-  await started
+  await until(() => !pids.some((pid) => pid !== 0 && existsSync(`/proc/${pid}/exe`)))
   const options = ['--sparse', '--exclude=*.pid', '--exclude=agent.log*', '--exclude=LOG*']
   const archive = `test/released/moving-${commit}.tgz`
   execFileSync('tar', ['czf', archive, ...options, '-C', cluster.folder, '.'])
