@@ -228,18 +228,8 @@ async function raiseFeatureLevel(): Promise<void> {
 async function bootstrapCluster(): Promise<void> {
   const port = values['base-port'] ?? String(await freeBasePort())
   const flags = ['--expect', '5', '--base-port', port, '--detach']
-  await runCommand(
-    'founder',
-    'local',
-    'up',
-    '-n',
-    '5',
-    ...flags,
-    '--',
-    '--kv',
-    '--data-reserve',
-    '1',
-  )
+  const minFreeDisk = values.founder === undefined ? '--min-free-disk' : '--data-reserve'
+  await runCommand('founder', 'local', 'up', '-n', '5', ...flags, '--', '--kv', minFreeDisk, '1')
   for (const name of ['n1', 'n2', 'n3', 'n4', 'n5']) {
     members.set(name, 'old')
     availableAgents.add(name)
