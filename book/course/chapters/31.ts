@@ -206,7 +206,7 @@ const drafts: readonly Draft<typeof solution>[] = [
     bug: 'a node acts on its own timeout alone',
     section: 'Why a majority must agree',
     breaks: survivesPartition.promise,
-    sees: /6 of 18 rings lack one of the six/,
+    sees: /5 of 16 rings lack one of the six/,
     plant: () => ({ Recovery: RemoveAfterTimeout }),
   },
 ]
