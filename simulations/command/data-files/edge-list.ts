@@ -12,7 +12,8 @@ export interface EdgeList {
   readonly firstLines: readonly Line[]
   /** One for each line, as indexes of `ids`. */
   readonly edges: readonly Edge[]
-  readonly header: Line | undefined
+  /** The titles of the two columns of nodes, if the file has a header. */
+  readonly titles: readonly string[] | undefined
   /** Whether the edges have weights or other attributes. */
   readonly hasAttributes: boolean
 }
@@ -46,9 +47,10 @@ const OTHER_FORMATS = [
 const PREAMBLE_LENGTH = 10_000
 
 /** The titles of the two columns of nodes, in lower case and without punctuation. */
-const SOURCE_TITLE = /^(?:(?:source|src|from|start)(?:node)?(?:id)?|(?:node|id|vertex)[1a]|u)$/
+const SOURCE_TITLE =
+  /^(?:(?:source|src|from|start|sender)(?:node)?(?:id)?|(?:node|id|vertex)[1a]|u)$/
 const TARGET_TITLE =
-  /^(?:(?:target|dst|dest|destination|to|end)(?:node)?(?:id)?|(?:node|id|vertex)[2b]|v)$/
+  /^(?:(?:target|dst|dest|destination|to|end|receiver|recipient)(?:node)?(?:id)?|(?:node|id|vertex)[2b]|v)$/
 
 const NUMBER = /^[+-]?(?:\d+[.,]?\d*|\.\d+)(?:e[+-]?\d+)?$/i
 /** As pandas and NumPy write the integers of a table that also has weights. */
@@ -77,7 +79,8 @@ export function parseEdgeList(text: string, isNode: (id: string) => boolean): Ed
   let hasAttributes = false
   for (const row of readRows(text)) {
     const { line, cells, dictionary = '{}' } = row
-    if (line.number === header?.line.number) continue
+    // Files that were joined repeat their header.
+    if (line.text === header?.line.text) continue
     checkColumns(row, (first ??= row), header !== undefined)
     const known = indexes.size
     edges.push([indexOf(cells[columns[0]], line), indexOf(cells[columns[1]], line)])
@@ -89,7 +92,14 @@ export function parseEdgeList(text: string, isNode: (id: string) => boolean): Ed
     throw new TypeError(`it has no edges. ${ACCEPTED_FORM}`)
   if (isAdjacencyMatrix(text, first, edges.length))
     throw refuseLine(first.line, `the file looks like an adjacency matrix. ${ACCEPTED_FORM}`)
-  return { ids: [...indexes.keys()], firstLines, edges, header: header?.line, hasAttributes }
+  const ids = [...indexes.keys()]
+  if (header === undefined && mayBeHeader(first, ids, edges, isNode))
+    throw refuseLine(
+      first.line,
+      'this may be a header or an edge. Begin a header with #, or put the titles source and target above an edge',
+    )
+  const titles = header && columns.map((column) => at(header.cells, column))
+  return { ids, firstLines, edges, titles, hasAttributes }
 }
 
 function refuseOtherFormats(text: string): void {
@@ -137,11 +147,11 @@ function findHeader(text: string, isNode: (id: string) => boolean): Row | undefi
   const titles = columns.map((column) => cells[column] ?? '')
   if (dictionary !== undefined || cells.some((cell) => NUMBER.test(cell)) || titles.every(isNode))
     return undefined
-  const toPattern = (id = ''): string => id.replaceAll(/\d+/g, '0')
   const patterns = titles.map(toPattern)
   let numeric = [...cells.keys()]
   let hasRows = false
-  for (const { cells: below } of rows) {
+  for (const { line, cells: below } of rows) {
+    if (line.text === first.value.line.text) continue
     if (columns.some((column) => patterns.includes(toPattern(below[column])))) return undefined
     numeric = numeric.filter((column) => NUMBER.test(below[column] ?? ''))
     if (titled === undefined && numeric.length === 0) return undefined
@@ -149,6 +159,28 @@ function findHeader(text: string, isNode: (id: string) => boolean): Row | undefi
   }
   const isAboveNumbers = numeric.filter((column) => column < 2).length === 2 || cells.length > 2
   return titled !== undefined || (hasRows && isAboveNumbers) ? first.value : undefined
+}
+
+/** Names that differ only in their numbers have the same pattern. */
+function toPattern(id = ''): string {
+  return id.replaceAll(/\d+/g, '0')
+}
+
+/** Whether the first edge joins two words that no other edge has, and that are like no other name. */
+function mayBeHeader(
+  { cells, dictionary }: Row,
+  ids: readonly string[],
+  edges: readonly Edge[],
+  isNode: (id: string) => boolean,
+): boolean {
+  if (dictionary !== undefined || cells.some((cell) => NUMBER.test(cell) || isNode(cell)))
+    return false
+  const patterns = ids.slice(0, 2).map(toPattern)
+  return (
+    edges.length > 1 &&
+    edges.every(([one, other], i) => i === 0 || (one > 1 && other > 1)) &&
+    !ids.slice(2).some((id) => patterns.includes(toPattern(id)))
+  )
 }
 
 function findTitledColumns(cells: readonly string[]): [number, number] | undefined {
@@ -190,7 +222,7 @@ function readId(cell: string | undefined, line: Line, isNode: (id: string) => bo
   if (!cell || /^[\d.]+[\s,;]+[\d.\s,;]*$/.test(cell))
     throw refuseLine(line, `expected two nodes. ${ACCEPTED_FORM}`)
   const isInteger = INTEGER_AS_FLOAT.test(cell) && Number.isSafeInteger(Number(cell))
-  return isInteger && !isNode(cell) ? String(Number(cell)) : cell
+  return isInteger && !isNode(cell) ? String(Number(cell)) : cell.normalize()
 }
 
 /** A square table with zeros on its diagonal, or of only 0 and 1. It may have names around it. */

@@ -44,7 +44,7 @@ export function parseGraph(text: string, given: readonly string[] | number | und
     ...(dropped > 0
       ? [`Loops and repeated edges, on ${formatCount(dropped, 'line')}, add nothing.`]
       : []),
-    ...(list.header ? [`Line ${list.header.number} is its header.`] : []),
+    ...(list.titles ? [`The nodes are in the columns ${list.titles.join(' and ')}.`] : []),
     ...(list.hasAttributes ? ['Weights and other attributes are ignored.'] : []),
     ...describeRenaming(
       list.ids,

@@ -21,6 +21,8 @@ describe('a file of edges', () => {
     ['Source,Target,Type\n', (a, b) => `${a},${b},Undirected`],
     ['"","from","to"\n', (a, b) => `"99", "${a}", "${b}"`],
     ['sep=;\nwer;wen;wie oft\n;;\n', (a, b) => `${a};${b};0,5`],
+    ['time,sender,receiver\n', (a, b) => `99,${a},${b}`],
+    ['', (a, b) => `source,target\n${a},${b}`],
     ['caller callee\n', (a, b) => `"${a}" "${b}"`],
   ]
 
@@ -57,8 +59,10 @@ describe('a file of edges', () => {
       undefined,
       'New-York Sao-Paulo-BR: New-York~Sao-Paulo-BR',
     ],
-    ['a b,a-b\n東京,大阪', undefined, 'node1 a-b node3 node4: node1~a-b node3~node4'],
+    ['from,to\na b,a-b\n東京,大阪', undefined, 'node1 a-b node3 node4: node1~a-b node3~node4'],
     ['(0, 0) (0, 1) {}', undefined, '-0-0- -0-1-: -0-0-~-0-1-'],
+    ['Jos\u00e9 Ann\nJose\u0301 Bob', undefined, 'Ann Bob Jose: Ann~Jose Bob~Jose'],
+    ['a b\nc d', ['a', 'b', 'c', 'd'], 'a b c d: a~b c~d'],
     ['1 1\n2 3\n3 2', undefined, '1 2 3: 2~3'],
   ])('%j with the nodes %j is %s', (text, given, expected) => {
     expect(read(text, given)).toBe(expected)
@@ -74,6 +78,7 @@ describe('a file of edges', () => {
     ['1 2 0,5', /^line 1/],
     ['1,2\n"3,4', /^line 2/],
     ['My graph\nsource,target\na,b', /^line 2/],
+    ['person1,person2\nAnn,Bob\nBob,Cy', /^line 1/],
     ['Creator "x"\ngraph\n[\n  node [', /GML/],
     ['<?xml version="1.0"?>\n<graphml xmlns="x">', /GraphML/],
     ['strict graph G {\na -- b\n}', /DOT/],
