@@ -12,7 +12,7 @@ import type { RunRecorder, RunRecording } from './measures/recorder.js'
 const CUT_OFF = {
   code: 'graph.cut',
   message:
-    'nodes that are down have cut off running ones from the update, so no protocol can finish along ' +
+    'Nodes that are down have cut off running ones from the update, so no protocol can finish along ' +
     'the edges of the graph. The coverage counts those as missed.',
 }
 
@@ -36,7 +36,7 @@ export function listUnreachableWarnings(
     const apart = missed.filter((name) => components.get(name) !== components.get(about))
     if (apart.length === 0) continue
     const message =
-      `the graph is not connected: no path leads from ${about} to ${formatCount(apart.length, 'node')} (${formatList(apart)}). ` +
+      `The graph is not connected: no path leads from ${about} to ${formatCount(apart.length, 'node')} (${formatList(apart)}). ` +
       'So no protocol can finish along its edges, and the coverage counts those nodes as missed.'
     return [{ code: 'graph.disconnected', message }]
   }

@@ -89,3 +89,12 @@ test('a node that a crash cuts off is blamed on the faults', () => {
   const { summary, warnings } = run(create(3, line, [crash]), 'push', ['fact'])
   expect([summary['factCoverage'], warnings?.map(({ code }) => code)]).toEqual([0, ['graph.cut']])
 })
+
+test('a protocol that notices no crash gets no extra time to notice one', () => {
+  const crash = { at: 0, fault: { kind: 'crash', nodes: ['n2'] } } as const
+  const phases = { steps: [crash, PUBLISH], faultPhase: 1000, recoveryPhase: 30_000 }
+  const scenario = createScenario('mesh', { nodes: createNodes(3), ...phases })
+  const { summary, until } = run(scenario, 'push', 'all')
+  expect([summary['factCoverage'], until]).toEqual([100, getPlannedEnd(scenario)])
+  expect(run(scenario, 'push', 'all', false).until).toBeGreaterThan(until)
+})
