@@ -29,7 +29,10 @@ export function toFileProblem(issue: Issue, kinds: readonly string[]): FileProbl
       closest === undefined ? `expected one of ${kinds.join(', ')}` : `did you mean ${closest}?`
     return { path, message: `unknown fault ${issue.received}, ${hint}` }
   }
-  return { path, message: `${issue.message} (got ${issue.received})` }
+  // A limit checks the number to which a text such as `40 d` was converted.
+  const written = issue.path?.at(-1)?.value
+  const isConverted = typeof written === 'string' && typeof issue.input === 'number'
+  return { path, message: `${issue.message} (got ${isConverted ? written : issue.received})` }
 }
 
 /**

@@ -67,16 +67,18 @@ function throwProblems(subject: string, problems: readonly FileProblem[]): never
 }
 
 function parseDocument(text: string, file: string): unknown {
+  let problem = 'is neither YAML nor JSON'
   try {
     // YAML is a superset of JSON.
     const document = parseYamlDocument(text)
     const [error] = document.errors
     if (error !== undefined) throw error
+    problem = 'cannot be read'
     inlineAliases(document)
     return toPlainValue(document)
   } catch (thrown) {
     throw usageError(
-      `${file} is neither YAML nor JSON: ${errorMessage(thrown).split('\n')[0] ?? ''}${describePastedText(text)}`,
+      `${file} ${problem}: ${errorMessage(thrown).split('\n')[0] ?? ''}${describePastedText(text)}`,
     )
   }
 }

@@ -31,6 +31,12 @@ function parseScenario(file: object, seed = 1): Scenario {
   return parsed.buildScenario(seed)
 }
 
+test('a refused time is quoted as it was written', () => {
+  expect(parseGossipScenario({ nodes: 3, duration: '3651 d' }, 'mine')).toMatchObject({
+    problems: [{ path: 'duration', message: expect.stringContaining('3651 d') }],
+  })
+})
+
 describe('the scenario schema', () => {
   const check = new Ajv({ strict: false }).compile(scenarioSchema())
 
