@@ -2365,7 +2365,8 @@
      */
     take() {
       assert(!this.full, "a finished message has not overflowed");
-      if (this.capacity > SLAB_BYTES / 8) return this.buffer.slice(this.start, this.end);
+      const fillsSlab = this.length > Math.max(SLAB_BYTES, this.capacity * 7 / 8);
+      if (this.capacity > SLAB_BYTES / 8 && !fillsSlab) return this.buffer.slice(this.start, this.end);
       const message = new Uint8Array(this.arrayBuffer, this.start, this.length);
       this.start = this.end;
       this.limit = this.end;
@@ -2378,7 +2379,7 @@
      * never allocates one.
      */
     allocateSlab() {
-      this.buffer = new Uint8Array(SLAB_BYTES);
+      this.buffer = new Uint8Array(Math.max(SLAB_BYTES, this.capacity));
       this.arrayBuffer = this.buffer.buffer;
       this.view = new DataView(this.arrayBuffer);
       this.start = 0;
