@@ -137,6 +137,15 @@ const node = v.looseObject({
     v.nullish(v.number()),
     'The `ownership` that a perfect balance would give the node. Null without a ring.',
   ),
+  rtt: described(
+    v.optional(v.number()),
+    'In the status: the smoothed round-trip time from this agent, in ms. Absent if it is unmeasured, ' +
+      'or the node is down.',
+  ),
+  stalled: described(
+    v.optional(v.literal(true)),
+    'In the status: set while the node reports [node.stalled](runbook.md#nodestalled).',
+  ),
   tags,
   services: nodeServices,
   store,

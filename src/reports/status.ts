@@ -26,12 +26,14 @@ import {
   listBalancedReplications,
   listReplications,
 } from '../cluster/plan/layout.js'
+import { isLiveMember } from '../gossip/member-status.js'
 import type { BalanceReport } from './balance.js'
 import {
   listApplicationHosts,
   listNodeStatuses,
   type NodeDescription,
 } from './cluster-description.js'
+import { hasReported } from './findings-metadata.js'
 import { resolveKnownRing, type KnownRing } from './known-ring.js'
 import type { RingView } from './ring-view.js'
 import { isYetToJoin } from './unknown-members.js'
@@ -67,6 +69,10 @@ export interface NodeStatus extends NodeDescription {
    * The `ownership` that a perfect balance would give the node. Null without a ring record.
    */
   readonly fairShare?: number | null | undefined
+  /** The smoothed round-trip time from this agent, in ms. Absent if it is unmeasured, or the node is down. */
+  readonly rtt?: number | undefined
+  /** Set while the node reports `node.stalled`. */
+  readonly stalled?: true | undefined
 }
 
 /**
@@ -135,6 +141,7 @@ export function createClusterStatus(
     name,
     tags: decodeTags(facts),
   }))
+  const members = new Map(view.members.map((member) => [member.hostId, member]))
   return {
     cluster: view.cluster,
     clusterId: current === undefined ? null : (ring?.clusterId ?? null),
@@ -142,10 +149,18 @@ export function createClusterStatus(
     digest: current?.digest ?? null,
     settled: waitingFor.length === 0,
     waitingFor,
-    nodes,
+    nodes: nodes.map((node) => ({ ...node, ...describeSpeed(members.get(node.hostId)) })),
     ...(applicationHosts.length > 0 && { applicationHosts }),
     ownershipBasis,
     rebalanceThreshold,
+  }
+}
+
+function describeSpeed(member: MemberView | undefined): Pick<NodeStatus, 'rtt' | 'stalled'> {
+  if (member === undefined || !isLiveMember(member)) return {}
+  return {
+    ...(member.rtt !== null && { rtt: Math.round(100 * member.rtt) / 100 }),
+    ...(hasReported(member, 'node.stalled') && { stalled: true }),
   }
 }
 

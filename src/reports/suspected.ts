@@ -1,8 +1,8 @@
 /**
  * Findings about unstable members. A flapping one is suspected repeatedly and refutes it each time:
  * its own messages arrive, but messages to it are lost or late. A cause is named only with evidence:
- * a TCP connection to the member's advertised address failed, or the member itself reports process
- * pauses.
+ * a TCP connection to the member's advertised address failed, or the member itself reports long
+ * process pauses.
  */
 import { findInternalAddressUsedBy } from '../gossip/internal-address.js'
 import { isLiveMember } from '../gossip/member-status.js'
@@ -11,7 +11,7 @@ import type { HostId } from '../gossip/identity.js'
 import type { Evidence, GossipView, MemberView } from '../gossip/view.js'
 import { findAddressConflicts } from './address-conflicts.js'
 import { createFinding, type Finding } from './finding.js'
-import { hasReported } from './findings-metadata.js'
+import { decodeMemberFindings } from './findings-metadata.js'
 import { findInstability, MIN_INCIDENTS } from './stability.js'
 
 /** The result of a test TCP connection to a member's advertised address. */
@@ -27,7 +27,7 @@ export interface MemberObservations {
 /**
  * @param now epoch milliseconds
  * @param self the observing node, which uses the internal addresses of its own datacenter
- * @returns undefined if the member is not flapping, or already reports its own pauses
+ * @returns undefined if the member is not flapping, or already reports its own long pauses
  */
 export function checkFlappingMember(
   member: MemberView,
@@ -37,7 +37,7 @@ export function checkFlappingMember(
 ): Finding | undefined {
   const { name: node, hostId, address, rtt } = member
   const refutations = countRecentRefutations(observations.evidence(hostId), now)
-  if (refutations === 0 || hasReported(member, 'node.stalled')) return undefined
+  if (refutations === 0 || hasReportedLongPauses(member)) return undefined
   const internalAddress = findInternalAddressUsedBy(self, member)
   const evidence = {
     node,
@@ -52,6 +52,13 @@ export function checkFlappingMember(
   return createFinding('member.suspected', { ...evidence, hasAnsweredUdp: rtt !== null })
 }
 // ANCHOR_END: text
+
+/** Short pauses make a member slow, but do not explain why it is suspected. */
+function hasReportedLongPauses(member: MemberView): boolean {
+  return decodeMemberFindings(member).some(
+    ({ code, evidence }) => code === 'node.stalled' && !('pausedShare' in evidence),
+  )
+}
 
 /** Counts an unstable member's recent refutations. Returns 0 if they are too few to report. */
 export function countRecentRefutations(evidence: readonly Evidence[], now: WallMillis): number {

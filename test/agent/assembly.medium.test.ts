@@ -255,6 +255,26 @@ test('an agent that is paused three times reports node.stalled', async () => {
   expect((await cluster.waitForFinding('n2', 'node.stalled')).evidence).toMatchObject({ pauses: 3 })
 })
 
+test('peers see that an agent is paused for most of a minute, until it has recovered', async () => {
+  const cluster = await AssembledCluster.form(3)
+  const { world } = cluster
+  const listNodes = () => world.host('n1').node?.status(world.now).nodes ?? []
+  const listStalled = () => listNodes().flatMap(({ name, stalled }) => (stalled ? name : []))
+  for (let i = 0; i < 200; i++) {
+    world.stall(world.host('n2'), 300)
+    await world.runAsync(360)
+  }
+  expect(listStalled()).toEqual(['n2'])
+  expect(await cluster.waitForFinding('n2', 'node.stalled')).toMatchObject({
+    grave: false,
+    evidence: { pausedShare: expect.any(Number) },
+  })
+  const getRtt = (name: string) => listNodes().find((node) => node.name === name)?.rtt
+  expect(getRtt('n2')).toBeGreaterThan(getRtt('n3') ?? Infinity)
+  await world.runAsync(120_000)
+  expect(listStalled()).toEqual([])
+})
+
 test.each(['runs', 'starts'])(
   'the node learns that the wall clock was set while it %s',
   async (phase) => {

@@ -86,7 +86,8 @@ function formatWorstNodesFirst(
 /** A sort key that puts the nodes that need attention first. */
 export function attentionRank(node: NodeStatus): number {
   const liveness = getReplicaLiveness(node)
-  return liveness === 'down' ? 0 : liveness !== 'up' ? 1 : node.state !== 'normal' ? 2 : 3
+  if (liveness !== 'up') return liveness === 'down' ? 0 : 1
+  return node.state !== 'normal' || node.stalled ? 2 : 3
 }
 
 /** For example `3 down, 90 up`. */

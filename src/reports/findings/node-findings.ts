@@ -191,11 +191,18 @@ export const NODE_FINDINGS = {
     },
   }),
 
-  'node.stalled': defineFinding<{ readonly pauses: number; readonly longestMs: number }>({
+  'node.stalled': defineFinding<{
+    readonly pauses: number
+    readonly longestMs: number
+    /** Present if short pauses are the reason. The other fields then describe the last minute. */
+    readonly pausedShare?: number
+  }>({
     summary: 'the process of a node pauses repeatedly',
     critical: false,
-    cause: ({ pauses, longestMs }) =>
-      `The process paused ${pauses} times in 5 minutes, for up to ${(longestMs / 1000).toFixed(1)} s`,
+    cause: ({ pauses, longestMs, pausedShare }) =>
+      pausedShare === undefined
+        ? `The process paused ${pauses} times in 5 minutes, for up to ${(longestMs / 1000).toFixed(1)} s`
+        : `The process could not run for at least ${Math.round(100 * pausedShare)}% of a minute`,
     impact: 'Requests to the node are delayed, and other nodes may mark it down.',
     steps: () => [
       'Check the CPU load, memory and swap of its host, and whether its virtual machine is being paused',
@@ -203,12 +210,15 @@ export const NODE_FINDINGS = {
     runbook: {
       examples: [{ pauses: 3, longestMs: 2400 }],
       background:
-        'The finding appears after three pauses of at least a second within five minutes, and ' +
-        'is then updated once a minute. The node detects pauses with its own timers, so the ' +
-        'network is not the cause. Virtual machines pause during migration and snapshots.',
+        'The finding appears after three pauses of at least a second within five minutes. It ' +
+        'also appears if pauses of at least 0.1 s fill over half of a minute, and then lasts ' +
+        'until they fill less than 40%. No pause counts for more than 5 s of that minute. The ' +
+        'finding is updated once a minute. The node detects pauses with its own timers, so the ' +
+        'network is not the cause. Virtual machines pause during migration and snapshots, and ' +
+        'an application that embeds the agent pauses it by blocking the event loop.',
       check:
-        "Look for the event `node.stalled` in the node's log. In `vmstat 1`, look at steal time " +
-        '(`st`) and swapping (`si`, `so`).',
+        "Look for the event `node.stalled` in the node's log, which has the longer pauses. In " +
+        '`vmstat 1`, look at the run queue (`r`), steal time (`st`) and swapping (`si`, `so`).',
       fix: ['Reserve memory and CPU for the agent'],
     },
   }),

@@ -9,6 +9,7 @@ import {
   type KeyringOwner,
 } from '../../../src/agent/health/connectivity-monitor.js'
 import type { Finding, FindingCode } from '../../../src/reports/finding.js'
+import { createFinding } from '../../../src/reports/finding.js'
 import { encodeFindings } from '../../../src/reports/findings-metadata.js'
 import { checkUnstableMembers } from '../../../src/reports/suspected.js'
 import type { Identity } from '../../../src/gossip/identity.js'
@@ -158,6 +159,15 @@ describe('a member that refutes three suspicions in five minutes', () => {
       facts: [{ key: FINDINGS_METADATA_KEY, version: 1, value }],
     })
     expect([listFlappingCodes(fixture), fixture.logLines]).toEqual([[], []])
+  })
+
+  test('is still diagnosed if it reports only short pauses', async () => {
+    const finding = createFinding('node.stalled', { pauses: 160, longestMs: 300, pausedShare: 0.7 })
+    const value = encodeFindings([finding]) ?? new Uint8Array()
+    const fixture = await afterThreeRefutations({
+      facts: [{ key: FINDINGS_METADATA_KEY, version: 1, value }],
+    })
+    expect(listFlappingCodes(fixture)).toEqual(['member.unreached'])
   })
 
   test.each<Partial<MemberView>>([{ liveness: 'down' }, { gone: 'left' }, { gone: 'removed' }])(

@@ -106,15 +106,29 @@ describe('the top view', () => {
       'Data and the ring can tolerate 1 more node failure, but not every node is safe',
       'to stop. Do not stop n1: it votes.',
       'demo, epoch 7, as seen by a:1: 2 up, 1 down',
-      '--  Node  Owns  Load  Phi',
-      'DN  n2    ?     ?     -    for 4 min 10 s',
-      'UN  n1    ?     ?     -',
-      'UN  n3    ?     ?     -    streaming, 42%',
+      '--  Node  Owns  Load  RTT  Phi',
+      'DN  n2    ?     ?     -    -    for 4 min 10 s',
+      'UN  n1    ?     ?     -    -',
+      'UN  n3    ?     ?     -    -    streaming, 42%',
       'Ring changes: 1',
       '5f1c09a7b2e4d863  join n4  42%  3.0 GiB, about 2 min 5 s left',
       'Locks: 1',
       'lock-1  n1  for 1 min 0 s  2 waiting  pid 7',
       expect.stringMatching(/^Sort: .* q quit /),
+    ])
+  })
+
+  test('marks a stalled node and lists it first, with its round trip', () => {
+    const nodes = [
+      nodeStatus(1),
+      nodeStatus(2, { rtt: 0.42 }),
+      nodeStatus(3, { rtt: 112.4, stalled: true }),
+    ]
+    const lines = renderTop(createView(nodes, {}), 80, 24, NO_COLOURS)
+    expect(lines.filter((line) => line.startsWith('UN'))).toEqual([
+      'UN  n3    ?     ?     112 ms  -    stalled',
+      'UN  n1    ?     ?     -       -',
+      'UN  n2    ?     ?     0.4 ms  -',
     ])
   })
 

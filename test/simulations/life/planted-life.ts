@@ -159,7 +159,7 @@ export const lifeBugs: readonly LifeBug[] = [
     episodes: ['stalls'],
     names: ['finding node.stalled'],
     file: 'agent/health/process-pauses.ts',
-    right: `return findings.clear('node.stalled')`,
+    right: `return this.findings.clear('node.stalled')`,
     wrong: `return`,
   },
   {

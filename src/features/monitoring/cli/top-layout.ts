@@ -230,8 +230,8 @@ function renderLocks(
 }
 
 /**
- * Returns a note per host ID: how long the node has not been up, its streaming progress, or what is
- * pending on it.
+ * Returns a note per host ID: how long the node has not been up, whether it is stalled, its streaming
+ * progress, or what is pending on it.
  */
 function buildNodeNotes(
   status: ClusterStatus,
@@ -244,6 +244,7 @@ function buildNodeNotes(
   }
   for (const [hostId, since] of details.notUpSince)
     if (since !== null) add(hostId, `for ${formatSeconds((now - since) / 1000)}`)
+  for (const { hostId, stalled } of status.nodes) if (stalled) add(hostId, 'stalled')
   for (const { copies } of details.moves.moves)
     for (const { hostId = '', fraction } of copies)
       add(hostId, `streaming, ${formatShare(fraction, 0)}`)

@@ -7,6 +7,7 @@ import { formatPhi } from '../../../cli/layout/phi.js'
 import { attentionRank } from '../../../cli/layout/fitted-status.js'
 import { formatLoad, colourStateLetters, formatStateLetters } from '../../../cli/layout/status.js'
 import { formatTable } from '../../../cli/layout/table.js'
+import { formatMillis } from '../../../cli/layout/time.js'
 
 type NodeComparator = (a: NodeStatus, b: NodeStatus) => number
 
@@ -72,6 +73,7 @@ export function formatTopNodes(
     formatShare(getShownShare(node)),
     formatLoad(node.load),
     ...(showRate ? [String(node.requestRate ?? '')] : []),
+    formatMillis(node.rtt),
     formatPhi(node.phi),
     ...(showLocation ? [locations.get(node.hostId) ?? ''] : []),
     options.notes.get(node.hostId) ?? '',
@@ -82,6 +84,7 @@ export function formatTopNodes(
     'Owns',
     'Load',
     ...(showRate ? ['Req/s'] : []),
+    'RTT',
     'Phi',
     ...(showLocation ? ['Location'] : []),
   ]
