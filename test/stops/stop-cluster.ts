@@ -135,7 +135,7 @@ export class StopCluster {
       const { facts = [], ...gossip } = this.getGossip(observer, name)
       // Of two entries with one key, the first counts.
       const state = { liveness: 'up', gone: null, since: 0, facts: [...facts, CURRENT_BUILD] }
-      return { ...identity, ...state, ...gossip }
+      return { ...identity, role: 'storing', ...state, ...gossip }
     })
     return { self: hostIdFor(observer), members } as unknown as GossipView
   }

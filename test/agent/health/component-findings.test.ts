@@ -75,7 +75,8 @@ const view: GossipView = {
 function createHost(seeds: readonly string[]): Host {
   const node = { view: () => ({ ...view, seeds: seeds.map((address) => ({ address })) }) }
   const sources = { features: { states: [] } }
-  return { node, sources, findings, publish: noop, subscribe: noop, emit: noop } as unknown as Host
+  const hooks = { publish: noop, subscribe: noop, emit: noop }
+  return { configuration: {}, node, sources, findings, ...hooks } as unknown as Host
 }
 
 test('a peer with an unknown key raises key.unknown until the key is added', async () => {

@@ -101,7 +101,7 @@ test('a finding rejected by the metadata quota is published again later', () => 
 
 test('malformed findings and those of down or removed nodes are ignored', () => {
   expect(decodeFindings(Uint8Array.of(3, 9, 255))).toEqual([])
-  const bytes = Uint8Array.of(1, 1, 97, 0, 1, 98, 1, 99)
+  const bytes = encodeFindings([{ code: 'a', grave: false, what: 'b', next: 'c' }])
   const finding = { code: 'a', node: 'n3', grave: false, what: 'n3: b', next: 'c' }
   expect(decodeFindings(bytes)).toMatchObject([finding])
   expect(decodeFindings(bytes, { liveness: 'down' })).toEqual([])

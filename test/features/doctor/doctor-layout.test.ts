@@ -82,7 +82,7 @@ test('doctor shows the blocked changes of a batch as one problem, with each canc
   expect(text).not.toContain('leave')
 })
 
-test('doctor shows a finding without steps, and adds --api only to its local commands', () => {
+test('doctor shows the advice of a finding without steps unchanged', () => {
   const next = 'Run `murmur remove n3`, or `murmur info` on its host.'
   const findings = [{ code: 'node.down', grave: false, what: 'n3 is down', next }]
   const response = { ...HEALTHY_DOCTOR, findings }
@@ -92,7 +92,7 @@ test('doctor shows a finding without steps, and adds --api only to its local com
     'Problem:',
     ' - n3 is down (node.down)',
     'Steps:',
-    ' 1. Run `murmur remove n3 --api n1`, or `murmur info` on its host.',
+    ` 1. ${next}`,
     'Runbook: http://127.0.0.1:7980/runbook#nodedown',
   ])
 })
