@@ -10,8 +10,10 @@ import { manualStep, type AdvisedStep } from '../base/advice.js'
 import { formatList } from '../base/format-list.js'
 import { msg, remoteCommand, setting, type MessageText } from '../base/message.js'
 import { judgeBootstrap, type BootstrapFact } from '../cluster/bootstrap-verdict.js'
+import { findRingMember } from '../cluster/record/record.js'
 import { withoutGossipOnly } from '../gossip/gossip-only.js'
 import type { HostId } from '../gossip/identity.js'
+import { isApplicationHost } from '../gossip/role.js'
 import type { GossipView, MemberView } from '../gossip/view.js'
 import { adviseOnBlockedLink } from './blocked-links.js'
 import { createFinding, type Finding } from './finding.js'
@@ -32,8 +34,9 @@ export function findHostsInOtherRings({ clusterId, peers }: RingView): ReadonlyS
 }
 
 /**
- * Returns the peers in other rings, except those that stopped gracefully or were forgotten, whose
- * last state is remembered for days.
+ * Returns the peers in other rings that may still run. Gossip remembers the last state of a peer for
+ * days, such as the lost members that an application host has passed on to a rebuilt cluster. So one
+ * that is down counts only if this ring needs it. If another responds, it is in `foreignRings`.
  */
 export function findActivePeersInOtherRings(
   { members }: Pick<GossipView, 'members'>,
@@ -41,10 +44,13 @@ export function findActivePeersInOtherRings(
 ): readonly PeerView[] {
   const left = new Set(members.flatMap(({ hostId, gone }) => (gone === 'left' ? hostId : [])))
   // Gossip remembers the old cluster ID of the members that were down during an online recovery.
-  const isRecovered = (current?.record.generation ?? 0) > 0
+  const isNeeded = (hostId: HostId): boolean =>
+    current?.record.generation === 0 && findRingMember(current.record, hostId) !== undefined
   return peers.filter(
     (peer) =>
-      peer.clusterId !== clusterId && !left.has(peer.hostId) && (peer.present || !isRecovered),
+      peer.clusterId !== clusterId &&
+      !left.has(peer.hostId) &&
+      (peer.present || isNeeded(peer.hostId)),
   )
 }
 
@@ -266,13 +272,18 @@ export function checkNotJoined(
     const steps = adviseOnBlockedLink({ members }, self) ?? [JOINS_AUTOMATICALLY]
     return createFinding('node.outside', { reason: 'joining', members: names }, steps)
   }
+  const { confirmed, needed } = unconfirmed
+  if (ringMembers.every(({ role }) => role !== undefined && isApplicationHost({ role })))
+    return createFinding('ring.frozen', { applicationHosts: names, confirmed, needed }, [
+      'If the members of that ring are only down or cut off, bring them back. This agent then joins automatically',
+      'If they had disks and are lost for good, stop all application hosts. Start those again once the new ring exists',
+    ])
   const areAllEphemeral = ringMembers.every(({ facts }) =>
     facts?.some(({ key }) => key === EPHEMERAL_METADATA_KEY),
   )
   const start = areAllEphemeral
     ? 'Start the other voters. If they were ephemeral, the new agents bootstrap a new ring once the old ones have been gone for 10 s'
     : 'Start the other voters. This agent then joins automatically'
-  const { confirmed, needed } = unconfirmed
   return createFinding('ring.frozen', { members: names, confirmed, needed }, [
     manualStep(start),
     { do: 'run', argv: ['murmur', 'doctor'], on: first, why: 'to see which voters are missing' },

@@ -64,8 +64,22 @@ test('a node of another ring with the same cluster name is not reported as a for
     NOW,
   )
   expect(found.map(({ code }) => code)).toEqual(['ring.foreign', 'ring.foreign', 'node.outside'])
-  expect(found.at(-1)?.steps.map(summarizeStep)).toEqual(['wait', 'run murmur forget n5'])
+  expect(found.at(-1)?.steps.map(summarizeStep)).toEqual(['run murmur forget n5'])
 })
+
+test.each([
+  ['n3', true],
+  ['n5', false],
+])(
+  '%s is down, and last had another ring. That is reported as ring.foreign: %s',
+  (name, isMember) => {
+    const members = allMembers.filter((member) => member.name !== name)
+    const view = createGossipView(...members, createMember(name, { liveness: 'down' }))
+    const peers = [createPeerView(name, fourNodeRing, { clusterId: 'aa11', present: false })]
+    const found = diagnose(view, createRingView(fourNodeRing, { peers }), NOW)
+    expect(found.some(({ code }) => code === 'ring.foreign')).toBe(isMember)
+  },
+)
 
 test('a node that cannot join the remnant of an ephemeral ring gets advice for ephemeral rings', () => {
   const facts = [{ key: EPHEMERAL_METADATA_KEY, value: new Uint8Array(), version: 1 }]

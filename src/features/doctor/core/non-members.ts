@@ -84,11 +84,12 @@ function adviseOnNonMember(member: MemberView, context: NonMemberContext): reado
   if (banned !== undefined) return listRejoinAsNewNodeSteps(banned.name)
   if (hostsInOtherRings.has(hostId))
     return [
-      {
-        do: 'wait',
-        for: 'it belongs to a different ring and cannot join this one. See ring.foreign',
-      },
-      ...(liveness === 'down' ? [{ ...forget, when: 'gone' as const }] : []),
+      liveness === 'down'
+        ? { ...forget, when: 'gone', why: 'since it belongs to a different ring' }
+        : {
+            do: 'wait',
+            for: 'it belongs to a different ring and cannot join this one. See ring.foreign',
+          },
     ]
   // A node that lost its disk now runs under another host ID.
   const hasSuccessor = view.members.some(
