@@ -276,6 +276,13 @@ export const ringScenarioSchema = v.strictObject({
   ),
   /** The number of gossip-only members that join at the very end. */
   gossipOnlyMembers: v.exactOptional(integerInRange(1, 1000)),
+  /** The application hosts that start after all else, and what then happens to the ring. */
+  applicationHosts: v.exactOptional(
+    v.strictObject({
+      count: integerInRange(1, 1000),
+      episodes: v.array(v.picklist(['restart', 'recovery', 'rebuild'])),
+    }),
+  ),
   /** Whether crashed nodes stay dead in the recovery phase. */
   staysDead: v.exactOptional(flag),
   followsAdvice: v.exactOptional(flag),

@@ -25,6 +25,10 @@ export const INITIAL_RING_COUNTS = {
   'ties broken': 0,
   /** Rings whose time bounds were checked beside gossip-only members. */
   'rings beside members': 0,
+  /** What happened to rings while application hosts ran. */
+  'restarts beside hosts': 0,
+  'recoveries beside hosts': 0,
+  'rebuilds beside hosts': 0,
   'disks lost': 0,
   'datacenters removed': 0,
   'rings recovered online': 0,
@@ -175,6 +179,8 @@ export type RingCheckName =
   /** A handover does not end, or the application does not work after the faults. */
   | 'handover'
   | 'history'
+  /** An application host loses its ring, misleads its clients, or blocks a rebuild unnamed. */
+  | 'hosts'
   /** An outage keeps a dead node of another datacenter in the ring. */
   | 'independence'
   /** A table, a queue or a disk stays larger than the living cluster needs. */

@@ -7,6 +7,7 @@
 import type { Millis } from '../../../src/base/machine.js'
 import type { RunOutcome } from '../../scenarios/run.js'
 import type { Transcript } from '../transcript.js'
+import { runApplicationHostPhase } from './application-host-phase.js'
 import { SimulatedApplication } from './application/application.js'
 import { findDataAgent } from './simulated-parts/data-agent.js'
 import { runDrill } from './drills/drill.js'
@@ -100,6 +101,8 @@ export class RingRun {
       await checkQuietEnd(cluster, this.operator)
       if (cluster.hasOwnRepairSchedule)
         await checkRepairSchedule(cluster, this.operator, this.lastDuplicateAt)
+      const { applicationHosts } = cluster.scenario
+      if (applicationHosts !== undefined) await runApplicationHostPhase(cluster, applicationHosts)
     } catch (error) {
       if (!(error instanceof RunEnded)) throw error
     }
@@ -154,6 +157,7 @@ export class RingRun {
 
   /** Runs a check now, and then periodically until the run ends. */
   private repeatCheck(check: () => void): void {
+    if (this.cluster.isRingAbandoned) return
     check()
     this.cluster.world.after(CHECK_INTERVAL_MS, () => this.repeatCheck(check))
   }

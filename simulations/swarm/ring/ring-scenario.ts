@@ -168,6 +168,12 @@ export interface ApplicationPlan {
   readonly stopsHang: boolean
 }
 
+export interface ApplicationHostPlan {
+  readonly count: number
+  /** What happens to the ring while they run. Nothing follows a rebuild. */
+  readonly episodes: readonly ('restart' | 'recovery' | 'rebuild')[]
+}
+
 export interface RingLongSpan extends LongSpan {
   /** Requested just before the span, so that the change may have to wait for its end. */
   readonly request?: OperatorRequest
@@ -230,6 +236,8 @@ export interface RingScenario {
   readonly longSpans?: readonly RingLongSpan[]
   /** The number of gossip-only members that join the ring once its rows are checked. */
   readonly gossipOnlyMembers?: number
+  /** These hosts start once everything else is checked. */
+  readonly applicationHosts?: ApplicationHostPlan
   /** Whether the operator relies only on the doctor's advice in the recovery phase. */
   readonly followsAdvice?: boolean
   /** Whether a script deletes the disk of each node whose decommission an agent confirms. */

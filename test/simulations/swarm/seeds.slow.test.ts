@@ -117,6 +117,16 @@ test(
 )
 
 test(
+  'the ring seeds restart, recover and rebuild rings beside application hosts',
+  async () => {
+    const { counts } = await getSurvey('ring')
+    for (const episodes of ['restarts', 'recoveries', 'rebuilds'])
+      expect(counts[`${episodes} beside hosts`]).toBeGreaterThan(0)
+  },
+  TIMEOUT_MS,
+)
+
+test(
   'the ring seeds combine every operation with every possible kind and state of node',
   async () => {
     const { combinations } = await getSurvey('ring')

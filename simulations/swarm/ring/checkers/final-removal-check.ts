@@ -53,7 +53,11 @@ async function removeDatacenter(cluster: RingCluster): Promise<void> {
   cluster.isIdle = true
   let survivingWrites: readonly SurvivingWrite[] = []
   const episodeClients: EpisodeClients = {
-    start: (mayCoordinate) => clients.resume(MIN_CLIENT_PAUSE_MS, mayCoordinate),
+    start: (mayCoordinate) =>
+      clients.resume(
+        MIN_CLIENT_PAUSE_MS,
+        (host) => !cluster.applicationHosts.has(host) && mayCoordinate(host),
+      ),
     onLoss: (dc) => {
       if (checks.newest !== undefined)
         survivingWrites = listSurvivingWrites(checks.newest, dc, checks.history, checks.serving)

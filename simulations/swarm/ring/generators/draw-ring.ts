@@ -4,6 +4,7 @@
  */
 import { Random } from '../../../../src/base/random.js'
 import { isApplicationSeed, withApplication } from './draw-application.js'
+import { withApplicationHosts } from './draw-application-hosts.js'
 import { drawBatches, isBatchSeed } from './draw-batches.js'
 import { withClockSkew } from './draw-clocks.js'
 import { withDatacenterLoss } from './draw-datacenter-loss.js'
@@ -49,7 +50,9 @@ export function drawRingScenario(seed: number): RingScenario {
   const random = Random.from(seed)
   const scenario = withDiskDeletion(drawWithDefaultThresholds(seed), random.fork('deleted disks'))
   const scaled = withLowThresholds(scenario, random.fork('thresholds'))
-  return withDefaultSettings(scenario, scaled !== scenario, random.fork('defaults')) ?? scaled
+  const timed =
+    withDefaultSettings(scenario, scaled !== scenario, random.fork('defaults')) ?? scaled
+  return withApplicationHosts(timed, random.fork('application hosts'))
 }
 
 /** In the other runs, a node that has left keeps its disk, and may be started again. */
