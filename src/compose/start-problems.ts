@@ -64,7 +64,7 @@ export async function findStartProblems(
   await attempt(() => checkApplicationIsUsed(requested))
   await attempt(() => checkNoPlaceholder(requested))
   await attempt(() => checkBootstrapHasTokens(requested))
-  await attempt(() => checkStandby(requested))
+  await attempt(() => checkStandby(requested, address))
   await attempt(() => checkPaths(requested))
   await attempt(() => checkHasNotLeft(requested))
   const { ephemeral, dataDir } = requested

@@ -3,7 +3,7 @@ import { msg, setting } from '../../base/message.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { adviseFreshStart, type PreviousMembership } from '../configuration/rejoin-advice.js'
 import { OperatorError } from '../failure.js'
-import type { NodeManifest } from './node-manifest.js'
+import { hasLeftMarker, type NodeManifest } from './node-manifest.js'
 import { checkRowsDirectory } from './rows-directory.js'
 
 /**
@@ -33,7 +33,9 @@ export function checkStorageSettings(
       msg`Add ${setting('kv')}, or remove ${setting('storage')}.`,
     )
   const rebuildSteps = adviseFreshStart(configuration, membership)
-  checkRowsDirectory(dataDir, { kv, hadRows: manifest?.keepsRows === true, rebuildSteps })
+  // A node that has left has handed over its rows.
+  if (!ephemeral || !hasLeftMarker(dataDir))
+    checkRowsDirectory(dataDir, { kv, hadRows: manifest?.keepsRows === true, rebuildSteps })
   if (kv && externalData)
     throw new OperatorError(
       'data.twice',

@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
 import { command, msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
+import type { Address } from '../../base/machine.js'
 import { readByteOrderMark } from '../../client/text-encoding.js'
 import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
 import type { Configuration } from '../configuration/configuration.js'
@@ -68,11 +69,14 @@ export function checkBootstrapHasTokens(configuration: Configuration): void {
   )
 }
 
-/** @throws {OperatorError} standby.conflict, if another setting needs the agent to enter a ring */
-export async function checkStandby(configuration: Configuration): Promise<void> {
+/**
+ * @param address see `checkApplicationHost`
+ * @throws {OperatorError} standby.conflict, if another setting needs the agent to enter a ring; data.member
+ */
+export async function checkStandby(configuration: Configuration, address?: Address): Promise<void> {
   const { standby, ephemeral, dataDir } = configuration
   if (!standby) return
-  if (ephemeral) checkApplicationHost(configuration)
+  if (ephemeral) await checkApplicationHost(configuration, address)
   if (!configuration.new || hasStoredRing(await readNodeManifest(dataDir))) return
   throw new OperatorError(
     'standby.conflict',

@@ -52,8 +52,15 @@ export const AGENT_EXIT_CODES: readonly ExitCode[] = [
     code: 5,
     meaning:
       'The data directory is corrupt, belongs to another cluster or a newer version, or conflicts ' +
-      'with `dc`, `rack` or `tokens`',
-    errors: ['data.foreign', 'data.newer', 'data.damaged', 'rows.damaged', 'place.changed'],
+      'with `dc`, `rack`, `tokens` or the role of an application host',
+    errors: [
+      'data.foreign',
+      'data.member',
+      'data.newer',
+      'data.damaged',
+      'rows.damaged',
+      'place.changed',
+    ],
   },
 ]
 

@@ -267,3 +267,37 @@ test('no view takes a host for a member, and its name means the instance that ru
   await waitForHosts()
   expect(await explain()).toMatchObject({ hostId })
 })
+
+test("a host refuses a stopped member's data directory, until that member is decommissioned", async () => {
+  const db = await agents.start('db', ['--new', '--kv'])
+  await waitForMembers(db, 1)
+  const settings = { join: await db.joinToken(), bind: await freeAddress() }
+  const startHost = () => agents.start('web', ['--standby', '--ephemeral'], settings)
+  const member = await agents.start('web', ['--kv'], settings)
+  await waitForMembers(db, 2)
+  await member.stop('now')
+  await expect(startHost()).rejects.toMatchObject({ code: 'data.member' })
+
+  const again = await agents.start('web', ['--kv'], settings)
+  await waitForMembers(again, 2)
+  await runAt(db, 'decommission', 'web', '--wait')
+  await again.ended
+  await (
+    await startHost()
+  ).joined
+})
+
+test('a host shares a data directory with a running member, or a former standby agent', async () => {
+  const db = await agents.start('db', ['--new'])
+  await waitForMembers(db, 1)
+  const token = await db.joinToken()
+  const standby = await agents.start('web', ['--standby'], { join: token })
+  await until(() => standby.node.status(standby.now()).epoch !== null)
+  await standby.stop('now')
+  for (const name of ['db', 'web']) {
+    const settings = { join: token, dataDir: join(agents.folder, name) }
+    await (
+      await agents.start(`beside-${name}`, ['--standby', '--ephemeral'], settings)
+    ).joined
+  }
+})
