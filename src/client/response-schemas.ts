@@ -451,6 +451,10 @@ const info = v.looseObject({
     v.optional(v.array(v.string())),
     'The names of those that do not have their default.',
   ),
+  overriddenSettings: described(
+    v.optional(v.record(v.string(), v.union([v.string(), v.number(), v.boolean()]))),
+    "The agent's own values of the settings that have a [cluster-wide value](detection.md#tune-the-detector). Absent if there are none.",
+  ),
   pid: described(count, 'The process ID.'),
   release: described(v.string(), 'The version of Murmuration.'),
   build: described(build, "The agent's software."),

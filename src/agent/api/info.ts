@@ -2,10 +2,15 @@
 import { getHeapStatistics } from 'node:v8'
 import type { GossipView } from '../../gossip/view.js'
 import { assertDefined } from '../../base/assert.js'
-import { findBannedNode } from '../../cluster/record/record.js'
+import { parseDetectorOverrides } from '../../cluster/detector-overrides.js'
+import { findBannedNode, type RingRecord } from '../../cluster/record/record.js'
 import { describeCluster } from '../../reports/cluster-description.js'
 import { describeBannedNode } from '../../reports/start-flags.js'
-import { findMemberSettings, getUniformDefaults } from '../configuration/uniform-settings.js'
+import {
+  applyOverrides,
+  findMemberSettings,
+  getUniformDefaults,
+} from '../configuration/uniform-settings.js'
 import { getLocalBuild } from '../system/release.js'
 import type { ApiSources } from './sources.js'
 
@@ -46,7 +51,7 @@ export function createInfoReport(sources: ApiSources) {
     members: { up, suspect, down },
     keyring: sources.keyring ?? null,
     ownKeys: sources.ownKeys ?? false,
-    ...describeSettings(view),
+    ...describeSettings(view, record),
     pid: process.pid,
     release: sources.release,
     build: getLocalBuild(),
@@ -55,13 +60,19 @@ export function createInfoReport(sources: ApiSources) {
 }
 
 /** Reads the agent's own gossip entry, so that `info` shows what the doctor compares. */
-function describeSettings({ members }: GossipView) {
+function describeSettings({ members }: GossipView, record: RingRecord | undefined) {
   const self = members.find((member) => member.self)
   const settings = self && findMemberSettings(self)
   if (settings === undefined) return {}
-  const { profile, changed } = settings
+  const overrides = parseDetectorOverrides(record?.config ?? [])
+  const { profile, changed } = applyOverrides(settings, overrides)
+  const defaults = getUniformDefaults(profile)
+  const overridden = Object.entries({ ...defaults, ...settings.changed }).filter(
+    ([name]) => name in overrides,
+  )
   return {
-    settings: { ...getUniformDefaults(profile), ...changed },
+    settings: { ...defaults, ...changed },
     changedSettings: Object.keys(changed),
+    ...(overridden.length > 0 && { overriddenSettings: Object.fromEntries(overridden) }),
   }
 }

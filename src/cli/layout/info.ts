@@ -50,17 +50,26 @@ function tokenRows(count: number, tokens: readonly string[] | undefined): [strin
 }
 
 /** Lists only the protocol settings that the profile does not imply. --json has all of them. */
-function settingRows({ settings, changedSettings = [] }: InfoResponse): [string, string][] {
+function settingRows({
+  settings,
+  changedSettings = [],
+  overriddenSettings = {},
+}: InfoResponse): [string, string][] {
   if (settings === undefined) return []
   const changed = changedSettings
     .filter((name) => name !== 'profile')
     .map((name) => `${name}=${String(settings[name])}`)
+  const overridden = Object.entries(overriddenSettings).map(([name, own]): [string, string] => [
+    'Cluster-wide',
+    `${name}=${String(settings[name])}, in place of its own ${String(own)}`,
+  ])
   return [
     ['Profile', String(settings['profile'])],
     [
       'Protocol settings',
       changed.length === 0 ? 'defaults' : `defaults, except ${changed.join(' ')}`,
     ],
+    ...overridden,
   ]
 }
 

@@ -106,6 +106,13 @@ export class MonitoredPeers {
     if (this.reselectAt === NEVER && this.affectsSelection(index)) this.scheduleReselection(now)
   }
 
+  /** Checks the peers again at once, because their heartbeats are now overdue at other times. */
+  handleSettingsChange(now: Millis): void {
+    this.belowThresholdUntil = -Infinity
+    // Otherwise `checkSilentPeers` is not in use, and nothing would end that deadline.
+    if (this.threshold !== 0) this.nextThresholdAt = now
+  }
+
   scheduleReselection(now: Millis): void {
     this.reselectAt = Math.min(this.reselectAt, now + RESELECT_DELAY_MS)
   }

@@ -43,7 +43,7 @@ interface RttEstimate {
 export class RttEstimator {
   private readonly settings: RoundTripSettings
   /** The number of deviations at which phi reaches the threshold. */
-  private readonly deviations: number
+  private deviations: number
   /** In order of first measurement; bounded by `MAX_TRACKED_MEMBERS`. */
   private readonly estimates: Map<MemberIndex, RttEstimate>
   /** When each member was last measured or came back up; bounded by the members. */
@@ -57,6 +57,10 @@ export class RttEstimator {
     this.measuredAt = untilRestart.createMap()
     this.settings = settings
     this.deviations = deviationsForPhi(settings.phiThreshold)
+  }
+
+  handleSettingsChange(): void {
+    this.deviations = deviationsForPhi(this.settings.phiThreshold)
   }
 
   /**

@@ -18,7 +18,7 @@ const RETURN_TIMEOUT_MS: Millis = 15_000
 const MAX_TIMEOUTS = 4
 
 export class AwaitedMembers {
-  private readonly timeout: Millis
+  private timeout: Millis
   /** Bounded by the persisted members. */
   private readonly hostIds = new Set<HostId>()
   private deadline: Millis = NEVER
@@ -33,6 +33,14 @@ export class AwaitedMembers {
   constructor(acceptablePause: Millis, hasStoredMembers: boolean) {
     this.needsFirstContact = !hasStoredMembers
     this.timeout = Math.max(RETURN_TIMEOUT_MS, acceptablePause)
+  }
+
+  /** Also moves the end of a wait in progress. */
+  setAcceptablePause(acceptablePause: Millis): void {
+    const added = Math.max(RETURN_TIMEOUT_MS, acceptablePause) - this.timeout
+    this.timeout += added
+    this.latestDeadline += MAX_TIMEOUTS * added
+    this.deadline = Math.min(this.deadline + added, this.latestDeadline)
   }
 
   add(hostId: HostId): void {

@@ -274,7 +274,10 @@ export const NODE_FINDINGS = {
     critical: false,
     cause: ({ conflicts }) => `Settings contradict each other: ${conflicts.join('; ')}`,
     impact: 'At least one of these settings does not have its documented effect.',
-    steps: () => ['Correct the settings, and restart the agent'],
+    steps: () => [
+      'Correct the settings, and restart the agent',
+      msg`If ${command('config get')} lists one of them, change that cluster-wide value instead`,
+    ],
     runbook: {
       examples: [{ conflicts: ['minProbeTimeout (800) is above maxProbeTimeout (500)'] }],
       check: "Run `murmur agent --check` with the node's configuration.",
@@ -433,7 +436,7 @@ export const NODE_FINDINGS = {
         '[gossip](settings.md#gossip-and-failure-detection) and for [ring ' +
         'changes](settings.md#ring-changes). Of those, only `historyBytes`, `historyEpochs` and ' +
         '`maxMetadataBytes` may differ. You can ignore the finding while you change a setting ' +
-        'on one agent after another. [Members that run no agent](membership.md) are not ' +
+        "on one agent after another. A [cluster-wide value](detection.md#tune-the-detector) counts in place of each agent's own. [Members that run no agent](membership.md) are not " +
         'compared.',
       check: '`murmur info` on an agent shows the values in effect.',
       fix: [{ do: 'restart', node: 'n3', flags: ['--profile', 'lan'] }],

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { loadConfiguration } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
+import { callAgent, parseApiUrl } from '../../../src/cli/client/api.js'
 import { collectSelfReportedFindings } from '../../../src/reports/findings-metadata.js'
 import { runAgent } from '../../../src/compose/agent.js'
 import { until } from '../../harness/until.js'
@@ -36,6 +37,33 @@ test.each([
     const listFindings = () => collectSelfReportedFindings(agent.node.view(agent.now()))
     await until(() => listFindings().length > 0)
     expect(listFindings()).toMatchObject([{ code: 'settings.conflict', grave: false }])
+  } finally {
+    await agent.stop('now')
+    await rm(dataDir, { recursive: true, force: true })
+  }
+})
+
+test('a cluster-wide value that contradicts an own one is reported until it is reset', async () => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'murmur-conflict-'))
+  const addresses = { dataDir, bind: '127.0.0.1:0', api: '127.0.0.1:0' }
+  const loaded = await load({ ...addresses, expect: 1, suspicionFactor: 0.1 })
+  if (loaded.kind !== 'settled') throw new Error('the settings were rejected')
+  const agent = await runAgent(loaded.configuration, { log: silentLog })
+  const hasConflict = (): boolean =>
+    collectSelfReportedFindings(agent.node.view(agent.now())).some(
+      ({ code }) => code === 'settings.conflict',
+    )
+  const setPause = (value: string) =>
+    callAgent(parseApiUrl(agent.api), 'POST /v1/changes', {
+      body: { kind: 'configure', name: 'phiAcceptablePause', value },
+    })
+  try {
+    await until(() => agent.node.status(agent.now()).epoch !== null, 'a ring')
+    expect(hasConflict()).toBe(false)
+    await setPause('0')
+    await until(hasConflict, 'the conflict')
+    await setPause('')
+    await until(() => !hasConflict(), 'its end')
   } finally {
     await agent.stop('now')
     await rm(dataDir, { recursive: true, force: true })

@@ -6,11 +6,14 @@ import {
   LOCAL_LIMITS,
   uniformSettings,
 } from '../../../src/agent/configuration/uniform-settings.js'
-import { SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
+import { BUILD_METADATA_KEY, SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { flagName, type Setting } from '../../../src/base/settings.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { runCli } from '../../../src/cli/run.js'
 import { clusterSettings } from '../../../src/cluster/cluster-settings.js'
+import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.js'
+import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import { encodeRecord } from '../../../src/cluster/record/record-codec.js'
 import { ringSettings } from '../../../src/cluster/ring-settings.js'
 import { checkUnevenSettings } from '../../../src/features/doctor/agent/uneven-settings.js'
 import { gossipSettings } from '../../../src/gossip/settings.js'
@@ -131,9 +134,24 @@ test('an agent that is down is not compared, and agents without a ring are', () 
   )
 })
 
+test('a cluster-wide value counts in place of the own one, except on an agent of an older version', () => {
+  const record = encodeRecord({
+    ...fourNodeRing.record,
+    config: [{ name: 'phiThreshold', value: '10' }],
+  })
+  const agents = [PATIENT, {}, {}].map(createAgent)
+  const check = (members: MemberView[]) =>
+    checkUnevenSettings(createGossipView(...members), createRingView(record ?? null))
+  expect(check(agents)).toEqual([])
+  const value = encodeBuild({ version: '0.12.0', commit: null, featureLevel: BASE_FEATURE_LEVEL })
+  const build = { key: BUILD_METADATA_KEY, value, version: 2 }
+  const mixed = agents.map((each, i) => (i > 0 ? { ...each, facts: [...each.facts, build] } : each))
+  expect(check(mixed)).toMatchObject([{ evidence: { nodes: ['n2', 'n3'], usualValue: '10' } }])
+})
+
 test('`config set` explains that a protocol setting is a flag of each agent', async () => {
   const context = new FakeContext()
-  expect(await runCli(['config', 'set', 'phiThreshold', '12'], context)).toBe(2)
-  expect(context.err.text).toContain('--phi-threshold')
+  expect(await runCli(['config', 'set', 'probePeriod', '500'], context)).toBe(2)
+  expect(context.err.text).toContain('--probe-period')
   expect(Object.keys(clusterSettings).filter((name) => name in uniformSettings)).toEqual([])
 })

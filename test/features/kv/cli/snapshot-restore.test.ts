@@ -10,7 +10,7 @@ import { Random } from '../../../../src/base/random.js'
 import { callAgent, parseApiUrl } from '../../../../src/cli/client/api.js'
 import { runCli } from '../../../../src/cli/run.js'
 import { RESPOND_ASYNC } from '../../../../src/client/keyspace-drop.js'
-import { clusterSettings } from '../../../../src/cluster/cluster-settings.js'
+import { storedSettings } from '../../../../src/cluster/cluster-settings.js'
 import { runAgent, type Agent } from '../../../../src/compose/agent.js'
 import { createGrant } from '../../../../src/features/security/api/grants.js'
 import { FakeContext } from '../../../cli/fake-context.js'
@@ -86,9 +86,9 @@ function createOlderFile(keyspaces: readonly string[], more: object = {}): Buffe
 
 /** Draws a value for each declared setting, so a new setting is covered without a change here. */
 function drawSettings(random: Random): [name: string, value: string][] {
-  const builtIn = Object.entries(clusterSettings).map(([name, setting]): [string, string] => {
+  const builtIn = Object.entries(storedSettings).map(([name, setting]): [string, string] => {
     if (setting.kind === 'flag') return [name, String(!setting.default)]
-    if (setting.kind === 'text') return [name, random.pick(KEYSPACES)]
+    if (setting.kind !== 'number') return [name, random.pick(KEYSPACES)]
     return [name, String(random.pick([setting.min, setting.max, Math.ceil(setting.min) + 1]))]
   })
   return [...builtIn, ['app.schema', random.pick(['7', 'true', ' é\n"'])]]

@@ -1,0 +1,111 @@
+/** Warns of what a cluster-wide value of the failure detector, or its removal, does to the members. */
+import { formatList } from '../../base/format-list.js'
+import { groupBy } from '../../base/group-by.js'
+import type { RingChange } from '../../cluster/change-request.js'
+import { isDetectorSetting, parseDetectorOverrides } from '../../cluster/detector-overrides.js'
+import type { RingRecord } from '../../cluster/record/record.js'
+import type { DetectorSettings } from '../../gossip/detector/detector-settings.js'
+import { isLiveMember } from '../../gossip/member-status.js'
+import { findSettingConflicts } from '../../gossip/setting-conflicts.js'
+import type { GossipView, MemberView } from '../../gossip/view.js'
+import {
+  findMemberSettings,
+  followsDetectorOverrides,
+  toGossipSettings,
+} from '../configuration/uniform-settings.js'
+
+/** The API returns this as JSON, so the field names and the codes are frozen. */
+export interface DetectorWarning {
+  readonly code: 'setting-conflict' | 'setting-lowered' | 'setting-not-followed' | 'own-values'
+  readonly what: string
+  readonly nodes: readonly string[]
+}
+
+type SettingName = keyof DetectorSettings
+
+export function warnOfDetectorChange(
+  change: RingChange,
+  record: RingRecord,
+  { members }: GossipView,
+): DetectorWarning[] {
+  if (change.kind !== 'configure' || !isDetectorSetting(change.name)) return []
+  const { name, value } = change
+  const config = record.config.filter((entry) => entry.name !== name)
+  const overrides = parseDetectorOverrides(value === '' ? config : [...config, { name, value }])
+  const live = members.filter(isLiveMember)
+  const followers = live.filter(followsDetectorOverrides)
+  const wanted = overrides[name]
+  const ofValue =
+    wanted === undefined
+      ? describeOwnValues(name, followers)
+      : [
+          ...warnOfHigherValues(name, wanted, followers),
+          ...warnOfOthers(
+            name,
+            live.filter((member) => !followsDetectorOverrides(member)),
+          ),
+        ]
+  return [...warnOfConflicts(overrides, followers), ...ofValue]
+}
+
+/** Reports the conflicts that involve the detector, each once with the agents that would have it. */
+function warnOfConflicts(
+  overrides: Partial<DetectorSettings>,
+  agents: readonly MemberView[],
+): DetectorWarning[] {
+  return [...groupBy(agents, findMemberSettings)].flatMap(([own, group]) =>
+    (own ? findSettingConflicts({ ...toGossipSettings(own), ...overrides }) : [])
+      .filter(({ settings }) => settings.some(isDetectorSetting))
+      .map(({ description }) => ({
+        code: 'setting-conflict',
+        what:
+          group.length < agents.length
+            ? `on ${formatList(toNames(group))}, ${description}`
+            : description,
+        nodes: toNames(group),
+      })),
+  )
+}
+
+function warnOfHigherValues(
+  name: SettingName,
+  wanted: number,
+  agents: readonly MemberView[],
+): DetectorWarning[] {
+  const getGiven = (agent: MemberView): number =>
+    Number(findMemberSettings(agent)?.changed[name] ?? -Infinity)
+  return [...groupBy(agents, getGiven)]
+    .filter(([own]) => own > wanted)
+    .map(([own, group]) => ({
+      code: 'setting-lowered',
+      what: `${wanted} is less tolerant than the ${name} of ${own} that it overrides on ${formatList(toNames(group))}`,
+      nodes: toNames(group),
+    }))
+}
+
+function warnOfOthers(name: SettingName, others: readonly MemberView[]): DetectorWarning[] {
+  if (others.length === 0) return []
+  const nodes = toNames(others)
+  const what =
+    `${name} does not change on ${formatList(nodes)}: gossip-only members and agents of an older ` +
+    'version keep their own. The least tolerant member can still mark a node down, so restart these with the new value'
+  return [{ code: 'setting-not-followed', what, nodes }]
+}
+
+function describeOwnValues(name: SettingName, agents: readonly MemberView[]): DetectorWarning[] {
+  const known = [...groupBy(agents, findMemberSettings)].flatMap(([own, group]) => {
+    const value = own && toGossipSettings(own)[name]
+    return value === undefined ? [] : group.map((agent) => ({ name: agent.name, value }))
+  })
+  const groups = [...groupBy(known, ({ value }) => value)]
+  if (groups.length === 0) return []
+  const values = groups.map(([value, group]) =>
+    groups.length === 1 ? `${value}` : `${value} on ${formatList(toNames(group))}`,
+  )
+  const what = `the agents return to their own ${name}, which ${groups.length === 1 ? 'is' : 'differs:'} ${values.join('; ')}`
+  return [{ code: 'own-values', what, nodes: toNames(known) }]
+}
+
+function toNames(members: readonly Pick<MemberView, 'name'>[]): string[] {
+  return members.map(({ name }) => name)
+}
