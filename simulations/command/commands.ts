@@ -1,17 +1,18 @@
 /**
  * Defines the subcommands of `murmur simulate`: one per named scenario with its declared options,
- * one for scenario files, and the swarm. Their implementations are imported lazily.
+ * one for the running cluster, one for scenario files, and the swarm. Their implementations are imported lazily.
  */
 import { Argument, InvalidArgumentError, Option, type Command } from 'commander'
 import { flagName } from '../../src/base/settings.js'
 import { usageError } from '../../src/cli/failure.js'
+import { apiOption } from '../../src/cli/query-options.js'
 import { profiles } from '../../src/gossip/protocol-settings.js'
 import { namedScenarios } from '../scenarios/built-in/catalogue.js'
 import { commonOptions } from '../scenarios/built-in/common-options.js'
-import type { NamedScenario } from '../scenarios/built-in/named.js'
+import { MAX_NODES, type NamedScenario } from '../scenarios/built-in/named.js'
 import { createSettingOption } from '../../src/cli/agent-command.js'
 import type { CommandContext } from '../../src/cli/command-context.js'
-import type { AxisRange, SimulateOptions } from './options.js'
+import type { AxisRange, ClusterOptions, SimulateOptions } from './options.js'
 import { addScenarioHelp } from './scenario-help.js'
 import { addShowOptions } from './show.js'
 import { parseSeeds, type SeedSeries } from './sweep/seeds.js'
@@ -26,6 +27,7 @@ export function addSimulations(program: Command, context: CommandContext): void 
   if (simulate === undefined) return
   simulate.commandsGroup('Scenarios:')
   for (const scenario of namedScenarios) addScenarioCommand(simulate, scenario, context)
+  addClusterCommand(simulate, context)
   addFileCommand(simulate, context)
   simulate
     .command('protocols')
@@ -95,6 +97,34 @@ function applyShorthands<O extends SimulateOptions>(options: O, command: Command
     ...(profileList !== undefined && { profile: undefined }),
     ...(added.length > 0 && { set: [...added, ...set] }),
   }
+}
+
+const CLUSTER_HELP = `
+Asks one agent for the members, their settings and its round trips, and changes nothing. The table
+has the present settings and those that you name, from the seeds 1-10.
+
+Examples:
+  murmur simulate cluster --set phiThreshold=4,12 --profile wan
+  murmur simulate cluster --nodes 600 --save fleet.yaml
+`
+
+function addClusterCommand(simulate: Command, context: CommandContext): void {
+  const parseCount = createIntegerParser(2, MAX_NODES)
+  const command = simulate
+    .command('cluster')
+    .description('which settings suit the running cluster?')
+    .addOption(apiOption())
+    .option(
+      '--nodes <N,...>',
+      "simulate this many nodes, in the proportions of the cluster's datacenters",
+      (text) => text.split(',').map((each) => parseCount(each.trim())),
+    )
+    .option('--save <FILE>', 'write the scenario to a YAML file, which runs without the cluster')
+    .addHelpText('after', CLUSTER_HELP)
+  addCommonOptions(command).action(async (options: ClusterOptions) => {
+    const { simulateCluster } = await import('./cluster/simulate-cluster.js')
+    await simulateCluster(applyShorthands(options, command), context)
+  })
 }
 
 function addFileCommand(simulate: Command, context: CommandContext): void {

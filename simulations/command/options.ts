@@ -49,3 +49,12 @@ export interface SimulateOptions extends ShowOptions, FigureOptions {
   readonly figure?: string
   readonly data?: string
 }
+
+/** The options of `murmur simulate cluster`. */
+export interface ClusterOptions extends SimulateOptions {
+  readonly api?: string
+  /** The scenario file to write. */
+  readonly save?: string
+  /** The sizes to simulate in place of the cluster's own. */
+  readonly nodes?: readonly number[]
+}

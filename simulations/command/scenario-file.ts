@@ -84,7 +84,11 @@ function parseDocument(text: string, file: string): unknown {
 }
 
 function createUnknownScenarioError(given: string): Error {
-  const closest = findClosestName(given, [...namedScenarios.map(({ name }) => name), 'swarm'])
+  const closest = findClosestName(given, [
+    ...namedScenarios.map(({ name }) => name),
+    'cluster',
+    'swarm',
+  ])
   if (closest === given) return usageError(`write ${given} before its options.`)
   const hint =
     closest === undefined

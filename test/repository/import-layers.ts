@@ -130,6 +130,8 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
     ),
     ...['simulations', ...cliOutputModules, 'src/features/common/cli/file-lock.ts'],
     'src/features/kv/cli/rows/csv.ts',
+    // `simulate cluster` asks an agent.
+    ...['src/cli/query-options.ts', 'src/cli/queries/cluster-survey.ts'],
   ],
   'simulations/replay': [...AGENT_LAYERS, 'src/features/recording', ...cliOutputModules],
 }

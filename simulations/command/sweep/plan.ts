@@ -21,6 +21,10 @@ export interface Sweep extends RequestedMeasures {
   readonly parameters: readonly string[]
   /** Whether `--against` names that axis. */
   readonly hasNamedAxis?: boolean
+  /** Gives the text that replaces the tables of the main measures, and the advice that ends the output. */
+  readonly summarize?:
+    | ((groups: readonly RunGroup[]) => { readonly tables: string[]; readonly advice: string[] })
+    | undefined
   /** The command that reproduces the sweep. */
   readonly command: string
 }

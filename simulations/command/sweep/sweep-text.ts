@@ -112,7 +112,9 @@ export function formatSweepResult(
   const { groups, runs, planned, failures } = outcome
   const main = selectMeasures(plan, sweep, groups)
   const names = allMeasures ? listMeasured(groups) : main
-  const answer = describeSweepAnswer(plan, sweep, outcome)
+  const summary = sweep.summarize?.(groups)
+  const ownTables = allMeasures || sweep.measures.length > 0 ? undefined : summary?.tables
+  const answer = ownTables ? [] : describeSweepAnswer(plan, sweep, outcome)
   const lines = [
     ...(answer.length === 0 ? [] : [...formatAnswer(answer, colours), '']),
     ...formatHeading(
@@ -120,7 +122,9 @@ export function formatSweepResult(
       `${describeSweepConditions(sweep)}, ${formatCount(runs, 'run')}`,
       colours,
     ),
-    ...names.flatMap((name) => ['', ...formatMeasureTable(name, groups, colours)]),
+    ...(ownTables
+      ? ['', ...ownTables]
+      : names.flatMap((name) => ['', ...formatMeasureTable(name, groups, colours)])),
     ...(runs < planned ? [] : describeUnmeasured(plan, sweep, groups)),
     ...formatLegend(sweep.variants, colours),
     '',
@@ -128,6 +132,7 @@ export function formatSweepResult(
     ...failures.flatMap(({ what, repeat }) => [`${colours.red('FAILED')} ${what}`, `  ${repeat}`]),
     ...formatVerdict(sweep, outcome, colours),
     `repeat with: ${sweep.command}`,
+    ...(summary ? ['', ...summary.advice] : []),
   ]
   return lines.map((line) => `${line.trimEnd()}\n`).join('')
 }

@@ -161,6 +161,19 @@ testAsRoot("another user still sees the agent's own texts, and the built-in sett
   expect(settings.map(({ name }) => name)).not.toContain('app.database')
 })
 
+testAsRoot('another user can survey the cluster for a simulation', async () => {
+  const { agent } = await startWithServices()
+  await submitSecret(agent.api, 'app.database')
+  await until(() => 'app.database' in agent.settings())
+  const program = `import { surveyCluster } from './src/cli/queries/cluster-survey.ts'
+    import { FakeContext } from './test/cli/fake-context.ts'
+    process.setuid(${NOBODY})
+    console.log(JSON.stringify(await surveyCluster(process.argv[1], new FakeContext())))`
+  const args = ['--import', 'tsx', '--input-type=module', '--eval', program, agent.api]
+  const { stdout } = await promisify(execFile)(process.execPath, args)
+  expect(JSON.parse(stdout)).toMatchObject({ members: [{ isSelf: true }], isTunable: true })
+})
+
 testAsRoot("Consul's health routes look up only so many users, and then recover", async () => {
   const { consul } = await startWithServices()
   const poll = () =>

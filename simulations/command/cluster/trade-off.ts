@@ -1,0 +1,133 @@
+/** The output of `murmur simulate cluster`: one row for each choice of settings, and how to apply it. */
+import { command, msg, renderMessage } from '../../../src/base/message.js'
+import { flagName } from '../../../src/base/settings.js'
+import { createColours, type CommandContext } from '../../../src/cli/command-context.js'
+import { isDetectorSetting } from '../../../src/cluster/detector-overrides.js'
+import { DEFAULT_VARIANT } from '../../protocols/configurations.js'
+import { getMeasure, type MeasureName } from '../../scenarios/measures/declarations.js'
+import { formatMeasureValue, UNFINISHED } from '../../scenarios/measures/labels.js'
+import { describeSweepBound } from '../false-alarm-bound.js'
+import { formatParameter, formatParameterValue, getParameterLabel } from '../parameters.js'
+import type { RunGroup } from '../sweep/tally.js'
+import { formatDefinitions, formatIndentedTable, formatParagraph } from '../text-layout.js'
+
+/** The profile and every gossip setting in force, as text without units. */
+export type PresentSettings = Readonly<Record<string, string>>
+
+const COLUMNS: readonly (readonly [header: string, MeasureName, 'mean' | 'least' | 'median'])[] = [
+  ['crash', 'detectionLastMs', 'mean'],
+  ['dead host', 'deadHostLastMs', 'mean'],
+  ['update', 'factLastMs', 'mean'],
+  ['gossip', 'steadyBytesPerSecond', 'mean'],
+  ['first down', 'deadHostFirstMs', 'least'],
+  ['median', 'deadHostFirstMs', 'median'],
+]
+
+const LEGEND = [
+  [
+    'crash, dead host',
+    'mean time until all nodes know that a process has ended, or that a host is silent',
+  ],
+  ['update', 'mean time until all nodes have a metadata update'],
+  ['gossip', 'traffic per node of gossip alone, without the ring, rows and encryption'],
+  [
+    'first down',
+    'the least time until the first node marks a silent host down, and the median. A pause that long causes a down, so only shorter ones are tolerated',
+  ],
+] as const
+
+export function formatTradeOff(
+  groups: readonly RunGroup[],
+  present: PresentSettings,
+  context: CommandContext,
+): string[] {
+  const colours = createColours(context)
+  const varied = Object.keys(groups[0]?.varied ?? {})
+  const hasProtocols = groups.some(({ protocol }) => protocol !== DEFAULT_VARIANT.name)
+  const hasAlarms = groups.some(({ spreads }) => (spreads['falseAlarms']?.most ?? 0) > 0)
+  const columns = hasAlarms
+    ? [...COLUMNS, ['false alarms', 'falseAlarms', 'mean'] as const]
+    : COLUMNS
+  const labels = [...varied.map(getParameterLabel), ...(hasProtocols ? ['protocol'] : [])]
+  const rows = groups.map((group) => {
+    const cells = [
+      ...Object.entries(group.varied).map(([name, value]) => formatParameterValue(name, value)),
+      ...(hasProtocols ? [group.protocol] : []),
+    ]
+    const isPresent =
+      group.protocol === DEFAULT_VARIANT.name && listChanges(group, present).length === 0
+    return [
+      ...(cells.length === 0
+        ? ['present']
+        : cells.map((cell, i) => (isPresent && i === cells.length - 1 ? `${cell} *` : cell))),
+      ...columns.map(([, name, statistic]) =>
+        name in group.unfinished
+          ? UNFINISHED
+          : formatMeasureValue(group.spreads[name]?.[statistic], getMeasure(name).unit),
+      ),
+    ]
+  })
+  const keys = labels.length === 0 ? ['settings'] : labels
+  const legend = [
+    ...(labels.length === 0 ? [] : [['*', 'the present settings'] as const]),
+    ...LEGEND,
+  ]
+  return [
+    ...formatIndentedTable(
+      [...keys, ...columns.map(([header]) => header)],
+      rows,
+      colours,
+      keys.length,
+    ),
+    '',
+    ...formatDefinitions(legend).map((line) => colours.dim(line)),
+    ...describeSweepBound(groups).flatMap((text) => ['', ...formatParagraph(text)]),
+  ]
+}
+
+/** @param isTunable whether `config set` takes the settings of the failure detector */
+export function formatApplySteps(
+  groups: readonly RunGroup[],
+  present: PresentSettings,
+  isTunable: boolean,
+  { out }: CommandContext,
+): string[] {
+  const choices = new Map(
+    groups
+      .map((group) => listChanges(group, present))
+      .filter((changes) => changes.length > 0)
+      .map((changes) => [changes.map((change) => formatParameter(...change)).join(', '), changes]),
+  )
+  if (choices.size === 0)
+    return formatParagraph(
+      'To compare other settings, add --set phiThreshold=4,12 or --profile calm,wan.',
+    )
+  const steps = [...choices].flatMap(([label, changes]) => {
+    const isLive = ([name]: readonly [string, string]): boolean =>
+      isTunable && isDetectorSetting(name)
+    const flags = changes
+      .filter((change) => !isLive(change))
+      .map(([name, value]) => `${flagName(name)}=${value}`)
+    return [
+      `To apply ${label}:`,
+      ...changes
+        .filter(isLive)
+        .map(
+          (change) =>
+            `  ${renderMessage(msg`${command('config set', ...change)}`, out.style).replaceAll('`', '')}`,
+        ),
+      ...(flags.length === 0
+        ? []
+        : [`  restart every agent, one at a time, with ${flags.join(' ')}`]),
+    ]
+  })
+  const needsLevel =
+    !isTunable && [...choices.values()].flat().some(([name]) => isDetectorSetting(name))
+  const note =
+    'The failure detector can be tuned without a restart only in a ring at feature level 15 or later.'
+  return [...(needsLevel ? formatParagraph(note) : []), ...steps]
+}
+
+function listChanges({ varied }: RunGroup, present: PresentSettings): [string, string][] {
+  return Object.entries(varied).filter(([name, value]) => value !== (present[name] ?? value))
+}

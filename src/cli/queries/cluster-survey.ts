@@ -1,0 +1,86 @@
+/** Reads from one agent what `murmur simulate cluster` needs to know about its cluster. */
+import {
+  applyOverrides,
+  parseSettings,
+  type MemberSettings,
+} from '../../agent/configuration/uniform-settings.js'
+import { groupBy } from '../../base/group-by.js'
+import { SETTINGS_METADATA_KEY } from '../../base/metadata-keys.js'
+import { compareNatural } from '../../base/natural-order.js'
+import { isDetectorSetting } from '../../cluster/detector-overrides.js'
+import { hasFeature } from '../../cluster/record/features.js'
+import { isLiveMember } from '../../gossip/member-status.js'
+import { gossipSettings, type Profile } from '../../gossip/settings.js'
+import { callAgent } from '../client/api.js'
+import { resolveTargetUrl } from '../client/target.js'
+import type { CommandContext } from '../command-context.js'
+import { fetchClusterSettings } from './fetch-cluster-settings.js'
+
+export interface SurveyedMember {
+  readonly name: string
+  readonly dc: string
+  readonly rack: string
+  /** Whether this is the agent that was asked. */
+  readonly isSelf: boolean
+  /** From that agent, in ms; null if it has measured none. */
+  readonly roundTrip: number | null
+}
+
+export interface ClusterSurvey {
+  /** The running members, by name. */
+  readonly members: readonly SurveyedMember[]
+  readonly downCount: number
+  /** The gossip settings in force on most agents: the profile, and the values that differ from it. */
+  readonly settings: { readonly profile: Profile } & MemberSettings['changed']
+  /** The members that have other settings, or whose settings are unknown. */
+  readonly differing: readonly string[]
+  /** Whether `config set` takes the settings of the failure detector. */
+  readonly isTunable: boolean
+}
+
+export async function surveyCluster(
+  api: string | undefined,
+  context: CommandContext,
+): Promise<ClusterSurvey> {
+  const url = resolveTargetUrl(api, context)
+  const { members } = await callAgent(url, 'GET /v1/gossip', {})
+  const { features, settings: stored } = await fetchClusterSettings(url)
+  const overrides = Object.fromEntries(
+    stored.flatMap(({ name, value }) => (isDetectorSetting(name) ? [[name, value]] : [])),
+  )
+  const live = members.filter(isLiveMember).sort((a, b) => compareNatural(a.name, b.name))
+  const known = live.flatMap(({ hostId, self, facts }) => {
+    const entry = facts.find(({ key }) => key === SETTINGS_METADATA_KEY)
+    const own = entry && parseSettings(entry.text ?? '')
+    return own ? [{ hostId, self, settings: toSettings(applyOverrides(own, overrides)) }] : []
+  })
+  const [usual = []] = [
+    ...groupBy(known, ({ settings }) => JSON.stringify(settings)).values(),
+  ].sort(
+    (a, b) =>
+      b.length - a.length || Number(b.some((it) => it.self)) - Number(a.some((it) => it.self)),
+  )
+  const alike = new Set(usual.map(({ hostId }) => hostId))
+  return {
+    members: live.map(({ name, dc, rack, self, rtt = null }) => ({
+      name,
+      dc,
+      rack,
+      isSelf: self,
+      roundTrip: rtt,
+    })),
+    downCount: members.filter(({ liveness, gone }) => liveness === 'down' && gone === null).length,
+    settings: usual[0]?.settings ?? { profile: 'lan', ...overrides },
+    differing: live.flatMap(({ name, hostId }) => (alike.has(hostId) ? [] : name)),
+    isTunable: features !== null && hasFeature(features, 'detectorOverrides'),
+  }
+}
+
+/** Leaves out the settings of ring changes, and sorts the others so that they can be compared. */
+function toSettings({ profile, changed }: MemberSettings): ClusterSurvey['settings'] {
+  const ofGossip = Object.keys(gossipSettings).flatMap((name) => {
+    const value = changed[name]
+    return value === undefined ? [] : [[name, value] as const]
+  })
+  return { profile, ...Object.fromEntries(ofGossip) }
+}
