@@ -133,6 +133,10 @@ export class LabCluster {
     await this.waitUntilSettled()
   }
 
+  signal(agent: string, signal: NodeJS.Signals): void {
+    this.processes.get(agent).child.kill(signal)
+  }
+
   async kill(agents: readonly string[]): Promise<void> {
     await this.processes.kill(agents)
   }

@@ -23,23 +23,27 @@ export function getHostAddress(datacenter: number, host: number): string {
   return `10.77.${datacenter}.${host}`
 }
 
-/** Creates datacenters 1 to `count`. The caller must have been started by `runIsolated`. */
-export function createNetwork(count: number): void {
+/**
+ * Creates datacenters 1 to `count`. The caller must have been started by `runIsolated`.
+ * @param roundTripsMs one for each datacenter. The round trip between two is the mean of theirs
+ */
+export function createNetwork(count: number, roundTripsMs: readonly number[] = []): void {
   if (process.pid !== 1) throw new Error('the lab must run in its own namespaces')
   execFileSync('mount', ['-t', 'tmpfs', 'lab', '/run'])
   // Otherwise the bridges of the other datacenters would answer ARP requests too, over the links.
   execFileSync('sh', ['-c', 'echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore'])
   runIp(['link set lo up', 'link add core up type bridge'])
   const datacenters = listFromOne(count)
-  for (const datacenter of datacenters) createDatacenter(datacenter, datacenters)
+  for (const datacenter of datacenters)
+    createDatacenter(datacenter, datacenters, roundTripsMs[datacenter - 1] ?? ROUND_TRIP_MS)
 }
 
-function createDatacenter(datacenter: number, all: readonly number[]): void {
+function createDatacenter(datacenter: number, all: readonly number[], roundTripMs: number): void {
   const namespace = getNamespace(datacenter)
   const getMac = (owner: number): string => `02:00:00:00:77:0${owner}`
   const listAddresses = (owner: number): string[] =>
     listFromOne(MAX_HOSTS_PER_DATACENTER).map((host) => getHostAddress(owner, host))
-  execFileSync('sh', [DELAY_LINK_SCRIPT, String(datacenter), String(ROUND_TRIP_MS)])
+  execFileSync('sh', [DELAY_LINK_SCRIPT, String(datacenter), String(roundTripMs)])
   runIp([
     `netns add ${namespace}`,
     `link add ${namespace} up master edge${datacenter} type veth peer name uplink netns ${namespace}`,

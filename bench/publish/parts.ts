@@ -55,6 +55,7 @@ export const PARTS = {
     for (const args of SIMULATIONS) await runScript(run, 'simulator-cost', ...args)
   },
   validation: (run) => runScript(run, 'validation'),
+  'validation-tuning': (run) => runScript(run, 'tuning'),
   operations: (run) => runPython(run, 'operations', '20', '--encrypted'),
 } satisfies Record<string, (run: PartRun) => Promise<void>>
 

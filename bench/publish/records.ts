@@ -51,6 +51,8 @@ export const JOIN_CASES = [
   { limitMib: 128, requestsPerSecond: 20 },
 ] as const
 
+const pauses = v.object({ seconds: v.number(), downs: v.number() })
+
 export const RECORDS = {
   cassandra: v.object({ ...subject, step: v.string(), seconds, error: v.optional(v.string()) }),
   idle: v.object({ ...subject, isEncrypted: v.boolean(), ...cost.entries, privateMib: v.number() }),
@@ -225,6 +227,14 @@ export const RECORDS = {
     residentMib: v.number(),
   }),
   validation: v.object({ ...subject, lossPercent: v.number(), real: gossip, simulated: gossip }),
+  tuning: v.object({
+    phiThreshold: v.number(),
+    agents: v.number(),
+    predictedSeconds: v.number(),
+    deathSeconds: v.array(v.number()),
+    shortPauses: pauses,
+    longPauses: pauses,
+  }),
 }
 
 export type RecordKind = keyof typeof RECORDS

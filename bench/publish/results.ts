@@ -19,6 +19,7 @@ const SEPARATE_PARTS: readonly string[] = [
   'balance',
   'noise',
   'heavy-loss',
+  'validation-tuning',
 ] satisfies PartName[]
 
 const SavedPart = v.object({

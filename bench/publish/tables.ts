@@ -21,6 +21,7 @@ import type { PartName } from './parts.js'
 import type { RecordOf } from './records.js'
 import type { Results, SavedPart } from './results.js'
 import { heavyLoss, noise } from './simulated-tables.js'
+import { tuning } from './tuning-table.js'
 
 export type Table = readonly (readonly string[])[]
 
@@ -56,6 +57,7 @@ export const TABLES: Readonly<Record<string, (results: Results) => Table>> = {
   'heavy-loss': heavyLoss,
   'simulator-cost': simulatorCost,
   validation,
+  'validation-tuning': tuning,
   balance,
   ring,
 }

@@ -1,0 +1,41 @@
+/** The table that compares the predictions of `murmur simulate cluster` with real agents. */
+import { formatNumber, NOT_MEASURED } from './cells.js'
+import type { RecordOf } from './records.js'
+import type { Results } from './results.js'
+
+const THRESHOLDS = [8, 16]
+
+type Trials = RecordOf<'tuning'>
+
+export function tuning(results: Results): string[][] {
+  const commit = results.parts.get('validation-tuning')?.build.commit
+  const records = THRESHOLDS.map((phiThreshold) =>
+    results.find('validation-tuning', 'tuning', { phiThreshold }),
+  )
+  const row = (label: string, format: (record: Trials) => string): string[] => [
+    label,
+    ...records.map((record) => (record === undefined ? NOT_MEASURED : format(record))),
+  ]
+  const getMean = ({ deathSeconds }: Trials): number =>
+    deathSeconds.reduce((sum, seconds) => sum + seconds, 0) / deathSeconds.length
+  const formatPauses = (field: 'shortPauses' | 'longPauses') => (record: Trials) =>
+    `${record[field].downs} of ${record.deathSeconds.length}, of ${formatNumber(record[field].seconds, ' s')} each`
+  return [
+    [
+      `\`phiThreshold\`${commit === undefined ? '' : `, commit ${commit}`}`,
+      ...THRESHOLDS.map(String),
+    ],
+    row(
+      'Mean seconds until all know of a dead host, real / predicted',
+      (record) => `${formatNumber(getMean(record))} / ${formatNumber(record.predictedSeconds)}`,
+    ),
+    row('Real relative to predicted', (record) =>
+      (getMean(record) / record.predictedSeconds).toFixed(2),
+    ),
+    row(
+      'Pauses of 0.7 times the least *first down* that caused a down',
+      formatPauses('shortPauses'),
+    ),
+    row('Pauses of twice its median that caused a down', formatPauses('longPauses')),
+  ]
+}
