@@ -1,6 +1,7 @@
 /** Terminates the process tree of a command that is about to lose its lock. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { readProcStat } from '../../../agent/system/proc-stat.js'
 import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
 
 /** Time reserved for the agent's notification to arrive and for SIGKILL to take effect. */
@@ -41,18 +42,6 @@ export function signalProcessTree(
 /** @returns whether any process received the signal */
 export function trySignal(target: number, signal: NodeJS.Signals | 0): boolean {
   return ignoreErrors(() => process.kill(target, signal)) ?? false
-}
-
-/**
- * Returns the fields of /proc/PID/stat after the name: state, parent, process group and so on.
- * Empty if the process is gone or the system is not Linux.
- */
-export function readProcStat(pid: number): readonly string[] {
-  return (
-    ignoreErrors(() =>
-      readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ').at(-1)?.split(' '),
-    ) ?? []
-  )
 }
 
 function listChildren(pid: number): readonly number[] {

@@ -9,7 +9,8 @@
  */
 import { Socket } from 'node:net'
 import { HEARTBEAT_TIMEOUT_MS, readHostClock } from '../../../client/lock-deadline.js'
-import { terminateProcessTree, trySignal, readProcStat } from './process-tree.js'
+import { readProcStat } from '../../../agent/system/proc-stat.js'
+import { terminateProcessTree, trySignal } from './process-tree.js'
 import { LOCK_CONNECTION_FD } from './watchdog.js'
 
 const target = Number(process.argv.at(-1))
