@@ -28,6 +28,7 @@ import { checkNoPlaceholder } from './configuration/placeholders.js'
 import { getPreviousMembership } from './configuration/rejoin-advice.js'
 import { checkReplaceSetting } from './configuration/replace-setting.js'
 import { checkPlacementUnchanged } from './configuration/ring-placement.js'
+import { writeApiFile } from './disk/api-file.js'
 import { openEphemeralState, type OpenedDataDirectory } from './disk/data-directory.js'
 import { checkStateOwner } from './disk/state-owner.js'
 import { openWithLegacyNames } from './disk/legacy-names.js'
@@ -251,6 +252,8 @@ class AgentStartup {
     checkStorageSettings(configuration, opened.manifest, membership, options.storage !== undefined)
     if (api !== undefined && !configuration.ephemeral)
       await access?.publishLocalToken(configuration.dataDir, api.address)
+    if (api?.hasChosenPort === true && !configuration.ephemeral)
+      await writeApiFile(configuration.dataDir, api.address, configuration.cluster)
 
     const agent = new RunningAgent({
       ...self,

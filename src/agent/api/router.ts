@@ -100,7 +100,8 @@ class Router implements RequestHandler {
     const role = getRequiredRole(route, declared)
     if (this.rules.checksUsers === true && role !== 'read' && role !== 'anyone') {
       const verdict = isOwner(request.socket)
-      if (verdict !== true && !(await verdict)) return otherUserResponse(role)
+      if (verdict !== true && !(await verdict))
+        return otherUserResponse(role, this.sources.view([]).cluster)
     }
     // The client may have disconnected meanwhile. A lock or stream opened for it now would leak.
     if (response.destroyed) return ALREADY_SENT

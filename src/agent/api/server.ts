@@ -27,6 +27,8 @@ export interface Api {
   /** Two for `localhost` (IPv4 and IPv6), otherwise one. */
   readonly listeners: readonly ListeningAddress[]
   readonly certificate: Certificate | undefined
+  /** Whether the agent chose the port: the default, or the next that was free. */
+  readonly hasChosenPort: boolean
   /**
    * Rejects new requests, and resolves when those in flight have finished or timed out. Streams
    * stay open.
@@ -79,6 +81,7 @@ export async function openApi(
       address: `unix:${listenAddress.path}`,
       listeners,
       certificate: undefined,
+      hasChosenPort: false,
     })
   }
   const { host, port } = listenAddress
@@ -103,6 +106,7 @@ export async function openApi(
     address: joinAddress(ip, boundPort),
     listeners,
     certificate,
+    hasChosenPort: mayChangePort,
   })
 }
 

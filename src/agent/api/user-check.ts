@@ -22,9 +22,9 @@ const OBSTACLES = {
     ID too. So its own user has only the role read. Run it as another user, or set ${setting('tokensFile')}.`,
 }
 
-const ADVICE = msg`Use sudo, an API token (${setting('tokensFile')}), or a Unix socket whose group you are in
-  (${setting('api', 'unix:PATH')}). If the agent cannot see your socket, as in some sandboxes, set
-  ${setting('apiOpen')}.`
+const ADVICE = msg`If that is the cluster that you mean, use sudo. Or change the settings of the agent, not those
+  of your command: give it API tokens (${setting('tokensFile')}), a Unix socket whose group you are in
+  (${setting('api', 'unix:PATH')}), or ${setting('apiOpen')} if it cannot see your socket, as in some sandboxes.`
 
 /** The user of each connection, or the lookup that its pipelined requests share. */
 const users = new WeakMap<Socket, number | Promise<number | undefined>>()
@@ -81,7 +81,7 @@ function startLookup(socket: Socket): Promise<number | undefined> {
   return lookup
 }
 
-export function otherUserResponse(role: Role): HttpResponse {
-  const message = `This request requires the role ${role}. Without API tokens, only root and the agent's user have it.`
+export function otherUserResponse(role: Role, cluster: string): HttpResponse {
+  const message = `This request requires the role ${role} in the cluster ${cluster}. Without API tokens, only root and the agent's user have it.`
   return errorResponse(403, 'token.role', message, ADVICE)
 }

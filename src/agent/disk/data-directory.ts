@@ -29,6 +29,7 @@ import { adviseFreshStart } from '../configuration/rejoin-advice.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { getNodeName } from '../configuration/ring-placement.js'
 import { OperatorError } from '../failure.js'
+import { API_FILE } from './api-file.js'
 import { describeDiskError, diagnoseDiskFault, DISK_FAULTS } from './disk-fault.js'
 import { CorruptLogError } from './level-errors.js'
 import {
@@ -123,7 +124,7 @@ export async function openDataDirectory(
       await writeFile(pidFile, `${process.pid}\n`, { mode: PRIVATE_FILE_MODE })
       return {
         ...loaded,
-        database: withPidFileCleanup(database, pidFile),
+        database: withCleanup(database, [pidFile, join(directory, API_FILE)]),
         wasCreated,
         manifest,
         isStale: await isKnownStale(directory, restoredRing, warn),
@@ -315,11 +316,11 @@ function restoreNodeState(
 }
 
 /** Wraps the database so that closing it also removes the PID file. */
-function withPidFileCleanup(database: Database, pidFile: string): Database {
+function withCleanup(database: Database, files: readonly string[]): Database {
   return {
     write: (entries) => database.write(entries),
     close: async () => {
-      await rm(pidFile, { force: true })
+      for (const file of files) await rm(file, { force: true })
       await database.close()
     },
   }

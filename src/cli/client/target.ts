@@ -1,6 +1,6 @@
 /**
  * Chooses the agent that a command contacts: --api or MURMUR_API if set, else a running agent of
- * the local cluster in this directory, else the default address.
+ * the local cluster in this directory, else the default address. `moved-agent.ts` can refuse both.
  */
 import { join } from 'node:path'
 import { command, type MessageText } from '../../base/message.js'
@@ -8,6 +8,7 @@ import { DEFAULT_API } from '../../client/address.js'
 import { parseApiUrl } from './api.js'
 import { listLocalAgents, type ListedAgent } from './local-agents.js'
 import { LOCAL_DIR } from './local-cluster-directory.js'
+import { checkAgentHasNotMoved } from './moved-agent.js'
 import type { CommandContext } from '../command-context.js'
 
 /**
@@ -20,6 +21,7 @@ export function resolveTargetUrl(apiFlag: string | undefined, context: CommandCo
   const explicit = getExplicitApi(apiFlag, context.env)
   if (explicit !== '') return parseApiUrl(findLocalApi(explicit, context) ?? explicit)
   const first = findFirstRunning(context)
+  checkAgentHasNotMoved(context.cwd, first?.api ?? DEFAULT_API)
   if (first === undefined) return parseApiUrl(DEFAULT_API)
   if (context.err.terminal) {
     context.err.write(`Using ${first.name} (${first.api}) of the local cluster in ${LOCAL_DIR}.\n`)

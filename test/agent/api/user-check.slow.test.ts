@@ -55,7 +55,13 @@ testAsRoot.each(['127.0.0.1', '[::1]'])(
   'on %s, other users only read, and root keeps all roles',
   async (host) => {
     const consul = `${host}:${await freePort()}`
-    const agent = await start('a', { api: `${host}:0`, consul, kv: true, minFreeDisk: 1 })
+    const agent = await start('a', {
+      api: `${host}:0`,
+      consul,
+      kv: true,
+      minFreeDisk: 1,
+      cluster: 'orders',
+    })
     const client = new Client({ agents: agent.api })
     await client.ensureKeyspace('shop', { dc1: 1 })
     await client.put('shop', 'a', 'secret')
@@ -68,7 +74,10 @@ testAsRoot.each(['127.0.0.1', '[::1]'])(
     const refusals = await sendAsNobody(...guarded, ...consulKeys)
     expect(refusals.length).toBeGreaterThan(30)
     for (const refusal of refusals)
-      expect(refusal).toEqual({ status: 403, body: expect.stringMatching(/token\.role.*sudo/s) })
+      expect(refusal).toEqual({
+        status: 403,
+        body: expect.stringMatching(/token\.role.*orders.*sudo/s),
+      })
 
     const reads = [`${api}/v1/access`, `${api}/v1/status`, `http://${consul}/v1/catalog/services`]
     const [access, ...others] = await sendAsNobody(...reads.map((url) => `GET ${url}`))

@@ -102,7 +102,9 @@ export class ConsulRequestHandler {
       REGISTRATION_PATTERN.test(`${method} ${url.pathname}`)
     const role = isIgnored ? 'rows' : getRequiredRole(method, url.pathname)
     const isOtherUser = checksUsers === true && role !== 'read' && !(await isOwner(request.socket))
-    const tokenName = isOtherUser ? otherUserResponse(role) : access?.admit(request, response, role)
+    const tokenName = isOtherUser
+      ? otherUserResponse(role, (await sources).host.sources.view([]).cluster)
+      : access?.admit(request, response, role)
     if (tokenName instanceof HttpResponse)
       return new HttpResponse(403, `Permission denied: ${getBodyText(tokenName)}`)
     const body = await readBody(request, response)
