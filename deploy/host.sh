@@ -59,7 +59,9 @@ fi
 
 # put INSTALL_FLAGS SOURCE TARGET: replaces TARGET atomically, unless it is unchanged.
 put() {
-  if cmp -s "$2" "$3"; then return; fi
+  # An agent can refuse a secret that all users may read.
+  case $1 in *600*) exposed=$(find -L "$3" -perm -004 2>/dev/null || true) ;; *) exposed='' ;; esac
+  if [ -z "$exposed" ] && cmp -s "$2" "$3"; then return; fi
   if [ "$action" = plan ]; then
     log "would update $3"
     return
@@ -92,9 +94,12 @@ if [ "$is_new" = no ]; then
 fi
 
 if [ "$runs" = yes ]; then
-  # A dry run has not installed the keyring that the settings name.
-  sed "s,/etc/murmur/keyring,$PWD/keyring," agent.yaml >planned.yaml
-  [ -e keyring ] || cp agent.yaml planned.yaml
+  # A dry run has not installed the keyring and the join token that the settings name.
+  renames=''
+  for file in keyring join; do
+    if [ -e $file ]; then renames="${renames}s,/etc/murmur/$file,$PWD/$file,;"; fi
+  done
+  sed "$renames" agent.yaml >planned.yaml
   PATH=/usr/local/bin:$PATH sh package.sh check planned.yaml || fail 'not upgraded: change the settings first'
 fi
 

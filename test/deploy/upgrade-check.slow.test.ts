@@ -1,17 +1,28 @@
 /** Tests which agents the packages stop for an upgrade, with stand-ins for systemd and the old release. */
 import { afterAll, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { FORMER_SETTINGS } from '../../src/base/former-settings.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-maintainer-'))
+chmodSync(folder, 0o755)
 afterAll(() => rmSync(folder, { recursive: true }))
 
 const testOnLinux = process.platform === 'linux' ? test : test.skip
 const KEYED = 'join: /etc/murmur/join\n'
-const UPGRADES = [
+
+interface Upgrade {
+  readonly settings: string
+  readonly stops: boolean
+  readonly flags?: string
+  readonly variables?: string
+  /** That of the running agent. */
+  readonly version?: string
+}
+
+const UPGRADES: Upgrade[] = [
   { settings: KEYED, stops: true },
   { settings: 'dataDir: FOLDER/with-key', stops: true },
   { settings: 'keyring: "FOLDER/with-key/keyring" # ours', stops: true },
@@ -46,19 +57,35 @@ const UPGRADES = [
   { settings: KEYED, flags: '--seeds a:1 --seeds b:1 --rack r --rack r', stops: true },
   { settings: `${KEYED}rack: \${ZONE}`, stops: true },
   { settings: `${KEYED}rack: \${ZONE}\nephemeral: true`, stops: false },
+  ...[
+    { settings: 'join: FOLDER/open', stops: false },
+    { settings: 'join: FOLDER/open\ndataDir: FOLDER', stops: false },
+    { settings: 'join: FOLDER/open\ndataDir: FOLDER/with-key', stops: true },
+    { settings: 'join: FOLDER/open\ndataDir: FOLDER/with-key\nephemeral: true', stops: false },
+    { settings: 'join: FOLDER/private', stops: true },
+    { settings: 'join: FOLDER/with-key/keyring', stops: true },
+    { settings: 'join: murmur1-Token', stops: false },
+    { settings: 'kv: true', variables: 'MURMUR_JOIN=murmur1-Token', stops: true },
+  ].map((upgrade) => ({ ...upgrade, version: '0.12.0' })),
 ]
 
 testOnLinux.each(UPGRADES)('an upgrade of %j', ({ settings, stops, ...unit }) => {
   const { flags = '', variables = '', version = '0.11.0' } = unit
   const bin = mkdtempSync(join(folder, 'bin-'))
-  mkdirSync(join(bin, 'with-key'))
+  chmodSync(bin, 0o755)
+  mkdirSync(join(bin, 'with-key'), { mode: 0o700 })
+  writeFileSync(join(bin, 'with-key/witness.json'), JSON.stringify({ hasRing: true }))
+  writeFileSync(join(bin, 'witness.json'), JSON.stringify({ hasRing: false }))
+  writeFileSync(join(bin, 'private'), '', { mode: 0o600 })
+  writeFileSync(join(bin, 'open'), '')
   writeFileSync(join(bin, 'with-key/keyring'), '')
-  writeFileSync(join(bin, 'agent.yaml'), `${settings.replace('FOLDER', bin)}\n`)
+  writeFileSync(join(bin, 'agent.yaml'), `${settings.replaceAll('FOLDER', bin)}\n`)
+  for (const name of ['open', 'agent.yaml']) chmodSync(join(bin, name), 0o644)
   const start = `{ path=/usr/bin/env ; argv[]=/usr/bin/env murmur agent --config a.yaml ${flags} ; pid=0 }`
   const commands = {
     murmur: `echo "$1" >>${bin}/calls; [ "$1" != --version ] || echo ${version}`,
     systemctl: `case $3 in ExecStart) echo '${start}' ;; Environment) echo '${variables}' ;; esac`,
-    readlink: 'echo same',
+    readlink: 'if [ "$1" = -f ]; then realpath "$2"; else echo same; fi',
   }
   for (const [name, script] of Object.entries(commands))
     writeFileSync(join(bin, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
