@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import type { Configuration } from '../agent/configuration/configuration.js'
-import { openKeyring } from '../agent/disk/keyring-file.js'
+import { openKeyring, openKeyringAsRepaired } from '../agent/disk/keyring-file.js'
 import { hasBootstrapOptions } from '../agent/joining/bootstrap-options.js'
 import { FEATURES } from '../features/list.js'
 
@@ -13,7 +13,10 @@ import { FEATURES } from '../features/list.js'
 export async function checkSecurityFiles(configuration: Configuration): Promise<void> {
   const { keyring, encryption, tokensFile } = configuration
   const isKeyringCreated = hasBootstrapOptions(configuration) && !existsSync(keyring)
-  if (keyring !== '' && encryption !== 'off' && !isKeyringCreated) await openKeyring(keyring)
+  if (keyring !== '' && encryption !== 'off' && !isKeyringCreated)
+    await (hasBootstrapOptions(configuration)
+      ? openKeyringAsRepaired(configuration)
+      : openKeyring(keyring))
   if (tokensFile === '') return
   const feature = await FEATURES.find(({ name }) => name === 'security')?.load?.()
   await feature?.feature.security?.checkTokensFile(tokensFile)

@@ -18,7 +18,7 @@ import {
   readNodeManifest,
   type NodeManifest,
 } from '../agent/disk/node-manifest.js'
-import { openKeyring } from '../agent/disk/keyring-file.js'
+import { openKeyringAsRepaired } from '../agent/disk/keyring-file.js'
 import { checkStorageSettings } from '../agent/disk/storage-settings.js'
 import { OperatorError } from '../agent/failure.js'
 import { checkApiExposure } from '../agent/health/unauthenticated-api.js'
@@ -111,7 +111,8 @@ async function predictKeyring(
     isDryRun: true,
   })
   const { keyring, encryption } = configuration
-  if (!isProvided && keyring !== '' && encryption !== 'off') await openKeyring(keyring)
+  if (!isProvided && keyring !== '' && encryption !== 'off')
+    await openKeyringAsRepaired(configuration)
   return configuration
 }
 

@@ -1,6 +1,7 @@
 /** Compares the verdict of `murmur agent --check` with a real start from the same settings. */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import {
+  chmodSync,
   cpSync,
   mkdtempSync,
   readdirSync,
@@ -133,12 +134,15 @@ describe.each(['new node', 'non-member', 'member'])('on a %s', (saved) => {
 })
 
 const remove = (name: string) => () => rmSync(join(dataDir, name), { recursive: true })
+const setKeyringMode = (mode: number) => () => chmodSync(join(dataDir, 'keyring'), mode)
 
 test.each<[string, string | undefined, () => void, Settings]>([
   ['a lost state database', 'data.damaged', remove('state'), {}],
   ['lost rows', 'rows.missing', remove('rows'), {}],
   ['a lost keyring', 'keyring.missing', remove('keyring'), { encryption: 'require' }],
   ['a lost keyring and a foreign token', 'join.other', remove('keyring'), { join: foreignToken }],
+  ['a keyring of its group', undefined, setKeyringMode(0o660), {}],
+  ['a keyring of all users', 'keyring.open', setKeyringMode(0o664), {}],
   ['another engine', 'rows.other-engine', () => undefined, { storage: `unix:${missing}` }],
   ['a newer manifest', 'data.newer', () => editManifest({ format: 99 }), {}],
   ['an older manifest', undefined, () => editManifest({ member: undefined }), {}],

@@ -8,8 +8,11 @@ import { dirname } from 'node:path'
 import { command, msg, setting } from '../../base/message.js'
 import { shellQuote } from '../../base/shell-quote.js'
 import { errorCodes, errorMessage } from '../../base/error-details.js'
+import type { Configuration } from '../configuration/configuration.js'
+import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
 import { OperatorError } from '../failure.js'
 import { replaceFile, syncDirectory } from './atomic-file.js'
+import { isKeyRepairable } from './private-files.js'
 import { FileWatch } from '../system/file-watch.js'
 import { decodeTextFile } from '../../client/text-encoding.js'
 import { formatKeyLine, parseKeyring, type Keyring } from '../keys/keyring.js'
@@ -30,7 +33,19 @@ const FORBIDDEN_BITS_IF_ROOT_OWNED = 0o037
  *   keyring.unreadable or keyring.damaged
  */
 export async function openKeyring(path: string): Promise<Keyring> {
-  const bytes = await readPrivateFile(path)
+  return decodeKeyring(path, await readPrivateFile(path))
+}
+
+/** Like `openKeyring`, but accepts a managed keyring whose mode a start repairs. */
+export async function openKeyringAsRepaired({
+  keyring,
+  dataDir,
+}: Pick<Configuration, 'keyring' | 'dataDir'>): Promise<Keyring> {
+  const isRepaired = keyring === getManagedKeyringPath(dataDir) && (await isKeyRepairable(keyring))
+  return decodeKeyring(keyring, await readPrivateFile(keyring, isRepaired))
+}
+
+function decodeKeyring(path: string, bytes: Buffer): Keyring {
   try {
     return parseKeyring(decodeTextFile(bytes))
   } catch (error) {
@@ -73,7 +88,7 @@ export async function writeKeyring(path: string, { keys, mode }: Keyring): Promi
   }
 }
 
-async function readPrivateFile(path: string): Promise<Buffer> {
+async function readPrivateFile(path: string, acceptsMode = false): Promise<Buffer> {
   const file = await open(path, 'r').catch((error: unknown) => {
     throw createReadError(path, error)
   })
@@ -88,7 +103,7 @@ async function readPrivateFile(path: string): Promise<Buffer> {
     const { mode, uid } = stats
     const forbiddenBits =
       uid === 0 && process.getuid?.() !== 0 ? FORBIDDEN_BITS_IF_ROOT_OWNED : GROUP_AND_OTHER_BITS
-    if ((mode & forbiddenBits) !== 0)
+    if (!acceptsMode && (mode & forbiddenBits) !== 0)
       throw new OperatorError(
         'keyring.open',
         `The keyring ${path} is accessible to other users (mode ${(mode & 0o777).toString(8)}).`,

@@ -11,7 +11,7 @@ import { LOOPBACK_KEY_ID } from '../../reports/encryption-metadata.js'
 import { OperatorError } from '../failure.js'
 import { createKey, KEY_BYTES, type Keyring } from '../keys/keyring.js'
 import type { Scope } from '../system/scope.js'
-import { PRIVATE_FILE_MODE } from './private-files.js'
+import { PRIVATE_FILE_MODE, repairKeyMode } from './private-files.js'
 import { keepUserFile, openUserDirectory } from './user-directory.js'
 
 /** Holds the bytes of the key. */
@@ -37,6 +37,7 @@ async function openStoredKey(scope: Scope): Promise<Buffer | undefined> {
   const path = join(directory, KEY_FILE)
   if (!existsSync(path)) await createKeyFile(path, randomBytes(KEY_BYTES)).catch(() => undefined)
   if (!existsSync(path)) return undefined
+  await repairKeyMode(path)
   const key = await readPrivateKey(path).catch(() => undefined)
   if (key?.length !== KEY_BYTES)
     throw new OperatorError(

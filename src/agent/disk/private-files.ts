@@ -2,7 +2,7 @@
  * Restricts the data directory to the agent's user, because it holds rows, keys and identities.
  * Files from previous starts that other users could read are restricted too.
  */
-import { chmod, readdir, stat } from 'node:fs/promises'
+import { chmod, lstat, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorCodes, errorMessage } from '../../base/error-details.js'
 
@@ -24,6 +24,8 @@ export const USER_DIRECTORY = '.murmur'
 
 /** The sticky and set-group-ID bits, which mark a directory as shared between users, like /tmp. */
 const MULTI_USER_MODE_BITS = 0o3000
+const GROUP_BITS = 0o070
+const WORLD_BITS = 0o007
 const GROUP_WRITE_BIT = 0o020
 const WORLD_WRITE_BIT = 0o002
 
@@ -87,4 +89,19 @@ export async function setPrivateMode(path: string): Promise<boolean> {
     if (errorCodes(error).includes('ENOENT')) return false
     throw error
   }
+}
+
+/**
+ * Whether a key file that an agent wrote is open to its group, as after each mount with Kubernetes'
+ * `fsGroup`. One that is open to all users is left to be refused, because it needs a new key.
+ */
+export async function isKeyRepairable(path: string): Promise<boolean> {
+  const stats = await lstat(path).catch(() => undefined)
+  if (stats?.isFile() !== true || ![0, stats.uid].includes(process.geteuid?.() ?? -1)) return false
+  return (stats.mode & GROUP_BITS) !== 0 && (stats.mode & WORLD_BITS) === 0
+}
+
+/** Never rejects, because the key's reader refuses a mode that has remained. */
+export async function repairKeyMode(path: string): Promise<void> {
+  if (await isKeyRepairable(path)) await chmod(path, PRIVATE_FILE_MODE).catch(() => undefined)
 }

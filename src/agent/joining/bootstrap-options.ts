@@ -10,10 +10,11 @@ import type { Address } from '../../base/machine.js'
 import { readByteOrderMark } from '../../client/text-encoding.js'
 import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
 import type { Configuration } from '../configuration/configuration.js'
-import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
+import { PRIVATE_DIRECTORY_MODE, repairKeyMode } from '../disk/private-files.js'
 import { hasStoredRing, readNodeManifest, type NodeManifest } from '../disk/node-manifest.js'
 import { isJoinToken, decodeJoinToken, type JoinToken } from '../keys/join-token.js'
-import { openKeyring, writeKeyring } from '../disk/keyring-file.js'
+import { openKeyringAsRepaired, writeKeyring } from '../disk/keyring-file.js'
+import { checkTokenIsPrivate } from '../configuration/token-file.js'
 import { MAX_KEYS, generateKey, type Keyring } from '../keys/keyring.js'
 import { errorCodes } from '../../base/error-details.js'
 import { OperatorError } from '../failure.js'
@@ -184,7 +185,7 @@ function mayInheritStore({ origins, kv, externalData, ephemeral }: Configuration
  * left unchanged if it already has the key, or a newer one from a later rotation.
  *
  * @returns the configuration, without a keyring if the node belongs to an unencrypted ring
- * @throws {OperatorError} join.other, join.early, ephemeral.directory, keyring.none
+ * @throws {OperatorError} join.open, join.other, join.early, ephemeral.directory, keyring.none
  */
 export async function ensureKeyring(
   { configuration, joinToken }: BootstrapOptions,
@@ -194,6 +195,8 @@ export async function ensureKeyring(
   const { keyring: file, new: isNewCluster, encryption } = configuration
   if (file === '') return configuration
   const isMember = ringId !== null
+  if (!isMember) checkTokenIsPrivate(configuration)
+  if (!isDryRun && file === getManagedKeyringPath(configuration.dataDir)) await repairKeyMode(file)
   const write = isDryRun ? () => Promise.resolve() : writeKeyring
   // An ephemeral agent has no data directory yet, but needs one for its key.
   if (!isDryRun && configuration.ephemeral && file === getManagedKeyringPath(configuration.dataDir))
@@ -202,7 +205,8 @@ export async function ensureKeyring(
     await storeJoinTokenKey(joinToken, configuration, ringId, warn, write)
     return configuration
   }
-  if (!isNewCluster || (await openKeyringIfExists(file)) !== undefined) return configuration
+  if (!isNewCluster || (await openKeyringIfExists(configuration)) !== undefined)
+    return configuration
   const isManaged = file === getManagedKeyringPath(configuration.dataDir)
   const wasManaged = isManaged && manifest?.ownKeys === true
   const isSoleMemberWithLostKey = wasManaged && manifest.others?.length === 0
@@ -252,7 +256,7 @@ async function storeJoinTokenKey(
   write: typeof writeKeyring,
 ): Promise<void> {
   const { keyring: file, dataDir } = configuration
-  const existing = await openKeyringIfExists(file)
+  const existing = await openKeyringIfExists(configuration)
   const sameIdKey = existing?.keys.find(({ id }) => id === key.id)
   if (sameIdKey?.bytes.equals(key.bytes)) return
   // The cluster has rotated its key since the token was issued. The keyring is kept, so the token
@@ -348,9 +352,9 @@ async function readJoinTokenFile(path: string): Promise<string> {
   }
 }
 
-async function openKeyringIfExists(file: string): Promise<Keyring | undefined> {
+async function openKeyringIfExists(configuration: Configuration): Promise<Keyring | undefined> {
   try {
-    return await openKeyring(file)
+    return await openKeyringAsRepaired(configuration)
   } catch (error) {
     if (errorCodes(error).includes('keyring.missing')) return undefined
     throw error

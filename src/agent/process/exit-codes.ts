@@ -31,6 +31,7 @@ export const AGENT_EXIT_CODES: readonly ExitCode[] = [
       'ephemeral.rows',
       'setting.placeholder',
       'standby.conflict',
+      'join.open',
       'keyring.none',
       'keyring.rejected',
       'storage.unused',

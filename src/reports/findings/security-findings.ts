@@ -2,6 +2,7 @@
 import { formatList } from '../../base/format-list.js'
 import type { Address } from '../../base/machine.js'
 import { msg, remoteCommand, setting, command } from '../../base/message.js'
+import { shellQuote } from '../../base/shell-quote.js'
 import { defineFinding, withoutFullStop, withVerb, type NodeEvidence } from './definition.js'
 import { CHECK_FOR_LONE_RING, COMPARE_KEYRINGS } from './network-findings.js'
 
@@ -190,6 +191,24 @@ export const SECURITY_FINDINGS = {
       check:
         'Run `murmur key status` on both. Compare the fingerprints too, because two different ' +
         'keys can have the same ID.',
+    },
+  }),
+
+  'join.open': defineFinding<{ readonly file: string }>({
+    summary: "all users of a node's host can read its join token",
+    critical: false,
+    cause: ({ file }) => `All users of the host can read the join token in ${file}`,
+    impact: "The token holds the cluster's key, with which they can read and write all rows.",
+    steps: ({ file }) => [
+      `Let the agent's user own the file, and run \`chmod 600 ${shellQuote(file)}\``,
+      msg`Rotate the key with ${remoteCommand('cluster join-token', '--exchange')}`,
+    ],
+    runbook: {
+      examples: [{ file: '/etc/murmur/join' }],
+      background:
+        'The finding ends once the file is private, but the [old token](security.md#the-join-token) ' +
+        'stays valid until the rotation.',
+      check: '`ls -lL FILE` on its host shows the mode.',
     },
   }),
 

@@ -110,6 +110,13 @@ test('a key that a cleaner deletes from the temporary directory is restored', as
   await scope.close()
 })
 
+test('a key that Kubernetes has opened to its group is made private again', async () => {
+  await (await start('a')).stop('now')
+  chmodSync(keyFile, 0o660)
+  await start('a')
+  expect(statSync(keyFile).mode & 0o777).toBe(0o600)
+})
+
 test('a key that other users can read is not used', async () => {
   await (await start('a')).stop('now')
   chmodSync(keyFile, 0o644)

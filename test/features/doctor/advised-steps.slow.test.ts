@@ -382,6 +382,7 @@ const CASES_BY_FINDING: Readonly<
   'encryption.partial': 'manual',
   'key.rotation': 'manual',
   'key.unknown': 'manual',
+  'join.open': 'manual',
   'keyring.refused': 'manual',
   'disk.failing': 'manual',
   'state.lost': 'manual',

@@ -43,6 +43,7 @@ const RUN_ELSEWHERE: Readonly<Record<string, readonly string[]>> = {
     'datacenter remove',
     'datacenter remove DC --accept-data-loss',
   ],
+  'test/features/doctor/advice/runbook.slow.test.ts': ['cluster join-token --exchange'],
   'test/examples/engines.slow.test.ts': ['contract', 'contract ENGINE'],
   'test/deploy/postgresql.sh': ['explain database shop'],
 }

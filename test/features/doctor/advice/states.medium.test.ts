@@ -77,6 +77,7 @@ const SELF_DETECTION_TESTS: Readonly<Record<string, readonly FindingCode[]>> = {
   'test/agent/events/log-file.test.ts': ['log.unwritable'],
   'test/agent/configuration/setting-conflicts.test.ts': ['settings.conflict'],
   'test/agent/health/taken-port.slow.test.ts': ['default.taken'],
+  'test/agent/configuration/token-file.medium.test.ts': ['join.open'],
   'test/agent/health/reopen-listeners.slow.test.ts': ['address.shut'],
   'test/features/security/api/certificate.medium.test.ts': [
     'certificate.ends',

@@ -600,6 +600,7 @@ export const SELF_REPORTED_FINDINGS: readonly FindingCode[] = [
   'log.unwritable',
   'settings.conflict',
   'default.taken',
+  'join.open',
   ...(['keyring.refused', 'certificate.ends', 'certificate.refused', 'tokens.refused'] as const),
   ...(['rows.refused', 'rows.engine', 'rows.damaged', 'rows.lost', 'rows.old-disk'] as const),
   ...(['databases.full', 'database.unwritable', 'service.failing'] as const),
