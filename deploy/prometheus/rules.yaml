@@ -683,6 +683,14 @@ groups:
           runbook: docs/runbook.md#keyunknown
           agents: '{{ $value }}'
 
+      - alert: join.open
+        expr: count by (cluster, node, severity) (murmur_findings{code="join.open"})
+        for: 5m
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}all users of a node''s host can read its join token'
+          runbook: docs/runbook.md#joinopen
+          agents: '{{ $value }}'
+
       - alert: keyring.refused
         expr: count by (cluster, node, severity) (murmur_findings{code="keyring.refused"})
         for: 5m
