@@ -101,8 +101,8 @@ test('a finding rejected by the metadata quota is published again later', () => 
 
 test('malformed findings and those of down or removed nodes are ignored', () => {
   expect(decodeFindings(Uint8Array.of(3, 9, 255))).toEqual([])
-  const bytes = encodeFindings([{ code: 'a', grave: false, what: 'b', next: 'c' }])
-  const finding = { code: 'a', node: 'n3', grave: false, what: 'n3: b', next: 'c' }
+  const bytes = encodeFindings([{ code: 'disk.failing', grave: false, what: 'b', next: 'c' }])
+  const finding = { code: 'disk.failing', node: 'n3', grave: false, what: 'n3: b', next: 'c' }
   expect(decodeFindings(bytes)).toMatchObject([finding])
   expect(decodeFindings(bytes, { liveness: 'down' })).toEqual([])
   expect(decodeFindings(bytes, { gone: 'removed' })).toEqual([])
