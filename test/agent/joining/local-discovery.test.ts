@@ -239,8 +239,7 @@ test.each([
     await (await openDataDirectory(dataDir, 'shop')).database.close()
     const node = { cluster: 'shop', hostId: 'web', generation: 1, keepsRows: false }
     await writeNodeManifest(dataDir, { ...node, hasRing: true, ringId: 'a' })
-    await web.registerRing('web', 'a')
-    await web.unregister()
+    await Promise.all([web.registerRing('web', 'a'), web.unregister()])
     const before = tmpdir()
     const temporary = join(folder, 'temporary')
     process.env['TMPDIR'] = temporary
