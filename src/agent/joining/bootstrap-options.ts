@@ -5,7 +5,7 @@
  */
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
-import { command, msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
+import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
 import type { Address } from '../../base/machine.js'
 import { readByteOrderMark } from '../../client/text-encoding.js'
 import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
@@ -153,8 +153,8 @@ export async function resolveBootstrapOptions(requested: Configuration): Promise
 
 export function observeJoinToken(joinToken: JoinToken | undefined): Obstacle[] {
   if (joinToken?.ring === undefined) return []
-  const ifLost = msg`If that ring is lost for good, restart all agents with a token from
-    ${command('cluster join-token', '--first', 'HOSTS')} and empty data directories`
+  const ifLost = msg`Only if that ring is lost for good, restart one agent with ${setting('new')} instead
+    of ${setting('join')}, and the others with its new token`
   const what = 'the join token names a ring that this agent has not joined'
   return [createObstacle('token', what, 'Make a member of that ring reachable', ifLost)]
 }

@@ -44,15 +44,17 @@ test('a host whose join token names its own address is led to --advertise, not t
   expect((await listFindings(joined)).map(({ code }) => code)).not.toContain('ring.none')
 })
 
-test('the only host of a cluster can still bootstrap after it lost its disk and kept its token', async () => {
+test('the only host of a cluster starts over with --new after it lost its disk and kept its token', async () => {
   const bind = await freeAddress()
   const old = await agents.start('old', ['--new'], { bind })
   await waitForMembers(old, 1)
   const token = await old.joinToken()
   await old.stop('now')
   const agent = await agents.start('new', ['--join', token], { bind })
-  await runAt(agent, 'cluster', 'bootstrap')
-  await waitForMembers(agent, 1)
+  // The ring may have grown since the token was issued.
+  await expect(runAt(agent, 'cluster', 'bootstrap')).rejects.toThrow('--new')
+  await agent.stop('now')
+  await waitForMembers(await agents.start('new', ['--new'], { bind }), 1)
 })
 
 test('a member without a majority is not told to take the key of a ring that was bootstrapped alone', async () => {
