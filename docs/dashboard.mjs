@@ -63,7 +63,7 @@ async function draw(path, width, height) {
   await page.getByText('Replicas of user:17').waitFor()
   // Traffic rates need a second sample.
   await page.waitForTimeout(6000)
-  // A phone shows the ring below the nodes while one of them is down.
+  // A phone shows the ring below the nodes.
   await page.evaluate(
     width < 600 ? "document.querySelector('.columns > .card').scrollIntoView()" : 'scrollTo(0, 0)',
   )

@@ -534,9 +534,9 @@ export const NODE_FINDINGS = {
         unavailable.length === 0
           ? ''
           : `, and no instance of ${formatList(unavailable, 'or')} is up`
-      return `${withVerb(instances)} failing${outage}: ${output}`
+      return `${withVerb(instances)} unhealthy${outage}: ${output}`
     },
-    impact: 'Service discovery does not return failing instances.',
+    impact: 'Service discovery does not return unhealthy instances.',
     steps: () => [
       msg`Read the check output in ${command('services')} and the log of the service`,
       'Restart the service, or correct its check',

@@ -32,7 +32,7 @@ import {
   getNodesAt,
   findUnavailableIntervals,
 } from '../../../src/features/dashboard/page/past/history.js'
-import { abbreviateNames } from '../../../src/cli/layout/short-names.js'
+import { abbreviateNames, elideSharedAffixes } from '../../../src/cli/layout/short-names.js'
 import { computeTicks, createTimeline } from '../../../src/features/dashboard/page/past/timeline.js'
 import {
   describeReplication,
@@ -547,4 +547,15 @@ test.each([
 test('only the cancellation of a join has a warning', () => {
   expect(drafts.cancelDraft('a1', 'join n7').description).toBeDefined()
   expect(drafts.cancelDraft('a1', 'leave n7').description).toBeUndefined()
+})
+
+test('a table shortens long names only by what all share, so that they stay different', () => {
+  const shorten = (...names: string[]) => [...elideSharedAffixes(names).values()]
+  expect(shorten('db-prod-1a-017.example.com', 'db-prod-1b-017.example.com')).toEqual([
+    '…1a…',
+    '…1b…',
+  ])
+  expect(shorten('web-1', 'web-2')).toEqual(['web-1', 'web-2'])
+  const unlike = ['n1', 'ip-172-31-20-154.compute.internal', 'ip-172-31-21-154.compute.internal']
+  expect(shorten(...unlike)).toEqual(unlike)
 })

@@ -436,6 +436,66 @@ describeWithBrowser(
         await tab.close()
       })
 
+      test('does not submit a change whose transfers a change of a keyspace has altered', async () => {
+        const keyspace = async (...args: string[]) =>
+          expect(
+            (await cluster.runInProcess('keyspace', ...args, '--wait', '--api', 'n1')).code,
+          ).toBe(0)
+        const { tab, submitted, dialog } = await openGuardedPage()
+        await clickButton('n4', tab)
+        await clickButton('Decommission n4', tab)
+        await dialog.getByLabel('To confirm').fill('n4')
+        // The same replication leaves the ownership as it was shown.
+        await keyspace('create', 'stock', '--replication', 'dc1=3')
+        try {
+          await dialog.getByRole('button', { name: 'Decommission n4' }).click()
+          const transfers = dialog.getByRole('cell', { name: 'stock' })
+          await until(async () => submitted.length + (await transfers.count()) > 0)
+          expect(submitted).toEqual([])
+          await dialog.getByRole('button', { name: 'Decommission n4' }).click()
+          await until(() => submitted.length === 1)
+        } finally {
+          await tab.close()
+          await keyspace('drop', 'stock')
+        }
+      })
+
+      test.each([
+        ['a desktop', {}],
+        ['a phone', PHONE],
+      ])('a stale page on %s leads to the other agents', async (_, contextOptions) => {
+        const tab = await openPage(cluster.url('n1'), contextOptions)
+        await waitForCanStop(tab, 'yes', 5)
+        await tab.route(`${cluster.url('n1')}/v1/**`, (route) => route.abort())
+        await waitForCanStop(tab, 'unknown', 5)
+        expect(await tab.locator('tr.up').first().innerText()).not.toMatch(/\d+ (s|min)/)
+        await tab.getByText('Other agents').click()
+        const link = tab.getByRole('banner').getByRole('link', { name: 'n3' })
+        const { x = 0, y = 0 } = (await link.boundingBox()) ?? {}
+        expect(await tab.evaluate(`document.elementFromPoint(${x + 4}, ${y + 4}).tagName`)).toBe(
+          'A',
+        )
+        await link.click()
+        await tab.waitForURL(`${cluster.url('n3')}/`)
+        await tab.close()
+      })
+
+      test('shows the row of any key, and no key makes a phone scroll sideways', async () => {
+        const put = ['.', '..', 'k'.repeat(300)].map((key, i) => [key, `value${i}`] as const)
+        const batch = (body: object) =>
+          fetch(`${cluster.url('n1')}/v1/kv/shop`, { method: 'POST', body: JSON.stringify(body) })
+        expect((await batch({ put })).status).toBe(200)
+        const tab = await openPage(cluster.url('n1'), PHONE)
+        for (const [key, value] of put) {
+          await tab.getByRole('searchbox', { name: 'Key' }).fill(key)
+          await clickButton('Find', tab)
+          await tab.locator('.row', { hasText: value }).waitFor()
+          expect(await tab.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0)
+        }
+        await tab.close()
+        await batch({ delete: put.map(([key]) => key) })
+      })
+
       test('calls no node safe to stop while its agent does not respond, and reports a failed lookup', async () => {
         const tab = await openPage(cluster.url('n1'))
         await waitForCanStop(tab, 'yes', 5)
@@ -489,6 +549,12 @@ describeWithBrowser(
           await route.fulfill({ response, body: edit(await response.text()) })
         })
 
+      /** Gives each node of a status the same long rate, whether or not it has served requests. */
+      const withRequestRate = (json: string): string =>
+        json
+          .replaceAll('"load"', '"requestRate":0,"load"')
+          .replaceAll(/"requestRate": ?\d+/g, '"requestRate":12345')
+
       test('keeps a lookup in its keyspace when another one sorts first', async () => {
         const tab = await openPage(cluster.url('n1'))
         await tab.getByRole('searchbox', { name: 'Key' }).fill('a')
@@ -508,9 +574,7 @@ describeWithBrowser(
       test('cuts off neither the nodes nor the settings at any width', async () => {
         const tab = await browser.newPage()
         await editResponses(tab, /v1\/status/, (json) =>
-          json
-            .replaceAll('"load"', '"requestRate":12345,"load"')
-            .replaceAll('"n3"', '"ip-172-31-20-154.eu-west-1.compute.internal"'),
+          withRequestRate(json).replaceAll('"n3"', '"ip-172-31-20-154.eu-west-1.compute.internal"'),
         )
         await tab.goto(cluster.url('n1'))
         await tab.getByRole('columnheader', { name: 'Req/s' }).waitFor()
@@ -527,6 +591,28 @@ describeWithBrowser(
           const omitted = await tab.locator('table:has(.owns) thead th:not(:visible)').count()
           expect({ width, omitted }).toEqual({ width, omitted: 0 })
         }
+        await tab.unrouteAll({ behavior: 'ignoreErrors' })
+        await tab.close()
+      })
+
+      test("has the nodes on the first screen, and a node's hidden columns in its details", async () => {
+        const tab = await browser.newPage()
+        await editResponses(tab, /v1\/status/, (json) =>
+          withRequestRate(json).replaceAll(/"load": ?\w+/g, '"load":7340032'),
+        )
+        await tab.goto(cluster.url('n1'))
+        await tab.locator('.ring .node').first().waitFor()
+        for (const width of [390, 700, 1024, 1280]) {
+          await tab.setViewportSize({ width, height: 800 })
+          const box = await tab.locator('tr.up').nth(2).boundingBox()
+          expect({ width, isInView: (box?.y ?? NaN) < 760 }).toEqual({ width, isInView: true })
+        }
+        await tab.setViewportSize(PHONE.viewport)
+        await clickButton('n2', tab)
+        const hidden = await tab.locator('tr.up.chosen td:not(:visible)').allTextContents()
+        expect(hidden).toEqual(expect.arrayContaining(['12345', expect.stringMatching(/^7/)]))
+        const details = await tab.locator('.detail').innerText()
+        expect(hidden.filter((text) => !details.includes(text))).toEqual([])
         await tab.unrouteAll({ behavior: 'ignoreErrors' })
         await tab.close()
       })

@@ -234,7 +234,7 @@ test('a restored service whose address is no longer local is kept but not checke
 test('the finding truncates a long check output', () => {
   services.add('db', { name: 'db', port })
   services.reportStatus('db', 'failing', `503 ${'{"state": "running"} '.repeat(50)}`)
-  expect(finding?.what).toMatch(/^db is failing, and no instance of db is up: 503 .{50,100}…$/)
+  expect(finding?.what).toMatch(/^db is unhealthy, and no instance of db is up: 503 .{50,100}…$/)
 })
 
 test('an unreadable services file gives a warning', () => {

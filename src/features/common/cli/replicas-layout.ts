@@ -37,7 +37,10 @@ export function getWriteTime({ stamp }: ReplicaVersion): number | null {
   return stamp === null ? null : Number.parseInt(stamp)
 }
 
-export function formatReplicaValue({ stamp, value }: ReplicaVersion): string {
+export function formatReplicaValue({
+  stamp,
+  value,
+}: Pick<ReplicaVersion, 'stamp' | 'value'>): string {
   if (value === null) return stamp === null ? '' : '(deleted)'
   const text = escapeText(truncateText(value, MAX_VALUE_CHARS))
   return value.length > MAX_VALUE_CHARS ? `${text}…` : text

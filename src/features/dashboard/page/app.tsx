@@ -47,7 +47,6 @@ export function App() {
         <RingPanel view={view} pastEntry={pastEntry} selectedHostId={selected} onSelect={toggle} />
         <div>
           {!isOutdated && <MovesPanel moves={view.moves} />}
-          {!isOutdated && <ChangeStepsPanel changes={changes} events={events} view={view} />}
           <FiguresPanel view={view} />
           <NodesPanel
             view={view}
@@ -55,8 +54,9 @@ export function App() {
             selectedHostId={selected}
             onSelect={toggle}
           />
+          {!isOutdated && <ChangeStepsPanel changes={changes} events={events} view={view} />}
           <OwnershipChangePanel change={changes[0]} />
-          <ServicesPanel time={view.time} />
+          <ServicesPanel time={view.time} isOutdated={isOutdated} />
           <KeyspacesPanel view={view} />
           <DatabasesPanel time={view.time} />
           <LocksPanel time={view.time} />

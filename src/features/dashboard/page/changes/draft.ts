@@ -13,7 +13,7 @@ import type { ChangeBody } from '../../../../client/request-schemas.js'
 
 export interface ChangeDraft {
   readonly title: string
-  /** A description of the effect, for changes that the agent cannot preview. */
+  /** A description of the effect, where no preview of the agent shows it. */
   readonly description?: string
   readonly fields?: readonly DraftField[]
   /** The label of a checkbox that accepts a risk, like `--force` on the command line. */
@@ -258,6 +258,7 @@ export function createKeyspaceDraft(
 export function dropKeyspaceDraft(name: string): ChangeDraft {
   return {
     title: `Drop ${name}`,
+    description: `This deletes all rows of ${name} on every node, and cannot be undone.`,
     risk: 'Accept the loss of rows that replicas acknowledge while they are cut off',
     confirmationText: name,
     doneMessage: 'Dropped on all members that are up.',
@@ -318,6 +319,7 @@ export function stopDraft(mode: 'drain' | 'leave', name: string): ChangeDraft {
 export function repairDraft(name: string): ChangeDraft {
   return {
     title: name === '' ? 'Repair all keyspaces' : `Repair ${name}`,
+    doneMessage: 'Repair requested. The column "Last full repair" shows how far it has come.',
     hasPreview: false,
     request: () => ({
       build: () =>

@@ -37,6 +37,11 @@ export function storesData({ status }: DashboardView): boolean {
   return status.nodes.some(({ load }) => load !== null)
 }
 
+/** A replica publishes no rate until it has served a request. Null if the node serves none. */
+export function getRequestRate({ requestRate, liveness, load, store }: ViewNode): number | null {
+  return requestRate ?? (liveness === 'down' || load === null || store ? null : 0)
+}
+
 export async function fetchView(): Promise<DashboardView> {
   const [cluster, status, doctor, moves, repair, self, traffic, access] = await Promise.all([
     callApi('GET /v1/cluster', {}),

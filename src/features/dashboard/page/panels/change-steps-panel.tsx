@@ -5,7 +5,7 @@ import { isAnyNodeDown, type ChangeSteps } from '../../../common/cli/change-step
 import { formatTimeOfDay } from '../format.js'
 import type { DashboardView } from '../live/view.js'
 
-/** After this time, or while a node is down, a completed change is folded to keep the nodes in view. */
+/** After this time, or while a node is down, a completed change is folded. */
 const READING_TIME_MS = 10 * 60_000
 const MAX_SHOWN = 3
 

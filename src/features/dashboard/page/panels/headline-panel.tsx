@@ -81,7 +81,7 @@ function DownCause({ node, time }: { readonly node: string | undefined; readonly
     time,
   )
   const outage = isStale ? undefined : findOutages(data?.evidence ?? []).at(-1)
-  return outage?.to === null ? <p class="soft wide">Cause: {outage.cause}.</p> : null
+  return outage?.to === null ? <p class="soft">Cause: {outage.cause}.</p> : null
 }
 
 function summarizeDetails(steps: number, findings: number): string {
@@ -115,12 +115,14 @@ interface OtherFindingsProps extends Pick<Headline, 'findings'> {
 }
 
 function OtherFindings({ findings, shownSteps }: OtherFindingsProps) {
+  const allSteps = findings.map(formatStepTexts)
   return (
     <ul aria-label="Other findings">
-      {findings.map((finding) => {
+      {findings.map((finding, i) => {
         const { code, what } = finding
-        const steps = formatStepTexts(finding)
-        const isRepeated = steps.every((step) => shownSteps.includes(step))
+        const steps = allSteps[i] ?? []
+        const above = [shownSteps, ...allSteps.slice(0, i)]
+        const isRepeated = steps.every((step) => above.some((each) => each.includes(step)))
         return (
           <li key={`${code} ${what}`}>
             <strong>

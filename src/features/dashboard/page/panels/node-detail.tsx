@@ -17,9 +17,9 @@ import {
 import { ChangeButton } from '../changes/operate.js'
 import { isForgetSuggested } from '../changes/steps.js'
 import { formatStepTexts, StepList } from '../step-list.js'
-import type { ViewNode, DashboardView } from '../live/view.js'
+import { getRequestRate, type ViewNode, type DashboardView } from '../live/view.js'
 import { useApi } from '../live/use-api.js'
-import { describeBuild, formatTimeOfDay } from '../format.js'
+import { describeBuild, formatOptionalBytes, formatTimeOfDay } from '../format.js'
 
 interface NodeDetailProps {
   readonly node: ViewNode
@@ -30,13 +30,19 @@ interface NodeDetailProps {
 const MAX_OUTAGES_SHOWN = 5
 
 export function NodeDetail({ node, view }: NodeDetailProps) {
-  const { name, hostId, address, tokens, generation, phi } = node
+  const { name, hostId, address, tokens, generation, phi, load } = node
+  const requestRate = getRequestRate(node)
   const { data: explanation } = useApi('GET /v1/explain/:node', { node: hostId }, view.time)
   const needed = view.doctor.needed.find((each) => each.hostId === hostId)
   const ringVersion = view.cluster.versions.find(({ nodes }) => nodes.includes(name))
   const outages = findOutages(explanation?.evidence ?? []).slice(-MAX_OUTAGES_SHOWN)
   return (
     <div class="detail">
+      <p>
+        <strong>{name}</strong>
+        {load !== null && `, load ${formatOptionalBytes(load)}`}
+        {requestRate !== null && `, ${requestRate} req/s`}
+      </p>
       {outages.reverse().map((outage) => (
         <p key={outage.from}>{formatOutage(name, outage, view.time)}</p>
       ))}
@@ -63,6 +69,12 @@ export function NodeDetail({ node, view }: NodeDetailProps) {
         {ringVersion !== undefined && `, epoch ${ringVersion.epoch}`}
         {phi !== null && `, current phi ${formatPhi(phi)}`}
       </p>
+      {isReplaceable(node, view) && listReplacements(view).length === 0 && (
+        <p>
+          To replace {name}, start a new agent with <code>--standby</code>. A button then appears
+          here.
+        </p>
+      )}
       <p class="buttons">
         {listNodeActions(node, view).map((draft) => (
           <ChangeButton key={draft.title} draft={draft} />
@@ -76,10 +88,8 @@ export function NodeDetail({ node, view }: NodeDetailProps) {
  * Returns the changes that apply to a node in its current state. Only the agent that serves the
  * page can be stopped.
  */
-function listNodeActions(
-  viewNode: ViewNode,
-  { status, self, cluster, doctor }: DashboardView,
-): ChangeDraft[] {
+function listNodeActions(viewNode: ViewNode, view: DashboardView): ChangeDraft[] {
+  const { status, self, cluster, doctor } = view
   const { hostId, name, liveness, state } = viewNode
   const sameName = status.nodes.filter((each) => each.name === name && each.state !== 'left')
   const node = { hostId, name, hasDuplicateName: sameName.length > 1 }
@@ -91,12 +101,32 @@ function listNodeActions(
     return cluster.epoch === null || isForgetSuggested(node, doctor.findings)
       ? [forgetDraft(node)]
       : []
-  const joiningNodes = status.nodes.filter((it) => it.state === 'joining' && it.liveness === 'up')
-  const others = joiningNodes.map((each) => each.name)
+  const others = listReplacements(view)
+  const isBeingRemoved = listMoves(viewNode, view).some(({ kind }) => kind === 'remove')
+  const description = `The removal of ${name} is already running, and needs no second request.`
   return [
     ...(others.length === 0 ? [] : [replaceDraft(node, others)]),
-    ...(doctor.removalLoses ? [] : [removeDraft([node])]),
+    ...(doctor.removalLoses
+      ? []
+      : [{ ...removeDraft([node]), ...(isBeingRemoved && { description }) }]),
   ]
+}
+
+/** Whether a node is a member that is down, and that no movement takes out of the ring yet. */
+function isReplaceable(node: ViewNode, view: DashboardView): boolean {
+  const isDownMember = node.liveness === 'down' && node.state === 'normal' && !node.unknown
+  return isDownMember && view.cluster.epoch !== null && listMoves(node, view).length === 0
+}
+
+function listReplacements({ status }: DashboardView): string[] {
+  return status.nodes
+    .filter(({ state, liveness }) => state === 'joining' && liveness === 'up')
+    .map(({ name }) => name)
+}
+
+/** Returns the node's movements, except those that are being rolled back. */
+function listMoves({ hostId }: ViewNode, { moves }: DashboardView) {
+  return moves.moves.filter(({ hostIds, stage }) => stage !== 'back' && hostIds.includes(hostId))
 }
 
 function formatUpSince(evidence: readonly EvidenceEntry[], { self, time }: DashboardView): string {

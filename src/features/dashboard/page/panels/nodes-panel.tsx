@@ -9,8 +9,15 @@ import {
   getShownShare,
 } from '../../../../cli/layout/ownership.js'
 import { formatPhi } from '../../../../cli/layout/phi.js'
+import { elideSharedAffixes } from '../../../../cli/layout/short-names.js'
 import { describeBuild, formatCoarseDuration, formatOptionalBytes, formatShare } from '../format.js'
-import { STARTUP_MS, storesData, type ViewNode, type DashboardView } from '../live/view.js'
+import {
+  STARTUP_MS,
+  getRequestRate,
+  storesData,
+  type ViewNode,
+  type DashboardView,
+} from '../live/view.js'
 import { groupByRack, type Rack } from '../ring/node-layout.js'
 import { NodeDetail } from './node-detail.js'
 import { ShareBar, ShareBarLegend } from './share-bar.js'
@@ -36,6 +43,9 @@ const COLLAPSE_THRESHOLD = 60
  * that bars can be compared over time.
  */
 const MIN_FULL_RATIO = 1.35
+
+/** A name of this length fits into the smallest width of its column. */
+const MAX_UNWRAPPED_CHARS = 6
 
 /** A narrow table hides the columns of class `wide`; the details of a node repeat their content. */
 function listColumns(view: DashboardView): TableColumn[] {
@@ -65,6 +75,7 @@ export function NodesPanel({ view, isOutdated, selectedHostId, onSelect }: Nodes
   const query = count > COLLAPSE_THRESHOLD ? searchInput : ''
   const ratios = view.status.nodes.flatMap((node) => getRatioToFairShare(node) ?? [])
   const fullRatio = Math.max(MIN_FULL_RATIO, ...ratios)
+  const shortNames = elideSharedAffixes(racks.flatMap(({ nodes }) => nodes.map(({ name }) => name)))
   return (
     <section aria-labelledby="nodes-title" class="card">
       <h2 id="nodes-title">Nodes</h2>
@@ -83,6 +94,7 @@ export function NodesPanel({ view, isOutdated, selectedHostId, onSelect }: Nodes
           <RackRows
             key={`${rack.dc} ${rack.rack}`}
             {...{ rack, view, unsafeToStop, selectedHostId, onSelect, query, fullRatio }}
+            {...{ isOutdated, shortNames }}
             showsRackName={racks.length > 1}
             isCollapsible={count > COLLAPSE_THRESHOLD}
           />
@@ -94,7 +106,8 @@ export function NodesPanel({ view, isOutdated, selectedHostId, onSelect }: Nodes
   )
 }
 
-interface RackRowsProps extends Omit<NodesPanelProps, 'isOutdated'> {
+interface RackRowsProps extends NodesPanelProps {
+  readonly shortNames: ReadonlyMap<string, string>
   readonly rack: Rack<ViewNode>
   /** The host IDs of the nodes that are not safe to stop; undefined if that is unknown. */
   readonly unsafeToStop: ReadonlySet<string> | undefined
@@ -107,7 +120,8 @@ interface RackRowsProps extends Omit<NodesPanelProps, 'isOutdated'> {
 }
 
 function RackRows({ query, showsRackName, isCollapsible, ...rest }: RackRowsProps) {
-  const { rack, view, unsafeToStop, selectedHostId, onSelect, fullRatio } = rest
+  const { rack, view, unsafeToStop, selectedHostId, onSelect, fullRatio, isOutdated, shortNames } =
+    rest
   const [isOpen, setOpen] = useState(false)
   const isShown = ({ name, address, state, hostId, ...replica }: ViewNode): boolean =>
     query === ''
@@ -134,7 +148,8 @@ function RackRows({ query, showsRackName, isCollapsible, ...rest }: RackRowsProp
       {rack.nodes.filter(isShown).map((node) => (
         <NodeRow
           key={node.hostId}
-          {...{ node, view, onSelect, fullRatio }}
+          {...{ node, view, onSelect, fullRatio, isOutdated }}
+          shortName={shortNames.get(node.name) ?? node.name}
           isUnsafeToStop={unsafeToStop?.has(node.hostId)}
           isSelected={node.hostId === selectedHostId}
         />
@@ -170,9 +185,7 @@ function RackSummary({ rack, view, unsafeToStop, isOpen, onToggle }: RackSummary
       {storesData(view) && (
         <td class="number wide">{formatOptionalBytes(sumKnown(nodes.map(({ load }) => load)))}</td>
       )}
-      {hasRequestRates(view) && (
-        <td class="number rate">{sumKnown(nodes.map(({ requestRate }) => requestRate ?? null))}</td>
-      )}
+      {hasRequestRates(view) && <td class="number rate">{sumKnown(nodes.map(getRequestRate))}</td>}
       <td>
         <div class="share">
           <span>{formatShare(sumKnown(nodes.map(getShownShare)))}</span>
@@ -211,14 +224,18 @@ function formatUpCount({ nodes }: Rack): string {
 interface NodeRowProps {
   readonly node: ViewNode
   readonly view: DashboardView
+  readonly shortName: string
+  readonly isOutdated: boolean
   readonly fullRatio: number
   readonly isUnsafeToStop: boolean | undefined
   readonly isSelected: boolean
   readonly onSelect: (hostId: string) => void
 }
 
-function NodeRow({ node, view, fullRatio, isUnsafeToStop, isSelected, onSelect }: NodeRowProps) {
-  const { hostId, name, liveness, state, since, load, address } = node
+function NodeRow({ shortName, isOutdated, ...rest }: NodeRowProps) {
+  const { node, view, fullRatio, isUnsafeToStop, isSelected, onSelect } = rest
+  const { hostId, name, liveness, since, load, address } = node
+  const state = node.standby ? 'standby' : node.state
   const share = getShownShare(node)
   const fairShare = node.fairShare ?? 0
   const verdict = isUnsafeToStop === undefined ? 'unknown' : isUnsafeToStop ? 'no' : 'yes'
@@ -226,27 +243,30 @@ function NodeRow({ node, view, fullRatio, isUnsafeToStop, isSelected, onSelect }
   const health = isStoreDown(node) ? `store ${node.store?.state}` : getReplicaLiveness(node)
   // `since` concerns the agent, not its store.
   const when =
-    since && !isStoreDown(node) && !node.unknown
-      ? ` for ${isFoundAtStart(node, view) ? 'over ' : ''}${formatCoarseDuration(view.time - Date.parse(since))}`
+    since && !isOutdated && !isStoreDown(node) && !node.unknown
+      ? `for ${isFoundAtStart(node, view) ? 'over ' : ''}${formatCoarseDuration(view.time - Date.parse(since))}`
       : ''
   return (
     <>
       <tr class={`${getReplicaLiveness(node)}${isSelected ? ' chosen' : ''}`}>
-        <th scope="row">
+        <th scope="row" class={shortName.length > MAX_UNWRAPPED_CHARS ? 'long-name' : undefined}>
           <button
             type="button"
             class="plain"
             aria-expanded={isSelected}
+            aria-label={name}
+            title={name}
             onClick={() => onSelect(hostId)}
           >
-            {name}
+            {shortName}
           </button>
         </th>
         <td>
           <span class="state">
             <span class="mark" aria-hidden="true" />
-            {health}
+            {isOutdated ? `was ${health}` : health}
           </span>
+          {when !== '' && ' '}
           <span class="soft">{when}</span>
           {state !== 'normal' && `, ${state}`}
           {liveness === 'suspect' && node.phi !== null && (
@@ -258,7 +278,7 @@ function NodeRow({ node, view, fullRatio, isUnsafeToStop, isSelected, onSelect }
           {formatVersion(node, view)}
         </td>
         {storesData(view) && <td class="number wide">{formatOptionalBytes(load)}</td>}
-        {hasRequestRates(view) && <td class="number rate">{node.requestRate}</td>}
+        {hasRequestRates(view) && <td class="number rate">{getRequestRate(node)}</td>}
         <td>
           <div class="share">
             <span>{formatShare(share)}</span>

@@ -1,4 +1,5 @@
 /** What the nodes owned before and after a change, as bars on one scale. */
+import { elideSharedAffixes } from '../../../../cli/layout/short-names.js'
 import type { ChangeSteps } from '../../../common/cli/change-steps.js'
 import { formatShare } from '../format.js'
 import { Table } from '../table.js'
@@ -8,8 +9,9 @@ import { ShareBar, ShareBarLegend } from './share-bar.js'
 export function OwnershipChangePanel({ change }: { readonly change: ChangeSteps | undefined }) {
   const { before, result } = change ?? {}
   const owners = result && selectChangedOwners(result.nodes)
-  if (before === undefined || owners === undefined) return null
+  if (before === undefined || result === undefined || owners === undefined) return null
   const { shown, more } = owners
+  const shortNames = elideSharedAffixes(result.nodes.map(({ name }) => name))
   const threshold = before.rebalanceThreshold
   const getExtent = (share = 0, fairShare = 0): number =>
     Math.max(share, fairShare * Math.min(threshold ?? 1, 2))
@@ -31,7 +33,9 @@ export function OwnershipChangePanel({ change }: { readonly change: ChangeSteps 
       <Table columns={['Node', 'Owned before', 'Owns after']}>
         {shown.map((node, i) => (
           <tr key={i}>
-            <th scope="row">{node.name}</th>
+            <th scope="row" title={node.name}>
+              {shortNames.get(node.name)}
+            </th>
             {cell(node.before, node.fairBefore)}
             {cell(node.after, node.fairAfter)}
           </tr>

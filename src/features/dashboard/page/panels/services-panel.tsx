@@ -6,8 +6,14 @@ import { Table } from '../table.js'
 const MAX_INSTANCES_SHOWN = 20
 const STATE_CLASSES = { up: '', starting: 'soft', draining: 'soft', failing: 'warn', down: 'warn' }
 
-/** @param time the time of the latest view; the services are refetched with each view */
-export function ServicesPanel({ time }: { readonly time: number }) {
+interface ServicesPanelProps {
+  /** The time of the latest view. The services are refetched with each view. */
+  readonly time: number
+  /** Whether the agent has stopped responding since. */
+  readonly isOutdated: boolean
+}
+
+export function ServicesPanel({ time, isOutdated }: ServicesPanelProps) {
   const { data } = useApi('GET /v1/services', {}, time)
   if (data === undefined || data.services.length === 0) return null
   const all = [...data.services].sort(
@@ -27,9 +33,8 @@ export function ServicesPanel({ time }: { readonly time: number }) {
     <section aria-labelledby="services-title" class="card">
       <h2 id="services-title">Services</h2>
       <p class="soft">
-        {up.length === all.length
-          ? 'All instances are up.'
-          : `${up.length} of ${all.length} instances are up.`}
+        {up.length === all.length ? 'All' : `${up.length} of ${all.length}`} instances{' '}
+        {isOutdated ? 'were up when the agent last responded.' : 'are up.'}
       </p>
       <Table
         columns={[

@@ -5,6 +5,7 @@ import type { EndpointsResponse } from '../../../../client/response-schemas.js'
 import { formatRequestError } from '../live/api.js'
 import { useApi } from '../live/use-api.js'
 import { AgentMessage } from '../message.js'
+import { BatchRow, needsBatch } from './batch-row.js'
 import { RowVersions } from './row-versions.js'
 import { getReplicaLiveness } from '../../../../base/store-status.js'
 
@@ -35,6 +36,7 @@ export function KeyForm(props: KeyFormProps) {
   const found = isStale ? undefined : data
   useEffect(() => onFound(found), [found])
   const row = { keyspace, key: submittedKey }
+  const Row = needsBatch(row) ? BatchRow : RowVersions
   return (
     <>
       <form
@@ -77,7 +79,7 @@ export function KeyForm(props: KeyFormProps) {
       </form>
       {children}
       {found !== undefined && epoch === undefined && keyspaces.includes(keyspace) && (
-        <RowVersions row={row} time={time} />
+        <Row key={submittedKey} row={row} time={time} />
       )}
     </>
   )
