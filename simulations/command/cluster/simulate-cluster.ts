@@ -52,6 +52,7 @@ export async function simulateCluster(
     ...(options.profile === undefined ? [] : [`profile=${options.profile}`]),
     ...(options.set ?? []),
   ].map((assignment) => addPresentValue(assignment, present))
+  const named = set.map((assignment) => assignment.replace(/=.*/, ''))
   const seeds =
     options.seeds ?? (options.hasSeed === true ? singleSeed(options.seed) : DEFAULT_SEEDS)
   await simulateFile(
@@ -66,7 +67,7 @@ export async function simulateCluster(
     context,
     (groups) => ({
       tables: formatTradeOff(groups, present, context),
-      advice: formatApplySteps(groups, present, survey.isTunable, context),
+      advice: formatApplySteps(groups, present, named, survey.isTunable, context),
     }),
   )
 }

@@ -85,16 +85,20 @@ export function formatTradeOff(
   ]
 }
 
-/** @param isTunable whether `config set` takes the settings of the failure detector */
+/**
+ * @param named the settings that the command line gives
+ * @param isTunable whether `config set` takes the settings of the failure detector
+ */
 export function formatApplySteps(
   groups: readonly RunGroup[],
   present: PresentSettings,
+  named: readonly string[],
   isTunable: boolean,
   { out }: CommandContext,
 ): string[] {
   const choices = new Map(
     groups
-      .map((group) => listChanges(group, present))
+      .map((group) => addKeptValues(listChanges(group, present), present, named))
       .filter((changes) => changes.length > 0)
       .map((changes) => [changes.map((change) => formatParameter(...change)).join(', '), changes]),
   )
@@ -130,4 +134,18 @@ export function formatApplySteps(
 
 function listChanges({ varied }: RunGroup, present: PresentSettings): [string, string][] {
   return Object.entries(varied).filter(([name, value]) => value !== (present[name] ?? value))
+}
+
+/** Adds the present values that a row keeps, and that its profile could otherwise replace. */
+function addKeptValues(
+  changes: [string, string][],
+  present: PresentSettings,
+  named: readonly string[],
+): [string, string][] {
+  const changed = new Set(changes.map(([name]) => name))
+  if (!changed.has('profile')) return changes
+  const kept = Object.entries(present).filter(
+    ([name]) => named.includes(name) && !changed.has(name) && !isDetectorSetting(name),
+  )
+  return [...changes, ...kept]
 }

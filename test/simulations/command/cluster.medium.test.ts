@@ -129,6 +129,8 @@ test('the printed command applies a row, which the next simulation takes as pres
 
 test.each<[string, string, Partial<WorldOptions>]>([
   ['--profile wan', '--profile=wan', {}],
+  // The profile would otherwise change this present value.
+  ['--profile wan --set crashTimeout=400', '--crash-timeout=400', {}],
   [
     '--set phiThreshold=12',
     '--phi-threshold=12',
