@@ -159,7 +159,7 @@ function defineInfoCommands(program: Command, context: CommandContext): void {
 
 const PHI_NOTES = `
 Phi is 0 until a node is suspected. It then grows in proportion to the node's silence, and marks it
-down at --phi-threshold. A few members monitor each node with heartbeats, and all others probe it
+down at phiThreshold. A few members monitor each node with heartbeats, and all others probe it
 in turn. The monitors are listed in clusters of up to 64 members.
 
 If the output is not a terminal, the command prints the two columns of nodetool failuredetector,

@@ -287,6 +287,9 @@ export const NETWORK_FINDINGS = {
     runbook: {
       examples: [{ node: 'n3', address: '10.0.0.3:7946', suspicions: 3, hasAnsweredUdp: true }],
       check: "Run `murmur explain n3`. On the member's host, run `murmur info` and `vmstat 1`.",
+      fix: [
+        'If live nodes are still marked down, [raise `phiThreshold` with `config set`](detection.md#tune-the-detector)',
+      ],
     },
   }),
 

@@ -219,7 +219,10 @@ export const NODE_FINDINGS = {
       check:
         "Look for the event `node.stalled` in the node's log, which has the longer pauses. In " +
         '`vmstat 1`, look at the run queue (`r`), steal time (`st`) and swapping (`si`, `so`).',
-      fix: ['Reserve memory and CPU for the agent'],
+      fix: [
+        'Reserve memory and CPU for the agent',
+        'If you cannot prevent the pauses, [raise `phiAcceptablePause` with `config set`](detection.md#tune-the-detector)',
+      ],
     },
   }),
 
