@@ -1,6 +1,5 @@
 /** Implements `murmur kv latency`. */
 import { escapeDeep } from '../../../base/escape-text.js'
-import { formatSeconds } from '../../../base/quantity.js'
 import { callAgentWithBody, RESPONSE_TIMEOUT_MS } from '../../../cli/client/api.js'
 import { resolveTargetUrl } from '../../../cli/client/target.js'
 import type { CommandContext } from '../../../cli/command-context.js'
@@ -36,7 +35,7 @@ function formatLatency({ seconds, nodes, missing }: LatencyResponse): string[] {
   const percentiles = ['50%', '95%', '99%']
   const titles = ['Node', 'Reads', ...percentiles, 'Writes', ...percentiles, 'Failed rows']
   return [
-    `Requests that each node coordinated in the last ${formatSeconds(seconds)}:`,
+    `Requests that each node coordinated in the last ${seconds / 60} minutes:`,
     ...formatTable([titles, ...rows]),
     ...formatMissingAgents(missing),
   ]
