@@ -571,10 +571,30 @@ describeWithBrowser(
         await tab.close()
       })
 
+      test('marks a stalled node, and shows its round trip also in the details on a phone', async () => {
+        const tab = await browser.newPage()
+        await editResponses(tab, /v1\/status/, (json) =>
+          json.replaceAll(/"rtt": ?[\d.]+/g, '"rtt":112.4,"stalled":true'),
+        )
+        await tab.goto(cluster.url('n1'))
+        await tab.getByRole('row', { name: /^n2 up.* stalled .*112 ms/ }).waitFor()
+        expect(await tab.getByRole('row', { name: /^n1 .*stalled/ }).count()).toBe(0)
+        await tab.setViewportSize({ width: 390, height: 800 })
+        await clickButton('n2', tab)
+        await tab
+          .locator('.detail')
+          .getByText(/112 ms.*stalled/)
+          .waitFor()
+        await tab.unrouteAll({ behavior: 'ignoreErrors' })
+        await tab.close()
+      })
+
       test('cuts off neither the nodes nor the settings at any width', async () => {
         const tab = await browser.newPage()
         await editResponses(tab, /v1\/status/, (json) =>
-          withRequestRate(json).replaceAll('"n3"', '"ip-172-31-20-154.eu-west-1.compute.internal"'),
+          withRequestRate(json)
+            .replaceAll(/"rtt": ?[\d.]+/g, '"rtt":112,"stalled":true')
+            .replaceAll('"n3"', '"ip-172-31-20-154.eu-west-1.compute.internal"'),
         )
         await tab.goto(cluster.url('n1'))
         await tab.getByRole('columnheader', { name: 'Req/s' }).waitFor()

@@ -5,7 +5,7 @@
 import { findOutages, findUpSince, type OutagePeriod } from './outages.js'
 import type { EvidenceEntry } from '../../../../client/response-schemas.js'
 import { describeSuspicion, formatPhi } from '../../../../cli/layout/phi.js'
-import { formatElapsed } from '../../../../cli/layout/time.js'
+import { formatElapsed, formatMillis } from '../../../../cli/layout/time.js'
 import {
   decommissionDraft,
   forgetDraft,
@@ -42,6 +42,8 @@ export function NodeDetail({ node, view }: NodeDetailProps) {
         <strong>{name}</strong>
         {load !== null && `, load ${formatOptionalBytes(load)}`}
         {requestRate !== null && `, ${requestRate} req/s`}
+        {node.rtt !== undefined && `, round trip ${formatMillis(node.rtt)} from ${view.self.name}`}
+        {node.stalled && ', stalled'}
       </p>
       {outages.reverse().map((outage) => (
         <p key={outage.from}>{formatOutage(name, outage, view.time)}</p>

@@ -10,6 +10,7 @@ import {
 } from '../../../../cli/layout/ownership.js'
 import { formatPhi } from '../../../../cli/layout/phi.js'
 import { elideSharedAffixes } from '../../../../cli/layout/short-names.js'
+import { formatMillis } from '../../../../cli/layout/time.js'
 import { describeBuild, formatCoarseDuration, formatOptionalBytes, formatShare } from '../format.js'
 import {
   STARTUP_MS,
@@ -52,7 +53,7 @@ function listColumns(view: DashboardView): TableColumn[] {
   return [
     'Node',
     'State',
-    ['Address', 'wide'],
+    ['Address (RTT)', 'wide'],
     ['Version', 'wide'],
     ...(storesData(view) ? [['Load', 'number wide'] as const] : []),
     ...(hasRequestRates(view) ? [['Req/s', 'number rate'] as const] : []),
@@ -129,6 +130,7 @@ function RackRows({ query, showsRackName, isCollapsible, ...rest }: RackRowsProp
         isOpen ||
         getReplicaLiveness(replica) !== 'up' ||
         state !== 'normal' ||
+        replica.stalled === true ||
         hostId === selectedHostId
       : name.includes(query) || address.startsWith(query)
   if (query !== '' && !rack.nodes.some(isShown)) return null
@@ -269,11 +271,14 @@ function NodeRow({ shortName, isOutdated, ...rest }: NodeRowProps) {
           {when !== '' && ' '}
           <span class="soft">{when}</span>
           {state !== 'normal' && `, ${state}`}
+          {node.stalled && <div class="warn">stalled</div>}
           {liveness === 'suspect' && node.phi !== null && (
             <PhiMeter phi={node.phi} threshold={view.status.phiThreshold} />
           )}
         </td>
-        <td class="wide">{address}</td>
+        <td class="wide address">
+          <span>{address}</span> {node.rtt !== undefined && <span>({formatMillis(node.rtt)})</span>}
+        </td>
         <td class="wide" title={describeBuild(node)}>
           {formatVersion(node, view)}
         </td>
