@@ -302,7 +302,7 @@ function findReleaseLink(directory: string): string | undefined {
   return links.find((link) => resolveLinks(link) === directory)
 }
 
-function resolveLinks(path: string): string {
+export function resolveLinks(path: string): string {
   try {
     return realpathSync(path)
   } catch {

@@ -12,7 +12,7 @@ import { readJsonFile, replaceFile } from '../disk/atomic-file.js'
 import { hasLeftMarker, readNodeManifest } from '../disk/node-manifest.js'
 import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
 import { probeTcpPort } from '../net/tcp-probe.js'
-import { isOlder, RegistrationSchema, type Registration } from './local-identity.js'
+import { isOlder, RegistrationSchema, resolveLinks, type Registration } from './local-identity.js'
 
 /** Gossip ports start at 7946 and API ports at 7980, which leaves room for this many agents. */
 export const MAX_LOCAL_AGENTS = 34
@@ -42,7 +42,8 @@ export async function readRunning(home: string, probes: boolean): Promise<Regist
 
 /** Tests keep their rings in the temporary directory. Those neither count nor give way in a real home. */
 export function isLasting(dataDir: string | undefined, home: string): dataDir is string {
-  const isTemporary = (path: string): boolean => path.startsWith(join(tmpdir(), sep))
+  const roots = [tmpdir(), resolveLinks(tmpdir())].map((root) => join(root, sep))
+  const isTemporary = (path: string): boolean => roots.some((root) => path.startsWith(root))
   return dataDir !== undefined && (!isTemporary(dataDir) || isTemporary(home))
 }
 
