@@ -160,6 +160,7 @@ export function isOlder(a: Registration, b: Registration): boolean {
 /**
  * Agents that share one of these names would be peers if they saw each other: they run one file, or
  * one script or application in one place. Every test runs the file of its runner, so that is no sign.
+ * Nor is a path without its package: unrelated containers on one network have the same.
  */
 export function listMarkNames(identity: LocalIdentity): string[] {
   const { cluster, program, script = program, scriptId, application, dataParent } = identity
@@ -167,7 +168,7 @@ export function listMarkNames(identity: LocalIdentity): string[] {
   const place = identity.link ?? identity.directory
   const hasPlace = dataParent !== undefined || (identity.ephemeral === true && isNamed(identity))
   return [
-    ...(file.includes(`${sep}node_modules${sep}`) ? [] : [`file ${file}`]),
+    ...(file.includes(`${sep}node_modules${sep}`) ? [] : [`file ${file} of ${identity.project}`]),
     ...(hasPlace ? [`script ${scriptId} in ${place}`] : []),
     ...(application === undefined ? [] : [`application ${application} in ${place}`]),
   ].map((name) => `${cluster} ${name}`)

@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals'
 import {
   findScript,
+  listMarkNames,
   mayBeSameApplication,
   selectPeers,
   yieldsTo,
@@ -142,3 +143,16 @@ test('under PM2, an agent leaves the bootstrap to an older one without expect on
   expect(yieldsTo(self, createAgent('/web', { program: PM2, expect: 0 }))).toBe(false)
   expect(yieldsTo(self, createAgent('/worker', { program: PM2, expect: 0 }))).toBe(true)
 })
+
+test.each([
+  { project: 'shop', isShared: true },
+  { project: 'blog', isShared: false },
+])(
+  'containers of shop and $project with one path for their scripts share a mark: $isShared',
+  ({ project, isShared }) => {
+    const [shop = [], other = []] = ['shop', project].map((name) =>
+      listMarkNames(createAgent('/app/index.js', { project: name })),
+    )
+    expect(shop.some((name) => other.includes(name))).toBe(isShared)
+  },
+)
