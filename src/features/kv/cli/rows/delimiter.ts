@@ -94,8 +94,8 @@ function refuseLayout(name: string, head: string): void {
   )
 }
 
-/** A line of an environment or properties file. Padded base64 and URLs do not match. */
-const ASSIGNMENT = /^\s*(?:export )?([a-z_][\w.-]*) *=[^=]/i
+/** A line such as `HOST=db`, `app/port=80` or `user:1=Zoe`. Padded base64 and URLs do not match. */
+const ASSIGNMENT = /^\s*(?:export )?((?:[\p{L}\p{N}_./-]|:(?!\/\/))+) *=[^=]/u
 /** A comment, a section or an empty value. */
 const NEUTRAL_LINE = /^\s*[#;[]|=$/
 const ASSIGNMENTS_PROBLEM =
