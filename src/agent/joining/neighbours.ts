@@ -18,6 +18,7 @@ import {
 import { createObstacle, type Obstacle } from './obstacle.js'
 
 const GIVE_UP_RING = 'If you no longer need that ring and its rows, move its data directories away'
+const KEEP_APART = msg`For a separate ring, as in a test, give this agent its own ${setting('cluster', 'NAME')}`
 
 /** @param running the others, oldest first */
 export function sortNeighbours(self: Registration, running: readonly Registration[]) {
@@ -66,7 +67,8 @@ export function describeStored(self: LocalIdentity, stored: readonly Registratio
     if (other.cluster !== self.cluster) return []
     // A ring in the folder of an earlier release was left behind with that release.
     const isLeftBehind = other.dataParent !== undefined && other.directory !== self.directory
-    if (areOneApplication(self, other)) return isLeftBehind ? [] : describeStoredRing(other.dataDir)
+    if (areOneApplication(self, other))
+      return isLeftBehind ? [] : describeStoredRing(other.dataDir, KEEP_APART)
     if (other.scriptId === self.scriptId || self.dataParent === undefined) return []
     return createObstacle(
       'stored-rival',
@@ -79,12 +81,13 @@ export function describeStored(self: LocalIdentity, stored: readonly Registratio
 
 export function describeStoredRing(
   dataDir = 'the data directory of an earlier instance',
+  ifUnrelated = msg`If another program holds that directory, give this script its own ${setting('dataDir')}`,
 ): Obstacle {
   return createObstacle(
     'stored-ring',
     `this application's ring may be in ${dataDir}, which no instance serves`,
     'Start the instance of that directory. If this one is to take its place, restart this one',
-    msg`If another program holds that directory, give this script its own ${setting('dataDir')}`,
+    ifUnrelated,
     GIVE_UP_RING,
   )
 }
@@ -94,7 +97,7 @@ export function describeHiddenPeer(address: Address): Obstacle {
     'hidden-peer',
     `the agent at ${address} runs this program under another user or home directory, or ~/.murmur was deleted`,
     'Stop that agent, or run all instances under one user, with one writable home directory on this host',
-    msg`To keep them apart, give this one its own ${setting('cluster', 'NAME')}`,
+    KEEP_APART,
   )
 }
 
