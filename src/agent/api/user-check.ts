@@ -55,11 +55,7 @@ export function isOwner(socket: Socket): boolean | Promise<boolean> {
 
 /** Like `isOwner`, but looks a connection up at most once, because a stream asks for many items. */
 export function mayReadPrivateTexts(socket: Socket): boolean | Promise<boolean> {
-  return (users.has(socket) || needsLookup(socket)) && isOwner(socket)
-}
-
-export function needsLookup(socket: Socket): boolean {
-  return !users.has(socket) && !unidentified.has(socket)
+  return (users.has(socket) || !unidentified.has(socket)) && isOwner(socket)
 }
 
 function isOwnerId(user: number | undefined): boolean {

@@ -174,7 +174,7 @@ testAsRoot('another user can survey the cluster for a simulation', async () => {
   expect(JSON.parse(stdout)).toMatchObject({ members: [{ isSelf: true }], isTunable: true })
 })
 
-testAsRoot("Consul's health routes look up only so many users, and then recover", async () => {
+testAsRoot("the agent's user gets the output from Consul's routes over many new connections", async () => {
   const { consul } = await startWithServices()
   const poll = () =>
     new Promise<string>((resolve) =>
@@ -184,8 +184,7 @@ testAsRoot("Consul's health routes look up only so many users, and then recover"
     )
   await until(async () => (await poll()).includes(SECRET))
   const bodies = await Promise.all(Array.from({ length: 100 }, poll))
-  expect(bodies.some((body) => body.includes(WITHHELD))).toBe(true)
-  await until(async () => (await poll()).includes(SECRET))
+  expect(bodies.filter((body) => !body.includes(SECRET))).toEqual([])
 })
 
 async function readFirstChunk(url: string): Promise<string> {

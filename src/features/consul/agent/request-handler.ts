@@ -22,7 +22,7 @@ import {
   getRequestHead,
   type PermittedHosts,
 } from '../../../agent/api/origin-check.js'
-import { isOwner, otherUserResponse } from '../../../agent/api/user-check.js'
+import { isOwner, mayReadPrivateTexts, otherUserResponse } from '../../../agent/api/user-check.js'
 import { API_IDLE_TIMEOUT_MS } from '../../../agent/api/connection-gate.js'
 import type { Finding } from '../../../reports/finding.js'
 import type { AgentLocks } from '../../locks/agent/locks.js'
@@ -31,7 +31,6 @@ import { handleConsulCall } from './kv-session-handlers.js'
 import { MAX_BLOCKING_WAIT_MS } from './catalogue-routes.js'
 import { isServiceUpdate } from './discovery.js'
 import type { ConsulStore } from './consul-store.js'
-import { createOutputCheck } from './private-output.js'
 import { findUnwritableDatabases } from './unwritable.js'
 import type { Host } from '../../../agent/feature.js'
 
@@ -72,7 +71,6 @@ export class ConsulRequestHandler {
   /** Bounded by `MAX_REQUESTED_FOLDERS`. */
   private readonly requestedFolders = new Set<string>()
   private hasWarnedOfRegistration = false
-  private readonly mayReadOutput = createOutputCheck()
   private readonly generateRequestId = createRequestIdGenerator()
 
   constructor(deps: RequestHandlerDeps) {
@@ -153,7 +151,7 @@ export class ConsulRequestHandler {
     const bodyText = isVisibleChange ? Buffer.from(body).toString() : ''
     const publicTarget = `${path}${formatPublicQuery(query)}`
     const mayReadOutput =
-      this.deps.checksUsers === true ? () => this.mayReadOutput(response.req.socket) : undefined
+      this.deps.checksUsers === true ? () => mayReadPrivateTexts(response.req.socket) : undefined
     const result =
       isVisibleChange && hasMisplacedToken(publicTarget, bodyText)
         ? textResponse(400, MISPLACED_TOKEN_MESSAGE)
