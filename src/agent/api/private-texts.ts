@@ -31,6 +31,7 @@ interface Withholding<Whole> {
 
 const PUBLIC_FORMS: { readonly [R in Route]?: Withholding<Body<R>>['withhold'] } = {
   'GET /v1/config': withholdSettings,
+  'GET /v1/cluster': withholdReasons,
   'GET /v1/services': (body) =>
     withholdItems(body, 'services', body.services, (service) =>
       hasCheckOutput(service) ? { ...service, words: WITHHELD } : undefined,
@@ -59,11 +60,30 @@ export function withholdFromEvent(entry: EmittedEvent): EmittedEvent | undefined
 }
 
 /** Omits all of `config`, because a setting that is missing from it is unset. */
-export function withholdFromRecord<Json extends { readonly config?: object }>(
+export function withholdFromRecord<Json extends HasReasons & { readonly config?: object }>(
   json: Json,
 ): Json | undefined {
+  const publicForm = withholdReasons(json)
   const withheld = Object.keys(json.config ?? {}).filter(isCustomSetting)
-  return withheld.length === 0 ? undefined : { ...json, config: undefined, withheld }
+  if (withheld.length === 0) return publicForm
+  return { ...(publicForm ?? json), config: undefined, withheld }
+}
+
+interface ReasonJson {
+  readonly code?: string | null | undefined
+  readonly values?: object | null | undefined
+}
+
+interface HasReasons {
+  readonly reasons?: readonly ReasonJson[] | undefined
+}
+
+function withholdReasons<Json extends HasReasons>(json: Json): Json | undefined {
+  return withholdItems(json, 'reasons', json.reasons ?? [], (reason) =>
+    reason.code === 'app-setting.set'
+      ? { ...reason, values: { ...reason.values, value: undefined, withheld: true } }
+      : undefined,
+  )
 }
 
 /** A caller that has not asked for a partial list would take a missing setting for unset. */
@@ -132,12 +152,12 @@ function withholdMetadata({ text, base64 = '', ...summary }: MetadataEntry): obj
 }
 
 /** Replaces the items of `parent[field]` that have a public form. */
-function withholdItems<Item>(
-  parent: object,
+function withholdItems<Parent extends object, Item>(
+  parent: Parent,
   field: string,
   items: readonly Item[],
   withhold: (item: Item) => object | undefined,
-): object | undefined {
+): Parent | undefined {
   const forms = items.map((item) => withhold(item))
   if (forms.every((form) => form === undefined)) return undefined
   return { ...parent, [field]: forms.map((form, index) => form ?? items[index]) }

@@ -55,8 +55,6 @@ export function toReasonFields(reason: { readonly code: string } | undefined): {
 } {
   if (reason === undefined) return { code: null, values: null }
   const { code, ...values } = reason
-  // As in the reason's text.
-  if (code === 'app-setting.set') Reflect.deleteProperty(values, 'value')
   return { code, values }
 }
 

@@ -174,18 +174,38 @@ testAsRoot('another user can survey the cluster for a simulation', async () => {
   expect(JSON.parse(stdout)).toMatchObject({ members: [{ isSelf: true }], isTunable: true })
 })
 
-testAsRoot("the agent's user gets the output from Consul's routes over many new connections", async () => {
-  const { consul } = await startWithServices()
-  const poll = () =>
-    new Promise<string>((resolve) =>
-      get(`http://${consul}/v1/agent/checks`, { agent: false }, (response) =>
-        resolve(text(response)),
-      ),
+testAsRoot("only the agent's user gets the value from the reason of an epoch", async () => {
+  const agent = await start('a')
+  await waitForRing(agent.api)
+  await submitSecret(agent.api, 'app.last')
+  await until(() => 'app.last' in agent.settings())
+  const readValues = async (user: number): Promise<unknown[]> => {
+    const urls = ['/v1/cluster', '/v1/watch?from=1'].map((path) => `http://${agent.api}${path}`)
+    return (await readAs(user, ...urls)).map(({ body }): unknown =>
+      JSON.parse(/"code":"app-setting.set","values":({.*?})/.exec(body)?.[1] ?? 'null'),
     )
-  await until(async () => (await poll()).includes(SECRET))
-  const bodies = await Promise.all(Array.from({ length: 100 }, poll))
-  expect(bodies.filter((body) => !body.includes(SECRET))).toEqual([])
+  }
+  const whole = { setting: 'app.last', value: SECRET }
+  const withheld = { setting: 'app.last', withheld: true }
+  expect(await readValues(0)).toEqual([whole, whole])
+  expect(await readValues(NOBODY)).toEqual([withheld, withheld])
 })
+
+testAsRoot(
+  "the agent's user gets the output from Consul's routes over many new connections",
+  async () => {
+    const { consul } = await startWithServices()
+    const poll = () =>
+      new Promise<string>((resolve) =>
+        get(`http://${consul}/v1/agent/checks`, { agent: false }, (response) =>
+          resolve(text(response)),
+        ),
+      )
+    await until(async () => (await poll()).includes(SECRET))
+    const bodies = await Promise.all(Array.from({ length: 100 }, poll))
+    expect(bodies.filter((body) => !body.includes(SECRET))).toEqual([])
+  },
+)
 
 async function readFirstChunk(url: string): Promise<string> {
   const { body } = await fetch(url)
