@@ -46,6 +46,7 @@ export function measurePausedTime(scope: Scope, onPause: () => void): () => Paus
 
   const wait = (): void => {
     const isFast = scope.now() - (pauses.at(-1)?.at ?? -Infinity) < FAST_SPAN_MS
+    if (!isFast) pauses = getRecentPauses()
     const delayMs = isFast
       ? FAST_INTERVAL_MS
       : Math.round(SLOW_INTERVAL_MS * (1 + ((slowWaits++ * GOLDEN_RATIO) % 1)))

@@ -67,6 +67,7 @@ export class PauseReporter {
   }
 
   private update(): void {
+    this.longPauses = this.getRecentLongPauses()
     const evidence = this.findEvidence()
     this.slowAllowedAt = this.scope.now() + UPDATE_INTERVAL_MS
     if (evidence === undefined) return this.findings.clear('node.stalled')
@@ -75,7 +76,7 @@ export class PauseReporter {
   }
 
   private findEvidence() {
-    const longPauses = this.getRecentLongPauses()
+    const { longPauses } = this
     if (longPauses.length >= MIN_PAUSES_TO_REPORT) return describePauses(longPauses)
     const { pauses = [], share = 0 } = this.getPausedTime?.() ?? {}
     if (share < RECOVERED_SHARE) return undefined
