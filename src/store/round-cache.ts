@@ -20,7 +20,9 @@ interface CachedPage extends LocalPage {
 
 export class RoundCache {
   /** The oldest first. */
-  private readonly pages: CachedPage[] = []
+  private readonly pages = new Set<CachedPage>()
+  /** The same pages. A store with many keyspaces caches thousands of rounds. */
+  private readonly pagesByRound = new Map<string, readonly CachedPage[]>()
   private bytes = 0
   /** The scan that is running for each round. */
   private readonly scans = new Map<string, Promise<unknown>>()
@@ -37,7 +39,7 @@ export class RoundCache {
     scan: () => Promise<LocalPage>,
   ): Promise<LocalPage> {
     for (;;) {
-      const page = this.pages.find((each) => each.round === round && contains(each, first))
+      const page = this.getPages(round).find((each) => contains(each, first))
       if (page !== undefined) {
         const part = { first, last: page.last < last ? page.last : last }
         return { ...part, rows: page.rows.filter(({ token }) => contains(part, token)) }
@@ -55,8 +57,8 @@ export class RoundCache {
 
   /** Adds the rows that one replica has sent, so that they are not fetched from the next. */
   update(round: string, rows: readonly StoreRow[]): void {
-    const affected = this.pages.filter(
-      (page) => page.round === round && rows.some(({ token }) => contains(page, token)),
+    const affected = this.getPages(round).filter((page) =>
+      rows.some(({ token }) => contains(page, token)),
     )
     // All are removed first, because adding one could evict the next.
     for (const page of affected) this.remove(page)
@@ -73,19 +75,30 @@ export class RoundCache {
 
   /** Frees the pages of rounds that have ended. */
   expire(now = this.runtime.now()): void {
-    for (const page of this.pages.filter(({ scannedAt }) => now - scannedAt > MAX_AGE_MS))
-      this.remove(page)
+    for (const page of this.pages) if (now - page.scannedAt > MAX_AGE_MS) this.remove(page)
+  }
+
+  private getPages(round: string): readonly CachedPage[] {
+    return this.pagesByRound.get(round) ?? []
   }
 
   private add(round: string, page: LocalPage): LocalPage {
     this.bytes += getPageBytes(page)
-    while (this.bytes > MAX_CACHED_BYTES && this.pages[0] !== undefined) this.remove(this.pages[0])
-    this.pages.push({ ...page, round, scannedAt: this.runtime.now() })
+    for (const oldest of this.pages) {
+      if (this.bytes <= MAX_CACHED_BYTES) break
+      this.remove(oldest)
+    }
+    const cached = { ...page, round, scannedAt: this.runtime.now() }
+    this.pages.add(cached)
+    this.pagesByRound.set(round, [...this.getPages(round), cached])
     return page
   }
 
   private remove(page: CachedPage): void {
-    this.pages.splice(this.pages.indexOf(page), 1)
+    this.pages.delete(page)
+    const rest = this.getPages(page.round).filter((each) => each !== page)
+    if (rest.length > 0) this.pagesByRound.set(page.round, rest)
+    else this.pagesByRound.delete(page.round)
     this.bytes -= getPageBytes(page)
   }
 }
