@@ -85,17 +85,15 @@ test('processes that can store no key found no ring beside each other', async ()
   expect(await startNext({ env }, '--expect', '1')).toBe('exit code 2')
 })
 
-test('an agent joins a seed of the last release only with encryption: off', async () => {
+test('an agent shares the key with a seed of the last release', async () => {
   const env = createHome()
   const startNext = await startSeed({ build: 'released', env })
-  expect(await startNext({ env }, '--expect', '1')).toBe('exit code 2')
-  expect(await startNext({ env }, '--encryption', 'off')).toBe('ring of 2')
+  expect(await startNext({ env }, '--expect', '1')).toBe('ring of 2')
 })
 
-test('an instance joins a running one of the last release only with encryption: off', async () => {
+test('an instance shares the key with a running one of the last release', async () => {
   const env = createHome()
   const flags = ['--application', 'shop', '--expect', '1']
   expect(await launch({ build: 'released', env }, ...flags)).toBe('ring of 1')
-  expect(await launch({ env }, ...flags)).toBe('exit code 2')
-  expect(await launch({ env }, ...flags, '--encryption', 'off')).toBe('ring of 2')
+  expect(await launch({ env }, ...flags)).toBe('ring of 2')
 })
