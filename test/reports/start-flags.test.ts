@@ -14,7 +14,13 @@ function formatStartFlags(cluster: string, host: string, ...modes: readonly stri
     const value = mode === 'off' ? [] : [{ key: ENCRYPTION_METADATA_KEY, value: Buffer.from(`${mode} 1:abcd`) }] // prettier-ignore
     const facts = [...value, { key: 'keeps', value: Buffer.from('kv') }]
     const identity = { name: `n${i}`, hostId: `n${i}`, address: `${host}:700${i}`, self: i === 0 }
-    return { ...identity, role: 'storing', liveness: 'up', gone: null, facts } as unknown as MemberView
+    return {
+      ...identity,
+      role: 'storing',
+      liveness: 'up',
+      gone: null,
+      facts,
+    } as unknown as MemberView
   })
   const view = { cluster, self: 'n0', members } as unknown as GossipView
   const step = { do: 'replace', node: 'n9' } as const
