@@ -45,8 +45,9 @@ async function underLoad<T>(hotShare: number, task: Promise<T>): Promise<T> {
   const state = { isDone: false }
   const read = async ({ api }: Agent): Promise<void> => {
     while (!state.isDone) {
+      // Spread over the batch, because a sample may begin or end within one.
       const get = Array.from({ length: 100 }, (_, i) =>
-        i < 100 * hotShare ? 'hot' : `k${random.int(5000)}`,
+        i % 10 < 10 * hotShare ? 'hot' : `k${random.int(5000)}`,
       )
       const init = { method: 'POST', headers: { 'content-type': 'application/json' } }
       await (
